@@ -101,7 +101,7 @@ func TestApplicationsRefuse(t *testing.T) {
 	})
 }
 
-// TestApplicationNames: one maker has one of a name in an environment; others, and other environments, may have the same.
+// TestApplicationNames checks that application names are unique per creator and environment.
 func TestApplicationNames(t *testing.T) {
 	same := func(id, creator, environment string) command.CreateApplication {
 		c := statetest.NewApplication("ten-a", id)
@@ -122,7 +122,7 @@ func TestApplicationNames(t *testing.T) {
 	}
 }
 
-// TestApplicationWithoutAKey authenticates with its certificate.
+// TestApplicationWithoutAKey checks that an application without a key can be looked up by its certificate.
 func TestApplicationWithoutAKey(t *testing.T) {
 	c := statetest.NewApplication("ten-a", "app-2")
 	c.Application.PublicKey, c.Application.Certificate = nil, statetest.Fill(32, 9)
@@ -144,7 +144,7 @@ func TestApplicationChanges(t *testing.T) {
 	if !reflect.DeepEqual(*app(), want) {
 		t.Fatalf("%+v", app())
 	}
-	// The same budget by value, and then no grant at all.
+	// Budgets are compared by value. The change removes all grants.
 	mustApply(t, db, statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
 		c.Before = []directory.Grant{{Context: statetest.Orchard, Decrypt: true, Compromised: true, Budget: &directory.Budget{Records: 5, Seconds: 60}}}
 	}))
@@ -165,7 +165,7 @@ func TestApplicationChanges(t *testing.T) {
 	}
 }
 
-// TestApplicationBudgetsCompare: grants that differ in their budget alone are not the same.
+// TestApplicationBudgetsCompare checks that grants that differ only in their budget are not equal.
 func TestApplicationBudgetsCompare(t *testing.T) {
 	budget := func(n uint64) []directory.Grant {
 		return []directory.Grant{{Context: statetest.Orchard, Budget: &directory.Budget{Records: n, Seconds: 1}}}
@@ -175,7 +175,8 @@ func TestApplicationBudgetsCompare(t *testing.T) {
 	}
 }
 
-// TestApplicationTokenRevocation: a new key, a revocation and the end of the application end its families, and no others.
+// TestApplicationTokenRevocation checks that replacing an application's key, revoking its tokens or deleting it revokes
+// only that application's refresh token families.
 func TestApplicationTokenRevocation(t *testing.T) {
 	id := statetest.AppID("ten-a")
 	for name, c := range map[string]struct {
@@ -217,7 +218,7 @@ func TestApplicationTokenRevocation(t *testing.T) {
 	}
 }
 
-// TestRevocationIsMonotonic: a revocation that comes late takes nothing back.
+// TestRevocationIsMonotonic checks that a late revocation never moves NotBefore backward.
 func TestRevocationIsMonotonic(t *testing.T) {
 	db := world(t)
 	for _, c := range []struct{ at, want int64 }{{70, 70}, {60, 70}, {80, 80}} {
@@ -246,7 +247,8 @@ func TestRevokeRefresh(t *testing.T) {
 	}
 }
 
-// TestRefreshNeedsItsApplication: tokens of what is disabled or gone do not rotate, and do not count as used.
+// TestRefreshNeedsItsApplication checks that a refresh token is neither rotated nor consumed if its application or
+// tenant is disabled or deleted.
 func TestRefreshNeedsItsApplication(t *testing.T) {
 	rotate := command.RotateRefresh{Family: statetest.FamilyID("ten-a"), Presented: statetest.CodeHash(1, 2), Next: statetest.CodeHash(9, 9), At: 20, ExpiresAt: statetest.ExpiryTime}
 	for name, after := range map[string]command.Command{
@@ -265,7 +267,7 @@ func TestRefreshNeedsItsApplication(t *testing.T) {
 			}
 		})
 	}
-	// No command leaves a family without its application or its tenant; the rule does not rely on it.
+	// No command orphans a token family, but the check must not rely on that.
 	for name, remove := range map[string]func(txn *memdb.Txn){
 		"application gone": func(txn *memdb.Txn) {
 			drop(txn, tableApplications, first[directory.Application](txn, tableApplications, indexID, statetest.AppID("ten-a")))

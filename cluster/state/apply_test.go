@@ -126,7 +126,7 @@ func TestFirstCommandMustBeTheCluster(t *testing.T) {
 	}
 }
 
-// oneOfEachType has commands of all types, some more than once.
+// oneOfEachType returns at least one command of every type.
 func oneOfEachType() []command.Command {
 	return slices.Concat(statetest.Seed(), seedKeys(), statetest.FullTenant("ten-z", 9), []command.Command{
 		statetest.Rotation(2, 9), command.RotateRefresh{}, command.LeaseUsage{}, command.RotateKey{}, command.SetKeyDisabled{},
@@ -149,7 +149,7 @@ func oneOfEachType() []command.Command {
 	}, statetest.MembershipCommands(), []command.Command{command.DropJoinInvitation{}})
 }
 
-// TestApplyKnowsEveryType: apply has a rule for every type that can be decoded.
+// TestApplyKnowsEveryType checks that apply handles every command type that can be decoded.
 func TestApplyKnowsEveryType(t *testing.T) {
 	seen := map[reflect.Type]bool{}
 	for _, c := range oneOfEachType() {
@@ -184,7 +184,8 @@ func TestRotate(t *testing.T) {
 	}
 }
 
-// TestRotateAwayFromACompromisedVersion: the table of transitions forbids to deactivate it, and rotation must go on.
+// TestRotateAwayFromACompromisedVersion checks that rotation succeeds although a compromised version cannot be
+// deactivated.
 func TestRotateAwayFromACompromisedVersion(t *testing.T) {
 	db := seeded(t)
 	txn := db.Txn(true)
@@ -251,7 +252,7 @@ func TestRefreshFamilies(t *testing.T) {
 	}
 }
 
-// finalizedAt returns the seeded state of a cluster that was finalised at a version.
+// finalizedAt returns the seeded state, finalized at the given cluster protocol version.
 func finalizedAt(t testing.TB, version uint32) *memdb.MemDB {
 	t.Helper()
 	db := seeded(t)
@@ -263,7 +264,8 @@ func finalizedAt(t testing.TB, version uint32) *memdb.MemDB {
 	return db
 }
 
-// TestRefreshTokenLastsUntilItsSuccessorIsUsed: who never got the answer, or leaves the new token aside, goes on with the old one.
+// TestRefreshTokenLastsUntilItsSuccessorIsUsed checks that a client that lost or ignored the new refresh token can keep
+// using the old one.
 func TestRefreshTokenLastsUntilItsSuccessorIsUsed(t *testing.T) {
 	hash := func(b byte) [32]byte { return [32]byte(statetest.Fill(32, b)) }
 	db := finalizedAt(t, 3) // ref-1 has token 1 until 20
@@ -278,7 +280,7 @@ func TestRefreshTokenLastsUntilItsSuccessorIsUsed(t *testing.T) {
 			t.Fatalf("%d: token %d: %+v, %+v", i, c.presented, out, f)
 		}
 	}
-	// A successor that was left aside is in two hands, too, when another took its place.
+	// Presenting an unused successor that has since been replaced also counts as reuse.
 	db = finalizedAt(t, 3)
 	for i, presented := range []byte{1, 1, 2} {
 		out := applyAll(t, db, command.RotateRefresh{
@@ -350,7 +352,7 @@ func TestViews(t *testing.T) {
 	}
 }
 
-// TestViewStaysAsItWas: a view does not move with the state.
+// TestViewStaysAsItWas checks that a view is unaffected by later writes.
 func TestViewStaysAsItWas(t *testing.T) {
 	db := seeded(t)
 	before := NewView(db, 0)

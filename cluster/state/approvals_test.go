@@ -18,8 +18,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// The request of statetest.FullTenant: user 1 of ten-a wants OrchardKey(1, 1) destroyed, which needs two approvals, until
-// statetest.Lasting.
+// vote returns a user's approval of the request in statetest.FullTenant. In that request, user 1 of ten-a asks to
+// destroy OrchardKey(1, 1), which needs two approvals.
 
 func vote(user int, at int64, changes ...func(*command.DecideApproval)) command.DecideApproval {
 	c := approveFirst(user)
@@ -118,7 +118,7 @@ func TestApprovalsRefuse(t *testing.T) {
 	})
 }
 
-// TestApprovalByTwo: nothing is done before the second approval, and the waiting period begins with it.
+// TestApprovalByTwo checks that the action, including its waiting period, starts only with the second approval.
 func TestApprovalByTwo(t *testing.T) {
 	db := world(t)
 	out := applyAll(t, db, vote(3, 200, func(c *command.DecideApproval) { c.Decision.Reason = "agreed" }))[0]
@@ -159,8 +159,8 @@ func TestApprovalRejectedAndCanceled(t *testing.T) {
 	}
 }
 
-// TestApprovalCountsUsersAsTheyAre: whoever approved and was disabled, deleted or given other roles before the end does not
-// count. Enabled again, he may approve again.
+// TestApprovalCountsUsersAsTheyAre checks that an approval no longer counts if the approver is disabled, deleted or
+// given other roles while the request is pending. A re-enabled user may approve again.
 func TestApprovalCountsUsersAsTheyAre(t *testing.T) {
 	for name, c := range map[string]struct {
 		changes []command.Command
@@ -190,7 +190,7 @@ func TestApprovalCountsUsersAsTheyAre(t *testing.T) {
 			}
 		})
 	}
-	// Of others, of other requests and of requests that are decided nothing is taken back.
+	// Approvals by other users, of other requests or of decided requests are not withdrawn.
 	db := world(t)
 	second := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	mustApply(t, db, second, vote(3, 200), vote(4, 201), vote(4, 202, func(c *command.DecideApproval) { c.ID = "approval_2" }), rolesOf(3, directory.Viewer))
@@ -199,8 +199,8 @@ func TestApprovalCountsUsersAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestApprovalFails when the requester's rights are not what they were, or what he wanted is refused by now. It is decided all
-// the same, and says why.
+// TestApprovalFails checks that an approved request is marked as failed, with a reason, if the requester's permissions
+// have changed or the command is no longer valid.
 func TestApprovalFails(t *testing.T) {
 	const rights = "the rights of the one who wanted it have changed"
 	for name, c := range map[string]struct {
@@ -235,8 +235,8 @@ func TestApprovalFails(t *testing.T) {
 	}
 }
 
-// TestRequiredApprovalsNeverDecrease: a tenant that asks for more approvers meanwhile gets more, and one that asks for fewer gets as
-// many as when the request was made.
+// TestRequiredApprovalsNeverDecrease checks that a settings change can raise the number of approvals that a pending
+// request needs, but not lower it.
 func TestRequiredApprovalsNeverDecrease(t *testing.T) {
 	for name, c := range map[string]struct {
 		rules []directory.ApprovalRule
@@ -262,7 +262,7 @@ func TestRequiredApprovalsNeverDecrease(t *testing.T) {
 	}
 }
 
-// TestApprovalOfEachAction: what was asked for is done, once, at the time of the last approval.
+// TestApprovalOfEachAction checks that each action is executed once, at the time of the last approval.
 func TestApprovalOfEachAction(t *testing.T) {
 	wanted := statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 1), statetest.Rule(directory.ActionDeleteTenant, 1), statetest.Rule(directory.ActionChangeSettings, 1))
 	operator := statetest.UserID("ten-b", 1)
@@ -280,7 +280,7 @@ func TestApprovalOfEachAction(t *testing.T) {
 	} {
 		t.Run(string(act), func(t *testing.T) {
 			db := world(t)
-			// Who wants it may be of another tenant: an operator. Whose tenant it is decides.
+			// The requester may be an operator from another tenant. The approvers belong to the affected tenant.
 			mustApply(t, db, wanted, statetest.NewRequest("ten-a", "approval_2", operator, 1, act, c.command))
 			if c.done(tenantA(db)) {
 				t.Fatal("it was done before")
@@ -291,7 +291,7 @@ func TestApprovalOfEachAction(t *testing.T) {
 			}
 		})
 	}
-	// The operator's tenant is disabled: so is he.
+	// The request fails if the operator's own tenant is disabled.
 	db := world(t)
 	mustApply(t, db, wanted, statetest.NewRequest("ten-a", "approval_2", operator, 1, directory.ActionDeleteTenant, deletion(100, 1000)),
 		command.SetTenantStatus{Tenant: "ten-b", Status: directory.Disabled})
@@ -300,7 +300,8 @@ func TestApprovalOfEachAction(t *testing.T) {
 	}
 }
 
-// TestApprovalOfAnEndlessWait: the sum that was good when it was asked for must be good when it is decided.
+// TestApprovalOfAnEndlessWait checks that the destruction time is checked for overflow again when the request is
+// approved.
 func TestApprovalOfAnEndlessWait(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey,
@@ -311,8 +312,8 @@ func TestApprovalOfAnEndlessWait(t *testing.T) {
 	}
 }
 
-// TestApprovalsAreBounded: what ended long ago goes with the next request, what ended lately when there is no room, the oldest
-// first, and what waits stays.
+// TestApprovalsAreBounded checks how a new request prunes old ones. Requests past the retention period are always
+// deleted, other closed ones are deleted oldest first when the limit is reached, and pending ones are kept.
 func TestApprovalsAreBounded(t *testing.T) {
 	const at = approvalRetention + 10_000
 	one := func(tenant, id string, created int64) *directory.Approval {
@@ -345,11 +346,11 @@ func TestApprovalsAreBounded(t *testing.T) {
 	t.Run("long ago", func(t *testing.T) {
 		db := fill(t, 6, func(i int, a *directory.Approval) {
 			switch i {
-			case 0: // expired before the bound, and at it
+			case 0: // expired just before and exactly at the cutoff
 				a.ExpiresAt = at - approvalRetention - 1
 			case 1:
 				a.ExpiresAt = at - approvalRetention
-			case 2: // decided before the bound, and at it, whenever they would have expired
+			case 2: // decided just before and exactly at the cutoff
 				a.State, a.DecidedAt = directory.ApprovalRejected, at-approvalRetention-1
 			case 3:
 				a.State, a.DecidedAt = directory.ApprovalExecuted, at-approvalRetention

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// The people of this table: user 1 of ten-a, who wants a key destroyed, 2 and 3. by(n, c) is a command of user n.
+// guardedBy returns c as issued by user n of ten-a. In these tests, user 1 is the requester.
 
 func guardedBy(n int, c command.Command) command.Command {
 	hash := [32]byte{0xbb, byte(n)}
@@ -32,7 +32,7 @@ func createAccount(n, by int) command.Command {
 	return c
 }
 
-// atVersion3 is a world that was finalised at version 3, whose first user is 9, who has no part in it.
+// atVersion3 returns world at cluster protocol version 3. Its first user is user 9, who takes no part in the tests.
 func atVersion3(t *testing.T) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
@@ -51,7 +51,8 @@ func atVersion3(t *testing.T) *memdb.MemDB {
 	return db
 }
 
-// TestApproversAreIndependentOfRequester: by no way around the requester's own account does he approve what he wants.
+// TestApproversAreIndependentOfRequester checks that requesters cannot approve their own requests through another
+// account that they control.
 func TestApproversAreIndependentOfRequester(t *testing.T) {
 	code := [32]byte{0xcc}
 	invite := func(by int) command.Command {
@@ -110,7 +111,7 @@ func TestApproversAreIndependentOfRequester(t *testing.T) {
 	}
 }
 
-// TestApproversAreIndependentOfEachOther: two approvals are those of two people.
+// TestApproversAreIndependentOfEachOther checks that one person cannot supply two approvals by controlling two accounts.
 func TestApproversAreIndependentOfEachOther(t *testing.T) {
 	db := atVersion3(t)
 	mustApply(t, db, statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2)), resetPassword(3, 2))
@@ -125,7 +126,8 @@ func TestApproversAreIndependentOfEachOther(t *testing.T) {
 	}
 }
 
-// TestControlsWaitForTheirVersion: until it is finalised all programs make the same records.
+// TestControlsWaitForTheirVersion checks that User.Controls stays unset until its protocol version is finalized, so
+// that all releases produce the same records.
 func TestControlsWaitForTheirVersion(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, resetPassword(3, 1), createAccount(20, 1))
@@ -136,7 +138,8 @@ func TestControlsWaitForTheirVersion(t *testing.T) {
 	}
 }
 
-// TestNobodyTakesTheFirstUsersPlace by deleting him.
+// TestNobodyTakesTheFirstUsersPlace checks that deleting a tenant's first user does not pass that status to another
+// user.
 func TestNobodyTakesTheFirstUsersPlace(t *testing.T) {
 	db := atVersion3(t)
 	var first string

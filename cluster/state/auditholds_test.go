@@ -15,7 +15,7 @@ func TestAuditHoldsRefuse(t *testing.T) {
 	with := func(edit func(*directory.AuditHold)) command.Command {
 		return statetest.Changed(statetest.NewAuditHold("ten-a", "case-2"), func(c *command.SetAuditHold) { edit(&c.Hold) })
 	}
-	full := make([]command.Command, 0, directory.AuditHoldsMax-1) // the world has one
+	full := make([]command.Command, 0, directory.AuditHoldsMax-1) // world already has one
 	for i := range cap(full) {
 		full = append(full, statetest.NewAuditHold("ten-a", fmt.Sprint("full-", i)))
 	}

@@ -57,7 +57,8 @@ func TestAuditLogsOnlyGrow(t *testing.T) {
 	}
 }
 
-// TestMemberSignsForItsOwnLog: the key that the cluster knows the node by is the one that counts, from the first checkpoint on.
+// TestMemberSignsForItsOwnLog checks that every checkpoint, including the first, must use the key in the node's member
+// record.
 func TestMemberSignsForItsOwnLog(t *testing.T) {
 	db := finalizedWorld(t)
 	edit(db, func(txn *memdb.Txn) {

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// backedUp is a state with a record in every table, and the records of its backup.
+// backedUp returns a state with a record in every table, and its encoded backup.
 func backedUp(t testing.TB) (*View, []byte) {
 	t.Helper()
 	db := world(t)
@@ -41,7 +41,7 @@ func recordsOf(t interface{ Fatal(...any) }, v *View) []byte {
 	return out.Bytes()
 }
 
-// items cuts records apart.
+// items splits an encoded backup into its length-prefixed records.
 func items(records []byte) (all [][]byte) {
 	for len(records) > 0 {
 		n := 4 + binary.BigEndian.Uint32(records)
@@ -129,13 +129,13 @@ func TestReadBackupRefuses(t *testing.T) {
 			t.Errorf("after %d bytes: %v", n, err)
 		}
 	}
-	// The end of the source is part of the backup: it may prove there that nothing was cut off.
+	// ReadBackup must read to EOF, because the source may detect truncation only there.
 	if _, err := ReadBackup(io.MultiReader(bytes.NewReader(records), iotest.ErrReader(gone)), nil); !errors.Is(err, gone) {
 		t.Error("an error at the end was not seen")
 	}
 }
 
-// TestRehearsalFinds takes something away from a state, or adds something, and says what no longer fits.
+// TestRehearsalFinds adds or removes records and checks that the consistency report names the resulting problem.
 func TestRehearsalFinds(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*memdb.Txn)
@@ -246,7 +246,7 @@ func FuzzReadBackup(f *testing.F) {
 	})
 }
 
-// BenchmarkBackup is of a state of 20,000 records: the digest, the records, and reading them with all checks.
+// BenchmarkBackup measures digesting, writing and verifying a backup of 20,000 records.
 func BenchmarkBackup(b *testing.B) {
 	db := New()
 	applyAll(b, db, statetest.Seed()...)

@@ -65,7 +65,8 @@ func TestBackupRuns(t *testing.T) {
 	}
 }
 
-// TestScheduledRunOnce: of two leaders that begin with what is due, one is refused, and the run of the other ends once.
+// TestScheduledRunOnce checks that only one of two leaders can start a scheduled run, and that the run can complete
+// only once.
 func TestScheduledRunOnce(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
@@ -78,7 +79,7 @@ func TestScheduledRunOnce(t *testing.T) {
 	if out := applyAll(t, db, pending(2, "", false))[0]; out.Refused != fault.Conflict {
 		t.Fatalf("a second leader: %+v", out)
 	}
-	mustApply(t, db, pending(3, "", true)) // a rehearsal is another thing
+	mustApply(t, db, pending(3, "", true)) // rehearsals are tracked separately
 	ended := newRun(1)
 	ended.Run.Scheduled = true
 	mustApply(t, db, ended)

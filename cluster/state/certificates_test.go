@@ -8,9 +8,10 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// TestCertificateOfAnotherTenant: whoever registered a program's certificate first without having its key gives way to the one who has.
+// TestCertificateOfAnotherTenant checks that the holder of a certificate's private key displaces a tenant that
+// registered the certificate first without the key.
 func TestCertificateOfAnotherTenant(t *testing.T) {
-	const certificate = 1 // of the application of ten-a
+	const certificate = 1 // the certificate of ten-a's application
 	owner := statetest.NewApplication("ten-b", "app-owner", statetest.Orchard)
 	owner.Application.Certificate = statetest.Fill(32, certificate)
 	if out := applyAll(t, world(t), owner)[0]; out.Refused != fault.Conflict {

@@ -17,7 +17,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// changeOrchard changes the context of ten-a: what is not named stays as statetest.FullTenant made it.
+// changeOrchard returns a ChangeContext for the context of ten-a. Fields not set by changes keep their values from
+// statetest.FullTenant.
 func changeOrchard(changes ...func(*command.ChangeContext)) command.ChangeContext {
 	c := command.ChangeContext{Context: statetest.NewContext("ten-a", statetest.Orchard, statetest.OrchardKey(1, 2)).Context}
 	c.Context.Revision = 1
@@ -27,7 +28,7 @@ func changeOrchard(changes ...func(*command.ChangeContext)) command.ChangeContex
 	return c
 }
 
-// withVersion makes number 3 the active version.
+// withVersion adds version 3 as the new active version.
 func withVersion(c *command.ChangeContext) {
 	v := statetest.NewVersion("ten-a", statetest.Orchard, 3, statetest.OrchardKey(1, 9))
 	c.Version = &v
@@ -139,7 +140,7 @@ func TestContextChanges(t *testing.T) {
 		c.Context.RotationDays, c.Context.RotateAfter, c.Context.SelfService = 90, 1000, true
 		c.Context.Layers = &classify.Layers{DataIdentity: classify.DataIdentity{Category: classify.GeneralData, Sensitivity: classify.SensitivityLow}}
 	}
-	// What the command does not change stays whatever it says.
+	// The command must ignore the fields that it is not allowed to change.
 	stays := func(c *command.ChangeContext) {
 		c.Context.Derivation, c.Context.Status, c.Context.CreatedAt = directory.Deterministic, directory.Disabled, 1
 		c.Context.ActiveKey, c.Context.Versions, c.Context.MinimumVersion = statetest.OrchardKey(1, 1), 9, 9
@@ -151,7 +152,7 @@ func TestContextChanges(t *testing.T) {
 	if !reflect.DeepEqual(get(), want) {
 		t.Fatalf("%+v", get())
 	}
-	// Another algorithm comes with its version, which replaces the one before.
+	// Changing the algorithm requires a new version, which replaces the active one.
 	mustApply(t, db, changeOrchard(withVersion, func(c *command.ChangeContext) {
 		c.Context.Revision, c.Context.Algorithm, c.Version.Algorithm = 2, algs.AES256GCMSIV, algs.AES256GCMSIV
 	}))
@@ -173,7 +174,7 @@ func TestContextChanges(t *testing.T) {
 	}
 }
 
-// TestChangedContextKeepsSuspension: a version that is suspended does not process again by being replaced.
+// TestChangedContextKeepsSuspension checks that a suspended version stays suspended when it is replaced.
 func TestChangedContextKeepsSuspension(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, changeState(statetest.OrchardKey(1, 2), keys.Suspended), changeOrchard(withVersion))
@@ -182,7 +183,8 @@ func TestChangedContextKeepsSuspension(t *testing.T) {
 	}
 }
 
-// TestDeleteContextWhenEmpty takes away, one after the other, what keeps the context of statetest.FullTenant from being deleted.
+// TestDeleteContextWhenEmpty removes, one at a time, the records that block deletion of the context in
+// statetest.FullTenant.
 func TestDeleteContextWhenEmpty(t *testing.T) {
 	db := world(t)
 	remove := command.DeleteContext{Tenant: "ten-a", Name: statetest.Orchard}
@@ -196,7 +198,7 @@ func TestDeleteContextWhenEmpty(t *testing.T) {
 			t.Fatal("a refused command changed the state")
 		}
 	}
-	// A second context with a key and usage of its own is not touched.
+	// A second context with its own key and usage must be unaffected.
 	mustApply(t, db, statetest.NewContext("ten-a", "orchard-two", statetest.KeyID("orchard-two", 1)), statetest.NewKey("ten-a", "orchard-two", "other", statetest.KeyID("orchard-two", 2)),
 		command.MergeUsage{Usage: []keys.Usage{{Key: statetest.KeyID("orchard-two", 1), Tenant: "ten-a", Processed: 1}, {Key: statetest.OrchardKey(1, 3), Tenant: "ten-a", Processed: 1}}})
 	for i := range 3 {
@@ -211,7 +213,7 @@ func TestDeleteContextWhenEmpty(t *testing.T) {
 	edit(db, func(txn *memdb.Txn) {
 		dropLegacy(txn, "ten-a", 1)
 	})
-	// What ten-b has under the same name keeps nothing.
+	// The context of the same name in ten-b does not block the deletion.
 	mustApply(t, db, remove)
 	a, b := tenantA(db), NewView(db, 0).Tenant("ten-b")
 	if a.Context(statetest.Orchard) != nil || a.Object(statetest.Press) != nil || len(a.Versions()) != 2 || a.Usage(statetest.OrchardKey(1, 1)) != nil || a.Usage(statetest.OrchardKey(1, 3)) != nil {
@@ -223,7 +225,7 @@ func TestDeleteContextWhenEmpty(t *testing.T) {
 	}
 }
 
-// TestDeleteContextNextToOthers: grants and imported keys of other contexts keep nothing.
+// TestDeleteContextNextToOthers checks that grants and imported keys of other contexts do not block deletion.
 func TestDeleteContextNextToOthers(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)))

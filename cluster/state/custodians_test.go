@@ -39,7 +39,8 @@ func TestSetCustodians(t *testing.T) {
 	}
 }
 
-// TestSiteRestoreRestoresCustodians: a cluster in the place of a lost one has its custodians, one that restores a backup keeps its own.
+// TestSiteRestoreRestoresCustodians checks that a site restore takes the custodians from the backup, while an in-place
+// restore keeps the current ones.
 func TestSiteRestoreRestoresCustodians(t *testing.T) {
 	db := finalizedWorld(t)
 	mustApply(t, db, statetest.NewCustodians("00000001", ""))

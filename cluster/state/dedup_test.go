@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// applyOnceAt applies a Once as the entry at an index.
+// applyOnceAt wraps c in a Once and applies it at the given log index.
 func applyOnceAt(db *memdb.MemDB, index uint64, id byte, after uint64, c command.Command) command.Outcome {
 	txn := db.Txn(true)
 	defer txn.Commit()
@@ -25,7 +25,7 @@ func TestOnceTakesEffectOnce(t *testing.T) {
 	if again := applyOnceAt(db, 21, 1, 10, lease); again != first || first.Total != 5 || first.Granted != 5 {
 		t.Fatalf("%+v, then %+v", first, again)
 	}
-	// Not even with another command.
+	// A repeated ID returns the stored outcome even if the command differs.
 	if again := applyOnceAt(db, 22, 1, 10, command.DeleteApplication{Tenant: "ten-a", Application: "app-1"}); again != first {
 		t.Fatalf("%+v, then %+v", first, again)
 	}
@@ -37,7 +37,7 @@ func TestOnceTakesEffectOnce(t *testing.T) {
 	}
 }
 
-// TestOnceStoresRejections: a command that was refused stays so, though it would succeed now.
+// TestOnceStoresRejections checks that a rejected proposal stays rejected on retry, even if it would now succeed.
 func TestOnceStoresRejections(t *testing.T) {
 	db := seeded(t)
 	update := command.UpdateMember{ID: "node-1", Address: "node-1.example.com:1", CommandVersion: 1}
@@ -48,7 +48,8 @@ func TestOnceStoresRejections(t *testing.T) {
 	}
 }
 
-// TestOnceOutcomesExpire: outcomes are kept for DedupWindow entries, and what is older is refused in place of being applied again.
+// TestOnceOutcomesExpire checks that outcomes are kept for DedupWindow entries, and that older proposals are rejected
+// rather than applied again.
 func TestOnceOutcomesExpire(t *testing.T) {
 	db := seeded(t)
 	lease := command.LeaseUsage{Key: statetest.KeyID("apple", 3), Count: 1}
@@ -63,7 +64,7 @@ func TestOnceOutcomesExpire(t *testing.T) {
 	if applyOnceAt(db, edge-1, 3, edge-2, lease); kept() != 3 {
 		t.Fatalf("%d outcomes are kept", kept())
 	}
-	if applyOnceAt(db, edge, 4, edge-1, lease); kept() != 3 { // and the one of 20 went
+	if applyOnceAt(db, edge, 4, edge-1, lease); kept() != 3 { // the outcome at index 20 was pruned
 		t.Fatalf("%d outcomes are kept", kept())
 	}
 	before := NewView(db, 0).Digest()
@@ -75,13 +76,13 @@ func TestOnceOutcomesExpire(t *testing.T) {
 	if NewView(db, 0).Digest() != before {
 		t.Fatal("a proposal that came too late changed the state")
 	}
-	// After a long quiet time all old ones go with the next.
+	// After a long gap, the next proposal prunes all old outcomes.
 	if applyOnceAt(db, 10*edge, 5, 10*edge-1, lease); kept() != 1 {
 		t.Fatalf("%d outcomes are kept", kept())
 	}
 }
 
-// TestOnceWindowIsClosed: whatever After a first copy had, a copy of it is either answered from the kept outcome or refused.
+// TestOnceWindowIsClosed checks that, for any After, a duplicate proposal either gets the stored outcome or is rejected.
 func TestOnceWindowIsClosed(t *testing.T) {
 	for _, first := range []uint64{1, 5, command.DedupWindow, 3 * command.DedupWindow} {
 		for _, behind := range []uint64{1, 2, command.DedupWindow / 2, command.DedupWindow} {
@@ -94,7 +95,7 @@ func TestOnceWindowIsClosed(t *testing.T) {
 				if out := applyOnceAt(db, first, 1, first-behind, lease); out.Total != 1 {
 					t.Fatalf("first %d after %d: %+v", first, first-behind, out)
 				}
-				applyOnceAt(db, first+later, 9, first+later-1, lease) // has old ones forgotten
+				applyOnceAt(db, first+later, 9, first+later-1, lease) // prunes old outcomes
 				out := applyOnceAt(db, first+later+1, 1, first-behind, lease)
 				if out.Refused != fault.LedgerUnavailable && out.Total != 1 {
 					t.Fatalf("first %d after %d, again %d later: %+v", first, first-behind, later+1, out)

@@ -136,7 +136,8 @@ func TestDeletionsSurviveSiteRestore(t *testing.T) {
 	}
 }
 
-// TestRestoreRepairsLostWrites: keys that the state lacks because it was rolled back were not deleted.
+// TestRestoreRepairsLostWrites checks that a restore brings back keys that are missing because of a rollback rather
+// than a deletion.
 func TestRestoreRepairsLostWrites(t *testing.T) {
 	db := worldAtProtocol(t, 4)
 	rolledBack, id := NewView(db, 60), statetest.KeyID("later", 1)

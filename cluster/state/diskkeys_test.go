@@ -24,7 +24,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// frames are those of a snapshot that stay in their file.
+// frames simulates the snapshot frames that stay on disk. A nil frame is unreadable.
 type frames [][]byte
 
 func (f frames) Frame(i int) ([]byte, error) {
@@ -36,7 +36,7 @@ func (f frames) Frame(i int) ([]byte, error) {
 
 var errDisk = errors.New("the disk is dead")
 
-// snapshotFrames returns the frames of a snapshot with some records each.
+// snapshotFrames encodes v as snapshot frames with the given number of records per frame.
 func snapshotFrames(t testing.TB, v *View, each int) (all frames) {
 	t.Helper()
 	n := 0
@@ -53,7 +53,7 @@ func snapshotFrames(t testing.TB, v *View, each int) (all frames) {
 	return all
 }
 
-// load has a Loader take frames, and returns those that it leaves.
+// load feeds frames to a Loader and returns those that it leaves on disk.
 func load(t testing.TB, l *Loader, all frames) (left frames) {
 	t.Helper()
 	for _, f := range all {
@@ -70,7 +70,8 @@ func load(t testing.TB, l *Loader, all frames) (left frames) {
 
 func panicOnReadError(err error) { panic(err) }
 
-// restarted is the state that a node has after a start from a snapshot. With known it goes by what an earlier start has left.
+// restarted returns the state after a start from a snapshot. If known is set, it is used as the summary from an earlier
+// start.
 func restarted(t testing.TB, all frames, known []byte, shelf frames) (db *memdb.MemDB, left frames, summary []byte) {
 	t.Helper()
 	db = New()
@@ -96,9 +97,9 @@ func restarted(t testing.TB, all frames, known []byte, shelf frames) (db *memdb.
 	return db, left, summary
 }
 
-// importer changes imported keys of a state in ways that are drawn.
+// importer draws random changes to the imported keys of a state.
 type importer struct {
-	tenants map[uint32]string // of the master keys that were not destroyed
+	tenants map[uint32]string // owner of each live master key
 	masters uint32
 }
 
@@ -143,7 +144,7 @@ func (i *importer) draw(t *rapid.T) func(*memdb.Txn) command.Outcome {
 	}
 }
 
-// sameImported compares everything that a state tells of imported keys.
+// sameImported checks that two views agree on every query about imported keys.
 func sameImported(t *rapid.T, want, got *View) {
 	if want.Digest() != got.Digest() || want.CountLegacyKeys() != got.CountLegacyKeys() || !reflect.DeepEqual(want.MasterNeeds(5), got.MasterNeeds(5)) {
 		t.Fatal("another state")
@@ -166,8 +167,8 @@ func sameImported(t *rapid.T, want, got *View) {
 	}
 }
 
-// TestDiskKeysMatchMemory changes two states in the same way. One has all keys in memory, the other leaves them in snapshots of any kind of
-// frames, which are written while changes go on, and starts from them again.
+// TestDiskKeysMatchMemory applies the same changes to two states. One keeps all keys in memory. The other offloads them
+// to snapshots with varying frame sizes, written while changes continue, and restarts from those snapshots.
 func TestDiskKeysMatchMemory(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -222,7 +223,7 @@ func TestDiskKeysMatchMemory(t *testing.T) {
 	})
 }
 
-// manyImported is a state with so many more keys, and those of ten-b behind them.
+// manyImported returns world with n more imported keys in ten-a, which sort before those of ten-b.
 func manyImported(t testing.TB, n int) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
@@ -234,7 +235,8 @@ func manyImported(t testing.TB, n int) *memdb.MemDB {
 	return db
 }
 
-// TestOffloadedKeysLeaveMemory: but for those in a frame with other records.
+// TestOffloadedKeysLeaveMemory checks that offloaded keys are evicted from memory unless they share a frame with other
+// records.
 func TestOffloadedKeysLeaveMemory(t *testing.T) {
 	db := manyImported(t, 1000)
 	before := NewView(db, 0)
@@ -248,7 +250,7 @@ func TestOffloadedKeysLeaveMemory(t *testing.T) {
 			t.Errorf("%s: %d of %d keys are in memory", name, in, v.CountLegacyKeys())
 		}
 	}
-	// A state that has fewer than fill a frame has them in memory again.
+	// Keys return to memory when too few remain to fill a frame.
 	edit(db, func(txn *memdb.Txn) { dropLegacy(txn, "ten-a", 1) })
 	after := NewView(db, 0)
 	l = NewLoader(nil)
@@ -261,7 +263,8 @@ func TestOffloadedKeysLeaveMemory(t *testing.T) {
 	}
 }
 
-// TestDiskKeysOnFailedDisk: who owns the state is told, and no snapshot is made without the keys.
+// TestDiskKeysOnFailedDisk checks that a read error is reported to the state's owner and that no snapshot is written
+// without the keys.
 func TestDiskKeysOnFailedDisk(t *testing.T) {
 	db := New()
 	var told error
@@ -281,7 +284,8 @@ func TestDiskKeysOnFailedDisk(t *testing.T) {
 	}
 }
 
-// TestLegacyKeysAreReadInOnePlace: first, all, drop and their like see only the keys in memory.
+// TestLegacyKeysAreReadInOnePlace checks that tableLegacy is not accessed through generic helpers such as first, all
+// and drop, which see only the keys in memory.
 func TestLegacyKeysAreReadInOnePlace(t *testing.T) {
 	direct := regexp.MustCompile(`\b(first|all|drop|dropAll|dropWhere|recordExists|First|Get|LowerBound)(\[[^]]*\])?\(([\w.]+, )?tableLegacy\b`)
 	files, err := filepath.Glob("*.go")
@@ -302,7 +306,7 @@ func TestLegacyKeysAreReadInOnePlace(t *testing.T) {
 	}
 }
 
-// TestLegacyKeysAdded: stored keys of other kinds that are sealed anew are in memory anyway.
+// TestLegacyKeysAdded checks that only imported keys are counted. Other re-encrypted keys are always in memory.
 func TestLegacyKeysAdded(t *testing.T) {
 	sealed := command.ResealKeys{Keys: []command.ResealedKey{{Of: command.InVersion}, {Of: command.InLegacyKey}, {Of: command.InApplication}}}
 	if n := LegacyKeysAdded(sealed); n != 1 {
@@ -313,7 +317,7 @@ func TestLegacyKeysAdded(t *testing.T) {
 	}
 }
 
-// TestSummaryFormatIsStable: what stands in files keeps its bytes, or the number of its format changes.
+// TestSummaryFormatIsStable pins the on-disk summary encoding. Changing it requires a new format number.
 func TestSummaryFormatIsStable(t *testing.T) {
 	var frame []byte
 	for _, id := range []string{"old-1", "old-2"} {
@@ -338,7 +342,7 @@ func TestSummaryFormatIsStable(t *testing.T) {
 	if err := NewLoader(nil).LoadSummary(got[:len(got)-1]); err == nil {
 		t.Error("a part of a summary is taken")
 	}
-	// A key that stands twice is no state that anybody wrote.
+	// A duplicate key must be rejected.
 	if _, _, err := NewLoader(nil).LoadFrame(append(frame, frame...)); !errors.Is(err, errOrder) {
 		t.Error(err)
 	}

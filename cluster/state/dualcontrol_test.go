@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// withOperators is a world at version 3 that asks for two people. Users 1 and 2 of ten-a are operators.
+// withOperators returns world at protocol version 3 with dual control enabled. Users 1 and 2 of ten-a are operators.
 func withOperators(t *testing.T) *memdb.MemDB {
 	t.Helper()
 	db := atVersion3(t)
@@ -46,7 +46,8 @@ func waitingJoinOf(t *testing.T, db *memdb.MemDB) *directory.Join {
 	return nil
 }
 
-// TestJoinNeedsDualControl: who has invited a node does not approve it while another operator can, nor right after taking that one away.
+// TestJoinNeedsDualControl checks that the operator who invited a node cannot approve its join while another operator
+// is available, or just after removing that operator.
 func TestJoinNeedsDualControl(t *testing.T) {
 	for name, c := range map[string]struct {
 		before []command.Command

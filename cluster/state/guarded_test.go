@@ -66,7 +66,8 @@ func TestGuardedRefuses(t *testing.T) {
 	})
 }
 
-// TestGuardedLooksAtEachRecord: no command leaves records that contradict each other so; the rule does not rely on it.
+// TestGuardedLooksAtEachRecord checks the guard against inconsistent session and user records. No command produces
+// them, but the guard must not rely on that.
 func TestGuardedLooksAtEachRecord(t *testing.T) {
 	act := command.SetKeyDisabled{Tenant: "ten-a", Name: statetest.Press}
 	for name, c := range map[string]struct {
@@ -96,7 +97,7 @@ func TestGuardedApplies(t *testing.T) {
 	db := world(t)
 	mustApply(t, db,
 		statetest.ByOwner(command.SetKeyDisabled{Tenant: "ten-a", Name: statetest.Press, Disabled: true}),
-		// An operator acts on other tenants: what he may do there, the engine decided.
+		// An operator may act on other tenants. The engine has already authorized that.
 		statetest.ByOwner(command.SetKeyDisabled{Tenant: "ten-b", Name: statetest.Press, Disabled: true}, func(g *command.Guarded) { g.At = statetest.ExpiryTime - 1 }),
 		statetest.ByOwner(command.CancelApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, User: statetest.UserID("ten-a", 1), At: 60}),
 	)
@@ -104,7 +105,7 @@ func TestGuardedApplies(t *testing.T) {
 	if !v.Tenant("ten-a").Object(statetest.Press).Disabled || !v.Tenant("ten-b").Object(statetest.Press).Disabled {
 		t.Fatal("a guarded command did nothing")
 	}
-	// The revision is that of the record, whatever it is.
+	// The guard accepts any revision that matches the user record.
 	mustApply(t, db,
 		command.SetUserRoles{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Roles: []directory.Role{directory.Owner}},
 		statetest.ByOwner(command.SetKeyDisabled{Tenant: "ten-a", Name: statetest.Press}, func(g *command.Guarded) { g.Revision = 1 }),
@@ -114,7 +115,8 @@ func TestGuardedApplies(t *testing.T) {
 	}
 }
 
-// TestChangesPermissionsOfGuarded: what is decided anew after a guarded command is what the command in it asks for.
+// TestChangesPermissionsOfGuarded checks that ChangesPermissions gives the same result for a guarded command as for the
+// command that it wraps.
 func TestChangesPermissionsOfGuarded(t *testing.T) {
 	for _, c := range []command.Command{
 		command.SetKeyDisabled{}, command.TouchSession{}, command.MergeUsage{}, command.EndSession{}, command.DecideApproval{},
@@ -129,7 +131,8 @@ func TestChangesPermissionsOfGuarded(t *testing.T) {
 	}
 }
 
-// TestChangesPermissions lists what changes nothing that was decided before it; all other commands do.
+// TestChangesPermissions lists the commands that leave earlier authorization decisions valid. All others must
+// invalidate them.
 func TestChangesPermissions(t *testing.T) {
 	harmless := map[reflect.Type]bool{}
 	for _, c := range []command.Command{

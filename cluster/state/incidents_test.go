@@ -9,7 +9,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestDeveloperDoesNotUndoAnAdministrator: what an administrator took from an application, whoever made it cannot give back in any way.
+// TestDeveloperDoesNotUndoAnAdministrator checks that an application's creator cannot restore access that an
+// administrator revoked.
 func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 	id := statetest.AppID("ten-a")
 	before := statetest.NewApplication("ten-a", id, statetest.Orchard).Application.Grants
@@ -24,7 +25,7 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 	contained := command.ContainApplication{Tenant: "ten-a", Application: id, NotBefore: 200, Disable: true}
 	for name, c := range map[string]struct {
 		first []command.Command // by an administrator
-		then  command.Command   // by the maker
+		then  command.Command   // by the creator
 		want  fault.Kind
 	}{
 		"enable after a disable":             {[]command.Command{status(directory.Disabled)}, status(directory.Enabled), fault.Forbidden},
@@ -65,7 +66,8 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 	}
 }
 
-// TestOldClustersKeepPendingGrants: until version 3 is finalised, nodes with the program before must have the same state.
+// TestOldClustersKeepPendingGrants checks that, until protocol version 3 is finalized, the state matches what the
+// previous release produces.
 func TestOldClustersKeepPendingGrants(t *testing.T) {
 	db := world(t)
 	before := NewView(db, 0).Invitation(statetest.CodeHash(1, 3))
@@ -76,7 +78,8 @@ func TestOldClustersKeepPendingGrants(t *testing.T) {
 	}
 }
 
-// TestContainANodeThatWasRemoved: what may have passed through it is still to be ended.
+// TestContainANodeThatWasRemoved checks that containing an already removed node still revokes the credentials that it
+// may have seen.
 func TestContainANodeThatWasRemoved(t *testing.T) {
 	db := worldWithPendingGrants(t)
 	mustApply(t, db, command.RemoveMember{ID: statetest.JoinNodeID(4), At: 140})
@@ -103,7 +106,7 @@ func TestRevokeAccessToken(t *testing.T) {
 	})
 	db := world(t)
 	var full []command.Command
-	for at := range int64(maxRevoked - 1) { // one is there
+	for at := range int64(maxRevoked - 1) { // one already exists
 		full = append(full, revoke(2, at+1, 5000))
 	}
 	mustApply(t, db, full...)
@@ -113,7 +116,7 @@ func TestRevokeAccessToken(t *testing.T) {
 	if out := applyAll(t, db, revoke(3, 10, 5000))[0]; out.Refused != fault.RateLimited {
 		t.Fatalf("%+v", out)
 	}
-	mustApply(t, db, full[0], revoke(3, 5000, 6000)) // the same again, and one when the others have ended by themselves
+	mustApply(t, db, full[0], revoke(3, 5000, 6000)) // a duplicate, then a new one after the others have expired
 	if n := len(all[directory.RevokedToken](db.Txn(false), tableRevoked, indexOwner, statetest.AppID("ten-a"))); n != 2 {
 		t.Fatalf("%d are kept", n)
 	}

@@ -13,9 +13,9 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestTenantViewIsolates calls every method of TenantView with everything that stands in the records of ten-a, in every
-// combination. For ten-a each finds something, else this test would see nothing; for another tenant none finds a record of
-// ten-a, and for one that does not exist none finds anything. A new method is called too.
+// TestTenantViewIsolates calls every TenantView method, found by reflection, with every combination of values from the
+// records of ten-a. Each method must find something for ten-a, no record of ten-a for another tenant, and nothing for a
+// nonexistent tenant.
 func TestTenantViewIsolates(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -52,7 +52,8 @@ func TestTenantViewIsolates(t *testing.T) {
 	}
 }
 
-// TestVersionsByOwner: a context's own key and the keys in it have versions of their own.
+// TestVersionsByOwner checks that the versions of a context's own key are listed separately from those of its named
+// keys.
 func TestVersionsByOwner(t *testing.T) {
 	a := tenantA(world(t))
 	if len(a.Versions()) != 3 || len(a.ContextVersions(statetest.Orchard)) != 2 || len(a.ObjectVersions(statetest.Press)) != 1 {
@@ -60,7 +61,7 @@ func TestVersionsByOwner(t *testing.T) {
 	}
 }
 
-// TestTenantViewAfterDeletion: of a deleted tenant nobody finds anything, not even a tenant without a name.
+// TestTenantViewAfterDeletion checks that no record of a deleted tenant is visible, even through the empty tenant ID.
 func TestTenantViewAfterDeletion(t *testing.T) {
 	testenv.Sequential(t)
 	db := world(t)
@@ -76,7 +77,7 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 	}
 }
 
-// ownedBy returns the records by the id of the tenant that they belong to. What they are is told by their field Tenant.
+// ownedBy groups the records by the ID in their Tenant field.
 func ownedBy(t testing.TB, db *memdb.MemDB) map[string]map[any]bool {
 	t.Helper()
 	of := map[string]map[any]bool{}
@@ -84,7 +85,7 @@ func ownedBy(t testing.TB, db *memdb.MemDB) map[string]map[any]bool {
 		var owner string
 		switch r := record.(type) {
 		case *directory.Cluster, *directory.Member, *directory.JoinInvitation, *directory.Join, *directory.BackupRun, *StoredOutcome:
-			return // of the cluster itself
+			return // cluster-wide records
 		case *directory.Tenant:
 			owner = r.ID
 		default:
@@ -105,7 +106,7 @@ func ownedBy(t testing.TB, db *memdb.MemDB) map[string]map[any]bool {
 	return of
 }
 
-// argumentsFrom collects what can be given to a method, by type, from all fields of records.
+// argumentsFrom collects candidate method arguments, by type, from the fields of records.
 func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflect.Value {
 	t.Helper()
 	given := map[reflect.Type][]reflect.Value{}
@@ -121,7 +122,7 @@ func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflec
 		r := reflect.ValueOf(record).Elem()
 		for i := range r.NumField() {
 			switch f := r.Field(i); f.Interface().(type) {
-			// Of other types, such as times, there are many; a method that takes one of them fails below.
+			// Other types, such as times, have too many values. A method that takes one fails in eachCall.
 			case string:
 				add(f.Interface())
 				add(directory.Span{After: f.String()})

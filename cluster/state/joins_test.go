@@ -111,7 +111,7 @@ func TestJoinsRefuse(t *testing.T) {
 	})
 }
 
-// TestJoin follows a node from the invitation to the member.
+// TestJoin follows a node from invitation to membership.
 func TestJoin(t *testing.T) {
 	db := world(t)
 	view := func() *View { return NewView(db, 0) }
@@ -144,14 +144,14 @@ func TestJoin(t *testing.T) {
 	if got := view().Member(statetest.JoinNodeID(1)); !reflect.DeepEqual(*got, member) {
 		t.Fatalf("%+v", got)
 	}
-	// What is over goes with the next of its kind.
+	// Expired invitations and requests are pruned when the next one is created.
 	mustApply(t, db, statetest.NewJoinInvitation(5, 30, 40), statetest.NewJoinInvitation(6, 200, 300), statetest.NewJoin(6, 210, 300))
 	if view().JoinInvitation(statetest.JoinHash(5)) != nil || view().Join(statetest.JoinID(1)) != nil || view().Join(statetest.JoinID(2)) == nil {
 		t.Fatal("what is over stays, or something goes that is not")
 	}
 }
 
-// TestJoinWithoutTransfer: where the token has the keys already, none are sent.
+// TestJoinWithoutTransfer checks that a node whose HSM already has the keys can join without a key transfer.
 func TestJoinWithoutTransfer(t *testing.T) {
 	for _, method := range []directory.JoinMethod{directory.JoinShared, directory.JoinPreloaded} {
 		db := world(t)
@@ -164,8 +164,8 @@ func TestJoinWithoutTransfer(t *testing.T) {
 	}
 }
 
-// TestRemovedNodesCannotRejoin: neither id nor key of a removed node serves again, its name and address do. What was true when a node
-// asked is looked at again when it becomes a member.
+// TestRemovedNodesCannotRejoin checks that a removed node's ID and key cannot be reused, although its name and address
+// can. The checks made for a join request are repeated when the join completes.
 func TestRemovedNodesCannotRejoin(t *testing.T) {
 	db := world(t)
 	remove := func(n int) {
@@ -202,9 +202,9 @@ func TestRemovedNodesCannotRejoin(t *testing.T) {
 	}
 }
 
-// TestJoinBounds: so many invitations and open requests and no more; decided and ended ones do not count.
+// TestJoinBounds checks the limits on invitations and pending join requests. Decided and expired ones do not count.
 func TestJoinBounds(t *testing.T) {
-	db := world(t) // has one invitation, one request that waits and one that is approved
+	db := world(t) // has one invitation, one pending and one approved request
 	for n := 10; n < 10+maxJoinInvitations-1; n++ {
 		mustApply(t, db, statetest.NewJoinInvitation(n, 50, 5000))
 	}
@@ -220,7 +220,7 @@ func TestJoinBounds(t *testing.T) {
 		t.Fatalf("%+v", out)
 	}
 	mustApply(t, db, statetest.JoinDecision(NewView(db, 0).Join(statetest.JoinID(10)), false, 80), statetest.NewJoin(1, 90, 5000))
-	// All that ended makes room.
+	// Expired entries free their slots.
 	mustApply(t, db, statetest.NewJoinInvitation(600, statetest.ExpiryTime, statetest.ExpiryTime+10), statetest.NewJoin(600, statetest.ExpiryTime+1, statetest.ExpiryTime+10))
 	if len(NewView(db, 0).JoinInvitations()) != 0 || len(NewView(db, 0).Joins()) != 1 {
 		t.Fatal("what has ended is there still")

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// seedKeys adds a record to each table of keys.
+// seedKeys returns commands that add a record to each key table.
 func seedKeys() []command.Command {
 	first := statetest.NewLegacy("ten-a", "apple", statetest.LegacyOne, 1)
 	first.Masters, first.Import = []keys.LegacyMaster{statetest.NewMaster("ten-a", 1)}, statetest.ImportHSM
@@ -23,7 +23,7 @@ func seedKeys() []command.Command {
 	}
 }
 
-// withMaster is an import of a deployment with its master key.
+// withMaster returns a command that imports a deployment with its master key.
 func withMaster(change func(*keys.LegacyMaster)) command.ImportLegacy {
 	c := statetest.NewLegacy("ten-a", "apple", "key_apple_00000002", 7)
 	m := statetest.NewMaster("ten-a", 7)
@@ -149,7 +149,7 @@ func TestKeysLiveAndRotate(t *testing.T) {
 	}
 }
 
-// TestImportIsSingleUse: the pair of an import ends with the key that used it, and with its time.
+// TestImportIsSingleUse checks that an import key pair is single-use and expires.
 func TestImportIsSingleUse(t *testing.T) {
 	db := seeded(t)
 	applyAll(t, db, seedKeys()...)
@@ -164,7 +164,7 @@ func TestImportIsSingleUse(t *testing.T) {
 	}
 }
 
-// TestLegacyImportMayBeRepeated: the same rows again change nothing and are no conflict.
+// TestLegacyImportMayBeRepeated checks that importing the same rows again is a no-op, not a conflict.
 func TestLegacyImportMayBeRepeated(t *testing.T) {
 	db := seeded(t)
 	applyAll(t, db, seedKeys()...)
@@ -177,7 +177,7 @@ func TestLegacyImportMayBeRepeated(t *testing.T) {
 	if NewView(db, 0).Digest() != before {
 		t.Fatal("a repeated import changed the state")
 	}
-	// A used import is dropped by it, so that it serves once here too.
+	// ImportLegacy also consumes the import key pair that it uses.
 	more := statetest.NewLegacy("ten-a", "apple", "key_apple_00000002", 1)
 	more.Import = statetest.ImportHSM
 	if out := applyAll(t, db, more, more); out[0].Refused != 0 || out[1].Refused != fault.NotFound {
@@ -185,7 +185,8 @@ func TestLegacyImportMayBeRepeated(t *testing.T) {
 	}
 }
 
-// TestLegacyPairMayBeSealedAgain: the bytes of a seal differ each time, its length does not.
+// TestLegacyPairMayBeSealedAgain checks that a repeated import may carry a different ciphertext of the same length,
+// because encryption is randomized.
 func TestLegacyPairMayBeSealedAgain(t *testing.T) {
 	pair := func(n int, b byte) command.ImportLegacy {
 		c := statetest.NewLegacy("ten-a", "apple", "key_apple_00000003", 1)
@@ -205,7 +206,8 @@ func TestLegacyPairMayBeSealedAgain(t *testing.T) {
 	}
 }
 
-// TestHybridContextNeedsItsPair: a context under an encapsulated key has versions with a stored pair and no salt.
+// TestHybridContextNeedsItsPair checks that versions of a context that uses key encapsulation must have a stored key
+// pair and no salt.
 func TestHybridContextNeedsItsPair(t *testing.T) {
 	hybrid := statetest.Changed(statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), func(c *command.CreateContext) {
 		c.Context.Algorithm, c.Version.Algorithm = algs.X25519MLKEM768AES256GCM, algs.X25519MLKEM768AES256GCM
@@ -219,7 +221,8 @@ func TestHybridContextNeedsItsPair(t *testing.T) {
 	}
 }
 
-// TestPendingImportsAreBounded: before version 3 a tenant fills no state with pairs; another tenant's do not count, nor those that expired.
+// TestPendingImportsAreBounded checks the per-tenant limit on pending imports before protocol version 3. Expired
+// imports and those of other tenants do not count.
 func TestPendingImportsAreBounded(t *testing.T) {
 	db := seeded(t)
 	id := func(i int) string { return fmt.Sprintf("import_%016x", i) }
@@ -234,8 +237,8 @@ func TestPendingImportsAreBounded(t *testing.T) {
 	}
 }
 
-// TestImportedKeysUsedBeforeTheyWereCounted: until version 3 nobody counted what imported keys opened, so that an import that came before
-// it looks unused.
+// TestImportedKeysUsedBeforeTheyWereCounted covers keys imported before protocol version 3. Their decryptions were not
+// counted, so they appear unused after the upgrade.
 func TestImportedKeysUsedBeforeTheyWereCounted(t *testing.T) {
 	const upgraded, wait = 1000, 500
 	for name, c := range map[string]struct {

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// changeState takes a version of ten-a to another state at 500.
+// changeState returns a command that moves a key version of ten-a to another state at time 500.
 func changeState(key string, to keys.State) command.SetVersionState {
 	return command.SetVersionState{Tenant: "ten-a", Key: key, State: to, At: 500, Reason: "told so"}
 }
@@ -94,11 +94,10 @@ func TestLifecycleRefuses(t *testing.T) {
 	})
 }
 
-// allStates are the states that a record can have.
+// allStates lists the states that a key version can have.
 var allStates = []keys.State{keys.PreActivation, keys.Active, keys.Suspended, keys.Deactivated, keys.Compromised, keys.Destroyed}
 
-// inState is a world in which the newest version of the context, or of the key, has a state, and is or is not the active one
-// of its owner.
+// inState returns world with the given key version in state s.
 func inState(t *testing.T, key string, s keys.State) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
@@ -116,8 +115,8 @@ func inState(t *testing.T, key string, s keys.State) *memdb.MemDB {
 	return db
 }
 
-// TestVersionStates is the whole table of states and commands, for a context's key and a key object's: SP 800-57 part 1,
-// section 7.2. What it does not list is refused and changes nothing.
+// TestVersionStates checks every combination of state and command against NIST SP 800-57 part 1, section 7.2, for both
+// context keys and named keys. Unlisted transitions must be rejected and change nothing.
 func TestVersionStates(t *testing.T) {
 	testenv.Sequential(t)
 	const toActive, toSuspended, toDeactivated, toCompromised, schedule = "active", "suspended", "deactivated", "compromised", "schedule"
@@ -167,7 +166,8 @@ func TestVersionStates(t *testing.T) {
 	}
 }
 
-// TestScheduledVersions: one that waits for its end may still be marked as compromised, and goes at its time, not before.
+// TestScheduledVersions checks that a version scheduled for destruction can still be marked as compromised and cannot
+// be destroyed early.
 func TestScheduledVersions(t *testing.T) {
 	db := world(t)
 	old := statetest.OrchardKey(1, 1)
@@ -194,7 +194,7 @@ func TestScheduledVersions(t *testing.T) {
 	}
 }
 
-// TestLongestWait: a waiting period may be as long as time goes, and no longer: the sum would be in the past.
+// TestLongestWait checks the longest waiting period that does not overflow the destruction time.
 func TestLongestWait(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, noApprovals, statetest.Changed(statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(c *command.ScheduleDestruction) {
@@ -203,13 +203,13 @@ func TestLongestWait(t *testing.T) {
 	if out := applyAll(t, db, destroy(statetest.OrchardKey(1, 1), math.MaxInt64-1))[0]; out.Refused != fault.Conflict {
 		t.Fatalf("%+v", out)
 	}
-	// No wait at all is due at once.
+	// With no waiting period, the destruction is due immediately.
 	mustApply(t, db, cancelDestruction(statetest.OrchardKey(1, 1)), statetest.Changed(statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(c *command.ScheduleDestruction) { c.Wait = 0 }),
 		destroy(statetest.OrchardKey(1, 1), 100))
 }
 
-// TestDestructionLooksAtTheState: no command leaves a version that is due in a state that cannot end; the rule does not rely
-// on it.
+// TestDestructionLooksAtTheState checks that an active or suspended version is not destroyed even if it is due. No
+// command produces that state, but the check must not rely on that.
 func TestDestructionLooksAtTheState(t *testing.T) {
 	for _, s := range []keys.State{keys.Active, keys.Suspended} {
 		db := inState(t, statetest.OrchardKey(1, 2), s)
@@ -224,7 +224,8 @@ func TestDestructionLooksAtTheState(t *testing.T) {
 	}
 }
 
-// TestDestructionOfEachKind: of a salted, a deterministic and a stored key nothing secret is left in any record.
+// TestDestructionOfEachKind checks that destroying a salted, deterministic or stored key leaves no key material in any
+// record.
 func TestDestructionOfEachKind(t *testing.T) {
 	deterministic := statetest.Changed(statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), func(c *command.CreateContext) {
 		c.Context.Derivation, c.Version.Salt = directory.Deterministic, nil
@@ -247,7 +248,7 @@ func TestDestructionOfEachKind(t *testing.T) {
 				if len(secret) == 0 {
 					continue
 				}
-				// ten-b's key of the same name has the same bytes in this test: only ten-a's records count.
+				// The key in ten-b has the same bytes in this test, so check only the records of ten-a.
 				eachRecord(t, db, func(table string, r any, data []byte) {
 					if strings.Contains(string(data), "ten-a") && table == tableVersions && strings.Contains(string(data), key) &&
 						strings.Contains(string(data), string(secret)) {
@@ -255,7 +256,7 @@ func TestDestructionOfEachKind(t *testing.T) {
 					}
 				})
 			}
-			// Its owner is still there, and rotation goes on.
+			// The context still exists and can be rotated.
 			if name == "deterministic" {
 				next := statetest.NewVersion("ten-a", "pear", 2, statetest.KeyID("pear", 10))
 				next.Salt = nil
@@ -289,7 +290,8 @@ func TestMinimumVersionAndRotation(t *testing.T) {
 	}
 }
 
-// TestUsageMerges adds up what nodes tell, and skips what is gone or is another tenant's.
+// TestUsageMerges checks that usage reports from nodes are summed, and that reports for unknown keys or another
+// tenant's keys are ignored.
 func TestUsageMerges(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, command.MergeUsage{Usage: []keys.Usage{
@@ -312,7 +314,7 @@ func TestUsageMerges(t *testing.T) {
 	}
 }
 
-// TestLeaseOfAScheduledVersion: it protects nothing, so nothing is drawn for it.
+// TestLeaseOfAScheduledVersion checks that no usage is leased for a version that is scheduled for destruction.
 func TestLeaseOfAScheduledVersion(t *testing.T) {
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// secondReplaced is a world in which the second master key was in use and another one took its place.
+// secondReplaced returns commands that activate the second master key and then replace it with a third.
 func secondReplaced() []command.Command {
 	third := makeSecond
 	third.Generation = 3
@@ -79,7 +79,7 @@ func TestFutureDatedReplacementDoesNotBlockRetirement(t *testing.T) {
 	}
 }
 
-// A key that waits for an import needs its master key until the import ends.
+// A pending import blocks the retirement of its master key only until the import expires.
 func TestExpiredImportNeedsNoMasterKey(t *testing.T) {
 	for to, want := range map[int64]fault.Kind{retireSecond.At: fault.Conflict, retireSecond.At - 1: 0} {
 		db := finalizedWorld(t)
@@ -93,7 +93,7 @@ func TestExpiredImportNeedsNoMasterKey(t *testing.T) {
 	}
 }
 
-// Where there are two operators both have to ask for it within a day.
+// With two operators, both must request the retirement within one day.
 func TestRetirementNeedsDualControl(t *testing.T) {
 	db := withOperators(t)
 	mustApply(t, db, secondReplaced()...)

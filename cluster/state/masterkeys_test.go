@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// The steps of a second master key, which the first member makes and another one asks for.
+// Commands that introduce a second master key, which the first member generates and another member requests.
 var (
 	beginSecond = command.BeginMasterKey{Generation: 2, Maker: joinedMember(), At: 60}
 	makeSecond  = command.HoldMasterKey{Generation: 2, Node: joinedMember(), Check: statetest.JoinCheckValues(), At: 61}
@@ -27,7 +27,7 @@ var (
 	activateSecond = command.ActivateMasterKey{Generation: 2, At: 63}
 )
 
-// withSecond is custodians with keys of the second generation that have these check values.
+// withSecond returns a SetCustodians command with second-generation keys that have the given check values.
 func withSecond(check directory.KeyCheckValues) command.SetCustodians {
 	c := statetest.NewCustodians("00000001", "")
 	second := c.Custodians.Keys[0]
@@ -89,12 +89,13 @@ func TestMasterKeysRefuse(t *testing.T) {
 	})
 }
 
-// With half of the master keys in use no tenant gets its first own one, and each that is there can be replaced.
+// Once half of the master key slots are used, no tenant gets its first dedicated key, so that every existing key can
+// still be rotated.
 func TestMasterKeysLeaveRoomToReplaceThem(t *testing.T) {
 	with := func(count int, tenant string) command.Outcome {
 		db := world(t)
 		edit(db, func(txn *memdb.Txn) {
-			for n := 2; n <= count; n++ { // the first has no record
+			for n := 2; n <= count; n++ { // generation 1 has no record
 				put(txn, tableMasterKeys, &directory.MasterKey{Generation: uint32(n), ActiveAt: 1, Tenant: map[bool]string{true: "ten-a"}[n == 2]})
 			}
 		})
@@ -113,7 +114,7 @@ func TestMasterKeysLeaveRoomToReplaceThem(t *testing.T) {
 	}
 }
 
-// A generation that only a removed node has, or was to make, is made by another one.
+// If the only node that holds or was to generate a master key is removed, another node generates it.
 func TestMasterKeyOfARemovedMaker(t *testing.T) {
 	for _, before := range [][]command.Command{{beginSecond}, {beginSecond, makeSecond}} {
 		db := world(t)
@@ -126,7 +127,7 @@ func TestMasterKeyOfARemovedMaker(t *testing.T) {
 	}
 }
 
-// No key version comes from a master key that not every node has.
+// A key version cannot use a master key that is not yet on every node.
 func TestVersionOfAnInactiveMasterKey(t *testing.T) {
 	db := world(t)
 	rotate := func(generation uint32) command.Outcome {
@@ -145,7 +146,7 @@ func TestVersionOfAnInactiveMasterKey(t *testing.T) {
 	}
 }
 
-// A restore brings the generations that only the backup has: its keys come from them.
+// A restore must add the master key generations that exist only in the backup, because the backup's keys depend on them.
 func TestRestoreBringsMasterKeys(t *testing.T) {
 	old := world(t)
 	mustApply(t, old, beginSecond, makeSecond, activateSecond)
@@ -178,7 +179,7 @@ func TestAuthorityIsReplacedInTwoSteps(t *testing.T) {
 	}
 }
 
-// A master key of a tenant's own is for the keys of that tenant alone, also when the cluster gets a later one.
+// A tenant's dedicated master key is used only for that tenant, even after the cluster's master key is rotated.
 func TestMasterKeyOfATenant(t *testing.T) {
 	db := finalizedWorld(t)
 	own := beginSecond
@@ -212,7 +213,7 @@ func TestMasterKeyOfATenant(t *testing.T) {
 		t.Errorf("the master key of ten-a is needed by %v", needs)
 	}
 
-	// It goes when the tenant is gone, and a backup does not bring it back into use.
+	// The key can be retired once the tenant is deleted, and a restore must not reactivate it.
 	retire := command.RetireMasterKey{Generation: 2, By: statetest.UserID("ten-b", 3), At: 90}
 	if out := applyAll(t, db, retire)[0]; out.Refused != fault.Conflict {
 		t.Errorf("while it is in use: %+v", out)

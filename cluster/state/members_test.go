@@ -9,10 +9,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// joinedMember is the member of world.
+// joinedMember returns the ID of the cluster member in world.
 func joinedMember() string { return statetest.JoinNodeID(4) }
 
-// joinRemainingNodes makes the requests of world members too: 3 is approved already.
+// joinRemainingNodes returns the commands that complete the approved join of node 3 in world.
 func joinRemainingNodes() []command.Command {
 	return []command.Command{command.CompleteJoin{ID: statetest.JoinID(3), At: 50}}
 }
@@ -97,7 +97,7 @@ func TestMembersLive(t *testing.T) {
 		v.Cluster().CommandVersion != 2 {
 		t.Fatalf("%+v, %+v, %+v", m, gone, v.Cluster())
 	}
-	// The same again changes nothing and is no mistake: whoever finalises or resets may have to repeat it.
+	// Both commands are idempotent, because the caller may have to retry them.
 	mustApply(t, db, command.FinaliseVersion{Version: 2}, command.ResetMembers{Survivor: joinedMember(), At: 70})
 	if v := NewView(db, 0); v.Member(statetest.JoinNodeID(3)).RemovedAt != 60 || len(v.ActiveMembers()) != 1 {
 		t.Fatal("a removed member was removed again")

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// newPasskey gives a user of ten-a a passkey.
+// newPasskey returns a command that adds a passkey for user n of ten-a.
 func newPasskey(n int, id string) command.AddPasskey {
 	return command.AddPasskey{Tenant: "ten-a", User: statetest.UserID("ten-a", n), Passkey: directory.Passkey{
 		ID: id, Name: id, RelyingParty: "keys.example.org", Credential: []byte("credential " + id), PublicKey: []byte("key"), Algorithm: algs.ECDSAP256, CreatedAt: 50,
@@ -23,7 +23,7 @@ func noPasskeys(n int) command.RemovePasskey {
 	return command.RemovePasskey{Tenant: "ten-a", User: statetest.UserID("ten-a", n)}
 }
 
-// showPasskey signs a user of ten-a in with a passkey, as the answer to a challenge.
+// showPasskey returns a command that signs in user n of ten-a with a passkey assertion.
 func showPasskey(n int, id string, challenge byte, counter uint32) command.UsePasskey {
 	return command.UsePasskey{
 		Tenant: "ten-a", User: statetest.UserID("ten-a", n), Passkey: id, Counter: counter,
@@ -65,7 +65,8 @@ func TestPasskeysRefuse(t *testing.T) {
 	})
 }
 
-// TestPasskeysAreRestored: as passwords, those of today stay, and a deleted user has those of the backup.
+// TestPasskeysAreRestored checks that a restore treats passkeys like passwords: existing users keep their current ones,
+// and deleted users get those from the backup.
 func TestPasskeysAreRestored(t *testing.T) {
 	names := func(db *memdb.MemDB, n int) (list []string) {
 		for _, k := range tenantA(db).User(statetest.UserID("ten-a", n)).Passkeys {
@@ -86,7 +87,8 @@ func TestPasskeysAreRestored(t *testing.T) {
 	}
 }
 
-// TestWeakSessionsEndWithTheRule: what was authorized without a passkey is not applied once the tenant requires one.
+// TestWeakSessionsEndWithTheRule checks that a command authorized without a passkey is rejected once the tenant
+// requires one.
 func TestWeakSessionsEndWithTheRule(t *testing.T) {
 	db := finalizedWorld(t)
 	weak := statetest.ByOwner(command.TouchSession{At: 1}, func(g *command.Guarded) { g.NoPasskey = true })

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// atVersion finalises a version of the commands in a state.
+// atVersion sets the cluster protocol version of db.
 func atVersion(db *memdb.MemDB, version uint32) *memdb.MemDB {
 	edit(db, func(txn *memdb.Txn) {
 		c := *first[directory.Cluster](txn, tableCluster, indexID, "")
@@ -24,7 +24,7 @@ func atVersion(db *memdb.MemDB, version uint32) *memdb.MemDB {
 	return db
 }
 
-// setRecordCount makes a tally say that there are n records.
+// setRecordCount sets a record counter to n without creating the records.
 func setRecordCount(db *memdb.MemDB, table, tenant, creator string, n int) {
 	edit(db, func(txn *memdb.Txn) {
 		if err := txn.Insert(tableRecordCounts, &recordCount{table: table, tenant: tenant, creator: creator, n: n}); err != nil {
@@ -33,8 +33,8 @@ func setRecordCount(db *memdb.MemDB, table, tenant, creator string, n int) {
 	})
 }
 
-// TestQuotas: one record more than a limit allows is refused and says how many there are; another tenant, an administrator and
-// whatever the released program took are not.
+// TestQuotas checks that a record over quota is rejected with the current count. A quota must not affect other tenants
+// or commands that the previous release accepted, and the per-user quota does not apply to administrators.
 func TestQuotas(t *testing.T) {
 	creator, admin := statetest.UserID("ten-a", 1), statetest.UserID("ten-a", 2)
 	application := func(tenant, by string) command.CreateApplication {
@@ -50,7 +50,7 @@ func TestQuotas(t *testing.T) {
 		})
 	}
 	for name, tt := range map[string]struct {
-		tenant, creator string // whose tally is full
+		tenant, creator string // whose counter is at the limit
 		most            int
 		version         uint32
 		make            command.CreateApplication
@@ -77,7 +77,8 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-// TestRecordCounts: the tallies are what counting the records gives, also when the state comes out of a snapshot and when a tenant is gone.
+// TestRecordCounts checks that the counters match the actual records, including after a snapshot restore and a tenant
+// deletion.
 func TestRecordCounts(t *testing.T) {
 	check := func(db *memdb.MemDB) {
 		t.Helper()
@@ -131,8 +132,8 @@ func TestRecordCounts(t *testing.T) {
 	check(db)
 }
 
-// TestImportsAreEvicted: a user who begins more imports than he can have loses his oldest, and nobody else's. When the tenant is full
-// whoever has most gives way.
+// TestImportsAreEvicted checks that a user over the import limit loses their own oldest import. At the tenant limit,
+// the user with the most imports loses one.
 func TestImportsAreEvicted(t *testing.T) {
 	db := atVersion(seeded(t), 3)
 	n := 0
@@ -162,7 +163,7 @@ func TestImportsAreEvicted(t *testing.T) {
 	if view.Import(oldest) != nil || view.Import(kept) == nil || has()["ann"] != maxImportsPerUser {
 		t.Errorf("the wrong one gave way: %v", has())
 	}
-	for i := 0; n < maxImports+1; i++ { // one of them is gone
+	for i := 0; n < maxImports+1; i++ { // one was already evicted
 		begin(fmt.Sprintf("user-%d", i))
 	}
 	begin("cat")

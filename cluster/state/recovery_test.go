@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestLastOperatorStays: the appliance keeps an operator, whatever takes the place of the last one.
+// TestLastOperatorStays checks that no command can leave the appliance without an operator.
 func TestLastOperatorStays(t *testing.T) {
 	own := func(change func(*directory.User)) func(*memdb.Txn) {
 		return func(txn *memdb.Txn) {
@@ -67,8 +67,8 @@ func setVersion(txn *memdb.Txn, version uint32) {
 	put(txn, tableCluster, &cluster)
 }
 
-// TestRecoveryIsSeen: who came in by a recovery of access bears the mark of it for a week, whatever is done with the account, and so do
-// those whom they let in. Until then they are no second person.
+// TestRecoveryIsSeen checks that an account created through access recovery, and any account that it admits, is flagged
+// for a week regardless of later changes. A flagged account cannot be a second approver.
 func TestRecoveryIsSeen(t *testing.T) {
 	const at, week = 100, directory.RecoveryNoticePeriod
 	db := withOperators(t)
@@ -117,8 +117,8 @@ func TestRecoveryIsSeen(t *testing.T) {
 	}
 }
 
-// TestRecoveredIsFirst: who came in by a recovery says who the people of the tenant are only if no owner was left who could sign in.
-// Otherwise an account that they make is no second person, however long ago it was.
+// TestRecoveredIsFirst checks that a recovered account becomes the tenant's first user only if no owner could still
+// sign in. Otherwise the accounts that it creates never qualify as second approvers.
 func TestRecoveredIsFirst(t *testing.T) {
 	const at = 100
 	owner := []directory.Role{directory.Owner, directory.Operator}
@@ -165,7 +165,7 @@ func TestRecoveredIsFirst(t *testing.T) {
 	}
 }
 
-// needsSecondApprover reports whether an act that operator 2 began still waits for another one when a user goes on with it.
+// needsSecondApprover reports the negated result of the dual control check for operator 2 and user.
 func needsSecondApprover(t *testing.T, db *memdb.MemDB, user string, at int64) bool {
 	t.Helper()
 	txn := db.Txn(false)

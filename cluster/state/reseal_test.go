@@ -15,7 +15,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Stored keys go to the active master key one by one, and to no other; what changed meanwhile stays.
+// Stored keys can be re-encrypted individually, and only under the active master key. Keys that changed in the meantime
+// are left alone.
 func TestStoredKeysAreResealed(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, beginSecond, makeSecond)
@@ -81,7 +82,7 @@ func TestStoredKeysAreResealed(t *testing.T) {
 	if m := NewView(later, 0).MasterKeys(); m[0].LeftAt != 73 || m[1].LeftAt != 0 {
 		t.Errorf("the last key left the second master key at %d, and the third at %d", m[0].LeftAt, m[1].LeftAt)
 	}
-	// A backup from before does not bring the old ones back.
+	// Restoring an earlier backup must not bring back the old ciphertexts.
 	restored := mustMerge((&Backup{Cluster: view.Cluster().ID, view: NewView(old, 9)}), NewView(db, 1), 100).MasterNeeds(100)
 	if sealed(restored[1]) != 0 {
 		t.Errorf("after a restore %d keys need the first master key again", sealed(restored[1]))

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// mustMerge restores a backup in memory, which has no errors.
+// mustMerge restores a backup in memory and panics on error.
 func mustMerge(b *Backup, current *View, at int64) *View {
 	v, err := b.MergeInto(current, at, nil)
 	if err != nil {
@@ -18,7 +18,7 @@ func mustMerge(b *Backup, current *View, at int64) *View {
 	return v
 }
 
-// restoredOnto restores a state with everything onto a new cluster of another id.
+// restoredOnto restores a fully populated state onto a new cluster with a different ID.
 func restoredOnto(t *testing.T, at int64) (before, after *View) {
 	t.Helper()
 	before, records := backedUp(t)
@@ -42,8 +42,8 @@ func restoredOnto(t *testing.T, at int64) (before, after *View) {
 	return before, after
 }
 
-// TestInvariant06RestoreKeepsKeys: every key version of the backup is there after it, with all that its key is derived from or
-// opened with, whatever the id of the cluster.
+// TestInvariant06RestoreKeepsKeys checks that a restore keeps every key version in the backup, with everything needed
+// to derive or decrypt its key, regardless of the cluster ID.
 func TestInvariant06RestoreKeepsKeys(t *testing.T) {
 	before, after := restoredOnto(t, 5000)
 	for _, id := range []string{"ten-a", "ten-b"} {
@@ -76,7 +76,7 @@ func encodedTable(v *View, table string) (b []byte) {
 	return b
 }
 
-// TestRestoreKeepsTheClusterItself: the id, the CA and its key stay those of the cluster that restores.
+// TestRestoreKeepsTheClusterItself checks that the restoring cluster keeps its own ID, CA and CA key.
 func TestRestoreKeepsTheClusterItself(t *testing.T) {
 	_, after := restoredOnto(t, 5000)
 	if c := after.Cluster(); c == nil || c.ID != "cls_new" || !bytes.Equal(c.CAKey, statetest.Fill(48, 9)) {
@@ -90,7 +90,8 @@ func TestRestoreKeepsTheClusterItself(t *testing.T) {
 	}
 }
 
-// TestRestoreKeepsRevocations: sessions, refresh tokens, codes, sign-ins and pending requests may have ended since.
+// TestRestoreKeepsRevocations checks that a restore drops sessions, refresh tokens, invitations, device logins and
+// pending requests, because they may have been revoked since the backup.
 func TestRestoreKeepsRevocations(t *testing.T) {
 	before, after := restoredOnto(t, 5000)
 	for _, table := range []string{tableSessions, tableRefresh, tableInvitations, tableDevices, tableImports} {
@@ -117,7 +118,8 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	}
 }
 
-// TestRestoreUsesUpBudgets: what was drawn from a counted key since the backup is not known.
+// TestRestoreUsesUpBudgets checks that a restore exhausts the budget of usage-counted keys, because their usage since
+// the backup is unknown.
 func TestRestoreUsesUpBudgets(t *testing.T) {
 	db := New()
 	counted, drawn := statetest.NewContext("ten-a", "counted", statetest.KeyID("counted", 1)), statetest.NewContext("ten-a", "drawn", statetest.KeyID("drawn", 1))

@@ -13,7 +13,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// restoredAfter restores a backup of a world over the same world after some commands, and returns what it said that it would keep.
+// restoredAfter applies before to world, takes a backup, applies since and restores the backup. It returns the result
+// and the list of preserved safeguards.
 func restoredAfter(t *testing.T, before, since []command.Command) (*View, []string) {
 	t.Helper()
 	db := world(t)
@@ -29,7 +30,8 @@ func restoredAfter(t *testing.T, before, since []command.Command) (*View, []stri
 	return mustMerge(backup, current, 5000), kept
 }
 
-// TestRestoreKeepsTheStricter: a restore is no way round a safeguard, whichever of the two states has it, and says what it keeps.
+// TestRestoreKeepsTheStricter checks that a restore keeps the stricter of the backed-up and current safeguards, and
+// reports what it preserves.
 func TestRestoreKeepsTheStricter(t *testing.T) {
 	grants := func(encrypt, decrypt bool) command.Command {
 		return command.ChangeApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Before: []directory.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true}}, Grants: []directory.Grant{{Context: statetest.Orchard, Encrypt: encrypt, Decrypt: decrypt}}}
@@ -102,14 +104,14 @@ func TestRestoreKeepsTheLegacySchedule(t *testing.T) {
 	}
 }
 
-// TestRestoreKeepsNothingByItself: over the state that the backup was made of, a restore has nothing to keep.
+// TestRestoreKeepsNothingByItself checks that restoring over an unchanged state reports no preserved safeguards.
 func TestRestoreKeepsNothingByItself(t *testing.T) {
 	if _, kept := restoredAfter(t, nil, nil); len(kept) != 0 {
 		t.Errorf("%q", kept)
 	}
 }
 
-// TestRestoreLocksNobodyOut: when no owner of the backup may be one now, those of today stay.
+// TestRestoreLocksNobodyOut checks that the current owners are kept if no owner in the backup is still eligible.
 func TestRestoreLocksNobodyOut(t *testing.T) {
 	var owners []int
 	for n := 1; n <= 5; n++ {
@@ -127,7 +129,8 @@ func TestRestoreLocksNobodyOut(t *testing.T) {
 	}
 }
 
-// TestRestoreOfWhatARestoreDropped brings records back as they were: nobody has deleted them.
+// TestRestoreOfWhatARestoreDropped checks that records dropped by an earlier restore are not treated as deleted and can
+// be restored unchanged.
 func TestRestoreOfWhatARestoreDropped(t *testing.T) {
 	db := world(t)
 	newcomer := statetest.User("ten-a", 30, directory.Admin)

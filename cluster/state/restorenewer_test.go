@@ -12,13 +12,13 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// backupOf returns the state of a database as a restore reads it.
+// backupOf returns the current state of db as a Backup.
 func backupOf(db *memdb.MemDB) *Backup {
 	v := NewView(db, 50)
 	return &Backup{Cluster: v.Cluster().ID, Index: 50, view: v}
 }
 
-// restoreOver replaces a state by what a restore makes of it.
+// restoreOver returns a new database with the result of restoring b over db.
 func restoreOver(db *memdb.MemDB, b *Backup, at int64) *memdb.MemDB {
 	after := mustMerge(b, NewView(db, 60), at)
 	next := New()
@@ -32,7 +32,7 @@ func restoreOver(db *memdb.MemDB, b *Backup, at int64) *memdb.MemDB {
 	return next
 }
 
-// canDecrypt says whether a state has what a key version's key is made of, in its context, and lets it process.
+// canDecrypt reports whether v has the key version's context and key material, and allows decryption with it.
 func canDecrypt(v *View, want *keys.Version) bool {
 	got := v.Tenant(want.Tenant).Version(want.ID)
 	if got == nil || !got.Allows(keys.Process, false) || v.Tenant(want.Tenant).Context(want.Context) == nil {
@@ -43,8 +43,8 @@ func canDecrypt(v *View, want *keys.Version) bool {
 	return string(encodedRecord(&same)) == string(encodedRecord(want))
 }
 
-// TestInvariant06MistakenRestoreIsUndone: whatever key a state has had, before a mistaken restore, between it and its undoing, or after,
-// opens what it encrypted, and the state fits together and goes on rotating.
+// TestInvariant06MistakenRestoreIsUndone undoes a mistaken restore. Every key created before, between or after the two
+// restores must still decrypt, and the state must stay consistent and allow rotation.
 func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 	db := world(t)
 	var all []*keys.Version
@@ -70,7 +70,7 @@ func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 	since(db, rotation(3, 9001), press(2, 9002), statetest.NewContext("ten-a", "newer", statetest.KeyID("newer", 1)),
 		statetest.NewKey("ten-a", "newer", "newer-key", statetest.KeyID("newer", 2)),
 		statetest.NewTenant("ten-late"), statetest.NewContext("ten-late", "late", statetest.KeyID("late", 1)))
-	first := backupOf(db) // as a restore makes it
+	first := backupOf(db) // the backup that a restore takes first
 
 	check := func(db *memdb.MemDB, what string) {
 		t.Helper()
@@ -96,7 +96,8 @@ func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 	check(db, "later")
 }
 
-// TestRestoreNamesWhatItChanges: an operator reads which keys stay, what they were used for, and what goes.
+// TestRestoreNamesWhatItChanges checks that the operator is told which keys are kept, how much they were used, and what
+// is lost.
 func TestRestoreNamesWhatItChanges(t *testing.T) {
 	db := world(t)
 	backup := backupOf(db)
@@ -118,7 +119,7 @@ func TestRestoreNamesWhatItChanges(t *testing.T) {
 	}
 }
 
-// TestRestoreKeepsGrantsOfNewerContexts: who could read a context that is newer than the backup still can.
+// TestRestoreKeepsGrantsOfNewerContexts checks that a restore keeps the grants on contexts created after the backup.
 func TestRestoreKeepsGrantsOfNewerContexts(t *testing.T) {
 	app := func(v *View) *directory.Application { return v.Application(statetest.AppID("ten-a")) }
 	db := world(t)
@@ -133,7 +134,8 @@ func TestRestoreKeepsGrantsOfNewerContexts(t *testing.T) {
 	}
 }
 
-// TestRestoreOverAnotherCluster keeps its tenants and its imported keys beside those of the backup, under names and numbers that are free.
+// TestRestoreOverAnotherCluster checks that a restore keeps the target cluster's tenants and imported keys alongside
+// those of the backup, under unused names and numbers.
 func TestRestoreOverAnotherCluster(t *testing.T) {
 	backup := backupOf(world(t))
 	db := New()
@@ -169,8 +171,8 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 	}
 }
 
-// TestRestoreEndsTokensOfNewerTenants: access that was revoked stays so in a tenant that the backup lacks, although the restore empties the
-// records of it.
+// TestRestoreEndsTokensOfNewerTenants checks that revoked access stays revoked in a tenant that is not in the backup,
+// although the restore clears the revocation records.
 func TestRestoreEndsTokensOfNewerTenants(t *testing.T) {
 	db := world(t)
 	backup := backupOf(db)

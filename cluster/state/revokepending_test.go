@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// permissionsByTable says, of each table, which of the rights in leftovers its records are or lead to, or why they are none. A new table needs a
-// line here, and its rights one in leftovers: somebody has to decide what ends them.
+// permissionsByTable maps each table to the entries of residualPermissions that its records represent, or explains why
+// there are none. Every new table needs an entry, which forces a decision on how its permissions are revoked.
 var permissionsByTable = map[string]string{
 	tableSessions:     "session",
 	tableDevices:      "sign-in of a program",
@@ -35,7 +35,8 @@ var permissionsByTable = map[string]string{
 	tableMembers:    "none of a person's: an operator removes it",
 }
 
-// revokedUser is the person whose rights end: user 2 of ten-a, an owner and operator. She has left everything open that can be.
+// revokedUser is the user whose access is revoked: user 2 of ten-a, an owner and operator with every possible kind of
+// pending grant.
 var revokedUser = statetest.UserID("ten-a", 2)
 
 const (
@@ -44,7 +45,7 @@ const (
 	herDevice         = "HERS-CODE"
 )
 
-// finalizedWorld is a world whose cluster is finalised at the newest version.
+// finalizedWorld returns world at the latest cluster protocol version.
 func finalizedWorld(t testing.TB) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
@@ -67,7 +68,7 @@ func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 	invite := func(tenant, id string, hash byte) command.Command {
 		return statetest.Changed(statetest.NewInvitation(tenant, id, statetest.CodeHash(1, hash), 60, statetest.ExpiryTime), func(c *command.CreateInvitation) { c.Invitation.CreatedBy = revokedUser })
 	}
-	edit(db, func(txn *memdb.Txn) { // another node, and a tenant without an owner, which an operator may invite one to
+	edit(db, func(txn *memdb.Txn) { // add a node, and leave ten-b ownerless so that an operator may invite an owner
 		other := statetest.NewMember("node-other").Member
 		put(txn, tableMembers, &other)
 		for _, u := range all[directory.User](txn, tableUsers, indexName+"_prefix", "ten-b") {
@@ -97,14 +98,15 @@ func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 	return db
 }
 
-// currentVersionJoin is NewJoin of a node whose program knows what the cluster writes.
+// currentVersionJoin is statetest.NewJoin for a node that supports the latest protocol version.
 func currentVersionJoin(n int, at int64) command.RequestJoin {
 	c := statetest.NewJoin(n, at, statetest.ExpiryTime)
 	c.Join.CommandVersion = command.LatestVersion()
 	return c
 }
 
-// residualPermissions are the rights of a person, and what was made out of them: each tells whether it would still give something.
+// residualPermissions lists the user's credentials and the grants derived from them. Each function reports whether its
+// item is still usable.
 var residualPermissions = map[string]func(db *memdb.MemDB) bool{
 	"password": func(db *memdb.MemDB) bool {
 		u := tenantA(db).User(revokedUser)
@@ -145,7 +147,8 @@ var residualPermissions = map[string]func(db *memdb.MemDB) bool{
 	},
 }
 
-// wouldSucceed reports whether a command would succeed, and end in a state of an approval if one is named. It changes nothing.
+// wouldSucceed reports whether c would succeed and, if state is given, result in that approval state. It does not
+// modify db.
 func wouldSucceed(db *memdb.MemDB, c command.Command, state ...directory.ApprovalState) bool {
 	txn := db.Txn(true)
 	defer txn.Abort()
@@ -153,7 +156,7 @@ func wouldSucceed(db *memdb.MemDB, c command.Command, state ...directory.Approva
 	return out.Refused == 0 && (len(state) == 0 || out.Approval == state[0])
 }
 
-// sessionCanWrite reports whether a session could change something.
+// sessionCanWrite reports whether the session could still authorize a write.
 func sessionCanWrite(db *memdb.MemDB, session [32]byte) bool {
 	u := tenantA(db).User(revokedUser)
 	return u != nil && wouldSucceed(db, command.Guarded{
@@ -161,8 +164,8 @@ func sessionCanWrite(db *memdb.MemDB, session [32]byte) bool {
 	})
 }
 
-// TestInvariant04NothingIsLeftBehind: with each act that takes a person's rights away, everything ends that was made out of them but
-// what the act is not about.
+// TestInvariant04NothingIsLeftBehind checks that each way of revoking a user's access also revokes everything derived
+// from that access, except for items outside its scope.
 func TestInvariant04NothingIsLeftBehind(t *testing.T) {
 	for _, table := range tables {
 		if permissionsByTable[table.name] == "" {

@@ -8,7 +8,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestRevokesPermissions: every command that takes a right away waits for the other nodes, and nothing else does.
+// TestRevokesPermissions checks that exactly the commands that revoke access are classified as having to wait for the
+// other nodes.
 func TestRevokesPermissions(t *testing.T) {
 	for _, c := range oneOfEachType() {
 		if RevokesPermissions(c) && !ChangesPermissions(c) {

@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// TestScanSpans: a part of a list is what lies behind a place in its order, whether a record is there or not, and never another
-// tenant's.
+// TestScanSpans checks that a scan resumes after a given position, whether or not a record exists there, and never
+// returns another tenant's records.
 func TestScanSpans(t *testing.T) {
 	db := New()
 	txn := db.Txn(true)
@@ -56,7 +56,8 @@ func namesIn(users iter.Seq[*directory.User]) []string {
 	return list
 }
 
-// TestScanVersions: the versions of a key stand newest first, by number and not by its digits, apart from those of other keys.
+// TestScanVersions checks that a key's versions are listed newest first, in numeric rather than lexical order, without
+// those of other keys.
 func TestScanVersions(t *testing.T) {
 	db := New()
 	txn := db.Txn(true)

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// accept shows the code of the n-th tenant's invitation at a time.
+// accept returns a command that accepts the invitation of tenant n at the given time.
 func accept(n byte, at int64, changes ...func(*directory.User)) command.AcceptInvitation {
 	c := command.AcceptInvitation{Hash: statetest.CodeHash(n, 3), At: at, User: directory.User{ID: "usr-new", Name: "newcomer", CreatedAt: at}}
 	for _, change := range changes {
@@ -59,7 +59,8 @@ func TestInvitationsRefuse(t *testing.T) {
 	})
 }
 
-// TestInvitationDecides: tenant, roles and status come from the invitation, whatever the record says, and it serves once.
+// TestInvitationDecides checks that the new user's tenant, roles and status come from the invitation rather than the
+// command, and that the invitation is single-use.
 func TestInvitationDecides(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, accept(1, statetest.ExpiryTime-1, func(u *directory.User) {
@@ -76,13 +77,13 @@ func TestInvitationDecides(t *testing.T) {
 	if len(tenantA(db).Invitations()) != 0 || NewView(db, 0).Invitation(statetest.CodeHash(1, 3)) != nil || NewView(db, 0).Invitation(statetest.CodeHash(2, 3)) == nil {
 		t.Fatal("the invitation stays, or another went")
 	}
-	// One of the appliance has no maker who could go.
+	// An invitation issued by the appliance has no creator to check.
 	mustApply(t, db, statetest.Changed(statetest.NewInvitation("ten-a", "invitation_2", statetest.CodeHash(9, 3), 10, statetest.ExpiryTime), func(c *command.CreateInvitation) {
 		c.Invitation.CreatedBy = ""
 	}), accept(9, 20, func(u *directory.User) { u.ID, u.Name = "usr-next", "next" }))
 }
 
-// TestInvitationOfNoTenant: no command leaves one; the rule does not rely on it.
+// TestInvitationOfNoTenant checks that an orphaned invitation is rejected, although no command produces one.
 func TestInvitationOfNoTenant(t *testing.T) {
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
@@ -93,7 +94,7 @@ func TestInvitationOfNoTenant(t *testing.T) {
 	}
 }
 
-// TestInvitationsAreBounded: what expired makes room, what another tenant has takes none.
+// TestInvitationsAreBounded checks the invitation limit. Expired invitations and those of other tenants do not count.
 func TestInvitationsAreBounded(t *testing.T) {
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
@@ -109,7 +110,7 @@ func TestInvitationsAreBounded(t *testing.T) {
 	if out[0].Refused != fault.Conflict || !strings.Contains(out[0].Detail, "too many") || out[1].Refused != 0 || out[2].Refused != 0 {
 		t.Fatalf("%+v", out)
 	}
-	// Those that ended at 20 are gone, those that end at 21 are not.
+	// Invitations that expired at 20 were pruned; those that expire at 21 remain.
 	if n := len(tenantA(db).Invitations()); n != 1+maxInvitations/2+1 {
 		t.Fatalf("%d invitations", n)
 	}
@@ -169,7 +170,8 @@ func TestDevicesRefuse(t *testing.T) {
 	})
 }
 
-// TestDeviceBecomesASession of the user who approved it, whatever the record says.
+// TestDeviceBecomesASession checks that a device login creates a session for the approving user, regardless of the user
+// in the command.
 func TestDeviceBecomesASession(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, statetest.NewDevice("CODE-NEW", statetest.CodeHash(9, 4), 10, statetest.ExpiryTime))
@@ -197,7 +199,8 @@ func TestDeviceBecomesASession(t *testing.T) {
 	}
 }
 
-// TestDeviceOfNobody: no command leaves one whose user is gone; the rule does not rely on it.
+// TestDeviceOfNobody checks that a device login of a missing or disabled user is rejected, although no command produces
+// one.
 func TestDeviceOfNobody(t *testing.T) {
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
@@ -214,7 +217,7 @@ func TestDeviceOfNobody(t *testing.T) {
 }
 
 func TestDevicesAreBounded(t *testing.T) {
-	db := world(t) // two wait
+	db := world(t) // has two device logins
 	edit(db, func(txn *memdb.Txn) {
 		for i := 2; i < maxDevices; i++ {
 			c := statetest.NewDevice(fmt.Sprintf("W-%06d", i), [32]byte(fmt.Appendf(nil, "%032d", i)), 10, 20+int64(i%2))

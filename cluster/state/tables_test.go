@@ -2,7 +2,7 @@ package state
 
 import "testing"
 
-// FuzzItems reads plain records, behind the seal, so that the parser is reached.
+// FuzzItems fuzzes plaintext records, bypassing decryption so that inputs reach the parser.
 func FuzzItems(f *testing.F) {
 	seeds := 0
 	err := NewView(world(f), 0).EncodeItems(func(encoded []byte) error {

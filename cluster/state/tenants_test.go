@@ -88,8 +88,8 @@ func TestSettingsChange(t *testing.T) {
 	}
 }
 
-// TestDeleteTenantLeavesNothing: of a tenant that had everything no table holds an id or a name afterwards, and what belongs to
-// another tenant is as it was.
+// TestDeleteTenantLeavesNothing checks that deleting a fully populated tenant removes its IDs and names from all tables
+// and leaves other tenants unchanged.
 func TestDeleteTenantLeavesNothing(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, deletion(10, 5))
@@ -125,17 +125,17 @@ func TestDeleteTenantLeavesNothing(t *testing.T) {
 			t.Errorf("records of others in %s have changed", table.name)
 		}
 	}
-	// The number of the master key stays taken, and belongs to nobody.
+	// The master key number stays reserved but has no owner.
 	v := NewView(db, 0)
 	if v.LegacyMasters() != 2 || v.Tenant("").LegacyMaster(1) != nil || len(v.Tenant("").LegacyMasters()) != 0 {
 		t.Error("the number of a master key is free again, or somebody's")
 	}
-	// The same names and ids serve again.
+	// The names and IDs can be reused.
 	again := statetest.FullTenant("ten-a", 3)
 	mustApply(t, db, again...)
 }
 
-// TestUsageOfDeletedVersionsIsDropped also for the versions of key objects.
+// TestUsageOfDeletedVersionsIsDropped checks that deleting a tenant also deletes the usage records of its named keys.
 func TestUsageOfDeletedVersionsIsDropped(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, command.MergeUsage{Usage: []keys.Usage{{Key: statetest.OrchardKey(1, 3), Tenant: "ten-a", Processed: 1}}},
@@ -145,7 +145,7 @@ func TestUsageOfDeletedVersionsIsDropped(t *testing.T) {
 	}
 }
 
-// TestActionsNeedApproval: what a tenant's settings want, no command goes around.
+// TestActionsNeedApproval checks that no command bypasses the approvals that a tenant's settings require.
 func TestActionsNeedApproval(t *testing.T) {
 	wanted := statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 1), statetest.Rule(directory.ActionDeleteTenant, 1), statetest.Rule(directory.ActionChangeSettings, 1))
 	for name, c := range map[string]struct{ act, cancel command.Command }{
@@ -168,13 +168,13 @@ func TestActionsNeedApproval(t *testing.T) {
 			if c.cancel == nil {
 				return
 			}
-			// To take an act back needs none: it is refused because there is nothing to take back.
+			// Cancellation needs no approval. It fails only because there is nothing to cancel.
 			if out := applyAll(t, db, c.cancel)[0]; out.Refused != fault.Conflict {
 				t.Fatalf("%+v", out)
 			}
 		})
 	}
-	// Another tenant's settings do not count.
+	// Another tenant's settings do not apply.
 	db := world(t)
 	mustApply(t, db, wanted, command.ScheduleTenantDeletion{Tenant: "ten-b", At: 1})
 }

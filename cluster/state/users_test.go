@@ -80,8 +80,8 @@ func TestUsersRefuse(t *testing.T) {
 	})
 }
 
-// TestOwnersRace: of two owners who each take the other's role away, the second is refused, however his right was checked
-// before. One of them stays.
+// TestOwnersRace has two owners remove each other concurrently. The second command must be rejected although it was
+// authorized earlier, so that one owner remains.
 func TestOwnersRace(t *testing.T) {
 	for name, each := range map[string]func(n int) command.Command{
 		"roles":  func(n int) command.Command { return rolesOf(n, directory.Viewer) },
@@ -92,13 +92,13 @@ func TestOwnersRace(t *testing.T) {
 			bySecond := func(c command.Command) command.Guarded {
 				return statetest.ByOwner(c, func(g *command.Guarded) { g.User, g.Session = statetest.UserID("ten-a", 2), statetest.CodeHash(1, 5) })
 			}
-			// The one whose right went is refused for that.
+			// The second owner is rejected because their access was revoked.
 			db := world(t)
 			mustApply(t, db, statetest.ByOwner(each(2)))
 			if out := applyAll(t, db, bySecond(each(1)))[0]; out.Refused != fault.Unauthenticated {
 				t.Fatalf("%+v", out)
 			}
-			// Who gives up his own place is refused as the last.
+			// If each owner steps down instead, the second is rejected as the last owner.
 			db = world(t)
 			mustApply(t, db, statetest.ByOwner(each(1)))
 			if out := applyAll(t, db, bySecond(each(2)))[0]; out.Refused != fault.Conflict || out.Detail != lastOwner.Detail {
@@ -118,12 +118,12 @@ func TestUserRolesAndStatus(t *testing.T) {
 	if !reflect.DeepEqual(get(3), want) {
 		t.Fatalf("%+v", get(3))
 	}
-	// With a third owner the others may go, one after the other, and one who stays an owner may change.
+	// With a third owner, the others can be removed one by one, and the remaining owner's roles can change.
 	mustApply(t, db, statusOf(1, directory.Disabled), rolesOf(2, directory.Viewer), rolesOf(3, directory.Owner))
 	if u := get(1); u.Status != directory.Disabled || u.Revision != 1 {
 		t.Fatalf("%+v", u)
 	}
-	// A disabled owner is none: he may lose the role, and go.
+	// A disabled owner does not count as an owner, and can be demoted and deleted.
 	mustApply(t, db, rolesOf(1, directory.Viewer), statusOf(1, directory.Enabled), deletionOf(1))
 	if tenantA(db).User(statetest.UserID("ten-a", 1)) != nil || tenantA(db).UserNamed(first.Name) == nil {
 		t.Fatal("the wrong user is gone")
@@ -134,7 +134,8 @@ func TestUserRolesAndStatus(t *testing.T) {
 	}
 }
 
-// TestOwnersThatDoNotCount: in a tenant without an enabled owner anybody may go, and the last one may be enabled as he is.
+// TestOwnersThatDoNotCount checks that, in a tenant without an enabled owner, any user can be removed and a disabled
+// owner can be enabled.
 func TestOwnersThatDoNotCount(t *testing.T) {
 	db := world(t)
 	sleeping := statetest.NewUser("ten-z", "usr-owner")
@@ -152,13 +153,14 @@ func TestOwnersThatDoNotCount(t *testing.T) {
 	}
 }
 
-// TestSessionsAreRevoked: what ends a user's sessions also ends what he approved that would become one, and nobody else's.
+// TestSessionsAreRevoked checks that revoking a user's sessions also revokes the device logins that the user approved,
+// and does not affect other users.
 func TestSessionsAreRevoked(t *testing.T) {
 	own := statetest.UserID("ten-a", 1)
 	for name, c := range map[string]struct {
 		command command.Command
-		keeps   bool // his second session
-		enabled bool // he can redeem at all
+		keeps   bool // the user's second session survives
+		enabled bool // the user can still redeem a device login
 	}{
 		"disabled":           {statusOf(1, directory.Disabled), false, false},
 		"deleted":            {deletionOf(1), false, false},
@@ -216,7 +218,8 @@ func TestTouchSession(t *testing.T) {
 	}
 }
 
-// TestSessionOfAUserWithoutTenant: no command leaves one; the rule does not rely on it.
+// TestSessionOfAUserWithoutTenant checks that an orphaned user gets no session, although no command produces such a
+// user.
 func TestSessionOfAUserWithoutTenant(t *testing.T) {
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// world is the state that statetest.World makes.
+// world returns the state produced by statetest.World.
 func world(t testing.TB) *memdb.MemDB {
 	t.Helper()
 	db := New()
@@ -27,13 +27,13 @@ func applyAll(t testing.TB, db *memdb.MemDB, commands ...command.Command) []comm
 	return statetest.Apply(t, db, Apply, commands...)
 }
 
-// mustApply applies commands that must not be refused.
+// mustApply applies commands and fails the test if any is rejected.
 func mustApply(t testing.TB, db *memdb.MemDB, commands ...command.Command) {
 	t.Helper()
 	statetest.MustApply(t, db, Apply, commands...)
 }
 
-// edit replaces records behind the rules.
+// edit modifies records directly, bypassing command validation.
 func edit(db *memdb.MemDB, change func(txn *memdb.Txn)) {
 	txn := db.Txn(true)
 	change(txn)
@@ -42,15 +42,16 @@ func edit(db *memdb.MemDB, change func(txn *memdb.Txn)) {
 
 func tenantA(db *memdb.MemDB) *TenantView { return NewView(db, 0).Tenant("ten-a") }
 
-// rejectionCase is a command that must be refused, after others that must not be.
+// rejectionCase is a command that must be rejected after the commands in after have succeeded.
 type rejectionCase struct {
 	command command.Command
 	want    fault.Kind
-	text    string // part of the detail, which tells the rules of one kind apart
+	text    string // substring of the detail that identifies the check
 	after   []command.Command
 }
 
-// assertRejections applies each command to a world of its own. A refusal leaves the state as it was, and names nothing of the command.
+// assertRejections applies each case to a fresh world. A rejection must leave the state unchanged and must not echo
+// values from the command.
 func assertRejections(t *testing.T, cases map[string]rejectionCase) {
 	t.Helper()
 	for name, c := range cases {
@@ -74,7 +75,7 @@ func assertRejections(t *testing.T, cases map[string]rejectionCase) {
 	}
 }
 
-// texts are all strings in a value, but not those of types such as roles.
+// texts returns all plain strings in v, excluding named string types such as roles.
 func texts(v reflect.Value) []string {
 	var found []string
 	switch v.Kind() {

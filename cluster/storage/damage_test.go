@@ -16,14 +16,14 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// logFixture is a directory with a log, and what is in its entries.
+// logFixture is a log directory and the expected contents of its entries.
 type logFixture struct {
 	cfg    Config
 	first  uint64
 	last   uint64
 	values map[uint64][]byte // the stored bytes of each entry
 	logs   map[uint64]raft.Log
-	data   []byte // of raft.db
+	data   []byte // contents of raft.db
 }
 
 func writeLog(t *testing.T) logFixture {
@@ -59,8 +59,8 @@ func writeLog(t *testing.T) logFixture {
 	return w
 }
 
-// openCopy is what Open finds in a copy of the directory whose raft.db is data: everything that is verified before Raft runs. The files
-// of scratch are reused.
+// openCopy opens a copy of the directory in scratch with data as its raft.db, and returns the error from the checks
+// that Open runs before Raft starts.
 func (w logFixture) openCopy(t *testing.T, scratch string, data []byte) error {
 	t.Helper()
 	if err := errors.Join(os.WriteFile(filepath.Join(scratch, databaseFile), data, 0o600),
@@ -74,7 +74,7 @@ func (w logFixture) openCopy(t *testing.T, scratch string, data []byte) error {
 		return err
 	}
 	defer mustClose(t, s)
-	// Nothing was noticed: then nothing may be missing or different.
+	// No corruption was detected, so every entry must be intact.
 	for i := w.first; i <= w.last; i++ {
 		var l raft.Log
 		if err := s.logs.GetLog(i, &l); err != nil {
@@ -90,8 +90,8 @@ func (w logFixture) openCopy(t *testing.T, scratch string, data []byte) error {
 	return nil
 }
 
-// TestInvariant02FlippedByteInEntry flips one bit in every byte of some entries, wherever it is: type, index, term, time, sealed data
-// and authentication code. Each is detected and named.
+// TestInvariant02FlippedByteInEntry flips a bit in every byte of several entries, covering the type, index, term, time,
+// ciphertext and MAC. Each flip must be detected, and the error must name the entry.
 func TestInvariant02FlippedByteInEntry(t *testing.T) {
 	testenv.Slow(t)
 	w := writeLog(t)
@@ -105,7 +105,7 @@ func TestInvariant02FlippedByteInEntry(t *testing.T) {
 		flips := 0
 		for i := range value {
 			data := bytes.Clone(w.data)
-			// The same bytes may stand in free pages too: change all.
+			// Free pages may hold copies of the entry, so corrupt every occurrence.
 			for at := 0; ; {
 				next := bytes.Index(data[at:], value)
 				if next < 0 {
@@ -117,7 +117,8 @@ func TestInvariant02FlippedByteInEntry(t *testing.T) {
 				flips++
 			}
 			err := w.openCopy(t, scratch, data)
-			// An entry of type 0 whose field Type is named otherwise is the same entry: opened compares.
+			// Corrupting the field name "Type" is harmless if the type is 0. openCopy verifies that the entry is
+			// unchanged.
 			if name := bytes.Index(value, []byte("Type")); err == nil && i >= name && i < name+4 && w.logs[index].Type == 0 {
 				continue
 			}
@@ -132,10 +133,9 @@ func TestInvariant02FlippedByteInEntry(t *testing.T) {
 	}
 }
 
-// TestInvariant02FlippedBitInPages flips bits in every structural part of the database: both meta pages, the header of
-// every page, the elements and keys of the trees. Each flip is detected or harmless (a free page, room at the end): opened
-// fails the test when an entry is lost. Neither bbolt nor Raft may panic, and a damaged meta page may not bring the state
-// before the last transaction back.
+// TestInvariant02FlippedBitInPages flips bits in every structural part of the database: both meta pages, all page
+// headers, and the tree elements and keys. Each flip must be detected or harmless; openCopy fails the test if an entry
+// is lost. Neither bbolt nor Raft may panic, and a corrupt meta page must not roll back the last transaction.
 func TestInvariant02FlippedBitInPages(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -176,9 +176,9 @@ func TestInvariant02FlippedBitInPages(t *testing.T) {
 		for at := range 16 + elements + 64 {
 			for bit := range 8 {
 				if at >= 16 && bit != at%8 && bit != (at+3)%8 {
-					continue // all bits of a page's header, two of each other byte
+					continue // flip every bit of the header, but only two bits of other bytes
 				}
-				// A longer last value gains zero bytes from the room at the end, which the decoder of entries skips.
+				// A longer last value only gains zero bytes from the page's free space, which the entry decoder ignores.
 				lastLength := at >= 16+elements-4
 				if err := flip(id*pageSize+at, bit); err == nil && at < 16+elements && !lastLength {
 					t.Fatalf("byte %d of page %d, bit %d was not noticed", at, id, bit)
@@ -236,7 +236,7 @@ func FuzzPages(f *testing.F) {
 	})
 }
 
-// TestIndexBecameZero: to Raft an entry with index 0 first means that the log is empty.
+// TestIndexBecameZero covers a first entry with index 0, which Raft would take for an empty log.
 func TestIndexBecameZero(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
@@ -255,7 +255,8 @@ func TestIndexBecameZero(t *testing.T) {
 	}
 }
 
-// TestLogRolledBack puts back an older database, as a restored file or a meta page of the transaction before would.
+// TestLogRolledBack replaces the database with an older copy, as a file restore or a fallback to the previous meta page
+// would.
 func TestLogRolledBack(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)

@@ -54,7 +54,7 @@ func openFails(t testing.TB, cfg Config) error {
 	return err
 }
 
-// write stores entries of several types and lengths behind the last one.
+// write appends n entries of varying types and lengths.
 func write(t testing.TB, s *Store, n int) {
 	t.Helper()
 	last, err := s.Logs().LastIndex()
@@ -79,7 +79,7 @@ func write(t testing.TB, s *Store, n int) {
 	}
 }
 
-// records are those of a state that the tests make: each is one byte that says its number.
+// records returns n one-byte test records, each containing its own number.
 func records(n int) Records {
 	return func(yield func([]byte) error) error {
 		for i := range n {
@@ -91,10 +91,10 @@ func records(n int) Records {
 	}
 }
 
-// countBytes is the other end of records.
+// countBytes counts the one-byte records produced by records.
 func countBytes(b []byte) (uint64, error) { return uint64(len(b)), nil }
 
-// snapshot writes a snapshot of some records after the last entry, and drops the log up to there but for one entry.
+// snapshot writes a snapshot of n records at the last index and compacts the log down to one entry.
 func snapshot(t testing.TB, s *Store, n int) (id string) {
 	t.Helper()
 	last, err := s.Logs().LastIndex()

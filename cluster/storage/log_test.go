@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// largestDrop keeps how many entries went at once.
+// largestDrop records the size of the largest DeleteRange call.
 type largestDrop struct {
 	raft.LogStore
 
@@ -18,7 +18,8 @@ func (l *largestDrop) DeleteRange(lowest, highest uint64) error {
 	return l.LogStore.DeleteRange(lowest, highest)
 }
 
-// TestOldEntriesAreDeletedInBatches: a write waits for as many as go at once, and after long trouble with snapshots there may be a million.
+// TestOldEntriesAreDeletedInBatches checks that compaction deletes in bounded batches. Each batch blocks writes, and
+// repeated snapshot failures can leave a million entries.
 func TestOldEntriesAreDeletedInBatches(t *testing.T) {
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	defer mustClose(t, s)
@@ -32,7 +33,7 @@ func TestOldEntriesAreDeletedInBatches(t *testing.T) {
 	}
 	counted := &largestDrop{LogStore: s.logs.store}
 	s.logs.store = counted
-	for _, highest := range []uint64{1, deleteBatchSize + 1, last - 1} { // one, exactly a part, and the rest
+	for _, highest := range []uint64{1, deleteBatchSize + 1, last - 1} { // one entry, exactly one batch, the rest
 		first, err := s.Logs().FirstIndex()
 		if err != nil {
 			t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// withOuterKeys adds the keys of two later master keys.
+// withOuterKeys adds outer keys for master key generations 2 and 3.
 func withOuterKeys(t testing.TB, k *Keys) *Keys {
 	t.Helper()
 	for generation := uint32(2); generation <= 3; generation++ {
@@ -22,7 +22,7 @@ func withOuterKeys(t testing.TB, k *Keys) *Keys {
 	return k
 }
 
-// What is read without its cover is what was written, of every length around that of a frame, and so is its length.
+// Content and length must survive a round trip through the outer encryption layer for all sizes near a frame boundary.
 func TestOuterLayerOfEveryLength(t *testing.T) {
 	k := withOuterKeys(t, testKeys(t, "cls"))
 	if err := k.UseOuterKey(2); err != nil {
@@ -35,7 +35,7 @@ func TestOuterLayerOfEveryLength(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for rest := content; len(rest) > 0; { // in parts that fit no frame
+		for rest := content; len(rest) > 0; { // write in chunks that do not align with frames
 			part := min(len(rest), 10_007)
 			if _, err := w.Write(rest[:part]); err != nil {
 				t.Fatal(err)
@@ -56,7 +56,8 @@ func TestOuterLayerOfEveryLength(t *testing.T) {
 	}
 }
 
-// A directory goes on under the newest master key that it was written under, and names the one that is missing.
+// A directory stays encrypted under the newest master key that was used for it. If that key is missing, the error must
+// name it.
 func TestOuterLayerOfADirectory(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	withOuterKeys(t, cfg.Keys)

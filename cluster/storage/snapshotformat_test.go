@@ -43,7 +43,7 @@ func snapshotOf200Records(t testing.TB, k *Keys) []byte {
 	return b.Bytes()
 }
 
-// split cuts a snapshot into its head and its frames.
+// split splits a snapshot into its header and frames.
 func split(t testing.TB, stream []byte) (head []byte, frames [][]byte) {
 	t.Helper()
 	head, rest := stream[:len(snapshotMagic)+seal.StreamIDBytes], stream[len(snapshotMagic)+seal.StreamIDBytes:]
@@ -109,7 +109,7 @@ func TestSnapshotRefuses(t *testing.T) {
 	}
 }
 
-// TestSnapshotContentRefuses seals streams whose content no program writes.
+// TestSnapshotContentRefuses checks that correctly encrypted streams with invalid content are rejected.
 func TestSnapshotContentRefuses(t *testing.T) {
 	k := testKeys(t, "cls")
 	marshal := func(v any) []byte {
@@ -240,7 +240,7 @@ func TestInvariant02FlippedByteInSnapshot(t *testing.T) {
 					}
 					continue
 				}
-				// White space and the field Peers, which this version does not use, may change: nothing else.
+				// Only changes to whitespace and to the unused Peers field may go undetected.
 				got.Peers = want.Peers
 				if !reflect.DeepEqual(got, want) {
 					t.Fatalf("byte %d (%q) was not noticed", i, whole[max(0, i-10):i+1])
@@ -251,7 +251,8 @@ func TestInvariant02FlippedByteInSnapshot(t *testing.T) {
 	})
 }
 
-// TestSnapshotOfALeaderIsChecked: what a leader sends becomes a snapshot only when it is whole and of this cluster and place.
+// TestSnapshotOfALeaderIsChecked checks that a snapshot from the leader is stored only if it is complete and matches
+// this cluster and log position.
 func TestSnapshotOfALeaderIsChecked(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)

@@ -21,8 +21,8 @@ func openStable(t *testing.T, path string, closed <-chan struct{}) (*stableStore
 	return &stableStore{store: bolt, keys: testKeys(t, "cls"), closed: closed, retry: time.Millisecond}, bolt
 }
 
-// TestVoteIsOneWrite stops between the two writes that Raft makes for a vote: what is on disk then is the vote
-// before, term and candidate, and not the new term with the old candidate.
+// TestVoteIsOneWrite simulates a crash between the two writes with which Raft records a vote. The disk must still hold
+// the previous vote, not the new term with the old candidate.
 func TestVoteIsOneWrite(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stable.db")
 	vote := func(s *stableStore) (uint64, string) {
@@ -43,7 +43,7 @@ func TestVoteIsOneWrite(t *testing.T) {
 	if term, candidate := vote(s); term != 4 || candidate != "node-a" {
 		t.Fatalf("%d, %s", term, candidate)
 	}
-	if err := errors.Join(s.SetUint64([]byte("LastVoteTerm"), 5), bolt.Close()); err != nil { // and here the process ends
+	if err := errors.Join(s.SetUint64([]byte("LastVoteTerm"), 5), bolt.Close()); err != nil { // simulated crash
 		t.Fatal(err)
 	}
 	s, bolt = openStable(t, path, nil)
@@ -77,7 +77,7 @@ func TestStableStoreRefusesWhatItDidNotWrite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := bolt.Set(keyVote, stored); err != nil { // a whole value in another place
+	if err := bolt.Set(keyVote, stored); err != nil { // a valid value under the wrong key
 		t.Fatal(err)
 	}
 	if _, err := s.GetUint64(keyVoteTerm); !errors.Is(err, ErrDamaged) {
@@ -95,7 +95,7 @@ func TestStableStoreRefusesWhatItDidNotWrite(t *testing.T) {
 	}
 }
 
-// failingStable fails its writes while it is told to.
+// failingStable is a stable store whose writes fail whenever fail returns an error.
 type failingStable struct {
 	raft.StableStore
 	fail func() error
@@ -108,7 +108,7 @@ func (f *failingStable) Set(key, value []byte) error {
 	return f.StableStore.Set(key, value)
 }
 
-// TestStableWriteIsRetried: Raft would end the process on the first error.
+// TestStableWriteIsRetried checks that failed writes are retried, because Raft treats the first error as fatal.
 func TestStableWriteIsRetried(t *testing.T) {
 	s, bolt := openStable(t, filepath.Join(t.TempDir(), "stable.db"), nil)
 	defer bolt.Close()
@@ -127,7 +127,8 @@ func TestStableWriteIsRetried(t *testing.T) {
 	}
 }
 
-// TestCloseWhileATermCannotBeSaved: the goroutine that waits ends, without a panic and without a term that is not saved.
+// TestCloseWhileATermCannotBeSaved checks that closing the store ends a retrying write without a panic and without
+// reporting the term as saved.
 func TestCloseWhileATermCannotBeSaved(t *testing.T) {
 	closed := make(chan struct{})
 	s, bolt := openStable(t, filepath.Join(t.TempDir(), "stable.db"), closed)

@@ -17,8 +17,8 @@ func (c *countingLog) GetLog(index uint64, l *raft.Log) error {
 	return c.LogStore.GetLog(index, l)
 }
 
-// TestEntriesAreReadOnce: what Open has read to verify it, Raft does not read from the disk again until it is applied. What takes its place is read
-// as it is.
+// TestEntriesAreReadOnce checks that entries that Open verified are served from a cache until they are applied, and
+// that a replaced entry is not served stale.
 func TestEntriesAreReadOnce(t *testing.T) {
 	const last = 30
 	cfg := testConfig(t, t.TempDir())

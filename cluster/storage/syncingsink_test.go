@@ -10,13 +10,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// countedSyncs stands for the file of a snapshot.
+// countedSyncs is a fake snapshot file that counts Sync calls.
 type countedSyncs struct{ syncs int }
 
 func (c *countedSyncs) Sync() error { c.syncs++; return nil }
 func (*countedSyncs) Close() error  { return nil }
 
-// fullSink is Raft's sink on a full disk: it cannot even clean up.
+// fullSink simulates Raft's sink on a full disk, where even Cancel fails.
 type fullSink struct{ raft.SnapshotSink }
 
 var errFull = errors.New("the disk is full")
@@ -39,7 +39,8 @@ func TestSnapshotsAreSyncedWhileTheyAreWritten(t *testing.T) {
 	}
 }
 
-// TestFailedSnapshotLeavesNothing: it would take the space that the log needs, and hold keys that are destroyed later.
+// TestFailedSnapshotLeavesNothing checks that a failed snapshot is deleted. Otherwise it would take space that the log
+// needs and retain keys that are destroyed later.
 func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	for name, end := range map[string]func(*syncingSink) error{"closed": (*syncingSink).Close, "cancelled": (*syncingSink).Cancel} {
 		dirPath := filepath.Join(t.TempDir(), "1-2-3.tmp")

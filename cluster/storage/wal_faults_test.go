@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// failingOnce is raft.db on a disk that has one error. What was written may count all the same: bbolt syncs its newest page last.
+// failingOnce wraps raft.db and injects a single write error. The failed write may still take effect, because bbolt
+// syncs its newest page last.
 type failingOnce struct {
 	raft.LogStore
 	raft.StableStore
@@ -46,7 +47,8 @@ func entriesFrom(first, term uint64, n, size int) (logs []*raft.Log) {
 	return logs
 }
 
-// TestErrorDuringCheckpoint: what is acknowledged after a move into raft.db that failed half way is there after a kill and after a power cut.
+// TestErrorDuringCheckpoint checks that entries acknowledged after a partially failed checkpoint into raft.db survive
+// both a kill and a power failure.
 func TestErrorDuringCheckpoint(t *testing.T) {
 	for _, fault := range []failingOnce{{entries: true}, {entries: true, counts: true}, {id: true}, {id: true, counts: true}} {
 		for _, powerCut := range []bool{false, true} {
@@ -70,7 +72,7 @@ func TestErrorDuringCheckpoint(t *testing.T) {
 					}
 				}
 				must(store(100))
-				mark := readFile(t, cfg.Dir, markFile) // of the first group, and so on the disk
+				mark := readFile(t, cfg.Dir, markFile) // the mark of the first group, which is synced
 				for s.wal.offset+300_000 < walBytes {
 					must(store(200_000))
 				}
@@ -98,7 +100,8 @@ func TestErrorDuringCheckpoint(t *testing.T) {
 	}
 }
 
-// TestFailedEntriesAreDropped: a group that is larger than the tail was refused, and counts in raft.db. Raft goes on without it.
+// TestFailedEntriesAreDropped covers a batch too large for the WAL whose write reported an error but reached raft.db.
+// Raft continues without the batch, so the store must drop it.
 func TestFailedEntriesAreDropped(t *testing.T) {
 	for name, next := range map[string]func(raft.LogStore) error{
 		"a new leader's entry":        func(l raft.LogStore) error { return l.StoreLogs(entriesFrom(4, 2, 1, 10)) },
@@ -132,7 +135,8 @@ func TestFailedEntriesAreDropped(t *testing.T) {
 	}
 }
 
-// TestLostWALAfterSnapshot: the mark that is surely on the disk is behind each snapshot, so a tail that is lost after a power cut is missed.
+// TestLostWALAfterSnapshot checks that the synced mark advances past each snapshot, so that a WAL lost in a power
+// failure is detected.
 func TestLostWALAfterSnapshot(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)

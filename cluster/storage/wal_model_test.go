@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// modelStore is a directory whose log is compared with a plain list: after each step, and as a crash would leave it before and after each
-// transaction of raft.db.
+// modelStore compares a store's log with an in-memory list after each step, and after simulated crashes before and
+// after each raft.db transaction.
 type modelStore struct {
 	t   *testing.T
 	cfg Config
@@ -25,14 +25,14 @@ type modelStore struct {
 	s   *Store
 
 	log     []raft.Log
-	covered uint64 // by a snapshot
+	covered uint64 // last index covered by a snapshot
 	term    uint64
-	failed  []*raft.Log  // Raft was told that these were not stored, and a crash may leave them behind the newest entry
-	allowed [][]raft.Log // what a crash may leave now, but for those
+	failed  []*raft.Log  // reported as not stored, but may reappear after a crash
+	allowed [][]raft.Log // logs that a crash may leave, not counting failed
 	crashes int
 }
 
-// crashPoints has a crash tried around each transaction.
+// crashPoints calls at before and after each transaction to simulate a crash.
 type crashPoints struct {
 	raft.LogStore
 	raft.StableStore
@@ -137,7 +137,7 @@ func (m *modelStore) last() uint64 {
 	return m.log[len(m.log)-1].Index
 }
 
-// next returns some entries that follow.
+// next returns a random batch of entries to append.
 func (m *modelStore) next() []*raft.Log {
 	m.term++
 	most := 300
@@ -163,7 +163,8 @@ func appendLogs(log []raft.Log, logs []*raft.Log) []raft.Log {
 	return log
 }
 
-// transition does what changes the log, and has crashes leave it as it is, as it becomes, or as one of those between.
+// transition runs do, which must change the log to after. A crash meanwhile may leave the old log, the new log or one
+// of between.
 func (m *modelStore) transition(after []raft.Log, do func() error, between ...[]raft.Log) {
 	m.t.Helper()
 	m.allowed = append([][]raft.Log{m.log, after}, between...)
@@ -174,7 +175,7 @@ func (m *modelStore) transition(after []raft.Log, do func() error, between ...[]
 	m.assertLog(m.s, after)
 }
 
-// snapshotAt makes a snapshot that covers all up to an index.
+// snapshotAt creates a snapshot at index.
 func (m *modelStore) snapshotAt(index uint64) {
 	m.t.Helper()
 	if index <= m.covered {
@@ -191,11 +192,11 @@ func (m *modelStore) snapshotAt(index uint64) {
 	m.covered = index
 }
 
-// step does one thing at random.
+// step performs one random operation.
 func (m *modelStore) step() {
 	m.t.Helper()
 	switch m.r.IntN(16) {
-	case 0: // the old entries go
+	case 0: // compact old entries
 		if len(m.log) < 2 {
 			return
 		}
@@ -204,13 +205,13 @@ func (m *modelStore) step() {
 		failed := m.failed
 		m.transition(m.log[n:], func() error { return m.s.Logs().DeleteRange(m.log[0].Index, m.log[n-1].Index) })
 		m.failed = failed
-	case 1, 2: // another leader takes the newest ones back
+	case 1, 2: // a new leader truncates the newest entries
 		n := len(m.log) - 1 - m.r.IntN(5)
 		if n < 0 || m.log[n].Index <= m.covered {
 			return
 		}
 		m.transition(m.log[:n:n], func() error { return m.s.Logs().DeleteRange(m.log[n].Index, m.last()) })
-	case 3: // a leader has sent a snapshot of what is far ahead
+	case 3: // install a snapshot that is far ahead
 		m.snapshotAt(m.last() + 9)
 		logs := m.next()
 		for i := range logs {
@@ -226,14 +227,14 @@ func (m *modelStore) step() {
 			m.t.Fatalf("a closed directory has a tail: %v", err)
 		}
 		m.open()
-	case 6: // go on with what a crash left
+	case 6: // continue from a crash
 		dir, log := m.crash()
 		mustClose(m.t, m.s)
 		m.cfg.Dir, m.log, m.allowed, m.failed = dir, log, [][]raft.Log{log}, nil
 		m.open()
 	case 7:
 		m.fail()
-	case 8: // one in the middle is replaced, which Raft does not do and raft.db allows
+	case 8: // overwrite a middle entry; raft.db allows this, but Raft never does it
 		if len(m.log) == 0 {
 			return
 		}
@@ -251,15 +252,15 @@ func (m *modelStore) step() {
 	}
 }
 
-// fail stores entries that come to the disk although their sync fails. They may be there after a crash, and never once something else was
-// stored or cut.
+// fail stores entries that reach the disk although the write reports an error. They may reappear after a crash, but
+// never after a later append or truncation.
 func (m *modelStore) fail() {
 	m.t.Helper()
 	tail, logs := m.s.wal, m.next()
 	works := tail.file
 	defer func() { tail.file = works }()
 	var err error
-	if tail.file, err = os.Open(tail.path); err != nil { // for reading only
+	if tail.file, err = os.Open(tail.path); err != nil { // read-only, so writes fail
 		m.t.Fatal(err)
 	}
 	defer tail.file.Close()
@@ -267,14 +268,14 @@ func (m *modelStore) fail() {
 	stored := appendLogs(m.log, logs)
 	m.allowed = [][]raft.Log{m.log, stored}
 	err = m.s.Logs().StoreLogs(logs)
-	if err == nil { // in raft.db, since there are too many for the tail
+	if err == nil { // too large for the WAL, so stored directly in raft.db
 		m.log, m.allowed, m.failed = stored, [][]raft.Log{stored}, nil
 		return
 	}
 	m.assertLog(m.s, m.log)
 	m.allowed, m.failed = [][]raft.Log{m.log}, logs
 	if !bytes.Equal(tail.id, id) {
-		at = 0 // it began anew before
+		at = 0 // the WAL was reset first
 	}
 	var group []byte
 	for _, l := range logs {
@@ -292,7 +293,7 @@ func (m *modelStore) fail() {
 	}
 }
 
-// TestWALMatchesModel does what Raft does with a log, at random, and crashes at any time.
+// TestWALMatchesModel performs random Raft log operations with simulated crashes throughout.
 func TestWALMatchesModel(t *testing.T) {
 	testenv.Slow(t)
 	for seed := range uint64(5) {
