@@ -11,7 +11,7 @@ import (
 // chart is a bar chart of the last hour with one bar per minute.
 type chart struct {
 	Title, Unit  string
-	Latest, Peak string   // formatted values; Latest is that of the last full minute
+	Latest, Peak string   // formatted values; Latest covers the last full minute
 	Ticks        []string // y-axis labels, from top to bottom
 	Bars         []bar
 }
@@ -56,7 +56,7 @@ func activitySection(minutes []wire.Minute, now time.Time) section {
 	return p
 }
 
-// chart plots the chartMinutes minutes that start at first.
+// chart plots the series for chartMinutes minutes, starting at the time first.
 func (s *series) chart(minutes []wire.Minute, first time.Time) chart {
 	var values [chartMinutes]float64
 	var peak float64
@@ -91,7 +91,8 @@ func (s *series) format(value float64) string {
 	return formatMeasurement(value) + " " + s.unit
 }
 
-// axisLimit rounds peak up to 1, 2 or 5 times a power of ten. An empty chart has a limit of 1.
+// axisLimit returns the top of a chart's y-axis: the peak value rounded up to 1, 2 or 5 times a power of ten. It
+// returns 1 for an empty chart.
 func axisLimit(peak float64) float64 {
 	if peak <= 0 {
 		return 1

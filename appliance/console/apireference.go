@@ -21,7 +21,7 @@ func (v *request) openAPIDocument() (*openapi.Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = resp.Body.Close() }() // in-memory body
+	defer func() { _ = resp.Body.Close() }() // closing an in-memory body cannot fail
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return nil, err

@@ -98,7 +98,8 @@ func resultCell(r *wire.AuditRecord) cell {
 	return cell{Text: r.Result, State: level}
 }
 
-// recordPage shows the audit record identified by a receipt from an API response.
+// recordPage shows one audit record. The record is identified by its receipt, a reference that the API returns with the
+// response to the audited request.
 func recordPage(v *request) (*page, error) {
 	found, err := v.api.SearchAudit(v.ctx, wire.AuditQuery{Receipt: v.query("receipt")})
 	if err != nil {

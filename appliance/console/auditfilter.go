@@ -86,9 +86,8 @@ func (f auditFilter) url(name, value string) string {
 	return pageURL("audit") + "?" + query.Encode()
 }
 
-// form returns the filter form. Its selection lists also offer the actions and subjects that occur in the displayed
-// records. They would otherwise be incomplete, because the user may not be allowed to list subjects, and because nodes
-// record some actions that belong to no role.
+// form returns the filter form. Its drop-down lists include the actions and subjects of the displayed records, in
+// addition to the known ones. This covers users who may not list subjects, and audit actions that are not RBAC actions.
 func (f auditFilter) form(names map[string]string, records []wire.AuditRecord) *formSpec {
 	actions, subjects := map[string]string{}, map[string]string{}
 	for _, a := range rbac.All() {
@@ -144,7 +143,8 @@ func (f auditFilter) picker(name, label string, labels map[string]string) field 
 	return field{Name: name, Label: label, Kind: selectField, Choices: slices.Insert(options, 0, choice{Label: "All"})}
 }
 
-// routineReads are the actions that the console calls to render its pages.
+// routineReads are the read-only API actions that the console performs to render its pages. By default, the audit log
+// page hides the viewer's own records of these actions.
 var routineReads = []rbac.Action{
 	rbac.WhoAmI, rbac.ListSessions, rbac.ListPasskeys, rbac.ListRoles, rbac.ListAlgorithms, rbac.ReadFIPS, rbac.ReadOverview,
 	rbac.PlanAction, rbac.ListContexts, rbac.ListKeys, rbac.ReadKey, rbac.ListVersions, rbac.KeyUsage, rbac.ListPolicies,
@@ -153,9 +153,10 @@ var routineReads = []rbac.Action{
 	rbac.ReadCluster, rbac.ListJoins, rbac.ReadMasterKeys, rbac.ListBackups, rbac.ListAuditHolds,
 }
 
-// isRoutineRead reports whether a record is a successful list or read request by the viewer. Other users' reads
-// are never routine, because they may be reconnaissance. Audit records do not distinguish the console from the CLI, so
-// this covers both. Of the audit searches, only those without search terms are routine.
+// isRoutineRead reports whether an audit record describes a successful list or read request by the user who is viewing
+// the log. Reads by other users are never routine, because they may be reconnaissance. The viewer's CLI reads also
+// count, because audit records do not distinguish the console from the CLI. An audit log search is routine only if it
+// has no search terms.
 func isRoutineRead(r *wire.AuditRecord, viewer string) bool {
 	if r.Result != "success" || r.Subject != viewer {
 		return false
@@ -166,13 +167,16 @@ func isRoutineRead(r *wire.AuditRecord, viewer string) bool {
 	return slices.Contains(routineReads, rbac.Action(r.Action))
 }
 
-// auditScanLimit is the number of records that one page examines when routine reads are hidden.
+// auditScanLimit is the maximum number of audit records fetched to fill one page when the viewer's own read requests
+// are hidden.
 const auditScanLimit = 500
 
-// searchAuditPage returns about pageSize records and the number of routine reads that it left out.
+// searchAuditPage returns about pageSize audit records. If hideReads is set, it omits the viewer's own read requests
+// and returns their count in hidden.
 //
-// The API cannot exclude actions, and its cursor always points past the last record returned. If a scan finds more than
-// a page of visible records, the search is therefore repeated with a limit that ends at the page boundary.
+// The API cannot exclude actions, so this function fetches extra records and filters them. The API's cursor points past
+// the last record fetched, so truncating the result would make the next page skip records. If more than one page
+// remains after filtering, the function therefore repeats the search with a smaller limit.
 func searchAuditPage(
 	search func(wire.AuditQuery) (wire.AuditResponse, error), q wire.AuditQuery, viewer string, hideReads bool,
 ) (found wire.AuditResponse, hidden int, err error) {

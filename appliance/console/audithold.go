@@ -20,7 +20,7 @@ func holdsPage(v *request) (*page, error) {
 			end = timeCell(h.To)
 		}
 		ref := h.Name
-		if h.Tenant != v.user.TenantID { // names are unique only within a tenant
+		if h.Tenant != v.user.TenantID { // another tenant's hold; hold names are unique only within a tenant
 			ref = h.ID
 		}
 		return []cell{text(h.Name), timeCell(h.From), end, text(h.Reason), subjectCell(v, names, h.SetBy), timeCell(h.SetAt), {Buttons: v.buttons(ref, "release-hold")}}

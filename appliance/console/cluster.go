@@ -23,7 +23,8 @@ func activeMembers(c *wire.Cluster) []*wire.ClusterMember {
 	return members
 }
 
-// membersTable lists the active members. Lag is the number of Raft log entries that a node has not applied yet.
+// membersTable lists the active cluster members. The Lag column is the number of Raft log entries that a node has not
+// applied yet.
 func membersTable(c *wire.Cluster) *table {
 	t := &table{
 		Columns: []string{"Name", "Status", "Role", "Lag", "Log write latency", "Clock skew", "Version"},
@@ -243,13 +244,13 @@ var certificateTypes = map[string]string{
 	"cluster-ca": "Cluster CA", "former-cluster-ca": "Previous cluster CA", "api-ca": "API CA", "cluster": "Peer certificate", "api": "API certificate",
 }
 
-// caExpiresSoon reports whether a certificate is a CA within expiryWarning of its expiry. Node certificates are exempt
-// because they are renewed automatically.
+// caExpiresSoon reports whether a certificate is a CA certificate that expires within expiryWarning. It returns false
+// for node certificates, because they are renewed automatically.
 func caExpiresSoon(use string, expiry, now time.Time) bool {
 	return strings.HasSuffix(use, "-ca") && expiry.Sub(now) < expiryWarning
 }
 
-// certificatesTable lists the certificates of the node with the given ID, or of all nodes if it is empty.
+// certificatesTable lists the certificates of the node with the given ID, or of all nodes if the ID is empty.
 func certificatesTable(c *wire.Cluster, node string) *table {
 	names := map[string]string{}
 	for i := range c.Members {
@@ -287,8 +288,8 @@ func certificatesPage(v *request) (*page, error) {
 	}, nil
 }
 
-// canRetire reports whether a master key is a candidate for retirement. The first generation, an active key and an
-// already retired key are not.
+// canRetire reports whether the console offers to retire a master key. It never offers the cluster's first master key
+// (generation 1), an active master key or one that is already retired.
 func canRetire(g *wire.MasterKey) bool { return g.Generation > 1 && !g.Protects && g.RetiredAt == "" }
 
 func masterKeysPage(v *request) (*page, error) {

@@ -27,11 +27,11 @@ const (
 	maxAnonymousPages = 16
 	// maxPagesPerUser limits one user's concurrent page requests, so that one user cannot starve the others.
 	maxPagesPerUser = 8
-	// sessionCacheSize and cacheTTL bound the session cache. A stale entry affects only which links and buttons are
-	// shown; the API authorizes every request.
+	// sessionCacheSize is the maximum number of cached sessions, and cacheTTL is how long a cache entry is used. A
+	// stale entry affects only which links and buttons are shown, because the API authorizes every request.
 	sessionCacheSize = 10_000
 	cacheTTL         = 30 * time.Second
-	// nameCacheSize is the number of tenants whose subject names are cached.
+	// nameCacheSize is the maximum number of tenants whose user and application names are cached.
 	nameCacheSize = 100
 	// maxFormBytes is the maximum size of a form submission.
 	maxFormBytes = 64 << 10
@@ -40,7 +40,7 @@ const (
 // Console is the HTTP handler of the web console. It is safe for concurrent use.
 type Console struct {
 	api       *client.Client
-	transport localTransport // for raw requests that bypass the client
+	transport localTransport // for API requests that do not use the api client
 	log       *slog.Logger
 	assets    *assets
 	mux       *http.ServeMux
@@ -238,8 +238,8 @@ func (c *Console) renderError(v *request, err error) {
 	}
 }
 
-// errorLines describes an API error for the user. It suggests requesting a role only if the user lacks the permission
-// for the page. Other denials, such as those under dual control, already include their own fix.
+// errorLines describes an API error for the user. It suggests asking for another role only if the user lacks the
+// permission that the page requires. The API's messages for other denials already explain what to do.
 func (v *request) errorLines(apiErr *client.Error) []string {
 	lines := []string{sentence(apiErr.Detail)}
 	if apiErr.Detail == "" {

@@ -142,7 +142,8 @@ func rotationFields(days int, after uint64) []field {
 	}
 }
 
-// layerFields are the data classification fields from which the recommended algorithm is derived.
+// layerFields are the form fields that classify a context's data. The API recommends an algorithm based on this
+// classification.
 var layerFields = []field{
 	{Name: "sensitivity", Label: "Sensitivity", Kind: selectField, Choices: []choice{
 		{Value: "", Label: "not specified"}, {Value: "low", Label: "low: disclosure causes no harm"}, {Value: "medium", Label: "medium: disclosure is embarrassing"},

@@ -18,7 +18,8 @@ type formSpec struct {
 	Danger    bool
 	CancelURL string // target of the Cancel button
 	ResetURL  string // target of the link that clears a filter form
-	// Advanced fields are in a collapsible group, which is initially expanded if AdvancedOpen is set.
+	// Advanced holds the fields of the collapsible "Advanced filters" group. The group is initially expanded if
+	// AdvancedOpen is set.
 	Advanced     []field
 	AdvancedOpen bool
 	// Passkey is the WebAuthn ceremony that console.js runs before it submits the form (see passkeys.go), or empty for
@@ -98,7 +99,7 @@ type fieldError struct{ field, detail string }
 
 func (e *fieldError) Error() string { return e.field + " " + e.detail }
 
-// withSubmitted returns the fields with their submitted values, except for passwords.
+// withSubmitted returns a copy of the fields, filled in with the submitted values. Password fields are left empty.
 func withSubmitted(fields []field, f formValues) []field {
 	out := slices.Clone(fields)
 	for i := range out {

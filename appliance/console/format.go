@@ -21,7 +21,7 @@ func groupDigits(digits string) string {
 	return sign + digits
 }
 
-// formatInterval formats an interval in the largest unit that divides it.
+// formatInterval formats an interval in days, hours or minutes, using the largest unit that gives a whole number.
 func formatInterval(minutes uint32) string {
 	switch {
 	case minutes == 0:

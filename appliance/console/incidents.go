@@ -10,8 +10,9 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// incidentOperation returns an incident response operation. The API computes the plan, which lists the operation's
-// effects for the user to confirm. It rejects the operation if the plan has changed by the time of submission.
+// incidentOperation returns an operation that responds to a security incident. The API computes a plan, which is the
+// list of effects that the user must confirm. The API rejects the operation if the plan has changed by the time the
+// form is submitted.
 func incidentOperation(name string, needs rbac.Action, label, title, command string, about func(*request, string) (string, error),
 	back func(string) string, fields []field, call func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error),
 ) *operation {
@@ -23,7 +24,7 @@ func incidentOperation(name string, needs rbac.Action, label, title, command str
 		plan: func(v *request, id string) ([]string, error) {
 			plan, err := call(v, id, "", answers(v))
 			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusConflict {
-				return []string{sentence(apiErr.Detail)}, nil // different options may resolve the conflict
+				return []string{sentence(apiErr.Detail)}, nil // the user may resolve the conflict with other form values
 			}
 			return planLines(&plan), err
 		},

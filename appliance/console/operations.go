@@ -21,15 +21,15 @@ const operationPath = basePath + "/do/"
 // operation is an action that a user can perform in the console. Its page displays a form and handles the submission.
 type operation struct {
 	name       string      // URL path segment
-	permission rbac.Action // required for its button to be shown
-	label      string      // text of buttons that link to it
+	permission rbac.Action // the user needs it to see the operation's button
+	label      string      // text of the buttons that link to the operation
 	// after, if set, names another operation. Every page that shows the button of that operation also shows the button
 	// of this one.
 	after string
-	title string // {} is replaced by the target's name
-	// planName names the operation's entry in package impact. The entry sets the confirmation level and selects the
-	// plan, which is the list of effects that the node computes. planName is empty if the operation needs no
-	// confirmation.
+	title string // page title; {} is replaced by the target's name
+	// planName identifies the operation in package impact, which defines how the user must confirm it. The node also
+	// uses this name to compute the operation's plan (the list of its effects). planName is empty if the operation
+	// needs no confirmation.
 	planName string
 	// button is the text of the submit button. It defaults to label.
 	button string
@@ -42,9 +42,9 @@ type operation struct {
 	defaultName string
 	// fields returns the form fields, filled in with their current values.
 	fields func(v *request, target string) ([]field, error)
-	// plan returns a description of the operation's effects. Set it if the node computes no plan for the operation, or
-	// if the effects depend on form values. If the description changes before the form is submitted, the operation does
-	// not run.
+	// plan returns a description of the operation's effects. Set this field if the API cannot list the effects, or if
+	// they depend on form values. If the description changes between displaying and submitting the form, the operation
+	// does not run.
 	plan func(v *request, target string) ([]string, error)
 	run  func(v *request, target string, f formValues) (outcome, error)
 	// returnURL returns the page that shows the result.
@@ -79,8 +79,8 @@ func indexByName(list []*operation) map[string]*operation {
 	return all
 }
 
-// buttons returns links to the named operations that the user may run. The first is styled as primary if it has no
-// target and needs no confirmation.
+// buttons returns links to the named operations, omitting those that the user may not run. The first link is styled as
+// the primary button if its operation has no target and needs no confirmation.
 func (v *request) buttons(target string, names ...string) []link {
 	var links []link
 	var offered []*operation
@@ -118,8 +118,8 @@ func operationPage(v *request) (*page, error) {
 	return a.page(v, v.pathValue("target"), nil, nil)
 }
 
-// page returns the operation's form. After a rejected submission, the argument submitted holds the values to show
-// again, and the alert why explains the rejection.
+// page returns the page with the operation's form. To redisplay a rejected form, pass the user's input in submitted and
+// the reason for the rejection in why. Otherwise both are nil.
 func (a *operation) page(v *request, target string, submitted *formValues, why *alert) (*page, error) {
 	name, err := a.displayName(v, target)
 	if err != nil {
@@ -152,7 +152,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 		f.Fields = withSubmitted(f.Fields, *submitted)
 	}
 	p.Sections = append(p.Sections, section{Form: f})
-	if a.command != "" && !strings.HasPrefix(target, "-") { // the CLI would parse it as a flag
+	if a.command != "" && !strings.HasPrefix(target, "-") { // the CLI would parse such a target as a flag
 		p.Sections = append(p.Sections, section{
 			Code: &code{
 				Label: "Equivalent CLI command", Text: strings.ReplaceAll(a.command, "{}", shellQuote(target)),
@@ -185,8 +185,8 @@ func (a *operation) destructive() bool {
 	return row != nil && !row.NonDestructive
 }
 
-// needsConfirmation reports whether the user must type the target's name to confirm the operation. It is false for an
-// operation without a named target, because the user already identifies the target in a form field.
+// needsConfirmation reports whether the user must type the target's name to confirm the operation. It returns false if
+// name is empty: in such operations the user already enters the target in a form field.
 func (a *operation) needsConfirmation(name string) bool {
 	return name != "" && a.level() >= rbac.ConfirmName
 }
@@ -264,7 +264,7 @@ func runOperation(v *request) (*page, error) {
 	}
 }
 
-// staleFormAlert is shown if the current values of a form have changed since it was rendered.
+// staleFormAlert is shown if the stored values that a form edits were changed after the form was rendered.
 var staleFormAlert = &alert{
 	Level: "warn", Lines: []string{"These settings changed after you opened the page. No changes were made."},
 	Next: "Review the current values and submit the form again.",
@@ -307,8 +307,8 @@ func (a *operation) checkSubmission(v *request, target string, submitted formVal
 	return nil, nil //nolint:nilnil // the operation may run
 }
 
-// formAlert converts an error to an alert to show above the form, so that the user can correct and resubmit it. It
-// returns nil if resubmitting would not help, because the user must sign in or the node has failed.
+// formAlert converts an error to an alert to show above the form, so that the user can correct and resubmit the form.
+// It returns nil if resubmitting would not help, because the user must sign in or the node has failed.
 func (v *request) formAlert(err error) *alert {
 	var answer *fieldError
 	if errors.As(err, &answer) {

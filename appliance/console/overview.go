@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// severityCell returns the badge for a finding's urgency.
+// severityCell returns the severity badge of a finding (a problem that the node has detected).
 func severityCell(urgency string) cell {
 	switch urgency {
 	case "page":
@@ -23,8 +23,8 @@ func severityCell(urgency string) cell {
 	}
 }
 
-// remedies returns links to the operation that resolves a finding or to the page with its details. Findings that must be
-// resolved on a node's host have none.
+// remedies returns links for a finding (a problem that the node has detected). They lead to the operation that fixes
+// the problem or to the page with its details. It returns no links for problems that must be fixed on a node's host.
 func (v *request) remedies(code string) []link {
 	page := func(name, path string) []link {
 		if !v.can(rbac.ReadCluster) {
@@ -57,9 +57,9 @@ func (v *request) remedies(code string) []link {
 }
 
 const (
-	// maxMissedChanges is the number of recent changes on the dashboard.
+	// maxMissedChanges is the maximum number of rows in the dashboard's "Changes since your last session" table.
 	maxMissedChanges = 8
-	// optionalCallTimeout limits API calls that the dashboard can do without.
+	// optionalCallTimeout is the timeout of API calls whose failure does not prevent the dashboard from rendering.
 	optionalCallTimeout = 2 * time.Second
 )
 
@@ -143,7 +143,7 @@ func listBackups(v *request) *wire.Backups {
 	return &b
 }
 
-// findingsSection has one row per finding, in the API's order of decreasing urgency.
+// findingsSection lists the problems that the node has detected, most urgent first.
 func findingsSection(v *request, findings []wire.Reason) section {
 	t := &table{Columns: []string{"Severity", "Finding", ""}, Compact: true}
 	for _, r := range findings {

@@ -152,7 +152,7 @@ func boolCell(b bool) cell {
 	return text("no")
 }
 
-// listCell joins names with commas, or shows none if the list is empty.
+// listCell joins names with commas. If the list is empty, it shows the placeholder text none.
 func listCell(names []string, none string) cell {
 	if len(names) == 0 {
 		return text(none)

@@ -41,7 +41,7 @@ func parsePasskeyResponse(f formValues) (wire.PasskeyAnswer, *alert) {
 	return wire.PasskeyAnswer{State: f.Get("state"), Answer: f.Get("answer")}, nil
 }
 
-// isPasskeyOrigin reports whether the browser is at the origin for which passkeys are valid.
+// isPasskeyOrigin reports whether the browser is using address, the only origin at which passkeys are valid.
 func (v *request) isPasskeyOrigin(address string) bool {
 	return strings.EqualFold(address, "https://"+v.r.Host)
 }
@@ -68,14 +68,14 @@ func signInWithPasskey(v *request) (*page, error) {
 	}, func(why *alert) (*page, error) { return signInForm(v, next, nil, why) })
 }
 
-// finishCeremony completes a WebAuthn ceremony. It passes the authenticator's response to the function do, and
-// redirects to the URL next. On failure, it calls the function again to redisplay the form.
+// finishCeremony completes a WebAuthn ceremony. It passes the authenticator's response to the callback "do" and then
+// redirects to the URL "next". On failure, it redisplays the form with the callback "again".
 func (v *request) finishCeremony(submitted formValues, next string, do func(wire.PasskeyAnswer) error, again func(*alert) (*page, error)) (*page, error) {
 	answer, why := parsePasskeyResponse(submitted)
 	if why != nil {
 		return again(why)
 	}
-	v.console.sessions.Invalidate(v.sessionHash()) // the cached passkey requirement is outdated
+	v.console.sessions.Invalidate(v.sessionHash()) // the cached session may still demand a passkey
 	if err := do(answer); err != nil {
 		return retryForm(v, err, again)
 	}

@@ -142,7 +142,8 @@ var policyOperations = []*operation{
 	},
 }
 
-// replayPolicy evaluates a policy against past requests, newest first, for as long as one API call allows.
+// replayPolicy evaluates a policy against past requests, newest first. It makes a single API call, so it omits older
+// requests if that call reaches its time limit.
 func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	days, err := f.number("days")
 	if err == nil && (days < 1 || days > 3650) {

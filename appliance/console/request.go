@@ -38,8 +38,8 @@ func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
 	return v
 }
 
-// token returns the session token. It returns "" if the request has no session cookie. It also returns "" if there are
-// several, because the console cannot tell which one to trust.
+// token returns the session token from the request's session cookie. It returns "" if there is no such cookie. It also
+// returns "" if there are several session cookies, because the console cannot tell which one to trust.
 func (v *request) token() string {
 	if cookies := v.r.CookiesNamed(sessionCookie); len(cookies) == 1 {
 		return cookies[0].Value

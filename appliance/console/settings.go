@@ -34,7 +34,8 @@ func settingsPage(v *request) (*page, error) {
 	}, nil
 }
 
-// waitDaysOrDefault returns the key destruction waiting period. 0 selects the default of 7 days.
+// waitDaysOrDefault returns the waiting period before key destruction, in days. A setting of 0 selects the default of 7
+// days.
 func waitDaysOrDefault(days int) int {
 	if days == 0 {
 		return 7

@@ -33,7 +33,7 @@ type setupWizard struct {
 	latest        *provisionedNode         // nil until the node is provisioned
 }
 
-// setupSession is the wizard state of one browser. mu serializes its requests.
+// setupSession is the wizard state of one browser. mu serializes that browser's requests.
 type setupSession struct {
 	mu      sync.Mutex
 	code    string // setup code; the API verifies it on every call
@@ -80,7 +80,8 @@ func NewSetup(api http.Handler, fingerprint string, log *slog.Logger) (http.Hand
 // setupHandler builds a wizard page. The API client in v authenticates with the session's setup code.
 type setupHandler func(v *request, b *setupSession) (*page, error)
 
-// withSetupCode serves a page to browsers that have presented the setup code, and asks others for it.
+// withSetupCode serves a page to browsers that have presented the setup code. It redirects other browsers to the page
+// that asks for the code.
 func (s *setupWizard) withSetupCode(h setupHandler) http.HandlerFunc {
 	return s.public(func(v *request) (*page, error) {
 		b := s.session(v.r)
@@ -141,7 +142,8 @@ func (s *setupWizard) newSession() (cookie string, b *setupSession) {
 	return cookie, b
 }
 
-// redirectToCode redirects to the setup code prompt. If a form submission is discarded, the prompt says so.
+// redirectToCode redirects to the page that asks for the setup code. If the request was a form submission, that page
+// warns that no changes were made.
 func (s *setupWizard) redirectToCode(v *request) (*page, error) {
 	if v.r.Method == http.MethodGet {
 		return s.redirect(v, "/code")
@@ -194,7 +196,8 @@ func (s *setupWizard) codeForm(why *alert) *page {
 	}
 }
 
-// submitCode starts a session, or resumes one whose setup code has expired.
+// submitCode verifies the setup code and starts a wizard session. If the browser already has a session, it keeps the
+// session and replaces its setup code.
 func (s *setupWizard) submitCode(v *request) (*page, error) {
 	code := formValues{v.r.PostForm}.text("code")
 	_, err := s.api.WithToken(client.StaticToken(code)).SetupPlace(v.ctx)

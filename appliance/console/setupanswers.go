@@ -16,13 +16,14 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// ceremonyField is the form field for a ceremony.pem from an earlier offline key ceremony.
+// ceremonyField names the form field into which the user can paste ceremony.pem, the output of an earlier offline key
+// ceremony.
 const ceremonyField = "ceremony"
 
 // checkedAnswers are setup answers that have passed validation.
 type checkedAnswers struct {
 	in    wire.FirstRun
-	text  string // the field in, encoded as JSON (also valid YAML)
+	text  string // the answers as JSON, which is also valid YAML
 	plan  string // hash of text; detects edits from another tab
 	notes []wire.AnswerNote
 }
@@ -191,7 +192,7 @@ func (s *setupWizard) provision(v *request, b *setupSession) (*page, error) {
 	}
 	// Continue if the browser disconnects, so that the result is available when it reconnects.
 	record, err := v.api.FirstRun(context.WithoutCancel(v.ctx), b.checked.in)
-	if err != nil { // a failure also discards any earlier provisioning
+	if err != nil { // a failed attempt also discards the result of an earlier one
 		s.setProvisioned(b, nil)
 	}
 	if why := answersAlert(interview.Questions(b.host), err); why != nil {
@@ -208,7 +209,8 @@ func (s *setupWizard) provision(v *request, b *setupSession) (*page, error) {
 	return s.redirect(v, "/papers")
 }
 
-// setProvisioned records the most recently provisioned node, or nil.
+// setProvisioned stores the result of provisioning in session b and as the wizard's latest result. run is nil if
+// provisioning failed.
 func (s *setupWizard) setProvisioned(b *setupSession, run *provisionedNode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -81,8 +81,8 @@ func shareTitle(r *provisionedNode, i int) string {
 	return fmt.Sprintf("Share %d of %d", i+1, len(r.Shares))
 }
 
-// replaced reports whether the node that wizard session b provisioned has since been discarded, or provisioned again by
-// another session.
+// replaced reports whether the secrets in wizard session b are obsolete. That is the case if the node's provisioning
+// was discarded, or if another session has provisioned the node again.
 func (s *setupWizard) replaced(b *setupSession) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

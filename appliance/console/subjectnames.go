@@ -5,11 +5,12 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// maxSubjectNames limits the number of users, and of applications, whose names are loaded. Any others are displayed by
-// ID.
+// maxSubjectNames is the maximum number of user names, and separately of application names, that are loaded for a
+// tenant. Users and applications beyond the limit are displayed by ID.
 const maxSubjectNames = 1000
 
-// subjectNames maps the IDs of the tenant's subjects to their names, if the user may list them.
+// subjectNames maps the IDs of the tenant's users and applications to their names. The map is empty unless the
+// signed-in user may list both.
 func (v *request) subjectNames() (map[string]string, error) {
 	key := v.user.TenantID
 	if !v.can(rbac.ListUsers) || !v.can(rbac.ListApplications) {

@@ -37,8 +37,8 @@ func nodeTile(o *wire.Overview) tile {
 	return tile{Name: "Node status"}.with(stateCell(state).State, strings.TrimSuffix(sentence(state), "."), "The node that serves this page")
 }
 
-// healthTile summarizes the health of all members. c is nil if the cluster status could not be read; the same applies
-// to the other tile functions.
+// healthTile summarizes the health of all cluster members. Here and in the other tile functions, c is nil if the
+// cluster status could not be read.
 func healthTile(o *wire.Overview, c *wire.Cluster) tile {
 	t := tile{Name: "Cluster health", URL: pageURL("nodes")}
 	if c == nil || c.Voters == 0 {
@@ -155,9 +155,9 @@ func backupTile(b *wire.Backups, now time.Time) tile {
 	}
 }
 
-// expiryMatters reports whether the dashboard considers a certificate when it shows the next expiry. A previous cluster
-// CA certificate is ignored, because it is expected to expire. Peer certificates are short-lived and renewed halfway
-// through their lifetime, so they count only in the last quarter of their lifetime.
+// expiryMatters reports whether a certificate counts for the dashboard's "Next certificate expiry" tile. A previous
+// cluster CA certificate never counts, because it is expected to expire. Peer certificates are short-lived and renewed
+// halfway through their lifetime. They count only in the last quarter of their lifetime, when renewal is overdue.
 func expiryMatters(cert *wire.NodeCertificate, expiry, now time.Time) bool {
 	if cert.Use == "cluster" {
 		issued, err := time.Parse(time.RFC3339, cert.NotBefore)

@@ -18,7 +18,7 @@ func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	v := requestFrom(r.Context())
 	in := r.Clone(r.Context())
 	in.RequestURI, in.RemoteAddr, in.Host = r.URL.RequestURI(), v.r.RemoteAddr, v.r.Host
-	in.Proto, in.ProtoMajor, in.ProtoMinor = v.r.Proto, v.r.ProtoMajor, v.r.ProtoMinor // quota accounting depends on the protocol
+	in.Proto, in.ProtoMajor, in.ProtoMinor = v.r.Proto, v.r.ProtoMajor, v.r.ProtoMinor // the API's resource quotas depend on the HTTP version
 	if in.Body == nil {
 		in.Body = http.NoBody
 	}
