@@ -87,7 +87,7 @@ var accountOperations = []*operation{
 				return nil, err
 			}
 			return []string{
-				"“" + d.Client + "” at " + d.Source + " requests a login with code " + d.UserCode + ". If you approve, the client gets all of your permissions.",
+				"“" + d.Client + "” at " + d.Source + " requests a login with code " + d.UserCode + ". If you approve, that client can act with all of your permissions.",
 				"Approve only a login that you just started yourself. If someone sent you this code, deny the " +
 					"request.",
 			}, nil

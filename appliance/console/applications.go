@@ -38,7 +38,7 @@ func applicationPage(v *request) (*page, error) {
 	if mine {
 		p.Buttons = v.buttons(a.ID, "grant", "rotate-tokens", change, "contain-application", "delete-application")
 	}
-	grants := &table{Columns: []string{"Context", "Encrypt", "Decrypt", "Compromised versions", "Decryption budget", ""}, Empty: "This application has no grants."}
+	grants := &table{Columns: []string{"Context", "Encrypt", "Decrypt", "May use compromised key versions", "Decryption budget", ""}, Empty: "This application has no grants."}
 	for _, g := range a.Grants {
 		row := []cell{linkCell(g.Context, "contexts", g.Context), boolCell(g.Encrypt), boolCell(g.Decrypt), boolCell(g.Compromised), text(formatBudget(g.Budget)), {}}
 		if mine {
@@ -96,12 +96,13 @@ func applicationOperation(name string, needs rbac.Action, takes, label, title, c
 // issuedTokenSections displays newly issued tokens, which cannot be retrieved later.
 func issuedTokenSections(i *wire.IssuedApplication) []section {
 	if i.AccessToken == "" {
-		return []section{{Text: []string{"The application holds its own signing key, so no tokens were issued."}}}
+		return []section{{Text: []string{"No tokens were issued, because the application signs its own tokens " +
+			"with a private key that it manages."}}}
 	}
 	return []section{
 		{
-			Text: []string{"Copy these tokens to the application now. They are shown only once; if you lose them, " +
-				"rotate the tokens."},
+			Text: []string{"Copy these tokens into the application's configuration now. They are shown only once. " +
+				"If you lose them, use “Rotate tokens” to get new ones."},
 			Code: &code{Label: "Refresh token, expires " + timeCell(i.RefreshExpiresAt).Text, Text: i.RefreshToken},
 		},
 		{Code: &code{Label: "Access token, expires " + timeCell(i.ExpiresAt).Text, Text: i.AccessToken}},

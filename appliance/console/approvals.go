@@ -10,7 +10,8 @@ import (
 func approvalsPage(v *request) (*page, error) {
 	t := &table{
 		Columns: []string{"Operation", "Resource", "Status", "Requester", "Requested", "Expires"},
-		Empty:   "No approval requests. “Limits and approvals” lists the operations that require approval.",
+		Empty: "No approval requests. The “Limits and approvals” page lists the operations that require " +
+			"approval.",
 	}
 	err := fillTable(v, t, v.api.AllApprovals, func(a *wire.Approval) []cell {
 		return []cell{linkCell(a.Act, "approvals", a.ID), text(a.Resource), stateCell(a.State), text(a.Requester), timeCell(a.CreatedAt), timeCell(a.ExpiresAt)}

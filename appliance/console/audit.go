@@ -46,7 +46,7 @@ func auditPage(v *request) (*page, error) {
 	results := section{Table: t, Alerts: missingLogAlerts(found.Missing)}
 	if found.SearchedTo != "" {
 		results.Alerts = append(results.Alerts, alert{Level: "notice", Lines: []string{
-			"The search reached its time limit at " + timeCell(found.SearchedTo).Text + ". The next page continues from there.",
+			"The search timed out after reaching records from " + timeCell(found.SearchedTo).Text + ". The next page continues the search.",
 		}})
 	}
 	return &page{
@@ -107,8 +107,9 @@ func recordPage(v *request) (*page, error) {
 	}
 	if len(found.Records) == 0 || found.Records[0].Receipt() != v.query("receipt") {
 		return &page{Title: "Audit record not found", Parent: &link{Text: "Audit log", URL: pageURL("audit")}, Alert: &alert{Level: "bad", Lines: []string{
-			"No reachable node has this record, or you lack permission to read it. If the receipt came from an " +
-				"API response, the record may have been altered or deleted; verify that node's audit log.",
+			"No reachable node has this audit record, or you lack permission to read it. If you copied the " +
+				"receipt from an API response, the record may have been altered or deleted. Verify the audit " +
+				"log of the node that issued the receipt.",
 		}}}, nil
 	}
 	names, err := v.subjectNames()
@@ -144,9 +145,9 @@ func evidenceSection(now time.Time) section {
 	return section{
 		Title: "Export for auditors",
 		Text: []string{
-			"An evidence pack contains the signed logs, tables of users, keys, changes and denials, and a mapping " +
-				"to compliance requirements. It can be verified offline. Download the verification keys now and " +
-				"store them outside the appliance.",
+			"An evidence pack contains the signed audit logs and a mapping to compliance requirements. It also " +
+				"has tables of users, keys, changes and denied requests. Auditors can verify it offline. " +
+				"Download the verification keys now and store them outside the appliance.",
 		},
 		Code:    &code{Label: "Evidence pack", Text: fmt.Sprintf("cryptoserve audit report --from %s --to %s --out evidence", from.Format(time.DateOnly), to.Format(time.DateOnly))},
 		Buttons: []link{{Text: "Download verification keys", URL: pageURL("audit", "policy")}},

@@ -74,10 +74,10 @@ func backupReportSections(r *wire.BackupReport) []section {
 		verdict = alert{Level: "bad", Lines: append([]string{plural(r.ProblemsFound, "problem") + " found."}, r.Problems...)}
 	}
 	parts := []section{{Alerts: []alert{verdict}, Facts: []fact{
-		{"Backup", mono(r.Backup)}, {"Created", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)}, {"HSMs that can decrypt it", text(r.Tokens)},
+		{"Backup", mono(r.Backup)}, {"Created", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)}, {"HSMs that can decrypt the backup", text(r.Tokens)},
 	}}}
 	if r.Before != "" {
-		parts[0].Facts = append(parts[0].Facts, fact{"Pre-restore backup", mono(r.Before)}, fact{"Records changed or removed", countCell(r.Replaced)})
+		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed or removed", countCell(r.Replaced)})
 	}
 	if len(r.Kept) > 0 {
 		parts = append(parts, section{Title: "Preserved", Text: r.Kept})
@@ -150,7 +150,8 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 	return []field{
 		number("hours", "Backup interval (hours)", s.EveryMinutes/minutesPerHour, "0 disables scheduled backups."),
 		{Name: "target", Label: "Target", Kind: textField, Value: s.Target},
-		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "Rehearsals use the latest backup. 0 disables them."),
+		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "A rehearsal tests whether the "+
+			"latest backup can be restored. 0 disables rehearsals."),
 		number("keep", "Latest backups to keep", s.Keep, ""), number("days", "Daily backups to keep", s.Days, ""),
 		number("weeks", "Weekly backups to keep", s.Weeks, ""), number("months", "Monthly backups to keep", s.Months, ""),
 	}, nil

@@ -278,8 +278,8 @@ func certificatesPage(v *request) (*page, error) {
 		return nil, err
 	}
 	return &page{
-		Title: "Certificates", Lead: "Node certificates and the cluster CA are renewed automatically. A separate " +
-			"API CA must be rotated by an operator.",
+		Title: "Certificates", Lead: "Node certificates and the cluster CA are renewed automatically. If the API " +
+			"uses a separate CA, an operator must rotate that CA.",
 		Buttons: v.buttons("", "rotate-ca"),
 		Sections: []section{
 			{Table: certificatesTable(&c, "")},

@@ -47,7 +47,8 @@ var clusterOperations = []*operation{
 			}
 			invited, err := v.api.InviteMember(v.ctx, wire.InviteMemberRequest{ExpiresMinutes: minutes})
 			return outcome{sections: []section{{
-				Text: []string{"Run this command on the new node's host. The code is single-use, expires " + timeCell(invited.ExpiresAt).Text + " and is shown only once."},
+				Text: []string{"Run this command on the new node's host. The invitation code in it is single-use, " +
+					"expires " + timeCell(invited.ExpiresAt).Text + " and is shown only once."},
 				Code: &code{Label: "Join command", Text: "cryptoserve join " + invited.Code},
 			}}}, err
 		},
@@ -61,8 +62,8 @@ var clusterOperations = []*operation{
 	},
 	{
 		name: "approve-join", permission: rbac.DecideJoin, label: "Review", title: "Approve join request", button: "Approve", returnURL: nodesURL,
-		command: "cryptoserve cluster approve {} FINGERPRINT", notice: "The join request was approved. The node " +
-			"now receives the cluster keys.",
+		command: "cryptoserve cluster approve {} FINGERPRINT", notice: "The join request was approved. The new " +
+			"node will now receive the cluster keys.",
 		plan: func(v *request, id string) ([]string, error) {
 			joins, err := v.api.Joins(v.ctx)
 			if err != nil {
@@ -72,8 +73,9 @@ var clusterOperations = []*operation{
 				if j.ID == id {
 					plan := []string{
 						j.Name + " at " + j.Address + " will receive all cluster keys.",
-						"Enter the fingerprint displayed on the new node itself; do not take it from a message. " +
-							"The first four groups are sufficient. It must match the fingerprint of the request.",
+						"Enter the fingerprint that the new node itself displays, not one that was sent to you in " +
+							"a message. The first four groups of digits are sufficient. The approval succeeds " +
+							"only if they match the fingerprint in the join request.",
 					}
 					for _, w := range j.Warnings {
 						plan = append(plan, sentence(w))
@@ -199,8 +201,8 @@ var clusterOperations = []*operation{
 		plan: func(v *request, _ string) ([]string, error) {
 			who := formValues{v.r.PostForm}.text("who")
 			if who == "" {
-				return []string{"Enter the user whose access was recovered. You can review the effects before " +
-					"anything is revoked."}, nil
+				return []string{"Enter the user who gained access through the recovery procedure. You can review " +
+					"the effects before anything is revoked."}, nil
 			}
 			plan, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: who})
 			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusNotFound {
@@ -209,7 +211,8 @@ var clusterOperations = []*operation{
 			return planLines(&plan), err
 		},
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "who", Label: "User", Kind: textField, Required: true, Help: "The name from the recovery notice, or the user ID."}}, nil
+			return []field{{Name: "who", Label: "User", Kind: textField, Required: true, Help: "The user name shown in the " +
+				"dashboard warning about the recovery, or the user ID."}}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			plan, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: f.text("who")})
@@ -259,12 +262,12 @@ var clusterOperations = []*operation{
 			return []field{
 				{Name: "tenant", Label: "Tenant", Kind: textField, Help: "Rotate this tenant's dedicated master " +
 					"key. Leave empty to rotate the cluster master key."},
-				{Name: "keys", Label: "Also rotate all contexts and named keys (only the tenant's, if a tenant is " +
-					"set)", Kind: checkboxField},
+				{Name: "keys", Label: "Also rotate the keys of all contexts and all named keys (if a tenant is " +
+					"set, only in that tenant)", Kind: checkboxField},
 				{
 					Name: "generation", Label: "Generation", Kind: numberField,
-					Help: "Leave empty to use the next generation, or enter the generation of keys that you " +
-						"provisioned in the HSMs.",
+					Help: "The sequence number of the new master key. Leave empty to use the next number. If you " +
+						"created the new key in the HSMs yourself, enter its number.",
 				},
 			}, nil
 		},
@@ -298,8 +301,8 @@ var clusterOperations = []*operation{
 			if err != nil {
 				return nil, err
 			}
-			lines := []string{"Every node permanently deletes the key from its HSM. The first and the active " +
-				"master keys cannot be retired."}
+			lines := []string{"Every node permanently deletes the retired master key from its HSM. You cannot " +
+				"retire the cluster's first master key or an active master key."}
 			for i := range keys.Generations {
 				if g := &keys.Generations[i]; canRetire(g) {
 					lines = append(lines, neededBy(g))
@@ -309,10 +312,11 @@ var clusterOperations = []*operation{
 		},
 		fields: func(*request, string) ([]field, error) {
 			return []field{
-				{Name: "generation", Label: "Generation", Kind: numberField, Required: true},
+				{Name: "generation", Label: "Generation (number of the master key)", Kind: numberField, Required: true},
 				{Name: "lose", Label: "Retire the key even if backups may depend on it", Kind: checkboxField},
 				{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
-				{Name: "abandon", Label: "Abandon the key: delete nothing and accept that it may be lost", Kind: checkboxField},
+				{Name: "abandon", Label: "Abandon the key instead: do not delete it from any HSM, and accept that " +
+					"it may be lost", Kind: checkboxField},
 			}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
@@ -330,7 +334,8 @@ var clusterOperations = []*operation{
 		name: "rotate-ca", permission: rbac.RotateCA, label: "Rotate CA", title: "Rotate the API CA", planName: "cluster.ca-rotate",
 		command: "cryptoserve cluster rotate-ca", returnURL: func(string) string { return pageURL("certificates") }, notice: "Updated CA bundle for clients",
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "use", Label: "Step 2: activate the new CA (all clients already trust it)", Kind: checkboxField}}, nil
+			return []field{{Name: "use", Label: "Activate the new CA (second step; select only after all clients " +
+				"trust the new CA)", Kind: checkboxField}}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			made, err := v.api.RotateCA(v.ctx, wire.RotateCARequest{Use: f.checked("use")})

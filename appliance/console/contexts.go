@@ -38,7 +38,7 @@ func contextPage(v *request) (*page, error) {
 	}
 	p := &page{
 		Title: c.Name, Parent: &link{Text: "Contexts", URL: pageURL("contexts")}, Lead: c.Description,
-		Buttons: v.buttons(c.Name, "rotate-context", "change-context", change, "delete-context"),
+		Buttons: v.buttons(c.Name, "rotate-context", "change-context", "context-minimum", change, "delete-context"),
 	}
 	facts := []fact{
 		{"Status", stateCell(c.Status)}, {"Algorithm in use", text(c.Algorithm)}, {"Key rotation", text(formatRotation(c.RotationDays, c.RotateAfter))},
@@ -46,7 +46,7 @@ func contextPage(v *request) (*page, error) {
 		{"Self-service grants", boolCell(c.SelfService)}, {"Created", timeCell(c.CreatedAt)},
 	}
 	if facts[3].Value.Text == "" {
-		facts[3].Value.Text = "lease (checked on the local node)"
+		facts[3].Value.Text = "lease (each node authorizes requests locally while it holds a lease)"
 	}
 	if c.Grants != nil {
 		facts = append(facts, fact{"Applications with a grant", countCell(*c.Grants)})
@@ -190,9 +190,9 @@ var contextOperations = []*operation{
 				{Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField, Value: checkboxValue(c.SelfService)},
 				{Name: "strict", Label: "Strict consistency: confirm authorization with a quorum on every request", Kind: checkboxField, Value: checkboxValue(c.Consistency == "strict")},
 				{
-					Name: "lent", Label: "Client-side message key lifetime (seconds)", Kind: numberField,
-					Value: strconv.Itoa(c.ClientKeySeconds), Help: "0 disables client-side keys. Operations that " +
-						"an application performs locally are not audited.",
+					Name: "lent", Label: "Lifetime of client-side message keys (seconds)", Kind: numberField,
+					Value: strconv.Itoa(c.ClientKeySeconds), Help: "Applications can use a client-side key to " +
+						"encrypt locally. Local operations are not audited. 0 disables client-side keys.",
 				},
 			}, rotationFields(c.RotationDays, c.RotateAfter)...), nil
 		},
@@ -239,7 +239,8 @@ var contextOperations = []*operation{
 
 func minimumField(*request, string) ([]field, error) {
 	return []field{{
-		Name: "version", Label: "Minimum key version", Kind: numberField, Required: true, Help: "0 allows all versions.",
+		Name: "version", Label: "Minimum key version", Kind: numberField, Required: true, Help: "Key versions below this number " +
+			"can no longer be used. 0 allows all versions.",
 	}}, nil
 }
 

@@ -17,8 +17,8 @@ func hsmPage(v *request) (*page, error) {
 		Empty: "HSM status is unavailable because this node has no cluster listener. Run 'cryptoserved hsm " +
 			"probe' on its host.",
 	}
-	p := &page{Title: "HSMs", Lead: "Each node's HSM holds the master key and the node key. Latencies cover the " +
-		"last hour.", Sections: []section{{Table: t}}}
+	p := &page{Title: "HSMs", Lead: "Each node's HSM holds the master key and that node's own key pair. Latencies " +
+		"cover the last hour.", Sections: []section{{Table: t}}}
 	for _, m := range activeMembers(&c) {
 		if m.Token == nil {
 			t.Rows = append(t.Rows, []cell{linkCell(m.Name, "nodes", m.ID), stateCell("unknown")})

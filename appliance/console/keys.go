@@ -28,7 +28,7 @@ func formatProtection(p string) string {
 	if p == "hsm" {
 		return "HSM"
 	}
-	return "Host (wrapped by the HSM)"
+	return "Host (key wrapped by the HSM)"
 }
 
 func keyPage(v *request) (*page, error) {
@@ -41,7 +41,7 @@ func keyPage(v *request) (*page, error) {
 		change = "enable-key"
 	}
 	p := &page{
-		Title: k.Name, Parent: &link{Text: "Named keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, "rotate-key", "key-rotation", change),
+		Title: k.Name, Parent: &link{Text: "Named keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, "rotate-key", "key-rotation", "key-minimum", change),
 		Sections: []section{{Facts: []fact{
 			{"Status", stateCell(k.Status)}, {"Context", linkCell(k.Context, "contexts", k.Context)}, {"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
 			{"Protection", text(formatProtection(k.Protection))}, {"FIPS-approved algorithm", text(k.FIPS.ApprovedAlgorithm)}, {"Created", timeCell(k.CreatedAt)},

@@ -60,8 +60,9 @@ func policyFields(p *wire.Policy) []field {
 		}},
 		{Name: "message", Label: "Violation message for callers", Kind: textField, Value: p.Message},
 		{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "Comma-separated. Leave empty for all contexts."},
-		{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "For example, crypto.encrypt, " +
-			"protect or process. Leave empty for all operations."},
+		{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Comma-separated actions, such " +
+			"as crypto.encrypt. Use protect for all actions that encrypt or sign, and process for all that " +
+			"decrypt or verify. Leave empty for all operations."},
 		{Name: "enabled", Label: "Enabled", Kind: checkboxField, Value: checkboxValue(p.Enabled)},
 	}
 }
@@ -169,9 +170,9 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 		}
 		t.Rows = append(t.Rows, []cell{who, text(u.Action), text(u.Context), countCell(u.Calls), timeCell(u.First), timeCell(u.Last), text(u.Error)})
 	}
-	verdict := alert{Level: "good", Lines: []string{"The policy would have denied none of " + plural(r.Judged, "call") + "."}}
+	verdict := alert{Level: "good", Lines: []string{"The policy would have denied none of " + plural(r.Judged, "request") + "."}}
 	if calls > 0 {
-		verdict = alert{Level: "warn", Lines: []string{"The policy would have denied " + groupDigits(strconv.Itoa(calls)) + " of " + plural(r.Judged, "call") + "."}}
+		verdict = alert{Level: "warn", Lines: []string{"The policy would have denied " + groupDigits(strconv.Itoa(calls)) + " of " + plural(r.Judged, "request") + "."}}
 	}
 	if r.RefusedAlready > 0 {
 		verdict.Lines = append(verdict.Lines, "Existing policies already deny "+plural(r.RefusedAlready, "other request")+".")
@@ -181,7 +182,7 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	}
 	alerts := append([]alert{verdict}, missingLogAlerts(r.Missing)...)
 	if r.Next != "" {
-		alerts = append(alerts, alert{Level: "notice", Lines: []string{"The replay reached its time limit at " + timeCell(r.SearchedTo).Text + ". Use the CLI to replay older requests."}})
+		alerts = append(alerts, alert{Level: "notice", Lines: []string{"The replay timed out after reaching requests from " + timeCell(r.SearchedTo).Text + ". Use the CLI to replay older requests."}})
 	}
 	return outcome{sections: []section{{Alerts: alerts, Table: t}}}, nil
 }

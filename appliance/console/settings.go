@@ -47,7 +47,7 @@ func formatRate(r wire.Rate) string {
 	if r.PerSecond == 0 {
 		return "no limit"
 	}
-	return groupDigits(strconv.Itoa(int(r.PerSecond))) + " requests/s, burst " + groupDigits(strconv.Itoa(int(r.Burst))) + " at once"
+	return groupDigits(strconv.Itoa(int(r.PerSecond))) + " requests/s, burst " + groupDigits(strconv.Itoa(int(r.Burst)))
 }
 
 // approvable lists the operations that can be configured to require approval.
@@ -65,8 +65,8 @@ var settingsOperations = []*operation{{
 			return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(value)}
 		}
 		fields := []field{
-			number("subject", "Rate limit per application or user (requests/s)", int(s.SubjectRate.PerSecond)), number("subject-burst", "Burst per application or user", int(s.SubjectRate.Burst)),
-			number("context", "Rate limit per context (requests/s)", int(s.ContextRate.PerSecond)), number("context-burst", "Burst per context", int(s.ContextRate.Burst)),
+			number("subject", "Rate limit per application or user (requests/s)", int(s.SubjectRate.PerSecond)), number("subject-burst", "Burst per application or user (requests)", int(s.SubjectRate.Burst)),
+			number("context", "Rate limit per context (requests/s)", int(s.ContextRate.PerSecond)), number("context-burst", "Burst per context (requests)", int(s.ContextRate.Burst)),
 			number("wait", "Key destruction waiting period (days)", waitDaysOrDefault(s.DestroyWaitDays)),
 		}
 		for _, name := range approvable {
@@ -78,13 +78,13 @@ var settingsOperations = []*operation{{
 			}
 			fields = append(fields, number("approvers-"+name, "Approvals required for "+name, needed))
 		}
-		fields[len(fields)-1].Help = "Require at least as many as for any other operation. Otherwise one user " +
-			"could remove the approval rules."
+		fields[len(fields)-1].Help = "Require at least as many approvals for settings.change as for any other " +
+			"operation. Otherwise a user could bypass the approval rules by changing them."
 		if v.user.PasskeyAddress != "" {
 			fields = append(fields, field{
 				Name: passkeyRoles, Label: "Roles that require a passkey", Kind: multiSelectField, Choices: choices(s.PasskeyRoles, roleNames(directory.Roles)...),
-				Help: "Takes effect immediately: users with these roles cannot work without a passkey. Sign in " +
-					"with a passkey before you enable this.",
+				Help: "Takes effect immediately: users with these roles must then verify their sessions with a " +
+					"passkey. Sign in with a passkey yourself before you select a role.",
 			})
 		}
 		return append(fields, reasonField(false)), nil

@@ -46,8 +46,8 @@ func (s *setupWizard) secretsForm(b *setupSession, why *alert) *page {
 	}
 	p := &page{
 		Title: "Record the secrets", Parent: &link{Text: "Settings", URL: setupPath}, Alert: why,
-		Lead: "The node is provisioned but not started. These secrets cannot be shown again after you start it. " +
-			"If the node restarts first, repeat the setup and destroy any printed copies.",
+		Lead: "The node is provisioned but not started. These secrets cannot be shown again after you start the " +
+			"node. If the service restarts before you finish, repeat the setup and destroy any printed copies.",
 		Sections: []section{passwords},
 	}
 	if len(r.Shares) > 0 {
@@ -61,8 +61,8 @@ func (s *setupWizard) secretsForm(b *setupSession, why *alert) *page {
 			shares.Rows = append(shares.Rows, []cell{{Text: shareTitle(r, i), URL: setupPath + "/papers/" + strconv.Itoa(i+1)}, is})
 		}
 		p.Sections = append(p.Sections, section{Title: "Custodian shares", Table: shares, Text: []string{
-			"Open each share with only its custodian present, who prints it or writes it down. Anyone with the " +
-				"threshold number of shares and a backup can decrypt all data.",
+			"Open each share with only its custodian present. The custodian prints the share or writes it down. " +
+				"Anyone with the threshold number of shares and a backup can decrypt all data.",
 		}})
 	}
 	if r.Invitation != "" {
@@ -165,8 +165,9 @@ func (s *setupWizard) recordPage(v *request, b *setupSession) (*page, error) {
 			"The node switches to a certificate issued by the cluster CA, so your browser shows another warning " +
 				"unless it trusts the CA above. " + r.Owners[0].Name +
 				" can then sign in.",
-			"Move force-new.credential from the data directory to a safe place off the host. Without this file, " +
-				"the only way to recover from quorum loss is to restore a backup.",
+			"Move the file force-new.credential from the data directory to a safe place off the host. You need it " +
+				"to force a new cluster after quorum loss. Without it, you can recover only by restoring a " +
+				"backup.",
 		},
 		Form: &formSpec{URL: setupPath + "/record", Button: "Start the node"},
 	})

@@ -105,7 +105,7 @@ func hsmTile(o *wire.Overview, c *wire.Cluster) tile {
 	case hasFinding(o.Reasons, "hsm-unavailable"):
 		return t.with("bad", "Unavailable", "Not responding on this node")
 	case up == 0:
-		return t.unknown("No node reported its HSM")
+		return t.unknown("No node reported its HSM status")
 	case up < total:
 		return t.unknown(detail + "; no report from the rest")
 	default:
@@ -143,7 +143,7 @@ func backupTile(b *wire.Backups, now time.Time) tile {
 	case created.After(now.Add(time.Minute)):
 		return t.unknown("The newest backup is dated in the future")
 	case newest.RehearsalFailed != "":
-		return t.with("bad", age, "Its restore rehearsal failed")
+		return t.with("bad", age, "The restore rehearsal of this backup failed")
 	case b.Problem != "":
 		return t.with("warn", age, "Backups need attention")
 	case unreadable:

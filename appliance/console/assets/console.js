@@ -76,7 +76,7 @@ function enhance(root) {
   copyButtons(root);
 }
 
-// The dashboard refreshes while it is visible. It is dimmed if a refresh fails.
+// The dashboard refreshes while it is visible. If a refresh fails, the page is dimmed to show that its data is stale.
 const refreshEvery = 15000;
 async function refresh() {
   const main = document.querySelector("main");
@@ -94,7 +94,7 @@ async function refresh() {
   }
 }
 
-// Keyboard shortcuts only navigate: / focuses the search box, g and a letter opens a page, and j and k move between table rows.
+// Keyboard shortcuts only navigate. "/" focuses the search box, "g" followed by a letter opens a page, and "j" and "k" move between table rows.
 const places = { d: "", o: "", n: "nodes", b: "backups", c: "contexts", k: "keys", a: "applications", u: "users", p: "users", w: "approvals", s: "settings" };
 let going = false;
 function key(event) {
