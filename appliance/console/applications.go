@@ -185,14 +185,14 @@ var applicationOperations = []*operation{
 	applicationOperation("revoke-tokens", rbac.RevokeTokens, "token.revoke-all", "Revoke all tokens", "Revoke all tokens of {}", "cryptoserve app revoke {}",
 		"All tokens of the application were revoked.",
 		func(v *request, id string) error { return v.api.RevokeTokens(v.ctx, id) }),
-	applicationOperation("disable-application", rbac.DisableApplication, "application.disable", "Disable", "Disable {}", "cryptoserve app disable {}",
+	applicationOperation("disable-application", rbac.DisableApplication, "application.disable", "Disable", "Disable application {}", "cryptoserve app disable {}",
 		"The application was disabled. Its requests are denied until you enable it.",
 		func(v *request, id string) error { _, err := v.api.DisableApplication(v.ctx, id); return err }),
-	applicationOperation("enable-application", rbac.EnableApplication, "", "Enable", "Enable {}", "cryptoserve app enable {}",
+	applicationOperation("enable-application", rbac.EnableApplication, "", "Enable", "Enable application {}", "cryptoserve app enable {}",
 		"The application was enabled.",
 		func(v *request, id string) error { _, err := v.api.EnableApplication(v.ctx, id); return err }),
 	{
-		name: "delete-application", permission: rbac.DeleteApplication, label: "Delete", title: "Delete {}", planName: "application.delete", targetName: applicationName,
+		name: "delete-application", permission: rbac.DeleteApplication, label: "Delete", title: "Delete application {}", planName: "application.delete", targetName: applicationName,
 		command: "cryptoserve app delete {} --yes", returnURL: func(string) string { return pageURL("applications") }, notice: "The application was deleted.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteApplication(v.ctx, id)

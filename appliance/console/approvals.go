@@ -13,8 +13,12 @@ func approvalsPage(v *request) (*page, error) {
 		Empty: "No approval requests. The “Limits and approvals” page lists the operations that require " +
 			"approval.",
 	}
-	err := fillTable(v, t, v.api.AllApprovals, func(a *wire.Approval) []cell {
-		return []cell{linkCell(a.Act, "approvals", a.ID), text(a.Resource), stateCell(a.State), text(a.Requester), timeCell(a.CreatedAt), timeCell(a.ExpiresAt)}
+	names, err := v.subjectNames()
+	if err != nil {
+		return nil, err
+	}
+	err = fillTable(v, t, v.api.AllApprovals, func(a *wire.Approval) []cell {
+		return []cell{linkCell(a.Act, "approvals", a.ID), text(a.Resource), stateCell(a.State), subjectCell(v, names, a.Requester), timeCell(a.CreatedAt), timeCell(a.ExpiresAt)}
 	})
 	return &page{Title: "Approvals", Sections: []section{{Table: t}}}, err
 }
@@ -24,15 +28,19 @@ func approvalPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
+	names, err := v.subjectNames()
+	if err != nil {
+		return nil, err
+	}
 	p := &page{
 		Title: a.Act + " " + a.Resource, Parent: &link{Text: "Approvals", URL: pageURL("approvals")},
 		Sections: []section{
 			{Text: a.Details},
 			{Facts: []fact{
-				{"Status", stateCell(a.State)}, {"Requester", text(a.Requester)}, {"Reason", text(a.Reason)}, {"Requested", timeCell(a.CreatedAt)}, {"Expires", timeCell(a.ExpiresAt)},
+				{"Status", stateCell(a.State)}, {"Requester", subjectCell(v, names, a.Requester)}, {"Reason", text(a.Reason)}, {"Requested", timeCell(a.CreatedAt)}, {"Expires", timeCell(a.ExpiresAt)},
 				{"Approvals required", countCell(a.Required)}, {"Decided", timeCell(a.DecidedAt)},
 			}},
-			{Title: "Decisions", Table: decisionsTable(a.Decisions)},
+			{Title: "Decisions", Table: decisionsTable(v, names, a.Decisions)},
 		},
 	}
 	if a.State == "pending" {
@@ -45,14 +53,14 @@ func approvalPage(v *request) (*page, error) {
 	return p, nil
 }
 
-func decisionsTable(decisions []wire.ApprovalDecision) *table {
+func decisionsTable(v *request, names map[string]string, decisions []wire.ApprovalDecision) *table {
 	t := &table{Columns: []string{"Approver", "Decision", "Time", "Reason"}, Empty: "No decisions yet."}
 	for _, d := range decisions {
 		decision := stateCell("rejected")
 		if d.Approve {
 			decision = stateCell("approved")
 		}
-		t.Rows = append(t.Rows, []cell{text(d.User), decision, timeCell(d.At), text(d.Reason)})
+		t.Rows = append(t.Rows, []cell{subjectCell(v, names, d.User), decision, timeCell(d.At), text(d.Reason)})
 	}
 	return t
 }

@@ -80,10 +80,10 @@ func backupReportSections(r *wire.BackupReport) []section {
 		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed or removed", countCell(r.Replaced)})
 	}
 	if len(r.Kept) > 0 {
-		parts = append(parts, section{Title: "Preserved", Text: r.Kept})
+		parts = append(parts, section{Title: "Preserved by a restore", Text: r.Kept})
 	}
 	if len(r.Changed) > 0 {
-		parts = append(parts, section{Title: "Changed or removed", Text: r.Changed})
+		parts = append(parts, section{Title: "Changed or removed by a restore", Text: r.Changed})
 	}
 	return parts
 }
@@ -122,9 +122,14 @@ var backupOperations = []*operation{
 	{
 		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Restore backup {}", planName: "backup.restore",
 		returnURL: backupsURL, command: "cryptoserve backup restore {} --reason TEXT", notice: "Backup restored",
-		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		fields: func(*request, string) ([]field, error) {
+			return []field{
+				reasonField(true),
+				{Name: "force", Label: "Force the restore even if the current state is newer or this backup was restored before", Kind: checkboxField},
+			}, nil
+		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			r, err := v.api.RestoreBackup(v.ctx, id, wire.RestoreBackupRequest{Reason: f.text("reason")})
+			r, err := v.api.RestoreBackup(v.ctx, id, wire.RestoreBackupRequest{Force: f.checked("force"), Reason: f.text("reason")})
 			if err != nil {
 				return outcome{}, err
 			}

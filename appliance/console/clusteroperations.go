@@ -137,7 +137,7 @@ var clusterOperations = []*operation{
 	},
 	{
 		name: "seal-node", permission: rbac.SealNode, label: "Seal", title: "Seal {}", targetName: nodeName, planName: "node.seal", returnURL: nodesURL,
-		command: "cryptoserve seal {} --yes", notice: "The node was sealed.",
+		command: "cryptoserve seal {} --yes", notice: "Seal result",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			nodes, err := v.api.Seal(v.ctx, wire.SealRequest{Node: id})
 			return sealOutcome(nodes), err

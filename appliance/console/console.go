@@ -259,5 +259,7 @@ func (v *request) errorLines(apiErr *client.Error) []string {
 }
 
 func (c *Console) renderMessage(v *request, status int, lines ...string) {
-	c.render(v, status, &page{Title: http.StatusText(status), Alert: &alert{Level: "bad", Lines: lines}})
+	c.render(v, status, &page{
+		Title: http.StatusText(status), Parent: &link{Text: "Home", URL: basePath + "/"}, Alert: &alert{Level: "bad", Lines: lines},
+	})
 }

@@ -160,11 +160,14 @@ var contextOperations = []*operation{
 		name: "create-context", permission: rbac.CreateContext, label: "Create context", title: "Create context", button: "Create context",
 		command: "cryptoserve context create NAME", returnURL: func(string) string { return pageURL("contexts") }, notice: "The context was created.",
 		fields: func(*request, string) ([]field, error) {
+			rotation := rotationFields(0, 0)
+			rotation[0].Help = "0 uses the period recommended for the data classification. If you do not classify the data, " +
+				"0 disables time-based rotation."
 			return slices.Concat([]field{
 				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Applications pass this name in " +
 					"every request. It cannot be changed later."},
 				{Name: "description", Label: "Description", Kind: textField},
-			}, layerFields, []field{{Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField}}, rotationFields(0, 0)), nil
+			}, layerFields, []field{{Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField}}, rotation), nil
 		},
 		run: createContext,
 	},
@@ -178,7 +181,7 @@ var contextOperations = []*operation{
 		},
 	},
 	{
-		name: "change-context", permission: rbac.ChangeContext, label: "Edit", title: "Edit {}", returnURL: contextURL, button: "Save",
+		name: "change-context", permission: rbac.ChangeContext, label: "Edit", title: "Edit context {}", returnURL: contextURL, button: "Save",
 		command: "cryptoserve context change {}", notice: "The context was saved.",
 		fields: func(v *request, name string) ([]field, error) {
 			c, err := v.api.Context(v.ctx, name)
@@ -199,7 +202,7 @@ var contextOperations = []*operation{
 		run: changeContext,
 	},
 	{
-		name: "disable-context", permission: rbac.DisableContext, label: "Disable", title: "Disable {}", planName: "context.disable", returnURL: contextURL,
+		name: "disable-context", permission: rbac.DisableContext, label: "Disable", title: "Disable context {}", planName: "context.disable", returnURL: contextURL,
 		command: "cryptoserve context disable {}", notice: "The context was disabled. Requests that use it are " +
 			"rejected until you enable it.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
@@ -208,7 +211,7 @@ var contextOperations = []*operation{
 		},
 	},
 	{
-		name: "enable-context", permission: rbac.EnableContext, label: "Enable", title: "Enable {}", returnURL: contextURL,
+		name: "enable-context", permission: rbac.EnableContext, label: "Enable", title: "Enable context {}", returnURL: contextURL,
 		command: "cryptoserve context enable {}", notice: "The context was enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableContext(v.ctx, name)
@@ -216,7 +219,7 @@ var contextOperations = []*operation{
 		},
 	},
 	{
-		name: "delete-context", permission: rbac.DeleteContext, label: "Delete", title: "Delete {}", planName: "context.delete",
+		name: "delete-context", permission: rbac.DeleteContext, label: "Delete", title: "Delete context {}", planName: "context.delete",
 		returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context delete {} --yes", notice: "The context was deleted.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteContext(v.ctx, name)

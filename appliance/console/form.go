@@ -28,6 +28,15 @@ type formSpec struct {
 	Secondary bool // style the submit button as secondary
 }
 
+// CancelLabel returns the text of the button that leaves the form. It is "Back" if the submit button itself cancels
+// something, such as a key rotation.
+func (f *formSpec) CancelLabel() string {
+	if strings.HasPrefix(f.Button, "Cancel") {
+		return "Back"
+	}
+	return "Cancel"
+}
+
 // Field kinds. The first three are also HTML input types.
 const (
 	textField            = "text"

@@ -87,9 +87,13 @@ func versionPage(v *request) (*page, error) {
 		p.Buttons = v.buttons(ver.KeyID, "keep-version")
 		p.Alert = &alert{Level: "warn", Lines: []string{"This key version is scheduled for destruction on " + timeCell(ver.DestroyAt).Text + ". Data encrypted with it will then be unrecoverable."}}
 	case ver.State == "suspended":
-		p.Buttons = v.buttons(ver.KeyID, "resume-version", "compromise-version", "destroy-version")
-	default:
-		p.Buttons = v.buttons(ver.KeyID, "suspend-version", "deactivate-version", "compromise-version", "destroy-version")
+		p.Buttons = v.buttons(ver.KeyID, "resume-version", "deactivate-version", "compromise-version")
+	case ver.State == "active":
+		p.Buttons = v.buttons(ver.KeyID, "suspend-version", "deactivate-version", "compromise-version")
+	case ver.State == "compromised":
+		p.Buttons = v.buttons(ver.KeyID, "destroy-version")
+	default: // deactivated, or not activated yet
+		p.Buttons = v.buttons(ver.KeyID, "compromise-version", "destroy-version")
 	}
 	return p, nil
 }
@@ -131,7 +135,7 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-key", permission: rbac.RotateKey, label: "Rotate", title: "Rotate {}", planName: "key.rotate", returnURL: keyURL, command: "cryptoserve key rotate {}",
+		name: "rotate-key", permission: rbac.RotateKey, label: "Rotate", title: "Rotate key {}", planName: "key.rotate", returnURL: keyURL, command: "cryptoserve key rotate {}",
 		notice: "The key was rotated. New operations use the new version.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.RotateKey(v.ctx, name)
@@ -153,7 +157,7 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "disable-key", permission: rbac.DisableKey, label: "Disable", title: "Disable {}", planName: "key.disable", returnURL: keyURL, command: "cryptoserve key disable {}",
+		name: "disable-key", permission: rbac.DisableKey, label: "Disable", title: "Disable key {}", planName: "key.disable", returnURL: keyURL, command: "cryptoserve key disable {}",
 		notice: "The key was disabled. Requests that use it are rejected until you enable it.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.DisableKey(v.ctx, name)
@@ -161,7 +165,7 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "enable-key", permission: rbac.EnableKey, label: "Enable", title: "Enable {}", returnURL: keyURL, command: "cryptoserve key enable {}",
+		name: "enable-key", permission: rbac.EnableKey, label: "Enable", title: "Enable key {}", returnURL: keyURL, command: "cryptoserve key enable {}",
 		notice: "The key was enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableKey(v.ctx, name)

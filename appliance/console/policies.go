@@ -91,7 +91,7 @@ var policyOperations = []*operation{
 		},
 	},
 	{
-		name: "change-policy", permission: rbac.ChangePolicy, label: "Edit", title: "Edit {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
+		name: "change-policy", permission: rbac.ChangePolicy, label: "Edit", title: "Edit policy {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
 		notice: "The policy was saved and applies on all nodes.",
 		fields: func(v *request, name string) ([]field, error) {
 			p, err := v.api.Policy(v.ctx, name)
@@ -103,7 +103,7 @@ var policyOperations = []*operation{
 		},
 	},
 	{
-		name: "delete-policy", permission: rbac.DeletePolicy, label: "Delete", title: "Delete {}", planName: "policy.delete", returnURL: func(string) string { return pageURL("policies") },
+		name: "delete-policy", permission: rbac.DeletePolicy, label: "Delete", title: "Delete policy {}", planName: "policy.delete", returnURL: func(string) string { return pageURL("policies") },
 		command: "cryptoserve policy delete {} --yes", notice: "The policy was deleted.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeletePolicy(v.ctx, name)
@@ -171,6 +171,9 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 		t.Rows = append(t.Rows, []cell{who, text(u.Action), text(u.Context), countCell(u.Calls), timeCell(u.First), timeCell(u.Last), text(u.Error)})
 	}
 	verdict := alert{Level: "good", Lines: []string{"The policy would have denied none of " + plural(r.Judged, "request") + "."}}
+	if r.Judged == 0 {
+		verdict = alert{Level: "notice", Lines: []string{"No requests were evaluated, so the replay does not show the effect of the policy."}}
+	}
 	if calls > 0 {
 		verdict = alert{Level: "warn", Lines: []string{"The policy would have denied " + groupDigits(strconv.Itoa(calls)) + " of " + plural(r.Judged, "request") + "."}}
 	}

@@ -17,7 +17,7 @@ func settingsPage(v *request) (*page, error) {
 	for _, r := range s.Approvals {
 		approvals.Rows = append(approvals.Rows, []cell{text(r.Act), countCell(r.Approvers)})
 	}
-	budget := "none"
+	budget := "no limit"
 	if b := s.DecryptBudget; b != nil {
 		budget = groupDigits(strconv.Itoa(int(b.Records))) + " records, " + sizeCell(int64(b.Bytes)).Text + " per " + plural(int(b.Seconds), "second")
 	}
@@ -65,8 +65,8 @@ var settingsOperations = []*operation{{
 			return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(value)}
 		}
 		fields := []field{
-			number("subject", "Rate limit per application or user (requests/s)", int(s.SubjectRate.PerSecond)), number("subject-burst", "Burst per application or user (requests)", int(s.SubjectRate.Burst)),
-			number("context", "Rate limit per context (requests/s)", int(s.ContextRate.PerSecond)), number("context-burst", "Burst per context (requests)", int(s.ContextRate.Burst)),
+			number("subject", "Rate limit per application or user (requests/s; 0 for no limit)", int(s.SubjectRate.PerSecond)), number("subject-burst", "Burst per application or user (requests)", int(s.SubjectRate.Burst)),
+			number("context", "Rate limit per context (requests/s; 0 for no limit)", int(s.ContextRate.PerSecond)), number("context-burst", "Burst per context (requests)", int(s.ContextRate.Burst)),
 			number("wait", "Key destruction waiting period (days)", waitDaysOrDefault(s.DestroyWaitDays)),
 		}
 		for _, name := range approvable {
@@ -150,7 +150,7 @@ func algorithmsPage(v *request) (*page, error) {
 	}
 	return &page{Title: "Algorithms and FIPS", Sections: []section{
 		{Title: "FIPS 140", Facts: []fact{
-			{"Mode", text(fips.Mode)}, {"Go Cryptographic Module", text(fips.Module)}, {"Validated", boolCell(fips.ValidatedModule)}, {"HSM", text(fips.Token)},
+			{"Mode", text(fips.Mode)}, {"Go Cryptographic Module", text(fips.Module)}, {"Module validated", boolCell(fips.ValidatedModule)}, {"HSM", text(fips.Token)},
 		}},
 		{Title: "Algorithms", Table: t},
 	}}, nil

@@ -57,7 +57,12 @@ func signIn(v *request) (*page, error) {
 		Tenant: submitted.text("tenant"), Username: submitted.text("username"), Password: submitted.Get("password"),
 	})
 	if err != nil {
-		return retryForm(v, err, func(why *alert) (*page, error) { return signInForm(v, next, &submitted, why) })
+		return retryForm(v, err, func(why *alert) (*page, error) {
+			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusUnauthorized {
+				why.Next = "Check the username, password and tenant, and try again."
+			}
+			return signInForm(v, next, &submitted, why)
+		})
 	}
 	http.Redirect(v.w, v.r, next, http.StatusSeeOther)
 	return nil, nil //nolint:nilnil // the response has been written
@@ -84,7 +89,7 @@ func invitationForm(invitation string, submitted *formValues, why *alert) (*page
 	fields := []field{
 		{Name: "code", Label: "Invitation code", Kind: textField, Required: true, Value: invitation},
 		{Name: "name", Label: "Username", Kind: textField, Required: true, Autocomplete: "username"},
-		{Name: "password", Label: "Password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
+		{Name: "password", Label: "Password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters."},
 		{Name: "again", Label: "Confirm password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
 	}
 	if submitted != nil {

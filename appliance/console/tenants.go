@@ -65,7 +65,7 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "disable-tenant", permission: rbac.DisableTenant, label: "Disable", title: "Disable {}", planName: "tenant.disable", returnURL: tenantsURL,
+		name: "disable-tenant", permission: rbac.DisableTenant, label: "Disable", title: "Disable tenant {}", planName: "tenant.disable", returnURL: tenantsURL,
 		command: "cryptoserve tenant disable {}", notice: "The tenant was disabled. Its users and applications " +
 			"are denied access until you enable it.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
@@ -74,7 +74,7 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "enable-tenant", permission: rbac.EnableTenant, label: "Enable", title: "Enable {}", returnURL: tenantsURL, command: "cryptoserve tenant enable {}",
+		name: "enable-tenant", permission: rbac.EnableTenant, label: "Enable", title: "Enable tenant {}", returnURL: tenantsURL, command: "cryptoserve tenant enable {}",
 		notice: "The tenant was enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableTenant(v.ctx, name)
@@ -82,7 +82,7 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "delete-tenant", permission: rbac.DeleteTenant, label: "Delete", title: "Delete {}", planName: "tenant.delete", returnURL: tenantsURL,
+		name: "delete-tenant", permission: rbac.DeleteTenant, label: "Delete", title: "Delete tenant {}", planName: "tenant.delete", returnURL: tenantsURL,
 		command: "cryptoserve tenant delete {} --yes", notice: "The tenant was disabled and will be deleted after " +
 			"the waiting period.",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(false)}, nil },

@@ -82,7 +82,7 @@ func rolesPage(v *request) (*page, error) {
 	}
 	t := &table{Columns: []string{"Role", "Allowed actions"}}
 	for _, r := range roles {
-		t.Rows = append(t.Rows, []cell{text(r.Role), listCell(r.Actions, "none")})
+		t.Rows = append(t.Rows, []cell{text(r.Role), listCell(sorted(r.Actions), "none")})
 	}
 	return &page{Title: "Roles", Lead: "The actions that each role allows. The audit log uses the same action names.", Sections: []section{{Table: t}}}, nil
 }
@@ -171,12 +171,12 @@ var userOperations = []*operation{
 	},
 	userOperation("end-user-sessions", rbac.EndUserSessions, "user.sessions-end", "Revoke sessions", "Revoke all sessions of {}", "cryptoserve user end-sessions {}",
 		"The user's sessions were revoked.", func(v *request, id string) error { return v.api.EndUserSessions(v.ctx, id) }),
-	userOperation("disable-user", rbac.DisableUser, "user.disable", "Disable", "Disable {}", "cryptoserve user disable {}", "The user was disabled and cannot sign in.",
+	userOperation("disable-user", rbac.DisableUser, "user.disable", "Disable", "Disable user {}", "cryptoserve user disable {}", "The user was disabled and cannot sign in.",
 		func(v *request, id string) error { _, err := v.api.DisableUser(v.ctx, id); return err }),
-	userOperation("enable-user", rbac.EnableUser, "", "Enable", "Enable {}", "cryptoserve user enable {}", "The user was enabled.",
+	userOperation("enable-user", rbac.EnableUser, "", "Enable", "Enable user {}", "cryptoserve user enable {}", "The user was enabled.",
 		func(v *request, id string) error { _, err := v.api.EnableUser(v.ctx, id); return err }),
 	{
-		name: "delete-user", permission: rbac.DeleteUser, label: "Delete", title: "Delete {}", planName: "user.delete", targetName: userName, command: "cryptoserve user delete {} --yes",
+		name: "delete-user", permission: rbac.DeleteUser, label: "Delete", title: "Delete user {}", planName: "user.delete", targetName: userName, command: "cryptoserve user delete {} --yes",
 		returnURL: func(string) string { return pageURL("users") }, notice: "The user was deleted.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteUser(v.ctx, id)
