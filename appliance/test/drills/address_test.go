@@ -9,7 +9,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestAddressChangeWhilePeerIsDown: of two nodes that are left one starts under a new address, then the other, which knows the old one.
+// TestAddressChangeWhilePeerIsDown starts one of two surviving nodes at a new address, and then starts the other, which
+// knows only the old address.
 func TestAddressChangeWhilePeerIsDown(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// certificates brings back a site that was off when the certificate of its CA ended, the one that everybody trusts.
+// certificates recovers a site whose trusted CA certificate expired while it was shut down.
 func certificates(s *site) *outcome {
 	trusted := filepath.Join(s.hosts[0].dir, "ca.pem")
 	for _, m := range s.hosts {
@@ -41,7 +41,7 @@ func certificates(s *site) *outcome {
 	return o
 }
 
-// expireCA has the nodes, which are stopped, and their users go on with a certificate of the cluster CA that ended an hour ago.
+// expireCA gives the stopped nodes and their clients a cluster CA certificate that expired an hour ago.
 func (s *site) expireCA(trusted string) {
 	s.t.Helper()
 	var ended []byte
@@ -65,7 +65,7 @@ func (s *site) expireCA(trusted string) {
 	s.must(os.WriteFile(trusted, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ended}), 0o600))
 }
 
-// expiredCertificate has the token of a machine sign the certificate of the CA as it did the first one, ten years ago.
+// expiredCertificate uses a host's HSM to sign a CA certificate backdated by ten years.
 func (s *site) expiredCertificate(m *host, certificate, wrapped []byte) []byte {
 	s.t.Helper()
 	store, err := softhsm.Open(filepath.Join(m.dir, "token"))

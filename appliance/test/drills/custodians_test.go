@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// allHSMsLost brings a site back of which nothing is left but a backup and the papers of three custodians out of five. Before, they held their
-// ceremony as its page says.
+// allHSMsLost runs the documented key ceremony, and then recovers a site from only a backup and three of five custodian
+// shares.
 func allHSMsLost(s *site) *outcome {
 	ceremony, safe := filepath.Join(s.dir, "ceremony"), filepath.Join(s.dir, "safe")
 	s.addRescuer()

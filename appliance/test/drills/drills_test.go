@@ -19,18 +19,18 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// drill is a bad day: it begins with a site of three nodes that hold data, and ends when the site serves again.
+// drill is a disaster recovery scenario. It starts with a populated three-node site and ends when the site serves again.
 type drill func(s *site) *outcome
 
 // outcome is what a drill measures.
 type outcome struct {
 	began        time.Time
-	recoveryTime time.Duration // from the disaster to a cluster that is whole again
-	symptom      string        // what the operator saw of the disaster
-	served       bool          // the other nodes served all the time
+	recoveryTime time.Duration // from the failure until the cluster has fully recovered
+	symptom      string        // the symptom that the operator saw
+	served       bool          // the other nodes served without interruption
 }
 
-// drills are the pages of docs/runbooks, each with its disaster.
+// drills maps each page in docs/runbooks to its scenario.
 var drills = map[string]drill{
 	"expired-certificate": certificates,
 	"failed-node":         deadNode,
@@ -48,7 +48,7 @@ var drills = map[string]drill{
 	"upgrade-rollback":    rollBackUpgrade,
 }
 
-// TestDrills has each bad day once.
+// TestDrills runs each drill once.
 func TestDrills(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -80,7 +80,7 @@ func TestDrills(t *testing.T) {
 	}
 }
 
-// deadNode replaces a machine whose disk is dead.
+// deadNode replaces a host whose disk has failed.
 func deadNode(s *site) *outcome {
 	o := &outcome{began: time.Now(), served: true}
 	dead := s.hosts[1]
@@ -122,7 +122,7 @@ func quorumLoss(s *site) *outcome {
 	return o
 }
 
-// lockedOut lets an operator in again after the last one has lost their only session.
+// lockedOut recovers access after the last operator has lost their only session.
 func lockedOut(s *site) *outcome {
 	o := &outcome{began: time.Now(), served: true}
 	s.session = filepath.Join(s.dir, "ended")
@@ -149,7 +149,7 @@ func lockedOut(s *site) *outcome {
 	return o
 }
 
-// diskFull finds a core dump on the disk of an audit log, which has no room for its next segment.
+// diskFull recovers from a core dump that leaves the audit disk without room for the next segment.
 func diskFull(s *site) *outcome {
 	testenv.Require(s.t, testenv.CanMount())
 	m := s.hosts[2]
@@ -182,7 +182,7 @@ func diskFull(s *site) *outcome {
 	return o
 }
 
-// smallDisk puts a disk of its own, of a size in bytes, under a folder, with what is in it.
+// smallDisk mounts a file system of the given size on a directory, preserving its contents.
 func (s *site) smallDisk(folder string, bytes int) {
 	s.t.Helper()
 	saved := folder + ".saved"
@@ -195,7 +195,8 @@ func (s *site) smallDisk(folder string, bytes int) {
 	})
 }
 
-// rolledBackNode puts a whole machine back while another one is away, and starts both without the third, which alone knows what is missing.
+// rolledBackNode rolls back one host while a second is down, and starts both without the third, which alone has the
+// missing entries.
 func rolledBackNode(s *site) *outcome {
 	knows, forgot, away := s.hosts[0], s.hosts[1], s.hosts[2]
 	older := filepath.Join(s.dir, "older")
@@ -250,7 +251,8 @@ func (s *site) restartAuditLog(changed, knows *host) {
 	s.until(func() bool { return !says(changed, ofItself) })
 }
 
-// cosigned reports whether a checkpoint with the newest records of a node has the cosignatures of all nodes. The node that is asked has to be it.
+// cosigned reports whether all nodes have cosigned a checkpoint that covers m's newest records. Requests must be
+// directed to m.
 func (s *site) cosigned(m *host) bool {
 	s.t.Helper()
 	identity, err := os.ReadFile(filepath.Join(m.dir, "node.json"))
@@ -260,7 +262,7 @@ func (s *site) cosigned(m *host) bool {
 		strings.Count(s.output, "/witness ") == len(s.hosts)
 }
 
-// awaitLogProgress waits until the log has gone on for some seconds: by less a node cannot tell an older copy.
+// awaitLogProgress lets the Raft log advance for a few seconds, because a node cannot detect a shorter rollback.
 func (s *site) awaitLogProgress() {
 	s.t.Helper()
 	applied := regexp.MustCompile(`"applied": ([1-9]\d*)`) // an unreachable node has 0
@@ -278,7 +280,7 @@ func (s *site) awaitLogProgress() {
 	})
 }
 
-// prepare gives a machine what its owner prepares: a configuration, and a token that is initialised and empty.
+// prepare gives a host a configuration file and an initialized, empty PKCS#11 token.
 func (s *site) prepare(m *host) {
 	s.t.Helper()
 	store, err := softhsm.Create(filepath.Join(m.dir, "token"))
@@ -311,10 +313,10 @@ func (s *site) write(m *host, name, text string) {
 	}
 }
 
-// invitation is a code that lets a node join, as it is printed.
+// invitation matches a printed join code.
 var invitation = regexp.MustCompile(`csj1_[\w-]+`)
 
-// encryptSamples encrypts messages that have to open in the end, some under a new version of their key.
+// encryptSamples encrypts messages that must still decrypt at the end of the drill, some under a new key version.
 func (s *site) encryptSamples(when string) {
 	s.t.Helper()
 	for i, context := range []string{"user-pii", "payment-data", "general"} {
@@ -346,7 +348,7 @@ func (s *site) decryptSamples() {
 	s.target = before
 }
 
-// awaitHealthy waits until every node that runs is healthy and has a vote.
+// awaitHealthy waits until every running node is a healthy voter.
 func (s *site) awaitHealthy() {
 	s.t.Helper()
 	running := 0
@@ -361,7 +363,7 @@ func (s *site) awaitHealthy() {
 	})
 }
 
-// awaitStatus waits until the status of the cluster says something, and returns its first line.
+// awaitStatus waits until the cluster status matches pattern and returns its first line.
 func (s *site) awaitStatus(pattern string) string {
 	s.t.Helper()
 	said := regexp.MustCompile(pattern)
@@ -388,7 +390,7 @@ func (s *site) until(holds func() bool) {
 		if begun.After(end) {
 			s.t.Fatalf("it does not come to that: %s", s.output)
 		}
-		// Each look starts programs, and the nodes need the processor, too.
+		// Each check starts processes, so leave CPU time for the nodes.
 		time.Sleep(min(max(100*time.Millisecond, 4*time.Since(begun)), 2*time.Second))
 	}
 }

@@ -26,7 +26,7 @@ func lostHSM(s *site) *outcome {
 	return o
 }
 
-// removedNode replaces the master key because somebody has kept the token of a node that was removed.
+// removedNode rotates the master key because the HSM of a removed node may be compromised.
 func removedNode(s *site) *outcome {
 	kept := s.hosts[2]
 	s.placeholders["NODE"] = kept.name
@@ -42,7 +42,7 @@ func removedNode(s *site) *outcome {
 	s.placeholders["CA"] = filepath.Join(s.dir, "both-ca.pem")
 	s.followRunbook("removed-node", s.target)
 	s.mustRun(fmt.Sprintf("cp CA %s/ca.pem", s.hosts[0].dir))
-	s.until(func() bool { // the versions are made behind the command
+	s.until(func() bool { // the versions are created asynchronously
 		return s.tryRun("cryptoserve cluster master-key --output json") == nil && !strings.Contains(s.output, `"key_versions": 0`)
 	})
 	s.encryptSamples("under the new master key")
@@ -54,7 +54,7 @@ func removedNode(s *site) *outcome {
 	s.until(func() bool { return s.tryRun("cryptoserve status") == nil })
 	s.awaitHealthy()
 
-	// A node that joins later gets the new keys too: in the end it has to open everything.
+	// A node that joins later also receives the new keys and must decrypt everything.
 	s.mustRun("cryptoserve cluster invite")
 	fresh := s.newHost()
 	s.launch(fresh, "dev", "--dir", fresh.dir, "--listen", fresh.api, "--cluster", fresh.port, "--name", fresh.name, "--join", s.placeholders["CODE"])
@@ -64,7 +64,7 @@ func removedNode(s *site) *outcome {
 		return s.tryRun("cryptoserve cluster master-key") == nil && strings.Count(s.output, "3 of 3") == 2
 	})
 
-	// A power cut of the node that makes a master key does not end it.
+	// The rotation survives a power failure on the node that generates the master key.
 	s.mustRun("cryptoserve cluster rotate-master-key --wait 0")
 	maker := s.target
 	s.kill(maker)
@@ -74,7 +74,7 @@ func removedNode(s *site) *outcome {
 		return s.tryRun("cryptoserve cluster master-key") == nil && strings.Contains(s.output, "\n3           active")
 	})
 
-	// With the token that was kept the backup from before opens, and the new one does not.
+	// The removed node's HSM can decrypt the earlier backup but not the new one.
 	after := s.backup()
 	for file, opens := range map[string]bool{before: true, after: false} {
 		thief := s.newHost()
@@ -88,7 +88,7 @@ func removedNode(s *site) *outcome {
 	return o
 }
 
-// backup makes a backup and returns its file.
+// backup creates a backup and returns its path.
 func (s *site) backup() string {
 	s.t.Helper()
 	s.mustRun("cryptoserve backup create --output json")

@@ -12,8 +12,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestInterruptedRunbooks cuts the power at the steps of each long command that the pages have typed, and types the same again: one disaster in the
-// middle of another.
+// TestInterruptedRunbooks simulates a power failure at each step of the long-running runbook commands, and then repeats
+// the command.
 func TestInterruptedRunbooks(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

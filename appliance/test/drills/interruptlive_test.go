@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// sessionEnded is what an operator is told after a restore, which ends all sessions.
+// sessionEnded is the error that an operator gets after a restore, which revokes all sessions.
 const sessionEnded = "HTTP 401"
 
 // interruptLiveRestore interrupts the restore of a running cluster.
@@ -21,7 +21,7 @@ func (s *site) interruptLiveRestore(leads *host) {
 	restore := fmt.Sprintf("cryptoserve backup restore %[1]s --confirm %[1]s --force --reason drill", field(s.t, s.output, "backup"))
 	s.mustRun(fmt.Sprintf("cryptoserve user create newcomer --role viewer --password-file <(printf '%s')", password))
 	s.encryptSamples("after the backup")
-	// First it saves what is there, then it writes the state of the backup, as a snapshot.
+	// The restore first backs up the current state, and then writes the restored state as a snapshot.
 	for _, step := range []string{"backups", filepath.Join("raft", "snapshots")} {
 		before := count(leads, step)
 		s.killDuring(leads, restore, func() bool { return count(leads, step) > before })
@@ -37,8 +37,8 @@ func (s *site) interruptLiveRestore(leads *host) {
 	}
 }
 
-// interruptRemoval interrupts the removal of a node. The one that leads loses its power when the removal begins, and when it is decided and the node
-// still has to part.
+// interruptRemoval kills the leader when a node removal starts, and again after it is committed but before the node has
+// left.
 func (s *site) interruptRemoval(leads, gone *host) {
 	s.t.Helper()
 	remove := "cryptoserve cluster remove --yes --reason drill " + gone.name
@@ -50,8 +50,8 @@ func (s *site) interruptRemoval(leads, gone *host) {
 	s.awaitHealthy()
 }
 
-// killDuring types a command of the operator at a machine, which leads, cuts its power when the command has come to a step, or has ended, and
-// starts it again.
+// killDuring runs an operator command against m as the leader, kills m when the command reaches a step or finishes, and
+// restarts m.
 func (s *site) killDuring(m *host, command string, there func() bool) {
 	s.t.Helper()
 	_ = s.once("cryptoserve cluster transfer " + m.name) // which it refuses if it leads
@@ -76,13 +76,14 @@ func (s *site) killDuring(m *host, command string, there func() bool) {
 	})
 }
 
-// count returns how many files a folder of a machine has.
+// count returns the number of files in a directory of a host.
 func count(m *host, folder string) int {
 	list, _ := os.ReadDir(filepath.Join(m.dir, folder)) // it may not be there yet
 	return len(list)
 }
 
-// recorded returns how to ask whether a machine has written a text to its audit log since. Whoever asks all the time reads what is new.
+// recorded returns a function that reports whether the host has since written text to its audit log. Each call reads
+// only new data.
 func recorded(m *host, text string) func() bool {
 	written := func(from int) []byte {
 		list, _ := filepath.Glob(filepath.Join(m.dir, "audit", "*.log"))

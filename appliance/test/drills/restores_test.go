@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// password is that of the person who signs in after a restore.
+// password is the password of the user who logs in after a restore.
 const password = "a long enough password"
 
-// siteLoss brings a site back from a backup and a copy of a token.
+// siteLoss recovers a site from a backup and a copy of an HSM.
 func siteLoss(s *site) *outcome {
 	first, safe := s.hosts[0], filepath.Join(s.dir, "safe")
 	s.addRescuer()
@@ -44,7 +44,7 @@ func siteLoss(s *site) *outcome {
 // madeBefore finds the backup in the row below a restore.
 var madeBefore = regexp.MustCompile(`(?m)^\S+ +restore +done .*\n\S+ +backup +done .* (backup_\w+) `)
 
-// undoRestore goes back to the state before somebody restored an older backup. It takes two operators.
+// undoRestore returns to the state before an older backup was restored. It requires two operators.
 func undoRestore(s *site) *outcome {
 	for _, name := range []string{"alice", "bob"} {
 		s.mustRun(fmt.Sprintf("cryptoserve invitation create --role owner --role operator -o %[1]s/%[2]s.code && "+
@@ -84,13 +84,13 @@ func undoRestore(s *site) *outcome {
 	return o
 }
 
-// addRescuer makes a person who can sign in with a password.
+// addRescuer creates a user who can log in with a password.
 func (s *site) addRescuer() {
 	s.t.Helper()
 	s.mustRun(fmt.Sprintf("cryptoserve user create rescuer --role owner --role operator --password-file <(printf '%s')", password))
 }
 
-// signInAgain gives the operator a session and the application tokens: a restore ends all that there were.
+// signInAgain obtains a new operator session and application tokens, because a restore revokes all existing ones.
 func (s *site) signInAgain(name string) {
 	s.t.Helper()
 	first := s.hosts[0]
@@ -104,7 +104,7 @@ func (s *site) signInAgain(name string) {
 	s.write(first, "app.token", field(s.t, s.output, "access_token"))
 }
 
-// field returns a text in an object of JSON.
+// field returns a string field of a JSON object.
 func field(t *testing.T, object, name string) string {
 	t.Helper()
 	_, rest, found := strings.Cut(object, `"`+name+`": "`)

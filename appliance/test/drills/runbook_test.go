@@ -42,7 +42,7 @@ func runbookCommands(t *testing.T, page string) []string {
 // placeholder is a word of a command that the reader fills in, such as NODE.
 var placeholder = regexp.MustCompile(`\b[A-Z][A-Z]+\b`)
 
-// TestEveryPageHasADrill keeps pages and drills together.
+// TestEveryPageHasADrill checks that the runbook pages and the drills match.
 func TestEveryPageHasADrill(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/runbooks/*.md")
 	if err != nil || len(pages) == 0 {

@@ -18,13 +18,14 @@ import (
 	"cryptoserve/appliance/test/programs"
 )
 
-// cluster is machines with a node each.
+// cluster is a set of hosts, each running one node.
 type cluster struct {
 	*lab
 	nodes []*host
 }
 
-// TestCluster installs three machines, has one die, and updates all of them while clients encrypt. In the end every ciphertext opens.
+// TestCluster installs three hosts, kills one, and upgrades all of them while clients encrypt. Every ciphertext must
+// decrypt afterward.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	c := &cluster{lab: newLab(t)}
@@ -76,7 +77,7 @@ systemctl start cryptoserve`)
 	l.decryptAll()
 }
 
-// upgradeAndRollBack has the nodes go to a newer package and back while clients encrypt.
+// upgradeAndRollBack upgrades the nodes to a newer package and rolls them back while clients encrypt.
 func (c *cluster) upgradeAndRollBack(l *load, newer string) {
 	c.t.Helper()
 	first := c.nodes[0]
@@ -105,10 +106,10 @@ kill -9 $upgrade`)
 	})
 }
 
-// newerVersion sorts behind that of every build.
+// newerVersion sorts after the version of any real build.
 const newerVersion = "99"
 
-// buildNewerPackage makes a package of the same program that says that it is newer, and returns where it is on each machine.
+// buildNewerPackage repackages the same binary with a higher version and returns the package's path on each host.
 func (c *cluster) buildNewerPackage() (path string) {
 	c.t.Helper()
 	dir := c.t.TempDir()
@@ -137,7 +138,7 @@ dpkg-deb --build -Zgzip -z1 tree newer.deb`, "sh", built(c.t, "amd64.deb")[0], n
 	return "/srv/newer.deb"
 }
 
-// installPackage installs a package on every machine, which restarts nothing and says what to do.
+// installPackage installs a package on every host. The installation must restart nothing and print the next step.
 func (c *cluster) installPackage(what, says string) {
 	c.t.Helper()
 	for _, m := range c.nodes {
@@ -162,7 +163,7 @@ func (c *cluster) requireVersions(version string) {
 	}
 }
 
-// awaitHealthy waits until one of three nodes can fail.
+// awaitHealthy waits until the cluster can tolerate the loss of one node.
 func (c *cluster) awaitHealthy() {
 	c.t.Helper()
 	c.nodes[0].run(as("bob") + `timeout 120 sh -c 'until cryptoserve cluster status >/tmp/status 2>&1 && grep "1 of 3" /tmp/status; do sleep 0.2; done' || { cat /tmp/status; exit 1; }`)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// ending has apt's scripts find programs in front of the real ones that end the script which calls them: kill -9 in the middle.
+// ending puts wrappers on the PATH of the package scripts that kill the calling script partway through.
 const ending = `echo 'DPkg::Path "/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin";' >/etc/apt/apt.conf.d/ending
 cat >/usr/local/sbin/ending <<'EOF'
 #!/bin/sh
@@ -20,7 +20,7 @@ exec "/usr/bin/${0##*/}" "$@"
 EOF
 chmod +x /usr/local/sbin/ending`
 
-// TestFaults has things go wrong around the package and the service. Each time the same command then goes on.
+// TestFaults injects failures into package installation and the service, and checks that repeating the command recovers.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("f1", "10.78.1.1")

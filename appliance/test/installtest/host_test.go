@@ -20,21 +20,21 @@ import (
 
 var packages = flag.String("packages", "", "the folder of the packages and their apt repository, from make deb")
 
-// basePackages are the packages of Debian that the machines have from the start; later is what apt can install there without a network.
+// basePackages are the Debian packages preinstalled on the hosts; later lists those that apt can install offline.
 const (
 	basePackages   = "procps iproute2 curl ca-certificates"
 	cachedPackages = "softhsm2 rpm gpg"
-	tree           = "bookworm-4" // has another number when these change
+	tree           = "bookworm-4" // increment when the package lists change
 )
 
-// lab has the machines of a test.
+// lab manages the hosts of a test.
 type lab struct {
 	t     *testing.T
-	root  string // the Debian tree that all machines begin with
-	state string // a file system in memory with what differs
+	root  string // the base Debian root file system
+	state string // an in-memory file system for each host's changes
 }
 
-// newLab makes the Debian tree, once for all runs, and ends the machines with the test.
+// newLab builds the Debian root file system if it is not cached, and stops the hosts when the test ends.
 func newLab(t *testing.T) *lab {
 	t.Helper()
 	requirePackages(t)
@@ -65,7 +65,7 @@ func newLab(t *testing.T) *lab {
 // rootfsMutex keeps parallel tests from building the same root file system.
 var rootfsMutex sync.Mutex
 
-// command returns a call of boot.sh, which says itself what each of its commands does.
+// command returns an invocation of boot.sh, which documents its own subcommands.
 func (l *lab) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "testdata/boot.sh", args...)
 	cmd.Env = append(os.Environ(), "BOOT_STATE="+l.state, "LATER="+cachedPackages)
@@ -86,7 +86,7 @@ type host struct {
 	output        bytes.Buffer // everything that its scripts printed
 }
 
-// start boots a fresh machine with the packages in /srv/cryptoserve.
+// start boots a fresh host with the packages in /srv/cryptoserve.
 func (l *lab) start(name, address string) *host {
 	l.t.Helper()
 	m := &host{lab: l, name: name, address: address}
@@ -123,10 +123,10 @@ func (m *host) copyPackages() {
 	}
 }
 
-// scriptTimeout ends a script that hangs. It is far above what any of them takes.
+// scriptTimeout is much longer than any script takes. It only keeps a test from hanging.
 const scriptTimeout = 5 * time.Minute
 
-// try runs a script as root on the machine and returns what it printed.
+// try runs a script as root on the host and returns its output.
 func (m *host) try(script string) (string, error) {
 	m.t.Helper()
 	return m.tryWithInput(script, "")
@@ -153,7 +153,7 @@ func (m *host) tryWithInput(script, input string) (string, error) {
 	return string(out), err
 }
 
-// run wants the script to succeed.
+// run is like try but fails the test on error.
 func (m *host) run(script string) string {
 	m.t.Helper()
 	out, err := m.try(script)

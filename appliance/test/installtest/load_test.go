@@ -23,7 +23,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// load is a client that encrypts all the time, each message at the next node. It tries a second node when that fails, after a second.
+// load is a client that encrypts continuously, cycling through the nodes. After a failure it waits one second and tries
+// another node.
 type load struct {
 	*cluster
 	http  *http.Client
@@ -31,11 +32,10 @@ type load struct {
 
 	sealed  []string // ciphertexts; the number of each is its message
 	retried int
-	tries   int // the most further ones that an encryption needed
+	tries   int // the most retries that any encryption needed
 	failed  []string
 }
 
-// newLoad returns a client that has done nothing yet.
 func (c *cluster) newLoad(ca, token string) *load {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(ca))
@@ -52,7 +52,7 @@ func (c *cluster) newLoad(ca, token string) *load {
 	}}}
 }
 
-// call sends a request to a node and reads the field of that name from its answer.
+// call sends a request to a node and returns the named field of the response.
 func (l *load) call(m *host, operation, field string, in map[string]string) (string, error) {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -79,10 +79,10 @@ func (l *load) call(m *host, operation, field string, in map[string]string) (str
 	return value, nil
 }
 
-// maxAttempts is how often a client tries, once a second: far above what is needed, because the machine may have much else to do.
+// maxAttempts limits a client's attempts, one per second. It is generous because the host may be busy.
 const maxAttempts = 60
 
-// run encrypts until ctx ends, a hundred times a second at most.
+// run encrypts up to 100 messages per second until ctx is canceled.
 func (l *load) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		number := len(l.sealed)
@@ -109,7 +109,7 @@ func (l *load) run(ctx context.Context) {
 	}
 }
 
-// decryptAll decrypts all that was encrypted, each at another node than it came from.
+// decryptAll decrypts each ciphertext on a different node from the one that produced it.
 func (l *load) decryptAll() {
 	l.t.Helper()
 	for number, sealed := range l.sealed {

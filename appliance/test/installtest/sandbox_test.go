@@ -2,7 +2,8 @@
 
 package installtest
 
-// sandbox has systemd judge the unit, also with each drop-in for an HSM, and looks at what runs.
+// sandbox checks systemd's security rating of the unit, alone and with each HSM drop-in, and inspects the running
+// processes.
 func (m *host) sandbox() {
 	m.t.Helper()
 	m.run("systemd-analyze security --offline=true --threshold=20 /usr/lib/systemd/system/cryptoserve.service")

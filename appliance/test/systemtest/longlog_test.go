@@ -23,18 +23,18 @@ import (
 
 var logBytes = flag.Int64("log", 48<<20, "how many bytes of audit log TestNodeOutlivesItsAuditDisk writes")
 
-// auditMemory is the most memory that a node may take for a long audit log, in MiB.
+// auditMemory is the memory limit in MiB for a node with a long audit log.
 const auditMemory = 640
 
-// TestNodeOutlivesItsAuditDisk has a node write many times what the disk of its audit log holds, by batches whose records are long. Segments
-// are packed and removed by rule meanwhile; in the end the node still encrypts, what is there verifies, and the node has signed what is not.
-// `make longlog` writes more.
+// TestNodeOutlivesItsAuditDisk writes many times the capacity of the audit disk while retention compresses and removes
+// segments. Afterward the node must still encrypt, the remaining log must verify, and removed records must be covered
+// by a signed retention statement. `make longlog` writes more data.
 func TestNodeOutlivesItsAuditDisk(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t) // the race detector would distort the peak memory
 	segment := min(max(*logBytes/64, 4<<20), 16<<20)
 	disk := 8 * segment
-	keep := time.Duration(2+*logBytes>>30) * time.Second // of a clock that steps by a quarter of it a node removes nothing for a day
+	keep := time.Duration(2+*logBytes>>30) * time.Second // a clock step of a quarter of this suspends removal for a day
 	dir, folder := filepath.Join(t.TempDir(), "D"), filepath.Join(t.TempDir(), "audit")
 	if err := os.Mkdir(folder, 0o700); err != nil {
 		t.Fatal(err)
@@ -74,19 +74,19 @@ func TestNodeOutlivesItsAuditDisk(t *testing.T) {
 		l.refused.Load(), l.answered.Load())
 }
 
-// renewEvery is how often the application gets a new access token, which is good for an hour.
+// renewEvery is how often the application refreshes its access token, which is valid for one hour.
 const renewEvery = 30 * time.Minute
 
 // longLog writes an audit log through the API of a node.
 type longLog struct {
 	*daemon
 	folder string
-	token  atomic.Value // string, of the application
+	token  atomic.Value // the application's access token, as a string
 
 	written, answered, refused atomic.Int64
 }
 
-// write sends batches until the log has grown by so much and the first segment was removed.
+// write sends batches until the log has grown by size bytes and the first segment has been removed.
 func (l *longLog) write(size int64) {
 	l.t.Helper()
 	l.token.Store(l.file("app.token"))
@@ -112,7 +112,7 @@ func (l *longLog) write(size int64) {
 				case err != nil:
 					l.t.Error(err)
 					ended.Store(true)
-				case status == http.StatusServiceUnavailable: // the disk is full until the next segment is packed
+				case status == http.StatusServiceUnavailable: // the disk is full until the next segment is compressed
 					l.refused.Add(1)
 					time.Sleep(10 * time.Millisecond)
 				case status != http.StatusOK:
@@ -141,7 +141,7 @@ func (l *longLog) write(size int64) {
 		var next wire.RefreshResponse
 		status, _, raw, err := guest.try(http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: refresh})
 		if err != nil || status != http.StatusOK || json.Unmarshal(raw, &next) != nil {
-			continue // a busy machine; the token is good for as long again
+			continue // the host is busy; the token is still valid
 		}
 		renewed, refresh = time.Now(), next.RefreshToken
 		l.token.Store(next.AccessToken)
@@ -149,13 +149,13 @@ func (l *longLog) write(size int64) {
 	}
 }
 
-// failingBatch asks to decrypt 1,000 items that are no ciphertexts: the record says so of each.
+// failingBatch returns a request to decrypt 1,000 invalid items, each of which is listed in the audit record.
 func failingBatch() []byte {
 	items := strings.Repeat(`{"ciphertext":"AA=="},`, 1000)
 	return []byte(`{"context":"default","items":[` + items[:len(items)-1] + `]}`)
 }
 
-// lineOf returns how long the audit record of a batch is.
+// lineOf returns the length of the audit record for a batch.
 func (l *longLog) lineOf(client *http.Client, body []byte) int64 {
 	l.t.Helper()
 	if status, err := l.send(client, body); err != nil || status != http.StatusOK {

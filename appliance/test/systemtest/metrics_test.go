@@ -16,7 +16,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// metricsURL returns where a node shows its metrics.
+// metricsURL returns the URL of the node's metrics endpoint.
 func (d *daemon) metricsURL() string {
 	d.t.Helper()
 	var found []string
@@ -27,7 +27,7 @@ func (d *daemon) metricsURL() string {
 	return "https://" + found[1] + "/metrics"
 }
 
-// TestMetrics reads the metrics of a node as Prometheus does, and has Prometheus's own tool check them.
+// TestMetrics scrapes a node's metrics and validates them with promtool.
 func TestMetrics(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -79,7 +79,7 @@ func TestMetrics(t *testing.T) {
 		t.Fatalf("status %d: %s", status, text)
 	}
 	for _, m := range metrics.Table() {
-		if m.Name == "clock_skew_seconds" { // of other nodes
+		if m.Name == "clock_skew_seconds" { // reported only for peers
 			continue
 		}
 		for _, name := range m.Names() {

@@ -23,11 +23,11 @@ import (
 
 const (
 	manyRecords = 50_000 // of each kind
-	wholeLists  = 8      // at once
+	wholeLists  = 8      // concurrent requests
 )
 
-// BenchmarkPages lists 50,000 applications, users and keys of one tenant in pages of 1,000 and tells how long the slowest page of each
-// took. Then it tells how many encryptions there are while eight programs ask for whole lists, of those without them.
+// BenchmarkPages lists 50,000 applications, users and keys of one tenant in pages of 1,000 and reports the slowest page
+// of each. It then reports the relative encryption throughput while eight clients request unpaginated lists.
 func BenchmarkPages(b *testing.B) {
 	dir := filepath.Join(b.TempDir(), "many")
 	dev(b, dir, "--audit", "relaxed").stop()
@@ -66,7 +66,7 @@ func BenchmarkPages(b *testing.B) {
 	b.ReportMetric(ratio/float64(loops), "ratio")
 }
 
-// slowestPage follows a list to its end.
+// slowestPage reads every page of a list and returns the longest response time.
 func slowestPage(b *testing.B, client *http.Client, d *daemon, list string) time.Duration {
 	b.Helper()
 	var slowest time.Duration

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestChangePIN gives a node's token another PIN, and leaves it as a power cut does between each two steps.
+// TestChangePIN changes the PIN of a node's PKCS#11 token and simulates a power failure between each pair of steps.
 func TestChangePIN(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -55,7 +55,7 @@ func TestChangePIN(t *testing.T) {
 		holds("first-new-pin")
 	}
 
-	// Cut off after the token had taken the PIN; the node starts by itself.
+	// Interrupted after the HSM accepted the new PIN: the node starts without operator action.
 	f.write(file+".new", "first-new-pin")
 	f.write(file, first)
 	f.write(journal, `{"file": "`+file+`"}`)
@@ -64,7 +64,7 @@ func TestChangePIN(t *testing.T) {
 	f.requireSignIn(&record, 0)
 	d.stop()
 
-	// Cut off before the token had taken it: somebody repeats the command.
+	// Interrupted before the HSM accepted the new PIN: the operator repeats the command.
 	f.write(next, "second-new-pin")
 	f.write(file+".new", "second-new-pin")
 	f.write(journal, `{"file": "`+file+`"}`)
@@ -73,14 +73,14 @@ func TestChangePIN(t *testing.T) {
 	}
 	holds("second-new-pin")
 
-	// Cut off again while the first of the two was tried, which may have been a wrong one: the other is tried.
+	// Interrupted again while trying the first PIN, which may have been wrong: the other PIN is tried.
 	f.write(file+".new", "third-new-pin")
 	f.write(journal, `{"file": "`+file+`", "tried": ["`+file+`.new"]}`)
 	d, _ = f.serve("ready")
 	holds("second-new-pin")
 	d.stop()
 
-	// Both may have been tried: neither is tried again.
+	// Both PINs may have been tried, so neither is tried again.
 	f.write(file+".new", "third-new-pin")
 	f.write(journal, `{"file": "`+file+`", "tried": ["`+file+`.new", "`+file+`"]}`)
 	if out, code := change(); code != 3 || !strings.Contains(out, "vendor's tool") {

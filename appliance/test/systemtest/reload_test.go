@@ -13,7 +13,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestReload has a node read its configuration again: all of it, or nothing.
+// TestReload checks that a configuration reload is applied completely or not at all.
 func TestReload(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/cluster"
 )
 
-// BenchmarkSite measures how long a site with 10,000 keys is away: from nothing but a backup, a configuration and a copy of a token until
-// the node is ready.
+// BenchmarkSite measures the time to restore a site with 10,000 keys from a backup, a configuration file and an HSM
+// copy, until the node is ready.
 func BenchmarkSite(b *testing.B) {
 	dir := filepath.Join(b.TempDir(), "site")
 	dev(b, dir).stop()

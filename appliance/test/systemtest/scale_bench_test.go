@@ -33,15 +33,16 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// How much there is in the large state.
+// Sizes of the large state.
 const (
 	scaleApplications = 100_000
 	scaleContexts     = 10_000
 	scalePolicies     = 100
 )
 
-// BenchmarkScale compares a node with 100,000 applications, 10,000 contexts and 100 policies with one that has what dev makes:
-// encryptions a second, interleaved; and tells how long the large one takes to start and what memory it holds.
+// BenchmarkScale compares the encryption throughput of a node with 100,000 applications, 10,000 contexts and 100
+// policies against a default development node, in interleaved runs. It also reports the large node's startup time and
+// memory use.
 func BenchmarkScale(b *testing.B) {
 	small, large := filepath.Join(b.TempDir(), "small"), filepath.Join(b.TempDir(), "large")
 	for _, dir := range []string{small, large} {
@@ -59,7 +60,7 @@ func BenchmarkScale(b *testing.B) {
 // compareEncryptions reports the rate of a large node in relation to that of a small one, and the memory of both.
 func compareEncryptions(b *testing.B, few, big *daemon) {
 	b.Helper()
-	for _, d := range []*daemon{few, big} { // keys into memory
+	for _, d := range []*daemon{few, big} { // warm the key caches
 		encrypting(b, d, time.Second)
 	}
 	var ratios []float64
@@ -78,8 +79,8 @@ func compareEncryptions(b *testing.B, few, big *daemon) {
 	b.ReportMetric(few.memory("VmRSS"), "MiB-small")
 }
 
-// BenchmarkStart starts an unattended node with 10,000 keys again and again. It tells the longest and the shortest time until it was ready, and
-// the least processor time of its processes, on which other work on the machine has little influence.
+// BenchmarkStart repeatedly starts an unattended node with 10,000 keys. It reports the longest and shortest time to
+// readiness and the minimum CPU time, which is less sensitive to other load on the host.
 func BenchmarkStart(b *testing.B) {
 	dir := filepath.Join(b.TempDir(), "keys")
 	dev(b, dir).stop()
@@ -97,8 +98,7 @@ func BenchmarkStart(b *testing.B) {
 	b.ReportMetric(slices.Min(took), "shortest-s")
 }
 
-// BenchmarkScrape reads the metrics of a node with 10,000 keys as Prometheus does, over one connection, and tells what a scrape takes of a
-// processor in the node.
+// BenchmarkScrape scrapes a node with 10,000 keys over one connection and reports the node's CPU time per scrape.
 func BenchmarkScrape(b *testing.B) {
 	dir := filepath.Join(b.TempDir(), "keys")
 	dev(b, dir).stop()
@@ -119,7 +119,7 @@ func BenchmarkScrape(b *testing.B) {
 			b.Fatal(a.Status)
 		}
 	}
-	scrape() // counts the keys, which the next minute does not
+	scrape() // counts the keys; the count is cached for a minute
 	before := cpuTime(b, d.cmd.Process.Pid)
 	for b.Loop() {
 		scrape()
@@ -183,7 +183,7 @@ func encrypting(b *testing.B, d *daemon, how time.Duration) int {
 	return total
 }
 
-// withLog lets fill write into the Raft log of a node that does not run, by the commands that its API would propose.
+// withLog opens the Raft log of a stopped node so that fill can propose commands directly.
 func withLog(b *testing.B, dir string, fill func(node *cluster.Node, tenant string)) {
 	b.Helper()
 	ctx := b.Context()
@@ -215,7 +215,7 @@ func withLog(b *testing.B, dir string, fill func(node *cluster.Node, tenant stri
 	fill(node, node.View().Tenants()[0].ID)
 }
 
-// fillContexts makes contexts, each with a key.
+// fillContexts creates contexts, each with a key.
 func fillContexts(b *testing.B, node *cluster.Node, tenant string) {
 	b.Helper()
 	ctx, now := b.Context(), time.Now().UnixMilli()
@@ -232,7 +232,7 @@ func fillContexts(b *testing.B, node *cluster.Node, tenant string) {
 	})
 }
 
-// fillState makes the large state.
+// fillState creates the large state.
 func fillState(b *testing.B, node *cluster.Node, tenant string) {
 	b.Helper()
 	fillContexts(b, node, tenant)
@@ -294,11 +294,11 @@ func must(b *testing.B, err error) {
 	}
 }
 
-// scaleImported is how many key pairs of an imported deployment the node of BenchmarkImported has.
+// scaleImported is the number of imported key pairs in BenchmarkImported.
 const scaleImported = 1_000_000
 
-// BenchmarkImported compares a node with a million key pairs of an imported deployment with one that has none: encryptions a second,
-// interleaved; and tells how long it takes to start and what memory it holds.
+// BenchmarkImported compares the encryption throughput of a node with a million imported key pairs against a node with
+// none, in interleaved runs. It also reports startup time and memory use.
 func BenchmarkImported(b *testing.B) {
 	small, large := filepath.Join(b.TempDir(), "small"), filepath.Join(b.TempDir(), "large")
 	for _, dir := range []string{small, large} {
@@ -313,7 +313,7 @@ func BenchmarkImported(b *testing.B) {
 	b.ReportMetric(started.Seconds(), "start-s")
 }
 
-// fillImported imports key pairs in as many commands as the command line does. What they open is nothing.
+// fillImported imports dummy key pairs in batches of the same size as the CLI uses.
 func fillImported(b *testing.B, node *cluster.Node, tenant string) {
 	b.Helper()
 	const each = 75 // more do not fit into an entry
@@ -332,7 +332,7 @@ func fillImported(b *testing.B, node *cluster.Node, tenant string) {
 			id, sealed := make([]byte, 8), make([]byte, 3168+seal.Overhead) // ML-KEM-1024, expanded
 			_, _ = rand.Read(id)
 			_, _ = rand.Read(sealed)
-			sealed[0] = 1 // the version of a seal
+			sealed[0] = 1 // the sealed format version
 			name := contexts[i%len(contexts)].Name
 			c.Keys = append(c.Keys, keys.LegacyKey{
 				Tenant: tenant, KeyID: keys.NewID(name, [8]byte(id)), Context: name, Master: 1, Number: 1, State: keys.Deactivated, CreatedAt: 5,
@@ -344,5 +344,5 @@ func fillImported(b *testing.B, node *cluster.Node, tenant string) {
 	if n := node.View().CountLegacyKeys(); n < scaleImported-each {
 		b.Fatalf("there are %d", n)
 	}
-	must(b, node.Snapshot()) // which the node does by itself some minutes later
+	must(b, node.Snapshot()) // the node would do this automatically after a few minutes
 }

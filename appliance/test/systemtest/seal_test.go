@@ -9,7 +9,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestSeal seals a node that has its PIN in a file. It stays sealed over a restart, until somebody unseals it.
+// TestSeal seals a node whose PIN is in a file, and checks that it stays sealed across a restart until an operator
+// unseals it.
 func TestSeal(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -49,7 +50,7 @@ func TestSeal(t *testing.T) {
 	f.requireSignIn(&record, 0)
 	d.stop()
 
-	// Without the file it waits for the PIN at every start.
+	// Without the PIN file, the node waits for the PIN at every start.
 	pin := filepath.Join(d.dir, "token.pin")
 	raw, err := os.ReadFile(f.config)
 	if err != nil {
@@ -63,7 +64,7 @@ func TestSeal(t *testing.T) {
 	f.awaitState(d, lines, "ready")
 	d.stop()
 
-	// systemd can hand it over.
+	// The PIN can be passed as a systemd credential.
 	t.Setenv("CREDENTIALS_DIRECTORY", f.dir)
 	text, err := os.ReadFile(pin)
 	if err != nil {

@@ -86,7 +86,7 @@ func (f *freshHost) awaitState(d *daemon, lines <-chan string, state string) {
 			d.url = url
 			return
 		}
-		if is == "ready" { // nothing else comes by itself
+		if is == "ready" { // no further state change is automatic
 			f.t.Fatalf("the node is ready, not %s", state)
 		}
 	}
@@ -107,7 +107,7 @@ func (f *freshHost) run(stdin string, args ...string) (output string, code int) 
 	return string(out), c.ProcessState.ExitCode()
 }
 
-// init sets the node up and returns the record.
+// init runs initial setup and returns the setup record.
 func (f *freshHost) init() (r wire.FirstRunRecord) {
 	f.t.Helper()
 	out, code := f.run("", "init", "--file", f.answers, "--setup", f.dir+"/data/setup.json", "--output", "json", "-o", f.out)
@@ -124,7 +124,7 @@ func (f *freshHost) init() (r wire.FirstRunRecord) {
 	return r
 }
 
-// access reads what the node shows on its machine.
+// access reads the setup access details that the node publishes on its host.
 func (f *freshHost) access() (a struct{ Server, Certificate, Code string }) {
 	f.t.Helper()
 	raw, err := os.ReadFile(filepath.Join(f.dir, "data", "setup.json"))
@@ -137,7 +137,7 @@ func (f *freshHost) access() (a struct{ Server, Certificate, Code string }) {
 	return a
 }
 
-// requireSignIn has an owner sign in with their first password, which shows that the node is whole.
+// requireSignIn logs an owner in with their initial password, to verify that setup completed.
 func (f *freshHost) requireSignIn(r *wire.FirstRunRecord, owner int) {
 	f.t.Helper()
 	ca := filepath.Join(f.dir, "ca.pem")
@@ -148,7 +148,7 @@ func (f *freshHost) requireSignIn(r *wire.FirstRunRecord, owner int) {
 	}
 }
 
-// TestFirstRun makes a node with 'cryptoserve init' and starts it again. Before, it tells nobody anything.
+// TestFirstRun sets up a node with 'cryptoserve init' and restarts it. Before setup, the node must disclose nothing.
 func TestFirstRun(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -210,7 +210,7 @@ func TestFirstRun(t *testing.T) {
 	}
 }
 
-// TestFirstRunAfterPowerCut kills the node in each step of its first run. The same command then makes it.
+// TestFirstRunAfterPowerCut kills the node at each step of initial setup and checks that repeating the command succeeds.
 func TestFirstRunAfterPowerCut(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -223,7 +223,7 @@ func TestFirstRunAfterPowerCut(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		go func() { // without the confirmation, after which there is a node
+		go func() { // omit the confirmation, which would complete setup
 			defer close(ended)
 			_, _ = c.FirstRun(ctx, wire.FirstRun{
 				Version: 1, Owners: []string{"alice"}, Custodians: wire.NoCustodians,
@@ -235,7 +235,7 @@ func TestFirstRunAfterPowerCut(t *testing.T) {
 		cancel()
 		<-ended
 	}
-	// The record was made, and never arrived.
+	// The setup record was created but never reached the client.
 	d, _ := f.serve("unprovisioned")
 	access := f.access()
 	c, err := client.New(client.Config{Server: access.Server, CA: []byte(access.Certificate), Token: client.StaticToken(access.Code)})

@@ -10,8 +10,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestInvalidSetupInput gives each answer of a first run wrongly, in turn. Each refusal names the answer and what to do, and leaves nothing behind:
-// the same command with the right answers then makes the node.
+// TestInvalidSetupInput gives an invalid value for each setup answer in turn. Each error must name the answer and the
+// fix and leave no state behind, so that the command then succeeds with valid answers.
 func TestInvalidSetupInput(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

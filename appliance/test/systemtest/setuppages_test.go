@@ -22,7 +22,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// installer sets a node up in a browser without scripts. It trusts the certificates that it was shown.
+// installer is a browser without JavaScript that runs initial setup. It trusts the certificates that it was given.
 type installer struct {
 	t      *testing.T
 	url    string
@@ -51,7 +51,7 @@ func (in *installer) accept(certificate string) {
 	}
 }
 
-// open asks for a page, or sends a form to it, and goes where it is sent. It wants a status and texts on the page.
+// open requests a page or submits a form, follows redirects, and checks the status and the expected texts.
 func (in *installer) open(path string, form url.Values, status int, says ...string) (text string) {
 	in.t.Helper()
 	return in.openFrom("same-origin", path, form, status, says...)
@@ -96,7 +96,7 @@ func (in *installer) openFrom(site, path string, form url.Values, status int, sa
 	return text
 }
 
-// shown reads how the machine of a node shows to reach it.
+// shown reads the setup access details that the node publishes on its host.
 func (f *freshHost) shown() *wire.SetupAccess {
 	f.t.Helper()
 	raw, err := os.ReadFile(filepath.Join(f.dir, "data", "setup.json"))
@@ -110,7 +110,7 @@ func (f *freshHost) shown() *wire.SetupAccess {
 	return access
 }
 
-// freshForBrowser is a machine whose configuration file has the cluster port, so nobody is asked for it.
+// freshForBrowser returns a host whose configuration sets the cluster port, so setup does not ask for it.
 func freshForBrowser(t *testing.T, name string) (*freshHost, *daemon) {
 	t.Helper()
 	f, port := newFreshHost(t), freePorts(t)
@@ -125,7 +125,7 @@ var (
 	shareDigits = regexp.MustCompile(`(?s)<pre tabindex="0"><code>(.*?)</code>`)
 )
 
-// TestFirstRunInBrowser sets a node up in a browser, with what people do wrong, and has a second one join.
+// TestFirstRunInBrowser sets up a node in a browser, including common user errors, and joins a second node.
 func TestFirstRunInBrowser(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -213,7 +213,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 		}
 	}
 
-	// The node that opens shows another certificate, with which the browser goes on.
+	// The provisioned node presents a different certificate, which the browser must trust to continue.
 	ca := regexp.MustCompile(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----`).FindString(record)
 	b.accept(ca)
 	b.open("/console/setup/record", url.Values{}, http.StatusOK, "Sign in", `name="password"`)

@@ -24,7 +24,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestAuditSinks has a node send its audit log to a collector by HTTPS, to a file, and to a collector that never says a word.
+// TestAuditSinks forwards the audit log to an HTTPS collector, a file, and a collector that never responds.
 func TestAuditSinks(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -114,7 +114,7 @@ func TestAuditSinks(t *testing.T) {
 		}
 	}
 
-	// What the node did while it stopped, and then while it started, comes after its start.
+	// Records written during shutdown and startup are delivered after the restart.
 	d = start(t, dir, d.cmd.Args[1:]...)
 	defer d.stop()
 	_, header, _ = d.as("app.token").do(http.MethodPost, "/api/v1/crypto/encrypt", wire.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello")})
@@ -126,7 +126,7 @@ func TestAuditSinks(t *testing.T) {
 	})
 }
 
-// entries adds the records of a batch that are new and wants none left out.
+// entries appends the new records of a batch to list and checks that there are no gaps.
 func entries(t *testing.T, list []audit.Entry, batch []byte) []audit.Entry {
 	t.Helper()
 	lines := bufio.NewScanner(bytes.NewReader(batch))

@@ -28,8 +28,8 @@ func freePorts(t *testing.T) int {
 	return port
 }
 
-// TestClusterTour runs the script that docs/start/tutorial.md names: three nodes with three tokens, a ciphertext that another node reads, a
-// leader that is killed while the others encrypt without a failure, and a right that a paused node does not honour any more.
+// TestClusterTour runs the script from docs/start/tutorial.md on three nodes with separate HSMs. It covers decryption
+// on another node, leader failover without failed encryptions, and revocation while a node is paused.
 func TestClusterTour(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -41,7 +41,7 @@ func TestClusterTour(t *testing.T) {
 	c.Env = append(os.Environ(), "CRYPTOSERVE_BIN="+bin, fmt.Sprintf("CLUSTER_PORT=%d", freePorts(t)), "CLUSTER_EXEC=tools/cluster-tour.sh "+dir,
 		"LD_PRELOAD=") // these tokens make their RSA pairs themselves
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	// The script stops its nodes when it is told to end; a kill would leave them.
+	// The script stops its nodes on SIGTERM; SIGKILL would leave them running.
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGTERM) }
 	c.WaitDelay = 20 * time.Second
 	out, err := c.CombinedOutput()

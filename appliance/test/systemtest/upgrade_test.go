@@ -11,7 +11,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestUpgrade puts other programs in the place of the one that runs. The node refuses those that cannot take over, and goes on.
+// TestUpgrade replaces the binary of a running node. The node must reject incompatible binaries and keep serving.
 func TestUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -43,7 +43,7 @@ func TestUpgrade(t *testing.T) {
 		{"exit 1", "", "", "cannot be executed"},
 		{"echo cryptoserve 9.9", "", "", "cannot be executed"},
 		{"echo cryptoserved 0.9", "echo 1", "", "protocol versions up to 1"},
-		{"echo cryptoserved 0.9", "exit 2", "", "protocol versions up to 2"}, // the released program does not know the question
+		{"echo cryptoserved 0.9", "exit 2", "", "protocol versions up to 2"}, // the released binary does not support the query
 		{"echo cryptoserved 9.9", "echo 99", "exit 1", "rejects the configuration"},
 		{"echo cryptoserved 9.9", "echo 99", "exit 0", "--interrupt"},
 	} {

@@ -25,7 +25,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// decryptsWith reports whether a key opens a frame without any node.
+// decryptsWith reports whether key decrypts a frame offline.
 func decryptsWith(t *testing.T, frame, key []byte) bool {
 	t.Helper()
 	f, err := envelope.Parse(frame)
@@ -36,7 +36,7 @@ func decryptsWith(t *testing.T, frame, key []byte) bool {
 	return err == nil
 }
 
-// encryptWith makes a frame without any node.
+// encryptWith creates a frame offline.
 func encryptWith(t *testing.T, format int, key []byte) []byte {
 	t.Helper()
 	p := envelope.Params{Format: format, Context: "general", KeyID: "key_general_0000000000000000", Algorithm: algs.AES256GCM}
@@ -47,8 +47,8 @@ func encryptWith(t *testing.T, format int, key []byte) []byte {
 	return frame
 }
 
-// publicKeys are keys that somebody computes who knows names, ids and versions and no secret: the original's derivation, and
-// ours from values that are not secret.
+// publicKeys returns the keys that can be derived from names, IDs and versions without any secret, using both the
+// upstream derivation and ours.
 func publicKeys(t *testing.T, context, tenant, keyID, cluster string) [][]byte {
 	t.Helper()
 	var keys [][]byte
@@ -78,8 +78,8 @@ func publicKeys(t *testing.T, context, tenant, keyID, cluster string) [][]byte {
 	return append(keys, make([]byte, envelope.KeyBytes))
 }
 
-// keysWithoutSecret: with one of the original's key stores the key of a context followed from its name, the tenant's id and the
-// version. Here the context is without a salt, and without an authenticated header, so that the key alone can tell nodes apart.
+// keysWithoutSecret covers an upstream key store that derived a context's key from its name, tenant ID and version
+// alone. The test context has no salt and no authenticated header, so only the key distinguishes the nodes.
 func keysWithoutSecret(t *testing.T) {
 	first, second := dev(t, filepath.Join(t.TempDir(), "A")), dev(t, filepath.Join(t.TempDir(), "B"))
 	frames := map[*daemon]wire.EncryptResponse{}
@@ -90,7 +90,7 @@ func keysWithoutSecret(t *testing.T) {
 		_, apps[d] = createApplication(owner, "same", "same")
 		frames[d] = apps[d].encrypt("same", "text of "+d.dir)
 		apps[d].requireDecrypts("same", frames[d].Ciphertext, "text of "+d.dir)
-		// An edited header alone is not why such a frame does not open.
+		// Confirm that editing the header does not itself cause the failure.
 		apps[d].requireDecrypts("same", rewritten(t, frames[d].Ciphertext, `,"aad":false}`, `}`), "text of "+d.dir)
 
 		me := requestOK[wire.WhoAmIResponse](owner, http.MethodGet, "/api/v1/session", nil)
@@ -126,7 +126,7 @@ func keysWithoutSecret(t *testing.T) {
 	requireStartFails(t, []string{"dev", "--dir", copied, "--listen", "127.0.0.1:0"}, "different master key")
 }
 
-// keyIn reports whether some part of an answer is the key of a frame: any text in its JSON, as it is, of base64 or of hex.
+// keyIn reports whether any JSON string in a response, raw or decoded from base64 or hex, is the key of frame.
 func keyIn(t *testing.T, answer, frame []byte) bool {
 	t.Helper()
 	var tree any
@@ -165,7 +165,7 @@ func keyIn(t *testing.T, answer, frame []byte) bool {
 	return found
 }
 
-// keyBundle: a route handed out the key of a context, which outlived what its holder was allowed.
+// keyBundle covers an upstream route that exported a context's key, which stayed usable after revocation.
 func (h *vulnerabilityFixture) keyBundle(t *testing.T) {
 	postCreated[wire.Context](h.owner, contextsPath, wire.CreateContextRequest{Name: "bundle", ClientKeySeconds: 60})
 	issued, app := createApplication(h.owner, "holes-bundle", "bundle")
@@ -203,7 +203,7 @@ func (h *vulnerabilityFixture) keyBundle(t *testing.T) {
 	h.with("").cannotRefresh(issued.RefreshToken)
 }
 
-// requireNoKeyInResponses asks all that an application and an owner can ask about a context, and looks in the answers for its key.
+// requireNoKeyInResponses checks that no response about a context, to an application or an owner, contains its key.
 func (h *vulnerabilityFixture) requireNoKeyInResponses(t *testing.T, app *caller, id string, frame []byte) {
 	t.Helper()
 	document, err := apitest.Load()

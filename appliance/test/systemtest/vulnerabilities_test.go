@@ -29,15 +29,14 @@ const (
 	settingsPath     = "/api/v1/settings"
 )
 
-// contextKinds are the kinds of contexts that differ in what a frame's header is worth: authenticated, not, and with a key that is
-// encapsulated.
+// contextKinds covers contexts with an authenticated header, an unauthenticated header, and an encapsulated key.
 var contextKinds = []wire.CreateContextRequest{
 	{Name: "plain"},
 	{Name: "three", Format: 3, Derivation: "deterministic"},
 	{Name: "hybrid", Algorithm: string(algs.AES256GCMMLKEM768)},
 }
 
-// vulnerabilityFixture is a running node with what the attacks start from: a second tenant, and a user of each role.
+// vulnerabilityFixture is a running node with a second tenant and a user for each role.
 type vulnerabilityFixture struct {
 	*daemon
 
@@ -45,7 +44,7 @@ type vulnerabilityFixture struct {
 	sessions         map[directory.Role]string
 }
 
-// in returns the same node and callers for a subtest, which fails by itself.
+// in returns a copy of the fixture that reports failures to the subtest t.
 func (h *vulnerabilityFixture) in(t *testing.T) *vulnerabilityFixture {
 	d := *h.daemon
 	d.t = t
@@ -54,8 +53,8 @@ func (h *vulnerabilityFixture) in(t *testing.T) *vulnerabilityFixture {
 
 func (h *vulnerabilityFixture) user(r directory.Role) *caller { return h.with(h.sessions[r]) }
 
-// TestUpstreamVulnerabilities tries what the public original let pass. Each subtest shows first that what is allowed works, with the same
-// bytes or the same request, so that nothing is refused for another reason.
+// TestUpstreamVulnerabilities checks that the vulnerabilities of upstream CryptoServe are absent. Each subtest first
+// shows that the permitted form of the request works, to rule out rejection for an unrelated reason.
 func TestUpstreamVulnerabilities(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
@@ -86,7 +85,7 @@ func TestUpstreamVulnerabilities(t *testing.T) {
 	t.Run("5 state in memory", stateInMemory)
 }
 
-// createApplication makes an application that may use contexts.
+// createApplication creates an application with grants for contexts.
 func createApplication(c *caller, name string, contexts ...string) (wire.IssuedApplication, *caller) {
 	c.d.t.Helper()
 	in := wire.CreateApplicationRequest{Name: name, Grants: grantsFor(contexts...)}
@@ -102,7 +101,7 @@ func grantsFor(contexts ...string) []wire.Grant {
 	return grants
 }
 
-// rewritten replaces text in the header of a frame. The result is a frame that parses: what refuses it has understood it.
+// rewritten replaces text in a frame's header. The result still parses, so a rejection is not a parse error.
 func rewritten(t *testing.T, frame []byte, oldNew ...string) []byte {
 	t.Helper()
 	n := int(bigendian.BigEndian.Uint16(frame))
@@ -129,13 +128,13 @@ func contextField(name string) string { return `"ctx":"` + name + `"` }
 
 func keyField(id string) string { return `"kid":"` + id + `"` }
 
-// cannotRefresh wants a refresh token to be worth nothing.
+// cannotRefresh checks that a refresh token is rejected.
 func (c *caller) cannotRefresh(token string) {
 	c.d.t.Helper()
 	c.requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: token})
 }
 
-// requireUndecryptable wants a frame not to open for a caller by any route that takes frames, with the one answer that tells nothing.
+// requireUndecryptable checks that every route that accepts frames rejects frame with the same generic error.
 func requireUndecryptable(c *caller, context string, frame []byte) {
 	c.d.t.Helper()
 	for _, path := range []string{decryptPath, cryptoPath + "rewrap"} {
@@ -161,7 +160,7 @@ func requireStreamUndecryptable(c *caller, context string, frame []byte) {
 	}
 }
 
-// streamed encrypts a stream in a context, and shows that it opens.
+// streamed encrypts a stream in a context and verifies that it decrypts.
 func streamed(c *caller, context, text string) []byte {
 	c.d.t.Helper()
 	status, frame := c.stream(encryptPath+"?context="+context, []byte(text))
@@ -174,7 +173,8 @@ func streamed(c *caller, context, text string) []byte {
 	return frame
 }
 
-// scopeEscape: an application that may use one context opened another's frames by writing its own context into them.
+// scopeEscape covers an upstream flaw: an application could decrypt another context's frames by writing its own context
+// into the header.
 func (h *vulnerabilityFixture) scopeEscape(t *testing.T) {
 	var open, all []string
 	for _, kind := range contextKinds {
@@ -211,7 +211,7 @@ func (h *vulnerabilityFixture) scopeEscape(t *testing.T) {
 	requireStreamUndecryptable(wide, "open-plain", edited)
 }
 
-// acrossTenants: keys were found by id alone, whosever they were.
+// acrossTenants covers an upstream flaw: keys were looked up by ID regardless of tenant.
 func (h *vulnerabilityFixture) acrossTenants(t *testing.T) {
 	var names []string
 	for _, kind := range contextKinds {
@@ -259,7 +259,7 @@ func (h *vulnerabilityFixture) acrossTenants(t *testing.T) {
 	}
 }
 
-// playground: whoever had signed in decrypted what he liked.
+// playground covers an upstream flaw: any logged-in user could decrypt any data.
 func (h *vulnerabilityFixture) playground(t *testing.T) {
 	frame := h.app.encrypt("user-pii", "secret").Ciphertext
 	h.app.requireDecrypts("user-pii", frame, "secret")
@@ -272,7 +272,7 @@ func (h *vulnerabilityFixture) playground(t *testing.T) {
 	callers := map[string]*caller{"owner, operator and auditor": h.owner}
 	for _, r := range directory.Roles {
 		callers[string(r)] = h.user(r)
-		requestOK[wire.WhoAmIResponse](callers[string(r)], http.MethodGet, "/api/v1/session", nil) // the session is a good one
+		requestOK[wire.WhoAmIResponse](callers[string(r)], http.MethodGet, "/api/v1/session", nil) // the session is valid
 	}
 	for name, c := range callers {
 		for _, op := range document.Operations() {
@@ -315,7 +315,8 @@ type attempt struct {
 	body         any
 }
 
-// requireDeniedThenAllowed makes the same request first as those who may not, who must get one answer, and then as him who may.
+// requireDeniedThenAllowed checks that the request fails with status and code for each of others, and then succeeds for
+// may.
 func (a attempt) requireDeniedThenAllowed(status int, code string, may *caller, others ...*caller) {
 	may.d.t.Helper()
 	for _, c := range others {
@@ -326,7 +327,7 @@ func (a attempt) requireDeniedThenAllowed(status int, code string, may *caller, 
 	}
 }
 
-// policyAdministration: every application's token changed everybody's policies.
+// policyAdministration covers an upstream flaw: any application token could change all policies.
 func (h *vulnerabilityFixture) policyAdministration(t *testing.T) {
 	_, blueApp := createApplication(h.blue, "holes-policies")
 	spec := wire.PolicySpec{Expression: "true", Enforcement: "none"}
@@ -343,14 +344,14 @@ func (h *vulnerabilityFixture) policyAdministration(t *testing.T) {
 		a.requireDeniedThenAllowed(http.StatusForbidden, "forbidden", h.owner, h.app, blueApp)
 	}
 
-	// Another tenant's owner has the same rights, and nothing to use them on.
+	// Another tenant's owner has the same permissions but cannot see this policy.
 	attempt{http.MethodGet, mine, nil}.requireDeniedThenAllowed(http.StatusNotFound, "not-found", h.owner, h.blue)
 	theirs := wire.CreatePolicyRequest{Name: "holes-blue", PolicySpec: wire.PolicySpec{Expression: "false", Enforcement: "enforce"}}
 	postCreated[wire.Policy](h.blue, policiesPath, theirs)
 	if list := requestOK[wire.PoliciesResponse](h.blue, http.MethodGet, policiesPath, nil); len(list.Policies) != 1 || list.Policies[0].Name != "holes-blue" {
 		t.Errorf("another tenant sees %+v", list.Policies)
 	}
-	h.app.encrypt("default", "x") // their rule, which refuses everything everywhere, is not for this tenant
+	h.app.encrypt("default", "x") // the other tenant's deny-all policy does not apply
 
 	attempt{http.MethodPut, mine, changed}.requireDeniedThenAllowed(http.StatusNotFound, "not-found", h.owner, h.blue)
 	if status, _, raw := h.app.do(http.MethodPost, encryptPath, wire.EncryptRequest{Context: "default", Plaintext: []byte("x")}); status != http.StatusForbidden {
@@ -364,7 +365,7 @@ func (h *vulnerabilityFixture) policyAdministration(t *testing.T) {
 	h.app.encrypt("default", "x")
 }
 
-// selfService: whoever registered an application gave it what contexts he liked.
+// selfService covers an upstream flaw: a user who registered an application could grant it any context.
 func (h *vulnerabilityFixture) selfService(t *testing.T) {
 	postCreated[wire.Context](h.owner, contextsPath, wire.CreateContextRequest{Name: "self-open", SelfService: true})
 	postCreated[wire.Context](h.owner, contextsPath, wire.CreateContextRequest{Name: "self-closed"})
@@ -424,7 +425,7 @@ func (h *vulnerabilityFixture) selfService(t *testing.T) {
 	requestOK[wire.EncryptResponse](renewed(), http.MethodPost, encryptPath, closed)
 }
 
-// status makes the request and wants a status.
+// status sends the request and checks the response status.
 func (a attempt) status(want int, c *caller) attempt {
 	c.d.t.Helper()
 	if got, _, raw := c.do(a.method, a.path, a.body); got != want {
@@ -433,7 +434,7 @@ func (a attempt) status(want int, c *caller) attempt {
 	return a
 }
 
-// refreshTwice: a refresh token that comes twice is in two hands.
+// refreshTwice checks that a reused refresh token is treated as compromised.
 func (h *vulnerabilityFixture) refreshTwice(t *testing.T) {
 	issued, _ := createApplication(h.owner, "holes-refresh", "general")
 	anyone := h.with("")
@@ -449,7 +450,7 @@ func (h *vulnerabilityFixture) refreshTwice(t *testing.T) {
 	}
 }
 
-// revokedAccess: each process of the original kept its own list of what was revoked.
+// revokedAccess covers an upstream flaw: each process kept its own revocation list.
 func (h *vulnerabilityFixture) revokedAccess(*testing.T) {
 	issued, app := createApplication(h.owner, "holes-revoked", "general")
 	frame := app.encrypt("general", "x").Ciphertext
@@ -457,10 +458,10 @@ func (h *vulnerabilityFixture) revokedAccess(*testing.T) {
 	requestOK[struct{}](h.owner, http.MethodPost, applicationsPath+"/"+issued.Application.ID+"/tokens/revoke", nil)
 	app.requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, decryptPath, decryptRequest("general", frame))
 	h.with("").cannotRefresh(issued.RefreshToken)
-	h.app.requireDecrypts("general", frame, "x") // the frame is not to blame
+	h.app.requireDecrypts("general", frame, "x") // the frame itself is valid
 }
 
-// viewer: the original had roles, and next to no route that asked for one.
+// viewer covers an upstream flaw: almost no route enforced roles.
 func (h *vulnerabilityFixture) viewer(*testing.T) {
 	viewer := h.user(directory.Viewer)
 	for _, path := range []string{contextsPath, keysPath, policiesPath, applicationsPath, settingsPath} {
@@ -488,8 +489,8 @@ func (h *vulnerabilityFixture) viewer(*testing.T) {
 	}
 }
 
-// stateInMemory: the original kept the state of its ceremony, and much else, in memory. Here a node is ended as by a power cut,
-// and whatever it said before holds after it.
+// stateInMemory covers an upstream flaw: ceremony and other state was held only in memory. It kills a node and checks
+// that all acknowledged state survives.
 func stateInMemory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// waitFor looks again and again until the condition holds, and fails the test when it never does. Some looks start programs: it rests four
-// times as long as one takes, so that the node gets the processor.
+// waitFor polls until the condition holds and fails the test on timeout. Some conditions start processes, so it sleeps
+// four times as long as each check takes, to leave CPU time for the node.
 func waitFor(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(startTimeout)
