@@ -21,11 +21,11 @@ import (
 	"cryptoserve/softhsm/softhsmtest"
 )
 
-// bin is the folder with both programs, built once.
+// bin is the directory that holds the daemon and the CLI, which are built once.
 var bin string
 
 func TestMain(m *testing.M) {
-	// Most of a drill is waiting, so more of them run at once than there are processors.
+	// Drills mostly wait, so run more of them in parallel than there are CPUs.
 	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)
 	}
@@ -59,7 +59,7 @@ var buildPrograms = sync.OnceValue(func() error {
 	return nil
 })
 
-// stepTimeout ends a drill that hangs. It is far above what any step takes.
+// stepTimeout is much longer than any step takes. It only keeps a drill from hanging.
 const stepTimeout = 2 * time.Minute
 
 // host is a node with its data, or an empty host that will become one.
@@ -67,7 +67,7 @@ type host struct {
 	name      string
 	dir       string
 	api, port string // addresses
-	program   string // empty is today's cryptoserved
+	program   string // empty means the current cryptoserved build
 	running   *exec.Cmd
 	out       chan string // its standard output, by line
 	log       bytes.Buffer
@@ -75,23 +75,23 @@ type host struct {
 
 func (m *host) config() string { return filepath.Join(m.dir, "config.yaml") }
 
-// site is a cluster with an operator who reads the manual.
+// site is a cluster with a simulated operator who follows the manual.
 type site struct {
 	t            *testing.T
 	dir          string
 	hosts        []*host
-	target       *host  // whose API the operator's commands go to
-	session      string // the file with the operator's session; empty is the one that they signed in with
+	target       *host  // the node that receives the operator's commands
+	session      string // the operator's session file; empty for the logged-in session
 	placeholders map[string]string
-	output       string        // what the last command printed
-	stdin        func() string // what the people type into commands of cryptoserved; nil is nothing
+	output       string        // output of the last command
+	stdin        func() string // input for cryptoserved commands; nil for none
 	samples      []sample
 }
 
 // sample is a message that must still decrypt at the end of a drill.
 type sample struct{ context, text, file string }
 
-// newSite starts a cluster of so many nodes with a program; empty is today's.
+// newSite starts a cluster with the given number of nodes. An empty program means the current build.
 func newSite(t *testing.T, nodes int, program string) *site {
 	t.Helper()
 	s := &site{t: t, dir: t.TempDir(), placeholders: map[string]string{}}
@@ -120,8 +120,8 @@ func newSite(t *testing.T, nodes int, program string) *site {
 	return s
 }
 
-// joinWithHSMCopy has a machine join with a copy of the first one's token. That spares it the RSA key for which the cluster wraps its own, which
-// takes a token seconds; the pages let nodes join with one.
+// joinWithHSMCopy joins a host using a copy of the first node's HSM. This avoids generating the RSA wrapping key, which
+// takes seconds. The runbooks cover joins with key wrapping.
 func (s *site) joinWithHSMCopy(m *host) {
 	s.t.Helper()
 	first := s.hosts[0]
@@ -150,7 +150,7 @@ func (s *site) newHost() *host {
 	return m
 }
 
-// launch starts a program on a machine.
+// launch starts the daemon on a host.
 func (s *site) launch(m *host, args ...string) {
 	s.t.Helper()
 	m.running, m.out = exec.Command(cmp.Or(m.program, filepath.Join(bin, "cryptoserved")), args...), make(chan string, 64)
@@ -171,7 +171,7 @@ func (s *site) launch(m *host, args ...string) {
 	s.t.Cleanup(func() { s.kill(m) })
 }
 
-// awaitLine waits for a line of a machine's program that begins so, and returns the rest of it.
+// awaitLine waits for an output line that starts with begin and returns the rest of the line.
 func (s *site) awaitLine(m *host, begin string) string {
 	s.t.Helper()
 	timeout := time.After(stepTimeout)
@@ -194,14 +194,14 @@ func (s *site) awaitLine(m *host, begin string) string {
 
 func (s *site) awaitReady(m *host) { s.awaitLine(m, "ready ") }
 
-// approve lets a machine in that asks to join.
+// approve approves a host's join request.
 func (s *site) approve(m *host) {
 	s.t.Helper()
 	s.placeholders["JOIN"], s.placeholders["FINGERPRINT"] = s.awaitLine(m, "join "), s.awaitLine(m, "fingerprint ")
 	s.mustRun("cryptoserve cluster approve JOIN FINGERPRINT")
 }
 
-// kill ends a node as a power failure would.
+// kill kills a node to simulate a power failure.
 func (s *site) kill(m *host) {
 	if m.running == nil {
 		return
@@ -213,7 +213,7 @@ func (s *site) kill(m *host) {
 	m.running = nil
 }
 
-// stop ends a node as a service manager does.
+// stop stops a node gracefully, as a service manager would.
 func (s *site) stop(m *host) {
 	s.t.Helper()
 	if err := m.running.Process.Signal(syscall.SIGTERM); err != nil {
@@ -231,7 +231,7 @@ func (s *site) awaitExit(m *host) {
 	m.running = nil
 }
 
-// followRunbook runs the commands of a runbook. Those of cryptoserved are typed at the machine.
+// followRunbook runs the commands of a runbook. Commands of cryptoserved run on m.
 func (s *site) followRunbook(page string, m *host) {
 	s.t.Helper()
 	joining := false
@@ -273,7 +273,7 @@ func (s *site) expand(c string) string {
 	})
 }
 
-// mustRun runs a command of the operator, which has to succeed.
+// mustRun runs an operator command and fails the test on error.
 func (s *site) mustRun(c string) {
 	s.t.Helper()
 	if err := s.tryRun(c); err != nil {
@@ -281,8 +281,8 @@ func (s *site) mustRun(c string) {
 	}
 }
 
-// tryRun runs a command of the operator. Where it is for the node that leads, and a busy machine has had another one lead since, the
-// operator gives the lead back first: the backups are where they were made.
+// tryRun runs an operator command. If the command needs the leader and leadership has moved, it first transfers
+// leadership back to the target, because backups are stored on the node that created them.
 func (s *site) tryRun(c string) error {
 	s.t.Helper()
 	for end := time.Now().Add(stepTimeout); ; time.Sleep(100 * time.Millisecond) {
@@ -290,7 +290,7 @@ func (s *site) tryRun(c string) error {
 		if err == nil || !strings.Contains(s.output, "only the leader") || time.Now().After(end) {
 			return err
 		}
-		_ = s.once("cryptoserve cluster transfer " + s.target.name) // the next try tells
+		_ = s.once("cryptoserve cluster transfer " + s.target.name) // the next attempt reveals a failure
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/tools/compat"
 )
 
-// buildPreviousRelease builds the program of the last release.
+// buildPreviousRelease builds the daemon of the previous release.
 func buildPreviousRelease(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "cryptoserved")
@@ -20,7 +20,7 @@ func buildPreviousRelease(t *testing.T) string {
 	return path
 }
 
-// rollBackUpgrade goes back to the released program after all nodes had today's, one after the other.
+// rollBackUpgrade upgrades all nodes to the current build, one at a time, and then rolls back to the previous release.
 func rollBackUpgrade(s *site) *outcome {
 	s.placeholders["PREVIOUS"] = s.hosts[0].program
 	for _, m := range s.hosts {
