@@ -236,7 +236,7 @@ func (n *Node) startSingleNode(ctx context.Context) error {
 		case err := <-n.fsm.failures:
 			return err
 		case <-ctx.Done():
-			return fmt.Errorf("wait for leadership: %w", context.Cause(ctx))
+			return fmt.Errorf("failed to become the leader: %w", context.Cause(ctx))
 		}
 		err := n.await(ctx, n.raft.Barrier(0))
 		if failure := n.fsm.failure(); failure != nil {
@@ -247,7 +247,7 @@ func (n *Node) startSingleNode(ctx context.Context) error {
 			return n.fsm.failure()
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("wait until the log is applied: %w", context.Cause(ctx))
+			return fmt.Errorf("error waiting for the Raft log to be applied: %w", context.Cause(ctx))
 		}
 		// Leadership was lost; wait for the next notification on LeaderCh.
 	}

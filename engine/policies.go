@@ -202,8 +202,8 @@ func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Polic
 	}
 	if dynamic > maxDynamicPolicies {
 		return fault.New(fault.Conflict, "engine.policy",
-			"the tenant has reached the limit of 16 enabled policies that use data.size or now; disable one or "+
-				"combine several")
+			"the tenant has reached the limit of 16 enabled policies that use the 'data.size' or 'now' "+
+				"variable; disable one or combine several")
 	}
 	return nil
 }

@@ -254,8 +254,8 @@ func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprin
 		if p := dualControl(view, f.now().UnixMilli()); by != nil && !p.Satisfied(view.User(j.InvitedBy), by) {
 			return nil, secondApproverError(p, by, "approving a join", "the node receives keys that can decrypt the data of "+
 				"all tenants, and "+by.Name+
-				" invited it or could have done so. Another operator must verify the fingerprint and approve the "+
-				"join.")
+				" either invited the node or is not independent of the operator who did. Another operator must "+
+				"verify the fingerprint and approve the join.")
 		}
 		decision := command.DecideJoin{ID: j.ID, Approve: true, Fingerprint: j.Fingerprint(), By: deciderID(by)}
 		if err := f.transferKeys(ctx, j, &decision); err != nil {

@@ -77,9 +77,9 @@ func (a *app) backupListCommand() *cobra.Command {
 	var runs bool
 	cmd := &cobra.Command{
 		Use: "list", Short: "List backups or backup runs",
-		Long: `List backups, newest first. The list covers the targets of the queried node and the
-directory targets of other nodes. With --runs, list recent backup, rehearsal and restore
-attempts and the reasons for any failures.`,
+		Long: `List backups, newest first. The list includes backups in all backup targets configured on
+the queried node and in the backup directories of other nodes. With --runs, list recent
+backup, rehearsal and restore attempts and the reasons for any failures.`,
 		Example: "  cryptoserve backup list\n  cryptoserve backup list --runs",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list, err := callLongRunning(cmd, a, "reading the backup targets", (*client.Client).Backups)

@@ -32,8 +32,8 @@ func Recovered(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.Us
 	return p
 }
 
-// RecoveryInvitation returns the incident response plan for an invitation that was created by an unauthorized access
-// recovery and has not been used.
+// RecoveryInvitation returns the incident response plan for an unused invitation that an attacker created with
+// 'cryptoserved recover-access'.
 func RecoveryInvitation(i *directory.Invitation) *Plan {
 	return &Plan{Incident: "recovery", ID: i.ID, Name: "an unused invitation", Revoked: textItem("the invitation", ""), FollowUps: recoveryFollowUp}
 }

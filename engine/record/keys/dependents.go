@@ -30,7 +30,8 @@ type Need struct {
 	State State // set only for key versions
 }
 
-// Remedy describes when this kind of record stops depending on its master key generation.
+// Remedy returns a message that tells the operator when records of this kind will no longer need their master key
+// generation, and what action is required, if any.
 func (n Need) Remedy() string {
 	switch n.What {
 	case NeedDataKey:
