@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// unpack puts a directory that an older program wrote into a new one.
+// unpack extracts a data directory written by an earlier release into a temporary directory.
 func unpack(t testing.TB, archive string) string {
 	t.Helper()
 	f, err := os.Open(archive)
@@ -54,14 +54,14 @@ func unpack(t testing.TB, archive string) string {
 	}
 }
 
-// TestGoldenLog opens directories that earlier programs wrote: a snapshot, and entries behind it. The state is what it was for
-// them. A file may be added for a new version, never changed.
+// TestGoldenLog checks that directories written by earlier releases still produce the same state. Add an archive for
+// each new version; never change an existing one.
 func TestGoldenLog(t *testing.T) {
 	for _, golden := range []struct {
 		file, digest string
 		index        uint64
 	}{
-		// Of the last program that knew one node only: commands 1 to 53 of version 1.
+		// Written by the last single-node release, with commands 1 to 53 of version 1.
 		{"v1-log.tar.gz", "4c4ee1bfb962c17603d9371f9c9995f4d7c7c6f533ac371341ec0488adbb67cb", 52},
 	} {
 		t.Run(golden.file, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestGoldenLog(t *testing.T) {
 	}
 }
 
-// TestUpgrade: a cluster of version 1 writes nothing of version 2 until that is finalised.
+// TestUpgrade checks that version 2 commands are rejected until protocol version 2 is finalized.
 func TestUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mustOpen(t, testConfig(t, unpack(t, filepath.Join("testdata", "v1-log.tar.gz"))))
@@ -98,7 +98,7 @@ func TestUpgrade(t *testing.T) {
 		if err := n.checkCommandVersion(statetest.ByOwner(statetest.LeaseOne)); err != nil {
 			t.Fatal(err)
 		}
-		mustPropose(t, n, statetest.NewMember("node-1")) // whose program is old
+		mustPropose(t, n, statetest.NewMember("node-1")) // a member that runs an old release
 		if _, err := n.Propose(testContext(t), command.FinaliseVersion{Version: 2}); !errors.Is(err, fault.Conflict) {
 			t.Fatal(err)
 		}
@@ -112,8 +112,8 @@ func TestUpgrade(t *testing.T) {
 	})
 }
 
-// TestOutdatedNodeStops: a node stops, and says why, when the cluster was finalised at a version that it does not know; also when it
-// learns that from a snapshot.
+// TestOutdatedNodeStops checks that a node stops with an explanation if the log or a snapshot finalizes a protocol
+// version that it does not support.
 func TestOutdatedNodeStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())

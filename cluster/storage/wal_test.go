@@ -20,18 +20,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// crashImage is what a node leaves that was not closed: its directory, and the entries that were durable.
+// crashImage is the directory of a crashed node and the entries that were durable.
 type crashImage struct {
 	cfg  Config
 	log  []raft.Log
 	tail []byte
 	id   []byte
-	at   []int64 // where each group of the tail begins, and where the last one ends
-	old  []byte  // what the tail held before
-	mark []byte  // as it is after a power cut: of the first group
+	at   []int64 // start offset of each WAL group, then the end of the last
+	old  []byte  // previous contents of the WAL
+	mark []byte  // the mark after a power failure, from the first group
 }
 
-// newCrashImage writes groups of entries over an older tail and copies the directory while it is open.
+// newCrashImage writes groups of entries over an older WAL and copies the directory while the store is open.
 func newCrashImage(t *testing.T, groups ...int) crashImage {
 	t.Helper()
 	cfg := testConfig(t, t.TempDir())
@@ -51,7 +51,7 @@ func newCrashImage(t *testing.T, groups ...int) crashImage {
 	for range 3 {
 		store(2, 3000)
 	}
-	if err := s.Logs().DeleteRange(6, 6); err != nil { // which begins it anew
+	if err := s.Logs().DeleteRange(6, 6); err != nil { // resets the WAL
 		t.Fatal(err)
 	}
 	c.log, c.old = c.log[:5], readFile(t, cfg.Dir, walFile)
@@ -69,7 +69,8 @@ func newCrashImage(t *testing.T, groups ...int) crashImage {
 	return c
 }
 
-// configWith returns the configuration of a copy with another tail, which may be none, and the mark as it was or as after a power cut.
+// configWith returns the configuration of a copy with its WAL replaced or removed. If powerCut is set, the mark is as a
+// power failure would leave it.
 func (c crashImage) configWith(t *testing.T, tail []byte, powerCut bool) Config {
 	t.Helper()
 	cfg := c.cfg
@@ -90,8 +91,8 @@ func (c crashImage) configWith(t *testing.T, tail []byte, powerCut bool) Config 
 	return cfg
 }
 
-// TestPowerCutInAGroup cuts the last write to the tail anywhere: each sector of it is on the disk or not. What was durable before is there, and
-// the group is whole or absent.
+// TestPowerCutInAGroup simulates torn WAL writes in which each sector may or may not reach the disk. Earlier entries
+// must survive, and the last group must be complete or absent.
 func TestPowerCutInAGroup(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	const sector = 512
@@ -121,9 +122,8 @@ func TestPowerCutInAGroup(t *testing.T) {
 	}
 }
 
-// TestInvariant02FlippedByteInTail flips one bit in every byte of some groups, and starts a node with some of these flips. Each is found and
-// named, or changes nothing. After a power cut the mark does not tell whether the last group was durable, so that one may be taken for
-// unfinished: never one before.
+// TestInvariant02FlippedByteInTail flips a bit in every byte of several WAL groups. Each flip must be reported or
+// harmless. After a power failure, only the last group may be treated as an incomplete write.
 func TestInvariant02FlippedByteInTail(t *testing.T) {
 	testenv.Slow(t)
 	c := newCrashImage(t, 30, 30, 30)
@@ -132,7 +132,7 @@ func TestInvariant02FlippedByteInTail(t *testing.T) {
 		for at := range int(c.at[group+1] - c.at[group]) {
 			want := 2 * group // entries before it
 			if at >= lengthOf(group) {
-				want = 6 // it is in no group
+				want = 6 // the byte is outside any group
 			}
 			list, damaged, err := c.cfg.Keys.readGroups(c.id, flip(c.tail[:c.at[3]], int(c.at[group])+at))
 			if err != nil || len(list) != want || damaged != (want < 4) {
@@ -173,8 +173,8 @@ func TestInvariant02FlippedByteInTail(t *testing.T) {
 	}
 }
 
-// TestStaleWAL: no group counts at another place, twice, or after the tail has begun anew, and a tail that is gone is missed, also after a
-// power cut and by the program before this one, which does not know the file.
+// TestStaleWAL checks that moved, duplicated and stale groups are not accepted. A missing WAL must be detected, even
+// after a power failure and by the previous release, which does not read the file.
 func TestStaleWAL(t *testing.T) {
 	c, other := newCrashImage(t, 30, 30, 30), newCrashImage(t, 30, 30, 30)
 	move := func(from, to int) []byte {
@@ -206,7 +206,7 @@ func TestStaleWAL(t *testing.T) {
 	}
 }
 
-// TestFailedStartChangesNothing: what an operator is told to copy is as it was.
+// TestFailedStartChangesNothing checks that a failed start leaves the files unchanged for the operator to copy.
 func TestFailedStartChangesNothing(t *testing.T) {
 	c := newCrashImage(t, 30, 30)
 	cfg := c.configWith(t, flip(c.tail, 50), false)
@@ -230,13 +230,13 @@ func TestFailedStartChangesNothing(t *testing.T) {
 	}
 }
 
-// fullLog is raft.db on a disk without room.
+// fullLog simulates raft.db on a full disk.
 type fullLog struct{ raft.LogStore }
 
 func (fullLog) StoreLogs([]*raft.Log) error { return syscall.ENOSPC }
 
-// TestWALOnAFullDisk: the tail takes entries as long as it has room. Then a write fails, nothing is lost, not even when the node ends, and
-// the next write after there is room succeeds.
+// TestWALOnAFullDisk checks that writes succeed until the WAL is full, that nothing is lost afterwards, and that writes
+// resume once space is freed.
 func TestWALOnAFullDisk(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
@@ -285,8 +285,8 @@ func TestWALOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestFailedSyncIsAnError: what may not be on the disk is not acknowledged, and neither is the first group before the mark is there. The kernel takes
-// all that is written to /dev/null and cannot sync it.
+// TestFailedSyncIsAnError checks that a write is not acknowledged unless the WAL, and for the first group the mark, is
+// synced. It uses /dev/null, which accepts writes but cannot be synced.
 func TestFailedSyncIsAnError(t *testing.T) {
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	defer mustClose(t, s)
@@ -309,8 +309,8 @@ func TestFailedSyncIsAnError(t *testing.T) {
 	write(t, s, 2)
 }
 
-// TestPreviousVersionAndWAL opens, as the program before this one does, what was closed, and what a crash left after all had gone into raft.db. What it
-// changes there stays changed.
+// TestPreviousVersionAndWAL checks that the previous release can open a directory after a clean close or a crash that
+// followed a checkpoint, and that its changes are preserved.
 func TestPreviousVersionAndWAL(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
@@ -329,7 +329,7 @@ func TestPreviousVersionAndWAL(t *testing.T) {
 		if err := compareLog(released, nil); !strings.Contains(err.Error(), "entries 1 to 9,") {
 			t.Errorf("%s: it finds %v", name, err)
 		}
-		// Another leader takes two entries back, and has another one for their place.
+		// A new leader replaces the last two entries with one.
 		other := raft.Log{Index: 8, Term: 99, Type: raft.LogCommand, Data: []byte("other")}
 		if err := errors.Join(released.Logs().DeleteRange(8, 9), released.Logs().StoreLog(&other)); err != nil {
 			t.Fatal(err)
@@ -345,7 +345,7 @@ func TestPreviousVersionAndWAL(t *testing.T) {
 	}
 }
 
-// openReleased opens a directory without looking at the tail.
+// openReleased opens a directory as the previous release does, ignoring the WAL.
 func openReleased(t *testing.T, cfg Config) *Store {
 	t.Helper()
 	bolt, err := openBolt(filepath.Join(cfg.Dir, databaseFile))
@@ -364,7 +364,7 @@ func openReleased(t *testing.T, cfg Config) *Store {
 	return s
 }
 
-// TestShredClearsWAL looks for an old command in every file.
+// TestShredClearsWAL checks that no file contains an old command after Shred.
 func TestShredClearsWAL(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
@@ -397,7 +397,8 @@ func TestShredClearsWAL(t *testing.T) {
 	}
 }
 
-// TestOuterLayerOfWAL: what is in the tail is sealed under the newest master key as all else, and counts when that is asked.
+// TestOuterLayerOfWAL checks that WAL entries are encrypted under the newest master key and that EncryptedUnder takes
+// them into account.
 func TestOuterLayerOfWAL(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	withOuterKeys(t, cfg.Keys)
@@ -423,8 +424,8 @@ func TestOuterLayerOfWAL(t *testing.T) {
 	}
 }
 
-// TestReadsDuringCheckpoint: Raft reads and shortens the log while it writes. An entry is there from when it was stored on, also while it goes
-// from the tail into raft.db.
+// TestReadsDuringCheckpoint reads and compacts the log during writes. A stored entry must stay readable while it moves
+// from the WAL to raft.db.
 func TestReadsDuringCheckpoint(t *testing.T) {
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	defer mustClose(t, s)
@@ -478,11 +479,11 @@ func FuzzGroups(f *testing.F) {
 	f.Add(entry)
 	f.Add(keys.sealGroup(id, 0, entry))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// As the file, of which only lengths are read before a code fits.
+		// Parse the input as a WAL file. Only lengths are read before the MAC is verified.
 		if list, damaged, err := keys.readGroups(id, b); err != nil && len(list) > 0 || damaged && err != nil {
 			t.Error(list, damaged, err)
 		}
-		// And as what carries a code.
+		// Parse the input as the authenticated contents of a group.
 		list, err := readEntries(b)
 		if err != nil {
 			return

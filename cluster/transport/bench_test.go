@@ -35,7 +35,7 @@ func BenchmarkCall(b *testing.B) {
 	})
 }
 
-// BenchmarkConnect is a new connection, with both ends' part of the handshake and the welcome.
+// BenchmarkConnect measures connection setup on both ends, including the handshake.
 func BenchmarkConnect(b *testing.B) {
 	w := newWorld(b)
 	from, to := w.node("node_a"), w.node("node_b")

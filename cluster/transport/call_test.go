@@ -35,7 +35,7 @@ func TestCall(t *testing.T) {
 func TestCallErrors(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and says nothing
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but never responds
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func hasCode(err error, code string) bool {
 	return ok && e.Code == code
 }
 
-// TestCallCanceled tells the handler when its caller has gone, and leaves the connection to the other calls.
+// TestCallCanceled checks that canceling a call cancels its handler without affecting other calls on the connection.
 func TestCallCanceled(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
@@ -237,8 +237,8 @@ func TestConcurrentCalls(t *testing.T) {
 	})
 }
 
-// TestCallsBounded has more calls under way than a node accepts: callers wait here, and what a client of another make sends
-// beyond that is refused.
+// TestCallsBounded exceeds a node's limit on concurrent calls. This client must wait, and excess calls from other
+// clients must be rejected.
 func TestCallsBounded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -282,7 +282,7 @@ func TestCallsBounded(t *testing.T) {
 	}
 }
 
-// gate is a network between two nodes that can swallow everything without a sign, as a partition does.
+// gate is a network link that can silently drop all traffic, like a partition.
 type gate struct {
 	mu     sync.Mutex
 	closed bool
@@ -335,8 +335,8 @@ func (c *gatedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// TestPartition loses a peer without a sign: the calls under way end when it was silent long enough, and after the partition
-// calls get through on a new connection.
+// TestPartition checks that calls to a partitioned peer time out, and that calls use a new connection after the
+// partition heals.
 func TestPartition(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -361,7 +361,7 @@ func TestPartition(t *testing.T) {
 	})
 }
 
-// TestSlowHandlerIsNotSilent keeps a connection whose peer takes its time.
+// TestSlowHandlerIsNotSilent checks that a slow handler does not cause the connection to be closed.
 func TestSlowHandlerIsNotSilent(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -376,7 +376,7 @@ func TestSlowHandlerIsNotSilent(t *testing.T) {
 	}
 }
 
-// TestRedialDelay does not dial a node that cannot be reached for each call of a loop.
+// TestRedialDelay checks that an unreachable node is not redialed for every call.
 func TestRedialDelay(t *testing.T) {
 	w := newWorld(t)
 	var dials atomic.Int32
@@ -404,7 +404,7 @@ func TestRedialDelay(t *testing.T) {
 	}
 }
 
-// TestRestart calls a node that went and came back, at its old address and at a new one.
+// TestRestart calls a node after it restarts, at the same address and at a new one.
 func TestRestart(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
@@ -435,7 +435,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// TestCallersBounded keeps few connections of calls from one node, and the newest of them.
+// TestCallersBounded checks that only the newest maxCallersPerNode connections from a node are kept.
 func TestCallersBounded(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
@@ -453,7 +453,7 @@ func TestCallersBounded(t *testing.T) {
 	}
 }
 
-// TestSkew measures the clock of a peer, both ways.
+// TestSkew checks clock skew measurement in both directions.
 func TestSkew(t *testing.T) {
 	w := newWorld(t)
 	a := w.node("node_a")
@@ -496,7 +496,7 @@ func TestSkew(t *testing.T) {
 	check("a pause")
 }
 
-// TestFramesRefused ends a connection over which a member sends what breaks the protocol.
+// TestFramesRefused checks that a protocol violation closes the connection.
 func TestFramesRefused(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
@@ -533,7 +533,7 @@ func TestFramesRefused(t *testing.T) {
 	}
 }
 
-// TestClose ends what is under way, and leaves nothing behind.
+// TestClose checks that Close ends calls in progress and leaks nothing.
 func TestClose(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
@@ -574,7 +574,7 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// addressedConn is a connection that says where it comes from.
+// addressedConn is a fake connection with a given remote address.
 type addressedConn struct {
 	net.Conn
 	addr string
@@ -584,7 +584,7 @@ type addressedConn struct {
 func (f *addressedConn) RemoteAddr() net.Addr { return peerAddr{Peer{Address: f.addr}} }
 func (f *addressedConn) Close() error         { f.shut = true; return nil }
 
-// TestPending closes the oldest handshake of an address that has too many, and the oldest of all when all have too many.
+// TestPending checks that the oldest pending handshake is closed when the per-address or global limit is exceeded.
 func TestPending(t *testing.T) {
 	var p handshakeSet
 	p.init()
@@ -622,7 +622,7 @@ func TestPending(t *testing.T) {
 	}
 }
 
-// TestStreamsBounded keeps the newest streams of one node, and those of others.
+// TestStreamsBounded checks that the per-node stream limit keeps the newest streams and does not affect other nodes.
 func TestStreamsBounded(t *testing.T) {
 	w := newWorld(t)
 	a, b, c := w.node("node_a"), w.node("node_b"), w.node("node_c")

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// FuzzFrame reads frames and their contents from anything. What is read and can be written again comes out the same.
+// FuzzFrame parses arbitrary input as frames and checks that valid ones survive a round trip.
 func FuzzFrame(f *testing.F) {
 	seeds := [][]byte{
 		append(requestHeader(7, 1500*time.Millisecond, "propose", 3), "abc"...),

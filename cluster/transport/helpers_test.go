@@ -71,7 +71,7 @@ func (a *authority) issue(t testing.TB, cluster, node string, key crypto.Signer,
 	return &tls.Certificate{Certificate: [][]byte{der, a.cert.Raw}, PrivateKey: key, Leaf: leaf}
 }
 
-// world is a cluster: its CA and who is a member of it.
+// world is a test cluster's CA and member list.
 type world struct {
 	t  testing.TB
 	ca *authority
@@ -104,7 +104,7 @@ func (w *world) remove(id string) {
 	delete(w.members, id)
 }
 
-// node is a transport with what it shows.
+// node is a transport and its credentials.
 type node struct {
 	*Transport
 	world *world
@@ -165,7 +165,7 @@ func withJoin(c *Config) {
 	})
 }
 
-// buffer is a log that goroutines may write.
+// buffer is a log buffer that is safe for concurrent use.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -183,7 +183,7 @@ func (b *buffer) String() string {
 	return b.b.String()
 }
 
-// testTimeout is far above what a step takes: it ends a test that hangs.
+// testTimeout is a generous limit that only a hung test reaches.
 const testTimeout = time.Minute
 
 // contextWithTimeout returns a context for one test step.
@@ -204,7 +204,7 @@ func eventually(t testing.TB, what string, f func() bool) {
 	}
 }
 
-// client makes a connection as a stranger with its own TLS library may: it verifies nothing.
+// client opens a raw TLS connection without verifying the server.
 func client(t testing.TB, address string, c *tls.Config) (*tls.Conn, error) {
 	t.Helper()
 	raw, err := net.DialTimeout("tcp", address, testTimeout)
@@ -218,7 +218,7 @@ func client(t testing.TB, address string, c *tls.Config) (*tls.Conn, error) {
 	return conn, conn.Handshake()
 }
 
-// checkAccepted tells whether the server lets the connection in: it sends the first byte.
+// checkAccepted returns nil if the server accepts the connection, which it signals by sending the first byte.
 func checkAccepted(conn *tls.Conn, err error) error {
 	if err != nil {
 		return err
@@ -227,7 +227,7 @@ func checkAccepted(conn *tls.Conn, err error) error {
 	return err
 }
 
-// failingKey is a key in a token that is away.
+// failingKey simulates a key in an unavailable HSM.
 type failingKey struct {
 	crypto.Signer
 	err error

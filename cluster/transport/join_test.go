@@ -32,7 +32,7 @@ func get(t *testing.T, c *http.Client, url string) (string, error) {
 	return string(body), nil
 }
 
-// TestJoin reaches the join endpoint without a certificate, and nothing else.
+// TestJoin checks that a client without a certificate can reach only the join endpoint.
 func TestJoin(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -40,7 +40,7 @@ func TestJoin(t *testing.T) {
 	fingerprint := sha256.Sum256(w.ca.cert.Raw)
 	wrong := fingerprint
 	wrong[31] ^= 1
-	// A server that owns neither the CA's key nor a certificate of it, and shows the CA behind its own.
+	// forged starts a server whose certificate is not issued by the cluster CA, but which appends that CA to its chain.
 	forged := func(change func(*tls.Certificate)) string {
 		other := newAuthority(t)
 		c := other.issue(t, testCluster, "node_a", newKey(t), time.Now())
@@ -135,7 +135,7 @@ func TestJoin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// A frame of calls on the connection of a joiner.
+		// Send a peer RPC frame on a join connection.
 		if _, err := conn.Write(append(requestHeader(1, time.Second, "propose", 4), "\r\n\r\n"...)); err != nil {
 			t.Fatal(err)
 		}
@@ -149,7 +149,7 @@ func TestJoin(t *testing.T) {
 	})
 }
 
-// TestJoinsBounded lets one address have few connections, and gives the places back.
+// TestJoinsBounded checks the per-address limit on join connections, and that slots are released.
 func TestJoinsBounded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -189,7 +189,7 @@ func TestJoinsBounded(t *testing.T) {
 	}
 }
 
-// TestNodeCertificate reads the certificate back.
+// TestNodeCertificate checks the fields of an issued node certificate.
 func TestNodeCertificate(t *testing.T) {
 	ca := newAuthority(t)
 	now := time.Now()

@@ -40,7 +40,7 @@ func TestStreams(t *testing.T) {
 		t.Fatalf("echo: %v", err)
 	}
 
-	// Raft ends on b and begins again; calls go on all the time.
+	// Restart Raft on b. Peer RPCs must keep working throughout.
 	if err := sb.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestStreams(t *testing.T) {
 	if _, err := sa.Dial(raft.ServerAddress(b.peer.String()), testTimeout); err != nil {
 		t.Errorf("Dial after Raft began again = %v", err)
 	}
-	if err := sb.Close(); err != nil { // of the old one, again
+	if err := sb.Close(); err != nil { // close the old stream layer again
 		t.Fatal(err)
 	}
 	go func() { _, _ = again.Accept() }()
@@ -73,7 +73,7 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// TestDialTimeout does not wait longer for a peer than Raft asked for.
+// TestDialTimeout checks that Dial honors Raft's timeout.
 func TestDialTimeout(t *testing.T) {
 	w := newWorld(t)
 	a := w.node("node_a")
@@ -120,7 +120,8 @@ func (k *recordingFSM) list() string {
 	return fmt.Sprint(k.data)
 }
 
-// TestRaft runs three nodes of Raft over the port: they elect a leader, commit, and elect another one when it was removed.
+// TestRaft runs a three-node Raft cluster over the transport. It must elect a leader, commit, and elect a new leader
+// after the first is removed.
 func TestRaft(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

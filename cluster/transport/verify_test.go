@@ -18,13 +18,12 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestClientsRefused dials a member with every credential that must not be let in. Each of them is refused for both protocols
-// of members, and the one that is right is not.
+// TestClientsRefused checks that both member protocols reject every invalid client certificate and accept the valid one.
 func TestClientsRefused(t *testing.T) {
 	w := newWorld(t)
 	server := w.node("node_a", withJoin)
 	_ = Streams[string](server.Transport)
-	go func() { // Raft takes what is accepted
+	go func() { // accept streams in place of Raft
 		s := server.streams.Load()
 		for {
 			select {
@@ -112,7 +111,7 @@ func TestClientsRefused(t *testing.T) {
 			t.Run(tt.name+" "+proto, func(t *testing.T) {
 				c := &tls.Config{NextProtos: []string{proto}}
 				if tt.cert != nil {
-					// Whatever the server's hints about certificates are.
+					// Send the certificate regardless of the server's CA hints.
 					c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return tt.cert, nil }
 				}
 				err := checkAccepted(client(t, server.Addr(), c))
@@ -127,7 +126,7 @@ func TestClientsRefused(t *testing.T) {
 	}
 }
 
-// TestHandshakesRefused tries what is no handshake for a member, or for anybody.
+// TestHandshakesRefused checks that invalid handshakes are rejected.
 func TestHandshakesRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -211,7 +210,7 @@ func (c *countingCache) Put(_ string, s *tls.ClientSessionState) {
 	}
 }
 
-// TestSlowHandshakes opens connections that never begin a handshake. They end by themselves, and members get in meanwhile.
+// TestSlowHandshakes checks that stalled handshakes time out and do not lock out members.
 func TestSlowHandshakes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -249,7 +248,7 @@ func TestSlowHandshakes(t *testing.T) {
 	}
 }
 
-// TestImpersonation dials one member's address where another answers.
+// TestImpersonation checks that a dial fails if a different node responds at the member's address.
 func TestImpersonation(t *testing.T) {
 	w := newWorld(t)
 	a, b, c := w.node("node_a"), w.node("node_b"), w.node("node_c")
@@ -271,7 +270,7 @@ func TestImpersonation(t *testing.T) {
 	if _, err := a.Call(contextWithTimeout(t, testTimeout), Peer{ID: "node_a", Address: a.Addr()}, "m", nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("Call of itself = %v", err)
 	}
-	// The node that was dialled was removed, took its name from its own minted certificate and knows the CA key.
+	// A removed node that knows the CA key issues itself a certificate in the member's name.
 	ln, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
 		Certificates: []tls.Certificate{*w.ca.issue(t, testCluster, "node_b", newKey(t), time.Now())}, NextProtos: []string{protoNode},
 	})
@@ -370,7 +369,7 @@ func TestRemoval(t *testing.T) {
 			}
 			_ = out.Close()
 			eventually(t, "the removed member sees the end", func() bool { return len(b.conns.list()) == 0 })
-			// New ones, in each direction; the node may also make itself a new certificate.
+			// New connections must fail in both directions, even with a reissued certificate.
 			b.setCertificate(w.ca.issue(t, testCluster, "node_b", b.key, time.Now()), nil)
 			if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); !errors.Is(err, ErrRefused) {
 				t.Errorf("a call from the removed member: %v", err)
@@ -396,7 +395,8 @@ func TestRemoval(t *testing.T) {
 	}
 }
 
-// TestRemovedCallerWithoutDrop shows that a removal counts for the next call, before anybody closes the connection.
+// TestRemovedCallerWithoutDrop checks that a removal takes effect on the next call, even if the connection is still
+// open.
 func TestRemovedCallerWithoutDrop(t *testing.T) {
 	w, own := newWorld(t), newWorld(t)
 	own.ca = w.ca
@@ -425,7 +425,7 @@ func TestRemovedCallerWithoutDrop(t *testing.T) {
 	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil || handled.Load() != 2 {
 		t.Fatalf("call of a member again = %v", err)
 	}
-	own.add("node_a", b.cert.Leaf) // the connection proved another key
+	own.add("node_a", b.cert.Leaf) // the connection authenticated with a different key
 	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); !errors.Is(err, ErrRefused) || handled.Load() != 2 {
 		t.Errorf("call to a member that has another key now = %v", err)
 	}
@@ -456,14 +456,14 @@ func TestRemovalDuringHandshake(t *testing.T) {
 	}
 }
 
-// TestExpiry closes a live connection whose certificate has run out; with the renewed one the next call gets through.
+// TestExpiry checks that a connection is closed when its certificate expires, and that calls succeed after renewal.
 func TestExpiry(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
 	var short *tls.Certificate
-	for life := 2200 * time.Millisecond; ; life *= 2 { // a busy machine needs longer
+	for life := 2200 * time.Millisecond; ; life *= 2 { // a busy host needs longer
 		short = w.ca.issue(t, testCluster, "node_b", b.key, time.Now().Add(life-CertificateLifetime))
 		b.setCertificate(short, nil)
 		_, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil)
@@ -490,7 +490,7 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-// TestHSMUnavailable lets the node's own certificate and its key fail, at either end.
+// TestHSMUnavailable makes a node's certificate or key unavailable on either end of a connection.
 func TestHSMUnavailable(t *testing.T) {
 	away := errors.New("C_Sign: the token was removed")
 	w := newWorld(t)
@@ -533,7 +533,7 @@ func TestHSMUnavailable(t *testing.T) {
 	}
 }
 
-// TestUnknown asks the owner for a newer list, once in a second, only for certificates of this cluster.
+// TestUnknown checks that the Unknown callback runs at most once per second, and only for certificates of this cluster.
 func TestUnknown(t *testing.T) {
 	w, began := newWorld(t), time.Now()
 	var asked atomic.Int32
