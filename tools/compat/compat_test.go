@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestCompatNamesWhatIsGone breaks a field, a record and a flag on purpose.
+// TestCompatNamesWhatIsGone checks that the comparison reports a missing field, record or flag.
 func TestCompatNamesWhatIsGone(t *testing.T) {
 	released := `{"key":"bills","versions":[{"version":1,"state":"active"},{"version":2,"state":"active"}],"detail":"as it was put"}`
 	for name, tt := range map[string]struct{ today, want string }{

@@ -55,7 +55,7 @@ func init() { //nolint:gochecknoinits // each file adds its own answers
 	})
 }
 
-// signsIn reports whether a request is one that must come without a token.
+// signsIn reports whether r is a login request, which must not carry an access token.
 func signsIn(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/api/v1/auth/login", "/api/v1/auth/invitations/accept", "/api/v1/auth/device", "/api/v1/auth/device/token":
@@ -65,7 +65,7 @@ func signsIn(r *http.Request) bool {
 	}
 }
 
-// TestDeviceLoginWaits for a decision, and keeps nothing of a sign-in that was denied.
+// TestDeviceLoginWaits checks that device login polls for a decision and saves nothing if it is denied.
 func TestDeviceLoginWaits(t *testing.T) {
 	refusals := []string{"authorization-pending", "authorization-pending"}
 	last := ""
@@ -123,7 +123,7 @@ func TestDeviceLoginWaits(t *testing.T) {
 	}
 }
 
-// TestTokenGoesToItsServerOnly: what a login kept is not sent to another server.
+// TestTokenGoesToItsServerOnly checks that a saved session token is never sent to another server.
 func TestTokenGoesToItsServerOnly(t *testing.T) {
 	home := t.TempDir()
 	env := map[string]string{"CRYPTOSERVE_HOME": home}
@@ -154,7 +154,7 @@ func TestTokenGoesToItsServerOnly(t *testing.T) {
 	}
 }
 
-// TestUpstreamCredentials: its programs and this one find what the other's login wrote.
+// TestUpstreamCredentials checks that this CLI and upstream CryptoServe can read each other's credential files.
 func TestUpstreamCredentials(t *testing.T) {
 	home := t.TempDir()
 	name := filepath.Join(home, "credentials.json")
@@ -195,7 +195,7 @@ func TestUpstreamCredentials(t *testing.T) {
 	}
 }
 
-// savedCA is a real certificate, because the command line keeps nothing else of a CA text.
+// savedCA returns a real certificate, because the CLI discards anything else in a CA file.
 var savedCA = sync.OnceValue(func() string {
 	server := httptest.NewTLSServer(nil)
 	defer server.Close()

@@ -27,10 +27,10 @@ import (
 type watchProcess struct {
 	lines    *bufio.Scanner
 	url, key string
-	end      func() int // ends it as a signal does, and returns the exit code
+	end      func() int // stops it as a signal would and returns the exit code
 }
 
-// nextLine returns the first line from here on that has some text.
+// nextLine returns the next output line that contains text.
 func (w *watchProcess) nextLine(t *testing.T, text string) string {
 	t.Helper()
 	for w.lines.Scan() {
@@ -45,7 +45,7 @@ func (w *watchProcess) nextLine(t *testing.T, text string) string {
 func startWatching(t *testing.T, args ...string) *watchProcess {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	out, in, err := os.Pipe() // which has room for all that is not read yet
+	out, in, err := os.Pipe() // the pipe buffers unread output
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestAuditWatch(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "witness")
 	args := []string{"--dir", dir, "--name", "watch.example/w1", "--log", strings.Join(node.Keys(), ",")}
 
-	// What it prints for the configuration is all that a node needs.
+	// The printed configuration must be sufficient for a node.
 	feed := func(w *watchProcess, tree *treetest.Tree) error {
 		t.Helper()
 		f, err := witness.NewFeeder(w.key, witness.PostTo(http.DefaultClient, w.url))
@@ -147,7 +147,8 @@ func TestAuditWatch(t *testing.T) {
 	}
 }
 
-// TestWitnessOfASingleNode: once a node has a witness, its policy asks for that one's cosignature, and its log has it.
+// TestWitnessOfASingleNode checks that adding a witness makes the trust policy require its cosignature, and that the
+// log obtains it.
 func TestWitnessOfASingleNode(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	server, end := startDaemonIn(t, dir)

@@ -2,7 +2,7 @@ package main
 
 import "strings"
 
-// The stand-in's cluster: node_1 leads, node_2 is away, node_3 is catching up, node_4 was removed.
+// In the fake cluster, node_1 is the leader, node_2 is unreachable, node_3 is catching up and node_4 was removed.
 var (
 	cannedMember = func(id, status, now string) string {
 		return `{"id":"` + id + `","name":"host-` + id[5:] + `","status":"` + status + `","address":"192.0.2.1:8444","key_fingerprint":"` +

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/tools/compat"
 )
 
-// TestCompatCommandLine wants every command, flag and exit code of the released programs.
+// TestCompatCommandLine requires every command, flag and exit code of the released CLIs.
 func TestCompatCommandLine(t *testing.T) {
 	facts := compat.Commands((&app{}).root())
 	for status := 400; status < 600; status++ {

@@ -21,7 +21,7 @@ import (
 // TestDaemon runs the sessions of testdata/daemon against a real node with a SoftHSM2 token.
 func TestDaemon(t *testing.T) { runDaemon(t, "daemon") }
 
-// TestDaemonRestore has a node of its own: a restore ends the sessions of everybody.
+// TestDaemonRestore uses a separate node because a restore revokes all sessions.
 func TestDaemonRestore(t *testing.T) { runDaemon(t, "daemonrestore") }
 
 func runDaemon(t *testing.T, scripts string) {
@@ -47,7 +47,7 @@ func runDaemon(t *testing.T, scripts string) {
 	})
 }
 
-// corruptLastByte: `spoil FILE` changes the last byte of a file.
+// corruptLastByte implements `spoil FILE`, which corrupts the last byte of a file.
 func corruptLastByte(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: spoil FILE")
@@ -59,7 +59,7 @@ func corruptLastByte(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(os.WriteFile(name, data, 0o600))
 }
 
-// startDaemon builds a node and starts it in a new folder. It returns its address and the folder.
+// startDaemon builds the daemon and starts it in a new directory.
 func startDaemon(t *testing.T) (server, dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -68,7 +68,7 @@ func startDaemon(t *testing.T) (server, dir string) {
 	return server, dir
 }
 
-// startDaemonIn starts a node in a folder, which may have one already. It works until end is called.
+// startDaemonIn starts a node in dir, which may hold existing data. The node runs until end is called.
 func startDaemonIn(t *testing.T, dir string) (server string, end func()) {
 	t.Helper()
 	testenv.Slow(t)

@@ -27,26 +27,26 @@ import (
 
 const goodToken = "eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJkZW1vIn0.Z29vZA"
 
-// fakeNode stands in for a node of the appliance in the sessions of this program. It encrypts nothing: its ciphertext is the
-// request, marked and with the plaintext turned around bit by bit. TestDaemon runs the program against a real node.
+// fakeNode is a fake appliance node for the CLI scripts. Its "ciphertext" is a header followed by the bitwise
+// complement of the plaintext. TestDaemon uses a real node.
 type fakeNode struct {
 	server *httptest.Server
 
 	mu     sync.Mutex
-	status int    // of a problem for every request; 0 is none
-	code   string // of the problem
+	status int    // if nonzero, fail every request with this status
+	code   string // the error code to return
 	state  string
-	page   bool   // answer like some other web server
-	pairs  bool   // refuse streams, as contexts with a key pair do
-	cut    bool   // break each stream off in its middle
-	open   bool   // end each stream in order, but without saying that it is complete
-	last   string // the last request but those for the state: method, path, body
-	count  int    // of requests
-	fence  string // microseconds that changes took until no node honoured any more what they took away
-	waits  bool   // answer changes with the approval that they wait for
+	page   bool   // respond like an unrelated web server
+	pairs  bool   // reject streams, as contexts with a key pair do
+	cut    bool   // abort each stream midway
+	open   bool   // end each stream without the completion trailer
+	last   string // method, path and body of the last non-status request
+	count  int    // number of requests
+	fence  string // reported revocation delay, in microseconds
+	waits  bool   // respond to writes with a pending approval
 }
 
-// header is what stands before the body of the stand-in's ciphertexts.
+// header is the header of a fake ciphertext.
 type header struct {
 	V    int    `json:"v"`
 	Mark string `json:"mark"`
@@ -190,7 +190,7 @@ func (n *fakeNode) compute(w http.ResponseWriter, r *http.Request, body []byte) 
 	}
 }
 
-// planOperation answers as the table of acts does: what is deleted is gone for good.
+// planOperation returns a fake operation plan in which deletions are permanent.
 func planOperation(w http.ResponseWriter, body []byte) {
 	var req wire.ActRequest
 	if json.Unmarshal(body, &req) != nil {
@@ -232,7 +232,7 @@ func prefix(context string, aad []byte) []byte {
 
 func binary16(n int) []byte { return []byte{byte(n >> 8), byte(n)} }
 
-// opens reads the header of a ciphertext and reports whether it is of this context and associated data.
+// opens reads a ciphertext header and reports whether it matches the context and associated data.
 func opens(r io.Reader, context string, aad []byte) bool {
 	var size [2]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
@@ -277,13 +277,13 @@ func decryptFrame(w http.ResponseWriter, body []byte) {
 		writeProblem(w, 400, "decrypt-failed")
 		return
 	}
-	rest, _ := io.ReadAll(frame) // of memory
+	rest, _ := io.ReadAll(frame) // in-memory reader
 	writeResponse(w, 200, "application/json", wire.DecryptResponse{
 		Plaintext: turned(rest), KeyID: "key_" + req.Context + "_1", Rewrap: req.Context == "old",
 	})
 }
 
-// stream does what the routes of streams do, in constant memory.
+// stream implements the streaming routes in constant memory.
 func (n *fakeNode) stream(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	cut, open := n.cut, n.open
@@ -321,7 +321,7 @@ func (n *fakeNode) stream(w http.ResponseWriter, r *http.Request) {
 		got, err := r.Body.Read(buf)
 		if cut && (sent > 0 || err != nil) {
 			_ = http.NewResponseController(w).Flush()
-			_, _ = io.Copy(io.Discard, r.Body) // a client that still sends could lose the beginning of the answer with it
+			_, _ = io.Copy(io.Discard, r.Body) // drain, or a client that is still sending could lose the response
 			panic(http.ErrAbortHandler)
 		}
 		_, _ = w.Write(turned(buf[:got]))
@@ -351,7 +351,7 @@ func part(w http.ResponseWriter, r *http.Request, span string) {
 	_, _ = w.Write(turned(rest[first : last+1]))
 }
 
-// batch fails the items whose reference or ciphertext says so.
+// batch implements the batch routes. Items marked by their reference or ciphertext fail.
 func batch(w http.ResponseWriter, act string, body []byte) {
 	var in wire.BatchDecryptRequest
 	var plain wire.BatchEncryptRequest
@@ -386,7 +386,7 @@ func batch(w http.ResponseWriter, act string, body []byte) {
 	writeResponse(w, 200, "application/json", out)
 }
 
-// importPair is the pair that keys are wrapped for. Each run of the program is a run of this test binary, and needs none.
+// importPair returns the import key pair. It is generated lazily because every CLI run starts this test binary.
 var importPair = sync.OnceValues(func() (*rsa.PrivateKey, string) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -399,7 +399,7 @@ var importPair = sync.OnceValues(func() (*rsa.PrivateKey, string) {
 	return key, string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}))
 })
 
-// importKey answers with the key's bytes as its description, in hex.
+// importKey returns the hex-encoded key as the key's description.
 func importKey(w http.ResponseWriter, body []byte) {
 	var req wire.ImportKeyRequest
 	if json.Unmarshal(body, &req) != nil {
@@ -419,7 +419,7 @@ func importKey(w http.ResponseWriter, body []byte) {
 	})
 }
 
-// importLegacy wants the master key of "master" and "salt" as HKDF-Extract gives it.
+// importLegacy expects the master key HKDF-Extract("master", "salt").
 func importLegacy(w http.ResponseWriter, body []byte) {
 	var req wire.LegacyImportRequest
 	if json.Unmarshal(body, &req) != nil || (req.Master == 0) != (req.ImportID == "import_1") {
@@ -451,10 +451,10 @@ const cannedContext = `{"name":"invoices","description":"what is owed","algorith
 	`"status":"active","key_id":"key_invoices_1","version":1,"created_at":"2031-01-01T00:00:00Z",` +
 	`"algorithm_policy":{"enforcement":"none","allowed_algorithms":[],"minimum_bits":0,"require_quantum_safe":false}}`
 
-// cannedOf are the answers of routes that need no thought, by the file of the commands that call them: each adds its own.
+// cannedOf holds the fixed responses by route. Each test file adds its own map.
 var cannedOf = []map[string]string{canned}
 
-// canned are those of the first files.
+// canned holds the base set of fixed responses.
 var canned = map[string]string{
 	"GET /api/v1/algorithms": `{"algorithms":[` +
 		`{"name":"AES-256-GCM","class":"aead","key_bits":256,"security_bits":256,"quantum_safe":true,"source":"SP 800-38D",` +
@@ -500,7 +500,7 @@ func writeProblem(w http.ResponseWriter, status int, code string) {
 func writeResponse(w http.ResponseWriter, status int, media string, body any) {
 	w.Header().Set("Content-Type", media)
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // a lost answer shows in the session
+	_ = json.NewEncoder(w).Encode(body) // the script detects a lost response
 }
 
 func turned(b []byte) []byte {

@@ -41,7 +41,7 @@ func TestCLIReference(t *testing.T) {
 	cmdtest.CheckReference(t, "../../appliance/docs/reference/cli.md", (&app{}).root())
 }
 
-// TestProgressBar checks that a bar never gets in the way of what it counts, however much comes.
+// TestProgressBar checks that the progress bar never fails a write, even beyond the expected size.
 func TestProgressBar(t *testing.T) {
 	for name, size := range map[string]int64{"known": 100, "unknown": -1, "empty": 0} {
 		var screen bytes.Buffer
@@ -53,7 +53,7 @@ func TestProgressBar(t *testing.T) {
 		}
 		m.finish()
 		shown := screen.Len()
-		if size < 0 { // nothing draws any more, which the race detector watches too
+		if size < 0 { // check that drawing has stopped
 			time.Sleep(250 * time.Millisecond)
 		}
 		if screen.Len() != shown {
@@ -73,11 +73,12 @@ func TestProgressBar(t *testing.T) {
 	}
 }
 
-// TestDestructiveCommandsAskForConfirmation: each act of the node's table that takes something away has a command that says before what it will do.
+// TestDestructiveCommandsAskForConfirmation checks that each destructive operation has a command that shows its plan
+// first.
 func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	announced := map[string]bool{
-		"backup.restore": true, // it asks for --confirm, and shows the plan on a terminal
-		"node.upgrade":   true, // it waits until the node may be missed, which changes its plan meanwhile
+		"backup.restore": true, // requires --confirm and shows the plan on a terminal
+		"node.upgrade":   true, // its plan changes while it waits until the node can restart
 	}
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {

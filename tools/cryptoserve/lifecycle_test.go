@@ -37,7 +37,7 @@ var cannedLifecycle = map[string]string{
 	"PUT /api/v1/keys/signer/rotation":              `{"days":90}`,
 }
 
-// TestPromptForWord takes the word and nothing else.
+// TestPromptForWord checks that only the exact word confirms.
 func TestPromptForWord(t *testing.T) {
 	for typed, want := range map[string]error{
 		"yes\n": nil, " yes \r\n": nil, "y\n": errNotConfirmed, "YES\n": errNotConfirmed, "": errNotConfirmed, "no\nyes\n": errNotConfirmed,

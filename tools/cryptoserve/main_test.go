@@ -67,7 +67,7 @@ func runScripts(t *testing.T, dir string) {
 	})
 }
 
-// checkCode: `code N command args...` runs the program and wants exit code N. Its output can be matched afterwards.
+// checkCode implements `code N command args...`, which runs a command and expects exit code N.
 func checkCode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: code N command args...")
@@ -77,7 +77,7 @@ func checkCode(ts *testscript.TestScript, neg bool, args []string) {
 		if args[0] != "0" || got != exitCodeNotReady {
 			break
 		}
-		got = exitCodeOf(ts, args[1:]) // the machine is busy, say with a large RSA pair: people try again, too
+		got = exitCodeOf(ts, args[1:]) // retry, as a user would when the node is busy
 	}
 	for _, stream := range []string{"stdout", "stderr"} {
 		if strings.Contains(ts.ReadFile(stream), goodToken) {
@@ -89,7 +89,7 @@ func checkCode(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// exitCodeNotReady is the exit code when a node cannot do something at the moment.
+// exitCodeNotReady is the exit code for a temporarily unavailable node.
 const exitCodeNotReady = "4"
 
 func exitCodeOf(ts *testscript.TestScript, args []string) string {
@@ -104,7 +104,8 @@ func exitCodeOf(ts *testscript.TestScript, args []string) string {
 	return "0"
 }
 
-// checkLastRequest: `asked REGEXP` wants it in the last request: method, path and body. `! asked` wants that there was none at all.
+// checkLastRequest implements `asked REGEXP`, which matches the method, path and body of the last request. `! asked`
+// expects no requests.
 func checkLastRequest(ts *testscript.TestScript, neg bool, args []string) {
 	node, ok := ts.Value("node").(*fakeNode)
 	if !ok || neg != (len(args) == 0) {
@@ -129,7 +130,7 @@ func changeNode(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(node.change(args))
 }
 
-// checkMode: `mode 600 FILE` wants those permissions.
+// checkMode implements `mode OCTAL FILE`, which checks a file's permissions.
 func checkMode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: mode OCTAL FILE")
@@ -141,7 +142,7 @@ func checkMode(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// checkClean: `clean DIR names...` wants exactly these files in a folder, hidden ones included.
+// checkClean implements `clean DIR names...`, which expects exactly the named files, including hidden ones.
 func checkClean(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: clean DIR names...")
@@ -157,7 +158,7 @@ func checkClean(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// blockingReader is a standard input on which nothing comes. It tells when somebody reads from it.
+// blockingReader is a stdin that signals the first read and then blocks.
 type blockingReader struct{ reading, end chan struct{} }
 
 func (b blockingReader) Read([]byte) (int, error) {
@@ -223,13 +224,13 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// TestEveryProblemHasNextStep keeps the hints complete when a kind of failure is added.
+// TestEveryProblemHasNextStep checks that every error code has a hint.
 func TestEveryProblemHasNextStep(t *testing.T) {
 	known := map[string]bool{}
 	for _, kind := range fault.Kinds() {
 		known[kind.Code()] = true
 		if kind == fault.Malformed || kind == fault.Forbidden {
-			continue // its detail and its fields say what to change
+			continue // the detail and fields explain the fix
 		}
 		if hintFor(&client.Error{Code: kind.Code()}) == "" {
 			t.Errorf("no next step for %q", kind.Code())

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// TestInterview answers the questions of a first run, one of them wrongly. Only that one is asked again.
+// TestInterview gives one invalid answer during initial setup and checks that only that question is repeated.
 func TestInterview(t *testing.T) {
 	var screen bytes.Buffer
 	typed := "\nalice, bob\nnone, I accept the loss\n\nnone\n\nmaybe\n/mnt/backups\nenabled\n"

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A probe fails, and names the capability, for a process that has all but that one. Root in a container is one.
+// Each probe must fail and name the capability if only that capability is missing, as for root in a container.
 func TestProbesDetectMissingCapability(t *testing.T) {
 	Slow(t)
 	for _, tt := range []struct {

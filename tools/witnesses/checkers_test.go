@@ -1,4 +1,4 @@
-// Package witnesses has programs that others wrote check a running node: its audit log has to be good for them as it is.
+// Package witnesses verifies a running node's audit log with unmodified third-party tools.
 package witnesses
 
 import (
@@ -31,10 +31,11 @@ var (
 	fsck   = flag.String("fsck", "", "the program of transparency-dev/tessera that checks a log, which 'make witnesses' builds")
 )
 
-// records is how many the log has at least: some twenty tiles, and a part of one above them.
+// records is the minimum log size: about twenty full tiles and a partial tile above them.
 const records = 6000
 
-// TestCheckers has a node write records while others read its whole log as any monitor does: from the address that is open to everybody.
+// TestCheckers has a node write records while third-party tools read its whole log from the public endpoint, as a
+// monitor would.
 func TestCheckers(t *testing.T) {
 	if *daemon == "" || *fsck == "" {
 		t.Fatal("-cryptoserved or -fsck is missing: run this test with 'make witnesses'")
@@ -45,8 +46,8 @@ func TestCheckers(t *testing.T) {
 	for range records {
 		last = n.encrypt(t)
 	}
-	n.get(t, n.url+"/api/v1/audit/proofs/"+last) // which waits until a signed checkpoint has it
-	// More records come while the log is checked.
+	n.get(t, n.url+"/api/v1/audit/proofs/"+last) // waits until a signed checkpoint covers the record
+	// Keep writing records while the log is checked.
 	stop := make(chan struct{})
 	var writing sync.WaitGroup
 	writing.Go(func() {
@@ -87,7 +88,7 @@ func TestCheckers(t *testing.T) {
 	client, err := torchwood.NewClient(fetcher)
 	check(t, err)
 	next := int64(0)
-	for next < head.N { // it leaves out the last, partial tile until nothing else is left
+	for next < head.N { // the client defers the last partial tile
 		before := next
 		for i, entry := range client.Entries(t.Context(), head.Tree, next) {
 			if i != next || len(entry) != 32 {
@@ -100,7 +101,7 @@ func TestCheckers(t *testing.T) {
 			t.Fatalf("torchwood reads no entry from %d on, of %d", next, head.N)
 		}
 	}
-	entry, _, err := client.Entry(t.Context(), head.Tree, index) // which checks the proof
+	entry, _, err := client.Entry(t.Context(), head.Tree, index) // verifies the inclusion proof
 	check(t, err)
 	if hex.EncodeToString(entry) != hash {
 		t.Errorf("entry %d is %x, and the receipt of its answer says %s", index, entry, hash)
@@ -108,7 +109,7 @@ func TestCheckers(t *testing.T) {
 	t.Logf("torchwood read %d entries and found that of the receipt %s", next, receipt)
 }
 
-// fsck has tessera's checker read the whole log.
+// fsck runs Tessera's checker on the whole log.
 func (n *node) fsck(t *testing.T, log, key string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
@@ -117,7 +118,7 @@ func (n *node) fsck(t *testing.T, log, key string) {
 	c.Env = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(n.dir, "ca.pem"))
 	out, err := c.CombinedOutput()
 	said := regexp.MustCompile(`Successfully fsck'd log with size (\d+)`).FindSubmatch(out)
-	if err != nil || said == nil { // it ends with 0 in any case
+	if err != nil || said == nil { // fsck exits with 0 even on failure
 		t.Fatalf("fsck with %s: %v\n%s", key, err, out)
 	}
 	if size, err := strconv.Atoi(string(said[1])); err != nil || size < records {
@@ -168,7 +169,7 @@ func startNode(t *testing.T) *node {
 	return n
 }
 
-// encrypt has the node write a record, and returns its receipt.
+// encrypt makes the node write an audit record and returns its receipt.
 func (n *node) encrypt(t *testing.T) string {
 	_, header, err := n.ask(http.MethodPost, n.url+"/api/v1/crypto/encrypt", `{"context":"user-pii","plaintext":"aGVsbG8="}`)
 	if err != nil {
