@@ -206,8 +206,8 @@ func checkDestroyable(v *keys.Version) error {
 		return fault.New(fault.Conflict, "engine.lifecycle", "the key version is already scheduled for destruction")
 	case !v.State.MayBecome(keys.Destroyed):
 		return fault.New(fault.KeyState, "engine.lifecycle",
-			"the key version is "+v.State.String()+" and cannot be destroyed; rotate the key, deactivate the "+
-				"version or mark it as compromised first")
+			"the key version is "+v.State.String()+" and cannot be destroyed; first rotate the key, deactivate the "+
+				"version, or mark it as compromised")
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (e *Engine) RunDuties(ctx context.Context) error {
 	}
 	e.RunBackupSchedule(now, leads)
 	if err := e.store.Compact(ctx); err != nil {
-		errs = append(errs, fmt.Errorf("erase destroyed keys from disk: %w", err))
+		errs = append(errs, fmt.Errorf("failed to erase destroyed keys from disk: %w", err))
 	}
 	return errors.Join(append(errs, e.dropLegacyObjects(ctx))...)
 }

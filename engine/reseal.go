@@ -61,7 +61,7 @@ func (e *Engine) resealDue(ctx context.Context) error {
 			e.tasks.lastResealFailure = storedKeyIDOf(k)
 		}
 		if err != nil && ctx.Err() == nil {
-			errs = append(errs, fmt.Errorf("re-encrypt key %s in %s: %w", k.ID, k.Tenant, err))
+			errs = append(errs, fmt.Errorf("failed to re-encrypt key %s in %s: %w", k.ID, k.Tenant, err))
 			if len(errs) == maxResealErrors {
 				break
 			}

@@ -86,7 +86,7 @@ func (in *SignRequest) hash(v *keys.Version) (algs.Name, error) {
 
 func (e *Engine) signJWS(ctx context.Context, v *keys.Version, in *SignRequest) (string, error) {
 	if in.Prehashed || len(in.Context) != 0 {
-		return "", fault.BadField("signature_format", "jws cannot be combined with a prehashed message or a context string")
+		return "", fault.BadField("signature_format", "'jws' cannot be combined with a prehashed message or a context string")
 	}
 	hash, err := in.hash(v)
 	if err != nil {

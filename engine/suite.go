@@ -73,7 +73,7 @@ func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 	}
 	if usage == usageDisk {
 		return suite{p.defaultSuite.row, append(slices.Clone(p.defaultSuite.warnings),
-			"usage disk is treated as at_rest; sector-based encryption is not supported")}, p.defaultSuiteErr
+			"usage 'disk' is treated as 'at_rest'; sector-based encryption is not supported")}, p.defaultSuiteErr
 	}
 	if !slices.Contains(Usages, usage) {
 		return suite{}, &fault.Error{

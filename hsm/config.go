@@ -148,8 +148,8 @@ func (c Config) withDefaults() (Config, error) {
 		problems = append(problems, err)
 	}
 	if !nodeLabelPattern.MatchString(c.NodeLabel) || len(c.NodeLabel) > maxNodeLabelBytes {
-		problems = append(problems, errors.New("the node key label must be cs-node or cs-node-SUFFIX, with a "+
-			"suffix of lowercase letters, digits and hyphens, and at most 64 bytes"))
+		problems = append(problems, errors.New("the node key label must be cs-node or cs-node-SUFFIX (at most 64 bytes); "+
+			"SUFFIX may contain lowercase letters, digits and hyphens"))
 	}
 	if c.Sessions < 0 || c.Sessions > profile.MaxSessions {
 		problems = append(problems, errors.New("the number of sessions must be between 0 and 1024"))

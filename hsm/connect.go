@@ -235,7 +235,7 @@ func checkSessions(op string, token pkcs11.TokenInfo, want int) error {
 
 func login(m p11.Module, c *Config, op string, s pkcs11.SessionHandle, info pkcs11.TokenInfo) error {
 	if info.Flags&pkcs11.CKF_USER_PIN_COUNT_LOW != 0 {
-		c.Log.Warn("HSM reports a wrong PIN since the last successful login", "token", c.TokenLabel)
+		c.Log.Warn("HSM reports a wrong PIN attempt since the last successful login", "token", c.TokenLabel)
 	}
 	err := c.tryPIN(op, info.Flags&pkcs11.CKF_USER_PIN_COUNT_LOW, func() error { return m.Login(s, pkcs11.CKU_USER, c.PIN.Reveal()) })
 	if err == nil && c.AfterLogin != nil {
@@ -251,5 +251,5 @@ func login(m p11.Module, c *Config, op string, s pkcs11.SessionHandle, info pkcs
 		return toFault(op, err)
 	}
 	return fault.Wrap(fault.HSMUnavailable, op, "the HSM rejected the PIN ("+row.name+
-		"); login is not retried, so correct the PIN and restart", errors.Join(ErrPIN, err))
+		"); login is not retried; correct the PIN and restart", errors.Join(ErrPIN, err))
 }

@@ -59,8 +59,8 @@ func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settin
 		return err
 	}
 	if p.sessionPasskey(c.Subject.Session) == "" {
-		return fault.New(fault.Conflict, "engine.settings", "log in with a passkey before requiring passkeys, to "+
-			"confirm that they work on this appliance")
+		return fault.New(fault.Conflict, "engine.settings", "you must log in with a passkey before you can require "+
+			"passkeys, to confirm that they work on this appliance")
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error 
 	}
 	if s.Approvers(directory.ActionChangeSettings) < maxValue {
 		return fault.New(fault.Conflict, "engine.settings", "the operation "+string(directory.ActionChangeSettings)+
-			" must require at least as many approvers as any other, or the approval rules could be bypassed by "+
+			" must require at least as many approvers as any other action, or the approval rules could be bypassed by "+
 			"changing them")
 	}
 	deciders := 0
@@ -102,8 +102,8 @@ func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error 
 	for _, rule := range s.Approvals {
 		if int(rule.Approvers) >= deciders {
 			return fault.New(fault.Conflict, "engine.settings", "the operation "+string(rule.Act)+
-				" would require more approvers than the tenant has, excluding the requester; add users who may "+
-				"approve first")
+				" would require more approvers than the tenant has, excluding the requester; first add users who may "+
+				"approve requests")
 		}
 	}
 	return nil

@@ -115,7 +115,7 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	if now := p.base.Clock(); now.Gap() < -clock.MaxGap &&
 		directory.FutureDated(family.ExpiresAt-directory.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
 		return fault.New(fault.Unavailable, "engine.refresh",
-			"this node's clock appears to be behind; correct it, or run 'cryptoserve cluster confirm-clock' if it "+
+			"this node's clock appears to be behind; correct it, or run 'cryptoserve cluster confirm-clock' if the time "+
 				"is accurate")
 	}
 	return nil

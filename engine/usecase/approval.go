@@ -42,7 +42,7 @@ func (b *Base) ChangeWithApproval(
 			return cmd, nil
 		}
 		if user == nil {
-			return nil, fault.New(fault.Forbidden, "engine.approval", "the operation requires approval, so a user must request it")
+			return nil, fault.New(fault.Forbidden, "engine.approval", "this operation requires approval and can be requested only by a user")
 		}
 		encoded, err := command.Encode(cmd)
 		if err != nil {

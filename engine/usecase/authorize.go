@@ -34,7 +34,7 @@ func PermissionDenied(s *rbac.Subject, action rbac.Action, scope string) error {
 	case s.Kind == rbac.KindAppliance:
 		caller = "the appliance"
 	case s.Kind == rbac.KindApplication && usesKey:
-		fix = "; check the context or key name and the application's grants, which 'cryptoserve app grant' adds"
+		fix = "; check the context or key name and the application's grants; add a grant with 'cryptoserve app grant'"
 	case s.Kind == rbac.KindApplication:
 		fix = "; log in as a user with a role that allows it"
 	case strings.HasPrefix(string(action), "crypto."):

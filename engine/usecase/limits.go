@@ -126,7 +126,7 @@ func RateLimitError(what string, retry time.Duration) error {
 	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+"; retry after the delay in the Retry-After header",
 		causeLimited)
 	if retry == limit.Never {
-		denial.Detail = "the request alone exceeds the limit on " + what + "; send a smaller request"
+		denial.Detail = "this single request exceeds the limit on " + what + "; send a smaller request"
 		retry = math.MaxInt32 * time.Second
 	}
 	denial.RetryAfter = retry

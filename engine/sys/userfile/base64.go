@@ -52,7 +52,7 @@ func base64Error(line, at int) error {
 func firstField(object []byte, fields []string) ([]byte, error) {
 	var values map[string]jsontext.Value
 	if err := json.Unmarshal(normalizeJSONSpaces(object), &values); err != nil {
-		return nil, &Error{Problem: "the input starts like JSON but is not valid JSON", Hint: "check that the input is complete"}
+		return nil, &Error{Problem: "the input looks like JSON but is not valid JSON", Hint: "check that the input is complete"}
 	}
 	for _, name := range fields {
 		if v := values[name]; v.Kind() == '"' {
