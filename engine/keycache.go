@@ -154,7 +154,7 @@ func (c *keyCache[K]) evictAll() { c.cache.InvalidateAll() }
 
 func (c *keyCache[K]) evict(id string) { c.cache.Invalidate(id) }
 
-// sweep evicts the keys for which ended returns true.
+// sweep evicts the keys for which the callback returns true.
 func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
 	for id, h := range c.cache.All() {
 		if ended(h.owner) {
@@ -164,8 +164,8 @@ func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
 }
 
 // Tend performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached keys whose
-// version is no longer usable, or all keys if the HSM has been down for longer than the grace period. It also writes
-// summary audit records for rate limit denials that were not audited individually.
+// version is no longer usable. If the HSM has been down for longer than the grace period, it evicts all keys. It also
+// writes summary audit records for rate limit denials that were not audited individually.
 func (e *Engine) Tend() {
 	e.updateCoarseNow()
 	e.hotPlans.reset()
@@ -206,7 +206,7 @@ func (s *sweepWindow) due(epoch uint64, now time.Time) bool {
 	return now.Before(s.until)
 }
 
-// sweepKeyCaches evicts keys whose version is no longer usable, including after writes made through other nodes.
+// sweepKeyCaches evicts keys whose version is no longer usable, even if the version was changed through another node.
 func (e *Engine) sweepKeyCaches() {
 	if !e.sweepWindow.due(e.store.Epoch(), e.now()) {
 		return

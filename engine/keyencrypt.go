@@ -77,7 +77,8 @@ type KeyDecryptRequest struct {
 	AssociatedData []byte
 }
 
-// KeyDecrypt decrypts with a named key. Every failure that depends on the ciphertext or the key is fault.DecryptFailed.
+// KeyDecrypt decrypts with a named key. It returns fault.DecryptFailed for every failure caused by the ciphertext or
+// the key.
 func (e *Engine) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecryptRequest) (SecretResult, error) {
 	r := c.Begin(rbac.KeyDecrypt)
 	r.Resource, r.In = in.Key, len(in.Ciphertext)

@@ -27,9 +27,9 @@ import (
 // importLifetime is how long the wrapping key pair of a pending key import stays valid.
 const importLifetime = time.Hour
 
-// CreateImport starts a key import by generating a single-use RSA wrapping key pair. The caller must wrap the key to be
-// imported with the returned public key, using PKCS#11 v3.0 CKM_RSA_AES_KEY_WRAP. For an HSM-protected import, the
-// pair's private key never leaves the HSM in plaintext.
+// CreateImport starts a key import by generating a single-use RSA wrapping key pair. The caller must then wrap its own
+// key with the returned public key, using CKM_RSA_AES_KEY_WRAP (PKCS#11 v3.0). For an HSM-protected import, the RSA
+// private key never leaves the HSM in plaintext.
 func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection keys.Protection) (*keys.Import, error) {
 	now := e.now()
 	i := &keys.Import{
@@ -153,8 +153,8 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 	return e.importOnHost(ctx, row, v, key)
 }
 
-// checkHashRestriction rejects a key that is restricted to one hash function while the cluster may contain nodes that
-// would ignore the restriction.
+// checkHashRestriction rejects a key that is restricted to one hash function if the cluster may still contain older
+// nodes, which would ignore the restriction.
 func (e *Engine) checkHashRestriction(v *keys.Version) error {
 	if v.Hash == "" || e.store.View().Cluster().Since3() {
 		return nil

@@ -31,8 +31,8 @@ type LegacyPair = upstream.KeyPair
 
 // LegacyRequest imports key versions from an upstream CryptoServe deployment.
 type LegacyRequest struct {
-	// Wrapped is the upstream master key, wrapped with the public key of the pending import whose ID is Import. Both
-	// fields are empty if the master key is already imported.
+	// Import is the ID of a pending import. Wrapped is the upstream master key, wrapped with that import's public key.
+	// Both fields are empty if the master key is already imported.
 	Import   string
 	Wrapped  []byte
 	Master   uint32 // number of an already imported master key, or 0
@@ -49,8 +49,8 @@ type LegacyResult struct {
 // MaxLegacyKeys is the maximum number of key versions and key pairs in one request.
 const MaxLegacyKeys = 1000
 
-// ImportLegacy imports the keys of an upstream CryptoServe deployment, so that the caller's tenant can decrypt its
-// ciphertexts.
+// ImportLegacy imports the keys of an upstream CryptoServe deployment, so that the caller's tenant can decrypt that
+// deployment's ciphertexts.
 func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRequest) (LegacyResult, error) {
 	r := c.Begin(rbac.ImportLegacy)
 	var out LegacyResult

@@ -26,7 +26,8 @@ func unusableLegacyCause(k *keys.LegacyKey, p *plan) fault.Cause {
 	}
 }
 
-// legacyKey is like keyForFrame for a ciphertext whose key k was imported from upstream CryptoServe.
+// legacyKey returns the decryption key for a ciphertext whose key k was imported from upstream CryptoServe. It is the
+// counterpart of keyForFrame for imported keys.
 func (e *Engine) legacyKey(
 	ctx context.Context, p *plan, k *keys.LegacyKey, o *decryptedFrame,
 ) (frameKey, fault.Cause, error) {

@@ -13,15 +13,15 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// LegacyInfo describes a master key imported from upstream CryptoServe, with the number and usage of its keys in each
-// context.
+// LegacyInfo describes a master key imported from upstream CryptoServe. For each context, it reports how many keys were
+// imported with that master key and how much they are used.
 type LegacyInfo struct {
 	Master   *keys.LegacyMaster
 	Contexts []LegacyContext // sorted by name
 }
 
-// LegacyContext holds the number and usage of a context's keys that were imported from upstream CryptoServe. If these
-// keys are still being used, some data has not yet been re-encrypted under the context's own key.
+// LegacyContext reports how many of a context's keys were imported from upstream CryptoServe, and how much they are
+// used. If these keys are still in use, some data has not yet been re-encrypted under the context's own key.
 type LegacyContext struct {
 	Name       string
 	Keys       int // derived data keys
@@ -69,9 +69,10 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 }
 
 // DestroyLegacy schedules an imported master key and all its key versions for destruction after the tenant's waiting
-// period. The keys cannot be used during that period. DestroyLegacy fails if any of the keys was last used less than
-// one waiting period ago. A reason is required. If the operation needs approval, DestroyLegacy returns the approval
-// request.
+// period. The keys cannot be used during that period.
+//
+// A reason is required. DestroyLegacy fails if the time since any of the keys was last used is shorter than the waiting
+// period. If the operation needs approval, DestroyLegacy returns the approval request.
 func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = legacyLabel(number)

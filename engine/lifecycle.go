@@ -15,13 +15,13 @@ import (
 // VersionInfo is a key version with its usage counts.
 type VersionInfo struct {
 	Record *keys.Version
-	// Active reports whether this is the active version of its context or named key. Its state may still prevent it
-	// from protecting new data.
+	// Active reports whether this is the active version of its context or named key. Even if it is, the version's
+	// lifecycle state may prevent it from protecting new data.
 	Active bool
 	// Shreddable reports whether destroying the version makes its key unrecoverable, even with the master key.
 	Shreddable bool
-	// Usage is the sum of the counts that all nodes have committed to the replicated state and the counts that this
-	// node has not committed yet.
+	// Usage holds the cluster-wide counts from the replicated state, plus the counts that this node has not committed
+	// yet.
 	Usage keys.Usage
 }
 
@@ -107,8 +107,8 @@ func (e *Engine) SuspendVersion(ctx context.Context, c *usecase.Call, keyID, rea
 	return e.changeVersion(ctx, c, rbac.SuspendVersion, keyID, reason, e.setState(keys.Suspended, reason))
 }
 
-// ResumeVersion lifts a suspension. The version becomes active if it is still the active version of its context or
-// named key, and deactivated otherwise.
+// ResumeVersion lifts a suspension. The version returns to the active state if no newer version has replaced it.
+// Otherwise it moves to the deactivated state.
 func (e *Engine) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.ResumeVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
 		if v.State != keys.Suspended {
@@ -122,9 +122,9 @@ func (e *Engine) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reas
 	})
 }
 
-// DeactivateVersion stops a key version from protecting new data, such as by encrypting or signing. The version can
-// still decrypt and verify. If it was the active version, its context or named key must be rotated before it can
-// protect new data again.
+// DeactivateVersion stops a key version from being used on new data, for example to encrypt or sign. The version can
+// still decrypt and verify. If it was the active version, its context or named key cannot protect new data until the
+// next rotation.
 func (e *Engine) DeactivateVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	return e.changeVersion(ctx, c, rbac.DeactivateVersion, keyID, reason, e.setState(keys.Deactivated, reason))
 }
@@ -217,8 +217,8 @@ func (e *Engine) waitStart(wait int64) int64 {
 	return e.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli()
 }
 
-// destroyWait returns the waiting period before a key is destroyed, in milliseconds. days is the period that the caller
-// requested, or nil for the default.
+// destroyWait returns the waiting period before a key is destroyed, in milliseconds. The "days" argument is the period
+// that the caller requested, or nil for the default.
 func (e *Engine) destroyWait(s *directory.Settings, days *int) (int64, error) {
 	if days == nil {
 		return max(s.DestructionDelay(), e.minDestroyWait), nil

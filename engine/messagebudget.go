@@ -13,8 +13,8 @@ import (
 )
 
 // budgetBlock is the number of messages that a node reserves at a time. A key version used with random nonces may
-// encrypt at most 2^32 messages across the cluster, and nodes reserve parts of that limit before they encrypt. Reserved
-// messages that are unused when a node stops count as used.
+// encrypt at most 2^32 messages across the cluster, so each node reserves a block of that limit before it encrypts.
+// When a node stops, the unused part of its block is lost.
 const budgetBlock = 1 << 20
 
 // rotateByCountTimeout is the timeout for rotating a key that is near its message limit.
@@ -55,7 +55,7 @@ func (m *messageBudgets) dropBefore(v *keys.Version) {
 	})
 }
 
-// errSuperseded restarts an operation with the currently active key version.
+// errSuperseded tells the caller to restart the operation with the currently active key version.
 var errSuperseded = errors.New("engine: the key version is no longer active")
 
 var errMessageLimit = fault.New(fault.KeyState, "engine.usage",

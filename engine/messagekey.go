@@ -54,8 +54,8 @@ func (e *Engine) OpenMessageKey(ctx context.Context, c *usecase.Call, in *Messag
 	return e.issueMessageKey(ctx, c, rbac.OpenMessageKey, in, e.recoverMessageKey)
 }
 
-// messageKeyActions lists, for each action that issues a message key, every action for which the caller must be
-// authorized. Each list starts with the issuing action itself.
+// messageKeyActions maps each action that issues a message key to all the actions that the caller must be allowed to
+// perform. Each list starts with the issuing action itself.
 var messageKeyActions = map[rbac.Action][]rbac.Action{
 	rbac.MessageKey:     {rbac.MessageKey, rbac.Encrypt},
 	rbac.OpenMessageKey: {rbac.OpenMessageKey, rbac.Decrypt, rbac.Encrypt},
@@ -76,7 +76,7 @@ type actionPlan struct {
 }
 
 // keyIssuer produces a message key. plans[0] is the authorization decision for the requested action. The other entries
-// are the decisions for what the client can then do with the key: encrypt or decrypt.
+// are the decisions for the actions that the client can perform with the key: encryption and decryption.
 type keyIssuer func(ctx context.Context, c *usecase.Call, plans []actionPlan, in *MessageKeyRequest,
 	r *audit.Record) (issuedKey, error)
 
@@ -97,8 +97,8 @@ func (e *Engine) issueMessageKey(
 	return out, nil
 }
 
-// issueMessageKeyAtEpoch issues a message key. It starts over if a write that may affect permissions or keys is applied
-// after the call was authorized.
+// issueMessageKeyAtEpoch issues a message key. It starts over if permissions or keys may have changed since the call
+// was authorized.
 func (e *Engine) issueMessageKeyAtEpoch(
 	ctx context.Context, c *usecase.Call, action rbac.Action, in *MessageKeyRequest, r *audit.Record, issue keyIssuer,
 ) (MessageKeyResult, error) {

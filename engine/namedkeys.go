@@ -39,8 +39,8 @@ func (e *Engine) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (
 	})
 }
 
-// addKey creates a named key. fill must set the key material of the first version. If fill takes the material from a
-// pending key import, it returns the ID of that import.
+// addKey creates a named key. The fill callback must set the key material of the first version. If the material comes
+// from a pending key import, the callback returns the ID of that import.
 func (e *Engine) addKey(
 	ctx context.Context, c *usecase.Call, action rbac.Action, spec KeySpec, fill func(*keys.Object, *keys.Version) (string, error),
 ) (KeyInfo, error) {
@@ -154,7 +154,8 @@ func (e *Engine) RotateKey(ctx context.Context, c *usecase.Call, name string) (K
 	return e.rotateKey(ctx, c, name, "")
 }
 
-// rotateKey rotates a named key. If from is not empty, it fails unless from is the ID of the active version.
+// rotateKey rotates a named key. If the "from" argument is not empty, it must be the ID of the active version, or the
+// rotation fails.
 func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from string) (KeyInfo, error) {
 	return e.addKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
 		if from != "" && o.ActiveKey != from {

@@ -13,9 +13,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// protectWithKey runs an operation that protects new data with a named key. It authorizes the call, runs work with the
-// active version, rechecks permissions and writes the audit record. If the key was rotated meanwhile, it runs work
-// again.
+// protectWithKey runs an operation that protects new data with a named key. It authorizes the call, calls the work
+// function with the active version, rechecks permissions and writes the audit record. If the key was rotated meanwhile,
+// it calls the function again.
 func (e *Engine) protectWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name string, purpose keys.Purpose,
 	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
@@ -85,8 +85,8 @@ func (e *Engine) keyPlan(
 const maxCandidateVersions = 16
 
 // processWithKey runs an operation that decrypts or verifies existing data with a named key. If keyID is set, it calls
-// work with that version. Otherwise it tries the usable versions, newest first, until work returns true. If no version
-// matches, it returns noMatchErr, which may be nil.
+// the work function with that version. Otherwise it tries the usable versions, newest first, until the function returns
+// true. If no version matches, it returns noMatchErr, which may be nil.
 func (e *Engine) processWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name, keyID string,
 	purpose keys.Purpose,
@@ -225,8 +225,8 @@ type SecretResult struct {
 }
 
 // processWithVersion is like processWithKey, but uses only the requested version, or the active one by default. It is
-// for decapsulation and key agreement, where trying several versions is impossible because a wrong one yields a
-// different secret rather than an error.
+// used for decapsulation and key agreement. These operations cannot try several versions, because the wrong version
+// yields a different secret rather than an error.
 func (e *Engine) processWithVersion(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, use KeyUse, purpose keys.Purpose,
 	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
@@ -240,8 +240,8 @@ func (e *Engine) processWithVersion(
 		if err := e.base.BarrierOnce(ctx, c); err != nil {
 			return SecretResult{}, e.base.Finish(c, r, err)
 		}
-		// This authorization only finds the active version. processWithKey authorizes again, and uses that version even
-		// if the key is rotated in between.
+		// This authorization is only used to find the active version. processWithKey authorizes the call again, and
+		// uses the version found here even if the key is rotated in between.
 		if p, err := e.authorizeKey(c, action, use.Key); err == nil {
 			keyID = p.active.ID
 		}

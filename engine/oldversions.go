@@ -14,8 +14,8 @@ import (
 )
 
 // KeyUsage lists old key versions that are still in use: those that have decrypted or verified data since a rotation
-// replaced them. Versions are grouped by context and named key, newest first. name selects one context, or all contexts
-// if it is empty.
+// replaced them. Versions are grouped by context and named key, newest first. If the "name" argument is not empty, only
+// the context with that name is included.
 func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.KeyUsage)
 	r.Context = name

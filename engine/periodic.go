@@ -113,8 +113,7 @@ func (r *taskRound) run(what string, act func() error) {
 	}
 }
 
-// destroyDue destroys those of a tenant's key versions and imported master keys whose destruction waiting period is
-// over.
+// destroyDue destroys a tenant's key versions and imported master keys once their waiting periods are over.
 func (r *taskRound) destroyDue(ctx context.Context, tenant string) {
 	e, now := r.engine, r.clock.Earliest().UnixMilli()
 	for _, v := range e.store.View().Tenant(tenant).Versions() {
@@ -141,7 +140,7 @@ func (e *Engine) shred(ctx context.Context, v *keys.Version, now int64) error {
 	return err
 }
 
-// rotateDue rotates those of a tenant's contexts and named keys that are due for rotation.
+// rotateDue rotates a tenant's contexts and named keys if they are due for rotation.
 //
 // Disabled contexts and named keys are not rotated by age or usage. They are still rotated after a master key rotation,
 // so that they are safe to enable again. A key whose active version is suspended is not rotated until that version is
@@ -214,11 +213,11 @@ func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) ui
 	if len(v.Sealed) == 0 {
 		return v.MasterKey()
 	}
-	// A key that was re-encrypted before cluster protocol version 4 does not record its original master key generation
-	// in Origin. Therefore also look up which master key was active at the key's creation time.
+	// Origin holds a key's original master key generation, but is not set if the key was re-encrypted before cluster
+	// protocol version 4. Therefore also look up which master key was active when the key was created.
 	//
-	// A master key whose activation time is in the future is treated as having been active at that time. Otherwise
-	// every new key version would appear to predate that master key.
+	// If a master key's activation time is in the future, treat it as already active when the key was created.
+	// Otherwise every new key version would appear to predate that master key.
 	byTime, own := uint32(1), false
 	for _, m := range masters {
 		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)
@@ -229,8 +228,8 @@ func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) ui
 	return min(byTime, cmp.Or(v.Origin, v.MasterKey()))
 }
 
-// dueByCount reports whether the number of messages that a key version has protected has reached the threshold after.
-// If after is 0, it returns false. The count is approximate, because other nodes report their usage with a delay.
+// dueByCount reports whether a key version has protected at least the given number of messages. If that number is 0, it
+// returns false. The count is approximate, because other nodes report their usage with a delay.
 func (e *Engine) dueByCount(tenant usecase.TenantView, active *keys.Version, after uint64) bool {
 	if after == 0 || active == nil || !active.Allows(keys.Protect, false) {
 		return false

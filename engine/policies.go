@@ -137,7 +137,7 @@ func (e *Engine) DeletePolicy(ctx context.Context, c *usecase.Call, name string)
 	})
 }
 
-// newPolicy validates a spec and returns the record of the policy. before is the policy that it replaces, or nil.
+// newPolicy validates a spec and returns the policy record. The "before" argument is the policy being replaced, or nil.
 func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.Policy) (*directory.Policy, error) {
 	if before == nil {
 		before = &directory.Policy{}

@@ -29,8 +29,8 @@ type compiledPolicy struct {
 	// compileErr is set if the rule does not compile on this node, which can happen if a newer release accepted it.
 	compileErr error
 	// operations lists values of the rule's "operation" variable. The rule is evaluated once for each value and must
-	// hold for all of them. If operations is nil, the rule is evaluated once with the input unchanged. The scoped
-	// method sets this field.
+	// hold for all of them. If operations is nil, the rule is evaluated once with the input unchanged. This field is
+	// set by compiledPolicy.scoped.
 	operations []string
 }
 
@@ -110,9 +110,9 @@ func newPolicyCache() (*policyCache, error) {
 	return &policyCache{tenants: cache, rules: compiled}, nil
 }
 
-// forTenant returns a tenant's enabled policies. It reloads them if the store's epoch has changed since they were
-// cached. The caller must read epoch before it obtains the tenant snapshot, so that old policies are never cached as
-// current.
+// forTenant returns a tenant's enabled policies. It reloads them if the store's epoch (change counter) differs from the
+// one at which they were cached. The caller must read the epoch before it obtains the tenant snapshot, so that old
+// policies are never cached as current.
 func (b *policyCache) forTenant(id string, tenant usecase.TenantView, epoch uint64) []*compiledPolicy {
 	policies, ok := b.tenants.GetIfPresent(id)
 	if !ok {

@@ -15,9 +15,11 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// policySet holds the policies that apply to one action in one usage class (protect or process), and the rule input
-// that is the same for every call. Static policies depend on neither data size nor time, so they are evaluated once per
-// algorithm. Dynamic policies are evaluated on every call.
+// policySet holds the policies that apply to one action and one class of key use ("protect" or "process"). It also
+// holds the part of the rule input that is the same for every call.
+//
+// Static policies depend on neither data size nor time, so they are evaluated once per algorithm. Dynamic policies are
+// evaluated on every call.
 type policySet struct {
 	static, dynamic []*compiledPolicy
 	input           rules.Input // without algorithm, size and time
@@ -166,7 +168,7 @@ func (c *policySet) verdictFor(row algs.Row) *staticVerdict {
 }
 
 // sizeUnknown is passed as the data size when the size is not known, as for a stream of undeclared length. Policies
-// that depend on size or time are then skipped, and a stream evaluates them at its end.
+// that depend on size or time are then skipped. For a stream, they are evaluated when the stream ends.
 const sizeUnknown = -1
 
 // sizeClientSide stands in for the data size when the client encrypts or decrypts locally with a message key. The node

@@ -120,8 +120,8 @@ type policyReplayer struct {
 	missing                             map[string]int
 }
 
-// replayVerdict is the proposed policy's verdict on a past call or batch item. The verdict on a whole batch is the
-// greatest value among its items, so the order of the constants matters.
+// replayVerdict is the proposed policy's verdict on a past call or batch item. A batch gets the numerically highest
+// verdict of any of its items, so the order of the constants matters.
 type replayVerdict int
 
 const (

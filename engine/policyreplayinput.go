@@ -24,8 +24,8 @@ type loggedUse struct {
 	size       int64      // data size, sizeUnknown or sizeClientSide
 }
 
-// loggedInput is the policy input shared by calls with the same loggedUseKey. unknown lists the inputs that are no
-// longer available.
+// loggedInput is the policy input shared by calls with the same loggedUseKey. Its "unknown" field lists the inputs that
+// are no longer available.
 type loggedInput struct {
 	rules.Input // without algorithm, size and time
 
@@ -149,8 +149,8 @@ func (p *useDecoder) candidateAlgorithms(keyID string) []algs.Row {
 	return rows
 }
 
-// encryptedWith reports whether key version v could have encrypted with the algorithm row. The possible algorithms are
-// v's own algorithm, that algorithm's FIPS replacement, and any algorithm that the context lets a request choose.
+// encryptedWith reports whether key version v could have been used with the given algorithm. The possible algorithms
+// are v's own algorithm, that algorithm's FIPS replacement, and any algorithm that the context lets a request choose.
 func (p *useDecoder) encryptedWith(v *keys.Version, row algs.Row) bool {
 	if !canDecrypt(v, &envelope.Frame{Format: 4, Algorithm: row.Name}) {
 		return false

@@ -26,8 +26,8 @@ var dataKeyActions = []rbac.Action{rbac.DataKey, rbac.DataKeyWrapped}
 // policyOperations returns the values of the variable "operation" for which a policy's rule must hold, or nil if the
 // policy does not apply to the action.
 //
-// Generating a data key also counts as "encrypt", but only for a policy that explicitly lists crypto.encrypt. A policy
-// that lists "protect" instead sees only the data key operation's own name, so its rule can treat data keys and
+// If a policy explicitly lists crypto.encrypt, generating a data key also counts as "encrypt". If the policy lists
+// "protect" instead, the variable holds only the name of the data key operation, so the rule can treat data keys and
 // encryptions differently.
 func policyOperations(p *directory.Policy, context string, action rbac.Action, class keys.Class) (names []string) {
 	for _, a := range []rbac.Action{action, baseAction[action]} {

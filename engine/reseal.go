@@ -24,9 +24,9 @@ const (
 	resealBatchBytes = 64 << 10
 )
 
-// resealDue re-encrypts stored keys under their tenant's active master key if they are still encrypted under an older
-// master key. Each batch of keys is committed independently, so the work can be interrupted safely and the keys stay
-// usable throughout.
+// resealDue finds stored keys that are still encrypted under an older master key, and re-encrypts them under their
+// tenant's active master key. Each batch of keys is committed independently, so the work can be interrupted safely and
+// the keys stay usable throughout.
 func (e *Engine) resealDue(ctx context.Context) error {
 	if len(e.store.View().MasterKeys()) == 0 {
 		return nil
@@ -86,8 +86,8 @@ func (e *Engine) resealDue(ctx context.Context) error {
 	return errors.Join(append(errs, commit())...)
 }
 
-// maxResealErrors is the number of keys that may fail to re-encrypt before the round stops. So many failures suggest a
-// failing HSM or corrupt keys. The next round starts after the last failed key.
+// maxResealErrors is the number of re-encryption failures after which a round stops, because that many failures suggest
+// a failing HSM or corrupt keys. The next round starts after the last failed key.
 const maxResealErrors = 10
 
 // storedKeyID identifies an encrypted key in the replicated state.
@@ -98,8 +98,8 @@ type storedKeyID struct {
 
 func storedKeyIDOf(k command.ResealedKey) storedKeyID { return storedKeyID{k.Of, k.Tenant, k.ID} }
 
-// startingAfter yields the items of list that follow last, and then wraps around to the items up to and including last.
-// If last is not in the list, the order is unchanged.
+// startingAfter iterates over a list in rotated order: it starts after the given item, wraps around, and ends with that
+// item. If the item is not in the list, the order is unchanged.
 func startingAfter(
 	last storedKeyID, list iter.Seq2[derive.Owner, command.ResealedKey],
 ) iter.Seq2[derive.Owner, command.ResealedKey] {

@@ -29,7 +29,7 @@ type SignRequest struct {
 	Context   []byte // ML-DSA and SLH-DSA only
 }
 
-// SignResult holds a signature or, for format jws, a detached JWS.
+// SignResult holds a signature, or a detached JWS if the requested format is "jws".
 type SignResult struct {
 	Signature []byte
 	JWS       string

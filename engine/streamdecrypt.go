@@ -95,8 +95,8 @@ func (e *Engine) beginDecryptStream(
 	return e.streamKey(ctx, p, o, r)
 }
 
-// failAfterBarrier waits for a Raft log barrier and then returns failure. Other decryption failures wait for a barrier
-// too, so response time does not reveal why a decryption failed.
+// failAfterBarrier waits for a Raft log barrier and then returns the given error. Other decryption failures wait for a
+// barrier too, so response time does not reveal why a decryption failed.
 func (e *Engine) failAfterBarrier(ctx context.Context, c *usecase.Call, failure error) error {
 	_, err := e.base.RecordsChanged(ctx, c, failure)
 	return err
@@ -145,8 +145,8 @@ func (e *Engine) decryptSegments(
 	if err != nil {
 		return e.failAfterBarrier(ctx, c, classifyReadError(err))
 	}
-	// Decrypt the first segment before calling begin, so that a wrong key or associated data yields a normal error
-	// response.
+	// Decrypt the first segment before starting the response, so that a wrong key or wrong associated data yields a
+	// normal error response.
 	segment, err := reader.Next()
 	if err != nil && !errors.Is(err, io.EOF) {
 		return e.failAfterBarrier(ctx, c, classifyReadError(err))

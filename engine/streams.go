@@ -45,8 +45,8 @@ type StreamInfo struct {
 type Begin func(StreamInfo) (io.Writer, error)
 
 // EncryptStream encrypts src in constant memory, as a sequence of segments in ciphertext format 4. The final audit
-// record is made durable before the last segment is sent. Readers reject a stream without its last segment as
-// truncated, so a stream cannot complete unaudited.
+// record is made durable before the last segment is sent. Readers reject a stream that lacks its last segment, so a
+// stream cannot complete without being audited.
 func (e *Engine) EncryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin) error {
 	r := c.Begin(rbac.EncryptStream)
 	r.Context = in.Context
@@ -171,8 +171,8 @@ type streamWriter struct {
 }
 
 // In a context with strict consistency, a stream waits for a Raft log barrier before its first segment and at its end.
-// In between, it waits for another barrier after every strictBarrierInterval or strictBarrierSegments segments,
-// whichever comes first.
+// In between, it waits for another barrier whenever strictBarrierInterval has elapsed or strictBarrierSegments segments
+// have been written.
 const (
 	strictBarrierInterval = time.Second
 	strictBarrierSegments = 64 // 4 MiB

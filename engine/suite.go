@@ -62,8 +62,9 @@ func allowsOtherAlgorithms(c *directory.Context) bool {
 }
 
 // chooseSuite selects the algorithm for an encryption. An explicitly requested algorithm must be allowed by the
-// context's policy and the FIPS mode. If the request gives only a usage, such as in_transit, chooseSuite takes the
-// algorithm from usageSuites if that is allowed. Otherwise it takes the context's default.
+// context's policy and the FIPS mode. If the request gives only a usage, such as "in_transit", chooseSuite uses the
+// algorithm that usageSuites lists for it, provided that the algorithm is allowed. Otherwise it uses the context's
+// default.
 func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 	if algorithm != "" {
 		return e.namedSuite(p, algorithm)

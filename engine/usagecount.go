@@ -74,7 +74,8 @@ func advanceTimestamp(last *atomic.Int64, at int64) {
 	}
 }
 
-// read returns the current counts. take is called for each counter, and either loads its value or swaps it with zero.
+// read returns the current counts. It reads each counter with the given function, which either loads the value or swaps
+// it with zero.
 func (u *usageCounter) read(take func(*atomic.Uint64) uint64) keys.Usage {
 	usage := keys.Usage{Key: u.key, Tenant: u.tenant, Protected: take(&u.protected), Processed: take(&u.processed)}
 	if usage.Protected > 0 {
@@ -104,8 +105,9 @@ func (e *Engine) countProcess(v *keys.Version) {
 	if v == nil {
 		return
 	}
-	// The coarse clock can still read earlier than a rotation that has just replaced v, and KeyUsage would then never
-	// report this use. A larger difference means that a clock was wrong, so that time is not copied.
+	// The cached time in coarseNow can be slightly earlier than a rotation that has just replaced v. KeyUsage would
+	// then never report this use, so record it just after the rotation. Do this only for a small difference,
+	// because a large one means that a clock was wrong.
 	at := e.coarseNow.Load()
 	if ahead := v.DeactivatedAt - at; ahead >= 0 && ahead < maxCoarseLag {
 		at = v.DeactivatedAt + 1

@@ -19,8 +19,8 @@ func CheckPIN(c Config) error {
 	return c.withLogin("hsm.CheckPIN", func(p11.Module, *connection) error { return nil })
 }
 
-// ChangePIN changes the user PIN of the PKCS#11 token to next. It logs in with the configured PIN and then calls ready;
-// if ready fails, the PIN is not changed. No other process may have the token open.
+// ChangePIN sets a new user PIN on the PKCS#11 token. It logs in with the configured PIN and then calls the ready
+// callback. If the callback fails, the PIN is not changed. No other process may have the token open.
 func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
 	const op = "hsm.ChangePIN"
 	begun := false

@@ -45,9 +45,9 @@ type Config struct {
 	Wait time.Duration
 	// ProbeInterval is the interval between health checks in Run. Zero means 1 s.
 	ProbeInterval time.Duration
-	// AfterLogin, if set, runs after every login, including those during recovery, and after keys are generated,
-	// imported or deleted. File-backed tokens such as SoftHSM2 rewrite their files at these points, so the hook should
-	// sync those files to disk. If it returns an error, the login or key operation fails.
+	// AfterLogin, if set, runs after every login, including logins during recovery. It also runs after keys are
+	// generated, imported or deleted. File-backed tokens such as SoftHSM2 rewrite their files at these points, so the
+	// hook should sync those files to disk. If it returns an error, the login or key operation fails.
 	AfterLogin func() error
 	// Generation, if set, returns the number of the key generation (a master key and its two wrapping keys) that
 	// protects a tenant's new keys. An empty tenant selects the cluster-wide generation. If Generation is nil,
@@ -72,8 +72,9 @@ type Config struct {
 
 	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitToken.
 	soPIN secret.Bytes
-	// noKeyCheck stops the periodic health check from verifying that the wrapping keys and later master keys still
-	// exist. Tests set it so that a health check does not consume a fault that was injected for another call.
+	// noKeyCheck disables the part of the periodic health check that looks for the wrapping keys and for master keys
+	// after generation 1. Tests set it so that a health check does not consume a fault that was injected for another
+	// call.
 	noKeyCheck bool
 	// wrapModule lets tests insert a fault injector between the Token and its module.
 	wrapModule func(p11.Module) p11.Module

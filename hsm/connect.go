@@ -27,9 +27,9 @@ type connection struct {
 	sessions   []pkcs11.SessionHandle
 }
 
-// loadModule returns the PKCS#11 module and the client of the helper process that hosts it. process is nil if
-// Config.InProcess is set. If a test has set a fault injector, m is wrapped in it. lost is called if the helper process
-// exits unexpectedly.
+// loadModule returns the PKCS#11 module and a client for the helper process that hosts it. The client is nil if
+// Config.InProcess is set. If a test has set a fault injector, the module is wrapped in it. The "lost" callback is
+// called if the helper process exits unexpectedly.
 func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess.Client, err error) {
 	if c.InProcess {
 		library, err := p11.Load(c.Module, c.parameters())
@@ -224,7 +224,7 @@ func sessionLimit(token pkcs11.TokenInfo) (limit int, known bool) {
 	return limit, known
 }
 
-// checkSessions fails if the token allows fewer than want sessions.
+// checkSessions fails if the PKCS#11 token does not allow the given number of sessions.
 func checkSessions(op string, token pkcs11.TokenInfo, want int) error {
 	if limit, known := sessionLimit(token); known && limit < want {
 		return fault.New(fault.Malformed, op, fmt.Sprintf("the HSM allows %d sessions but %d are required; "+

@@ -24,13 +24,12 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// GenerateKey generates a key in the HSM and returns it in wrapped form as blob. A secret key is wrapped as raw bytes
-// under cs-wrap-secret-N, and a private key as PKCS#8 under cs-wrap-private-N, both with AES-KWP (RFC 5649). Any HSM
-// with the same wrapping keys can use the blob, but none can export the plaintext key. public is the DER
-// SubjectPublicKeyInfo of a key pair, or nil for a secret key. GenerateKey unwraps and tests the blob before returning
-// it.
+// GenerateKey generates a key in the HSM and returns it as a wrapped blob. For a key pair, it also returns the public
+// key as a DER SubjectPublicKeyInfo. It unwraps and tests the blob before returning it.
 //
-// N is the key generation that is active for the tenant, or for the cluster if tenant is empty.
+// A secret key is wrapped as raw bytes under cs-wrap-secret-N, and a private key as PKCS#8 under cs-wrap-private-N,
+// both with AES-KWP (RFC 5649). N is the tenant's active key generation, or the cluster's if tenant is empty. Any HSM
+// with the same wrapping keys can use the blob, but none can export the plaintext key.
 //
 // GenerateKey returns fault.AlgorithmDisallowed, with the reason, if the HSM does not support the algorithm.
 func (t *Token) GenerateKey(ctx context.Context, tenant string, name algs.Name) (public, blob []byte, err error) {
@@ -90,8 +89,8 @@ func (t *Token) Supports(name algs.Name) error {
 }
 
 func (t *Token) generateKind(ctx context.Context, op, tenant string, k *keyKind) (pub crypto.PublicKey, blob []byte, err error) {
-	// Key generation is serialized, because concurrent generation makes some modules lose sessions or fail in worse
-	// ways.
+	// Key generation is serialized, because some modules lose sessions or fail more severely when keys are generated
+	// concurrently.
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return nil, nil, err
 	}
@@ -168,8 +167,8 @@ func (t *Token) generateAndWrap(ctx context.Context, op string, s *session, tena
 	return pub, blob, nil
 }
 
-// generateSessionKey generates a key or key pair as PKCS#11 session objects. made is the handle of the secret or
-// private key. public is set only for a key pair.
+// generateSessionKey generates a key or key pair as PKCS#11 session objects. It returns the handle of the secret or
+// private key and, for a key pair, the handle of the public key.
 func (t *Token) generateSessionKey(s *session, k *keyKind) (made, public pkcs11.ObjectHandle, err error) {
 	mechanism := p11.Mechanism{Type: k.generate}
 	template := k.extractableTemplate(k.usages, k.mechanism)
@@ -252,8 +251,8 @@ func readRSAKey(m p11.Module, s *session, bits int, h pkcs11.ObjectHandle) (*rsa
 	return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
 }
 
-// verifyWrapped checks that blob contains the same key as made, the HSM object that was wrapped. It does so by
-// unwrapping blob and performing one operation with the result.
+// verifyWrapped checks that blob contains the same key as the HSM object that was wrapped. It does so by unwrapping
+// blob and performing one operation with the result.
 func (t *Token) verifyWrapped(ctx context.Context, op string, s *session, k *keyKind, pub crypto.PublicKey, blob []byte,
 	made pkcs11.ObjectHandle) error {
 	return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {

@@ -101,7 +101,7 @@ func (t *Token) Held() []uint32 {
 	return slices.SortedFunc(maps.Keys(loaded), func(a, b uint32) int { return cmp.Compare(b, a) })
 }
 
-// wrapKey wraps the HSM object made under the wrapping key of the tenant's active key generation. For generation 2 and
+// wrapKey wraps an HSM key object under the wrapping key of the tenant's active key generation. For generation 2 and
 // later, the result starts with a marker that identifies the generation.
 func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *keyKind, made pkcs11.ObjectHandle) ([]byte, error) {
 	generation := t.Generation(tenant)
@@ -172,8 +172,8 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	return slices.Compact(list), nil
 }
 
-// unloadGeneration removes a generation's master and wrapping keys from the set of loaded keys, so that the next
-// reconnection does not conclude from their absence that the HSM's keys were replaced.
+// unloadGeneration removes a generation's master and wrapping keys from the set of loaded keys. Otherwise the next
+// reconnection would find them missing and conclude that the HSM's keys had been replaced.
 func (t *Token) unloadGeneration(generation uint32) {
 	for {
 		before := t.keys.Load()
@@ -248,10 +248,12 @@ func (t *Token) CanMakeGeneration(ctx context.Context, generation uint32) error 
 	})
 }
 
-// labelsToCreate returns the labels of the keys that must be created for a key generation that is not yet usable. The
-// labels are ordered for deleting leftovers of an earlier attempt, with the master key last. It fails if one of the
-// labels belongs to an object that this cluster did not create. generating is true if the keys will be generated in
-// this HSM, and false if they will be transferred from another HSM.
+// labelsToCreate returns the labels of the keys that must be created for a key generation that is not yet usable. They
+// are in the order in which leftovers of an earlier attempt should be deleted, with the master key last. It fails if
+// one of the labels belongs to an object that this cluster did not create.
+//
+// The "generating" argument is true if the keys will be generated in this HSM, and false if they will be transferred
+// from another HSM.
 func (t *Token) labelsToCreate(op string, s *session, generation uint32, generating bool) (list []string, err error) {
 	rows := t.generationSpecs(generation)
 	if err := t.rejectForeign(op, s, labels(rows)...); err != nil {
@@ -287,9 +289,11 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 	return list, nil
 }
 
-// addGeneration adds a generation of master and wrapping keys. Unless the keys already exist, it calls make to create
-// them. It then reads them back from the HSM's persistent storage and loads them. want holds the expected check values,
-// or is nil to accept any keys. On failure, the new keys are deleted.
+// addGeneration adds a generation of master and wrapping keys. Unless the keys already exist, it calls the given
+// function to create them. It then reads them back from the HSM's persistent storage and loads them. On failure, the
+// new keys are deleted.
+//
+// The "want" argument holds the expected check values, or is nil to accept any keys.
 func (t *Token) addGeneration(ctx context.Context, op string, generation uint32, want *KCVs, make func(*session) error) (kcvs KCVs, err error) {
 	if generation < 2 {
 		return KCVs{}, fault.New(fault.Malformed, op, "generation 1 can be created only by Provision or ReceiveKeys")
@@ -344,7 +348,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 	return kcvs, nil
 }
 
-// fillGeneration calls make to create the keys in the HSM and then verifies them.
+// fillGeneration calls the given function to create the keys in the HSM, and then verifies the keys.
 func (t *Token) fillGeneration(op string, s *session, generation uint32, want *KCVs, make func(*session) error) error {
 	if err := make(s); err != nil {
 		return err
@@ -364,8 +368,8 @@ func (k *keySet) kcvs(generation uint32) KCVs {
 	return k.identity.later[generation]
 }
 
-// checkKCVs returns an error if the key check values in got differ from those in want. If want is nil, any values are
-// accepted.
+// checkKCVs returns an error if the actual key check values differ from the expected ones. If the expected values are
+// nil, any values are accepted.
 func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 	if want == nil {
 		return nil
@@ -379,9 +383,9 @@ func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 		"delete this generation's master and wrapping keys with the vendor utility so that they are transferred again", ErrOtherMaster)
 }
 
-// replaced returns the label of a master or wrapping key, of generation 2 or later, whose check value differs between
-// id and other. A generation that only one of them has is not a difference, because the remaining generations still
-// work and another node may be able to supply the missing keys.
+// replaced compares two key identities and returns the label of a master or wrapping key whose check value differs. It
+// considers only generation 2 and later. It ignores a generation that is missing from either identity, because the
+// remaining generations still work and another node may be able to supply the missing keys.
 func (id *keyIdentity) replaced(other *keyIdentity) (label string, replaced bool) {
 	for generation, now := range other.later {
 		before, known := id.later[generation]
@@ -392,8 +396,8 @@ func (id *keyIdentity) replaced(other *keyIdentity) (label string, replaced bool
 	return "", false
 }
 
-// LabelReceive is the label of the RSA key pair with which this HSM unwraps the master and wrapping keys of generation
-// 2 or later when another HSM transfers them.
+// LabelReceive is the label of the RSA key pair for receiving keys from another HSM. It is used to unwrap the master
+// and wrapping keys of generation 2 or later.
 const LabelReceive = "cs-receive"
 
 // receiveSpec describes the cs-receive key pair. It has the same attributes as the cs-join key pair. Unlike cs-join,

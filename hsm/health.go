@@ -11,7 +11,7 @@ import (
 	"cryptoserve/hsm/internal/subprocess"
 )
 
-// health is a snapshot of the HSM's state. It is immutable, and changed is closed when a new snapshot replaces it.
+// health is an immutable snapshot of the HSM's state. Its "changed" channel is closed when a new snapshot replaces it.
 type health struct {
 	since       time.Time // time of the first failure; zero while the HSM is up
 	cause       error     // cause of the first failure
@@ -22,7 +22,8 @@ type health struct {
 
 func (h *health) down() bool { return !h.since.IsZero() }
 
-// downError returns the error that operations fail with while the HSM is down or closed, or nil.
+// downError returns the error that operations fail with while the HSM is down or the Token is closed. Otherwise it
+// returns nil.
 func (h *health) downError(op string) error {
 	switch {
 	case h.closed:
@@ -214,16 +215,16 @@ func (t *Token) runHealthCheck(ctx context.Context) {
 	}
 }
 
-// killHelper kills the PKCS#11 helper process, which fails all running calls, unless the module may be busy with a
-// legitimately slow call. It has no effect on an in-process module.
+// killHelper kills the PKCS#11 helper process, which makes all running calls fail. It does nothing if the module may be
+// busy with a call that is expected to be slow, or if the module is loaded in-process.
 func (t *Token) killHelper(reason string) {
 	if t.process != nil && !t.process.Busy(t.cfg.Wait) {
 		t.process.Kill(errors.New(reason))
 	}
 }
 
-// recoverHSM reconnects to the HSM. It gives up when ctx is canceled, the Token is closed or the PIN is rejected.
-// Running calls have Config.Wait to return before the helper process is killed. A call to an in-process module may
+// recoverHSM reconnects to the HSM. It gives up when ctx is canceled, the Token is closed or the PIN is rejected. If
+// running calls do not return within Config.Wait, the helper process is killed. A call to an in-process module may
 // never return, so recovery runs in a goroutine that can outlive Run.
 func (t *Token) recoverHSM(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ApprovalDetails describes the parameters of an approval request, beyond its operation and resource.
+// ApprovalDetails returns descriptions of an approval request's parameters, other than its operation and resource.
 func ApprovalDetails(a *directory.Approval) []string {
 	wait := func(milliseconds int64) string {
 		return "waiting period: " + (time.Duration(milliseconds) * time.Millisecond).String() + " after the final approval"
@@ -104,7 +104,7 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 			r.Cause += ", rejected" // audited because the approval request is deleted later
 		}
 		return command.DecideApproval{Tenant: c.Subject.Tenant, ID: id, Decision: directory.Decision{
-			// If this is the last approval, the operation's waiting period starts at this time.
+			// If this is the last required approval, the operation's waiting period is measured from At.
 			User: user.ID, At: p.base.Clock().Latest().UnixMilli(), Approve: approve, Reason: reason,
 		}}, nil
 	})

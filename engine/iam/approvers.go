@@ -14,8 +14,8 @@ import (
 // are not independent if one user could control both, for example by having set their passwords. The state machine
 // applies the same rule.
 //
-// If there is a conflict, other is the account that conflicts with approver, and both is the ID of the user who could
-// control both accounts. Otherwise other is nil.
+// If there is a conflict, it returns the account that conflicts with approver ("other") and the ID of the user who
+// could control the two accounts ("both"). Otherwise the returned account is nil.
 func conflictingApprover(view usecase.View, a *directory.Approval, approver *directory.User) (other *directory.User, both string) {
 	tenant := view.Tenant(approver.Tenant)
 	first := tenant.Record().FirstUserID(tenant.Users())

@@ -34,8 +34,8 @@ var (
 	ErrDeviceDenied = fault.New(fault.Forbidden, "engine.device", "the device login was denied")
 )
 
-// pollRate limits how often a client may poll a device login. It allows the first poll immediately, and later polls up
-// to one second before DeviceInterval has passed.
+// pollRate limits how often a client may poll a device login. The first poll is allowed immediately. Later polls must
+// be DeviceInterval apart, with a tolerance of one second.
 var pollRate = limit.Rate{PerSecond: 1 / (DeviceInterval - time.Second).Seconds(), Burst: 2}
 
 // userCodeLetters is the alphabet recommended by RFC 8628 section 6.1. It has no vowels, so codes cannot spell words,
@@ -206,9 +206,10 @@ func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessi
 }
 
 // deviceSessionExpiry returns the expiry of the session that an approved device login creates. The new session never
-// outlives the session that approved it, so that a user cannot stay logged in indefinitely by approving device logins.
-// Before cluster protocol version 4, the approving session's expiry is not recorded, so the latest expiry among the
-// user's sessions is used instead.
+// outlives the approving session, so a user cannot stay logged in indefinitely by approving device logins.
+//
+// Cluster protocol versions before 4 do not record the approving session's expiry. With those versions, the limit is
+// the latest expiry among the user's sessions.
 func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
 	ends := d.SessionEnds
 	if ends == 0 {

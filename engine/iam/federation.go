@@ -201,8 +201,8 @@ func (p *Manager) mapRoles(
 	return p.store.View().Tenant(u.Tenant).User(u.ID), nil
 }
 
-// endSessions revokes the sessions of a user to whom the identity provider's role mapping no longer gives any role. A
-// failure is only logged, and the sessions then stay valid until they expire.
+// endSessions revokes a user's sessions after the identity provider's role mapping has left the user without roles. If
+// that fails, it logs the error, and the sessions stay valid until they expire.
 func (p *Manager) endSessions(ctx context.Context, c *usecase.Call, u *directory.User) {
 	r := c.Begin(rbac.EndUserSessions)
 	r.Tenant, r.Subject, r.Kind, r.Resource, r.Cause = u.Tenant, u.ID, rbac.KindUser.String(), u.ID, "role-mapping"

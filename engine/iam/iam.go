@@ -31,8 +31,8 @@ type Manager struct {
 	touches       *limit.Buckets[[32]byte]
 	devicePolls   *limit.Buckets[[32]byte]
 	verify        VerifyPassword
-	// decoy is a dummy password hash that a login verifies if the user is unknown or has no usable hash, so that
-	// response time does not reveal those cases.
+	// decoy is a dummy password hash. A login checks the password against it if the user is unknown or has no usable
+	// hash, so that the response time does not reveal those cases.
 	decoy string
 }
 

@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContainApplication revokes an application's tokens after a compromise. If seen is empty, it changes nothing and
-// returns a plan that describes what would be revoked. To carry out the plan, call it again with the plan's digest as
-// seen.
+// ContainApplication revokes an application's tokens after a compromise. If the "seen" argument is empty, it changes
+// nothing and returns a plan that describes what would be revoked. To carry out the plan, call it again and pass the
+// plan's digest in "seen".
 func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainApplication, id, seen, func(user *directory.User) (*incident.Plan, command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.ContainApplication, id)
@@ -35,9 +35,9 @@ type UserIncident struct {
 	NewOwner         string
 }
 
-// ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. If seen is empty, it
-// changes nothing and returns a plan that describes what would be revoked. To carry out the plan, call it again with
-// the plan's digest as seen.
+// ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. If the "seen" argument
+// is empty, it changes nothing and returns a plan that describes what would be revoked. To carry out the plan, call it
+// again and pass the plan's digest in "seen".
 func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
 		func(actor *directory.User) (*incident.Plan, command.Command, error) {
@@ -73,10 +73,11 @@ func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string,
 		})
 }
 
-// ContainRecovered undoes an unauthorized access recovery (see RecoverAccess): it disables the user that the recovery
-// added, or withdraws the invitation if it is still unused. It works across tenants, so that an operator can stop an
-// intruder in a tenant with no other administrator. principal is an ID, a name, or "NAME in TENANT", as shown in the
-// recovery notice.
+// ContainRecovered reverses an attacker's use of RecoverAccess. It disables the user that the recovery added, or
+// withdraws the invitation if it is still unused. It works across tenants, so that an operator can stop an intruder in
+// a tenant that has no other administrator.
+//
+// The principal argument is an ID, a name, or "NAME in TENANT", as shown in the recovery notice.
 func (p *Manager) ContainRecovered(
 	ctx context.Context, c *usecase.Call, principal, seen string,
 ) (*incident.Plan, error) {

@@ -112,8 +112,8 @@ func hasOwner(tenant usecase.TenantView) bool {
 	return slices.ContainsFunc(tenant.Users(), func(u *directory.User) bool { return u.Has(directory.Owner) })
 }
 
-// AcceptRequest holds the hash of an invitation's code, the new user's name and password, and the hash of the new session's
-// token.
+// AcceptRequest holds the arguments of AcceptInvitation: the invitation code's hash, the new user's name and password,
+// and the new session token's hash.
 type AcceptRequest struct {
 	Invitation [32]byte
 	Name       string

@@ -172,8 +172,8 @@ func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
 }
 
 func (p *Manager) hashPassword(ctx context.Context, pass []byte) (string, error) {
-	// Normalize the password only from cluster protocol version 3, because older nodes compare passwords without
-	// Unicode normalization.
+	// Normalize the password only if the cluster protocol version is at least 3, because older nodes compare passwords
+	// without Unicode normalization.
 	if prepared, err := password.Prepare(pass); err == nil && p.base.Since3() {
 		defer clear(prepared)
 		pass = prepared

@@ -208,8 +208,8 @@ type PasskeyProof struct {
 	Verify func(*directory.Passkey) (counter uint32, err error)
 }
 
-// BeginPasskeyLogin starts a passkey login, and requires no credential. If the caller already has a session and is
-// presenting a passkey as an additional step, it returns the session's user. Otherwise it returns nil.
+// BeginPasskeyLogin starts a passkey login. It requires no credential. If a logged-in user is presenting a passkey as
+// an additional authentication step, it returns that user. Otherwise it returns nil.
 func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*directory.User, error) {
 	r := c.Begin(rbac.BeginPasskeyLogin)
 	if err := p.base.ChargeAnonymous(c); err != nil { // the endpoint is unauthenticated, so no other limit applies

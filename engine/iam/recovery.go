@@ -20,9 +20,9 @@ const recoveryLifetime = 24 * time.Hour
 // RecoveryRoles are the roles that RecoverAccess can assign.
 var RecoveryRoles = []directory.Role{directory.Operator, directory.Owner}
 
-// RecoverAccess invites a new operator or tenant owner when no existing user can send such an invitation. It is
-// requested on a node's host, so the caller is the appliance. The state machine marks the new user as added by a
-// recovery, and all users see a notice of the recovery for a week.
+// RecoverAccess invites a new operator or tenant owner when no existing user can send such an invitation. The request
+// comes from a command run on a node's host, so it is authorized as the appliance itself. The state machine marks the
+// new user as added by a recovery, and all users see a notice of the recovery for a week.
 //
 // Marking the user requires cluster protocol version 3. If the cluster is still on an older version, RecoverAccess
 // finalizes version 3 itself, because no operator is available to do so.

@@ -150,8 +150,8 @@ func (p *Manager) registerNew(
 	return out, nil
 }
 
-// apiAddresses returns the API addresses of a cluster's nodes, or nil for a single node. For a node that listens on all
-// interfaces, it uses the host of the node's cluster address.
+// apiAddresses returns the API addresses of a cluster's nodes, or nil in a single-node deployment. If a node's API
+// listens on all interfaces, the host part is taken from that node's cluster address.
 func (p *Manager) apiAddresses() []string {
 	var list []string
 	for _, m := range p.store.View().Members() {

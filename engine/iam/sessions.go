@@ -73,8 +73,9 @@ func (p *Manager) startSession(
 	return p.recheckSession(ctx, c, u, hash)
 }
 
-// recheckSession completes a login. before is the user's record as it was when the credentials were verified. If the
-// record has changed since then, recheckSession revokes the new session and fails. Otherwise it returns the session.
+// recheckSession completes a login. The "before" argument is the user's record at the time the credentials were
+// verified. If the record has changed since then, recheckSession revokes the new session and fails. Otherwise it
+// returns the session.
 //
 // It needs no read lease: this node has just applied the log entry that created the session, and therefore all earlier
 // entries.
@@ -206,7 +207,8 @@ var touchRetry = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 // touch records the use of a session in the background. Errors are only logged.
 func (p *Manager) touch(s *directory.Session) {
 	now := p.now()
-	// A last-use time in the future would keep the idle timeout from expiring, so overwrite it now.
+	// If the recorded time of last use is in the future, the session would not time out when idle, so overwrite that
+	// time now.
 	wrong := directory.FutureDated(s.SeenAt, now.UnixMilli()) && p.store.View().Cluster().Since4()
 	if now.UnixMilli()-s.LastSeen() < touchInterval.Milliseconds() && !wrong {
 		return

@@ -80,8 +80,8 @@ func checkRates(s *directory.Settings) error {
 	return nil
 }
 
-// checkApproverCount rejects settings that require more approvers than the tenant has. It also requires that changing
-// the settings needs at least as many approvers as any other operation. Otherwise a smaller group could bypass an
+// checkApproverCount rejects settings that require more approvers than the tenant has. It also rejects settings under
+// which a settings change needs fewer approvers than another operation. Otherwise a smaller group could bypass that
 // operation's approval rule by changing the rule.
 func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error {
 	maxValue := 0

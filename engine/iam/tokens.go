@@ -90,8 +90,8 @@ func (p *Manager) RotateRefresh(ctx context.Context, c *usecase.Call, rotation R
 	return err
 }
 
-// checkRefreshable checks that a refresh token family is still valid. It also sets the application as the subject of
-// the audit record, because a refresh request has no authenticated subject.
+// checkRefreshable checks that a refresh token family is still valid. It also makes the family's application the
+// subject of audit record r, because a refresh request has no authenticated subject.
 func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	view := p.store.View()
 	family := view.RefreshFamily(familyID)
@@ -137,8 +137,8 @@ func (p *Manager) RevokeToken(ctx context.Context, c *usecase.Call, what Revocat
 		return p.base.FinishCoalesced(c, &r, err)
 	}
 	// Commit the revocation even if this node does not know the token, because another node may have just issued it.
-	// Also commit it if the token is already revoked: a client that retries after a lost response still needs the
-	// guarantee that no node accepts the token.
+	// Also commit the revocation if the token is already revoked. A client that retries after a lost response still
+	// needs the guarantee that no node accepts the token.
 	alone := p.base.SingleNode()
 	view := p.store.View()
 	if what.Family != "" {
@@ -166,9 +166,9 @@ func (p *Manager) RevokeToken(ctx context.Context, c *usecase.Call, what Revocat
 
 const causeUnknownToken = "unknown-token"
 
-// VerifyToken returns the application that an access token belongs to. verified is the token's subject, or nil if the
-// token failed verification. VerifyToken returns nil if verified is nil, if the token is no longer valid, or if it
-// belongs to a tenant other than the caller's.
+// VerifyToken returns the application that an access token belongs to. The "verified" argument is the token's subject,
+// or nil if the token failed verification. The result is nil if the token failed verification, is no longer valid, or
+// does not belong to the caller's tenant.
 func (p *Manager) VerifyToken(
 	ctx context.Context, c *usecase.Call, verified *rbac.Subject,
 ) (*directory.Application, error) {

@@ -57,8 +57,8 @@ func (a *Admission) CatchUp(ctx context.Context, c *Call, action rbac.Action) er
 
 // RetryCredential is called after a credential lookup failed, in case the credential was just issued by another node.
 // It waits for this node to catch up with the Raft log, and returns nil if the lookup should be repeated. Otherwise it
-// returns the error to send to the client. If the client's address has triggered too many such waits, it returns denial
-// without waiting.
+// returns the error to send to the client. If the client's address has triggered too many such waits, it returns the
+// original error without waiting.
 func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) error {
 	if c.barrierDone || a.base.SingleNode() || !a.HasLease() || !a.base.allowBarrier(c) {
 		return denial
@@ -78,9 +78,9 @@ func (a *Admission) Reject(_ context.Context, c *Call, action rbac.Action, resou
 	}
 	if c.Subject == nil {
 		if _, ok := a.base.limits.unauthenticated.Allow(quota.NetworkOf(c.Source), denialRate, 1, a.base.Now()); !ok {
-			// The address has caused too many audit records, so this denial may only be counted. Still return the
-			// original error rather than fault.RateLimited: many clients may share the address, and some only need to
-			// refresh their token.
+			// The address has caused too many audit records, so this denial may be counted instead of getting its own
+			// record. Still return the original error rather than fault.RateLimited: many clients may share the
+			// address, and some only need to refresh their token.
 			c.AuditCoalesced = true
 			r := c.Begin(action)
 			r.Resource = "address"

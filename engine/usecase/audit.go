@@ -92,8 +92,8 @@ func (b *Base) RecordStart(c *Call, r *audit.Record) error {
 	return b.Record(c, r)
 }
 
-// AuditBeforeAndAfter calls work, which may commit several commands, and writes one audit record before the call and
-// one after it.
+// AuditBeforeAndAfter writes an audit record, calls the given function, and writes a second audit record. The function
+// may commit several commands.
 func (b *Base) AuditBeforeAndAfter(c *Call, r *audit.Record, work func() error) error {
 	r.Result = audit.Started
 	if err := b.Record(c, r); err != nil {

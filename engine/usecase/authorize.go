@@ -25,9 +25,9 @@ var (
 		"permission denied; use credentials with a role or grant that allows this operation")
 )
 
-// PermissionDenied returns the error for a subject that may not perform an action. scope is empty or a phrase such as
-// `in context "billing"`. Build scope only from the request, never from stored records, so that the error does not
-// reveal whether the object exists.
+// PermissionDenied returns the error for a subject that may not perform an action. The "scope" argument is empty or a
+// phrase such as `in context "billing"`. Build it only from the request, never from stored records, so that the error
+// does not reveal whether the object exists.
 func PermissionDenied(s *rbac.Subject, action rbac.Action, scope string) error {
 	caller, fix := s.Kind.String()+" "+s.ID, ""
 	switch usesKey := rbac.ClassOf(action) != keys.ClassUnknown; {

@@ -56,9 +56,9 @@ func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
 	return b.barrier(ctx, c)
 }
 
-// RetryIfChanged runs work. If work fails with an error that stale state could have caused, it waits for this node to
-// catch up with the Raft log, and runs work once more if the state has changed. Both attempts share the audit record r,
-// which may be nil, and count once against rate limits.
+// RetryIfChanged calls the given function. If the function fails with an error that stale state could have caused,
+// RetryIfChanged waits for this node to catch up with the Raft log. If the state has then changed, it calls the
+// function once more. Both attempts share the audit record r, which may be nil, and count once against rate limits.
 func (b *Base) RetryIfChanged(ctx context.Context, c *Call, r *audit.Record, work func() error) error {
 	err := work()
 	if err == nil {
@@ -102,8 +102,8 @@ func DependsOnRecords(err error) bool {
 // RequireUpToDate ensures that this node's state is current before it is read for an unauthenticated caller. It
 // requires a read lease and waits for a Raft log barrier.
 //
-// limited is the caller's rate limit error, if any. The barrier is skipped if limited is not nil, or if the caller's
-// address has triggered too many barriers.
+// The "limited" argument is the caller's rate limit error, if any. The barrier is skipped if there is such an error, or
+// if the caller's address has triggered too many barriers.
 func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) error {
 	if err := b.RequireLease(c); err != nil || limited != nil || c.lease == unlimitedLease || !b.allowBarrier(c) {
 		return err
@@ -129,9 +129,9 @@ type charges struct{ operations, records, bytes int }
 // are not charged again.
 func (c *Call) BeginRetry() { c.epoch, c.prepaid, c.spent = 0, c.spent, charges{} }
 
-// deductPaid keeps a retried call from being charged twice. *paid is the amount that the first attempt already charged
-// to a limit. deductPaid takes as much of the new charge n as possible from *paid, and returns the remainder, which
-// must still be charged.
+// deductPaid keeps a retried call from being charged twice. *paid is a credit for the amount that the first attempt
+// already charged to a limit. deductPaid offsets the new charge n against that credit and returns the amount that must
+// still be charged.
 func deductPaid(paid *int, n int) int {
 	covered := min(*paid, n)
 	*paid -= covered

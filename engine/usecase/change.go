@@ -22,7 +22,8 @@ func (b *Base) Change(
 	return b.ChangeAs(ctx, c, r, action, func(*directory.User) (command.Command, error) { return build() })
 }
 
-// ChangeAs is like Change, but passes the calling user to build. The user is nil if the caller is the appliance.
+// ChangeAs is like Change, but passes the calling user to the function that builds the command. The user is nil if the
+// caller is the appliance.
 func (b *Base) ChangeAs(
 	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*directory.User) (command.Command, error),
 ) error {

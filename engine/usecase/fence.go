@@ -45,8 +45,8 @@ func (b *Base) RequireReadable() error {
 	return nil
 }
 
-// CheckLease checks that an authorization was based on current state. lease is the read lease that the caller loaded
-// before reading the records, and err is the result of the authorization.
+// CheckLease checks that an authorization was based on current state. The "lease" argument is the read lease that the
+// caller loaded before reading the records, and err is the result of the authorization.
 //
 // If the lease has expired, CheckLease returns fault.StaleReplica. Otherwise it stores the lease in the call and
 // returns err. If strict is set, the expiry is not checked, because a context with strict consistency waits for a Raft
@@ -62,7 +62,8 @@ func (b *Base) CheckLease(c *Call, lease int64, strict bool, err error) error {
 }
 
 // RenewLease replaces the read lease stored in the call with the node's current lease. Call it before rechecking
-// permissions. If strict is set, for a context with strict consistency, it waits for a Raft log barrier instead.
+// permissions. For a context with strict consistency, set strict to true; RenewLease then waits for a Raft log barrier
+// instead.
 func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	if strict {
 		return b.barrier(ctx, c)

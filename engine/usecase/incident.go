@@ -28,11 +28,11 @@ func planChanged(p *incident.Plan) error {
 		"the plan has changed since you reviewed it, so nothing was revoked; review the new plan and confirm again")}
 }
 
-// RunIncidentPlan previews or executes an incident response. build returns the plan, which describes what would be
-// revoked, and the command that revokes it.
+// RunIncidentPlan previews or executes an incident response. The build function returns a plan that describes what
+// would be revoked, and the command that performs the revocation.
 //
-// If seen is empty, RunIncidentPlan only returns the plan. If seen is the plan's digest or AnyPlan, it also commits the
-// command. The command revokes everything that exists at apply time, including items created after the plan was
+// If the "seen" argument is empty, RunIncidentPlan only returns the plan. If that argument is the plan's digest or
+// AnyPlan, it also commits the command. The command also revokes matching items that were created after the plan was
 // computed.
 func (b *Base) RunIncidentPlan(
 	ctx context.Context, c *Call, action rbac.Action, id, seen string,

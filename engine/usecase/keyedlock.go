@@ -21,7 +21,7 @@ type keyLock struct {
 // NewKeyedLock returns a KeyedLock with all keys unlocked.
 func NewKeyedLock() *KeyedLock { return &KeyedLock{locks: map[string]*keyLock{}} }
 
-// Lock acquires the lock for key and returns a function that releases it. ok is false if wait elapses or ctx is
+// Lock acquires the lock for key and returns a function that releases it. ok is false if the wait times out or ctx is
 // canceled first.
 func (t *KeyedLock) Lock(ctx context.Context, key string, wait time.Duration) (done func(), ok bool) {
 	lock := t.ref(key)

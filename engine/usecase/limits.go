@@ -54,8 +54,8 @@ func newLimits() *limits {
 }
 
 // settingsActions are the actions needed to change a tenant's settings. They are exempt from the configured rate
-// limits, so that a limit that was set too low can be corrected. They are kept in a slice because every request is
-// checked against them, and scanning a short list is faster than a lookup in the action table.
+// limits, so that a limit that was set too low can be corrected. Every request is checked against this slice, which is
+// faster to scan than a lookup in the rbac action table.
 var settingsActions = rbac.SettingsActions()
 
 // settingsRate is the fixed per-user rate limit for settingsActions.
@@ -121,7 +121,8 @@ func (b *Base) denyRateLimited(c *Call, action rbac.Action, what string, retry t
 	return b.FinishCoalesced(c, &r, RateLimitError("requests from this "+what, retry))
 }
 
-// RateLimitError returns a fault.RateLimited error. what is a plural noun phrase that names the limited operations.
+// RateLimitError returns a fault.RateLimited error. The first argument is a plural noun phrase that names the limited
+// operations.
 func RateLimitError(what string, retry time.Duration) error {
 	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+"; retry after the delay in the Retry-After header",
 		causeLimited)

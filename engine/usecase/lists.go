@@ -15,10 +15,11 @@ import (
 // position in the sort order, so it stays valid when records are added or removed, even the record that it came from.
 type List[T any] = iter.Seq2[string, T]
 
-// Range selects the items after the cursor After whose names start with Prefix. The zero Range selects the whole list.
+// Range selects part of a list by pagination cursor (Range.After) and name prefix (Range.Prefix). The zero Range
+// selects the whole list.
 type Range = directory.Span
 
-// Read runs a read-only use case: it authorizes the user, calls find and writes the audit record.
+// Read runs a read-only operation: it authorizes the user, calls the find function and writes the audit record.
 func Read[T any](b *Base, c *Call, action rbac.Action, resource string, find func() (T, error)) (T, error) {
 	r := c.Begin(action)
 	r.Resource = resource
@@ -33,7 +34,7 @@ func Read[T any](b *Base, c *Call, action rbac.Action, resource string, find fun
 	return found, nil
 }
 
-// ListRecords runs a use case that lists records of the calling user's tenant.
+// ListRecords runs an operation that lists records of the calling user's tenant.
 func ListRecords[T any](b *Base, c *Call, action rbac.Action, find func(View, TenantView) List[T]) (List[T], error) {
 	return Read(b, c, action, "", func() (List[T], error) {
 		view := b.Store.View()
@@ -41,7 +42,8 @@ func ListRecords[T any](b *Base, c *Call, action rbac.Action, find func(View, Te
 	})
 }
 
-// ListOf converts records to a List. cursor returns a record's pagination cursor, or "" to leave the record out.
+// ListOf converts records to a List. The cursor function returns a record's pagination cursor, or "" to omit the
+// record.
 func ListOf[R any](records iter.Seq[R], cursor func(R) string) List[R] {
 	return func(yield func(string, R) bool) {
 		for r := range records {

@@ -55,11 +55,11 @@ type View interface {
 	AuditHolds() []*directory.AuditHold // legal holds of all tenants, sorted by ID
 	// Custodians returns the custodians' recovery key, under which the cluster's keys are wrapped for disaster recovery.
 	Custodians() *directory.Custodians
-	// Each master key rotation creates a new, numbered generation of the master key.
+	// MasterKeys returns all master key generations except the first, in order. Each master key rotation creates a new,
+	// numbered generation.
 	//
-	// MasterKeys returns all generations except the first, in order. Generation returns the number of the generation
-	// that protects a tenant's new keys, or the number of the cluster's if tenant is empty. Protects reports whether m
-	// is used for new keys, by the cluster or by any tenant.
+	// Generation returns the number of the generation that protects a tenant's new keys. An empty tenant selects the
+	// cluster-wide generation. Protects reports whether the cluster or any tenant uses m for new keys.
 	MasterKeys() []*directory.MasterKey
 	Generation(tenant string) uint32
 	Protects(m *directory.MasterKey) bool
@@ -102,8 +102,7 @@ type TenantView interface {
 	LegacyKey(keyID string) *keys.LegacyKey
 	LegacyKeyUniformTime(keyID string) *keys.LegacyKey
 	// LegacyKeys iterates over the keys imported from upstream CryptoServe, of which there can be millions.
-	// LegacyCounts returns only the numbers of those keys, grouped by properties such as master key, context and
-	// algorithm.
+	// LegacyCounts only counts those keys, grouped by properties such as master key, context and algorithm.
 	LegacyKeys() iter.Seq[*keys.LegacyKey]
 	LegacyCounts() []*keys.LegacyCount
 	LegacyMaster(number uint32) *keys.LegacyMaster
@@ -143,8 +142,9 @@ type TenantLists interface {
 	InvitationsIn(s directory.Span) iter.Seq[*directory.Invitation]
 	ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval]
 	ImportsIn(s directory.Span) iter.Seq[*keys.Import]
-	// VersionsBelow iterates over the versions of a named key, or of the context key if object is empty, newest first.
-	// It yields only versions below number, or all versions if number is 0.
+	// VersionsBelow iterates over the versions of a named key, newest first. If the "object" argument is empty, it uses
+	// the context's own key instead. It yields only versions below the given version number, or all versions if that
+	// number is 0.
 	VersionsBelow(context, object string, number uint32) iter.Seq[*keys.Version]
 }
 

@@ -42,8 +42,8 @@ func CheckNewText(field, text, stored string, limit int) error {
 	return CheckText(field, text, limit)
 }
 
-// CheckDescription is like CheckNewText. While the cluster is still on cluster protocol version 2, it also enforces
-// that version's maximum length in bytes.
+// CheckDescription is like CheckNewText. While the cluster still uses protocol version 2, it also enforces that
+// version's maximum length in bytes.
 func (b *Base) CheckDescription(field, text, stored string, limit int) error {
 	if err := CheckNewText(field, text, stored, limit); err != nil {
 		return err

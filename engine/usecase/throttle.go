@@ -33,9 +33,9 @@ const (
 	attemptJoin
 )
 
-// networkFailureRate limits wrong passwords and codes from one address, across all user names, to 120 per hour. A
-// single user who keeps failing is limited to 12 attempts per hour by backoff. Many users at an address must therefore
-// fail before this limit affects the others there.
+// networkFailureRate limits wrong passwords and codes from one address, across all user names, to 120 per hour. Backoff
+// already limits a single user to 12 failed attempts per hour. Many users must therefore fail before this limit affects
+// other users who share their address.
 var networkFailureRate = limit.Rate{PerSecond: 1.0 / 30, Burst: 100}
 
 // Attempter identifies the party whose failed attempts are counted: a user name at an address (logins), an
@@ -175,8 +175,8 @@ type denialCount struct {
 }
 
 // add counts a denial and reports whether an audit record should be written for it. If so, n is the number of denials
-// that were not audited since the previous record. Denials are counted per action and address. Once maxDenialKeys such
-// pairs are tracked, further pairs share one counter.
+// that were not audited since the previous record. There is one counter for each combination of action and address, up
+// to maxDenialKeys. Further combinations share one counter.
 func (d *denialCounter) add(r *audit.Record, now time.Time) (n int, due bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -33,7 +33,7 @@ func summary(l *Layers, d *Derived) string {
 	return b.String() + "."
 }
 
-// Reasons for not recommending an algorithm. Each applies whichever algorithm is recommended instead.
+// Reasons for not recommending an algorithm. They do not depend on which algorithm is recommended instead.
 const (
 	reasonNoQuantumNeed = "quantum resistance is not required, and this algorithm would add 1120 bytes to each message"
 	reasonNoSIVNeed     = "needs two passes over each message to tolerate nonce reuse, which only the in_use " +

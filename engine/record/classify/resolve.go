@@ -175,8 +175,8 @@ func (r *resolver) otherAdversaries() []string {
 	return others
 }
 
-// raiseBits raises the minimum strength to 256 bits. It returns the verb phrase for the rationale, which depends on
-// whether the minimum was already that high.
+// raiseBits raises the minimum strength to 256 bits. It returns a verb phrase for the rationale text. The wording
+// depends on whether the minimum was already 256 bits.
 func (r *resolver) raiseBits() string {
 	if r.out.MinimumSecurityBits >= 256 {
 		return "also requires"

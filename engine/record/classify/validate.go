@@ -19,7 +19,7 @@ const (
 	DaysMax    = 100 * DaysPerYear
 )
 
-// DaysPerYear converts years to days, rounding down: 10 years are 3650 days and 0.01 years are 3.
+// DaysPerYear is the factor for converting years to days. Results are rounded down, so 0.01 years is 3 days.
 const DaysPerYear = 365
 
 // Validate returns the first invalid field as a fault.Malformed error with its dotted path, such as

@@ -29,9 +29,10 @@ type SetApplicationKey struct {
 	PublicKey   []byte `cbor:"4,keyasint"`
 	SealedKey   []byte `cbor:"5,keyasint,omitempty"`
 	Certificate []byte `cbor:"6,keyasint,omitempty"`
-	// NotBefore, if not 0, replaces Application.NotBefore, the time up to which access tokens are revoked. It repairs a
-	// value that a wrong clock set in the future. Lowering the value makes no revoked token valid again, because those
-	// tokens were signed with the key that this command replaces. The field requires cluster protocol version 4.
+	// NotBefore, if not 0, replaces Application.NotBefore, the time up to which access tokens are revoked. It is used
+	// to repair a value that is in the future because of a wrong clock. Lowering the value does not make revoked tokens
+	// valid again, because this command also replaces the key that signed them. The field requires cluster protocol
+	// version 4.
 	NotBefore int64 `cbor:"7,keyasint,omitempty"`
 }
 

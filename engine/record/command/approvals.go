@@ -13,8 +13,9 @@ type RequestApproval struct {
 }
 
 // DecideApproval records a user's decision on an approval request. Each user other than the requester can decide once.
-// The final approval executes the request's command, and a rejection closes the request. The number of approvals
-// required is the greater of the number at creation and the current setting.
+// The final approval executes the request's command, and a rejection closes the request.
+//
+// If the required number of approvals has changed since the request was created, the higher number applies.
 type DecideApproval struct {
 	Tenant   string             `cbor:"1,keyasint"`
 	ID       string             `cbor:"2,keyasint"`

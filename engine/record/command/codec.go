@@ -12,9 +12,9 @@ import (
 // Version is the encoding version of every command. A released command must not gain fields; add a new command type
 // instead, which older releases recognize as unknown.
 //
-// A record inside a command may gain an optional (omitempty) field. That field must stay empty until the cluster is
-// finalized at the protocol version that introduced it. RequiredVersion does not check this; the code that fills the
-// field must.
+// A record inside a command may gain an optional (omitempty) field. That field must stay empty until the protocol
+// version that introduced it is finalized. The code that sets the field must check this, because RequiredVersion does
+// not.
 const Version = 1
 
 var (
@@ -50,7 +50,7 @@ func Encode(c Command) ([]byte, error) {
 // ErrMalformed for any other invalid input.
 func Decode(data []byte) (Command, error) { return decodeNested(nil, data) }
 
-// decodeNested decodes a command wrapped in outer, which is nil at the top level.
+// decodeNested decodes a command. The "outer" argument is the command that contains it, or nil for a top-level command.
 func decodeNested(outer Command, data []byte) (Command, error) {
 	var e envelope
 	if err := Unmarshal(data, &e); err != nil {

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Command is one change to the replicated state. Its type must be listed in kinds; Encode rejects any other.
+// Command is one change to the replicated state. Encode rejects any type that is not listed in the kinds table.
 type Command any
 
 // CreateCluster creates the cluster record. It is the first command in a new log and is rejected afterward.
@@ -26,7 +26,8 @@ type CreateTenant struct {
 	Tenant directory.Tenant `cbor:"1,keyasint"`
 }
 
-// CreateContext adds a context with its first key version, which must be active, number 1 and the context's ActiveKey.
+// CreateContext adds a context with its first key version. The version must be active and have number 1, and the
+// context's ActiveKey must refer to it.
 type CreateContext struct {
 	Context directory.Context `cbor:"1,keyasint"`
 	Version keys.Version      `cbor:"2,keyasint"`
@@ -78,8 +79,9 @@ type LeaseUsage struct {
 	Count uint64 `cbor:"2,keyasint"`
 }
 
-// CreateKey adds a named key with its first version, which must be active, number 1 and the key's ActiveKey. Import, if
-// set, is the ID of the pending import that the command consumes; a used or unknown ID is rejected.
+// CreateKey adds a named key with its first version. The version must be active and have number 1, and the key's
+// ActiveKey must refer to it. Import, if set, is the ID of the pending import that the command consumes; a used or
+// unknown ID is rejected.
 type CreateKey struct {
 	Object  keys.Object  `cbor:"1,keyasint"`
 	Version keys.Version `cbor:"2,keyasint"`
@@ -105,10 +107,11 @@ type CreateImport struct {
 	Import keys.Import `cbor:"1,keyasint"`
 }
 
-// ImportLegacy adds key versions from a deployment of upstream CryptoServe. Masters holds that deployment's master key,
-// with a number that is not yet in use, or is empty if the master key was imported earlier. Import, if set, is the ID
-// of the pending import that the command consumes. A key version that already exists is skipped if it is identical; if
-// it conflicts, the whole command is rejected.
+// ImportLegacy adds key versions from a deployment of upstream CryptoServe. An existing identical key version is
+// skipped. A conflicting one causes the whole command to be rejected.
+//
+// Masters holds that deployment's master key, which must have an unused number. It is empty if the master key was
+// imported earlier. Import, if set, is the ID of the pending import that the command consumes.
 type ImportLegacy struct {
 	Tenant  string              `cbor:"1,keyasint"`
 	Import  string              `cbor:"2,keyasint,omitempty"`
@@ -122,9 +125,9 @@ type DropImport struct {
 	ID     string `cbor:"2,keyasint"`
 }
 
-// DestroyLegacy destroys an imported master key and its key versions. It is rejected if any of them decrypted data in
-// the Wait milliseconds before At. Since cluster protocol version 4, a nonzero Wait only schedules the destruction for
-// At+Wait.
+// DestroyLegacy destroys an imported master key and its key versions. It is rejected if any of them decrypted data
+// between At-Wait and At (in milliseconds). In cluster protocol version 4 and later, a nonzero Wait schedules the
+// destruction for At+Wait instead of performing it immediately.
 type DestroyLegacy struct {
 	Tenant string `cbor:"1,keyasint"`
 	Master uint32 `cbor:"2,keyasint"`
@@ -162,7 +165,7 @@ type Outcome struct {
 	Total   uint64 `cbor:"7,keyasint,omitempty"`
 	// Approval is the state of the request after DecideApproval.
 	Approval directory.ApprovalState `cbor:"8,keyasint,omitempty"`
-	// Fenced is how long the proposer waited until no node honored the revoked permission, or 0 if the command revoked
+	// Fenced is how long the proposer waited for a revocation to take effect on all nodes, or 0 if the command revoked
 	// nothing. It is set only on the proposing node and is never stored.
 	Fenced time.Duration `cbor:"-"`
 }

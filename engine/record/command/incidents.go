@@ -38,8 +38,8 @@ type ContainPerson struct {
 }
 
 // ContainNode responds to a compromised node. It removes the member as RemoveMember does, and revokes all open
-// invitations and join requests. It also revokes every session except Keep, because session tokens may have passed
-// through the node.
+// invitations and join requests. It also revokes all sessions, because their tokens may have passed through the node.
+// The session identified by the Keep field is exempt.
 type ContainNode struct {
 	Member string   `cbor:"1,keyasint"`
 	At     int64    `cbor:"2,keyasint"`

@@ -12,8 +12,8 @@ type SetVersionState struct {
 	Reason string     `cbor:"5,keyasint,omitempty"`
 }
 
-// ScheduleDestruction schedules a key version's destruction for Wait milliseconds after At. If the tenant requires
-// approval for key destruction, the wait starts at the final approval instead. The version's state must allow
+// ScheduleDestruction schedules a key version's destruction for the time At+Wait, in milliseconds. If the tenant
+// requires approval for key destruction, the wait starts at the final approval instead. The version's state must allow
 // destruction. If Cancel is set, the command cancels a scheduled destruction.
 type ScheduleDestruction struct {
 	Tenant string `cbor:"1,keyasint"`
@@ -24,16 +24,16 @@ type ScheduleDestruction struct {
 	Reason string `cbor:"6,keyasint,omitempty"`
 }
 
-// DestroyVersion erases a version's key material, including its salt, and marks it as destroyed. It is rejected as a
-// conflict unless the destruction is scheduled and due at At.
+// DestroyVersion erases a version's key material, including its salt, and marks the version as destroyed. It is
+// rejected as a conflict unless the destruction was scheduled for a time no later than the At field.
 type DestroyVersion struct {
 	Tenant string `cbor:"1,keyasint"`
 	Key    string `cbor:"2,keyasint"`
 	At     int64  `cbor:"3,keyasint"`
 }
 
-// SetMinimumVersion blocks the use of key versions below Minimum. It applies to the named key Object or, if Object is
-// empty, to the context's own key. Minimum cannot exceed the newest version number.
+// SetMinimumVersion blocks the use of key versions below Minimum. The Object field selects a named key; if it is empty,
+// the command applies to the context's own key. Minimum cannot exceed the newest version number.
 type SetMinimumVersion struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Context string `cbor:"2,keyasint"`
@@ -67,9 +67,9 @@ type ShredLegacy struct {
 	At     int64  `cbor:"3,keyasint"`
 }
 
-// PostponeDeletions adds By milliseconds to every scheduled key destruction and tenant deletion that is due at or
-// before Until. It is used when an operator accepts a forward jump of the clock, so that the jump does not shorten the
-// waiting periods.
+// PostponeDeletions delays scheduled key destructions and tenant deletions. The By field is the delay in milliseconds,
+// and the Until field is the latest due time that is affected. The command is used when an operator accepts a forward
+// jump of the clock, so that the jump does not shorten the waiting periods.
 type PostponeDeletions struct {
 	Until int64 `cbor:"1,keyasint"`
 	By    int64 `cbor:"2,keyasint"`

@@ -2,11 +2,12 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// BeginMasterKey starts the rotation to the next generation of the master key and wrapping keys.
+// BeginMasterKey starts the rotation to the next generation of the master key and wrapping keys. In protocol version 4
+// and later, Generation may skip numbers whose HSM labels are already in use.
 //
-// It is rejected while an earlier rotation is pending, unless that rotation cannot finish. That is the case if the node
-// chosen to generate the keys has left the cluster and no member holds them. The command then restarts the rotation
-// with the node Maker. Since protocol version 4, Generation may skip numbers whose HSM labels are already in use.
+// The command is normally rejected while an earlier rotation is pending. The exception is a rotation that cannot
+// finish, because the node chosen to generate the keys has left the cluster and no member holds them. The command then
+// restarts that rotation, and the node in the Maker field generates the keys.
 type BeginMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Maker      string `cbor:"2,keyasint"` // node that generates the keys
@@ -54,8 +55,8 @@ type ResealKeys struct {
 	At   int64         `cbor:"2,keyasint,omitempty"`
 }
 
-// ResealedKey is one stored key, re-encrypted under a newer master key. Of, Tenant and ID identify the record that
-// holds it.
+// ResealedKey is one stored key, re-encrypted under a newer master key. The fields "Of", "Tenant" and "ID" identify the
+// record that holds the key.
 type ResealedKey struct {
 	Of     SealedIn `cbor:"1,keyasint"`
 	Tenant string   `cbor:"2,keyasint"`
@@ -105,7 +106,7 @@ type DropMasterKey struct {
 }
 
 // CoverDisk records that a member has re-encrypted its Raft log and snapshots under a master key generation. Reading
-// its disk then requires only that generation and generation 1, under which the cluster replicates its data.
+// the member's disk then requires only that generation and generation 1, which always encrypts the replicated data.
 type CoverDisk struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Node       string `cbor:"2,keyasint"`

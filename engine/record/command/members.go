@@ -3,8 +3,8 @@ package command
 import "cryptoserve/engine/record/directory"
 
 // Tick is the log entry that the leader appends periodically to renew the members' leases. A member may serve from its
-// local state only while it holds a lease; see package fence. A Tick changes no records. One without Refreshes serves
-// as a barrier: a node that has applied it has also applied every earlier write.
+// local state only while it holds a lease; see package fence. A Tick changes no records. A Tick with an empty Refreshes
+// field serves as a barrier: a node that has applied it has also applied every earlier write.
 type Tick struct {
 	Refreshes []Refresh `cbor:"1,keyasint,omitempty"`
 	// Mark makes every node retain its state at this log index for a while, so that the nodes' state digests can be
@@ -22,9 +22,10 @@ type Refresh struct {
 const DedupWindow = 16384
 
 // Once makes a command idempotent, so that a member can retry a proposal whose result is unknown. A duplicate returns
-// the stored outcome of the first occurrence. If the command's log index exceeds the field After by more than
-// DedupWindow, an earlier outcome may already have been dropped, so the command is rejected with
-// fault.LedgerUnavailable.
+// the stored outcome of the first occurrence.
+//
+// Outcomes are stored for only DedupWindow log entries. If the command's log index is greater than After+DedupWindow, a
+// duplicate might go undetected, so the command is rejected with fault.LedgerUnavailable.
 type Once struct {
 	ID      [16]byte `cbor:"1,keyasint"` // random; identifies the proposal
 	Command []byte   `cbor:"2,keyasint"` // output of Encode; never another Once
@@ -99,8 +100,8 @@ type SetBackupSchedule struct {
 // beyond directory.MaxBackupRuns are dropped.
 type RecordBackup struct {
 	Run directory.BackupRun `cbor:"1,keyasint"`
-	// Follows applies when the command starts a scheduled run. It is the ID of the latest scheduled run of the same
-	// kind (backup or rehearsal) that the proposer knows. If there is a later one, the command is rejected with
+	// Follows is used when the command starts a scheduled backup or rehearsal. It is the ID of the previous scheduled
+	// run of the same kind, as known to the proposer. If a later run exists, the command is rejected with
 	// fault.Conflict, so that two leaders cannot start the same run.
 	Follows string `cbor:"2,keyasint,omitempty"`
 }

@@ -25,7 +25,7 @@ type UsePasskey struct {
 }
 
 // RemovePasskey removes one or all of a user's passkeys and revokes the sessions and device logins authenticated with
-// them. The session whose token hash is Keep stays valid, but no longer counts as passkey-authenticated.
+// them. The Keep field is the token hash of a session that stays valid, but no longer counts as passkey-authenticated.
 type RemovePasskey struct {
 	Tenant  string   `cbor:"1,keyasint"`
 	User    string   `cbor:"2,keyasint"`

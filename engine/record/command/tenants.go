@@ -8,7 +8,7 @@ type SetTenantStatus struct {
 	Status directory.Status `cbor:"2,keyasint"`
 }
 
-// ScheduleTenantDeletion disables a tenant and schedules its deletion for Wait milliseconds after At. If tenant
+// ScheduleTenantDeletion disables a tenant and schedules its deletion for the time At+Wait, in milliseconds. If tenant
 // deletion requires approval, the wait starts at the final approval instead. If Cancel is set, the command cancels the
 // deletion and leaves the tenant disabled.
 type ScheduleTenantDeletion struct {
@@ -19,14 +19,14 @@ type ScheduleTenantDeletion struct {
 }
 
 // DeleteTenant deletes a tenant and all its records, including keys. It is rejected as a conflict unless the deletion
-// is scheduled and due at At.
+// was scheduled for a time no later than the At field.
 type DeleteTenant struct {
 	Tenant string `cbor:"1,keyasint"`
 	At     int64  `cbor:"2,keyasint"`
 }
 
-// ChangeSettings replaces a tenant's settings. Settings.Revision must be one more than the current revision, which is 0
-// for the default settings, so a concurrent change causes a conflict. The command may require approval; see
+// ChangeSettings replaces a tenant's settings. Settings.Revision must be one more than the current revision, so a
+// concurrent change causes a conflict. The default settings have revision 0. The command may require approval; see
 // directory.ActionChangeSettings.
 type ChangeSettings struct {
 	Tenant   string             `cbor:"1,keyasint"`

@@ -2,8 +2,8 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// SetUserRoles replaces a user's roles. Like SetUserStatus and DeleteUser, it is rejected as a conflict if the tenant
-// would lose its last enabled owner, and it withdraws the user's approvals from pending requests.
+// SetUserRoles replaces a user's roles and withdraws the user's approvals from pending requests. It is rejected as a
+// conflict if the tenant would lose its last enabled owner. SetUserStatus and DeleteUser follow the same rules.
 type SetUserRoles struct {
 	Tenant string           `cbor:"1,keyasint"`
 	User   string           `cbor:"2,keyasint"`
@@ -24,9 +24,11 @@ type DeleteUser struct {
 	User   string `cbor:"2,keyasint"`
 }
 
-// SetPassword replaces a user's password hash and revokes all of the user's sessions except the one whose token hash is
-// Keep. If RehashOf is set, the command only stores a new hash of the same password. It then revokes nothing, and is
-// rejected as a conflict unless RehashOf equals the stored hash.
+// SetPassword replaces a user's password hash and revokes the user's sessions. The Keep field is the token hash of a
+// session that stays valid.
+//
+// If RehashOf is set, the command only stores a new hash of the same password and revokes nothing. RehashOf must equal
+// the stored hash, or the command is rejected as a conflict.
 type SetPassword struct {
 	Tenant   string   `cbor:"1,keyasint"`
 	User     string   `cbor:"2,keyasint"`
@@ -48,7 +50,7 @@ type EndSession struct {
 	Hash [32]byte `cbor:"1,keyasint"`
 }
 
-// EndSessions revokes all of a user's sessions except the one whose token hash is Keep.
+// EndSessions revokes a user's sessions. The Keep field is the token hash of a session that stays valid.
 type EndSessions struct {
 	Tenant string   `cbor:"1,keyasint"`
 	User   string   `cbor:"2,keyasint"`
@@ -67,8 +69,9 @@ type DropInvitation struct {
 	ID     string `cbor:"2,keyasint"`
 }
 
-// AcceptInvitation consumes an invitation and creates a user with its roles. It is rejected with fault.Unauthenticated
-// if the code is unknown or expired at At, or if the inviter is disabled or deleted.
+// AcceptInvitation consumes an invitation and creates a user with the invitation's roles. It is rejected with
+// fault.Unauthenticated if the code is unknown or expired, or if the inviter is disabled or deleted. Expiry is checked
+// against the At field.
 type AcceptInvitation struct {
 	Hash [32]byte       `cbor:"1,keyasint"` // SHA-256 of the code
 	User directory.User `cbor:"2,keyasint"`
@@ -92,7 +95,8 @@ type DecideDevice struct {
 	SessionEnds int64 `cbor:"7,keyasint,omitempty"`
 }
 
-// RedeemDevice exchanges an approved device login, once, for a session of the approving user.
+// RedeemDevice exchanges an approved device login for a session of the approving user. A device login can be redeemed
+// only once.
 type RedeemDevice struct {
 	Hash    [32]byte          `cbor:"1,keyasint"` // SHA-256 of the device code
 	Session directory.Session `cbor:"2,keyasint"`

@@ -75,9 +75,9 @@ type RevokedToken struct {
 	ExpiresAt   int64    `cbor:"4,keyasint"` // the token's original expiry
 }
 
-// RefreshFamily is a chain of rotated refresh tokens. The newest token is valid, and so is its predecessor until the
-// newest is first used, which tolerates a lost response. Using any other token revokes the family (RFC 9700 section
-// 4.14.2).
+// RefreshFamily is a chain of rotated refresh tokens. The newest token is valid. Its predecessor also stays valid until
+// the newest token is first used, so that a client can recover from a lost response. Using any other token revokes the
+// family (RFC 9700 section 4.14.2).
 type RefreshFamily struct {
 	ID          string   `cbor:"1,keyasint"`
 	Tenant      string   `cbor:"2,keyasint"`

@@ -59,5 +59,6 @@ type Approval struct {
 	DecidedAt int64         `cbor:"14,keyasint,omitempty"`
 }
 
-// ReasonMax is the maximum length of a reason: in characters, or in bytes before protocol version 3.
+// ReasonMax is the maximum length of a user-supplied reason, in characters. Protocol versions before 3 count bytes
+// instead.
 const ReasonMax = 512

@@ -7,7 +7,7 @@ import "slices"
 // Control is transitive: anyone who controls that user's account also gains control.
 type Control struct {
 	User string `cbor:"1,keyasint"`
-	// Made is set if the other user only created the account or made it an approver, and never knew its password.
+	// Made is set if the controlling user only created the account or made it an approver, and never knew its password.
 	Made bool `cbor:"2,keyasint,omitempty"`
 }
 
@@ -18,9 +18,9 @@ const anyUser = "*"
 // maxControls limits the length of User.Controls.
 const maxControls = 64
 
-// ControlBy returns the entries to add to an account's User.Controls after the user by has acted on that account. The
-// entries name the acting user and every user who controls the acting user's own account. made is true if the action
-// created the account or made it an approver, and false if it set the account's password.
+// ControlBy returns the entries to add to an account's User.Controls after another user has acted on that account. The
+// entries name the acting user and every user who controls the acting user's own account. The "made" argument is true
+// if the action created the account or made it an approver, and false if it set the account's password.
 func ControlBy(by *User, made bool) []Control {
 	list := []Control{{User: by.ID, Made: made}}
 	for _, c := range by.Controls {
@@ -63,8 +63,8 @@ func (u *User) ControlledBy(id string) bool {
 // CommonController returns the ID of a user who could have acted as both requester and approver, or "" if the records
 // show the two to be independent.
 //
-// first is the ID of the tenant's first user, who is its root of trust. Accounts that the first user only created count
-// as independent, but accounts whose password the first user set do not.
+// The "first" argument is the ID of the tenant's first user, who is the tenant's root of trust. An account still counts
+// as independent if the first user merely created it, but not if the first user set its password.
 func CommonController(requester, approver *User, first string) string {
 	if requester.ID == approver.ID || approver.PasswordBy == requester.ID {
 		return requester.ID

@@ -11,7 +11,7 @@ import (
 type Custodians struct {
 	ID     string `cbor:"1,keyasint"` // ceremony ID: first 8 hex digits of SHA-256(PublicKey)
 	MadeAt int64  `cbor:"2,keyasint"`
-	// Needed is the number of Shares required to decrypt the recovery key.
+	// Needed is the threshold: the number of shares required to decrypt the recovery key.
 	Needed uint8 `cbor:"3,keyasint"`
 	Shares uint8 `cbor:"4,keyasint"`
 	// PublicKey is an RSA-4096 SubjectPublicKeyInfo in DER. PrivateKey is its private key, sealed under the secret that
@@ -20,7 +20,7 @@ type Custodians struct {
 	PrivateKey []byte `cbor:"6,keyasint"`
 	// Commitments are the Feldman commitments, one for each required share.
 	Commitments [][]byte `cbor:"7,keyasint"`
-	// Keys holds each master key generation, wrapped for PublicKey.
+	// Keys holds each master key generation, wrapped under PublicKey.
 	Keys []CustodianKeys `cbor:"8,keyasint,omitempty"`
 }
 

@@ -42,9 +42,10 @@ type Cluster struct {
 	Credential []byte `cbor:"7,keyasint,omitempty"`
 	// Backups is the backup schedule, or nil if there is none.
 	Backups *BackupSchedule `cbor:"8,keyasint,omitempty"`
-	// TwoPeople requires dual control for operations that expose every tenant's data. OperatorEnded is the last time
-	// that an operator removed another operator who could have been their second approver. Dual control stays in force
-	// for a day after such a removal, even if no second approver is left.
+	// TwoPeople enables dual control for operations that expose every tenant's data.
+	//
+	// OperatorEnded is when an operator last removed one of their own possible second approvers. Dual control stays in
+	// force for a day after such a removal, even if no second approver is left.
 	TwoPeople     bool  `cbor:"9,keyasint,omitempty"`
 	OperatorEnded int64 `cbor:"10,keyasint,omitempty"`
 	// LegacyUsesSince is when usage tracking for imported keys began; 0 means at cluster creation.

@@ -10,15 +10,16 @@ const dualControlGraceMillis = 24 * 60 * 60 * 1000
 // such an operation requires two operators whenever two independent operators exist.
 type DualControl struct {
 	Cluster *Cluster
-	// Operators lists the enabled operators of all tenants. First returns a tenant's first user.
+	// Operators lists the enabled operators of all tenants. The First function returns a tenant's first user.
 	Operators []*User
 	First     func(tenant string) string
 	// At is the time of the evaluation.
 	At int64
 }
 
-// independent reports whether user b qualifies as a second approver for user a. User b does not qualify if user a
-// created b's account or could have signed in to it. Here that also applies if a is the tenant's first user.
+// independent reports whether user "b" qualifies as a second approver for user "a". It returns false if "a" created the
+// other account or could have signed in to it. Unlike CommonController, it makes no exception for the tenant's first
+// user.
 func (p DualControl) independent(a, b *User) bool {
 	_, made := b.controlOf(a.ID)
 	return !made && CommonController(a, b, p.First(b.Tenant)) == ""
@@ -30,8 +31,9 @@ func (p DualControl) SecondApprovers(u *User) []*User {
 }
 
 // Satisfied reports whether approver may complete an operation that initiator began. If dual control is enabled, the
-// two must be independent operators, unless approver has no possible second approver. A nil initiator, such as a
-// deleted user, does not count as independent.
+// two must be independent operators. That requirement is waived if no operator qualifies as a second approver for the
+// approving user, except during the grace period after Cluster.OperatorEnded. A nil initiator, such as a deleted user,
+// does not count as independent.
 func (p DualControl) Satisfied(initiator, approver *User) bool {
 	if p.Cluster == nil || !p.Cluster.TwoPeople || !p.Cluster.Since3() {
 		return true

@@ -50,8 +50,8 @@ func ValidNodeName(name string) bool {
 	return name != "" && len(name) <= NodeNameMax
 }
 
-// StandaloneAddress is the address in the member record of a node without a cluster port. Every protocol version
-// requires a valid address; this one never resolves (RFC 6761 section 6.4).
+// StandaloneAddress is the placeholder address in the member record of a node without a cluster port. It is needed
+// because every protocol version requires a well-formed address. The name never resolves (RFC 6761 section 6.4).
 const StandaloneAddress = "standalone.invalid:1"
 
 // ClusterAddress returns the address of the member's cluster port, or "" if it has none.

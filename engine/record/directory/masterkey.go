@@ -53,9 +53,9 @@ func (m *MasterKey) Canceled() bool { return m.ActiveAt == 0 && m.RetiredAt != 0
 // Abandoned reports whether the master key generation was retired without deleting its keys.
 func (m *MasterKey) Abandoned() bool { return m.Abandon && m.RetiredAt != 0 }
 
-// RetireRequester returns the ID of the operator whose request to retire this master key generation awaits a second
-// approver at the given time. It returns "" if there is no unexpired request, or if the request's Abandon setting
-// differs from abandon.
+// RetireRequester returns the ID of the operator who asked to retire this master key generation, if that request still
+// awaits a second approver at the given time. It returns "" if there is no such request, or if the request's Abandon
+// setting differs from the argument.
 func (m *MasterKey) RetireRequester(at int64, abandon bool) string {
 	if m.RetireAskedAt+RetireRequestLifetime > at && m.Abandon == abandon {
 		return m.RetireBy

@@ -106,7 +106,7 @@ type KeyTransfer struct {
 	WrapPrivate []byte         `cbor:"2,keyasint"`
 	WrapSecret  []byte         `cbor:"3,keyasint"`
 	Check       KeyCheckValues `cbor:"4,keyasint"`
-	// OAEP is the hash used for wrapping. It may be weaker than the one that the recipient requested.
+	// OAEP is the RSA-OAEP hash function used for wrapping. It may be weaker than the one that the recipient requested.
 	OAEP string `cbor:"5,keyasint,omitempty"`
 }
 
@@ -222,7 +222,7 @@ type BackupRun struct {
 	Index    uint64   `cbor:"9,keyasint,omitempty"` // log index of the backed-up state
 	Digest   [32]byte `cbor:"10,keyasint"`
 	Failed   string   `cbor:"11,keyasint,omitempty"` // failure reason; empty on success
-	// Pending is set while the run is in progress, and Scheduled if the schedule started it.
+	// Pending is set while the run is in progress. Scheduled is set if the backup schedule started the run.
 	Pending   bool `cbor:"12,keyasint,omitempty"`
 	Scheduled bool `cbor:"13,keyasint,omitempty"`
 	// Restore is set if the run was a restore.

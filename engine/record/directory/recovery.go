@@ -10,12 +10,12 @@ import (
 // accounts do not count toward dual control.
 const RecoveryNoticePeriod = 7 * 24 * 60 * 60 * 1000
 
-// recoveryPrefix, followed by a timestamp, forms the pseudo user ID in User.Controls that marks an account as coming
-// from an access recovery run on a node's host. It cannot collide with a real user ID.
+// recoveryPrefix, followed by a timestamp, forms a pseudo user ID that cannot collide with a real one. In
+// User.Controls, that ID marks an account created by an access recovery on a node's host.
 const recoveryPrefix = "recovery_"
 
-// Recovery returns the User.Controls entry that marks an account as created by an access recovery at the given time.
-// Accounts that the recovered account creates or changes inherit the entry, with Made set.
+// Recovery returns the User.Controls entry that marks an account as created by an access recovery at the given time. If
+// that account later creates or changes other accounts, they inherit the entry with Control.Made set to true.
 func Recovery(at int64) Control {
 	return Control{User: recoveryPrefix + strconv.FormatInt(at, 10)}
 }
@@ -43,8 +43,8 @@ func Recoveries(list []Control) []Control {
 	return latest
 }
 
-// Recovered returns the time of the access recovery that created this account, or that created an account which then
-// gained control of this one. It returns 0 if there was no such recovery within the last RecoveryNoticePeriod.
+// Recovered returns the time of the access recovery that created this account or an account that controls it (see
+// Control). It returns 0 if there was no such recovery within the last RecoveryNoticePeriod.
 func (u *User) Recovered(now int64) int64 {
 	latest := int64(0)
 	for _, c := range u.Controls {

@@ -11,7 +11,8 @@ type Rate struct {
 	Burst     uint32 `cbor:"2,keyasint"`
 }
 
-// Budget limits the records and plaintext bytes decrypted in any window of Seconds. Zero means unlimited.
+// Budget limits the number of records and plaintext bytes decrypted in any time window. The Seconds field is the
+// window's length. A limit of zero means unlimited.
 type Budget struct {
 	Records uint64 `cbor:"1,keyasint,omitempty"`
 	Bytes   uint64 `cbor:"2,keyasint,omitempty"`

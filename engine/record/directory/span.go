@@ -1,7 +1,7 @@
 package directory
 
-// Span selects the part of a sorted list whose sort keys (names or IDs) come after After and start with Prefix. The
-// zero Span selects the whole list.
+// Span selects part of a list that is sorted by name or ID. It includes the items whose sort key is greater than
+// Span.After and starts with Span.Prefix. The zero Span selects the whole list.
 type Span struct {
 	After  string
 	Prefix string

@@ -61,7 +61,7 @@ type User struct {
 	// their own password, because anyone who knew the old password could have made that change. A password reset by
 	// another user replaces the list.
 	Controls []Control `cbor:"14,keyasint,omitempty"`
-	// Passkeys can belong to both local and identity provider users.
+	// Passkeys lists the user's passkeys. Both local users and users of an identity provider can have them.
 	Passkeys []Passkey `cbor:"15,keyasint,omitempty"`
 }
 
@@ -90,7 +90,7 @@ type Session struct {
 	ExpiresAt int64    `cbor:"5,keyasint"`
 	// SeenAt is when the session was last used, updated periodically; 0 means that no use has been recorded.
 	SeenAt int64 `cbor:"6,keyasint,omitempty"`
-	// Provider is the sign-in method: password, device or the name of an identity provider.
+	// Provider is the sign-in method: "password", "device" or the name of an identity provider.
 	Provider string `cbor:"7,keyasint,omitempty"`
 	// Source is the client address of the sign-in.
 	Source string `cbor:"8,keyasint,omitempty"`

@@ -18,7 +18,7 @@ const (
 	NeedNodeAuthority = "node-ca-key"
 	// NeedRefresh is a refresh token family.
 	NeedRefresh = "refresh-token"
-	// NeedStorage is a node's Raft log and snapshots, which are replicated under the first master key. NeedDisk is a
+	// NeedStorage is a node's Raft log and snapshots, which are encrypted under the first master key. NeedDisk is a
 	// node's additional on-disk encryption under a later generation.
 	NeedStorage = "log"
 	NeedDisk    = "disk"

@@ -43,9 +43,9 @@ func (i *Import) Validate() error {
 	return nil
 }
 
-// LegacyMaster is the master key of an imported upstream CryptoServe deployment: the HKDF-Extract of its master secret
-// and salt, stored as an HSM object. It belongs to the importing tenant. When the master key is destroyed, Wrapped is
-// cleared but the record remains, so that its number is not reused.
+// LegacyMaster is the master key of an imported upstream CryptoServe deployment. The key is the HKDF-Extract of that
+// deployment's master secret and salt, and is stored as an HSM object. It belongs to the importing tenant. When the key
+// is destroyed, the Wrapped field is cleared but the record remains, so that its number is not reused.
 type LegacyMaster struct {
 	Number    uint32 `cbor:"1,keyasint"` // n in the HSM label cs-legacy-<n>, from 1
 	Tenant    string `cbor:"2,keyasint"` // empty after the tenant is deleted
@@ -94,8 +94,8 @@ type LegacyKey struct {
 	Number         uint32 `cbor:"6,keyasint"`
 	State          State  `cbor:"7,keyasint"`
 	CreatedAt      int64  `cbor:"8,keyasint"`
-	// Algorithm and Sealed are set only if the imported key is the key pair of a hybrid ciphertext. Sealed is the
-	// private key in the expanded form of FIPS 203, encrypted under the key that protects the tenant's stored keys.
+	// Algorithm and Sealed are set only if the imported key is a key pair for hybrid encryption. Sealed is the private
+	// key in the expanded form of FIPS 203, encrypted under the key that protects the tenant's stored keys.
 	Algorithm algs.Name `cbor:"9,keyasint,omitempty"`
 	Sealed    []byte    `cbor:"10,keyasint,omitempty"`
 }

@@ -54,7 +54,7 @@ var transitions = map[State][]State{
 	Compromised:   {Destroyed},
 }
 
-// MayBecome reports whether a version may go from s to next.
+// MayBecome reports whether a version in state s may transition to the given state.
 func (s State) MayBecome(next State) bool {
 	for _, t := range transitions[s] {
 		if t == next {

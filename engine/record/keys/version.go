@@ -45,8 +45,9 @@ type Version struct {
 	// Object is the named key that the version belongs to, or empty for a context's own key.
 	Object string `cbor:"12,keyasint,omitempty"`
 	// Public is the public key in its algorithm's encoding (see packages signature and kem). The private or secret key
-	// is in either Sealed or Wrapped. Sealed is encrypted in software, under the key that protects the tenant's stored
-	// keys. Wrapped is wrapped by the HSM. All three fields are empty if the key is derived from the master key.
+	// is in one of two fields. The Sealed field holds a key encrypted in software, under the key that protects the
+	// tenant's stored keys. The Wrapped field holds a key wrapped by the HSM. All three fields are empty if the key is
+	// derived from the master key.
 	Public  []byte `cbor:"13,keyasint,omitempty"`
 	Sealed  []byte `cbor:"14,keyasint,omitempty"`
 	Wrapped []byte `cbor:"15,keyasint,omitempty"`
@@ -64,8 +65,8 @@ type Version struct {
 	// Generation is the master key generation from which the key is derived; 0 means 1. For a stored key, the
 	// generation is instead a prefix of Sealed or Wrapped.
 	Generation uint32 `cbor:"21,keyasint,omitempty"`
-	// Origin is the master key generation under which a stored key was first encrypted. It is set when the key is
-	// re-encrypted under a newer master key, since cluster protocol version 4.
+	// Origin is the master key generation under which a stored key was first encrypted. In cluster protocol version 4
+	// and later, it is set when the key is re-encrypted under a newer master key.
 	Origin uint32 `cbor:"22,keyasint,omitempty"`
 }
 
@@ -115,8 +116,8 @@ func (v *Version) Validate() error {
 	return v.validateContext(row)
 }
 
-// Allows reports whether the version may be used for a class of operations. compromised is true if the caller has the
-// key:process-compromised permission, which allows decrypting and verifying with a compromised version.
+// Allows reports whether the version may be used for a class of operations. The "compromised" argument is true if the
+// caller has the key:process-compromised permission, which allows decrypting and verifying with a compromised version.
 func (v *Version) Allows(c Class, compromised bool) bool {
 	if v.DestroyAt != 0 {
 		return false

@@ -19,8 +19,8 @@ const TempPrefix = ".new-"
 type Options struct {
 	// Exclusive makes Commit fail with fs.ErrExist instead of replacing a file.
 	Exclusive bool
-	// Inherit gives the new file the mode, and on Linux the owner, of the file that it replaces. If that is not
-	// permitted, Commit overwrites the old file in place, which is not atomic.
+	// Inherit gives the new file the mode, and on Linux the owner, of the file that it replaces. If the process is not
+	// permitted to set them, Commit overwrites the old file in place, which is not atomic.
 	Inherit bool
 	// Unnamed uses an anonymous temporary file (O_TMPFILE) where the file system supports it, so that a killed process
 	// leaves nothing behind.
@@ -31,7 +31,8 @@ type Options struct {
 	// NoSync skips syncing the file and its directory. Readers still see either the old or the new content, but a power
 	// failure may truncate the file.
 	NoSync bool
-	// Root confines the destination and TempPath, which are then relative to it. It cannot be combined with Unnamed.
+	// Root, if set, confines the destination and TempPath to a directory. Both paths are then relative to that
+	// directory. Root cannot be combined with Unnamed.
 	Root *os.Root
 }
 

@@ -25,7 +25,7 @@ func createUnnamed(dir string) (*os.File, error) {
 	return os.OpenFile(dir, os.O_RDWR|oTmpfile, 0o600)
 }
 
-// linkUnnamed gives a file from createUnnamed a path, which must not exist.
+// linkUnnamed links a file from createUnnamed into the file system at path, which must not exist yet.
 func linkUnnamed(f *os.File, path string) error {
 	from, err := syscall.BytePtrFromString("/proc/self/fd/" + strconv.Itoa(int(f.Fd())))
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // ErrLocked means that another process, or another Lock in this one, holds the lock.
 var ErrLocked = errors.New("the file is locked")
 
-// pollInterval is the time between the attempts of Wait. A blocking flock could not be canceled.
+// pollInterval is how often Wait retries the lock. Wait polls because a blocking flock call cannot be canceled.
 const pollInterval = 20 * time.Millisecond
 
 // Lock is a held lock.
@@ -50,7 +50,8 @@ func Wait(ctx context.Context, path string) (*Lock, error) {
 	return l, nil
 }
 
-// retryWhileLocked calls try until it returns anything but ErrLocked. It fails only if ctx is canceled.
+// retryWhileLocked calls the given function repeatedly for as long as it returns ErrLocked. retryWhileLocked itself
+// fails only if ctx is canceled.
 func retryWhileLocked(ctx context.Context, try func() error) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()

@@ -10,7 +10,7 @@ import (
 )
 
 // Base64 decodes standard or URL-safe base64 (RFC 4648), ignoring padding, quotation marks and whitespace. If data is a
-// JSON object, it decodes the first of fields that is present.
+// JSON object, Base64 looks up the given field names in order and decodes the first field that it finds.
 func Base64(data []byte, fields ...string) ([]byte, error) {
 	text, err := Text(data)
 	if err != nil {
@@ -48,7 +48,8 @@ func base64Error(line, at int) error {
 	return &Error{Line: line, Byte: at, Problem: "the input is not base64", Hint: "add --raw if it is binary, and check that it is complete"}
 }
 
-// firstField returns the value of the first of fields that is a string member of a JSON object.
+// firstField looks up the given field names in a JSON object, in order, and returns the first string value that it
+// finds.
 func firstField(object []byte, fields []string) ([]byte, error) {
 	var values map[string]jsontext.Value
 	if err := json.Unmarshal(normalizeJSONSpaces(object), &values); err != nil {

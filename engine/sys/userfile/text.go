@@ -93,7 +93,8 @@ func validUTF16(data []byte, of encoding.Encoding) bool {
 	return true
 }
 
-// checkUTF8 returns an error with the position of the first invalid byte. line is the number of the first line in data.
+// checkUTF8 returns an error with the position of the first invalid byte. The "line" argument is the line number at
+// which data starts.
 func checkUTF8(data []byte, line int) error {
 	if utf8.Valid(data) {
 		return nil
