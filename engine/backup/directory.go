@@ -203,7 +203,7 @@ func (d *Directory) sync() error {
 func (d *Directory) wrapError(what string, err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
-		return fmt.Errorf("backup: %w: free space in %s or keep fewer backups: %w", ErrFull, d.path, err)
+		return fmt.Errorf("backup: %w: free up space in %s or keep fewer backups: %w", ErrFull, d.path, err)
 	case errors.Is(err, syscall.EROFS): // omit the temporary file name, which differs on every attempt
 		err = &fs.PathError{Op: what, Path: d.path, Err: syscall.EROFS}
 		return fmt.Errorf("backup: %w: %w", ErrCredentials, atomicfile.Explain(err))

@@ -252,7 +252,7 @@ func (s *S3) wrapError(ctx context.Context, what string, err error) error {
 			ErrCredentials, what, s.name, describeS3Error(response))
 	case response.StatusCode == http.StatusInsufficientStorage || response.Code == "QuotaExceeded" ||
 		response.Code == "XMinioStorageFull" || response.Code == "XMinioAdminBucketQuotaExceeded":
-		return fmt.Errorf("backup: %w: free space in %s or keep fewer backups", ErrFull, s.name)
+		return fmt.Errorf("backup: %w: free up space in %s or keep fewer backups", ErrFull, s.name)
 	case response.StatusCode != 0:
 		return fmt.Errorf("backup: %s in %s: the object store returned %d %s", what, s.name, response.StatusCode, describeS3Error(response))
 	}

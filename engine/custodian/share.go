@@ -71,7 +71,7 @@ func (e *ShareReader) AddLine(line string) (done bool, err error) {
 	values, err := parseGroups(words, len(e.values)+1)
 	if err != nil {
 		if at := lineNumber(words); at != 0 {
-			return false, fmt.Errorf("this is line %d of a share, but line %d is next", at, e.NextLine())
+			return false, fmt.Errorf("this is line %d of a share, but line %d was expected", at, e.NextLine())
 		}
 		return false, err
 	}

@@ -220,7 +220,7 @@ func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (key
 		switch {
 		case t.Node != run.Node || t.Name != "" && t.Name != run.Target:
 		case t.Problem != "":
-			return nil, cmp.Or(failed, fmt.Errorf("node %s wrote the backup but cannot be checked: %s", writer.Name, t.Problem))
+			return nil, cmp.Or(failed, fmt.Errorf("cannot check the backup on node %s, which wrote it: %s", writer.Name, t.Problem))
 		default:
 			known = true
 			items, _ := t.Storage.List(ctx) // returns the node's cached listing

@@ -40,7 +40,7 @@ func secondApproverError(p directory.DualControl, u *directory.User, what, next 
 		names = append(names, o.Name)
 	}
 	if len(names) == 0 {
-		return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver, and the other "+
+		return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver, but the other "+
 			"operator was removed less than a day ago; "+
 			"retry one day after the removal, or grant the operator role to a user who signs in through an "+
 			"identity provider")

@@ -166,7 +166,7 @@ func checkJoin(j *directory.Join, signature []byte) error {
 			return fault.BadField("oaep_hash", "must be SHA-256 or SHA-1")
 		}
 	default:
-		return fault.BadField("method", "must be wrap, shared or preloaded")
+		return fault.BadField("method", "must be 'wrap', 'shared' or 'preloaded'")
 	}
 	if !signedBy(j, j.RequestDigest(), signature) {
 		return fault.Wrap(fault.Forbidden, "engine.join", "the join request is not signed by the node key that it contains",
@@ -278,7 +278,7 @@ func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *c
 		if !check.Equal(&j.Check) {
 			return fault.New(fault.Conflict, "engine.join", "the keys in the joining node's HSM do not match the "+
 				"cluster's; use the same HSM partition, load the cluster's keys into the HSM, or join with the "+
-				"wrap method")
+				"'wrap' method")
 		}
 		return nil
 	}

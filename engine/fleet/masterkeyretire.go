@@ -87,7 +87,7 @@ func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*director
 		return nil, errClusterUnavailable
 	}
 	if in.Abandon && in.DeleteInherited {
-		return nil, fault.BadField("delete_inherited", "cannot be combined with abandon, which deletes nothing")
+		return nil, fault.BadField("delete_inherited", "cannot be combined with 'abandon', which deletes nothing")
 	}
 	if in.Abandon && !view.Cluster().Since4() {
 		return nil, needsVersion4("abandoning a master key")
@@ -149,7 +149,7 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 		return nil
 	}
 	return fault.New(fault.Conflict, opMaster, fmt.Sprintf("master key generation %d may be inherited from "+
-		"another cluster, which would lose its data if it still uses the key in this HSM; add --abandon to "+
+		"another cluster. If that cluster still uses the key in this HSM, it would lose its data. Add --abandon to "+
 		"retire the key without deleting it, or --delete-inherited if that cluster no longer exists", m.Generation))
 }
 

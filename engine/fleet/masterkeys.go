@@ -172,7 +172,7 @@ func (f *Fleet) recordStepResult(m *directory.MasterKey, s *generationProgress, 
 
 // errSuperseded marks a proposed command that was rejected because another node or an operator changed the state first.
 // It is not a failure: the next call to ReconcileMasterKeys works from the new state.
-var errSuperseded = errors.New("the state changed during the step")
+var errSuperseded = errors.New("the replicated state was modified concurrently")
 
 // proposeStep audits and proposes a command on behalf of the appliance itself.
 func (f *Fleet) proposeStep(

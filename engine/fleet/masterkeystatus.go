@@ -19,7 +19,8 @@ const (
 	// reports a failure.
 	rotationWait = 5 * time.Minute
 
-	stalledAdvice = "Fix the cause and the rotation resumes automatically, or run 'cryptoserve cluster cancel-rotation'."
+	stalledAdvice = "Fix the cause; the rotation then resumes automatically. To cancel it, run " +
+		"'cryptoserve cluster cancel-rotation'."
 )
 
 // lostAdvice returns recovery instructions for a master key generation that no node holds.

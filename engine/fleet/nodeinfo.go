@@ -95,7 +95,7 @@ func (f *Fleet) hsmRedundancy(facts []NodeInfo) (summary string, safe bool) {
 	}
 	switch {
 	case len(hsms) > 1:
-		return fmt.Sprintf("%d HSMs in the cluster can decrypt its backups; if all of them could be lost at once, "+
+		return fmt.Sprintf("%d HSMs in the cluster can decrypt its backups; if one incident could destroy them all, "+
 			"store an HSM backup off-site", len(hsms)), true
 	case nodes > 1:
 		return fmt.Sprintf("%d nodes share one HSM, and no copy of it is known", nodes) + lost, false

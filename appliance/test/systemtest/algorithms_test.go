@@ -335,7 +335,7 @@ func TestFIPSEnabledRefusesToStart(t *testing.T) {
 	})
 	t.Run("an unknown mode", func(t *testing.T) {
 		t.Setenv("FIPS_MODE", "yes")
-		requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "FIPS_MODE", "disabled, preferred or enabled")
+		requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "FIPS_MODE", "'disabled', 'preferred' or 'enabled'")
 	})
 	dev(t, dir).stop()
 }

@@ -34,7 +34,7 @@ func ParseMode(s string) (Mode, error) {
 	case "enabled":
 		return Enabled, nil
 	default:
-		return Enabled, fmt.Errorf("invalid value %q; must be disabled, preferred or enabled", s)
+		return Enabled, fmt.Errorf("invalid value %q; must be 'disabled', 'preferred' or 'enabled'", s)
 	}
 }
 

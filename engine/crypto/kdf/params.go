@@ -216,7 +216,7 @@ func checkCost(name algs.Name, c Cost, outputBytes int, from minCost) *fault.Fie
 		}
 	case argon2id:
 		if c.MemoryKiB*c.Time > maxMemoryTimesKiB {
-			return &fault.Field{Name: "memory_kib", Detail: fmt.Sprintf("multiplied by time must be at most %d", maxMemoryTimesKiB)}
+			return &fault.Field{Name: "memory_kib", Detail: fmt.Sprintf("multiplied by 'time' must be at most %d", maxMemoryTimesKiB)}
 		}
 	case scrypt:
 		if bits.OnesCount(uint(c.N)) != 1 {

@@ -189,16 +189,16 @@ func parseJWS(jws string) (d detached, err error) {
 		return reject("has a header that is not a JSON object with distinct members")
 	}
 	if _, ok := members["crit"]; ok {
-		return reject("has a crit header, but no extensions are supported")
+		return reject("has a 'crit' header, but no extensions are supported")
 	}
 	if b64, ok := members["b64"]; ok && string(b64) != "true" {
 		return reject("has an unencoded payload (b64), which is not supported")
 	}
 	if d.alg, ok = memberString(members, "alg"); !ok || d.alg == "" {
-		return reject("must have a string alg header")
+		return reject("must have an 'alg' header that is a string")
 	}
 	if d.kid, ok = memberString(members, "kid"); !ok || len(d.kid) > maxKid {
-		return reject("has a kid header that is not a string of at most 1024 bytes")
+		return reject("has a 'kid' header that is not a string of at most 1024 bytes")
 	}
 	return d, nil
 }

@@ -49,7 +49,7 @@ func ParseFormat(s string) (Format, error) {
 	case "raw":
 		return FormatRaw, nil
 	default:
-		return FormatDefault, malformed("signature.ParseFormat", "signature_format", "must be der or raw")
+		return FormatDefault, malformed("signature.ParseFormat", "signature_format", "must be 'der' or 'raw'")
 	}
 }
 
