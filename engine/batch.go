@@ -198,8 +198,8 @@ func recordItems(r *audit.Record, in *BatchRequest, out *BatchResult) {
 	if algorithm, ok := out.algorithm(); ok {
 		r.Algorithm = algorithm
 	}
-	// In the audit log, an item without a key ID inherits the key ID of the batch's record. The record therefore gets a
-	// key ID only if every item has one.
+	// When the audit log is read, an item without a key ID inherits the batch's key ID. To avoid attributing a key to
+	// such an item, set the batch's key ID only if every item has its own.
 	if r.KeyID = out.Items[0].KeyID; slices.ContainsFunc(out.Items, func(o BatchItemResult) bool { return o.KeyID == "" }) {
 		r.KeyID = ""
 	}

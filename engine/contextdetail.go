@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContextDetail describes a context with the requirements derived from its classification layers, its key versions
-// (newest first) and its number of grants.
+// ContextDetail describes a context. It includes the requirements derived from the context's data classification, the
+// key versions (newest first) and the number of grants.
 type ContextDetail struct {
 	ContextInfo
 
@@ -80,8 +80,8 @@ func resolveLayers(c *directory.Context) *classify.Derived {
 	return &d
 }
 
-// ContextAdvice returns a warning for each requirement of a context's classification layers that its algorithm does not
-// meet.
+// ContextAdvice compares a context's algorithm with the requirements of its data classification. It returns a warning
+// for each unmet requirement.
 func ContextAdvice(c *directory.Context) []string {
 	d := resolveLayers(c)
 	row, ok := algs.Lookup(c.Algorithm)

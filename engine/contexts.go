@@ -79,7 +79,7 @@ func (e *Engine) RotateContext(ctx context.Context, c *usecase.Call, name string
 
 var errAlreadyRotated = fault.New(fault.Conflict, "engine.rotate", "the key has already been rotated")
 
-// rotateContext rotates a context's key. If from is not empty, it fails unless from is the ID of the active version.
+// rotateContext rotates a context's key. If the "from" argument is not empty, it must be the ID of the active version.
 func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from string) (RotateResult, error) {
 	r := c.Begin(rbac.RotateContext)
 	r.Context = name

@@ -13,7 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContextSpec describes a context. Empty fields take their defaults from the classification layers, if any.
+// ContextSpec describes a context. Empty fields take their defaults from the context's data classification
+// (classify.Layers), if it has one.
 type ContextSpec struct {
 	Name        string
 	Description string
@@ -145,11 +146,11 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 	return nil
 }
 
-// applyLayerMinimums copies two requirements of the classification layers into the context's algorithm policy: minimum
-// strength and quantum resistance. A minimum strength that spec sets itself is kept.
+// applyLayerMinimums copies two requirements from the context's data classification into its algorithm policy: minimum
+// strength and quantum resistance. It does not override a minimum strength that is set in spec.
 //
-// A requirement that the context's own algorithm would violate is skipped. This can happen with a hybrid algorithm: the
-// layers specify the strength of the cipher, but the algorithm's KEM is weaker than its cipher.
+// It skips a requirement that the context's own algorithm would violate. This can happen with a hybrid algorithm, whose
+// cipher may have the required strength while its KEM does not.
 func applyLayerMinimums(record *directory.Context, spec *ContextSpec, resolved *classify.Derived) {
 	own, _ := algs.Lookup(record.Algorithm)
 	if spec.MinimumBits == 0 && own.SecurityBits >= resolved.MinimumSecurityBits {

@@ -27,8 +27,8 @@ type DataKeyResult struct {
 
 const defaultDataKeyBytes = 32
 
-// DataKey generates a data key. If plaintext is false it returns only the wrapped key, for later use by an application
-// that may decrypt.
+// DataKey generates a data key. If the "plaintext" argument is false, it returns only the wrapped key, which an
+// application with decrypt permission can unwrap later.
 func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyRequest, plaintext bool) (DataKeyResult, error) {
 	action := rbac.DataKeyWrapped
 	if plaintext {

@@ -130,7 +130,7 @@ func (o *decryptedFrame) needsRewrap(p *plan) bool {
 	return o.legacy || o.keyID != p.active.ID || o.frame.Format != int(p.context.Format)
 }
 
-// openFrame parses and decrypts a ciphertext in the context that p authorizes. It adds any policy violations to the
+// openFrame parses and decrypts a ciphertext under the authorization decision p. It adds any policy violations to the
 // audit record.
 func (e *Engine) openFrame(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, in *DecryptRequest, r *audit.Record,
@@ -244,8 +244,8 @@ func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (f
 	return frameKey{shared: shared}, "", nil
 }
 
-// recheckDecrypt confirms after a decryption that the subject is still allowed to perform it. It does nothing if the
-// store's epoch shows that no relevant write has been applied since p was compiled. Call RenewLease first.
+// recheckDecrypt confirms after a decryption that the subject is still authorized. It skips the check if no relevant
+// write has been applied since the authorization decision p was made. Call RenewLease first.
 func (e *Engine) recheckDecrypt(
 	c *usecase.Call, action rbac.Action, p *plan, o *decryptedFrame, size int, r *audit.Record,
 ) error {
@@ -272,7 +272,7 @@ func (e *Engine) recheckDecrypt(
 	return nil
 }
 
-// mayProcess reports whether the subject that p authorizes may use v on existing data, for example to decrypt or verify.
+// mayProcess reports whether p's subject may use key version v on existing data, for example to decrypt or verify.
 func (p *plan) mayProcess(v *keys.Version) bool {
 	return v.Allows(keys.Process, p.allowCompromised) && v.Number >= p.minVersion
 }

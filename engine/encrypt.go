@@ -34,8 +34,8 @@ type EncryptResult struct {
 	Warnings   []string
 }
 
-// maxRestarts is the maximum number of attempts at an operation that has to start over because its key was rotated
-// while it ran.
+// maxRestarts is the maximum number of attempts for one operation. An operation is retried if its key is rotated while
+// it runs.
 const maxRestarts = 3
 
 // Encrypt encrypts a plaintext with the active key version of a context.
@@ -93,8 +93,8 @@ type encryptedMessage struct {
 }
 
 // encryptMessage authorizes the call, checks limits and policies, and encrypts. It returns errSuperseded if the key
-// version is no longer active. If spend is true, the message counts against the context's rate limit. Callers set spend
-// only on the first attempt, so that a restart is not charged again.
+// version is no longer active. If the "spend" argument is true, the message counts against the context's rate limit.
+// Callers pass true only on the first attempt, so that a retry is not counted again.
 func (e *Engine) encryptMessage(
 	ctx context.Context, c *usecase.Call, action rbac.Action, in *EncryptRequest, spend bool, r *audit.Record,
 ) (w encryptedMessage, err error) {
@@ -145,9 +145,9 @@ func requireProtect(v *keys.Version) error {
 	return fault.New(fault.KeyState, "engine.encrypt", "the key version cannot protect new data because its state is "+v.State.String())
 }
 
-// recheckProtect confirms after an encryption or signature that the subject is still allowed to perform it. It reports
-// whether the operation must restart because its key version is no longer active. If no write has changed permissions
-// or keys since p was created (the store's epoch is unchanged), it does nothing. Call RenewLease first.
+// recheckProtect confirms after encrypting or signing that the subject is still authorized. It reports whether the
+// operation must restart because its key version is no longer active. It skips the check if no write has changed
+// permissions or keys since the authorization decision p was made. Call RenewLease first.
 func (e *Engine) recheckProtect(
 	c *usecase.Call, action rbac.Action, p *plan, row algs.Row, size int, r *audit.Record,
 ) (bool, error) {

@@ -89,28 +89,29 @@ type Config struct {
 	Archive fleet.Archive
 	Targets []fleet.BackupTarget
 	Program string
-	// Seal, Shutdown, Upgrade and Authority are passed to the fleet.Config fields of the same names. Facts is passed as
-	// fleet.Config.NodeInfo, and Elsewhere as fleet.Config.RemoteTargets.
+	// Seal, Shutdown, Upgrade and Authority are copied to the fleet.Config fields of the same names. The Facts field
+	// becomes fleet.Config.NodeInfo, and the Elsewhere field becomes fleet.Config.RemoteTargets.
 	Seal      func(ctx context.Context, ids []string, by string) []error
 	Shutdown  func(ctx context.Context, ids []string, by string) []error
 	Upgrade   func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
 	Facts     func(ctx context.Context) []fleet.NodeInfo
 	Elsewhere func(ctx context.Context) []fleet.BackupTarget
 	Authority func() []byte
-	// These functions query the nodes' audit logs and are passed to auditquery.Config: Trails as Search, Work as Usage,
-	// and Extents and Lines under their own names.
+	// These functions query the nodes' audit logs and are copied to auditquery.Config. The Trails field becomes its
+	// Search field, and the Work field becomes its Usage field. Extents and Lines keep their names.
 	Trails  func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult
 	Work    func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage
 	Extents func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent
 	Lines   func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
-	// Signed and Witnesses are passed to auditquery.Config.
+	// The Signed and Witnesses fields are copied to auditquery.Config.
 	Signed    auditquery.SignedLogs
 	Witnesses []string
 	// NewAuthority is passed to fleet.Config.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
 	// FIPS controls the use of non-approved algorithms. The zero value allows all of them.
 	FIPS algs.Mode
-	// Grace is how long cached keys remain usable after the HSM stops responding. If it is 0, requests fail immediately.
+	// Grace is how long cached keys remain usable after the HSM stops responding. If it is 0, requests fail as soon as
+	// the HSM stops responding.
 	Grace time.Duration
 	// CachedKeys is the maximum number of cached data keys (default 10,000). CacheIdle is how long an unused key stays
 	// cached (default 15 minutes).

@@ -8,8 +8,8 @@ import (
 // hotPlanCache is a lock-free cache of recently used authorization decisions (plans) and their data keys. It lets a
 // repeated call skip the lookups in the main plan and key caches.
 //
-// Engine.Tend clears it every second. The next call then uses the main caches again, so their entries do not expire as
-// idle. Clearing also releases the state snapshots that old plans refer to.
+// Engine.Tend clears it every second. This forces periodic lookups in the main caches, which would otherwise evict
+// frequently used entries as idle. Clearing also releases the state snapshots that old plans refer to.
 type hotPlanCache struct {
 	slots [256]atomic.Pointer[plan]
 }
@@ -21,7 +21,8 @@ func (w *hotPlanCache) slot(k planKey) *atomic.Pointer[plan] {
 	return &w.slots[maphash.Comparable(hotPlanSeed, k)%uint64(len(w.slots))]
 }
 
-// get returns the cached authorization decision for k, or nil if there is none or it was made in a different epoch.
+// get returns the cached authorization decision for k. It returns nil if there is none, or if the decision is from a
+// different epoch of the store and so may be out of date.
 func (w *hotPlanCache) get(k planKey, epoch uint64) *plan {
 	if p := w.slot(k).Load(); p != nil && p.epoch == epoch && p.key == k {
 		return p

@@ -41,7 +41,7 @@ type queuedHSM struct {
 	queue *quota.Queue
 }
 
-// withSlot runs work while it holds a slot of the queue.
+// withSlot acquires a slot in the HSM queue, calls the given function and releases the slot.
 func withSlot[T any](ctx context.Context, v queuedHSM, work func() (T, error)) (out T, err error) {
 	end, err := acquireSlot(ctx, v.queue)
 	if err != nil {

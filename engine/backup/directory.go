@@ -20,8 +20,8 @@ const staleTempAge = 24 * time.Hour
 // Directory is a Target that stores backups as files with mode 0600 in a local directory or on a network share.
 type Directory struct {
 	path string
-	// These fields are set by Track. dataDir is the node's data directory. record is the path of the file there that
-	// records that this node has seen the Marker file, and recordPrefix is the start of that file's name.
+	// These fields are set by Track. dataDir is the node's data directory. The node creates a file in dataDir once it
+	// has seen the Marker file. The record field is that file's path, and recordPrefix is the prefix of its name.
 	dataDir, record, recordPrefix string
 }
 
@@ -125,7 +125,7 @@ type sourceCloser struct {
 	io.Closer
 }
 
-// Part reads part of a backup file, starting at offset. The parameter most is the maximum number of bytes to return.
+// Part reads part of a backup file, starting at offset. The "most" parameter is the maximum number of bytes to return.
 // Part returns an empty slice at the end of the file.
 func (d *Directory) Part(name string, offset int64, most int) (part []byte, err error) {
 	if err := checkName(name); err != nil {

@@ -241,9 +241,9 @@ func (h *trailerReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// explain returns the error to report when parsing the backup failed with err. If the underlying reader failed, it
-// returns that failure. If the whole file is no longer than a trailer, Read returned no data at all, so explain
-// inspects the withheld bytes and reports either a truncated backup or ErrNotBackup. Otherwise it returns err.
+// explain returns the error to report when parsing the backup failed with err. A failure of the underlying reader takes
+// precedence. If the file is too short to hold more than a trailer, explain inspects its bytes and reports either a
+// truncated backup or ErrNotBackup. In all other cases it returns err.
 func (h *trailerReader) explain(err error) error {
 	switch {
 	case h.err != nil && !errors.Is(h.err, io.EOF):

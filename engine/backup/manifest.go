@@ -58,7 +58,7 @@ func (h *Hex) UnmarshalText(text []byte) (err error) {
 
 func (h Hex) String() string { return hex.EncodeToString(h) }
 
-// Blob is a named piece of recovery data in the manifest. It must be readable without the backup key. An example is a
+// Blob is a named piece of recovery data in the manifest, where it can be read without the backup key. An example is a
 // master key wrapped under the key custodians' recovery key.
 type Blob struct {
 	Name string `json:"name"`
@@ -92,10 +92,12 @@ type Manifest struct {
 	Program  string `json:"program_version"`
 	Commands uint32 `json:"command_version"`
 	Recovery []Blob `json:"recovery,omitempty"`
-	// Triggered marks an automatic backup outside the schedule; the retention policy counts such backups separately.
+	// Triggered marks an automatic backup outside the schedule. The retention policy counts such backups separately.
+	//
 	// RestoredFrom lists the backups from which this cluster and its predecessors were rebuilt. TimesForced counts how
-	// often an operator forced a new cluster after quorum loss. Releases before cluster protocol version 4 reject a
-	// manifest that has any of these three fields.
+	// often an operator forced a new cluster after quorum loss.
+	//
+	// Releases before cluster protocol version 4 reject a manifest that has any of these three fields.
 	Triggered    bool     `json:"triggered,omitempty"`
 	RestoredFrom []string `json:"restored_from,omitempty"`
 	TimesForced  uint32   `json:"times_forced,omitempty"`

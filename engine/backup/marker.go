@@ -85,10 +85,12 @@ type History struct {
 	Mounted  bool // a node has written a backup while the target was a mounted file system
 }
 
-// Claim checks that the directory is safe to write a backup to. It does nothing unless Track was called. If the Marker
-// file is missing, Claim creates it in two cases: the directory holds backups from a release that wrote no marker, or
-// the target has never been used. It fails if a previously used target is now an empty directory or is no longer a
-// mounted file system, because the share is then probably not mounted.
+// Claim checks that it is safe to write a backup to the directory. It does nothing unless Track was called.
+//
+// If the Marker file is missing, Claim creates it in two cases: the target has never been used, or it holds backups
+// from a release that wrote no marker.
+//
+// Claim fails if a previously used target is now empty or is no longer a mount point. Both suggest an unmounted share.
 func (d *Directory) Claim(ctx context.Context, h History) (created bool, err error) {
 	if d.record == "" || !d.needsMarker() {
 		return false, nil

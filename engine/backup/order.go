@@ -36,7 +36,7 @@ type clusterRange struct{ first, last *Manifest }
 //
 //   - A timestamp is in the future.
 //   - The newer cluster ran alongside the older one, as in a recovery drill.
-//   - The newer cluster was restored from a backup of the older one that was not its last.
+//   - The older cluster created more backups after the one from which the newer cluster was restored.
 func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
 	var spans []clusterRange
 	var superseded []string

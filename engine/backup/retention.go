@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Retention is a backup retention policy. Newest is the number of most recent backups to keep. Daily, Weekly and
-// Monthly are the numbers of recent days, ISO 8601 weeks and months for which the latest backup is also kept. Periods
-// are in UTC, and those without a backup do not count. The zero value keeps everything.
+// Retention is a backup retention policy. Newest is the number of most recent backups to keep. In addition, Daily,
+// Weekly and Monthly keep the latest backup from each of that many recent days, ISO 8601 weeks and months. Periods are
+// in UTC, and those without a backup do not count. The zero value keeps everything.
 type Retention struct {
 	Newest  int
 	Daily   int

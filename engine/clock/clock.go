@@ -27,9 +27,9 @@ const (
 	// MaxSkew is how far two clocks may differ and still agree.
 	MaxSkew = 5 * time.Minute
 
-	// These constants limit how fast the Guard's reference time follows the system clock. Moving the reference time by
-	// one second costs one second of credit. A node earns one second of credit for every creditRatio seconds that it
-	// runs. It can save up to maxCredit, which is enough to catch up after an ordinary restart or reboot.
+	// These constants limit how fast the Guard's reference time follows the system clock. They work like a token
+	// bucket: the node earns one second of adjustment for every creditRatio seconds of uptime, up to maxCredit. That is
+	// enough to catch up after an ordinary restart or reboot.
 	maxCredit   = 15 * time.Minute
 	creditRatio = 10
 )
@@ -61,9 +61,9 @@ func (r Reading) Earliest() time.Time { return r.Wall.Add(-max(r.Gap(), 0)) }
 // Latest returns the later of the system clock and the reference time.
 func (r Reading) Latest() time.Time { return r.Wall.Add(-min(r.Gap(), 0)) }
 
-// Start returns the start time for a waiting period of length wait. It normally returns Latest, the later of the two
-// times, so that a clock error cannot shorten the period. If wait is zero, it returns Earliest, so that the period is
-// over immediately.
+// Start returns the start time for a waiting period of the given length. It normally returns r.Latest(), so that a
+// clock error cannot shorten the period. For a length of zero it returns r.Earliest(), so that the period is over
+// immediately.
 func (r Reading) Start(wait time.Duration) time.Time {
 	if wait == 0 {
 		return r.Earliest()
@@ -80,7 +80,7 @@ func (r Reading) Agrees(other Reading) bool { return r.Wall.Sub(other.Wall).Abs(
 
 // Config configures a Guard.
 type Config struct {
-	// File stores the guard's state. Empty keeps it in memory.
+	// File is the path of the Guard's state file. If it is empty, the state is kept only in memory.
 	File string
 	// Anchor is the latest time known to have passed. It is the initial reference time if File does not exist yet. Zero
 	// means the current time.
@@ -157,7 +157,8 @@ func (g *Guard) Read() Reading {
 }
 
 // advance adds the monotonic time elapsed since the last call to the reference time. If the system clock is within
-// MaxGap, it then moves the reference time toward it, as far as the credit allows. The caller holds g.mu.
+// MaxGap, advance also moves the reference time toward the system clock, at a limited rate (see maxCredit). The caller
+// must hold g.mu.
 func (g *Guard) advance() Reading {
 	// Round(0) strips the monotonic reading, which would hide a step of the system clock from Sub.
 	wall, running := g.config.Wall().Round(0), g.config.Monotonic()
@@ -183,8 +184,8 @@ func (g *Guard) Confirm(r Reading) error {
 }
 
 // Rewind sets the reference time to the time of a restored backup, so that waiting periods in the restored data resume
-// where they were. If that time is ahead of the system clock, Rewind uses the system clock instead. Otherwise a backup
-// taken while the clock was ahead would make a later forward jump of the clock look correct.
+// where they were. Rewind never sets the reference time ahead of the system clock, because that could hide a later
+// forward jump of the clock.
 func (g *Guard) Rewind(to time.Time) error {
 	return g.Confirm(Exact(Reading{Wall: g.config.Wall(), Reference: to}.Earliest()))
 }

@@ -44,8 +44,9 @@ func CheckThreshold(needed, shares int) error {
 	return nil
 }
 
-// New generates a recovery key and the given number of shares. needed is the threshold: any set of that many shares can
-// decrypt the recovery key. The returned Custodians value holds the recovery key only in encrypted form.
+// New generates a recovery key and the given number of shares. The "needed" argument is the threshold: any set of that
+// many shares can decrypt the recovery key. The returned Custodians value holds the recovery key only in encrypted
+// form.
 func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, error) {
 	if err := CheckThreshold(needed, shares); err != nil {
 		return nil, nil, err
@@ -84,7 +85,7 @@ func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, err
 	return c, list, nil
 }
 
-// ceremonyID derives the ID of a key ceremony from the public part of its recovery key.
+// ceremonyID derives the ID of a key ceremony from its public recovery key.
 func ceremonyID(public []byte) string {
 	sum := sha256.Sum256(public)
 	return hex.EncodeToString(sum[:ceremonyBytes])

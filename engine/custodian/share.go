@@ -54,8 +54,8 @@ func (s *Share) Digits() string {
 	return text.String()
 }
 
-// digitsOf returns one 7-digit group of a printed share: value as five digits, followed by two check digits. The check
-// digits also cover position, the group's number within the share, counted from 1.
+// digitsOf returns one 7-digit group of a printed share: five digits for the value, followed by two check digits. The
+// check digits also cover the group's 1-based position in the share.
 func digitsOf(position, value int) string {
 	const modulus = 97
 	return fmt.Sprintf("%05d%02d", value, modulus+1-(position*100_000+value)*100%modulus)
@@ -85,8 +85,8 @@ func (e *ShareReader) NextLine() int { return len(e.values)/lineGroups + 1 }
 // StartsShare reports whether line is a valid first line of a share.
 func StartsShare(line string) bool { return lineNumber(groupsIn(line)) == 1 }
 
-// lineNumber determines which line of a printed share the digit groups in words belong to, counting from 1. It returns
-// 0 if they match no line. This works because each group's check digits depend on the group's position.
+// lineNumber returns the 1-based line of a printed share that the given digit groups belong to, or 0 if they match no
+// line. The line can be identified because each group's check digits depend on the group's position.
 func lineNumber(words []string) int {
 	for line := 0; line < Lines && len(words) >= lineGroups; line++ {
 		if _, err := parseGroups(words, line*lineGroups+1); err == nil {
@@ -96,8 +96,8 @@ func lineNumber(words []string) int {
 	return 0
 }
 
-// parseGroups verifies the check digits of consecutive digit groups of a share and returns their values. first is the
-// position of words[0] within the share, counted from 1.
+// parseGroups verifies the check digits of consecutive digit groups of a share and returns their values. The "first"
+// argument is the 1-based position of words[0] in the share.
 func parseGroups(words []string, first int) ([]uint16, error) {
 	var values []uint16
 	for i, word := range words {
@@ -145,8 +145,11 @@ func groupsIn(line string) []string {
 	return words
 }
 
-// isHeading reports whether a line of a printed share is text rather than digit groups. A line counts as text if at
-// most half of its first word is digits and it has fewer than two 7-digit words.
+// isHeading reports whether a line of a printed share is text rather than digit groups. A line is text if both of these
+// conditions hold:
+//
+//   - At most half of the characters in its first word are digits.
+//   - It has fewer than two 7-digit words.
 func isHeading(words []string) bool {
 	found := 0
 	for i, word := range words {

@@ -46,8 +46,10 @@ func Info(purpose string, parts ...string) []byte {
 // generation number, which starts at 1 and increases with each rotation. Generation 0 is an alias for 1.
 type HSM interface {
 	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
-	// Generation returns the number of the master key that protects a tenant's new keys, or the number of the cluster's
-	// master key if tenant is empty. Held returns the numbers of all master keys in the HSM, newest first.
+	// Generation returns the generation number of the master key that protects a tenant's new keys. If tenant is empty,
+	// it returns the generation number of the cluster's master key.
+	//
+	// Held returns the generation numbers of all master keys in the HSM, newest first.
 	Generation(tenant string) uint32
 	Held() []uint32
 }
@@ -57,9 +59,9 @@ func Key(ctx context.Context, t HSM, generation uint32, purpose string, parts ..
 	return t.ExpandWith(ctx, generation, Info(purpose, parts...), keyBytes)
 }
 
-// CustodianProof returns a MAC over a master key generation number and the copies of that generation's keys that were
+// CustodianProof returns a MAC over a master key generation number and that generation's wrapped keys. The keys are
 // wrapped under the custodians' recovery key. The MAC is derived from the cluster's first master key, so only a holder
-// of that key can compute it.
+// of that master key can compute it.
 func CustodianProof(ctx context.Context, t HSM, generation uint32, wrapped ...[]byte) ([]byte, error) {
 	owner := binary.BigEndian.AppendUint32(nil, generation)
 	for _, w := range wrapped {

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/auditquery"
 )
 
-// AuditLog is a real audit log that also keeps its records in memory for tests to inspect. In benchmarks, it keeps no
-// copies.
+// AuditLog is a real audit log that also keeps copies of its records in memory for tests to inspect. The copies are
+// disabled in benchmarks.
 type AuditLog struct {
 	log      *audit.Log
 	discard  bool
@@ -101,7 +101,7 @@ func (a *AuditLog) Last(tb testing.TB) Record {
 	return records[len(records)-1]
 }
 
-// configure makes audit queries read this log, and report that the log of node_2 is unreachable.
+// configure sets up c so that audit queries read this log and report node_2's log as unreachable.
 func (a *AuditLog) configure(c *engine.Config) {
 	const peer = "node_2"
 	problem := func(err error) string {

@@ -107,7 +107,7 @@ func verifyWithoutRehash(ctx context.Context, encoded string, pass []byte) (pass
 	return result, err
 }
 
-// Call returns a call by the appliance itself in the default tenant.
+// Call returns a usecase.Call in the default tenant whose subject is the appliance itself.
 func (n *Node) Call() *usecase.Call { return n.Engine.ApplianceCall("setup", TenantID) }
 
 // Apply applies commands directly to the replicated state. A rejected command fails the test.
@@ -120,7 +120,8 @@ func (n *Node) Apply(commands ...command.Command) {
 	}
 }
 
-// CreateApplication creates contexts in a tenant, and an application that may use them.
+// CreateApplication creates an application in a tenant. It also creates the given contexts and grants the application
+// access to them.
 func (n *Node) CreateApplication(tenant, name string, contexts ...engine.ContextSpec) *directory.Application {
 	n.tb.Helper()
 	call, spec := n.Engine.ApplianceCall("setup", tenant), iam.ApplicationSpec{Name: name}

@@ -180,7 +180,7 @@ func (n *Node) NodeKey(id string) (key *ecdsa.PrivateKey, spki []byte) {
 	return key, spki
 }
 
-// InviteNode stores a join invitation with the ID joincode_NUMBER. hash is the hash of the invitation's secret.
+// InviteNode stores a join invitation with the ID joincode_<number> and the given secret hash.
 func (n *Node) InviteNode(number int, hash [32]byte) directory.JoinInvitation {
 	n.tb.Helper()
 	i := directory.JoinInvitation{
@@ -190,8 +190,8 @@ func (n *Node) InviteNode(number int, hash [32]byte) directory.JoinInvitation {
 	return i
 }
 
-// RequestJoin stores an invitation and a pending join request, with the ID join_NUMBER, for node_NUMBER. hash is the
-// hash of the invitation's secret.
+// RequestJoin stores an invitation with the given secret hash, and a pending join request for node_<number>. The
+// request has the ID join_<number>.
 func (n *Node) RequestJoin(number int, hash [32]byte, method directory.JoinMethod) directory.Join {
 	n.tb.Helper()
 	i := n.InviteNode(number, hash)

@@ -78,7 +78,8 @@ func (s *State) FailWrites(err error) { s.OnPropose(func(context.Context) error 
 // SetStale makes the node lose its read lease, or regain it if stale is false.
 func (s *State) SetStale(stale bool) { s.stale.Store(stale) }
 
-// SetFenceWait sets the time that each write reports having waited for the other nodes to apply it (Outcome.Fenced).
+// SetFenceWait sets the Outcome.Fenced value of every write. That value is how long the write waited for the other
+// nodes to apply it.
 func (s *State) SetFenceWait(d time.Duration) { s.fenceWait.Store(int64(d)) }
 
 // Propose implements usecase.Store.
@@ -123,7 +124,7 @@ func (s *State) Epoch() uint64 { return s.epoch.Load() }
 // Leads implements usecase.Store.
 func (*State) Leads() bool { return true }
 
-// Compact implements usecase.Store. Nothing is on disk.
+// Compact implements usecase.Store. It does nothing, because the state is held only in memory.
 func (*State) Compact(context.Context) error { return nil }
 
 // Lease implements usecase.Store.

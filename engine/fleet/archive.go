@@ -44,11 +44,11 @@ type LoadedState interface {
 	// Dependents returns the name of the tenant that owns master key generation m, if any, and the names of the keys
 	// that depend on m.
 	Dependents(m *directory.MasterKey) (tenant string, names []string)
-	// MasterNeeds counts, by kind, the records that depend on each master key generation. The argument at is the time
-	// of the evaluation, in Unix milliseconds.
+	// MasterNeeds counts, by kind, the records that depend on each master key generation at the given time (Unix
+	// milliseconds).
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
-	// Restore replaces the cluster's current state with the loaded state. It must run on the leader. The argument at is
-	// the time of the restore, in Unix milliseconds.
+	// Restore replaces the cluster's current state with the loaded state. It must run on the leader. The "at" argument
+	// is the time of the restore, in Unix milliseconds.
 	Restore(ctx context.Context, at int64) error
 }
 
@@ -64,8 +64,8 @@ type StateReport struct {
 	ProblemCount int      // total number of inconsistent records
 	// MissingMasterKeys describes each master key generation that the backup uses but this node's HSM lacks.
 	MissingMasterKeys []string
-	// Kept lists the keys and safeguards in the current state that a restore preserves, because the backup lacks them
-	// or has a weaker version of them. It holds the first 100; KeptCount is the total.
+	// Kept lists the current keys and safeguards that a restore preserves. These are either missing from the backup or
+	// weaker in it. Kept holds the first 100; KeptCount is the total.
 	Kept      []string
 	KeptCount int
 	// Changed lists the current records that a restore changes or drops. It holds the first 100; ChangedCount is the

@@ -19,7 +19,7 @@ import (
 const (
 	checkTimeout = 10 * time.Minute // for one check of the targets, which may read a whole backup
 	listTimeout  = 30 * time.Second // for listing one target
-	// maxCheckReads is how many backups, newest first, one check tries before it stops looking for a retrievable one.
+	// maxCheckReads is the maximum number of backups that one check reads, newest first, to find a retrievable one.
 	maxCheckReads = 3
 	// A status request can start a check of the backup targets. refreshInterval is the minimum time between two such
 	// checks, and refreshWait is how long the request waits for the result.
@@ -53,7 +53,7 @@ type readResult struct {
 	err  error
 }
 
-// writtenBackup is a backup that this node has just written, and so does not need to read.
+// writtenBackup describes a backup that this node has just written. The next check does not need to read it back.
 type writtenBackup struct {
 	name  string
 	bytes int64

@@ -45,8 +45,8 @@ type runHistory struct {
 	lastAttempt int64 // last run, excluding successful triggered runs
 	triggered   int64 // last triggered run
 	pending     int64 // last run still in progress
-	// failed is the last automatic run, if it failed and no run has succeeded since. retryDelay is the backoff before
-	// the next attempt.
+	// failed is the last automatic run if that run failed and none has succeeded since. The retryDelay field is the
+	// backoff before the next attempt.
 	failed     *directory.BackupRun
 	retryDelay time.Duration
 }
@@ -90,16 +90,19 @@ func since(milliseconds int64, now time.Time) time.Duration {
 	return now.Sub(time.UnixMilli(milliseconds))
 }
 
-// due reports whether a scheduled run is due. That is the case if the schedule's interval has elapsed since the last
-// success, the retry delay has elapsed since the last attempt, and no run is in progress.
+// due reports whether a scheduled run is due. All of these conditions must hold:
+//
+//   - The schedule's interval has elapsed since the last success.
+//   - The retry delay has elapsed since the last attempt.
+//   - No run is in progress.
 func (h runHistory) due(minutes uint32, now time.Time) bool {
 	every := time.Duration(minutes) * time.Minute
 	return minutes > 0 && since(h.lastSuccess, now) >= every && since(h.lastAttempt, now) >= min(h.retryDelay, every) &&
 		since(h.pending, now) >= backupTimeout
 }
 
-// triggerDue reports whether an unscheduled backup is due, either because some keys in use are not in any retrievable
-// backup or because the latest backup was lost or failed.
+// triggerDue reports whether an unscheduled backup is due. Possible reasons are that a key in use is not in any
+// retrievable backup, the latest backup was lost, or the last attempt failed.
 func (f *Fleet) triggerDue(h runHistory, now time.Time) bool {
 	// Triggered backups start only once the cluster uses protocol version 4, because earlier releases cannot read their
 	// manifests or run records.

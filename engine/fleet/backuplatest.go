@@ -55,9 +55,9 @@ func (f *Fleet) latestIn(ctx context.Context, dest *BackupTarget) (string, error
 	return list[0].ID, nil
 }
 
-// newestBackup selects the backup from which to rebuild a lost cluster when the operator did not specify one. It must
-// not silently select an older backup, so it fails if any target is unavailable, or if a backup that may be newer is
-// unreadable or hidden by an S3 delete marker.
+// newestBackup selects the backup from which to rebuild a lost cluster when the operator did not specify one. To avoid
+// silently selecting an older backup, it fails if any target is unavailable. It also fails if a possibly newer backup
+// is unreadable or hidden by an S3 delete marker.
 func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string, err error) {
 	if len(f.config.Targets) == 0 {
 		return nil, "", errNoBackupTarget
@@ -100,10 +100,11 @@ func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string
 	return dest, id, err
 }
 
-// ownManifests filters out the backups of unrelated clusters. It finds a backup that this node could authenticate and
-// returns all manifests with the same generation 1 master key. If no backup could be authenticated, it returns all
-// manifests. The result may include backups that the HSM cannot decrypt, so that the restore reports the missing master
-// key.
+// ownManifests filters out the backups of unrelated clusters. It looks for a backup that this node has authenticated,
+// and returns all manifests whose first master key matches that backup's. If there is no such backup, it returns all
+// manifests.
+//
+// Backups that the HSM cannot decrypt are deliberately kept, so that the restore can report the missing master key.
 func ownManifests(all []BackupInfo) (list []*backup.Manifest) {
 	own := slices.IndexFunc(all, func(b BackupInfo) bool { return b.Manifest != nil && b.Manifest.Authentic })
 	for _, b := range all {

@@ -56,8 +56,8 @@ func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
 	return ""
 }
 
-// retiredSinceBackup reports whether this cluster has retired m, a master key generation that was still in use when the
-// backup was created.
+// retiredSinceBackup reports whether master key generation m was in use when the backup was created but has since been
+// retired by this cluster.
 func (f *Fleet) retiredSinceBackup(m *directory.MasterKey) bool {
 	return slices.ContainsFunc(f.replica.View().MasterKeys(), func(now *directory.MasterKey) bool {
 		return now.Generation == m.Generation && now.RetiredAt != 0

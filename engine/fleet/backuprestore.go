@@ -129,15 +129,16 @@ type RestoreSpec struct {
 type Restored struct {
 	Manifest backup.Manifest
 	Report   StateReport
-	// Before is the ID of the backup taken just before the restore; it is empty if the previous state had no tenants.
+	// Before is the ID of the pre-restore backup. It is empty if the previous state had no tenants.
+	//
 	// Replaced is the number of records that the restore changed or dropped.
 	Before   string
 	Replaced int
 }
 
-// RestoreBackup replaces the state on all nodes with the contents of a backup. It must run on the leader. The entire
-// backup is verified before anything changes, and if the current state has tenants, it is first backed up to the same
-// target.
+// RestoreBackup replaces the state on all nodes with the contents of a backup. It must run on the leader. It verifies
+// the entire backup before changing anything. If the current state has tenants, RestoreBackup first backs up that state
+// to the same target.
 func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, in RestoreSpec) (*Restored, error) {
 	r := c.Begin(rbac.RestoreBackup)
 	r.Resource = id

@@ -44,9 +44,9 @@ type backupState struct {
 	dueSince map[bool]time.Time
 }
 
-// exclusively calls work, unless a backup, rehearsal or restore is already running on this node, in which case it
-// fails. If the scheduler started the running operation, exclusively waits up to scheduledRunWait before it fails,
-// because the caller could not have anticipated the conflict.
+// exclusively runs the given function as this node's only backup, rehearsal or restore. It fails if another one is
+// already running. If the scheduler started the other one, the caller could not have anticipated the conflict, so this
+// method first waits up to scheduledRunWait for it to finish.
 func (f *Fleet) exclusively(work func() error) error {
 	var wait time.Duration
 	if f.backups.scheduling.Load() {

@@ -232,8 +232,8 @@ func (f *Fleet) activeSchedule() *directory.BackupSchedule {
 	return nil
 }
 
-// SetBackupSchedule replaces the backup schedule and retention policy. s.Revision must match the revision of the
-// current schedule, or be 0 if there is none.
+// SetBackupSchedule replaces the backup schedule and retention policy. The revision in s must match that of the current
+// schedule, or be 0 if there is no schedule.
 func (f *Fleet) SetBackupSchedule(
 	ctx context.Context, c *usecase.Call, s directory.BackupSchedule,
 ) (*directory.BackupSchedule, error) {

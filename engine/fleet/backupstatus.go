@@ -15,8 +15,8 @@ const (
 	// the work that unauthenticated status requests can cause.
 	manyKeys    = 2000
 	keyCountTTL = 10 * time.Second
-	// futureAlertDuration is how long the warning about a backup with a timestamp in the future remains after the next
-	// correctly dated backup.
+	// futureAlertDuration is how long the warning about a future-dated backup stays active. The period starts at the
+	// next correctly dated backup.
 	futureAlertDuration = 24 * time.Hour
 )
 
@@ -29,8 +29,8 @@ type BackupStatus struct {
 	Checked bool
 	Latest  time.Time // time of the latest retrievable backup; zero if none
 	OnHost  bool      // the target is a directory on the host's own disk
-	// Warnings require operator action but do not mark the node as degraded. BackupProblem reports the conditions that
-	// do.
+	// Warnings lists conditions that require operator action but do not degrade the node. For conditions that degrade
+	// it, see Fleet.BackupProblem.
 	Warnings []Problem
 }
 

@@ -100,8 +100,9 @@ func (f *Fleet) remoteTargets(ctx context.Context) []BackupTarget {
 	return f.config.RemoteTargets(ctx)
 }
 
-// localTarget returns a target that this node can write to. That is dest itself if it is local. If dest is another
-// node's read-only directory, it is this node's target with the same name, or else this node's first target.
+// localTarget returns a target that this node can write to. If dest is local, it returns dest. Otherwise dest is
+// another node's read-only directory, and localTarget returns the local target with the same name. If there is none, it
+// returns the first local target.
 func (f *Fleet) localTarget(dest *BackupTarget) (*BackupTarget, error) {
 	if dest.Node == "" {
 		return dest, nil

@@ -18,9 +18,9 @@ type AuthorityChange struct {
 	NextStep     string
 }
 
-// ReplaceAuthority rotates the CA that issues API certificates, in two steps. If use is false, it creates a CA with a
-// new key but does not activate it, so that clients can add it to their trust stores. If use is true, the nodes switch
-// to that CA.
+// ReplaceAuthority rotates the CA that issues API certificates, in two steps. The first call, with use=false, creates a
+// CA with a new key but does not activate it, so that clients can add it to their trust stores. The second call, with
+// use=true, switches the nodes to that CA.
 func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool) (*AuthorityChange, error) {
 	r := c.Begin(rbac.RotateCA)
 	r.Cause = "made"

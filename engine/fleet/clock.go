@@ -17,10 +17,10 @@ import (
 
 const (
 	opClock = "engine.clock"
-	// maxWaitingPeriod is an upper bound on the waiting period of any scheduled deletion. ConfirmClock uses it after a
-	// forward jump of the system clock to find the deletions that were scheduled before the jump. A deletion that is
-	// due more than maxWaitingPeriod after the reference time (an estimate of the current time that ignores the jump)
-	// must have been scheduled after the jump.
+	// maxWaitingPeriod is an upper bound on the waiting period of any scheduled deletion. After a forward jump of the
+	// system clock, ConfirmClock uses it to find the deletions that were scheduled before the jump. Those deletions are
+	// due at most maxWaitingPeriod after the reference time, which is an estimate of the current time that ignores the
+	// jump.
 	maxWaitingPeriod = 366*24*time.Hour + clock.MaxGap
 )
 
@@ -101,7 +101,7 @@ func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *di
 	return f.base.Commit(ctx, c, cmd)
 }
 
-// deletionDueBy reports whether any deletion is due at or before until, in Unix milliseconds.
+// deletionDueBy reports whether any deletion is due at or before the given time, in Unix milliseconds.
 func deletionDueBy(view usecase.View, until int64) bool {
 	due := func(at int64) bool { return at != 0 && at <= until }
 	return slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool {

@@ -175,7 +175,7 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 // Agreement is the result of comparing the nodes' state digests.
 type Agreement string
 
-// Results of comparing the nodes' state digests. Unknown means that no difference was found, but some nodes were
+// Results of comparing the nodes' state digests. The result is unknown if no difference was found but some nodes were
 // unreachable or at different Raft indexes.
 const (
 	Agree   Agreement = "equal"

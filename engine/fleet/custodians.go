@@ -83,9 +83,9 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	return list, nil
 }
 
-// addCustodianProof takes t, the wrapped keys of master key generation m, and adds a proof that the node that wrapped
-// them also holds the generation 1 master key. It fails if the check values in t differ from those that the cluster
-// recorded for m.
+// addCustodianProof adds a proof to t, which holds the wrapped keys of master key generation m. The proof shows that
+// the wrapping node also holds the cluster's first master key. The call fails if the check values in t differ from
+// those that the cluster recorded for m.
 func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
 	if !t.Check.Equal(&m.Check) {
 		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("master key generation %d in "+

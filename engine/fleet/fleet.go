@@ -22,7 +22,8 @@ type Nodes interface {
 	Nodes(ctx context.Context) []directory.NodeStatus
 	// Digests returns each member's state digest, at a common Raft index if all members reach one in time.
 	Digests(ctx context.Context) []directory.NodeDigest
-	// TransferLeadership transfers leadership to the given member, or to any up-to-date member if to is empty.
+	// TransferLeadership transfers leadership to the member with the given ID. An empty ID selects any up-to-date
+	// member.
 	TransferLeadership(ctx context.Context, to string) error
 }
 
@@ -63,7 +64,7 @@ type Config struct {
 	// RemoteTargets returns the backup directories of the other nodes as read-only targets. A node that could not be
 	// queried has an entry with Problem set. RemoteTargets may be nil.
 	RemoteTargets func(ctx context.Context) []BackupTarget
-	// Seal makes the given nodes log out of their HSMs and zeroize their keys. The argument by is the ID of the
+	// Seal makes the given nodes log out of their HSMs and zeroize their keys. The "by" argument is the ID of the
 	// requesting user. Seal returns one error per node, which is nil on success.
 	Seal func(ctx context.Context, ids []string, by string) []error
 	// Shutdown stops nodes as part of a cluster shutdown. It has the same arguments and results as Seal.

@@ -35,7 +35,7 @@ var errJoinCode = fault.Wrap(fault.Unauthenticated, "engine.join",
 
 var errNoJoin = fault.New(fault.NotFound, "engine.join", "join request not found or expired")
 
-// JoinInfo describes a join request to an operator.
+// JoinInfo is the operator's view of a join request.
 type JoinInfo struct {
 	Record *directory.Join
 	// Fingerprint must match the fingerprint displayed by the joining node.
@@ -56,8 +56,8 @@ func (f *Fleet) Joins(_ context.Context, c *usecase.Call, part usecase.Range) (u
 
 // JoinRequest is a node's signed request to join the cluster.
 type JoinRequest struct {
-	// Join holds the joining node's identity, addresses and public keys, and the hash of its invitation code. The other
-	// fields are ignored.
+	// Join holds the joining node's identity, addresses and public keys, and the hash of its invitation code. All other
+	// fields of directory.Join are ignored.
 	Join directory.Join
 	// Signature is the node key's ASN.1 DER ECDSA signature over Join.RequestDigest.
 	Signature []byte
@@ -137,7 +137,7 @@ func (f *Fleet) findJoin(view usecase.View, hash [32]byte) *directory.Join {
 	return nil
 }
 
-// isRepeatedJoin reports whether in is a retry of the stored request j.
+// isRepeatedJoin reports whether the incoming request is a retry of the stored request j.
 func (f *Fleet) isRepeatedJoin(j *directory.Join, in *JoinRequest) bool {
 	return j.RequestDigest() == in.Join.RequestDigest() && signedBy(j, j.RequestDigest(), in.Signature)
 }
@@ -268,7 +268,8 @@ func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprin
 	return f.decidedJoin(id, err)
 }
 
-// transferKeys has the HSM wrap the keys for a joining node, or compares check values if the node already has them.
+// transferKeys asks the HSM to wrap the cluster's keys for a joining node. If the node already has the keys, it
+// compares their check values instead.
 func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *command.DecideJoin) error {
 	check, err := f.checkValues()
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 type RetirementSpec struct {
 	// LoseBackups retires the master key generation even if backups depend, or may depend, on it.
 	LoseBackups bool
-	// DeleteInherited confirms that the generation's keys may be deleted from the HSM even if another cluster created
-	// them or may have created them.
+	// DeleteInherited allows the generation's keys to be deleted from the HSM even if another cluster may have created
+	// them.
 	DeleteInherited bool
 	// Abandon retires the generation without deleting its keys from the HSMs. If no node holds the generation anymore,
 	// it can be abandoned even while records depend on it.
@@ -153,9 +153,9 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 		"retire the key without deleting it, or --delete-inherited if that cluster no longer exists", m.Generation))
 }
 
-// inherited reports whether master key generation m came from another cluster's backup. That is the case exactly if the
-// node that created m has no member record in this cluster, because member records are never deleted and a restore does
-// not import them.
+// inherited reports whether master key generation m came from another cluster's backup. It checks whether the node that
+// created m is unknown to this cluster. This test is reliable because member records are never deleted and a restore
+// does not import them.
 func inherited(view usecase.View, m *directory.MasterKey) bool { return view.Member(m.Maker) == nil }
 
 // String returns the count and kind of the dependents, such as "3 data-key (active)".
@@ -208,13 +208,13 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 		sameKeys := bytes.Equal(b.Manifest.MasterKCV, view.Cluster().MasterKCV)
 		mayHave := m.ActiveAt <= at && at <= left && sameKeys
 		own := b.Manifest.Cluster == view.Cluster().ID
-		// If this cluster was restored from another one, the timestamps of that cluster's backups do not show which
-		// master keys they need, so the contents of each are checked.
+		// This cluster may have been restored from another cluster's backup. Timestamps do not show which master keys
+		// the other cluster's backups need, so check their contents.
 		unknown := at > left && (readLater || !own) || readAll && !mayHave
 		if !opens && sameKeys && unknown && (own || inherited(view, m)) {
-			// Derived and HSM-protected keys depend on a master key generation until they are destroyed. Only the
-			// contents of a backup show whether it still has such keys. Once one backup has none, later backups have
-			// none either and need not be read.
+			// Derived and HSM-protected keys depend on a master key generation until they are destroyed, so the backup
+			// must be read to see whether it contains any. After the first backup without such keys, later backups
+			// cannot contain any and are not read.
 			var err error
 			if mayHave, err = f.backupNeeds(ctx, b.ID, m.Generation); err != nil {
 				return conflict("backup %s may need this master key but cannot be read: %s; delete the backup", b.ID, errorDetail(err))
@@ -280,7 +280,7 @@ func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 
 
 // dropMasterKey deletes a retired master key generation from this node's HSM. It deletes the keys again if they
 // reappear because the HSM was restored from an older copy. A generation inherited from another cluster is deleted only
-// if this cluster retired it, which an operator must have confirmed explicitly.
+// if it was retired in this cluster, which requires an operator's explicit confirmation.
 func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) (err error) {
 	known := m.Holder(f.config.NodeID) != nil
 	switch {
@@ -302,7 +302,7 @@ func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directo
 }
 
 // ReportDiskSealed records in the replicated state that this node's data directory is encrypted under the given master
-// key generation. It does nothing if the state already shows this, or does not yet list this node as a holder of the
+// key generation. It does nothing if that is already recorded, or if this node is not yet listed as a holder of the
 // generation.
 func (f *Fleet) ReportDiskSealed(ctx context.Context, generation uint32) error {
 	for _, m := range f.replica.View().MasterKeys() {

@@ -21,8 +21,8 @@ type RotationSpec struct {
 	// only that tenant's keys are rotated.
 	RotateKeys bool
 	// Generation is the number of the new master key generation. Zero selects the next number that no cluster has used.
-	// If an operator has already provisioned keys with this number in the HSM (they carry no tag of a creating
-	// cluster), the rotation uses those keys.
+	// If an operator has already provisioned keys with this number in the HSM, the rotation uses them. Such keys are
+	// recognized by their lack of a cluster ID tag.
 	Generation uint32
 }
 
@@ -90,9 +90,9 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 // chooseGeneration picks the number of the new master key generation. To ensure that the new key is fresh, it skips
 // numbers for which any cluster has already created keys in an HSM.
 //
-// Keys that are not tagged with the cluster that created them are assumed to have been provisioned with a vendor
-// utility, and are used for the new generation. A cluster restored from a backup uses such keys only if the operator
-// selected their number, because they may belong to the original cluster.
+// Keys without a cluster ID tag are assumed to have been provisioned with a vendor utility, and are used for the new
+// generation. In a cluster that was restored from a backup, such keys may belong to the original cluster, so they are
+// used only if the operator selected their number.
 func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selected uint32) (uint32, error) {
 	next := uint32(2)
 	if list := view.MasterKeys(); len(list) > 0 {
@@ -135,8 +135,8 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 }
 
 // peerGenerations returns the master key generations in the HSMs of the other reachable nodes. They can differ from
-// this node's: after a lost cluster is rebuilt from a backup, only the first node's HSM has the keys that the lost
-// cluster created after that backup.
+// this node's after a lost cluster is rebuilt from a backup. Generations that were created after that backup then exist
+// only in the first node's HSM.
 func (f *Fleet) peerGenerations(ctx context.Context) map[uint32]bool {
 	found := map[uint32]bool{}
 	if f.config.NodeInfo == nil {

@@ -55,8 +55,8 @@ const (
 	// masterKeyRetryDelay is how long ReconcileMasterKeys waits before it retries a failed step or searches the HSM
 	// again for a missing generation.
 	masterKeyRetryDelay = 15 * time.Second
-	// masterKeyTakeoverDelay is how long a node's request for an active master key generation may go unanswered before
-	// the next node that holds the generation sends it.
+	// masterKeyTakeoverDelay is how long a request for an active master key generation may go unanswered. After this
+	// delay, the next node that holds the generation answers the request.
 	masterKeyTakeoverDelay = 20 * time.Second
 )
 
@@ -184,7 +184,7 @@ func (f *Fleet) proposeStep(
 	return f.base.Change(ctx, c, &r, action, func() (command.Command, error) { return cmd, nil })
 }
 
-// superseded marks an error from proposeStep with errSuperseded if it indicates that the state or the leader changed
+// superseded joins errSuperseded to an error from proposeStep if the error shows that the state or the leader changed
 // before the command was applied.
 func superseded(err error) error {
 	if kind := fault.Of(err); kind == fault.NotLeader || kind == fault.Conflict || kind == fault.NotFound {
@@ -300,8 +300,8 @@ func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) er
 	return superseded(f.proposeTransferStep(ctx, m, f.config.NodeID, "asked", ask))
 }
 
-// proposeTransferStep audits and proposes a command that updates the status of master key generation m on one node, for
-// example that the node has requested, received or deleted it.
+// proposeTransferStep audits and proposes a command that updates a node's status for master key generation m. For
+// example, the command may record that the node has requested, received or deleted m.
 func (f *Fleet) proposeTransferStep(ctx context.Context, m *directory.MasterKey, node, cause string, cmd command.Command) error {
 	return f.proposeStep(ctx, rbac.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), cause, cmd)
 }

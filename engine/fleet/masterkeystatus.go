@@ -61,7 +61,7 @@ func (f *Fleet) AwaitsMasterKey() bool {
 }
 
 // MissingMasterKey returns a Problem that lists the master key generations that are in use but missing from this node's
-// HSM, or nil if there are none. A node that has just joined briefly has only generation 1.
+// HSM, or nil if there are none. This is normal for a short time after a join, when the node has only generation 1.
 func (f *Fleet) MissingMasterKey() *Problem {
 	view := f.replica.View()
 	var missing []string

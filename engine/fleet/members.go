@@ -18,7 +18,7 @@ import (
 )
 
 // ContainNode removes a possibly compromised node and revokes the credentials that an attacker could have obtained from
-// it. If force is set, the node is removed even if the remaining nodes have no quorum.
+// it. If force is true, the node is removed even if the remaining nodes would have no quorum.
 func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, force bool, seen string) (*incident.Plan, error) {
 	return f.base.RunIncidentPlan(ctx, c, rbac.ContainNode, id, seen, func(*directory.User) (*incident.Plan, command.Command, error) {
 		status, err := f.clusterStatus(ctx)
@@ -101,7 +101,8 @@ func (f *Fleet) inviteMember(
 	return i, code, nil
 }
 
-// newJoinCode creates a join code that lists the addresses of the active members, this node's first.
+// newJoinCode creates an invitation code that lists the addresses of the active members, starting with this node's
+// address.
 func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 	view := f.replica.View()
 	record := f.clusterRecord()
@@ -218,7 +219,7 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	return nil
 }
 
-// TransferLeadership transfers leadership to the given member, or to any up-to-date member if to is empty.
+// TransferLeadership transfers leadership to the member with the given ID. An empty ID selects any up-to-date member.
 func (f *Fleet) TransferLeadership(ctx context.Context, c *usecase.Call, to string) error {
 	r := c.Begin(rbac.TransferLeadership)
 	r.Resource = to

@@ -64,8 +64,8 @@ func (f *Fleet) clusterRecord() *directory.Cluster {
 	return record
 }
 
-// HSMRedundancy summarizes whether the backups could still be decrypted if this node's HSM were lost. The safe result
-// is true if custodians or a second HSM are known to hold the master key.
+// HSMRedundancy summarizes whether the backups could still be decrypted if this node's HSM were lost. The boolean
+// result is true if custodians or a second HSM are known to hold the master key.
 func (f *Fleet) HSMRedundancy(ctx context.Context) (summary string, safe bool) {
 	if f.config.NodeInfo == nil {
 		return f.hsmRedundancy(nil)

@@ -16,9 +16,9 @@ type SealedNode struct {
 	Reason string
 }
 
-// Seal makes the node with the given ID log out of its HSM and zeroize all keys in memory. If id is empty, it seals
-// this node. If all is true, it seals every active node. A sealed node accepts no sign-ins and must be unsealed on its
-// host. Sealing is an emergency measure, so it needs no second approver.
+// Seal makes the node with the given ID log out of its HSM and zeroize all keys in memory. An empty ID selects this
+// node. If the "all" argument is true, every active node is sealed. A sealed node accepts no logins and must be
+// unsealed on its host. Sealing is an emergency measure, so it needs no second approver.
 func (f *Fleet) Seal(ctx context.Context, c *usecase.Call, id string, all bool) ([]SealedNode, error) {
 	r := c.Begin(rbac.SealNode)
 	if r.Resource = id; all {

@@ -21,9 +21,9 @@ type StoppedNode struct {
 	Reason string
 }
 
-// ShutdownCluster stops every reachable node in such a way that the cluster resumes without operator action once any
-// majority of the nodes is started again. It returns when the nodes have acknowledged the shutdown. They then drain
-// their requests and exit.
+// ShutdownCluster stops every reachable node. The cluster resumes without operator action once a majority of the nodes
+// is restarted. ShutdownCluster returns when the nodes have acknowledged the shutdown. They then drain their requests
+// and exit.
 func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]StoppedNode, error) {
 	r := c.Begin(rbac.ShutdownCluster)
 	user, err := f.base.AuthorizeUser(c, rbac.ShutdownCluster)
@@ -54,7 +54,8 @@ func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopped
 	return nodes, err
 }
 
-// checkShutdown rejects a shutdown if a reachable node runs a version that does not support it and would keep running.
+// checkShutdown returns an error if a reachable node is too old to support cluster shutdown, because that node would
+// keep running.
 func (f *Fleet) checkShutdown(ctx context.Context) error {
 	if f.config.Shutdown == nil {
 		return errClusterUnavailable

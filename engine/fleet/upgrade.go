@@ -56,9 +56,9 @@ func (f *Fleet) checkUpgrade(id string) error {
 	return nil
 }
 
-// MayRestart returns an error unless the cluster keeps its quorum without this node. Before calling it, the node must
-// start reporting itself as unhealthy. If two nodes then check concurrently, at least one of them counts the other as
-// unavailable, so they cannot both restart and lose quorum.
+// MayRestart returns an error if the cluster would lose quorum without this node. The node must already be reporting
+// itself as unhealthy when it calls MayRestart. This ensures that if two nodes check concurrently, at least one sees
+// the other as unavailable, so they cannot cause quorum loss by both restarting.
 func (f *Fleet) MayRestart(ctx context.Context) error {
 	s, err := f.clusterStatus(ctx)
 	if err != nil {

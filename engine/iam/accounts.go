@@ -109,9 +109,9 @@ func checkUser(name, email string, roles []directory.Role) error {
 	}
 }
 
-// checkAssignable checks that actor may assign each of the roles. This prevents privilege escalation. Callers also pass
-// the current roles of a user who is being modified, which keeps administrators from modifying owners. A nil actor is
-// the appliance, which may assign any role.
+// checkAssignable checks that actor may assign each of the roles, to prevent privilege escalation. When a user is
+// modified, callers also pass that user's current roles, so that an administrator cannot modify an owner. A nil actor
+// stands for the appliance itself, which may assign any role.
 func checkAssignable(actor *directory.User, roles ...directory.Role) error {
 	if actor == nil {
 		return nil

@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	// ErrNotCreator is returned to a user who may manage only the applications that they created.
+	// ErrNotCreator is returned when a user tries to manage another user's application without permission.
 	ErrNotCreator = fault.New(fault.Forbidden, "engine.application",
 		"permission denied: you may manage only applications that you created")
 
@@ -60,8 +60,8 @@ func (p *Manager) readApplication(c *usecase.Call, r *audit.Record, action rbac.
 	return app, nil
 }
 
-// applicationFor returns an application in the subject's tenant if user may perform the action on it. A nil user is the
-// appliance.
+// applicationFor returns an application in the subject's tenant if the user may perform the action on it. A nil user
+// stands for the appliance itself.
 func (p *Manager) applicationFor(
 	s *rbac.Subject, user *directory.User, action rbac.Action, id string,
 ) (*directory.Application, error) {
@@ -118,8 +118,8 @@ func (p *Manager) newApplication(tenant string, user *directory.User, spec *Appl
 	return app
 }
 
-// setKey sets an application's credentials. If own contains a public key or certificate, the application uses those.
-// Otherwise setKey generates an Ed25519 key, which the appliance stores encrypted.
+// setKey sets an application's credentials. If the "own" argument contains a public key or certificate, the application
+// uses it. Otherwise setKey generates an Ed25519 key, which the appliance stores encrypted.
 func (p *Manager) setKey(ctx context.Context, app *directory.Application, own ApplicationKey) error {
 	app.KeyID, app.PublicKey, app.SealedKey, app.Certificate = "appkey_"+usecase.RandomID(), own.PublicKey, nil, own.Certificate
 	if own.selfManaged() {
@@ -165,9 +165,9 @@ func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 	return app, nil
 }
 
-// checkGrants checks that user may change an application's grants from before to grants. Keeping or narrowing an
-// existing grant is allowed even if the user could not have created it. A nil user is the appliance, which creates
-// applications during initial setup.
+// checkGrants checks that the user may replace an application's current grants (the "before" argument) with new ones.
+// Keeping or narrowing an existing grant is allowed even if the user could not have created it. A nil user stands for
+// the appliance itself, which creates applications during initial setup.
 func (p *Manager) checkGrants(s *rbac.Subject, user *directory.User, grants, before []directory.Grant) error {
 	if user == nil {
 		return nil
@@ -205,7 +205,8 @@ func (p *Manager) checkGrants(s *rbac.Subject, user *directory.User, grants, bef
 	return nil
 }
 
-// checkGrantChange checks that user may replace the grant old with next. A zero old means that there was no grant.
+// checkGrantChange checks that the user may replace one grant with another. If there was no previous grant, the "old"
+// argument is the zero value.
 func checkGrantChange(user *directory.User, context *directory.Context, old, next directory.Grant) error {
 	wider := next.Encrypt && !old.Encrypt || next.Decrypt && !old.Decrypt
 	sameBudget := (old.Budget == nil) == (next.Budget == nil) && (old.Budget == nil || *old.Budget == *next.Budget)
@@ -226,8 +227,8 @@ func notGrantableError(context string) error {
 		"you may not grant access to context "+context+" because it is not self-service; ask an administrator")
 }
 
-// ApplicationChange holds an application's new team, description and grants. Before, if not nil, holds the grants that
-// the caller last saw. The update is rejected if the current grants differ from them.
+// ApplicationChange holds an application's new team, description and grants. If its Before field is not nil, that field
+// holds the grants that the caller last saw. The update is rejected if the current grants differ from them.
 type ApplicationChange struct {
 	Team        string
 	Description string

@@ -32,7 +32,7 @@ func openCTR(dst, key, sealed, associated []byte) ([]byte, error) {
 func encKey(key []byte) []byte { return key[:len(key)-macBytes] }
 func macKey(key []byte) []byte { return key[len(key)-macBytes:] }
 
-// crypt encrypts or decrypts in and appends the result to dst.
+// crypt encrypts or decrypts its input and appends the result to dst.
 type crypt func(dst, key, nonce, in []byte) ([]byte, error)
 
 // sealMAC appends nonce || ciphertext || tag to dst. The tag covers any data already written to mac, the nonce and the

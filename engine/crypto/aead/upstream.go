@@ -152,9 +152,9 @@ const xtsMaxBytes = 1 << 20 * blockBytes
 // decryptXTS decrypts one XTS data unit of at least 16 bytes (IEEE 1619-2018 section 5.4) and appends the plaintext to
 // dst.
 //
-// It works around two limitations of x/crypto/xts. That package does not accept a 16-byte tweak, so tweakBlock supplies
-// it. The package also lacks ciphertext stealing, which decrypts the last full block with the next block's tweak.
-// decryptXTS gets that tweak by placing the block at the end of a data unit that is one block longer.
+// It works around two limitations of x/crypto/xts. First, that package does not accept a 16-byte tweak, so tweakBlock
+// supplies the tweak. Second, it lacks ciphertext stealing, in which the last full block is decrypted with the next
+// block's tweak. To obtain that tweak, decryptXTS places the block at the end of a data unit that is one block longer.
 func decryptXTS(dst, key, tweak, ciphertext []byte) ([]byte, error) {
 	if len(ciphertext) < blockBytes || len(ciphertext) > xtsMaxBytes {
 		return nil, ErrOpen

@@ -24,7 +24,7 @@ func (m Mode) String() string {
 	}
 }
 
-// ParseMode returns the mode with this name. Empty means disabled.
+// ParseMode returns the mode with the given name. An empty name selects Disabled.
 func ParseMode(s string) (Mode, error) {
 	switch s {
 	case "", "disabled":
@@ -47,8 +47,8 @@ const sourceModule = "latest"
 func FrozenModule(version string) bool { return version != sourceModule && version != "" }
 
 // Validated reports whether the algorithm runs entirely in a snapshot of the Go Cryptographic Module that was frozen
-// for FIPS 140 validation. enabled is whether Go's FIPS mode is on, and version is the module's version. Validated does
-// not check the current status of the module's CMVP certificate.
+// for FIPS 140 validation. The arguments are whether Go's FIPS mode is on and the module's version. Validated does not
+// check the current status of the module's CMVP certificate.
 func (r Row) Validated(enabled bool, version string) bool {
 	return r.Runs == RunsModule && enabled && FrozenModule(version)
 }

@@ -163,7 +163,7 @@ func (c Class) String() string {
 // value is unknown.
 type Runs uint8
 
-// Values of Runs. They apply only to keys that are not HSM-protected.
+// Possible values of the Runs type. They describe software keys only, not HSM-protected keys.
 const (
 	RunsUnknown Runs = iota
 	// RunsModule means that the algorithm runs entirely in the Go Cryptographic Module.

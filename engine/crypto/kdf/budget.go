@@ -39,12 +39,12 @@ type signInKey struct{}
 // ForSignIn returns a context whose password computations use the queue reserved for user logins.
 func ForSignIn(ctx context.Context) context.Context { return context.WithValue(ctx, signInKey{}, true) }
 
-// Acquire waits until there is capacity for a password computation that uses memoryBytes, at most DefaultMemoryBytes.
-// The caller must call release when the computation finishes. Derive calls Acquire itself, so call it directly only for
-// algorithms that Derive does not implement.
+// Acquire waits until there is capacity for a password computation that uses memoryBytes, which must not exceed
+// DefaultMemoryBytes. The caller must call release when the computation finishes. Derive calls Acquire itself, so call
+// Acquire directly only for algorithms that Derive does not implement.
 //
-// Queued computations are counted per API caller, which quota.WithCaller stores in ctx. Acquire returns
-// fault.RateLimited if that caller has too many queued, and fault.Unavailable if ctx is canceled or 10 seconds pass.
+// Acquire returns fault.RateLimited if the API client in ctx (see quota.WithCaller) has too many queued computations.
+// It returns fault.Unavailable if ctx is canceled or 10 seconds pass.
 func Acquire(ctx context.Context, memoryBytes int64) (release func(), err error) {
 	return shared.acquire(ctx, memoryBytes, maxWait)
 }

@@ -69,8 +69,8 @@ func (s ecies) aead(secret, ephemeral, recipient, info []byte) (cipher.AEAD, err
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// open decrypts an ECIES ciphertext, given the ECDH shared secret. The ciphertext starts with the sender's ephemeral
-// public key, which is also passed as ephemeral. The caller must have checked the ciphertext's length.
+// open decrypts an ECIES ciphertext, given the ECDH shared secret. The "ephemeral" argument is the sender's ephemeral
+// public key, taken from the start of the ciphertext. The caller must have checked the ciphertext's length.
 func (s ecies) open(op string, secret, ephemeral, recipient, ciphertext, info, aad []byte) ([]byte, error) {
 	aead, err := s.aead(secret, ephemeral, recipient, info)
 	if err != nil {

@@ -42,7 +42,7 @@ type expander interface {
 	parseExpanded(b []byte) (privateKey, error)
 }
 
-// A privateKey also implements decapsulator, agreer or decrypter.
+// privateKey is a parsed private key. Each implementation also implements decapsulator, agreer or decrypter.
 type privateKey interface {
 	public() []byte
 }
@@ -197,9 +197,10 @@ func ParsePrivate(name algs.Name, private []byte) (*PrivateKey, error) {
 }
 
 // ParseExpanded parses an ML-KEM decapsulation key in the expanded form of FIPS 203 section 6.1: s || ek || H(ek) || z,
-// of 1632, 2400 or 3168 bytes. To reject corrupt keys, it runs the length and hash checks of section 7.3, the
-// encapsulation key checks of section 7.2 and a pairwise consistency test. name must be ML-KEM or a hybrid algorithm
-// whose only KEM is ML-KEM.
+// of 1632, 2400 or 3168 bytes. The algorithm must be ML-KEM or a hybrid algorithm whose only KEM is ML-KEM.
+//
+// To reject corrupt keys, ParseExpanded runs the length and hash checks of section 7.3, the encapsulation key checks of
+// section 7.2 and a pairwise consistency test.
 func ParseExpanded(name algs.Name, expanded []byte) (*PrivateKey, error) {
 	const op = "kem.ParseExpanded"
 	s, err := lookup(op, name)
@@ -223,8 +224,8 @@ func newPrivateKey(name algs.Name, s scheme, key privateKey) *PrivateKey {
 	return k
 }
 
-// Destroy makes the key unusable; running operations still complete. The libraries cannot zeroize a parsed key, so it
-// is left to the garbage collector.
+// Destroy makes the key unusable; running operations still complete. The underlying libraries cannot zeroize a parsed
+// key, so its memory is left to the garbage collector.
 func (k *PrivateKey) Destroy() { k.key.Store(nil) }
 
 // use returns the parsed private key as the operation interface T, such as decrypter. If the key's algorithm does not

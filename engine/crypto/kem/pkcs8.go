@@ -194,8 +194,8 @@ func (k pkcs8Key) rawSeed(oid string, n int) ([]byte, error) {
 	return bytes.Clone(k.key), nil
 }
 
-// mlkemSeed returns the seed from the CHOICE in RFC 9935 section 6, which holds a seed, an expanded key or both. expand
-// computes the expanded key from a seed.
+// mlkemSeed returns the seed from the ASN.1 CHOICE in RFC 9935 section 6, which holds a seed, an expanded key or both.
+// The expand callback computes the expanded key from a seed.
 func (k pkcs8Key) mlkemSeed(oid string, expand func(seed []byte) ([]byte, error)) ([]byte, error) {
 	if k.oid != oid {
 		return nil, errOtherAlgorithm

@@ -29,9 +29,9 @@ type jwkMembers struct {
 	Use string `json:"use,omitzero"`
 }
 
-// JWK encodes a canonical public key as a JSON Web Key (RFC 7517 section 4) with "use" and, if kid is not empty, "kid".
-// It returns fault.Malformed if the algorithm has no JWK form, the key is invalid, or kid is not valid UTF-8 of at most
-// 1024 bytes.
+// JWK encodes a canonical public key as a JSON Web Key (RFC 7517 section 4). The result has a "use" member, and a "kid"
+// member unless kid is empty. A kid must be valid UTF-8 and at most 1024 bytes. JWK returns fault.Malformed if the key
+// or kid is invalid, or if the algorithm has no JWK form.
 func JWK(name algs.Name, kid string, public []byte) ([]byte, error) {
 	const op = "keyenc.JWK"
 	m, err := requiredMembers(op, name, public)

@@ -71,8 +71,9 @@ func Wrap(pub *rsa.PublicKey, hashName algs.Name, key []byte) ([]byte, error) {
 	return append(wrapped, body...), nil
 }
 
-// Unwrap unwraps a key that Wrap or another conforming implementation wrapped. The parameter most is the maximum key
-// length in bytes. Every invalid input yields the same fault.Malformed error for the request field wrapped_key.
+// Unwrap unwraps a key that was wrapped by Wrap or another conforming implementation. The "most" parameter is the
+// maximum key length in bytes. Every invalid input yields the same fault.Malformed error for the request field
+// "wrapped_key".
 func Unwrap(private *rsa.PrivateKey, hashName algs.Name, wrapped []byte, most int) ([]byte, error) {
 	const op = "keywrap.Unwrap"
 	if _, ok := hashOf(hashName); !ok {

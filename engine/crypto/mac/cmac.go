@@ -42,8 +42,8 @@ func (c *cmac) write(p []byte) {
 			copy(c.tail[:], c.tail[aes.BlockSize:])
 			c.n -= aes.BlockSize
 		}
-		// If tail holds exactly one block and p is long, encrypt most of p directly without buffering it. The last two
-		// blocks of p, of which the second may be partial, are left for tail.
+		// Fast path: if c.tail holds exactly one block and p is long, encrypt p directly without buffering it. Only the
+		// last two blocks of p are buffered in c.tail; the final one may be partial.
 		if c.n == aes.BlockSize && len(p) > 2*aes.BlockSize {
 			c.encrypt(c.tail[:aes.BlockSize])
 			bulk := (len(p) - aes.BlockSize - 1) / aes.BlockSize * aes.BlockSize

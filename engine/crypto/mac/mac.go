@@ -40,7 +40,8 @@ type algorithm struct {
 	start func(key, customization []byte, n int) (computation, error)
 }
 
-// computation is a MAC in progress. sum may be called once and returns at least the n bytes requested from start.
+// computation is a MAC computation in progress. Its sum method may be called only once. The result is at least as long
+// as the tag length that was passed to algorithm.start.
 type computation interface {
 	write(p []byte)
 	sum() []byte
@@ -67,8 +68,9 @@ func KeyBytes(name algs.Name) int {
 	return int(row.KeyBits) / 8
 }
 
-// KeyLengths returns the minimum and maximum key size in bytes, or zeros if name is not a MAC. HMAC and KMAC accept
-// KeyBytes to MaxKeyBytes; RFC 2104 section 3 discourages shorter keys. CMAC requires the cipher's key size.
+// KeyLengths returns the minimum and maximum key size in bytes, or zeros if name is not a MAC. For HMAC and KMAC, the
+// range is KeyBytes(name) to MaxKeyBytes; RFC 2104 section 3 discourages shorter keys. CMAC requires the cipher's key
+// size.
 func KeyLengths(name algs.Name) (least, most int) {
 	least = KeyBytes(name)
 	if algorithms[name].allowsLongerKey {

@@ -28,9 +28,9 @@ const bcryptPasswordBytes = 72
 type Result struct {
 	// Valid reports whether the password matches.
 	Valid bool
-	// NeedsRehash reports whether the caller should hash a valid password again and store the new hash. It is true if
-	// the stored hash uses a verify-only algorithm or a legacy encoding, or if its cost, salt size or digest size is
-	// below the current default.
+	// NeedsRehash reports whether the caller should hash the verified password again and store the new hash. It is true
+	// if the stored hash uses a verify-only algorithm or a legacy encoding. It is also true if the cost, salt size or
+	// digest size is below the current default.
 	NeedsRehash bool
 	Algorithm   algs.Name
 }
@@ -149,7 +149,7 @@ func (e *encoded) matchesBcrypt(ctx context.Context, password []byte) (bool, err
 	return err == nil, nil
 }
 
-// needsRehash reports whether the hash is weaker or older in format than the default output of Hash.
+// needsRehash reports whether the hash is weaker than the default output of Hash or uses a legacy encoding.
 func (e *encoded) needsRehash() bool {
 	if _, ok := algs.Of(e.algorithm, algs.ClassPassword); !ok || e.legacy {
 		return true

@@ -50,9 +50,10 @@ var jwsAlgorithms = map[algs.Name][]jwsAlgorithm{
 }
 
 // SignJWS returns a JWS with a detached payload, header || ".." || signature (RFC 7515 appendix F). The header is
-// {"alg":A,"kid":K}, omitting an empty kid. An empty hash selects the default. SignJWS returns fault.Malformed if JWS
-// does not define the algorithm or hash, as with SLH-DSA, Ed25519+ML-DSA-65 and SHA-3, or if kid is not valid UTF-8 of
-// at most 1024 bytes.
+// {"alg":A,"kid":K}; "kid" is omitted if empty. An empty hash selects the default.
+//
+// SignJWS returns fault.Malformed if JWS does not define the algorithm or hash, as with SLH-DSA, Ed25519+ML-DSA-65 and
+// SHA-3. It also returns fault.Malformed if kid is invalid UTF-8 or longer than 1024 bytes.
 func SignJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (string, error) {
 	input, o, err := JWSInput(key.name, hash, kid, payload)
 	if err != nil {
@@ -116,12 +117,15 @@ func AssembleJWS(input, signature []byte) string {
 	return string(base64url.AppendEncode(jws, signature))
 }
 
-// VerifyJWS verifies a detached JWS over payload with the key that find returns for the header's kid, which may be
-// empty. Keys embedded in the header are ignored. An error from find is returned unchanged.
+// VerifyJWS verifies a detached JWS over payload. It obtains the key by calling find with the "kid" header, which may
+// be empty, and returns any error from that call unchanged. Keys embedded in the header are ignored.
 //
-// VerifyJWS returns fault.Malformed if the JWS exceeds 64 KiB, is not strict base64url, has an attached payload, or has
-// a header with duplicate members, "crit", or "b64" other than true (RFC 7797). It returns ErrInvalid if find returns a
-// nil key, the signature is wrong, or "alg" does not match the key, as with "none".
+// VerifyJWS returns fault.Malformed if the JWS exceeds 64 KiB, is not strict base64url or has an attached payload. It
+// also returns fault.Malformed if the header has duplicate members, a "crit" member, or a "b64" member that is not true
+// (RFC 7797).
+//
+// It returns ErrInvalid if the callback returns a nil key, the signature is wrong, or "alg" does not match the key. The
+// "none" algorithm matches no key.
 func VerifyJWS(find func(kid string) (*PublicKey, error), jws string, payload []byte) error {
 	parsed, err := parseJWS(jws)
 	if err != nil {
@@ -143,7 +147,7 @@ func VerifyJWS(find func(kid string) (*PublicKey, error), jws string, payload []
 	return ErrInvalid
 }
 
-// Only returns a find function for VerifyJWS that returns key for every kid.
+// Only returns a key lookup callback for VerifyJWS that always returns key.
 func Only(key *PublicKey) func(kid string) (*PublicKey, error) {
 	return func(string) (*PublicKey, error) { return key, nil }
 }

@@ -12,9 +12,9 @@ import (
 type scheme interface {
 	// generate returns a new key pair in canonical form.
 	generate() (public, private []byte, err error)
-	// private parses a canonical private key without retaining encoded. Errors contain no key material.
+	// private parses a canonical private key. It does not retain its argument, and its errors contain no key material.
 	private(encoded []byte) (signer, error)
-	// public parses and validates a canonical public key without retaining encoded.
+	// public parses and validates a canonical public key. It does not retain its argument.
 	public(encoded []byte) (verifier, error)
 	// resolveOptions validates options and applies defaults.
 	resolveOptions(op string, o Options) (settings, error)

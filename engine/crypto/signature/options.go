@@ -97,7 +97,7 @@ func hashName(h crypto.Hash) algs.Name {
 	return ""
 }
 
-// prehashSettings resolves the options for ECDSA and RSA. least is the minimum digest size in bytes.
+// prehashSettings resolves the options for ECDSA and RSA. The "least" parameter is the minimum digest size in bytes.
 func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (settings, error) {
 	name := o.Hash
 	if name == "" {
@@ -116,8 +116,8 @@ func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (se
 	return settings{hash: hash, prehashed: o.Prehashed}, nil
 }
 
-// pureSettings resolves the options for an algorithm with a fixed hash. digest is the hash that Prehashed implies, or
-// empty if the algorithm cannot sign digests.
+// pureSettings resolves the options for an algorithm with a fixed hash. The "digest" parameter names the hash function
+// that is used with Options.Prehashed. It is empty if the algorithm cannot sign digests.
 func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settings, error) {
 	switch {
 	case o.Prehashed && digest == "":

@@ -26,8 +26,8 @@ type importer interface {
 	scheme
 	// oids returns the accepted algorithm identifiers.
 	oids() []asn1.ObjectIdentifier
-	// fromPKCS8 returns the canonical private key. whole is the complete OneAsymmetricKey structure, and inner is its
-	// privateKey field.
+	// fromPKCS8 returns the canonical private key. Its arguments are the complete OneAsymmetricKey structure and that
+	// structure's privateKey field.
 	fromPKCS8(whole, inner []byte) ([]byte, error)
 }
 

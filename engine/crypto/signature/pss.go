@@ -19,7 +19,8 @@ var (
 	oidMGF1 = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 8}
 )
 
-// pssHashes are the identifiers of the hash functions that a key may be restricted to: RFC 4055 section 2.1, RFC 8702 section 2.
+// pssHashes maps OIDs to the hash functions that an RSA-PSS key may be restricted to (RFC 4055 section 2.1, RFC 8702
+// section 2).
 var pssHashes = map[string]algs.Name{
 	"2.16.840.1.101.3.4.2.1":  algs.SHA256,
 	"2.16.840.1.101.3.4.2.2":  algs.SHA384,

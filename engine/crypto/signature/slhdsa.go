@@ -36,7 +36,7 @@ var (
 
 func (c *slhdsaScheme) generate() (public, private []byte, err error) { return c.pair(rand.Reader) }
 
-// pair derives a key pair from SK.seed || SK.prf || PK.seed, read from random (FIPS 205 algorithm 21).
+// pair reads SK.seed || SK.prf || PK.seed from the given reader and derives a key pair from it (FIPS 205 algorithm 21).
 func (c *slhdsaScheme) pair(random io.Reader) (public, private []byte, err error) {
 	pub, key, err := slhdsa.GenerateKey(random, c.id)
 	if err != nil {

@@ -47,8 +47,8 @@ func New(t testing.TB, algorithm, source string) *Account {
 	return a
 }
 
-// Check records the outcome of one test vector. valid is true if the vector's input should be accepted, and err is the
-// result of the code under test.
+// Check records the outcome of one test vector. The "valid" argument is true if the vector's input should be accepted,
+// and err is the result of the code under test.
 func (a *Account) Check(id any, valid bool, err error) {
 	a.t.Helper()
 	a.mu.Lock()

@@ -143,9 +143,9 @@ func tagError(err error) error {
 	return err
 }
 
-// StreamHeader starts a new streaming ciphertext. It returns prefix, the header length and header that begin the
-// ciphertext, and the 32-byte key for package stream. The caller must use prefix followed by its own associated data as
-// the stream's associated data. Streams require format 4, AES-256-GCM and a data key (dek) of KeyBytes bytes.
+// StreamHeader starts a new streaming ciphertext. It returns the ciphertext's prefix (header length || header) and the
+// 32-byte key for package stream. The stream's associated data must be that prefix followed by the caller's own
+// associated data. Streams require format 4, AES-256-GCM and a data key (dek) of KeyBytes bytes.
 func StreamHeader(p Params, dek []byte) (prefix, key []byte, err error) {
 	if p.Format != 4 || p.Algorithm != algs.AES256GCM || len(p.Encapsulated) > 0 {
 		return nil, nil, fmt.Errorf("envelope: streaming is not supported for %q in format %d", p.Algorithm, p.Format)

@@ -140,8 +140,8 @@ func (f *Frame) Attach(body []byte) error {
 func (f *Frame) Prefix() []byte { return f.prefix }
 
 // LegacyKeyBytes returns the length of the key that decrypts a ciphertext written by upstream CryptoServe: 16, 24, 32
-// or 64 bytes, or the KEM secret length for hybrid encryption. For any other ciphertext it returns 32, so that the
-// caller can still derive a key and decryption fails just as it does for a wrong key.
+// or 64 bytes, or the KEM secret length for hybrid encryption. For any other ciphertext it returns 32. The caller can
+// then still derive a key, and decryption fails just as it does for a wrong key.
 func (f *Frame) LegacyKeyBytes() int {
 	if s := f.scheme; s != nil {
 		return s.dek

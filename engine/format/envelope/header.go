@@ -149,7 +149,7 @@ func (f *Frame) resolve() bool {
 	}
 }
 
-// scanner parses a header in its canonical form. After a mismatch, ok stays false.
+// scanner parses a header in its canonical form. After the first mismatch, its ok field stays false.
 type scanner struct {
 	rest []byte
 	ok   bool

@@ -26,8 +26,8 @@ func HasMessageKeys(alg algs.Name) bool {
 	return l != nil && strings.HasSuffix(string(l.body), "-GCM")
 }
 
-// NewMessageKey derives an AES key for encrypting many messages from the data key dek and a new random salt. It also
-// returns head, the bytes that precede the nonce in every ciphertext under the derived key.
+// NewMessageKey derives an AES key from the data key dek and a new random salt. The derived key can encrypt many
+// messages. The "head" result holds the bytes that precede the nonce in each of their ciphertexts.
 func NewMessageKey(p Params, dek []byte) (head, key []byte, err error) {
 	var salt [SaltBytes]byte
 	_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error

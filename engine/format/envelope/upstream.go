@@ -50,8 +50,8 @@ var upstreamKEM = map[algs.Name]struct {
 	algs.ChaCha20Poly1305MLKEM768: {1088, aead.UpstreamChaCha},
 }
 
-// schemeOf returns the scheme for a header, or nil if the combination is invalid in that format. known reports whether
-// any scheme uses the algorithm.
+// schemeOf returns the scheme for a header, or nil if the combination is invalid in that format. The boolean result
+// reports whether any scheme uses the algorithm.
 func schemeOf(format int, alg algs.Name, mode string) (found *scheme, known bool) {
 	for i := range schemes {
 		s := &schemes[i]

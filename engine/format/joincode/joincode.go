@@ -49,9 +49,9 @@ type Code struct {
 	Fingerprint [32]byte // SHA-256 of the cluster CA's DER certificate
 	ClusterID   string
 	Secret      Secret
-	// Since4 means that the cluster has finalized its upgrade to cluster protocol version 4. The joining node must know
-	// this before it creates its first HSM object, because only from that version on are HSM objects tagged with the
-	// cluster ID.
+	// Since4 means that the cluster has finalized its upgrade to cluster protocol version 4. From that version on, HSM
+	// objects are tagged with the cluster ID, so the joining node needs this flag before it creates its first HSM
+	// object.
 	//
 	// The flag is encoded as one extra byte after the addresses. Releases that are too old to join such a cluster
 	// reject a code with that byte.
@@ -132,7 +132,8 @@ func Parse(text string) (Code, error) {
 
 var errMistyped = errors.New("the invitation code is mistyped or truncated; copy the whole line again")
 
-// errUnsupportedVersion is returned for a code with a valid checksum but an unknown layout, which a typo cannot produce.
+// errUnsupportedVersion is returned for a code with an unknown layout. The code's checksum is valid, so the cause is
+// not a typo.
 var errUnsupportedVersion = errors.New("the invitation code has an unsupported format; install the same version " +
 	"that the cluster runs")
 

@@ -53,8 +53,8 @@ type FrameWriter struct {
 	frames
 }
 
-// NewFrameWriter starts a stream by writing its ID to w. associated must identify the stream's purpose. It is not
-// stored, and the reader must supply the same value.
+// NewFrameWriter starts a stream by writing its ID to w. The associated data must identify the stream's purpose. It is
+// not stored, so the reader must supply the same value.
 func NewFrameWriter(w io.Writer, key *Key, associated []byte) (*FrameWriter, error) {
 	id := make([]byte, StreamIDBytes)
 	_, _ = rand.Read(id) // crypto/rand.Read never returns an error
@@ -101,9 +101,12 @@ func (f *FrameReader) Number() uint64 { return f.number }
 // Offset returns the byte offset of the next frame in the stream.
 func (f *FrameReader) Offset() int64 { return f.offset }
 
-// Next returns the plaintext of the next frame and reports whether it is the last. Errors include the frame number.
-// They wrap the underlying read error, io.EOF or io.ErrUnexpectedEOF for a truncated stream, or ErrDamaged if
-// authentication fails.
+// Next returns the plaintext of the next frame and reports whether it is the last. Errors include the frame number and
+// wrap one of the following:
+//
+//   - ErrDamaged, if authentication fails.
+//   - io.EOF or io.ErrUnexpectedEOF, if the stream is truncated.
+//   - The error from the underlying reader.
 func (f *FrameReader) Next() (plaintext []byte, last bool, err error) {
 	var n [frameLengthBytes]byte
 	if _, err := io.ReadFull(f.r, n[:]); err != nil {
@@ -151,7 +154,7 @@ func OpenFrames(r io.ReaderAt, size int64, key *Key, associated []byte) (*FrameF
 	return &FrameFile{r, size, f.frames}, nil
 }
 
-// From returns a reader that starts at the given frame. number and offset must come from FrameReader.Number and
+// From returns a reader that starts at the given frame. The arguments must come from FrameReader.Number and
 // FrameReader.Offset on an earlier read of the same stream.
 func (f *FrameFile) From(number uint64, offset int64) *FrameReader {
 	next := f.frames

@@ -51,8 +51,8 @@ type Key struct {
 	key secret.Bytes
 }
 
-// New returns a Key that uses key, which must be 32 uniformly random bytes. The bytes are not copied, so calling
-// Destroy on either the argument or the result zeroizes them. Do so when the Key is no longer needed.
+// New returns a Key that uses the given 32 uniformly random bytes. The bytes are not copied. When the Key is no longer
+// needed, zeroize them by calling Destroy on either the argument or the Key.
 func New(key secret.Bytes) (*Key, error) {
 	if key.Len() != KeyBytes {
 		return nil, fmt.Errorf("seal: key is %d bytes, expected %d", key.Len(), KeyBytes)

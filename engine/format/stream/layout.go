@@ -102,7 +102,7 @@ func (l layout) index(p int64) int64 {
 	return (p-l.firstCapacity())/l.capacity() + 1
 }
 
-// start returns the plaintext offset of a segment, which must be below MaxSegments.
+// start returns the plaintext offset of a segment. The segment number must be less than MaxSegments.
 func (l layout) start(segment int64) int64 {
 	if segment == 0 {
 		return 0

@@ -37,12 +37,12 @@ func NewReader(r io.Reader, key, associated []byte) (*Reader, error) {
 }
 
 // NewRangeReader is like NewReader but decrypts only the plaintext range [from, to). It reads r from the start, skips
-// earlier segments without decrypting them, and stops after the range's last segment. length is the length of the
-// encrypted stream in bytes, or negative if unknown. If the actual length differs, the Reader returns ErrDamaged.
+// earlier segments without decrypting them, and stops after the range's last segment. The "length" argument is the size
+// of the encrypted stream in bytes, or negative if unknown. If the actual size differs, the Reader returns ErrDamaged.
 //
-// A range that extends past the end of the plaintext is shortened. A range that starts past the end yields ErrRange,
-// here or on the first read. Even for an empty range, the segment at that position is authenticated, so a wrong key
-// never appears to succeed.
+// A range that extends past the end of the plaintext is shortened. If the range starts past the end, either
+// NewRangeReader or the first read returns ErrRange. Even for an empty range, the segment at that position is
+// authenticated, so a wrong key never appears to succeed.
 //
 // Every returned byte is authentic and correctly positioned. Truncation or modification after the range's last segment
 // is not detected.

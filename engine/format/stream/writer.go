@@ -121,8 +121,8 @@ func (s *Writer) Close() error {
 	return nil
 }
 
-// seal encrypts and writes one segment and empties the buffer. plaintext is either the buffered data or does not
-// overlap the buffer.
+// seal encrypts and writes one segment and empties the buffer. The plaintext must either be exactly the buffered data
+// or not overlap the buffer at all.
 func (s *Writer) seal(plaintext []byte, last bool) error {
 	if s.segment >= MaxSegments-1 && !last {
 		return ErrTooLong // the last segment number is reserved for the final segment
@@ -140,7 +140,7 @@ func (s *Writer) seal(plaintext []byte, last bool) error {
 	return nil
 }
 
-// maxIdle is the number of consecutive reads returning neither data nor an error after which fill fails with
+// maxIdle limits consecutive reads that return neither data nor an error. At this limit, the fill function returns
 // io.ErrNoProgress.
 const maxIdle = 100
 

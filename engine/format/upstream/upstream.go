@@ -111,8 +111,8 @@ const (
 	Inconclusive                    // the key may be right, since missing associated data fails the same way
 )
 
-// Try tests whether m is the master key behind ciphertext c. It derives the data key for key version v and tries to
-// decrypt c with it.
+// Try tests whether ciphertext c was encrypted under master key m. It derives the data key for key version v and
+// attempts to decrypt c.
 func (m *Master) Try(c *Ciphertext, v *Version) (Verdict, error) {
 	size := c.frame.LegacyKeyBytes()
 	key, err := hkdf.Expand(sha256.New, m[:], string(v.Info(size)), size)
