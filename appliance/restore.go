@@ -235,7 +235,7 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 // unconditional, because no HSM interface shows whether another cluster uses the same HSM partition.
 func (n *node) warnSharedPartition(out io.Writer, original string) error {
 	_, err := fmt.Fprintf(out, "warning: this cluster uses the master keys of %s in the HSM partition %q\n"+
-		"  If that cluster still uses this partition, a shared key that it retires is lost here too.\n"+
+		"  If that cluster still uses this partition, retiring a shared key there also deletes it here.\n"+
 		"  This cluster deletes the shared keys only with 'retire-master-key --delete-inherited'. "+
 		"For tests, use a separate copy.\n",
 		original, n.cfg.HSM.TokenLabel)

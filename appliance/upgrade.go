@@ -159,7 +159,7 @@ func (n *node) checkInstalled(ctx context.Context, version string) error {
 		if n.identity != nil && newest < uint64(command.LatestVersion()) {
 			return fault.New(fault.Conflict, op,
 				fmt.Sprintf("version %s supports an older cluster protocol, and a sealed "+
-					"node cannot check whether the cluster still uses it: run 'cryptoserve unseal' first", version))
+					"node cannot check whether the cluster still uses that protocol; run 'cryptoserve unseal' first", version))
 		}
 	} else if record := n.cluster.View().Cluster(); record != nil && uint64(record.ProtocolVersion()) > newest {
 		return fault.New(fault.Conflict, op,

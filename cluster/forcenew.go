@@ -31,7 +31,7 @@ func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
 func RecoverIf(cfg Config, check func(*View) error) (*Recovered, error) {
 	r, err := forceNewCluster(cfg, check)
 	if err != nil {
-		return nil, fmt.Errorf("cluster: force a new cluster from %s: %w", cfg.Dir, err)
+		return nil, fmt.Errorf("cluster: failed to force a new cluster from %s: %w", cfg.Dir, err)
 	}
 	return r, nil
 }

@@ -319,7 +319,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		return err
 	}
 	if err := s.fsm.offloadKeys(own.ID(), s); err != nil {
-		return fmt.Errorf("cluster: read back the new snapshot: %w", err)
+		return fmt.Errorf("cluster: failed to read back the new snapshot: %w", err)
 	}
 	s.fsm.newLegacyKeys.Add(-s.newLegacyKeys)
 	return nil

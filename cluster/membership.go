@@ -173,7 +173,7 @@ func (n *Node) awaitTermBarrier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout)
 	defer cancel()
 	if _, err := n.appendBarrier(ctx, false); err != nil {
-		return fmt.Errorf("apply entries from earlier terms: %w", err)
+		return fmt.Errorf("failed to apply entries from earlier terms: %w", err)
 	}
 	if n.raft.CurrentTerm() != term {
 		return errors.New("the leader changed")
@@ -197,14 +197,14 @@ func (n *Node) configuration() (index uint64, servers []raft.Server, err error) 
 		before := n.raft.Stats()["latest_configuration_index"]
 		future := n.raft.GetConfiguration()
 		if err := future.Error(); err != nil {
-			return 0, nil, fmt.Errorf("read Raft configuration: %w", err)
+			return 0, nil, fmt.Errorf("failed to read the Raft configuration: %w", err)
 		}
 		if n.raft.Stats()["latest_configuration_index"] == before {
 			index, err = strconv.ParseUint(before, 10, 64)
 			return index, future.Configuration().Servers, err
 		}
 	}
-	return 0, nil, errors.New("read Raft configuration: too many concurrent changes")
+	return 0, nil, errors.New("failed to read the Raft configuration: too many concurrent changes")
 }
 
 // servers returns the servers in the latest Raft configuration.

@@ -217,7 +217,7 @@ func (n *Node) start() (err error) {
 func (n *Node) startSingleNode(ctx context.Context) error {
 	configuration := n.raft.GetConfiguration()
 	if err := configuration.Error(); err != nil {
-		return fmt.Errorf("read Raft configuration: %w", err)
+		return fmt.Errorf("failed to read the Raft configuration: %w", err)
 	}
 	servers := configuration.Configuration().Servers
 	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == raft.ServerID(n.cfg.NodeID) }) {

@@ -21,7 +21,7 @@ func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.B
 		err = n.reencryptDisk(ctx, generation, storageKey)
 	}
 	if err != nil {
-		return fmt.Errorf("cluster: re-encrypt the disk under master key generation %d: %w", generation, err)
+		return fmt.Errorf("cluster: failed to re-encrypt the disk under master key generation %d: %w", generation, err)
 	}
 	return nil
 }

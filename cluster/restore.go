@@ -69,7 +69,7 @@ func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
 	case <-held:
 		return n.proposalMu.Unlock, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("wait for pending writes to commit: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("error waiting for pending writes to commit: %w", context.Cause(ctx))
 	}
 }
 

@@ -165,7 +165,7 @@ func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) 
 		return nil, fault.New(fault.Conflict, opResume, "no reachable node is blocked, so there is nothing to resume")
 	case blockage.RolledBack && !acceptLoss:
 		return nil, fault.New(fault.Conflict, opResume, n.withNames(fmt.Sprintf(
-			"a node was rolled back to an older copy, so writes that only %s has would be lost: "+
+			"a node was rolled back to an older copy, so writes stored only on %s would be lost: "+
 				"start that node, or add --accept-data-loss", strings.Join(absent, " or "))))
 	}
 	if err := begin(); err != nil {

@@ -90,11 +90,11 @@ type statusResponse struct {
 // call sends a peer RPC. response may be nil.
 func (n *Node) call(ctx context.Context, to, method string, request, response any) error {
 	if n.net == nil {
-		return fmt.Errorf("call node %s: this node has no cluster port", to)
+		return fmt.Errorf("cannot call node %s: this node has no cluster port", to)
 	}
 	address, ok := n.Address(to)
 	if !ok {
-		return fmt.Errorf("call node %s: not an active member", to)
+		return fmt.Errorf("cannot call node %s: not an active member", to)
 	}
 	sent, err := command.Marshal(request)
 	if err != nil {
@@ -102,7 +102,7 @@ func (n *Node) call(ctx context.Context, to, method string, request, response an
 	}
 	got, err := n.net.Call(ctx, to, address, method, sent)
 	if err != nil {
-		return fmt.Errorf("call node %s: %w", to, err)
+		return fmt.Errorf("RPC to node %s failed: %w", to, err)
 	}
 	if response == nil {
 		return nil

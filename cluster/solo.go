@@ -36,7 +36,7 @@ func (n *Node) leaveSolo(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout)
 	defer cancel()
 	if err := n.tick(ctx, []fence.Refresh{{Node: n.cfg.NodeID, Nonce: n.fence.Refresh()}}); err != nil {
-		return fmt.Errorf("prepare for a second node: %w", err)
+		return fmt.Errorf("failed to prepare the cluster for a second node: %w", err)
 	}
 	n.endSolo()
 	return nil

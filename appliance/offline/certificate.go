@@ -58,7 +58,7 @@ func WriteRequest(cfg config.Config, out, notes io.Writer) error {
 	switch {
 	case len(names) == 0:
 		return errors.New("the configuration has no name that an external CA would certify; add the hostnames " +
-			"that clients use to the names setting and reload (systemctl reload cryptoserve)")
+			"that clients use to the 'names' setting and reload (systemctl reload cryptoserve)")
 	case errors.Is(err, fs.ErrNotExist):
 		return errors.New("the node has not created a certificate signing request yet; start it, and complete " +
 			"initial setup if it is new")
@@ -86,7 +86,7 @@ func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 			cfg.TLS.CertificateFile)
 	}
 	if owner := host.OwnerOf(cfg.DataDir); owner != os.Geteuid() {
-		return fmt.Errorf("the node could not read a file that this user creates; run this command as the service "+
+		return fmt.Errorf("files created by this user would be unreadable to the node; rerun as the service "+
 			"account: 'runuser -u \"$(id -nu %d)\" -- COMMAND'", owner)
 	}
 	request, err := pki.ReadRequest(cfg.Dir())

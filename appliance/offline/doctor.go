@@ -132,7 +132,7 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 	d.pass("node", id.NodeID+" is running version "+state.Version)
 	if state.Version != d.version {
 		d.fail("version", "the installed version is "+d.version,
-			"Restart the node into the installed version when the cluster can tolerate its absence.")
+			"Restart the node into the installed version when the cluster can tolerate this node being down.")
 	}
 	for _, r := range state.Reasons {
 		if r.Urgency == string(finding.Notice) {

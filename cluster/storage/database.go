@@ -60,7 +60,7 @@ func createDatabase(cfg Config, snaps *snapshotStore) (err error) {
 		return err
 	}
 	if err := createMark(cfg.Dir, markFile, cfg.Keys, 0); err != nil {
-		return fmt.Errorf("create the log's high-water mark: %w", err)
+		return fmt.Errorf("failed to create the log's high-water mark: %w", err)
 	}
 	if err := fillDatabase(cfg, snaps, path+newSuffix); err != nil {
 		return fmt.Errorf("create the Raft log: %w", err)

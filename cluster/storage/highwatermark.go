@@ -92,7 +92,7 @@ func (k *Keys) encodeMark(name string, index uint64) []byte {
 
 func (m *highWaterMark) set(index uint64) error {
 	if _, err := m.file.WriteAt(m.keys.encodeMark(m.name, index), 0); err != nil {
-		return fmt.Errorf("write the log's high-water mark: %w", err)
+		return fmt.Errorf("failed to write the log's high-water mark: %w", err)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (m *highWaterMark) setSynced(index uint64) error {
 		return err
 	}
 	if err := m.file.Sync(); err != nil {
-		return fmt.Errorf("sync the log's high-water mark: %w", err)
+		return fmt.Errorf("failed to sync the log's high-water mark: %w", err)
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func (k *Keys) verifyMAC(purpose string, b []byte) ([]byte, bool) {
 func (k *Keys) entryMAC(l *raft.Log) ([]byte, error) {
 	at, err := l.AppendedAt.MarshalBinary()
 	if err != nil {
-		return nil, fmt.Errorf("encode the timestamp of log entry %d: %w", l.Index, err)
+		return nil, fmt.Errorf("failed to encode the timestamp of log entry %d: %w", l.Index, err)
 	}
 	data := make([]byte, 0, 17+2+len(at)+len(l.Data))
 	data = binary.BigEndian.AppendUint64(data, l.Index)

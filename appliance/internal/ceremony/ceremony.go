@@ -21,11 +21,11 @@ import (
 // from the lines that hold the share's digits. The master key check value is left blank if the HSM has not wrapped its
 // keys for this ceremony yet.
 func ShareSheet(c *directory.Custodians, s *custodian.Share) string {
-	master := "Master key, as 'custodians set' said it: ________________"
+	master := "Master key, as printed by 'custodians set': ________________"
 	if c.Wrapped(1) != nil {
 		master = "Master key " + MasterCheckValue(c)
 	}
-	return fmt.Sprintf("CryptoServe recovery share %d of %d\nCeremony %s of %s; any %d shares of it bring the keys back\nRecovery key %s\n\n%s\n"+
+	return fmt.Sprintf("CryptoServe recovery share %d of %d\nCeremony %s of %s; any %d of its shares can recover the keys\nRecovery key %s\n\n%s\n"+
 		"%s\nCustodian: ________________\n",
 		s.Number, c.Shares, c.ID, time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly), c.Needed,
 		RecoveryFingerprint(c), s.Digits(), master)

@@ -88,7 +88,7 @@ func Evaluate(
 	if raft.PutBack && raft.Voteless == "" {
 		outcome := "It has recovered the missing writes from the other nodes."
 		if raft.Resumed {
-			outcome = "An operator resumed the cluster without all nodes, so writes may be lost."
+			outcome = "An operator resumed the cluster while some nodes were down, so writes may be lost."
 		}
 		r.Reasons = append(r.Reasons, wire.Reason{
 			Code:   "records-put-back",
@@ -181,7 +181,7 @@ func (r *Report) addAudit(records audit.Status) {
 		r.addCode(wire.StateDegraded, "audit-disk-filling",
 			fmt.Sprintf("At the current growth rate, the audit disk will be full in about %d days. Operations are "+
 				"then rejected.", records.DaysLeft),
-			"Enlarge the audit disk, or set a shorter audit.keep in the node's configuration file.")
+			"Enlarge the audit disk, or shorten the retention period (audit.keep) in the node's configuration file.")
 	}
 }
 
@@ -201,7 +201,7 @@ func nonVoterNextStep(status cluster.Status, socket string) string {
 			command += " --socket " + socket
 		}
 		if status.Blocked.RolledBack {
-			command, risk = command+" --accept-data-loss", " Writes that only the stopped nodes have are then lost."
+			command, risk = command+" --accept-data-loss", " Writes stored only on the stopped nodes will be lost."
 		}
 		return "Start the stopped nodes. If that is not possible, run '" + command + "' on this node's host, " +
 			"as root or the service account." + risk

@@ -83,7 +83,7 @@ func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 		list = append(list, finding.Finding{
 			Code:   "backup-on-host",
 			Detail: "Scheduled backups are stored on the node's own disk and would be lost with it.",
-			NextStep: "If the target should be a share, mount it. Otherwise add a share or bucket to backup.targets and " +
+			NextStep: "If the target is a network share, mount it. Otherwise add a share or bucket to backup.targets and " +
 				"run 'cryptoserve backup schedule --target NAME'.",
 		})
 	}

@@ -51,7 +51,7 @@ func ParseLogLevel(name string) (slog.Level, error) {
 	case "error":
 		return slog.LevelError, nil
 	default:
-		return 0, fmt.Errorf("%q is not debug, info, warn or error", name)
+		return 0, fmt.Errorf("unknown log level %q; use 'debug', 'info', 'warn' or 'error'", name)
 	}
 }
 

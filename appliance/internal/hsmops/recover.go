@@ -52,7 +52,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 		wrapped *directory.KeyTransfer, prepare func(context.Context) (hsm.JoinKeys, error),
 	) (t hsm.Transfer, err error) {
 		if err := m.token.CanReceiveKeys(); err != nil {
-			return t, fmt.Errorf("this HSM cannot import the keys; use one with a full profile: %w", err)
+			return t, fmt.Errorf("this HSM cannot import the keys; use an HSM with the 'full' profile: %w", err)
 		}
 		key, err := recoveryKey()
 		if err != nil {

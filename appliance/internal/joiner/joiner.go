@@ -109,7 +109,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	switch c.Method {
 	case directory.JoinWrap, directory.JoinShared, directory.JoinPreloaded:
 	default:
-		return fmt.Errorf("unknown join method %q; use wrap, shared or preloaded", c.Method)
+		return fmt.Errorf("unknown join method %q; use 'wrap', 'shared' or 'preloaded'", c.Method)
 	}
 	code, err := join.ParseCode(c.Code)
 	if err != nil {
@@ -313,7 +313,7 @@ func (j *attempt) finish(ctx context.Context, a *join.Approved) error {
 	check := hsmops.CheckValues(j.device.Token().KeyCheckValues())
 	if err := j.client.Complete(ctx, j.journal.Request, j.code.Secret, check,
 		nodeSigner{ctx, j.device.Token()}); err != nil {
-		return fmt.Errorf("confirm key import to the cluster: %w", err)
+		return fmt.Errorf("failed to notify the cluster that the keys were imported: %w", err)
 	}
 	path := dir.Path(datadir.ConfigFile)
 	if there, _ := host.Exists(path); !there { // an existing file may be the operator's

@@ -36,8 +36,8 @@ func (o *splitBrainObservation) finding(now time.Time) *fleet.Problem {
 		return nil
 	}
 	return &fleet.Problem{
-		Code: "split-brain", Detail: "Split brain: " + o.detail + ". Keys and revocations diverge between the two.",
-		NextStep: "Direct all clients to one cluster and stop every node of the other. Keep its data directories: " +
+		Code: "split-brain", Detail: "Split brain: " + o.detail + ". Keys and revocations diverge between the two clusters.",
+		NextStep: "Direct all clients to one cluster and stop every node of the other. Keep their data directories: " +
 			"they may hold key versions that exist nowhere else. See CryptoServeSplitBrain in runbooks/alerts.md.",
 	}
 }
@@ -75,7 +75,7 @@ func (s *Service) WatchPreviousCluster(ctx context.Context) {
 			probes.Go(func() {
 				if s.probePrevious(ctx, certificate, m) {
 					s.splitBrain.Store(&splitBrainObservation{
-						"this cluster was created with force-new, but the previous cluster is still active on " +
+						"this cluster was created with 'force-new', but the previous cluster is still active on " +
 							m.Name,
 						time.Now(),
 					})
@@ -118,7 +118,7 @@ func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertif
 // handleSplitBrain records that a member has left this cluster with force-new and is running.
 func (s *Service) handleSplitBrain(_ context.Context, from string, _ None) (None, error) {
 	member, _ := s.members.Find(from)
-	detail := member.Name + " left this cluster with force-new and runs a separate one"
+	detail := member.Name + " left this cluster with 'force-new' and runs a separate cluster"
 	s.splitBrain.Store(&splitBrainObservation{detail, time.Now()})
 	return None{}, nil
 }

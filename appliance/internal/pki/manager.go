@@ -159,7 +159,7 @@ func (m *Manager) Finding(now time.Time) *fleet.Problem {
 		if end := c.standby.Load().Leaf.NotAfter; now.After(end.Add(-standbyLifetime / 4)) {
 			return &fleet.Problem{
 				Code: "certificate-ends",
-				Detail: "The API certificates could not be renewed. The first expires at " +
+				Detail: "The API certificates could not be renewed. The earliest one expires at " +
 					end.UTC().Format(time.RFC3339) + ".",
 				NextStep: "Check the HSM, and see the node's log for the cause.",
 			}

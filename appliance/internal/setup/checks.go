@@ -116,7 +116,7 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	case report.Verdict.Keys == "":
 		k.problem("config.hsm", "the HSM cannot be used: "+report.Verdict.Why+"; see 'cryptoserved hsm probe'")
 	case custodians && (report.Verdict.Keys != hsm.KeysFull || c.HSM.SOPINPath() == ""):
-		k.problem("custodians", "wrapping keys for custodians requires an HSM with a full profile and the "+
+		k.problem("custodians", "wrapping keys for custodians requires an HSM with the 'full' profile and the "+
 			"security officer PIN in hsm.so_pin_file; otherwise choose \""+wire.NoCustodians+"\" and back up the HSM with the vendor's tool")
 	default:
 		k.note("config.hsm", "%s, PKCS#11 token %s: %s.", report.Library, report.Label, report.Verdict.Keys)
@@ -143,7 +143,7 @@ func (k *checks) retention(c *config.Config, input map[string]any) {
 		if p.period <= 0 || p.period >= minPlausiblePeriod {
 			continue
 		}
-		detail := fmt.Sprintf("is only %s (m means minutes, not months): write long periods in days, such as 400d",
+		detail := fmt.Sprintf("is only %s ('m' means minutes, not months): write long periods in days, such as 400d",
 			userfile.DurationText(p.period))
 		if p.reject {
 			k.problem(p.name, detail+"; for a test, set it in the configuration file instead")
