@@ -105,8 +105,8 @@ func (r *joinRun) status() (wire.JoinProgress, <-chan struct{}, error) {
 	return r.progress, r.changed, r.err
 }
 
-// running returns two results. The first is true if the join is in progress or has succeeded. The second is true if the
-// join has failed and no client has received the error yet.
+// running reports whether the join is in progress or has succeeded. The second result is true if the join has failed
+// and no client has received the error yet.
 func (r *joinRun) running() (running, unreported bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

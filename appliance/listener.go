@@ -70,8 +70,8 @@ func (a *apiListener) lend() []net.Listener {
 	return list
 }
 
-// reclaim makes the listeners accept connections again after the bootstrap server has closed the wrappers returned by
-// lend.
+// reclaim makes the listeners accept connections again. It is called after the server for setup or unsealing has closed
+// the wrappers that it got from the lend method.
 func (a *apiListener) reclaim() error {
 	var errs []error
 	for _, l := range a.listeners {

@@ -98,9 +98,9 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 	_ = json.NewEncoder(w).Encode(body) // the client may have disconnected
 }
 
-// serveLocalIfBlocked opens a local socket for a node that has no systemd runtime directory. It does so only once the
-// quorum is blocked, which means that the running nodes are waiting for a stopped node in order to rule out a disk
-// rollback. The operator then needs the socket to run 'cryptoserve cluster resume'.
+// serveLocalIfBlocked opens a local socket on demand for a node that has no systemd runtime directory. The socket is
+// needed when the running nodes are blocked, waiting for a stopped node so that they can rule out a disk rollback. The
+// operator uses it to run 'cryptoserve cluster resume'.
 //
 // The socket is created in a private temporary directory, so that its path is short and can be shown in the
 // unauthenticated status.
@@ -165,8 +165,8 @@ func (n *node) serveBootstrapSocket(state wire.State) (stop func()) {
 	return n.serveSocket(dir, mux)
 }
 
-// serveResume handles 'cryptoserve cluster resume'. Access to the local socket authenticates the caller: without a
-// quorum the node cannot tell whether a session has been revoked.
+// serveResume handles 'cryptoserve cluster resume'. Access to the local socket is what authenticates the caller.
+// Session tokens cannot be used, because without a quorum the node cannot tell whether a session has been revoked.
 func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 	var in wire.ResumeRequest
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSocketRequest)).Decode(&in); err != nil {
@@ -192,8 +192,8 @@ func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, status, wire.Problem{Code: fault.Of(err).Code(), Detail: detail})
 }
 
-// resumedBy writes an audit record stating that 'cryptoserve cluster resume', run on the member with the ID from, is
-// unblocking this node.
+// resumedBy writes an audit record stating that 'cryptoserve cluster resume' is unblocking this node. The "from"
+// argument is the ID of the member on which the command was run.
 func (n *node) resumedBy(from string, acceptLoss bool) error {
 	member, _ := n.peers.Members().Find(from)
 	return n.recordResume(audit.Record{Kind: rbac.KindAppliance.String(), Source: member.Address}, acceptLoss)

@@ -18,8 +18,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// ChangePIN changes the HSM PIN of a stopped node and updates the PIN file. The argument next is the path of a file
-// with the new PIN. If former is not empty, it is the path of the current PIN file and overrides hsm.pin_file.
+// ChangePIN changes the HSM PIN of a stopped node and updates the PIN file. The "next" argument is the path of a file
+// with the new PIN. The "former" argument, if not empty, is the path of the current PIN file and overrides
+// hsm.pin_file.
 //
 // An interrupted change is completed by repeating the call or by the next start of the node. A rejected PIN is never
 // tried twice.

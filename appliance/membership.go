@@ -33,8 +33,8 @@ func (n *node) memberRecord() directory.Member {
 	return m
 }
 
-// standalone returns the callback for engine.Config.Standalone, which supplies the member record of a node that has no
-// cluster port.
+// standalone returns the callback for engine.Config.Standalone. The callback supplies the member record of a node that
+// has no cluster port.
 func (n *node) standalone() func() directory.Member {
 	if !n.peers.Standalone() {
 		return nil

@@ -63,7 +63,7 @@ type node struct {
 	listener      *apiListener // sockets left open after setup or unsealing; may be nil
 	closers       []io.Closer
 
-	// Signals that stop or interrupt serve.
+	// These signals stop or interrupt the serve method.
 	seal          stopSignal
 	shutdown      stopSignal
 	upgrades      upgradeState
@@ -88,7 +88,7 @@ func (n *node) onClose(c io.Closer) { n.closers = append(n.closers, c) }
 // Close closes the components in reverse order and returns all errors.
 func (n *node) Close() error { return n.closeFrom(0) }
 
-// closeFrom closes the components from index first onward, in reverse order.
+// closeFrom closes the components whose index is at least the given one, in reverse order.
 func (n *node) closeFrom(first int) error {
 	var errs []error
 	for i := len(n.closers) - 1; i >= first; i-- {

@@ -85,8 +85,8 @@ func (n *node) start(ctx context.Context) error {
 	return n.open(ctx)
 }
 
-// openTimeout limits the time to open or provision a node. It only guards against hangs, so it is far longer than
-// either takes on a busy host.
+// openTimeout limits the time to open or provision a node. It only guards against hangs, so it is far longer than these
+// operations take even on a busy host.
 const openTimeout = 3 * time.Minute
 
 // open opens the components of a provisioned node.
@@ -287,8 +287,9 @@ func (n *node) openEngine() error {
 	return nil
 }
 
-// engineDestroyMinimum converts keys.destroy_minimum, where 0 means no waiting period, to its engine.Config form.
-// There, 0 selects the default and a negative value means no waiting period.
+// engineDestroyMinimum converts the keys.destroy_minimum setting to the value that engine.Config expects. In the
+// setting, 0 means no waiting period. In engine.Config, 0 selects the default and a negative value means no waiting
+// period.
 func engineDestroyMinimum(configured time.Duration) time.Duration {
 	if configured == 0 {
 		return -1

@@ -16,8 +16,8 @@ const (
 	flushTimeout = 5 * time.Second
 )
 
-// runPeriodicTasks commits key usage counts and runs the tasks that are due (see engine.Engine.RunDuties) each time the
-// channel tick delivers a value. Failed tasks are retried in a later round.
+// runPeriodicTasks commits key usage counts and runs the tasks that are due (see engine.Engine.RunDuties) on every
+// tick. Failed tasks are retried on a later tick.
 func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {

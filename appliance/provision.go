@@ -86,7 +86,7 @@ func (n *node) clearUnfinished(made []string) error {
 }
 
 // checkEmpty rejects a data directory that has a node's files but no identity file, because those files may be the only
-// copy of the node's keys. The argument more lists additional paths that must be empty. If the node adopts an existing
+// copy of the node's keys. The arguments are additional paths that must be empty. If the node adopts an existing
 // SoftHSM2 token, that token and its PIN file must exist.
 func (n *node) checkEmpty(more ...string) error {
 	token := []string{n.cfg.HSM.SoftHSMDir, n.cfg.HSM.PINFile}
@@ -222,8 +222,8 @@ func (n *node) setupNotes() []wire.AnswerNote {
 	return notes
 }
 
-// beginSetup creates the provisional identity for initial setup. It first removes the files of an interrupted attempt,
-// as listed in that attempt's identity.
+// beginSetup creates the provisional node identity for initial setup. If an earlier attempt was interrupted, it first
+// removes the files that the attempt recorded as created.
 func (n *node) beginSetup(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	if there, err := host.Exists(dir.Path(datadir.IdentityFile)); err != nil || there {
@@ -270,7 +270,7 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 	return dir.WriteUnfinished(id)
 }
 
-// createOwners creates the first tenant with its contexts and owners. first is the ID of the first owner.
+// createOwners creates the first tenant with its contexts and owners. It returns the ID of the first owner.
 func (n *node) createOwners(
 	ctx context.Context, in *wire.FirstRun,
 ) (owners []wire.FirstOwner, first string, err error) {

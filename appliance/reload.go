@@ -34,7 +34,7 @@ func (n *node) reload() {
 	n.log.Info("configuration reloaded")
 }
 
-// applyConfig applies those settings of the configuration next that can change without a restart. It fails if any other
+// applyConfig applies the settings of a new configuration that can change without a restart. It fails if any other
 // setting has changed.
 func (n *node) applyConfig(next *Config) error {
 	if changed := n.cfg.RestartRequired(next); len(changed) > 0 {

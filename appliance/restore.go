@@ -27,9 +27,9 @@ import (
 const restoreTimeout = 30 * time.Minute
 
 // Restore creates the first node of a new cluster from a backup and a copy of the HSM, after all nodes have been lost.
-// The argument from is a file path, the ID of a backup in a configured target, or empty for the newest backup. The data
-// directory must not contain a node. An interrupted restore starts over. The new cluster keeps the old CA, so clients
-// continue to trust it.
+// The "from" argument is a file path, the ID of a backup in a configured target, or empty for the newest backup. The
+// data directory must not contain a node. An interrupted restore starts over. The new cluster keeps the old CA, so
+// clients continue to trust it.
 func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log, adoptHSM: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
@@ -161,7 +161,7 @@ func (n *node) openForRestore(ctx context.Context) error {
 	}
 	err := n.hsm.Load(ctx)
 	if errors.Is(err, hsm.ErrNotProvisioned) {
-		// The HSM may come from a node that joined with the shared or preloaded method. Such a node's key pair has a
+		// The HSM may come from a node that used the "shared" or "preloaded" join method. Such a node's key pair has a
 		// nonstandard label that Load does not find, so generate a new node key pair.
 		err = n.hsm.AdoptKeys(ctx, hsm.KCVs{})
 	}

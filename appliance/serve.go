@@ -22,8 +22,8 @@ const certificateCheckInterval = 2 * time.Second
 // stopTimeout limits how long shutdown waits for background tasks after requests have drained.
 const stopTimeout = 10 * time.Second
 
-// serve handles requests until ctx is canceled or a component fails, then drains them. It calls ready once the node can
-// serve. All goroutines that it starts have stopped when it returns, unless they exceed stopTimeout.
+// serve handles requests until ctx is canceled or a component fails, then drains in-flight requests. It calls the
+// "ready" callback once the node can serve. Before returning, it waits up to stopTimeout for its goroutines to stop.
 func (n *node) serve(ctx context.Context, ready func(address string) error) error {
 	server, err := n.newAPIServer()
 	if err != nil {
@@ -111,8 +111,8 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	return errors.Join(failure, err, waitFor(&loops, stopTimeout))
 }
 
-// awaitStop calls ready once the node holds a lease and can serve requests. It then blocks until the node must stop. It
-// returns nil if ctx is canceled or the cluster is shut down.
+// awaitStop calls the "ready" callback once the node holds a lease and can serve requests. It then blocks until the
+// node must stop. It returns nil if ctx is canceled or the cluster is shut down.
 func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() error) error {
 	leased := make(chan struct{})
 	waiting, stop := context.WithCancel(ctx)

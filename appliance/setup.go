@@ -136,8 +136,8 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 	return record, nil
 }
 
-// reopenProvisioned closes a newly provisioned node and reopens it as a restart would. The node then behaves exactly as
-// after a restart, and settings that prevent startup are never saved.
+// reopenProvisioned closes a newly provisioned node and opens it again through the normal startup path. This ensures
+// that the node behaves as it will after a restart, and that settings which prevent startup are never saved.
 func (n *node) reopenProvisioned(ctx context.Context) (*node, error) {
 	if err := n.Close(); err != nil {
 		return nil, err

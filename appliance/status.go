@@ -108,8 +108,8 @@ func (n *node) conditions() health.Conditions {
 	return c
 }
 
-// logNotices logs each notice (a low-urgency finding) that is not already in the set logged. It returns the set to pass
-// to the next call.
+// logNotices logs each notice (a low-urgency finding) that has not been logged yet. It takes the set of notices that
+// were already logged and returns the set to pass to the next call.
 func (n *node) logNotices(logged map[string]bool) map[string]bool {
 	now := map[string]bool{}
 	for _, notice := range n.engine.Notices() {
@@ -142,8 +142,8 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	for _, r := range state.Reasons {
 		list = append(list, finding.Finding{Code: r.Code, Detail: r.Detail, NextStep: r.NextStep})
 	}
-	// If the quorum is blocked, the running nodes are waiting for a stopped one, and state.Reasons already gives the
-	// fix. Omit the cluster findings, which would wrongly advise starting nodes or forcing a new cluster.
+	// If the running nodes are blocked waiting for a stopped node, state.Reasons already gives the fix. Omit the
+	// cluster findings, whose advice to start nodes or force a new cluster would be misleading.
 	if status := n.clusterStatus.Load(); status != nil && n.cluster.Status().Blocked == nil {
 		list = append(list, finding.CheckCluster(status)...)
 	}
@@ -160,7 +160,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	return list
 }
 
-// health returns the node's state with all findings as its reasons, and a summary.
+// health returns the node's state and a summary. The Reasons field lists all findings.
 func (n *node) health() wire.State {
 	n.engine.RefreshBackupStatus()
 	state := n.state()

@@ -50,7 +50,7 @@ func (n *node) handleUpgrade(
 	return response, nil
 }
 
-// auditedUpgrade restarts this node and writes an audit record. The argument who is a partial audit record that
+// auditedUpgrade restarts this node and writes an audit record. The "who" argument is a partial audit record that
 // identifies the caller.
 func (n *node) auditedUpgrade(
 	ctx context.Context, request peers.UpgradeRequest, who audit.Record,
@@ -71,8 +71,8 @@ func publicDetail(err error) string {
 	return "the restart failed; see the node's log for the cause"
 }
 
-// upgradeSelf stops this node so that it restarts into the installed version. Unless interrupt is set, it first
-// verifies that the cluster can tolerate the restart. Just before stopping, it calls the function record to write the
+// upgradeSelf stops this node so that it restarts into the installed version. Unless interrupt is true, it first
+// verifies that the cluster can tolerate the restart. Just before stopping, it calls the "record" callback to write the
 // audit record.
 func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() error) (from, to string, err error) {
 	const op = "appliance.upgrade"

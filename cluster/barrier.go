@@ -69,8 +69,8 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return err
 }
 
-// awaitBarrier obtains a barrier index from get, retrying while there is no leader, and waits until this node has
-// applied it.
+// awaitBarrier calls the "get" function to obtain the index of a barrier entry, retrying while there is no leader. It
+// then waits until this node has applied that entry.
 func (n *Node) awaitBarrier(ctx context.Context, get func(context.Context) (uint64, error)) (uint64, error) {
 	for pause := pollInterval; ; pause = min(2*pause, 100*time.Millisecond) {
 		err := n.stoppedErr()

@@ -69,8 +69,8 @@ func (n *Node) lockSnapshots(ctx context.Context) (release func(), err error) {
 	}
 }
 
-// snapshotAndTruncate takes a snapshot and keeps at most trailing log entries before it. The caller must hold the lock
-// from lockSnapshots.
+// snapshotAndTruncate takes a snapshot and truncates the log. The "trailing" argument is the maximum number of entries
+// to keep before the snapshot. The caller must hold the lock from lockSnapshots.
 func (n *Node) snapshotAndTruncate(ctx context.Context, trailing uint64) (err error) {
 	original := n.raft.ReloadableConfig()
 	short := original

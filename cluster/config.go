@@ -43,9 +43,9 @@ type Config struct {
 	// StorageKey is 32 uniformly random bytes, stable across restarts. Everything in Dir is encrypted or authenticated
 	// under keys derived from it. The node keeps a reference, so zeroize it only after Close.
 	StorageKey secret.Bytes
-	// Covers maps the number (generation) of each master key after the first to the storage key derived from it. After
-	// a master key rotation, Node.Cover uses the new storage key to add an outer layer of encryption to the disk. The
-	// node keeps references to these storage keys.
+	// Covers holds the storage key derived from each master key generation except the first, indexed by generation.
+	// After a master key rotation, Node.Cover uses the new storage key to add an outer layer of encryption to the disk.
+	// The node keeps references to these storage keys.
 	Covers map[uint32]secret.Bytes
 	// SnapshotThreshold is the number of log entries between snapshots (default 8192). TrailingLogs is the number of
 	// log entries kept after a snapshot (default 10240).

@@ -27,7 +27,8 @@ type Recovered struct {
 // Recover is atomic across crashes and can be repeated.
 func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
 
-// RecoverIf is like Recover, but first calls check with the node's latest state. If check fails, nothing is changed.
+// RecoverIf is like Recover, but first passes the node's latest state to the "check" callback. If the callback returns
+// an error, nothing is changed.
 func RecoverIf(cfg Config, check func(*View) error) (*Recovered, error) {
 	r, err := forceNewCluster(cfg, check)
 	if err != nil {

@@ -40,8 +40,10 @@ func (a *submitError) Error() string { return a.err.Error() }
 func (a *submitError) Unwrap() error { return a.err }
 
 // replicate commits an encoded command through the leader of a multi-node cluster. The command is applied at most once
-// despite retries. Set fenced for a command that revokes a permission: replicate then also waits until every node has
-// applied the command or lost its lease.
+// despite retries.
+//
+// The "fenced" argument must be true for a command that revokes a permission. In that case, replicate also waits until
+// every node has applied the command or lost its lease.
 func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
@@ -190,8 +192,8 @@ func mayBeLogged(err error) bool {
 		!errors.Is(err, raft.ErrEnqueueTimeout)
 }
 
-// mayForward reports whether the member with ID from may forward a command to the leader. A member may not forward
-// commands that create the cluster, add or reset members, renew leases (Tick), or report on behalf of another member.
+// mayForward reports whether the given member may forward a command to the leader. A member may not forward commands
+// that create the cluster, add or reset members, renew leases (Tick), or report on behalf of another member.
 func mayForward(from string, once command.Once) bool {
 	inside, ok := state.Innermost(once)
 	if !ok {

@@ -17,7 +17,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// fsm is the Raft state machine. Raft calls it from one goroutine; view, epoch and failure are safe for concurrent use.
+// fsm is the Raft state machine. Raft calls it from one goroutine. The view and epoch fields and the failure method are
+// safe for concurrent use.
 type fsm struct {
 	keys *storage.Keys
 
@@ -209,7 +210,8 @@ type markedViews struct {
 	views []*state.View
 }
 
-// maxMarkedViews allows several digest comparisons to run concurrently.
+// maxMarkedViews is the number of states retained for digest comparisons. It is greater than one so that comparisons
+// can run concurrently.
 const maxMarkedViews = 4
 
 func (m *markedViews) add(v *state.View) {
@@ -221,7 +223,8 @@ func (m *markedViews) add(v *state.View) {
 	m.views = append(m.views, v)
 }
 
-// clear releases the retained states, which may keep an older snapshot file with destroyed keys open.
+// clear releases the retained states. A retained state can hold open an old snapshot file that still contains destroyed
+// keys.
 func (m *markedViews) clear() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -70,9 +70,11 @@ func (r *reconcileState) gracePeriodOver(id string) bool {
 	return time.Since(r.removed[id]) >= removalGracePeriod
 }
 
-// updateConnections closes the existing connections of removed members; Node.Member already rejects new connections. If
-// changed is set, it also verifies again that every connected peer is a member. That is needed when this node acquires
-// a lease, because from then on it trusts only the replicated member records and ignores Config.Seeds.
+// updateConnections closes the existing connections of removed members. Node.Member already rejects their new
+// connections.
+//
+// If "changed" is true, it also rechecks that every connected peer is a member. The recheck is needed when this node
+// acquires a lease, because from then on the node trusts only the replicated member records and ignores Config.Seeds.
 func (n *Node) updateConnections(r *reconcileState, changed bool) {
 	for _, m := range n.View().Members() {
 		if m.ID == n.cfg.NodeID {

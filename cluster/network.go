@@ -20,7 +20,8 @@ type Network interface {
 	Call(ctx context.Context, node, address, method string, request []byte) ([]byte, error)
 	// Handle sets the handler for peer RPCs; nil removes it.
 	Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error))
-	// Drop closes all connections with a node. Recheck closes those with nodes that Node.Member no longer accepts.
+	// Drop closes all connections to a node. Recheck closes the connections to nodes that Node.Member no longer
+	// accepts.
 	Drop(node string)
 	Recheck()
 }

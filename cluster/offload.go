@@ -103,7 +103,7 @@ func (f *fsm) offloadKeys(id string, s *fsmSnapshot) error {
 	return nil
 }
 
-// loadWrittenSnapshot reads a local snapshot into records.
+// loadWrittenSnapshot reads a local snapshot into the given Loader.
 func (f *fsm) loadWrittenSnapshot(id string, records *state.Loader) (*storage.LazyFrames, error) {
 	_, r, err := f.disk.Snapshots().Open(id)
 	if err != nil {
@@ -128,9 +128,9 @@ func (u cancelableLoader) LoadFrame(encoded []byte) (records uint64, leave bool,
 	return u.Loader.LoadFrame(encoded)
 }
 
-// updateLayout runs the function how in a transaction that moves records between memory and disk without changing their
-// content. It returns false and changes nothing if a restore has replaced db or an imported key could not be read from
-// disk.
+// updateLayout runs the given function in a transaction that moves records between memory and disk without changing
+// their content. It returns false and changes nothing if a restore has replaced db or an imported key could not be read
+// from disk.
 func (f *fsm) updateLayout(db *memdb.MemDB, how func(*memdb.Txn)) bool {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()

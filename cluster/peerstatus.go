@@ -150,7 +150,8 @@ func (n *Node) serveDigest(ctx context.Context, c indexRequest) (digestResponse,
 	return digestResponse{digest}, v.DiskKeyError()
 }
 
-// TransferLeadership transfers leadership to the voter with ID to, or to any up-to-date voter if to is empty.
+// TransferLeadership transfers leadership to the voter with the given ID. If the ID is empty, any up-to-date voter may
+// be chosen.
 func (n *Node) TransferLeadership(ctx context.Context, to string) error {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()

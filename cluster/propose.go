@@ -75,8 +75,9 @@ func (n *Node) stoppedErr() error {
 
 // commitSolo encrypts and commits a command in a single-node cluster. It does not retry if the outcome is unknown.
 //
-// fenced means that the command revokes a permission. If a second node was added meanwhile, that node may still serve
-// from the older state, so commitSolo waits until it has applied the command or lost its lease.
+// The "fenced" argument is true if the command revokes a permission. A second node may have been added during the
+// commit and may still serve from the older state. In that case, commitSolo waits until that node has applied the
+// command or lost its lease.
 func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
 	if err := errors.Join(context.Cause(ctx), n.stoppedErr()); err != nil {
 		return command.Outcome{}, unavailable(err)

@@ -29,14 +29,14 @@ type slogSink struct {
 }
 
 const (
-	// errorRepeatInterval is how long an error must be absent before it is logged again. On a full disk, Raft repeats
-	// the same error ten times per second.
+	// errorRepeatInterval is how long an error must stop recurring before it can be logged again. On a full disk, Raft
+	// repeats the same error ten times per second.
 	errorRepeatInterval = 5 * time.Minute
 	// maxTrackedErrors limits the size of lastLogged.
 	maxTrackedErrors = 100
 )
 
-// shouldLog reports whether an error is new or has been absent for errorRepeatInterval.
+// shouldLog reports whether an error is new or has not occurred for errorRepeatInterval.
 func (s *slogSink) shouldLog(text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,10 +10,10 @@ import (
 
 var errReencryptIncomplete = errors.New("data under an older master key remains on disk")
 
-// Cover adds an outer layer of encryption to this node's Raft log and snapshots after a master key rotation. storageKey
-// is the storage key derived from the new master key, whose number is generation. Every later start needs that key in
-// Config.Covers. Cover returns once all data on disk has the layer. It is idempotent, and the node keeps serving while
-// it runs.
+// Cover adds an outer layer of encryption to this node's Raft log and snapshots after a master key rotation. It takes
+// the new master key's generation number and the storage key derived from that master key. On every later start,
+// Config.Covers must include that storage key. Cover returns once all data on disk has the outer layer. It is
+// idempotent, and the node keeps serving while it runs.
 func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.Bytes) error {
 	release, err := n.lockSnapshots(ctx)
 	if err == nil {
@@ -34,7 +34,8 @@ func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey 
 	if reencrypted, err := n.storage.EncryptedUnder(generation); reencrypted || err != nil {
 		return err
 	}
-	// Compaction keeps the last log entry, so append an entry that is encrypted under the new storage key first.
+	// Compaction keeps the last log entry. Append a new entry first, so that the kept entry is encrypted under the new
+	// storage key.
 	if err := n.awaitNewEntry(ctx); err != nil {
 		return err
 	}

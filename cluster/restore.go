@@ -73,9 +73,9 @@ func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
 	}
 }
 
-// restore merges the backup into the current state and installs the result as a Raft snapshot. The state must not
-// change between these two steps. To ensure that, the caller blocks local proposals, restore first waits until all
-// earlier entries are applied, and it fails if the Raft term changes.
+// restore merges the backup into the current state and installs the result as a Raft snapshot. Three measures keep the
+// state from changing between these two steps. The caller blocks local proposals. This method first waits until all
+// earlier entries are applied. It also fails if the Raft term changes.
 func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	if err := n.stoppedErr(); err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "the restore failed and nothing was changed; check "+
@@ -128,8 +128,8 @@ func (*restoreSource) Read([]byte) (int, error) {
 
 var _ io.WriterTo = (*restoreSource)(nil)
 
-// WriteTo writes the snapshot and always reports 0 bytes written. The real size is not known in advance, so restore
-// declares a size of 0 to Raft, and the two numbers must match.
+// WriteTo writes the snapshot and always reports 0 bytes written. The real size is not known in advance, so
+// Node.restore declares a size of 0 to Raft. Raft requires the reported and declared sizes to match.
 func (r *restoreSource) WriteTo(w io.Writer) (int64, error) {
 	sink, ok := w.(*storage.Sink)
 	if !ok {

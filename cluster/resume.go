@@ -23,8 +23,8 @@ const (
 	resumeTimeout = 5 * time.Second
 )
 
-// Blockage describes the state in which a quorum of voters is running but cannot elect a leader, because their startup
-// check cannot rule out that a node was restored from an older copy.
+// Blockage describes a cluster in which a quorum of voters is running but cannot elect a leader. This happens when the
+// startup rollback check cannot rule out that a node was restored from an older copy.
 type Blockage struct {
 	// RolledBack is set when a blocked node is known to have been restored from an older copy.
 	RolledBack bool `cbor:"1,keyasint,omitempty"`
@@ -52,8 +52,8 @@ type resumeRequest struct {
 // marker.
 func (n *Node) PlanShutdown() { n.shutdown.Store(true) }
 
-// markShutdown writes the shutdown marker if PlanShutdown was called and verified is set, meaning that the node passed
-// its startup rollback check. Raft must have stopped.
+// markShutdown writes the shutdown marker if PlanShutdown was called and the node has passed its startup rollback
+// check, as indicated by the "verified" argument. Raft must have stopped.
 func (n *Node) markShutdown(verified bool) error {
 	if !n.shutdown.Load() || !verified {
 		return nil
@@ -140,12 +140,12 @@ func blockedNodes(states map[string]guardResponse) (ids []string, all *Blockage)
 }
 
 // Resume overrides the startup rollback check, so that a quorum of blocked nodes can elect a leader. It returns the
-// names of the nodes that it unblocked. Membership is unchanged, and only a node with the newest log among those
-// present can win the election. Committed entries are lost only if one of the present nodes was rolled back. If a
-// rollback was detected, acceptLoss must be set.
+// names of the nodes that it unblocked. Membership is unchanged, and only a node with the newest log among the
+// reachable nodes can win the election. Committed entries are lost only if one of the reachable nodes was rolled back.
+// If a rollback was detected, acceptLoss must be set.
 //
-// begin is called after all checks and before anything changes; its error aborts the operation. Other errors are
-// fault.Conflict (nothing changed) and fault.Unavailable (safe to retry).
+// The "begin" callback runs after all checks and before anything changes. If it returns an error, Resume aborts. Other
+// errors are fault.Conflict (nothing changed) and fault.Unavailable (safe to retry).
 func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) ([]string, error) {
 	voters := voterIDs(n.servers())
 	if known := n.rollbackCheckVoters.Load(); known != nil && n.checkingRollback.Load() {

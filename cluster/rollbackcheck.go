@@ -23,8 +23,8 @@ const (
 	// rollbackRecheckInterval is how often a node that is catching up repeats the rollback check. The check is repeated
 	// because a new leader may have truncated the entries that the node is waiting for.
 	rollbackRecheckInterval = 5 * time.Second
-	// maxCountedTicks is the number at which a log comparison stops counting ticks (lease renewal entries). It only has
-	// to exceed maxTickLag in package rollback, the count above which two logs are inconsistent.
+	// maxCountedTicks is the count at which a log comparison stops counting ticks (lease renewal entries). It only
+	// needs to exceed rollback.maxTickLag, because any larger count already makes two logs inconsistent.
 	maxCountedTicks = 8
 )
 
@@ -96,9 +96,9 @@ func (n *Node) learnMembers(members []directory.Member) {
 	}
 }
 
-// awaitRollbackCatchUp waits until this node has caught up. It returns false if the check must be repeated. The node
-// requests no lease meanwhile: peers detect a rollback by the node's lease renewals in their logs, so new renewals
-// would distort that evidence.
+// awaitRollbackCatchUp waits until this node has caught up. It returns false if the rollback check must be repeated.
+// The node requests no lease while it waits. Peers detect a rollback by counting the node's lease renewals in their
+// logs, and new renewals would distort that count.
 func (n *Node) awaitRollbackCatchUp() bool {
 	for end := time.Now().Add(rollbackRecheckInterval); n.guard.Reason(n.lastPosition()) != ""; {
 		if !n.sleep(n.ctx, rollbackCheckInterval) {
@@ -111,7 +111,8 @@ func (n *Node) awaitRollbackCatchUp() bool {
 	return true
 }
 
-// votingSuspendedReason returns why this node cannot vote yet, naming the nodes that it needs, or "".
+// votingSuspendedReason returns why this node cannot vote yet, or "" if it can. The reason names the nodes that it is
+// waiting for.
 func (n *Node) votingSuspendedReason() string {
 	if !n.checkingRollback.Load() {
 		return ""
@@ -161,7 +162,8 @@ func (n *Node) seedIDs() []string {
 	return ids
 }
 
-// compareLogsWithVoters queries all other voters concurrently. unsupported is true if any of them predates this RPC.
+// compareLogsWithVoters queries all other voters concurrently. The "unsupported" result is true if any of them runs a
+// version without this RPC.
 func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsResponse)) (comparisons map[string]rollback.Comparison, unsupported bool) {
 	ctx, cancel := context.WithTimeout(n.ctx, rollbackCheckTimeout)
 	defer cancel()
@@ -224,9 +226,9 @@ func (n *Node) lastPosition() rollback.Position {
 	return end
 }
 
-// countTicksAfter counts the ticks (lease renewal entries) after index that renew the lease of node, or of any node if
-// node is empty. It stops at maxCountedTicks. gap is the number of entries after index that cannot be inspected,
-// because they were compacted into a snapshot and applied before this node started.
+// countTicksAfter counts the ticks (lease renewal entries) after index that renew the given node's lease. An empty node
+// ID matches any node. Counting stops at maxCountedTicks. The second result is the number of entries after index that
+// cannot be inspected, because they were compacted into a snapshot and applied before this node started.
 func (n *Node) countTicksAfter(ctx context.Context, index uint64, node string) (count, gap int) {
 	end, applied := n.lastPosition().Index, n.View().Applied()
 	count, since := n.fsm.ticks.countBetween(index, applied, node)
@@ -256,8 +258,8 @@ func (n *Node) countTicksAfter(ctx context.Context, index uint64, node string) (
 	return min(count, maxCountedTicks), gap + cappedDistance(end, max(index, applied, last))
 }
 
-// countTicksInLog counts the log entries in [from, to] that renew the lease of node, or of any node if node is empty.
-// It stops at maxCountedTicks. complete is false if an entry could not be read.
+// countTicksInLog counts the log entries in [from, to] that renew the given node's lease. An empty node ID matches any
+// node. Counting stops at maxCountedTicks. The second result is false if an entry could not be read.
 func (n *Node) countTicksInLog(ctx context.Context, from, to uint64, node string) (count int, complete bool) {
 	for i := from; i <= to && count < maxCountedTicks; i++ {
 		var l raft.Log

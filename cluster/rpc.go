@@ -87,7 +87,7 @@ type statusResponse struct {
 	Now    int64                `cbor:"2,keyasint"` // wall clock in Unix milliseconds
 }
 
-// call sends a peer RPC. response may be nil.
+// call sends a peer RPC. The response argument may be nil.
 func (n *Node) call(ctx context.Context, to, method string, request, response any) error {
 	if n.net == nil {
 		return fmt.Errorf("cannot call node %s: this node has no cluster port", to)
@@ -110,7 +110,7 @@ func (n *Node) call(ctx context.Context, to, method string, request, response an
 	return command.Unmarshal(got, response)
 }
 
-// serve handles a peer RPC. from is the authenticated caller.
+// serve handles a peer RPC. The "from" argument is the ID of the authenticated caller.
 func (n *Node) serve(ctx context.Context, from, method string, request []byte) ([]byte, error) {
 	if _, ok := n.Member(from); !ok {
 		return nil, fmt.Errorf("node %s is not an active member", from)

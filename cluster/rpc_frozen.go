@@ -1,6 +1,7 @@
 package cluster
 
-// frozenUnknownMethod starts the error for a peer RPC that the node does not implement. It is protocol and must not be
-// reworded: the error has no code of its own, so callers, including released versions, match this text to detect an
-// older peer. A node that missed the match would wait for that peer in its startup rollback check.
+// frozenUnknownMethod is the start of the error for a peer RPC that the node does not implement. The text is part of
+// the wire protocol and must not be reworded. The error has no code of its own, so callers, including released
+// versions, match this text to detect an older peer. If the match failed, a node's startup rollback check would keep
+// waiting for that peer.
 const frozenUnknownMethod = "the method %q is not known"

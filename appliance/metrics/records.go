@@ -12,8 +12,8 @@ import (
 // Records holds the metrics that require a scan of the replicated state.
 type Records struct {
 	Versions [keys.Destroyed + 1]int // key versions, by state
-	// KeyUsed is the highest fraction of its message limit that any active key version has reserved for encryptions.
-	// DecryptUsed is the highest fraction of its decryption budget that any application has used.
+	// KeyUsed is the highest ratio of reserved encryptions to the message limit among all active key versions.
+	// DecryptUsed is the highest ratio of usage to decryption budget among all applications.
 	KeyUsed, DecryptUsed float64
 	ApprovalsWaiting     int
 }
@@ -40,8 +40,8 @@ func CountRecords(view *cluster.View, now time.Time) (r Records) {
 const (
 	// recordsTTL is how long Records are cached.
 	recordsTTL = time.Minute
-	// countCostRatio is the minimum ratio of the time that a CountRecords result is cached to the time that it took to
-	// compute. Counting therefore uses at most 1/2000 of one CPU.
+	// countCostRatio limits the CPU cost of CountRecords. A result is cached for at least countCostRatio times as long
+	// as it took to compute, so counting uses at most 1/2000 of one CPU.
 	countCostRatio = 2000
 )
 

@@ -59,8 +59,8 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	return err
 }
 
-// CheckShare reads one share from in and verifies it against file, which is a ceremony description or a backup. If file
-// is empty, it only checks the share for typing errors.
+// CheckShare reads one share from the input and verifies it against the given file, which is a ceremony description or
+// a backup. If the file name is empty, CheckShare only checks the share for typing errors.
 func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err

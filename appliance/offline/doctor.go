@@ -47,9 +47,9 @@ func (d *diagnosis) fail(what, found, next string) {
 	d.printf("       next: %s", next)
 }
 
-// Examine checks a node's host and the node itself, running or not, and prints each result with a fix for each failure.
-// It changes nothing and does not log in to the HSM. It returns an error if any check fails. version is the version of
-// this binary.
+// Examine checks a node and its host, whether or not the node is running. It prints each result, suggests a fix for
+// each failure, and returns an error if any check fails. It changes nothing and does not log in to the HSM. The version
+// argument is the version of this binary.
 func Examine(ctx context.Context, path, version string, out io.Writer) error {
 	d := &diagnosis{out: out, version: version}
 	if err := config.Check(path); err != nil {
@@ -149,8 +149,8 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 func fetchState(
 	ctx context.Context, c *config.Config, id *datadir.Identity, ca *x509.Certificate,
 ) (s wire.State, err error) {
-	// Use the address and the CA from the access file, which the running node has written. The configuration may not
-	// reflect the ones in use.
+	// Use the address and the CA that the running node wrote to datadir.AccessFile. The values in the configuration may
+	// differ from the ones in use.
 	access := c.Dir().ReadAccess()
 	access.Address = cmp.Or(access.Address, localnode.Address(c.Listen))
 	access.Certificate += pki.EncodePEM(ca)

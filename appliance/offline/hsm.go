@@ -43,7 +43,7 @@ func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
 	return err
 }
 
-// drillTimeout limits a drill. Detecting a hung HSM takes several seconds.
+// drillTimeout limits the HSM fault injection test (see DrillToken). Detecting a hung HSM takes several seconds.
 const drillTimeout = 5 * time.Minute
 
 // DrillToken opens the configured HSM, injects the faults that can be simulated locally, and writes the duration of

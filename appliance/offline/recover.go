@@ -16,9 +16,9 @@ import (
 	"cryptoserve/engine/custodian"
 )
 
-// Recover imports a cluster's keys from a backup into a new HSM, using custodian shares read from in. The recovery key
-// and the cluster's keys pass through this process's memory, so the host must be offline and must not contain a node.
-// Recover is idempotent. Run Restore afterward to rebuild the site.
+// Recover imports a cluster's keys from a backup into a new HSM, using custodian shares from the input reader. The
+// recovery key and the cluster's keys pass through this process's memory, so the host must be offline and must not
+// contain a node. Recover is idempotent. Run Restore afterward to rebuild the site.
 func Recover(
 	ctx context.Context, cfg config.Config, from string, in io.Reader, out io.Writer, log *slog.Logger,
 ) (err error) {

@@ -92,7 +92,7 @@ func (n *Network) Delay(d time.Duration) {
 	n.delay = d
 }
 
-// Mangle reorders and duplicates RPCs. It delays every call by up to 5 ms, and repeats the fraction part of all calls
+// Mangle reorders and duplicates RPCs. It delays every call by up to 5 ms. It also repeats the given fraction of calls,
 // up to 50 ms later.
 func (n *Network) Mangle(part float64) {
 	n.mu.Lock()

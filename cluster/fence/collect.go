@@ -12,8 +12,8 @@ const maxNodes = 64
 // Collector holds each node's latest lease renewal request until the leader appends the next tick, the log entry that
 // renews the leases. The zero value is ready to use, and it is safe for concurrent use.
 //
-// Add only requests from active members, under their authenticated IDs. Every node whose lease is renewed can delay a
-// later revocation, which waits for all lease holders.
+// Callers must add requests only from active members, under their authenticated IDs. A revocation waits for all lease
+// holders, so any node that is granted a lease can delay it.
 type Collector struct {
 	mu     sync.Mutex
 	newest map[string]Nonce

@@ -26,8 +26,8 @@ const (
 // infiniteLease is the lease in a single-node cluster, where no other node can revoke a permission.
 const infiniteLease = math.MaxInt64
 
-// maxOutstanding limits the lease renewal requests that this node has sent but not yet seen in the log. At the normal
-// rate, a node sends eight per lease period.
+// maxOutstanding limits the lease renewal requests that this node has sent but not yet seen in the log. A node normally
+// sends eight requests per lease period.
 const maxOutstanding = 32
 
 // Nonce is the random ID of a lease renewal request. The requesting node remembers when it created the nonce, and
@@ -48,7 +48,8 @@ type Config struct {
 	Node string // this node's ID
 	// Clock is BootClock if nil.
 	Clock Clock
-	// Lease defaults to the constant Lease. It must be the same on all nodes.
+	// Lease is the lease duration and must be the same on all nodes. It defaults to the package constant of the same
+	// name.
 	Lease time.Duration
 }
 
@@ -251,7 +252,7 @@ func (f *Fence) Remaining() time.Duration {
 	return time.Duration(max(0, lease-f.clock()))
 }
 
-// now reads the clock. If the clock has jumped backward, earlier readings are meaningless, so now ends this node's
+// now reads the clock. A backward jump makes earlier readings meaningless. In that case, the method ends this node's
 // lease and assumes that every peer's lease was just renewed. f.mu must be held.
 func (f *Fence) now() int64 {
 	now := f.clock()

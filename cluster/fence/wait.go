@@ -44,9 +44,9 @@ func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 // waits for this node to apply that entry. It then waits until each peer has either confirmed the entry or lost its
 // lease.
 //
-// others must list all current and former members; any other node whose lease was recently renewed is included
-// automatically. Wait returns the time that it took. An error means that ctx was canceled: the entry is committed, but
-// a node may honor the old permission until its lease expires.
+// The "others" argument must list all current and former members. Any other node whose lease was recently renewed is
+// included automatically. Wait returns the time that it took. An error means that ctx was canceled: the entry is
+// committed, but a node may honor the old permission until its lease expires.
 func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask WaitPeerFunc) (time.Duration, error) {
 	begin := f.clock()
 	waited := func() time.Duration { return time.Duration(max(0, f.clock()-begin)) }
@@ -90,7 +90,7 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Wai
 	}
 }
 
-// unconfirmedError returns the error for a wait that ended before the nodes in left confirmed.
+// unconfirmedError returns the error for a wait that ended before the given nodes confirmed the entry.
 func unconfirmedError(index uint64, left map[string]peerDeadline, cause error) error {
 	nodes := slices.Sorted(maps.Keys(left))
 	return fmt.Errorf("fence: entry %d is committed, but %s did not confirm it and may honor the revoked "+
@@ -125,7 +125,8 @@ func (f *Fence) peerDeadlines(others []string) map[string]peerDeadline {
 	return left
 }
 
-// dropExpired removes the peers with expired leases from left and returns how long to sleep before checking again.
+// dropExpired removes the peers with expired leases from the given map and returns how long to sleep before checking
+// again.
 func (f *Fence) dropExpired(left map[string]peerDeadline) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,7 +134,7 @@ func (f *Fence) dropExpired(left map[string]peerDeadline) time.Duration {
 	sleep := int64(maxSleep)
 	for node, w := range left {
 		if w.steppedBack != f.steppedBack {
-			// The clock jumped backward, so wait a full lease from when that was detected.
+			// The clock jumped backward, so wait a full lease period from the time the jump was detected.
 			w = peerDeadline{f.startedAt + f.peerLeaseBound, f.steppedBack}
 			left[node] = w
 		}

@@ -8,11 +8,11 @@ import (
 )
 
 // maxTickLag is the number of ticks by which the logs of two nodes that stopped together may differ. A tick is the log
-// entry that renews leases. The leader appends one every 100 ms, and two of every five ticks renew the lease of any
-// given running node.
+// entry that renews leases. The leader appends one every 100 ms, and each running node's lease is renewed in two of
+// every five ticks.
 const maxTickLag = 5
 
-// Position is the term and index of a log entry. The zero value comes before all.
+// Position is the term and index of a log entry. The zero value precedes every entry.
 type Position struct{ Term, Index uint64 }
 
 // Before reports whether a log that ends at p is less up to date, in Raft's sense, than one that ends at q.
@@ -24,8 +24,9 @@ func (p Position) Before(q Position) bool {
 type Comparison struct {
 	Term uint64   // the other node's current term
 	End  Position // last entry of its log
-	// Missed is the number of lease renewals (ticks) for this node that the other log has after the end of this node's
-	// log. A high count shows that this node ran for longer than its own log records.
+	// Missed counts the ticks (lease renewal entries) in the other node's log that renew this node's lease and come
+	// after the end of this node's log. A high count shows that this node kept running after its last stored entry,
+	// which indicates a rollback.
 	Missed int
 	// Lacks is the number of lease renewal entries (ticks) in this node's log after the end of the other node's log.
 	Lacks int
@@ -73,12 +74,12 @@ func (g *Guard) Trust(acceptLoss bool) {
 	g.trusted.Store(true)
 }
 
-// Decide updates this node's restrictions from the comparisons of its log with those of the other voters. voters
-// includes this node, and knownRollback means that a rollback was already detected. decided reports whether the
-// comparisons were conclusive, and rolledBack whether a rollback is now known.
+// Decide updates this node's restrictions by comparing its log with those of the other voters. The list of voters
+// includes this node, and knownRollback is true if a rollback was already detected. The first result reports whether
+// the comparisons were conclusive. The second reports whether a rollback is now known.
 //
 // The comparisons are conclusive if a quorum that includes this node has consistent logs. They are also conclusive if
-// enough peers responded to intersect every quorum that this node was ever part of; in a three-node cluster, that means
+// enough peers responded to intersect every quorum that this node was ever part of. In a three-node cluster, that means
 // both peers.
 func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comparison, knownRollback bool) (decided, rolledBack bool) {
 	l := &restrictions{}
@@ -136,7 +137,8 @@ func (g *Guard) Blocked() bool {
 	return l != nil && l.waiting && l.quorum
 }
 
-// Reason returns why a node whose log ends at end cannot vote, or "" if it can.
+// Reason returns why this node cannot vote, given the position of its last log entry. It returns "" if the node can
+// vote.
 func (g *Guard) Reason(end Position) string {
 	if l := g.restrictions.Load(); l != nil && (l.waiting || end.Before(l.best)) {
 		return l.reason
@@ -153,10 +155,10 @@ func (g *Guard) RequiredTerm(term uint64) (behind uint64) {
 	return 0
 }
 
-// MayElect reports whether this node may vote for a candidate, which may be itself. Two conditions must hold. First,
-// term must be higher than any term in which the node may have voted before it started. Second, the candidate's log or
-// the node's own must contain every entry that the node may have acknowledged. newest is the term that a candidate must
-// exceed.
+// MayElect reports whether this node may vote for a candidate, which may be the node itself. Two conditions must hold.
+// First, the election's term must be higher than any term in which the node may have voted before it started. Second,
+// the candidate's log or the node's own must contain every entry that the node may have acknowledged. The second result
+// is the term that a candidate must exceed.
 func (g *Guard) MayElect(term uint64, candidate, own Position) (ok bool, newest uint64) {
 	l := g.restrictions.Load()
 	switch {

@@ -80,8 +80,8 @@ func recordAdminRestriction(txn *memdb.Txn, u *directory.User, c command.Command
 }
 
 // updatedAdminRevocations returns the new value of Application.RevokedByAdmin after an administrator changes the
-// application's grants. before and after are the old and new grants, and already is the previous value of
-// RevokedByAdmin. A permission that is granted again is removed from the list.
+// application's grants. Its arguments are the previous value of RevokedByAdmin, the old grants and the new grants. A
+// permission that is granted again is removed from the list.
 func updatedAdminRevocations(already, before, after []directory.Grant) []directory.Grant {
 	var list []directory.Grant
 	add := func(context string) {

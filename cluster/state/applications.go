@@ -127,10 +127,10 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	return accepted
 }
 
-// certificateInUse reports whether a certificate's public key is already registered to another application, so that
-// application a may not use it. A registration in another tenant counts only if that application proved possession of
-// the private key. Certificates are public, so an attacker could otherwise register a victim's certificate first and
-// receive the data that the victim encrypts.
+// certificateInUse reports whether a certificate's public key is already registered to an application other than the
+// given one. A registration in another tenant counts only if that application proved possession of the private key.
+// Certificates are public, so an attacker could otherwise register a victim's certificate first and receive the data
+// that the victim encrypts.
 func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Application) bool {
 	if len(certificate) == 0 {
 		return false
@@ -139,8 +139,8 @@ func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Applicati
 	return other != nil && other.ID != a.ID && (other.Tenant == a.Tenant || other.Proved || !since3(txn))
 }
 
-// reclaimCertificate removes the certificate of application a from any other application. If the cluster has more than
-// one tenant, it also sets a.Proved: in such a cluster, the engine verifies possession of the certificate's private key
+// reclaimCertificate removes the given application's certificate from any other application. If the cluster has more
+// than one tenant, it also sets a.Proved, because the engine then verifies possession of the certificate's private key
 // before it proposes the command.
 func reclaimCertificate(txn *memdb.Txn, a *directory.Application) {
 	a.Proved = len(a.Certificate) > 0 && since3(txn) && len(all[directory.Tenant](txn, tableTenants, indexID)) > 1

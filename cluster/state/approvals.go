@@ -43,8 +43,8 @@ func ApprovalActionOf(c command.Command) (act directory.ApprovalAction, tenant s
 	return "", ""
 }
 
-// withStartTime returns c with its start time set to at. It is used to start the waiting period of a destruction or
-// deletion at the final approval instead of at the request.
+// withStartTime returns c with the given start time. It is used so that the waiting period of a destruction or deletion
+// starts at the final approval instead of at the request.
 func withStartTime(c command.Command, at int64) command.Command {
 	switch c := c.(type) {
 	case command.ScheduleDestruction:
@@ -162,8 +162,8 @@ func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 	return out
 }
 
-// isIndependentApprover reports whether voter counts as a different person from the requester and from each earlier
-// approver. Two accounts do not if one person could control both; see directory.CommonController.
+// isIndependentApprover reports whether the user is independent of the requester and of each earlier approver. Two
+// accounts are not independent if one person could control both; see directory.CommonController.
 func isIndependentApprover(txn *memdb.Txn, a *directory.Approval, voter *directory.User) bool {
 	others := []string{a.Requester}
 	for _, d := range a.Decisions {

@@ -48,8 +48,8 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 			n.MountedTargets = append(slices.Clone(n.MountedTargets), r.Target)
 		})
 	}
-	// Records of backups triggered outside the schedule have their own limit, and a new one evicts the oldest of that
-	// kind. Otherwise they could evict the records of scheduled runs, which the scheduler needs.
+	// Records of backups triggered outside the schedule have a separate limit, and a new record evicts the oldest of
+	// that kind. With a shared limit, they could evict the records of scheduled runs, which the scheduler needs.
 	triggered := slices.DeleteFunc(slices.Clone(runs), func(o *directory.BackupRun) bool { return !o.Triggered })
 	if before == nil && r.Triggered && len(triggered) >= directory.MaxTriggeredRuns {
 		drop(txn, tableBackupRuns, triggered[0])

@@ -178,8 +178,8 @@ func checkNewVersion(txn *memdb.Txn, ctx *directory.Context, v *keys.Version, nu
 	return accepted
 }
 
-// checkNewActiveVersion validates a new active key version. object is the name of the named key that owns the version,
-// or empty if the context itself owns it.
+// checkNewActiveVersion validates a new active key version. The "object" argument identifies the named key that owns
+// the version. It is empty if the context itself owns the version.
 func checkNewActiveVersion(
 	txn *memdb.Txn, v *keys.Version, tenant, context, object string, algorithm algs.Name, number uint32,
 ) command.Outcome {

@@ -20,9 +20,11 @@ type StoredOutcome struct {
 // logIndexKey formats a log index as 20 digits, so that keys sort numerically.
 func logIndexKey(index uint64) string { return fmt.Sprintf("%020d", index) }
 
-// applyOnce applies the command wrapped in c, or returns the stored outcome if an earlier entry had the same ID. Any
-// earlier occurrence comes after c.After, the last index that the proposer had applied. Outcomes are kept for
-// DedupWindow entries, so if c.After is older than that, a duplicate cannot be ruled out and the command is rejected.
+// applyOnce applies the command wrapped in c, or returns the stored outcome if an earlier entry had the same ID.
+//
+// c.After is the last index that the proposer had applied, so a duplicate can only be at a later index. Outcomes are
+// kept for DedupWindow entries. If c.After is older than that window, a duplicate cannot be ruled out and the command
+// is rejected.
 func applyOnce(txn *memdb.Txn, index uint64, c command.Once) command.Outcome {
 	if before := first[StoredOutcome](txn, tableOutcomes, indexID, string(c.ID[:])); before != nil {
 		return before.Outcome

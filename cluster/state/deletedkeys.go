@@ -10,8 +10,8 @@ import (
 )
 
 // deletedRecord records that a tenant was deleted, or that a destroyed key version was deleted with its context. It
-// keeps a restore from bringing the tenant or version back. Their IDs are random and never reused. These records are
-// stored since protocol version 4.
+// keeps a restore from bringing the tenant or version back. Tenant and version IDs are random and never reused. These
+// records were introduced in protocol version 4.
 type deletedRecord struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Version string `cbor:"2,keyasint,omitempty"` // key version ID; empty for the whole tenant
@@ -135,8 +135,8 @@ func dropGrants(txn *memdb.Txn, c *directory.Context) {
 	}
 }
 
-// cloneState returns a write transaction on a new state that has the same records as the transaction from. Both states
-// share the records in memory and the imported keys on disk.
+// cloneState copies the state of the given transaction and returns a write transaction on the copy. Both states share
+// the records in memory and the imported keys on disk.
 func cloneState(from *memdb.Txn) *memdb.Txn {
 	db := New()
 	txn := db.Txn(true)

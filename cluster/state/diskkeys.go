@@ -188,8 +188,8 @@ func (v *View) DiskKeyError() error {
 	return nil
 }
 
-// VerifyDiskKeys reads every imported key on disk to detect corruption. It calls next after each chunk of the snapshot
-// file and stops if next returns false.
+// VerifyDiskKeys reads every imported key on disk to detect corruption. It invokes the callback after each chunk of the
+// snapshot file and stops if the callback returns false.
 func (v *View) VerifyDiskKeys(next func() bool) {
 	s := diskKeysOf(v.txn)
 	if s == nil {

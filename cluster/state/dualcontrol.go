@@ -39,8 +39,9 @@ func countOtherApprovers(txn *memdb.Txn, user string, at int64) int {
 }
 
 // recordOperatorRemoval sets Cluster.OperatorEnded if a user's command has reduced the number of operators who could be
-// that user's second approver. by is the user's ID, and before is that number before the command. Dual control then
-// stays in force for a grace period, so an operator cannot bypass it by removing the other operators.
+// that user's second approver. Dual control then stays in force for a grace period, so an operator cannot bypass it by
+// removing the other operators. The "by" argument is the user's ID, and "before" is the number of such operators before
+// the command.
 func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	if before <= countOtherApprovers(txn, by, at) {
 		return

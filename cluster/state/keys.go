@@ -111,7 +111,7 @@ func setKeyDisabled(txn *memdb.Txn, c command.SetKeyDisabled) command.Outcome {
 }
 
 // Limits on pending imports per tenant and per user. At the limit, a new import evicts an old one. Before protocol
-// version 3, a tenant is limited to maxImportsPerUser and further imports are rejected.
+// version 3, maxImportsPerUser applies to the whole tenant, and imports beyond it are rejected.
 const (
 	maxImports        = 256
 	maxImportsPerUser = 16
@@ -279,7 +279,8 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 
 // eraseLegacyMaster erases the key material of an imported master key. The record remains, so that a restore does not
 // bring the master key back. The record keeps the master key's number, which is never reused, and the key check value
-// that identifies its HSM object. The record's tenant is set to tenant, which is empty if the tenant is being deleted.
+// that identifies its HSM object. The tenant argument is stored in the record and is empty if the tenant is being
+// deleted.
 func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directory.Context, tenant string) {
 	for _, one := range contexts {
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))

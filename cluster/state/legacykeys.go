@@ -135,7 +135,8 @@ func putLegacy(txn *memdb.Txn, k *keys.LegacyKey) {
 	replaceLegacy(txn, legacyKey(txn, k.Tenant, k.KeyID), k)
 }
 
-// replaceLegacy stores k in place of before, which has the same ID or is nil.
+// replaceLegacy stores the imported key k. The "before" argument is the record with the same ID that k replaces, or nil
+// if there is none.
 func replaceLegacy(txn *memdb.Txn, before, k *keys.LegacyKey) {
 	if before != nil {
 		countLegacy(txn, before, -1)

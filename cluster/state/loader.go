@@ -35,8 +35,8 @@ func NewLoader(txn *memdb.Txn) *Loader {
 	return &Loader{txn: txn, index: diskKeyIndex{counts: map[keys.LegacyCount]int{}}}
 }
 
-// LoadFrame loads one snapshot frame and returns the number of records in it. If leave is true, the records were
-// indexed but not loaded into memory, so the caller must keep the frame readable on disk.
+// LoadFrame loads one snapshot frame and returns the number of records in it. If the "leave" result is true, the
+// records were indexed but not loaded into memory, so the caller must keep the frame readable on disk.
 func (l *Loader) LoadFrame(encoded []byte) (n uint64, leave bool, err error) {
 	if !l.pastDiskFrames {
 		if list, err := decodeLegacy(encoded); err == nil && len(list) > 0 {

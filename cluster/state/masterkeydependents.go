@@ -71,8 +71,8 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 	later := all[directory.MasterKey](txn, tableMasterKeys, indexID)
 	for _, member := range activeMembers(txn) {
 		add(1, keys.NeedStorage, keys.StateUnknown)
-		// After a rotation, each node re-encrypts its disk under the cluster's new master key. A node may therefore
-		// need every generation from the last one for which it finished re-encrypting up to the newest.
+		// After a rotation, each node re-encrypts its disk under the cluster's new master key. Until it finishes, a
+		// node may need the last generation that it completed and every later one.
 		for _, m := range slices.Backward(later) {
 			if m.Tenant != "" {
 				continue

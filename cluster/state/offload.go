@@ -10,8 +10,8 @@ import (
 // After a snapshot, imported keys are evicted from memory in two steps. SwitchFrames makes lookups use the new snapshot
 // file, and Unload then removes the in-memory copies in batches.
 
-// SwitchFrames makes txn read imported keys from a new snapshot file, which l has indexed. The parameter before is the
-// state from which that snapshot was written. Changes made since then are preserved.
+// SwitchFrames makes txn read imported keys from a new snapshot file that the Loader has indexed. The "before" argument
+// is the state from which that snapshot was written. Changes made since then are preserved.
 func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, onReadError func(error)) {
 	next := newDiskKeys(&l.index, frames, onReadError)
 	for _, key := range l.mixedFrameKeys { // keys outside the on-disk index must be in memory

@@ -20,8 +20,8 @@ const maxVersions = 100_000
 type quota struct {
 	table, noun           string
 	perCluster, perTenant int
-	// perCreator limits the records that one user can have created; 0 means unlimited. Administrators and owners are
-	// exempt.
+	// perCreator limits the number of existing records created by one user; 0 means unlimited. Administrators and
+	// owners are exempt.
 	perCreator int
 }
 
@@ -49,7 +49,8 @@ var recordCountIndexes = map[string]*memdb.IndexSchema{
 	}}},
 }
 
-// ownerOf returns the tenant and creator that a record counts against. counted is false for records without a quota.
+// ownerOf returns the tenant and creator that a record counts against. The last result is false for records without a
+// quota.
 func ownerOf(record any) (tenant, creator string, counted bool) {
 	switch r := record.(type) {
 	case *directory.Tenant:
@@ -67,8 +68,8 @@ func ownerOf(record any) (tenant, creator string, counted bool) {
 	}
 }
 
-// recordExists reports whether storing record leaves the counts unchanged, because it replaces an existing record or is
-// not counted.
+// recordExists reports whether the given record replaces an existing one or is not subject to a quota. In both cases,
+// storing it leaves the quota counts unchanged.
 func recordExists(txn *memdb.Txn, name string, record any) bool {
 	if _, _, counted := ownerOf(record); !counted {
 		return true
@@ -80,8 +81,8 @@ func recordExists(txn *memdb.Txn, name string, record any) bool {
 	return found != nil
 }
 
-// adjustRecordCounts adds the amount by to each quota count that includes record: the cluster's, its tenant's and its
-// creator's.
+// adjustRecordCounts adds the given amount to the quota counts of the cluster, the record's tenant and the record's
+// creator.
 func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
 	tenant, creator, counted := ownerOf(record)
 	if !counted {
@@ -111,8 +112,8 @@ func countRecords(txn *memdb.Txn, table, tenant, creator string) int {
 	return 0
 }
 
-// checkQuota rejects a new record that would exceed a quota. Protocol version 2 had no quotas, so it accepts everything
-// until version 3 is finalized.
+// checkQuota rejects a new record that would exceed a quota. Quotas are not enforced until protocol version 3 is
+// finalized, because version 2 had none.
 func checkQuota(txn *memdb.Txn, table, tenant, creator string) command.Outcome {
 	if !since3(txn) {
 		return accepted
@@ -148,10 +149,10 @@ type pendingRecord[R any] struct {
 	since   int64
 }
 
-// pickEviction returns the pending record to evict to make room for a new one from creator, or nil if there is room.
-// The parameter each is the limit per creator, and all is the overall limit.
+// pickEviction returns the pending record to evict to make room for a new one from the given creator, or nil if there
+// is room. The "each" argument is the limit per creator, and "all" is the overall limit.
 //
-// If creator has reached the per-creator limit, that creator's oldest record is evicted. At the overall limit, the
+// If the creator has reached the per-creator limit, that creator's oldest record is evicted. At the overall limit, the
 // oldest record of the creator with the most records is evicted, so that no creator can lock others out.
 func pickEviction[R any](waiting []pendingRecord[R], creator string, each, all int) *R {
 	has := map[string]int{}

@@ -53,14 +53,14 @@ func (m *merger) notePreserved(format string, args ...any) {
 }
 
 // deletedSinceBackup reports whether a record that is in the backup but missing from the current state was deleted
-// deliberately. tenant and created are the record's tenant and creation time. It returns false if the tenant no longer
+// deliberately. The arguments are the record's tenant and creation time. It returns false if the tenant no longer
 // exists or if an earlier restore dropped the record.
 func (m *merger) deletedSinceBackup(tenant string, created int64) bool {
 	return m.sameLineage && m.current.Tenant(tenant).Record() != nil && !m.droppedByRestore(created)
 }
 
-// droppedByRestore reports whether a record created at the given time would have been lost in an earlier restore,
-// because it was created between that restore's backup and the restore itself.
+// droppedByRestore reports whether an earlier restore would have dropped a record created at the given time. That is
+// the case if the record was created after the backup was taken but before it was restored.
 func (m *merger) droppedByRestore(created int64) bool {
 	runs := m.current.BackupRuns()
 	for _, restore := range runs {
@@ -337,8 +337,8 @@ func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 			next.Reason = now.Reason
 		}
 		weak := r.State == keys.Active || r.State == keys.Deactivated
-		// A version that is now scheduled for destruction may have a state in the backup, such as active, from which it
-		// cannot be destroyed. In that case, keep its current state.
+		// The version is scheduled for destruction, but its state in the backup (for example, "active") may not permit
+		// destruction. In that case, keep its current state.
 		pending := now.DestroyAt != 0 && !r.State.MayBecome(keys.Destroyed)
 		compromised := r.State != keys.Compromised && now.State == keys.Compromised
 		if weak && now.State == keys.Suspended || compromised || pending {

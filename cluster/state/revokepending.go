@@ -10,8 +10,8 @@ import (
 )
 
 // revokePending revokes the invitations, join invitations, approvals and approval requests that a user created at or
-// after since, in Unix milliseconds. An attacker with the user's credentials could have created them to gain access
-// later. Applications, users and keys that are already in service are left for an administrator to review.
+// after the given time, in Unix milliseconds. An attacker with the user's credentials could have created them to gain
+// access later. Applications, users and keys that are already in service are left for an administrator to review.
 func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 	dropWhere(txn, tableInvitations, func(i *directory.Invitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
 	dropWhere(txn, tableJoinCodes, func(i *directory.JoinInvitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)

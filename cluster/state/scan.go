@@ -10,9 +10,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// scan iterates over part of an index, in order. Index keys consist of several strings. within gives the leading ones,
-// such as the tenant ID, and span selects a range of the next one. scan seeks to the first match, so its cost does not
-// depend on the preceding records.
+// scan iterates in order over part of an index. Each index key consists of several strings. The "within" arguments fix
+// the leading strings, such as the tenant ID, and "span" selects a range for the string that follows them. The scan
+// seeks to the first match, so its cost does not depend on the preceding records.
 func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, within ...any) iter.Seq[*R] {
 	if span == (directory.Span{}) && len(within) == 1 {
 		return scanTenant[R](txn, table, index, within[0])

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// scheduledLegacy returns an imported master key of a tenant that awaits destruction.
+// scheduledLegacy returns a tenant's imported master key if the key is scheduled for destruction.
 func scheduledLegacy(txn *memdb.Txn, tenant string, number uint32) (*keys.LegacyMaster, command.Outcome) {
 	m := first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(number))
 	switch {

@@ -157,7 +157,7 @@ func numberKey(number uint32) string { return fmt.Sprintf("%010d", number) }
 // secondaryIndexes maps the names of a table's secondary indexes to their definitions.
 type secondaryIndexes[R any] map[string]struct {
 	unique bool
-	// optional leaves a record out of the index if the first part of its index key is empty.
+	// If optional is true, a record is omitted from the index when the first part of its index key is empty.
 	optional bool
 	of       func(*R) []string
 }
@@ -181,8 +181,8 @@ func newTable[R any](number uint8, name string, restored restoreMode, id func(*R
 }
 
 // indexer builds an index key from string parts, each followed by a zero byte. Only the last part may itself contain a
-// zero byte; apply rejects IDs and names that do. Index keys are therefore unambiguous, and none is a prefix of
-// another. Unlike memdb's indexers, it uses no reflection.
+// zero byte, and Apply rejects IDs and names that contain one. Index keys are therefore unambiguous, and none is a
+// prefix of another. Unlike memdb's indexers, this type uses no reflection.
 type indexer[R any] struct {
 	parts    func(*R) []string
 	optional bool
@@ -294,8 +294,8 @@ func remove(txn *memdb.Txn, table string, record any) {
 	}
 }
 
-// replace stores a copy of r that the function how has modified. Records are never modified in place, because
-// concurrent readers share them.
+// replace copies r, applies the given function to the copy, and stores the result. Records are never modified in place,
+// because concurrent readers share them.
 func replace[R any](txn *memdb.Txn, table string, r *R, how func(*R)) command.Outcome {
 	next := *r
 	how(&next)

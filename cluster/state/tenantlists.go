@@ -51,8 +51,9 @@ func (t *TenantView) ImportsIn(s directory.Span) iter.Seq[*keys.Import] {
 	return scan[keys.Import](t.view.txn, tableImports, indexID, s, t.id)
 }
 
-// VersionsBelow iterates, newest first, over the versions of a named key or, if object is empty, of a context's own
-// key. It yields the versions below number, or all versions if number is 0.
+// VersionsBelow iterates over the versions of a named key, newest first. If the object argument is empty, it iterates
+// over the versions of the context's own key. It yields only versions below the given number, or all versions if that
+// number is 0.
 func (t *TenantView) VersionsBelow(context, object string, number uint32) iter.Seq[*keys.Version] {
 	return func(yield func(*keys.Version) bool) {
 		from := numberKey(number)

@@ -32,7 +32,7 @@ func userOf(txn *memdb.Txn, tenant, id string) *directory.User {
 }
 
 // checkLastRoleHolder rejects a change that would leave a tenant without an owner or the appliance without an operator.
-// left lists the roles that u would still have afterward.
+// The variadic argument lists the roles that u would still have after the change.
 func checkLastRoleHolder(txn *memdb.Txn, u *directory.User, left ...directory.Role) command.Outcome {
 	switch {
 	case !slices.Contains(left, directory.Owner) && u.IsLastWithRole(directory.Owner, all[directory.User](txn, tableUsers, indexName+"_prefix", u.Tenant)):
@@ -61,8 +61,8 @@ func changeUser(txn *memdb.Txn, u *directory.User, change func(*directory.User))
 	revokeAllPending(txn, u)
 }
 
-// dropInvitationsOf revokes the invitations that a user created, since the user may no longer be allowed to grant their
-// roles.
+// dropInvitationsOf revokes the invitations that a user created, because the user may no longer be allowed to grant the
+// roles in those invitations.
 func dropInvitationsOf(txn *memdb.Txn, u *directory.User) {
 	dropWhere(txn, tableInvitations, func(i *directory.Invitation) bool { return i.CreatedBy == u.ID }, indexID+"_prefix", u.Tenant)
 }
@@ -120,7 +120,7 @@ func deleteUser(txn *memdb.Txn, c command.DeleteUser) command.Outcome {
 	return accepted
 }
 
-// revokeSessions revokes all of a user's sessions except the one whose token hash is keep. It also revokes the
+// revokeSessions revokes all of a user's sessions except the one with the given token hash. It also revokes the
 // unredeemed device logins that the user approved, because an attacker with one of the sessions could have approved
 // them.
 func revokeSessions(txn *memdb.Txn, user string, keep [32]byte) {
@@ -250,8 +250,8 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 	u.Controls, u.Passkeys = nil, nil
 	if u.Issuer == "" && since3(txn) && firstUser(txn, i.Tenant) != "" {
 		// The inviter knew the invitation code and could have created this account for themselves. Record that, so that
-		// dual control does not count them as two people. There are two exceptions: accounts at an identity provider,
-		// and the tenant's first user, whom the tenant's creator necessarily chooses.
+		// dual control does not treat the two accounts as independent. Accounts at an identity provider are exempt. So
+		// is the tenant's first user, who is necessarily chosen by the tenant's creator.
 		u.Controls = controlBy(txn, i.CreatedBy, u.ID, true)
 	}
 	if u.Issuer != "" && since3(txn) {
@@ -292,8 +292,8 @@ func firstUser(txn *memdb.Txn, tenant string) string {
 }
 
 // controlBy returns the entries to add to User.Controls when one user creates or modifies another user's account. The
-// parameter by is the acting user's ID, and of is the account's ID. For made, see directory.ControlBy. Changes to one's
-// own account are not recorded.
+// "by" argument is the acting user's ID, and "of" is the account's ID. See directory.ControlBy for the "made" argument.
+// Changes to a user's own account are not recorded.
 func controlBy(txn *memdb.Txn, by, of string, made bool) []directory.Control {
 	u := first[directory.User](txn, tableUsers, indexID, by)
 	if u == nil || by == of {

@@ -18,12 +18,13 @@ type View struct {
 	applied uint64     // last applied log index
 }
 
-// NewView returns a view of the current contents of db, whose last applied index is applied.
+// NewView returns a view of the current contents of db. The second argument is the index of the last applied log entry.
 func NewView(db *memdb.MemDB, applied uint64) *View {
 	return &View{txn: db.Txn(false), applied: applied}
 }
 
-// ViewInTxn returns a view of an uncommitted transaction, whose last applied index is applied.
+// ViewInTxn returns a view of an uncommitted transaction. The second argument is the index of the last applied log
+// entry.
 func ViewInTxn(txn *memdb.Txn, applied uint64) *View {
 	return &View{txn: txn.Snapshot(), applied: applied}
 }

@@ -25,8 +25,8 @@ func Damaged(what, how string) error {
 	return fmt.Errorf("%s is %w: %s; %s", what, ErrDamaged, how, damageAdvice)
 }
 
-// RecoverDamage converts a library's panic on corrupt data into an ErrDamaged. Functions that read from the stores
-// defer it.
+// RecoverDamage converts a library's panic on corrupt data into an ErrDamaged. Functions that read from the stores call
+// it in a defer statement.
 func RecoverDamage(what string, err *error) {
 	if r := recover(); r != nil {
 		*err = Damaged(what, fmt.Sprintf("read failed: %v", r))

@@ -54,7 +54,7 @@ func (f *SnapshotFile) Close() error {
 
 // RecordLoader receives the records of a snapshot.
 type RecordLoader interface {
-	// LoadFrame loads one frame (a decrypted chunk of the snapshot) and returns its record count. It returns leave =
+	// LoadFrame loads one frame (a decrypted chunk of the snapshot) and returns its record count. The "leave" result is
 	// true if the records should stay on disk and be read on demand. All such frames must be consecutive.
 	LoadFrame(encoded []byte) (records uint64, leave bool, err error)
 	// Summary describes the frames left on disk. At the next start, LoadSummary receives that description, so that
@@ -146,8 +146,8 @@ func (f *SnapshotFile) Load(loader RecordLoader) (applied uint64, _ *LazyFrames,
 	return header.Applied, s, nil
 }
 
-// load passes the snapshot's records to loader. known is the cached frame index, or nil. If it matches the snapshot,
-// load skips the frames that stay on disk and returns skipped = true.
+// load passes the snapshot's records to the loader. The "known" argument is the cached frame index, or nil. If that
+// index matches the snapshot, the frames that stay on disk are skipped and the first result is true.
 func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameIndex) (skipped bool, err error) {
 	for {
 		at, err := r.position()
@@ -178,7 +178,7 @@ func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameInde
 	}
 }
 
-// skip advances r past the frames that are read on demand, using the cached index known instead of reading them.
+// skip uses the cached frame index to advance r past the frames that stay on disk, without reading them.
 func (s *LazyFrames) skip(r *recordReader, loader RecordLoader, known *frameIndex) error {
 	digest := sha256.New()
 	if err := digest.(encoding.BinaryUnmarshaler).UnmarshalBinary(known.Behind.Digest); err != nil {
@@ -194,8 +194,8 @@ func (s *LazyFrames) skip(r *recordReader, loader RecordLoader, known *frameInde
 
 func (s *LazyFrames) size() int { return len(s.index.Offsets) / offsetBytes }
 
-// add updates the index after reading the frame at the given position. leave means that the frame's records stay on
-// disk.
+// add updates the index after reading the frame at the given position. The "leave" argument is true if the frame's
+// records stay on disk.
 func (s *LazyFrames) add(at position, leave bool) error {
 	begun, ended := s.size() > 0, s.index.Behind.Number > 0
 	switch {

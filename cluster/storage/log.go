@@ -30,8 +30,8 @@ type logStore struct {
 	writeStartedAt atomic.Int64
 
 	onLogConflict func(error)
-	// startupCache holds the entries that verify read, because Raft reads them twice more at startup. It is nil once
-	// they are applied.
+	// startupCache holds the entries read by the verify method, because Raft reads them twice more at startup. It is
+	// nil once they are applied.
 	startupCache atomic.Pointer[entryRun]
 
 	applied            atomic.Uint64  // last applied index
@@ -58,8 +58,8 @@ func (e *entryRun) get(index uint64) *raft.Log {
 
 func (e *entryRun) last() uint64 { return e.first + uint64(len(e.list)) - 1 }
 
-// extend returns e, which may be nil, followed by logs. The result shares memory with e, so only the latest run may be
-// extended.
+// extend returns a run that consists of e followed by the given entries. The receiver may be nil. The result shares
+// memory with e, so only the latest run may be extended.
 func (e *entryRun) extend(logs []*raft.Log) *entryRun {
 	next := &entryRun{first: logs[0].Index}
 	if e != nil {
@@ -177,7 +177,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 	return nil
 }
 
-// closeGap deletes all entries if next would leave a gap after them.
+// closeGap deletes all stored entries if appending an entry at the given index would leave a gap in the log.
 func (s *logStore) closeGap(next uint64) error {
 	if s.lastIndex.Load()+1 == next {
 		return nil
@@ -225,8 +225,8 @@ func (s *logStore) DeleteRange(lowest, highest uint64) (err error) {
 	return s.drop(lowest, highest, last)
 }
 
-// drop deletes the entries from lowest to highest in a log that ends at last. If that includes the last entry, it first
-// lowers the high-water marks, so that the shorter log is not mistaken for data loss.
+// drop deletes the entries in [lowest, highest]. The "last" argument is the index of the log's last entry. If the range
+// includes that entry, drop first lowers the high-water marks, so that the shorter log is not mistaken for data loss.
 func (s *logStore) drop(lowest, highest, last uint64) error {
 	s.startupCache.Store(nil)
 	if highest >= last && lowest > 0 {
@@ -253,9 +253,9 @@ func (s *logStore) drop(lowest, highest, last uint64) error {
 // deleteBatchSize is the number of entries deleted per transaction. A batch delays concurrent writes by about 10 ms.
 const deleteBatchSize = 2048
 
-// verify reads the whole log and returns its entry count. The entries must be consecutive and extend at least to reach,
-// the high-water mark. covered is the last index in the latest snapshot; later entries are cached, because Raft reads
-// them next.
+// verify reads the whole log and returns its entry count. The entries must be consecutive and extend at least to the
+// high-water mark, which is passed as "reach". The "covered" argument is the last index in the latest snapshot. Later
+// entries are cached, because Raft reads them next.
 func (s *logStore) verify(reach, covered uint64) (n int, err error) {
 	first, err := s.FirstIndex()
 	if err != nil {

@@ -41,8 +41,8 @@ func (s *scrubber) scrub(ctx context.Context) (err error) {
 	return f.Sync()
 }
 
-// scrubRange examines scrubPages pages, starting at file offset from, and zeroes those that are free. It returns the
-// next offset and the file size.
+// scrubRange examines scrubPages pages, starting at the given file offset, and zeroes those that are free. It returns
+// the next offset and the file size.
 func (s *scrubber) scrubRange(f *os.File, from int64) (next, size int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

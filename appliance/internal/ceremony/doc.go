@@ -1,3 +1,4 @@
-// Package ceremony handles the human side of custodian recovery: the printed shares, their entry on a terminal or from
-// files, and the description of a ceremony in its own file or in a backup. The cryptography is in package custodian.
+// Package ceremony handles the input and output of custodian recovery. It formats shares for printing, reads them from
+// a terminal or from files, and reads the ceremony description from a ceremony file or a backup. The cryptography is in
+// package custodian.
 package ceremony

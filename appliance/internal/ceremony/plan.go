@@ -15,7 +15,8 @@ type Plan struct {
 	needed, shares int                   // for a new ceremony; 0 for no custodians
 }
 
-// ParsePlan parses the custodians setting of initial setup: none, "3 of 5", or the text of a ceremony file.
+// ParsePlan parses the custodians setting of initial setup: "none", a threshold such as "3 of 5", or the text of a
+// ceremony file.
 func ParsePlan(in *wire.FirstRun) (c Plan, err error) {
 	if in.Custodians == wire.NoCustodians {
 		return c, nil
@@ -30,7 +31,7 @@ func ParsePlan(in *wire.FirstRun) (c Plan, err error) {
 
 func (c *Plan) numbers() string { return fmt.Sprintf("%d of %d", c.needed, c.shares) }
 
-// Wanted reports whether there will be custodians.
+// Wanted reports whether the plan includes recovery custodians.
 func (c *Plan) Wanted() bool { return c.existing != nil || c.shares > 0 }
 
 // Hold carries out the planned key ceremony and returns its description, or nil if there are no custodians. For a new

@@ -27,8 +27,8 @@ const (
 	CertificateFile = "api-certificate.pem"
 	// ForceNewFile holds the credential for forcing a new cluster. The operator moves it off the host.
 	ForceNewFile = "force-new.credential"
-	// PreviousClusterFile lists the IDs of the members that force-new removed, as a JSON array. While the file exists,
-	// the node probes those members to detect a split brain.
+	// PreviousClusterFile lists, as a JSON array, the IDs of the members that were removed when a new cluster was
+	// forced. While the file exists, the node probes those members to detect a split brain.
 	PreviousClusterFile = "previous-cluster.json"
 	// JoinFile holds the progress of an unfinished join, so that it can resume. It contains the invitation secret, so
 	// only its owner can read it, and it is removed when the join completes.

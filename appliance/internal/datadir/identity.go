@@ -23,8 +23,8 @@ type Identity struct {
 	CreatedAt string `json:"created_at"`
 	// MasterKCV is the hex check value of the master key that the HSM must hold.
 	MasterKCV string `json:"master_kcv"`
-	// NodeLabel is the label of the node key in an HSM that is shared with, or copied from, another node. Empty means
-	// cs-node.
+	// NodeLabel is the label of this node's key when its HSM is shared with, or copied from, another node. If it is
+	// empty, the label is "cs-node".
 	NodeLabel string `json:"node_label,omitempty"`
 	// CACertificate is the DER certificate of the cluster CA, and CAKey is its HSM-protected private key. They let the
 	// node connect to its peers before it has the replicated state.
@@ -43,15 +43,16 @@ type Identity struct {
 	TokenEmpty bool `json:"token_empty,omitempty"`
 	// EmptyToken is the serial number of the HSM that TokenEmpty refers to, if the serial number was recorded.
 	EmptyToken string `json:"empty_token,omitempty"`
-	// KeysOf is the cluster ID of an earlier, unconfirmed setup attempt that created keys in an existing HSM.
+	// KeysOf is set if an earlier setup attempt created keys in an existing HSM but was never confirmed. It holds the
+	// cluster ID from that attempt.
 	KeysOf string `json:"keys_of,omitempty"`
 	// Made lists the SoftHSM2 files and directories that initial setup creates. When an interrupted setup is retried,
 	// it removes them first.
 	Made []string `json:"made,omitempty"`
 	// Joined is set if the node joined an existing cluster, in which case it never bootstraps its own.
 	Joined bool `json:"joined,omitempty"`
-	// Settings holds the settings from initial setup as JSON, with the same keys as the configuration file. The file
-	// takes precedence.
+	// Settings holds the settings from initial setup as JSON, with the same keys as the configuration file. Values in
+	// the configuration file take precedence.
 	Settings json.RawMessage `json:"settings,omitempty"`
 	// LogMade is set once a joined node has created its Raft log. After that, a missing log means data loss.
 	LogMade bool `json:"log_made,omitempty"`
@@ -149,7 +150,7 @@ func (d Dir) CheckNoRaftLog() error {
 	return d.OrphanError(d.RaftDir())
 }
 
-// OrphanError returns the error for a directory that contains part of a node but no identity.
+// OrphanError returns the error for a directory that contains some of a node's files but no identity file.
 func (d Dir) OrphanError(part string) error {
 	return fmt.Errorf("%s exists but %s does not; restore %s from a backup, or choose an empty data directory",
 		part, d.Path(IdentityFile), IdentityFile)

@@ -20,9 +20,9 @@ var Unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.R
 	NextStep: "Run 'cryptoserve init' on the node's host, or 'cryptoserve join CODE' to join an existing cluster.",
 }}}
 
-// minAuditFreeBytes is the free space in the audit log below which the node reports itself as failed, unless it has a
-// preallocated segment to switch to. It is more than the record of a single operation needs. Batch requests have longer
-// records, so they are rejected before this limit is reached.
+// minAuditFreeBytes is the minimum free space for the audit log. With less space and no preallocated segment to switch
+// to, the node reports itself as failed. The value exceeds the size of the audit record for a single operation. Batch
+// requests have larger records, so they start being rejected earlier.
 const minAuditFreeBytes = 8192
 
 // diskWarningDays is how many days in advance the node warns that the audit disk will be full.
@@ -32,7 +32,7 @@ const diskWarningDays = 21
 const NoQuorum = "The node cannot reach a quorum, so it cannot know whether permissions have been revoked. It " +
 	"serves only contexts with strict consistency, and only if a quorum responds."
 
-// Report is a node's overall state and the reasons for it, in component order.
+// Report is a node's overall state and the reasons for it, ordered by component.
 type Report struct {
 	State   string
 	Reasons []wire.Reason
@@ -188,8 +188,8 @@ func (r *Report) addAudit(records audit.Status) {
 // shellSafe matches a word that needs no quoting.
 var shellSafe = regexp.MustCompile(`^[\w/.+-]+$`)
 
-// nonVoterNextStep returns the next step for a node that is still a non-voter. socket is the path of its local socket,
-// or empty if it has none.
+// nonVoterNextStep returns the recommended operator action for a node that is still a non-voter. The socket argument is
+// the path of the node's local socket, or empty if it has none.
 func nonVoterNextStep(status cluster.Status, socket string) string {
 	switch {
 	case status.Blocked != nil && socket != "":

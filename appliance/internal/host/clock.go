@@ -20,6 +20,6 @@ func CheckClock(now time.Time) error {
 	return nil
 }
 
-// TimeSyncAdvice is the next step for an unsynchronized clock.
+// TimeSyncAdvice tells the operator how to fix an unsynchronized clock.
 const TimeSyncAdvice = "Install and start chrony with your organization's time servers. Certificates, access " +
 	"tokens and audit timestamps depend on the clock."

@@ -45,7 +45,8 @@ func HasContent(path string) (bool, error) {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lostAndFound }), err
 }
 
-// lostAndFound is in the root of most file systems. It belongs to root, and does not count as content.
+// lostAndFound is the root-owned directory at the top of most file systems. It is ignored when checking whether a
+// directory is empty.
 const lostAndFound = "lost+found"
 
 // RemoveCreated removes a file or directory whose content the node created. A directory that is a mount point or a

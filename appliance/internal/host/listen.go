@@ -32,7 +32,8 @@ func Listen(ctx context.Context, address string) (listeners []net.Listener, err 
 		addresses[i] = addresses[i].Unmap()
 	}
 	slices.SortFunc(addresses, netip.Addr.Compare)
-	// With port 0, the free port chosen for the first address may be taken on the second.
+	// Retry when the requested port is 0, because the port assigned on the first address may already be in use on the
+	// second.
 	const attempts = 10
 	for attempt := 1; ; attempt++ {
 		listeners, err = listenAll(ctx, slices.Compact(addresses), port)

@@ -64,7 +64,8 @@ func RunInstalled() error {
 	return fmt.Errorf("%s: %w", path, syscall.Exec(path, os.Args, os.Environ())) // #nosec G204 G702 -- the path of this binary
 }
 
-// RunProgram runs the binary at path and returns its standard output. An error includes its standard error.
+// RunProgram runs the binary at path and returns its standard output. On failure, the returned error includes the
+// program's standard error output.
 func RunProgram(ctx context.Context, path string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, programTimeout)
 	defer cancel()

@@ -49,8 +49,8 @@ func ReadCertPool(path string) (*x509.CertPool, error) {
 func ReadPIN(path string) (secret.Bytes, error) { return ReadSecret(path, "PIN") }
 
 // ReadSecret reads a one-line secret from a file that only its owner can access. It rejects ambiguous content instead
-// of guessing, because a wrong guess at a PIN would use up one of the HSM's login attempts. The argument what names the
-// secret in errors.
+// of guessing, because a wrong guess at a PIN would use up one of the HSM's login attempts. The "what" argument names
+// the secret in error messages.
 func ReadSecret(path, what string) (secret.Bytes, error) {
 	info, err := os.Stat(path)
 	if err != nil {

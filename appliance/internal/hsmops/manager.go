@@ -25,9 +25,11 @@ type Config struct {
 	// Identity is the node's identity. It may be empty for commands that run without a node. Provision records its
 	// progress in it.
 	Identity *datadir.Identity
-	// Cluster returns the replicated state, or nil until it is open. It may be nil if the state is never opened.
+	// Cluster returns the replicated state, or nil until the state is open. The field itself may be nil if the state is
+	// never opened.
 	Cluster func() *cluster.Node
-	// InvitedSince4 is set if the node joins a cluster that has finalized protocol version 4.
+	// InvitedSince4 is set if the node is joining a cluster that has been finalized at cluster protocol version 4 or
+	// later.
 	InvitedSince4 bool
 	Log           *slog.Logger
 }
@@ -89,8 +91,9 @@ func (m *Manager) Close() error {
 	return m.token.Close(ctx)
 }
 
-// afterLogin returns the hook that flushes a SoftHSM2 token to disk after each login and key change, or nil for other
-// HSMs. Failure to write the redundant copy of the token's files is only logged, because the originals are intact.
+// afterLogin returns a hook that flushes a SoftHSM2 token to disk after each login and key change. It returns nil for
+// other HSMs. If the hook cannot write the redundant copy of the token's files, it only logs the error, because the
+// originals are intact.
 func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 	if store == nil {
 		if softhsm.IsModule(module) {
@@ -114,9 +117,9 @@ func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 // hsmCluster is the callback for hsm.Config.Cluster. It describes the cluster that owns the keys in the HSM.
 func (m *Manager) hsmCluster() hsm.Cluster {
 	id := m.identity
-	// Releases before cluster protocol version 4 reject HSM objects that are tagged with a cluster ID. Until the
-	// cluster record is available, a joined node therefore leaves objects untagged, unless the invitation code showed
-	// that version 4 is finalized.
+	// Releases older than cluster protocol version 4 reject HSM objects that are tagged with a cluster ID. A joined
+	// node does not know the cluster's version until it has the cluster record, so it leaves objects untagged until
+	// then. The exception is when the invitation code showed that version 4 is finalized.
 	owner := hsm.Cluster{ID: id.ClusterID, Inherited: id.TokenAdopted, Untagged: id.Joined && !m.invitedSince4}
 	if c := m.cluster(); c != nil {
 		if record := c.View().Cluster(); record != nil {

@@ -30,8 +30,8 @@ type pinJournal struct {
 	Refused []string `json:"refused"` // files whose PIN the HSM rejected
 }
 
-// ChangePIN changes the HSM's user PIN from the value before to the value after, and stores the new PIN in file. The
-// HSM must not be open.
+// ChangePIN changes the HSM's user PIN from "before" to "after" and writes the new PIN to the given file. The HSM must
+// not be open.
 func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
 	if err := writeNewPIN(file, after); err != nil {
 		return fmt.Errorf("the PIN was not changed because the new PIN could not be saved: %w",
@@ -80,10 +80,11 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 	return host.ReadPIN(file)
 }
 
-// FinishPINChange resolves an interrupted PIN change by finding out whether the HSM accepts the old or the new PIN. It
-// never retries a rejected PIN. If the outcome of an earlier attempt with a PIN is unknown, it retries that PIN only
-// after the other PIN has been rejected. It returns the file that holds the valid PIN, or "" if no change was in
-// progress.
+// FinishPINChange resolves an interrupted PIN change by testing whether the HSM accepts the old or the new PIN. It
+// returns the file that holds the valid PIN, or "" if no change was in progress.
+//
+// A rejected PIN is never retried. A PIN whose earlier login attempt has an unknown outcome is retried only after the
+// other PIN has been rejected.
 func (m *Manager) FinishPINChange() (file string, err error) {
 	raw, err := os.ReadFile(m.dir.Path(pinChangeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -161,8 +162,8 @@ func (m *Manager) writePINJournal(change *pinJournal) error {
 	return atomicfile.Replace(m.dir.Path(pinChangeFile), raw)
 }
 
-// commitPIN completes a PIN change. The argument valid is the file whose PIN the HSM accepts. commitPIN makes it the
-// configured PIN file, and removes the other PIN file and the journal.
+// commitPIN completes a PIN change. The "valid" argument names the file that holds the PIN accepted by the HSM.
+// commitPIN makes that file the configured PIN file, then removes the other PIN file and the journal.
 func (m *Manager) commitPIN(change *pinJournal, valid string) error {
 	var err error
 	if valid == change.File {

@@ -44,8 +44,8 @@ func (m *Manager) Provision(ctx context.Context) error {
 	return m.syncSoftHSM()
 }
 
-// provisionExternal generates the keys in an HSM that the operator has initialized. It reuses keys from an interrupted
-// setup, which have not encrypted any user data.
+// provisionExternal generates the keys in an HSM that the operator has initialized. It reuses any keys left by an
+// interrupted setup, because those keys have not encrypted any user data.
 func (m *Manager) provisionExternal(ctx context.Context) error {
 	if err := m.Open(ctx, secret.Bytes{}); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (m *Manager) provisionExternal(ctx context.Context) error {
 	return nil
 }
 
-// createSoftHSM creates a SoftHSM2 token. It uses the PIN files that exist and writes random PINs to those that don't.
+// createSoftHSM creates a SoftHSM2 token. It uses existing PIN files and creates any missing ones with random PINs.
 func (m *Manager) createSoftHSM() error {
 	c := m.cfg
 	if err := c.CheckNewToken(); err != nil {
@@ -133,7 +133,7 @@ func readOrCreatePIN(path string) (secret.Bytes, error) {
 
 // OpenOrCreate opens the HSM, first creating a SoftHSM2 token if NeedsNewToken reports that one is needed. It calls
 // setCreating to persist whether token creation is in progress. After a restart, the caller passes the last persisted
-// value as interrupted.
+// value in the "interrupted" argument.
 func (m *Manager) OpenOrCreate(ctx context.Context, interrupted bool, setCreating func(bool) error) error {
 	create, err := m.cfg.NeedsNewToken(interrupted)
 	if err != nil {

@@ -52,7 +52,7 @@ type journal struct {
 	Request string        `json:"request,omitempty"` // request ID, once accepted
 	// Adopted is set once this node has generated its node key in an HSM that already held the cluster's keys.
 	Adopted bool `json:"adopted,omitempty"`
-	// Complete is set once the HSM has the keys and only the cluster remains to be notified.
+	// Complete is set once the HSM has the cluster's keys. The only remaining step is to notify the cluster.
 	Complete bool `json:"complete,omitempty"`
 }
 
@@ -98,7 +98,8 @@ type attempt struct {
 	client   *join.Client
 }
 
-// Run joins the cluster of an invitation. It returns, with the HSM closed, when the node can be started.
+// Run joins the cluster that issued the invitation. It returns when the node is ready to start, and leaves the HSM
+// closed.
 func Run(ctx context.Context, c Config) (err error) {
 	if c.Node.Cluster.Listen == "" {
 		return errors.New("cluster.listen is not set; set it so that the other nodes can reach this node")

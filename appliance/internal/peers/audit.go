@@ -51,9 +51,8 @@ func (a *AuditLogs) localExtent(ctx context.Context, s timeSpan) (audit.Extent, 
 	return a.local.Extent(ctx, s.From, s.To)
 }
 
-// Search searches the audit logs of all members. If the parameter named only is a node ID, it searches just that
-// member's log. The map before is the paging cursor: it holds, by node ID, the sequence number at which the previous
-// page ended.
+// Search searches the audit logs of all members, or of a single member if the "only" argument is a node ID. The
+// "before" argument is the paging cursor. It maps each node ID to the sequence number at which the previous page ended.
 func (a *AuditLogs) Search(
 	ctx context.Context, q *audit.Query, only string, before map[string]uint64,
 ) []auditquery.NodeResult {
@@ -85,7 +84,7 @@ func (a *AuditLogs) Extents(ctx context.Context, from, to time.Time) []auditquer
 	})
 }
 
-// Lines reads raw lines from one member's audit log. The result known is false if there is no such member.
+// Lines reads raw lines from one member's audit log. The "known" result is false if there is no such member.
 func (a *AuditLogs) Lines(ctx context.Context, id string, q audit.LinesQuery) (lines []byte, known bool, err error) {
 	m, known := a.peers.Node(id)
 	if !known {
@@ -119,7 +118,7 @@ func (a *AuditLogs) LastRecords(ctx context.Context) map[string]uint64 {
 	return last
 }
 
-// readLog calls method on a member, or local if the member is this node.
+// readLog calls the RPC method on a member. If the member is this node, it calls the "local" function instead.
 func readLog[Q, R any](
 	ctx context.Context, s *Service, m Member, method Method[Q, R], q Q, local func(context.Context, Q) (R, error),
 ) (R, error) {

@@ -11,13 +11,14 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// StopRequest asks a node to seal itself or to shut down. The calling member has authorized the user.
+// StopRequest asks a node to seal itself or to shut down. The member that sends it has already checked the user's
+// permissions.
 type StopRequest struct {
 	By string `json:"by"` // ID of the user
 }
 
-// Seal seals the nodes in ids and returns the error for each. If this node is among them, Seal seals it last, by
-// calling the function self, because this node must still be able to authenticate its RPCs to the other nodes.
+// Seal seals the nodes in ids and returns one error value per node. If ids includes this node, Seal calls the "self"
+// function to seal it. That happens last, because a sealed node can no longer authenticate its RPCs to the other nodes.
 func (s *Service) Seal(ctx context.Context, ids []string, by string, self func() error) []error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()

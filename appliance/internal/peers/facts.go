@@ -39,9 +39,10 @@ func (f Facts) toFleet(id string) fleet.NodeInfo {
 	return facts
 }
 
-// ServeFacts registers the RPC through which other members fetch this node's Facts, which the function local supplies.
-// ServeFacts returns a function that collects the Facts of all active members, this node first. That function omits
-// members that do not respond in time.
+// ServeFacts registers the RPC through which other members fetch this node's Facts. The "local" function supplies them.
+//
+// The returned function collects the Facts of all active members, starting with this node. It omits members that do not
+// respond in time.
 func (s *Service) ServeFacts(local func(context.Context) Facts) func(context.Context) []fleet.NodeInfo {
 	methodFacts.Handle(s, func(ctx context.Context, _ string, _ None) (Facts, error) { return local(ctx), nil })
 	return func(ctx context.Context) []fleet.NodeInfo {

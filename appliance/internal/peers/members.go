@@ -32,8 +32,8 @@ type Member struct {
 	Removed bool   `json:"removed,omitempty"`
 }
 
-// MemberList looks up cluster members. It consults the replicated state first. If a node is missing there and the state
-// may be stale, it falls back to the members that were saved on disk or learned from peers. A removed member is never
+// MemberList looks up cluster members in the replicated state. If a node is not found and the state may be stale,
+// MemberList falls back to the members that were saved on disk or learned from peers. A removed member is never
 // reinstated.
 type MemberList struct {
 	path string

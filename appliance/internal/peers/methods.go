@@ -17,8 +17,8 @@ var (
 	// methodSpent reports how much the calling node has decrypted, so that peers can update their decryption budget
 	// counts.
 	methodSpent = newMethod("spent", asJSON[[]usecase.Spent](), empty)
-	// methodSplitBrain tells a member of the previous cluster that the caller left that cluster with force-new and is
-	// still running.
+	// methodSplitBrain reports a split brain to a member of the caller's previous cluster. It means that the caller
+	// left by forcing a new cluster and is still running.
 	methodSplitBrain = newMethod("split-brain", empty, empty)
 
 	// methodBackups lists the backups in a node's directories.
@@ -48,6 +48,6 @@ var (
 	MethodSeal = newMethod("seal", asJSON[StopRequest](), empty)
 	// MethodShutdown stops a node as part of a cluster shutdown.
 	MethodShutdown = newMethod("shutdown", asJSON[StopRequest](), empty)
-	// MethodUpgrade restarts a node into the installed version.
+	// MethodUpgrade restarts a node so that it runs the version installed on its host.
 	MethodUpgrade = newMethod("upgrade", asJSON[UpgradeRequest](), asJSON[UpgradeResponse]())
 )

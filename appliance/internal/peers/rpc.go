@@ -20,7 +20,8 @@ type Method[Request, Response any] struct {
 // None is the request or response of a method that has none.
 type None struct{}
 
-// handler serves one method on encoded messages. from is the ID of the authenticated member.
+// handler serves one RPC method, taking and returning encoded messages. The "from" argument is the ID of the
+// authenticated caller.
 type handler func(ctx context.Context, from string, request []byte) ([]byte, error)
 
 func newMethod[Request, Response any](
@@ -29,8 +30,8 @@ func newMethod[Request, Response any](
 	return Method[Request, Response]{name, request, response}
 }
 
-// Handle registers the handler of the method. from is the ID of the calling member. All handlers must be registered
-// before the result of [Service.Network] is used.
+// Handle registers the handler of the method. The handler's "from" argument is the ID of the calling member. All
+// handlers must be registered before the result of [Service.Network] is used.
 func (m Method[Request, Response]) Handle(
 	s *Service, handle func(ctx context.Context, from string, request Request) (Response, error),
 ) {
@@ -47,7 +48,7 @@ func (m Method[Request, Response]) Handle(
 	}
 }
 
-// Call calls the method on another member. The service must not be standalone.
+// Call calls the method on another member. The service's cluster port must be open.
 func (m Method[Request, Response]) Call(ctx context.Context, s *Service, to Member, request Request) (Response, error) {
 	return m.callOver(ctx, s.port, to, request)
 }
@@ -74,7 +75,7 @@ type decodeError struct{ error }
 // queryTimeout is the timeout for peer RPCs that need no slow work on the remote node.
 const queryTimeout = 2 * time.Second
 
-// query calls a method that has no request, within queryTimeout.
+// query calls a method that takes no request body, with a timeout of queryTimeout.
 func query[Response any](ctx context.Context, s *Service, m Method[None, Response], to Member) (Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()

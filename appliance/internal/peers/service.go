@@ -68,8 +68,8 @@ func (s *Service) view() *cluster.View {
 	return nil
 }
 
-// Listen opens the cluster port. The argument advertise is the address that other nodes dial; if it is empty, they dial
-// the listen address.
+// Listen opens the cluster port. The "advertise" argument is the address that other nodes dial. If it is empty, they
+// dial the listen address.
 func (s *Service) Listen(address, advertise string) (err error) {
 	s.members.current = func() bool {
 		c := s.cluster()
@@ -91,8 +91,8 @@ func (s *Service) Listen(address, advertise string) (err error) {
 const closeDelay = 500 * time.Millisecond
 
 // DelayClose makes Close wait for closeDelay, so that the response to a seal or shutdown request is delivered before
-// the port closes. An idle node stops within milliseconds, and without the response the requesting member would report
-// a failure.
+// the port closes. Otherwise an idle node could stop before responding, and the requesting member would report a
+// failure.
 func (s *Service) DelayClose() { s.delayClose.Store(true) }
 
 // Close closes the cluster port that Listen opened.
@@ -132,7 +132,7 @@ func (s *Service) ClockAhead(limit time.Duration) bool {
 	return slices.ContainsFunc(s.active(), func(m Member) bool { return s.port.Skew(m.ID) > limit })
 }
 
-// active returns the members that have not been removed, in order of ID; none if standalone.
+// active returns the members that have not been removed, sorted by ID. It returns none if the node has no cluster port.
 func (s *Service) active() []Member {
 	if s.Standalone() {
 		return nil
@@ -154,7 +154,7 @@ func (s *Service) nodes() []Member {
 	return list
 }
 
-// Node returns the active member with an ID, which may be this node.
+// Node returns the active member with the given ID. That member may be this node.
 func (s *Service) Node(id string) (Member, bool) {
 	for _, m := range s.nodes() {
 		if m.ID == id {

@@ -42,7 +42,7 @@ func (o *splitBrainObservation) finding(now time.Time) *fleet.Problem {
 	}
 }
 
-// SavePreviousCluster adds the members that force-new is about to remove to datadir.PreviousClusterFile.
+// SavePreviousCluster records in datadir.PreviousClusterFile the members that 'cluster force-new' is about to remove.
 func (s *Service) SavePreviousCluster(view *cluster.View) error {
 	ids, _ := s.dir.PreviousMembers() // a damaged file is replaced; it must not prevent recovery
 	for _, m := range view.ActiveMembers() {
@@ -53,7 +53,7 @@ func (s *Service) SavePreviousCluster(view *cluster.View) error {
 	return s.dir.WritePreviousMembers(ids)
 }
 
-// WatchPreviousCluster probes the members that force-new removed, until ctx is canceled.
+// WatchPreviousCluster probes the members that 'cluster force-new' removed. It runs until ctx is canceled.
 func (s *Service) WatchPreviousCluster(ctx context.Context) {
 	certificate := s.pki.NewPeerCertificate(s.log)
 	for {
@@ -91,8 +91,8 @@ func (s *Service) WatchPreviousCluster(ctx context.Context) {
 	}
 }
 
-// probePrevious reports whether a member that force-new removed still belongs to an active cluster. If so, it notifies
-// that member of the split brain. A member that is running without a quorum does not count.
+// probePrevious reports whether a member removed by 'cluster force-new' still belongs to an active cluster. If so, it
+// notifies that member of the split brain. A cluster without a quorum is not considered active.
 func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertificate, m *directory.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeInterval)
 	defer cancel()
@@ -106,7 +106,7 @@ func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertif
 	active, err := cluster.HasLease(ctx, cluster.Over(port), m)
 	if err != nil {
 		// If the member rejects this node, treat its cluster as active. That cluster must have removed this node after
-		// the split, which it can do only with a quorum or with force-new.
+		// the split, which requires either a quorum or 'cluster force-new'.
 		return port.RejectionCount() > 0
 	}
 	if active { // best effort: a previous version does not know the RPC
@@ -115,7 +115,7 @@ func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertif
 	return active
 }
 
-// handleSplitBrain records that a member has left this cluster with force-new and is running.
+// handleSplitBrain records that a member has left this cluster by forcing a new one and is still running.
 func (s *Service) handleSplitBrain(_ context.Context, from string, _ None) (None, error) {
 	member, _ := s.members.Find(from)
 	detail := member.Name + " left this cluster with 'force-new' and runs a separate cluster"
@@ -161,7 +161,7 @@ func (s *Service) ping(
 	return errors.Join(err, port.Close())
 }
 
-// temporaryPort opens a transport for outgoing calls only. The function member decides which nodes the transport
+// temporaryPort opens a transport for outgoing calls only. The "member" callback decides which nodes the transport
 // accepts as peers.
 func (s *Service) temporaryPort(
 	certificate *pki.PeerCertificate, member func(id string) ([32]byte, bool), log *slog.Logger,

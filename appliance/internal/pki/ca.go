@@ -31,7 +31,7 @@ const (
 	// caStartupRenewal is how long before expiry a starting node renews the CA certificate without waiting for the
 	// leader. With an expired certificate, the node could not connect to its peers.
 	caStartupRenewal = 30 * 24 * time.Hour
-	// caExpiryNotice is how long before the previous CA certificate expires that the node starts to warn.
+	// caExpiryNotice is how far in advance the node warns that the previous CA certificate will expire.
 	caExpiryNotice = 180 * 24 * time.Hour
 )
 
@@ -68,8 +68,8 @@ func caTemplate(now time.Time) *x509.Certificate {
 	}
 }
 
-// supersedes reports whether the certificate next is a valid renewal of the certificate before. If two nodes renew
-// concurrently with the same expiry, the encoded bytes break the tie, so that all nodes choose the same certificate.
+// supersedes reports whether "next" is a valid renewal of the certificate "before". If two nodes renew concurrently
+// with the same expiry, the encoded bytes break the tie, so that all nodes choose the same certificate.
 func supersedes(next, before *x509.Certificate, now time.Time) bool {
 	later := next.NotAfter.Compare(before.NotAfter)
 	return next.IsCA && (later > 0 || later == 0 && bytes.Compare(next.Raw, before.Raw) > 0) &&
@@ -118,15 +118,15 @@ func (m *Manager) CreateCA(ctx context.Context) error {
 	return m.ImportCA(certificate, stored)
 }
 
-// ImportCA adopts an existing CA, given its certificate in DER and its protected key. It records both in the identity,
-// which the caller saves.
+// ImportCA adopts an existing CA, given its DER certificate and its HSM-protected key. It records both in the node
+// identity. The caller must save the identity.
 func (m *Manager) ImportCA(certificate, key []byte) error {
 	m.identity.CACertificate, m.identity.CAKey = certificate, key
 	return m.useCA(certificate, key)
 }
 
-// newestCA returns the newest valid renewal of current among the DER-encoded candidates, or current itself if there is
-// none.
+// newestCA returns the newest of the DER-encoded candidates that is a valid renewal of the current certificate. If
+// there is none, it returns the current certificate.
 func newestCA(current *x509.Certificate, candidates [][]byte, now time.Time) *x509.Certificate {
 	for _, der := range candidates {
 		if c, err := x509.ParseCertificate(der); err == nil && supersedes(c, current, now) {
@@ -174,8 +174,9 @@ func (m *Manager) useCA(certificate, wrapped []byte) error {
 	return nil
 }
 
-// RenewCA renews the CA certificate when it is due, or adopts one that another node has renewed. peerCAs fetches the
-// certificates of the other nodes, in DER; it is called only around a renewal. RenewCA must not run concurrently.
+// RenewCA renews the CA certificate when it is due, or adopts one that another node has renewed. The peerCAs callback
+// fetches the other nodes' DER certificates and is called only around the time of a renewal. RenewCA is not safe for
+// concurrent use.
 func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
 	a, now := m.clusterCA.Load(), host.Now()
 	early := now.Before(a.certificate.NotBefore) // not yet valid, so peers cannot connect

@@ -90,7 +90,8 @@ func (s *sealedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerO
 	return signature, err
 }
 
-// withKey derives the key that encrypts the CA key and calls use with it. The associated data is the CA's public key.
+// withKey derives the key that encrypts the CA key and passes it to the "use" callback. The associated data for that
+// encryption is the CA's public key.
 func (s *sealedSigner) withKey(
 	ctx context.Context, generation uint32, use func(k *seal.Key, associated []byte) error,
 ) error {

@@ -23,14 +23,14 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// Files names a certificate from an external CA and its private key. An empty Key means the node key in the HSM. If
-// Optional is set, the certificate file may be missing.
+// Files holds the paths of a certificate from an external CA and of its private key. If Key is empty, the node key in
+// the HSM is used. If Optional is set, the certificate file may be missing.
 type Files struct {
 	Certificate, Key string
 	Optional         bool
 }
 
-// Check reports a configured certificate that cannot be used, as far as that is detectable without the HSM.
+// Check returns an error if the configured certificate is unusable. It skips the checks that require the HSM.
 func (f Files) Check() error {
 	if f.Optional {
 		return nil
@@ -43,7 +43,7 @@ func (f Files) Check() error {
 	return err
 }
 
-// externalExpiryNotice is how long before a certificate from an external CA expires that the node starts to warn. The
+// externalExpiryNotice is how far in advance the node warns that a certificate from an external CA will expire. The
 // warning period is capped at a quarter of the certificate's lifetime.
 const externalExpiryNotice = 30 * 24 * time.Hour
 
@@ -109,8 +109,8 @@ func (c *externalCertificate) reload() (changed bool) {
 	return err == nil
 }
 
-// load reads and validates the certificate. It returns nil if an optional file is missing. The result sum is a hash of
-// the files, which callers use to detect changes. It is set even on error.
+// load reads and validates the certificate. It returns nil if an optional file is missing. It also returns a hash of
+// the files, even on error, so that callers can detect changes.
 func (f Files) load(nodeKey crypto.Signer) (_ *tls.Certificate, sum [sha256.Size]byte, err error) {
 	text, err := host.ReadPEM(f.Certificate)
 	if f.Optional && errors.Is(err, fs.ErrNotExist) {

@@ -85,7 +85,8 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 // Server returns the certificates of the API, or nil before OpenServer has succeeded.
 func (m *Manager) Server() *ServerCertificates { return m.server.Load() }
 
-// Reconfigure applies new names and files to the open server certificates. After an error nothing has changed.
+// Reconfigure applies new hostnames and certificate files to the API certificates in use. If it returns an error,
+// nothing was changed.
 func (m *Manager) Reconfigure(c ServerConfig) error {
 	s := m.Server()
 	commit, err := s.external.prepare(c.Files)

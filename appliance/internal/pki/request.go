@@ -61,7 +61,7 @@ func parseRequestFile(path string) (*x509.CertificateRequest, error) {
 	return x509.ParseCertificateRequest(block.Bytes)
 }
 
-// RequestCovers reports whether a request is for these names.
+// RequestCovers reports whether the certificate signing request r was created for the given names.
 func RequestCovers(r *x509.CertificateRequest, names []string) bool {
 	dns, addresses := splitNames(names)
 	return slices.Equal(r.DNSNames, dns) && slices.EqualFunc(r.IPAddresses, addresses, net.IP.Equal)

@@ -127,8 +127,8 @@ func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Ce
 	return c.node.Load(), nil
 }
 
-// Run renews the node certificate and the standby certificate halfway through the standby certificate's lifetime. It
-// checks every interval until ctx is canceled. Consecutive failures are logged once.
+// Run renews both the node certificate and the standby certificate once half of the standby certificate's lifetime has
+// passed. It checks at the given interval until ctx is canceled. Consecutive failures are logged once.
 func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

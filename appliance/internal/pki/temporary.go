@@ -14,9 +14,9 @@ import (
 // noExpiry is the NotAfter value for a certificate without an expiry (RFC 5280, section 4.1.2.5).
 var noExpiry = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
 
-// TemporaryCertificate returns a self-signed certificate for an unprovisioned or sealed node. Its key stays in memory,
-// and clients pin it by fingerprint. It is valid at any time, because the clock of a new host may be set while the node
-// waits.
+// TemporaryCertificate returns a self-signed certificate for an unprovisioned or sealed node. The key stays in memory,
+// and clients pin the certificate by fingerprint. The validity period is unlimited, because a new host's clock may be
+// corrected while the certificate is in use.
 func TemporaryCertificate(names []string) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

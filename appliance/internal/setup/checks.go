@@ -123,13 +123,13 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	}
 }
 
-// minPlausiblePeriod is the shortest retention or waiting period that is plausible in production. A shorter one is
-// usually months written as "m", which means minutes.
+// minPlausiblePeriod is the shortest retention or waiting period that is plausible in production. A shorter value
+// usually means that the operator used the unit "m" (minutes) to mean months.
 const minPlausiblePeriod = 24 * time.Hour
 
 // retention flags implausibly short retention and waiting periods. A short audit.keep in the setup input is an error,
-// because it would delete audit records. All other cases only produce a note, so that the configuration file that the
-// node started with stays valid.
+// because it would delete audit records. Any other short period produces only a note, so that setup does not reject the
+// configuration file that the node started with.
 func (k *checks) retention(c *config.Config, input map[string]any) {
 	for _, p := range []struct {
 		name   string

@@ -22,8 +22,8 @@ import (
 type Validator struct {
 	// Base is the configuration that the node was started with. Its API address is in use by the setup server.
 	Base *config.Config
-	// OpenClusterPort is the cluster.listen address that an earlier, unconfirmed setup attempt still has open, or
-	// empty. The validator does not try to listen on it.
+	// OpenClusterPort is set if an earlier, unconfirmed setup attempt is still listening on its cluster.listen address.
+	// It holds that address, and the validator does not try to listen on it.
 	OpenClusterPort string
 	Log             *slog.Logger
 }
@@ -41,7 +41,7 @@ type Result struct {
 // Version is the first-run.yaml version that this build reads.
 const Version = 1
 
-// CheckFirstRun checks the input of initial setup. An error lists all problems as its fields.
+// CheckFirstRun validates the input of initial setup. The returned error has one field entry for each problem.
 func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Result, error) {
 	found := &checks{notes: []wire.AnswerNote{}}
 	if in.Version != Version {
@@ -72,7 +72,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 	return Result{Config: c, Settings: settings, Notes: found.notes}, found.err()
 }
 
-// CheckJoin checks the input of a join. An error lists all problems as its fields.
+// CheckJoin validates the input of a join. The returned error has one field entry for each problem.
 func (v *Validator) CheckJoin(ctx context.Context, in *wire.JoinCluster) (Result, error) {
 	found := &checks{}
 	if in.Version != Version {
@@ -109,7 +109,7 @@ func (v *Validator) checkSettings(ctx context.Context, found *checks, c *config.
 	v.checkBackups(ctx, found, c)
 }
 
-// checkAddresses opens all ports together, so that two settings with the same port fail as they would on a start.
+// checkAddresses opens all ports at the same time to detect two settings that use the same port.
 func (v *Validator) checkAddresses(ctx context.Context, found *checks, c *config.Config) {
 	var open []net.Listener
 	defer func() {

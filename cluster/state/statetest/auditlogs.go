@@ -23,7 +23,7 @@ func NewCheckpoint(size int64) command.RecordCheckpoint {
 
 var signedCheckpoints sync.Map
 
-// SignedCheckpoint returns an audit log checkpoint of node-1. The byte key is the seed of the test keys that sign it.
+// SignedCheckpoint returns an audit log checkpoint of node-1. The "key" argument seeds the test keys that sign it.
 func SignedCheckpoint(origin string, key byte, size int64, root [32]byte) command.RecordCheckpoint {
 	name := fmt.Sprint(origin, key, size, root)
 	if c, ok := signedCheckpoints.Load(name); ok {

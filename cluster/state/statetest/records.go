@@ -86,7 +86,7 @@ func NewSchedule(revision uint32) command.SetBackupSchedule {
 	return command.SetBackupSchedule{Schedule: directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 3, Revision: revision}}
 }
 
-// ByOwner wraps c as a command issued by user 1, an owner of tenant ten-a, and authorized at time 50.
+// ByOwner wraps c as a command that was authorized at time 50 and issued by user 1, an owner of tenant "ten-a".
 func ByOwner(c command.Command, changes ...func(*command.Guarded)) command.Guarded {
 	g := command.Guarded{Tenant: "ten-a", User: UserID("ten-a", 1), Session: CodeHash(1, 1), At: 50, Command: Encoded(c)}
 	for _, change := range changes {
