@@ -119,7 +119,7 @@ func (k *Keys) openSnapshot(r io.Reader) (f *seal.FrameReader, header snapshotHe
 		return nil, header, errors.New("the file is not a snapshot")
 	}
 	if v := head[len(snapshotMagic)-1]; v != snapshotMagic[len(snapshotMagic)-1] {
-		return nil, header, fmt.Errorf("snapshot format version %d is not supported by this version", v)
+		return nil, header, fmt.Errorf("snapshot format version %d is not supported by this release", v)
 	}
 	if f, err = seal.NewFrameReader(r, k.seal, k.associatedData(snapshotPurpose)); err != nil {
 		return nil, header, err
@@ -129,7 +129,7 @@ func (k *Keys) openSnapshot(r io.Reader) (f *seal.FrameReader, header snapshotHe
 	case err != nil:
 		return nil, header, err
 	case last:
-		return nil, header, errors.New("the snapshot ends after its header")
+		return nil, header, errors.New("the snapshot is truncated after its header")
 	}
 	if err := command.Unmarshal(b, &header); err != nil {
 		return nil, header, err
@@ -184,7 +184,7 @@ func (r *recordReader) next() (encoded []byte, last bool, err error) {
 		return nil, false, fmt.Errorf("decode snapshot trailer: %w", err)
 	}
 	if !r.uncounted && t.Count != r.count || !bytes.Equal(t.Digest[:], r.digest.Sum(nil)) {
-		return nil, false, fmt.Errorf("the records do not match the trailer's digest or its count of %d", t.Count)
+		return nil, false, fmt.Errorf("the snapshot's records do not match the digest or record count (%d) in its trailer", t.Count)
 	}
 	return nil, true, nil
 }

@@ -150,7 +150,7 @@ func Open(cfg Config) (_ *Store, err error) {
 		return nil, err
 	}
 	if err := s.wal.start(); err != nil {
-		return nil, fmt.Errorf("allocate the Raft write-ahead log: %w", err)
+		return nil, fmt.Errorf("failed to allocate the Raft write-ahead log: %w", err)
 	}
 	return s, nil
 }

@@ -34,7 +34,7 @@ func groupBytes(entries int) int64 {
 func appendEntry(dst []byte, l *raft.Log) ([]byte, error) {
 	at, err := l.AppendedAt.MarshalBinary()
 	if err != nil {
-		return nil, fmt.Errorf("encode the timestamp of log entry %d: %w", l.Index, err)
+		return nil, fmt.Errorf("failed to encode the timestamp of log entry %d: %w", l.Index, err)
 	}
 	dst = binary.BigEndian.AppendUint64(dst, l.Index)
 	dst = binary.BigEndian.AppendUint64(dst, l.Term)
@@ -43,7 +43,7 @@ func appendEntry(dst []byte, l *raft.Log) ([]byte, error) {
 	return append(dst, l.Data...), nil
 }
 
-var errNoEntries = errors.New("a group contains malformed log entries")
+var errNoEntries = errors.New("a write-ahead log record contains malformed Raft entries")
 
 // readEntries decodes the log entries of one WAL group (the entries written by one StoreLogs call).
 func readEntries(b []byte) (list []raft.Log, err error) {

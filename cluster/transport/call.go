@@ -302,7 +302,7 @@ func (c *clientConn) handleFrame(f frame) error {
 		c.t.recordSkew(c.conn.node, clock.wall, time.Since(pinged))
 		return nil
 	default:
-		return fmt.Errorf("%w: unexpected kind %d from the server", errFrame, f.kind)
+		return fmt.Errorf("%w: unexpected frame type %d from the server", errFrame, f.kind)
 	}
 	c.mu.Lock()
 	w := c.pending[f.id]

@@ -82,7 +82,7 @@ func (s *serverConn) handleFrame(f frame) error {
 		s.enqueue(outgoingFrame{head: b})
 		return nil
 	default:
-		return fmt.Errorf("%w: unexpected kind %d from the client", errFrame, f.kind)
+		return fmt.Errorf("%w: unexpected frame type %d from the client", errFrame, f.kind)
 	}
 }
 

@@ -95,7 +95,7 @@ func (t *Transport) certificate() (*tls.Certificate, error) {
 	}
 	key, ok := c.PrivateKey.(crypto.Signer)
 	if !ok {
-		err := errors.New("the node certificate's key is not a signer")
+		err := errors.New("the node certificate's private key does not implement crypto.Signer")
 		t.warnings.warn(msgOwnCertificateUnusable, slog.Any("error", err))
 		return nil, err
 	}

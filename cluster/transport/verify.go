@@ -81,7 +81,7 @@ func (t *Transport) verifyMember(leaf *x509.Certificate, usage x509.ExtKeyUsage)
 		return "", err
 	}
 	if nodeID == t.cfg.NodeID {
-		return "", rejectCertificate(nodeID, "the certificate has this node's own ID")
+		return "", rejectCertificate(nodeID, "the peer's certificate has the same node ID as this node")
 	}
 	key, ok := t.cfg.Member(nodeID)
 	if !ok {
@@ -106,7 +106,7 @@ func (t *Transport) verifyPeer(usage x509.ExtKeyUsage, expected string) func(tls
 			return err
 		}
 		if expected != "" && nodeID != expected {
-			return rejectCertificate(nodeID, "node %s responded at the address of node %s", nodeID, expected)
+			return rejectCertificate(nodeID, "connected to node %s, but expected node %s at this address", nodeID, expected)
 		}
 		return nil
 	}

@@ -48,7 +48,7 @@ func (c *Chain) Next(b []byte) (Line, error) {
 	switch {
 	case c.next == 0:
 	case !line.Withheld && c.node != "" && line.Node != c.node:
-		return Line{}, fmt.Errorf("the record belongs to another node, %s", line.Node)
+		return Line{}, fmt.Errorf("the record belongs to another node (%s)", line.Node)
 	case line.Sequence > c.next:
 		return Line{}, fmt.Errorf("found record %d; missing %s", line.Sequence, describeRange(c.next, line.Sequence-1))
 	case line.Sequence < c.next:

@@ -82,7 +82,7 @@ func TestChainOfAnotherNode(t *testing.T) {
 		line := appendRecordStart(nil, uint64(i+1), 0, new(hexOf(c.prev)))
 		line = appendBody(line, node, testStart, sample())
 		line, _ = appendHash(line, 0, new([hashHex]byte))
-		if _, err := c.Next(line); (err != nil) != (i == 1) || err != nil && (errors.Is(err, ErrBrokenChain) || fmt.Sprint(err) != "the record belongs to another node, node-2") {
+		if _, err := c.Next(line); (err != nil) != (i == 1) || err != nil && (errors.Is(err, ErrBrokenChain) || fmt.Sprint(err) != "the record belongs to another node (node-2)") {
 			t.Errorf("%s: %v", node, err)
 		}
 	}

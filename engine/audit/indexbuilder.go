@@ -238,7 +238,7 @@ func (x *indexBuilder) marshal(key crypto.Signer) ([]byte, error) {
 	sum := sha256.Sum256(b)
 	signature, err := key.Sign(rand.Reader, sum[:], crypto.SHA256)
 	if err != nil {
-		return nil, fmt.Errorf("sign with the node's key: %w", err)
+		return nil, fmt.Errorf("failed to sign the index with the node's key: %w", err)
 	}
 	b = binary.BigEndian.AppendUint16(b, uint16(len(signature))) // #nosec G115 -- about 70 bytes
 	return append(append(b, signature...), bytes.Join(parts, nil)...), nil

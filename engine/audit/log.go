@@ -91,7 +91,7 @@ func (c *Config) validate() error {
 		c.ReserveBytes = min(defaultReserveBytes, c.SegmentBytes/4)
 	}
 	if c.ReserveBytes < 0 || c.ReserveBytes > c.SegmentBytes/2 {
-		errs = append(errs, fmt.Errorf("reserve of %d bytes must be between 0 and half the segment size of %d", c.ReserveBytes, c.SegmentBytes))
+		errs = append(errs, fmt.Errorf("reserved space (%d bytes) must be between 0 and half the segment size (%d)", c.ReserveBytes, c.SegmentBytes))
 	}
 	if c.Durability != Strict && c.Durability != Relaxed {
 		errs = append(errs, fmt.Errorf("unknown durability %d", c.Durability))
@@ -230,7 +230,7 @@ var bodies = sync.Pool{New: func() any { return new(body) }}
 // than MaxItems items or a year outside 0 to 9999.
 func (l *Log) Append(r *Record) (Receipt, error) {
 	if r.Result < Success || r.Result > Started {
-		return Receipt{}, fault.New(fault.Internal, "audit.Append", "the record has no result")
+		return Receipt{}, fault.New(fault.Internal, "audit.Append", "the audit record's result field is not set")
 	}
 	if n := len(r.Items); n > MaxItems {
 		return Receipt{}, fault.New(fault.Internal, "audit.Append", fmt.Sprintf("the record has %d items, which exceeds the limit of %d", n, MaxItems))

@@ -88,7 +88,7 @@ func (l *Log) walk(ref segmentRef, at chainPos, newest bool) (*scan, segmentFile
 			Problem: "the segment has no header, and there is no earlier segment to chain it to"}}
 	case s.end == 0 && s.at.next != ref.first:
 		err = &CorruptError{Dir: l.cfg.Dir, Finding: Finding{File: ref.name(), Sequence: s.at.next,
-			Problem: fmt.Sprintf("the segment's name starts at sequence %d, expected %d: the records in between "+
+			Problem: fmt.Sprintf("the segment's file name has sequence %d, expected %d: the records in between "+
 				"are missing",
 				ref.first, s.at.next)}}
 	}

@@ -114,7 +114,7 @@ func (s *scan) link(off int64, l *line) {
 			s.addFinding(off, "the segment does not start with a header")
 		}
 	case l.header && l.seq != s.ref.first:
-		s.addFinding(off, fmt.Sprintf("the header starts the segment at sequence %d, but the file name has %d", l.seq, s.ref.first))
+		s.addFinding(off, fmt.Sprintf("the segment header has first sequence %d, but the file name has %d", l.seq, s.ref.first))
 	}
 	if l.header && off == 0 {
 		s.headerNode = string(l.node)

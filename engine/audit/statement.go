@@ -138,7 +138,7 @@ func (s *Statement) sign(key crypto.Signer) ([]byte, error) {
 	sum := sha256.Sum256(b)
 	signature, err := key.Sign(rand.Reader, sum[:], crypto.SHA256)
 	if err != nil {
-		return nil, fmt.Errorf("sign with the node's key: %w", err)
+		return nil, fmt.Errorf("failed to sign the retention statement with the node's key: %w", err)
 	}
 	b = append(b, statementSignature...)
 	b = hex.AppendEncode(b, signature)
@@ -173,11 +173,11 @@ func parseStatement(b []byte) (*Statement, error) {
 	}
 	key, err := x509.ParsePKIXPublicKey(s.Key)
 	if err != nil {
-		return nil, fmt.Errorf("parse the statement's public key: %w", err)
+		return nil, fmt.Errorf("failed to parse the statement's public key: %w", err)
 	}
 	sum := sha256.Sum256(b[:i])
 	if key, ok := key.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, sum[:], signature) {
-		return nil, errors.New("the statement's signature is invalid: it was modified")
+		return nil, errors.New("the statement was modified: its signature is invalid")
 	}
 	return s, nil
 }
@@ -186,7 +186,7 @@ func parseStatement(b []byte) (*Statement, error) {
 type foreignKeyError struct{ fingerprint string }
 
 func (e foreignKeyError) Error() string {
-	return "the statement is signed by another key, with SHA-256 " + e.fingerprint
+	return "the statement is signed by a different key, whose SHA-256 fingerprint is " + e.fingerprint
 }
 
 // readStatement returns the latest statement in a file that is signed by key, or by any key if key is nil. It returns

@@ -30,7 +30,7 @@ var (
 	errUnknownNode    = fault.BadField("node", "is not a cluster member")
 	errLogUnavailable = fault.New(fault.Unavailable, "engine.audit",
 		"the node is unreachable or cannot read its audit log; see that node's log")
-	errLinesRange = fault.BadField("last", "must be greater than after")
+	errLinesRange = fault.BadField("last", "must be greater than the 'after' parameter")
 )
 
 // AuditExtents returns the range of records in each node's log that falls between from and to. A zero time means no

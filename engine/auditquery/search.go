@@ -76,7 +76,7 @@ type SearchRequest struct {
 
 var (
 	errBadLimit         = fault.New(fault.Malformed, "engine.audit", "limit must be between 1 and 1000")
-	errBadCursor        = fault.New(fault.Malformed, "engine.audit", "after must be the next cursor from a previous response")
+	errBadCursor        = fault.New(fault.Malformed, "engine.audit", "'after' must be the 'next' cursor from a previous response")
 	errBadReceipt       = fault.New(fault.Malformed, "engine.audit", "the receipt must have the form NODE/SEQUENCE/HASH")
 	errSearchInProgress = &fault.Error{
 		Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second,

@@ -54,7 +54,7 @@ var clusterOperations = []Operation{
 	}},
 	{Action: rbac.ConfirmClock, plan: func(f *Facts, _ string) (*Plan, error) {
 		return newPlan("the clock",
-			volatileEffect(f.Now.UTC().Format(time.DateOnly), "The node's clock reads %s. Confirm it only if that is correct.",
+			volatileEffect(f.Now.UTC().Format(time.DateOnly), "The node's clock reads %s. Confirm only if this time is correct.",
 				f.Now.UTC().Format(time.RFC3339)),
 			effect("Audit records and backups whose retention period is over according to this clock are deleted. "+
 				"Scheduled key and tenant deletions keep their remaining waiting time."),

@@ -101,7 +101,7 @@ func (f *Facts) usageEffects(v *keys.Version) []Effect {
 	if u.Protected+u.Processed == 0 {
 		return []Effect{effect("This version has never been used.")}
 	}
-	text := fmt.Sprintf("This version has protected %s, and has decrypted or verified %s.", plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
+	text := fmt.Sprintf("This version has been used to protect %s and to decrypt or verify %s.", plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
 	list := []Effect{volatileEffect("used "+f.recency(u.LastProcess), "%s%s", text, f.lastDecryptText(u.LastProcess))}
 	if f.Callers == nil {
 		return list
@@ -164,7 +164,7 @@ func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 		"again. No data is lost.")}
 	for i, v := range versions {
 		if u := f.usage(f.Tenant, v.ID); i > 0 && u.LastProcess != 0 && f.Now.Sub(time.UnixMilli(u.LastProcess)) < month {
-			list = append(list, volatileEffect(fmt.Sprint("version ", v.Number, " is used"), "Version %d was last used to decrypt or verify %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
+			list = append(list, volatileEffect(fmt.Sprint("version ", v.Number, " is used"), "The last decryption or verification with version %d was %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
 		}
 	}
 	return list
@@ -253,7 +253,7 @@ func planDeletePolicy(f *Facts, name string) (*Plan, error) {
 		where = countAndList(slices.Clone(p.Contexts), "context", "contexts")
 	}
 	if p.Status != directory.Enabled {
-		return newPlan(p.Name, effect("The policy is disabled, so applications are not affected. It is deleted "+
+		return newPlan(p.Name, effect("Applications are not affected, because the policy is already disabled. It is deleted "+
 			"permanently.")), nil
 	}
 	return newPlan(p.Name, effect("The policy stops applying in %s. To test the effect first, disable the policy "+

@@ -158,14 +158,14 @@ func checkPattern(call ast.CallExpr) string {
 	}
 	pattern := args[len(args)-1]
 	if pattern.Kind() != ast.LiteralKind {
-		return "a pattern must be a constant"
+		return "a regular expression must be a constant"
 	}
 	text, ok := pattern.AsLiteral().(types.String)
 	if !ok {
-		return "a pattern must be a string"
+		return "a regular expression must be a string"
 	}
 	if len(text) > maxPatternText {
-		return fmt.Sprintf("a pattern must be at most %d bytes", maxPatternText)
+		return fmt.Sprintf("a regular expression must be at most %d bytes", maxPatternText)
 	}
 	n, err := instructions(string(text))
 	if err != nil {

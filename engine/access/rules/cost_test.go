@@ -75,7 +75,7 @@ func TestBombReasons(t *testing.T) {
 		{strings.Repeat("context.name.matches('[ab]+$') || ", 90) + "true", "cost exceeds 10000 units"},
 		{"context.name.matches('.{500}')", "502 instructions"},
 		{"context.name.matches('" + strings.Repeat("a", 257) + "')", "at most 256 bytes"},
-		{"context.name.matches(identity.name)", "a pattern must be a constant"},
+		{"context.name.matches(identity.name)", "a regular expression must be a constant"},
 	}
 	for _, tt := range tests {
 		_, err := Compile(tt.text)

@@ -171,7 +171,7 @@ func TestCompileErrors(t *testing.T) {
 		{"[1, 2].exists(now, now == 1)", "now is a predefined variable"},
 		{"[1, 2].exists(context, context == 1)", "context is a predefined variable"},
 		{"context.name.matches('(')", "column 21: invalid regular expression"},
-		{"context.name.matches(1)", "a pattern must be a string"},
+		{"context.name.matches(1)", "a regular expression must be a string"},
 	}
 	for _, tt := range tests {
 		r, err := Compile(tt.text)

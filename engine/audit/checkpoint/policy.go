@@ -153,7 +153,7 @@ func (r *policyReader) group(name, need string, members []string) error {
 	default:
 		n, err := strconv.Atoi(need)
 		if err != nil || n < 1 || n > len(members) || strconv.Itoa(n) != need {
-			return fmt.Errorf("the threshold of group %q must be all, any or a number from 1 to %d, not %q", name, len(members), need)
+			return fmt.Errorf("the threshold of group %q must be 'all', 'any' or a number from 1 to %d, not %q", name, len(members), need)
 		}
 		p.need = n
 	}

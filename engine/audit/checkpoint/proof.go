@@ -36,7 +36,7 @@ func Prove(signed []byte, index int64, tree tlog.HashReader) (*Proof, error) {
 	}
 	hashes, err := tlog.ProveRecord(c.N, index, tree)
 	if err != nil {
-		return nil, fmt.Errorf("prove record %d of %q: %w", index, c.Origin, err)
+		return nil, fmt.Errorf("failed to build the inclusion proof for record %d of log %q: %w", index, c.Origin, err)
 	}
 	return &Proof{Index: index, Hashes: hashes, Checkpoint: signed}, nil
 }
@@ -86,13 +86,13 @@ func ParseProof(file []byte) (*Proof, error) {
 	if len(lines) > 0 {
 		if extra, ok := strings.CutPrefix(lines[0], "extra "); ok {
 			if p.Extra, ok = decode64(extra); !ok || len(p.Extra) == 0 {
-				return nil, errors.New("the proof's extra line is not valid base64")
+				return nil, errors.New("the proof's 'extra' line is not valid base64")
 			}
 			lines = lines[1:]
 		}
 	}
 	if len(lines) == 0 || !strings.HasPrefix(lines[0], "index ") {
-		return nil, errors.New("the proof has no index line")
+		return nil, errors.New("the proof has no 'index' line")
 	}
 	var err error
 	if p.Index, err = parseNumber(strings.TrimPrefix(lines[0], "index ")); err != nil {

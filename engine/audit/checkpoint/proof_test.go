@@ -80,7 +80,7 @@ func TestParseProofRefuses(t *testing.T) {
 	tests := []struct{ name, file, want string }{
 		{"nothing", "", "malformed proof"},
 		{"a checkpoint", string(p.Checkpoint), "malformed proof"},
-		{"no index", strings.Replace(file, "index 1\n", "", 1), "no index line"},
+		{"no index", strings.Replace(file, "index 1\n", "", 1), "no 'index' line"},
 		{"zeros before the index", strings.Replace(file, "index 1\n", "index 01\n", 1), "leading zeros"},
 		{"extra that is not base64", strings.Replace(file, "index 1\n", "extra ?\nindex 1\n", 1), "not valid base64"},
 		{"hash cut off", strings.Replace(file, p.Hashes[0].String(), p.Hashes[0].String()[1:], 1), "proof hash 1"},

@@ -36,7 +36,7 @@ func addBulk(b []byte, e *encoder, records []record) []byte {
 	return b
 }
 
-var errNoBulk = errors.New("the collector did not return a bulk API response; check that the url ends with _bulk")
+var errNoBulk = errors.New("the collector did not return a bulk API response; check that the URL ends with _bulk")
 
 // acceptedByBulk returns how many leading records of a batch Elasticsearch accepted. It must parse the response body,
 // because the bulk API returns status 200 even if it rejected every record.

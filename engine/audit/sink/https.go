@@ -125,7 +125,7 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	case status/100 == 2:
 		return kind.taken(body, len(records))
 	case status/100 == 3: // following a redirect could leak the token to another host
-		return 0, fmt.Errorf("the collector returned a redirect (%d); set the sink's url to the redirect target", status)
+		return 0, fmt.Errorf("the collector returned a redirect (%d); set the sink's URL to the redirect target", status)
 	case isRejection(status):
 		return 0, rejectedError{fmt.Sprintf("the collector returned %d%s", status, reason(body))}
 	default:

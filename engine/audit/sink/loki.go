@@ -27,7 +27,7 @@ func addStream(b []byte, e *encoder, records []record) []byte {
 // acceptedByLoki checks for Loki's empty response.
 func acceptedByLoki(response []byte, records int) (int, error) {
 	if len(bytes.TrimSpace(response)) > 0 {
-		return 0, errors.New("the collector did not return a Loki response; check that the url ends with " +
+		return 0, errors.New("the collector did not return a Loki response; check that the URL ends with " +
 			"/loki/api/v1/push")
 	}
 	return records, nil

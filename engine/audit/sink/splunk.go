@@ -23,7 +23,7 @@ func acceptedBySplunk(response []byte, records int) (int, error) {
 	var body struct{ Code *int }
 	if err := json.Unmarshal(response, &body); err != nil || body.Code == nil || *body.Code != 0 {
 		return 0, errors.New("the collector did not return a Splunk HTTP Event Collector success response; check " +
-			"that the url ends with /services/collector/event")
+			"that the URL ends with /services/collector/event")
 	}
 	return records, nil
 }

@@ -53,7 +53,7 @@ func parseRequest(body []byte) (*request, error) {
 	lines := strings.Split(string(head), "\n")
 	old, isOld := strings.CutPrefix(lines[0], "old ")
 	if !ok || !isOld {
-		return nil, errors.New("the request must start with the line 'old SIZE' and end with an empty line and a " +
+		return nil, errors.New("the request must start with the line 'old SIZE' and end with a blank line followed by a " +
 			"checkpoint")
 	}
 	r := &request{signed: signed}
