@@ -37,8 +37,8 @@ func (m *tickHistory) record(index uint64, t command.Tick) {
 	}
 }
 
-// reset clears the history after a snapshot up to index since is installed, because snapshots do not record lease
-// renewals.
+// reset clears the history after a snapshot is installed, because snapshots do not record lease renewals. The since
+// argument is the snapshot's last index.
 func (m *tickHistory) reset(since uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

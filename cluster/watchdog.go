@@ -14,9 +14,9 @@ import (
 type watchdog struct {
 	timeout  time.Duration
 	isLeader func() bool
-	// localDiskSlow reports whether this node's disk is the cause of a stall. If the followers are the cause, the
-	// watchdog waits longer, because stopping this node would not help. After a restart, this node would not respond
-	// until it had replayed its log, so the next leader would be unable to commit as well.
+	// localDiskSlow reports whether a stalled commit is caused by this node's disk. If the followers are the cause
+	// instead, the watchdog waits longer, because restarting this node would not help: it could not respond until it
+	// had replayed its log, so the next leader would be unable to commit either.
 	localDiskSlow func() bool
 	// onTrip is called when the watchdog decides that the leader is stuck. It may be nil.
 	onTrip func()
@@ -41,7 +41,8 @@ func (w *watchdog) trip() {
 	}
 }
 
-// watch starts timing the commit of one log entry. Call stop with the result of the commit.
+// watch starts timing the commit of one log entry. The caller must call the returned function with the result of the
+// commit.
 func (w *watchdog) watch() (stop func(err error)) {
 	var ended atomic.Bool
 	timer := time.AfterFunc(w.timeout, func() {
@@ -102,5 +103,5 @@ func (w *watchdog) recordTransferRejection(now int64) {
 	}
 }
 
-// tripped reports whether an entry timed out and none has committed since.
+// tripped reports whether a log entry has timed out and no entry has been committed since then.
 func (w *watchdog) tripped() bool { return w.stuck.Load() }

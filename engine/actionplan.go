@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// PlanAct previews a destructive operation: it returns the effects that the operation called name (see package impact)
-// would have on target, without performing it. The caller must be authorized for the operation itself.
+// PlanAct previews a destructive operation: it returns the effects that the named operation (see package impact) would
+// have on target, without performing it. The caller must be authorized for the operation itself.
 func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
 	r := c.Begin(rbac.PlanAction)
 	r.Resource = target
@@ -37,8 +37,8 @@ func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target stri
 	return p, nil
 }
 
-// CheckPlan verifies that a destructive operation still has the effects that the user confirmed. seen is the digest of
-// the plan that PlanAct returned. If the plan now has a different digest, CheckPlan returns an
+// CheckPlan verifies that a destructive operation still has the effects that the user confirmed. The seen argument is
+// the digest of the plan that PlanAct returned. If the plan now has a different digest, CheckPlan returns an
 // *impact.PlanChangedError. The operation itself performs all other checks.
 func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Action, seen string) error {
 	act, target, err := impact.ParseDigest(seen)
@@ -55,8 +55,8 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Act
 	return err
 }
 
-// authorizePlan checks that the caller may perform action and may also perform the previewed operation act on target.
-// It returns the caller's user record. Developers may perform some operations only on applications that they created.
+// authorizePlan checks two permissions: the given action, and the previewed operation on target. Developers may perform
+// some operations only on applications that they created. It returns the caller's user record.
 func (e *Engine) authorizePlan(
 	c *usecase.Call, action rbac.Action, act *impact.Operation, target string,
 ) (*directory.User, error) {

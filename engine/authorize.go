@@ -30,17 +30,17 @@ type plan struct {
 	defaultSuite    suite
 	defaultSuiteErr error
 	namedKey        *keys.Object // nil if the action uses the context key
-	// Key versions numbered below minVersion cannot be used. If allowCompromised is set, the subject may use
-	// compromised versions to decrypt or verify existing data.
+	// Key versions numbered below minVersion cannot be used. If allowCompromised is true, the subject may use versions
+	// marked as compromised to decrypt or verify existing data.
 	minVersion       uint32
 	allowCompromised bool
 	budget           limit.Allowance // the subject's decryption budget
 	// protectPolicies apply when the action protects new data (encrypts or signs), and processPolicies when it
 	// processes existing data (decrypts or verifies). Each is nil if no policy applies.
 	protectPolicies, processPolicies *policySet
-	// dek points to the cached data key of the active version, to save a cache lookup. This pointer does not count as a
-	// reference to the key, so the key can be evicted and zeroized, after which its acquire method fails. If dek is
-	// nil, the key is looked up in the cache.
+	// dek points to the cached data key of the active version, to save a cache lookup. The pointer does not pin the
+	// key: the cache can still evict and zeroize it, after which acquiring the key fails. If dek is nil, the key is
+	// looked up in the cache.
 	dek atomic.Pointer[cachedKey[secret.Bytes]]
 }
 

@@ -54,7 +54,8 @@ func (k *Keys) header(applied uint64, meta *raft.SnapshotMeta) snapshotHeader {
 // Records calls yield with each encoded record of a state, in deterministic order.
 type Records func(yield func(encoded []byte) error) error
 
-// WriteSnapshot writes a snapshot of the state at index applied.
+// WriteSnapshot writes a snapshot of the state to w. applied is the index of the last log entry that the state
+// includes.
 func (k *Keys) WriteSnapshot(w io.Writer, meta *raft.SnapshotMeta, applied uint64, records Records) error {
 	if _, err := io.WriteString(w, snapshotMagic); err != nil {
 		return err
@@ -164,12 +165,13 @@ func readRecords(f *seal.FrameReader, add func([]byte) (uint64, error)) error {
 type recordReader struct {
 	frames *seal.FrameReader
 	digest hash.Hash
-	// count is the number of records read, maintained by the caller unless uncounted is set.
+	// count is the number of records read so far. The caller updates it, unless the uncounted field is true.
 	count     uint64
 	uncounted bool
 }
 
-// next returns the records of the next frame. At the trailer, it verifies the snapshot and sets last.
+// next returns the records of the next frame. When it reaches the trailer, it verifies the snapshot and returns last ==
+// true.
 func (r *recordReader) next() (encoded []byte, last bool, err error) {
 	b, last, err := r.frames.Next()
 	if err != nil {

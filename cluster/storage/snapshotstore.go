@@ -38,8 +38,7 @@ type snapshotStore struct {
 	err error // last error from Open, which Raft discards
 }
 
-// Sink is a raft.SnapshotSink that knows the snapshot's Raft metadata, so that it can be included in the authenticated
-// header.
+// Sink is a raft.SnapshotSink that includes the snapshot's Raft metadata in the authenticated header.
 //
 // A snapshot from the leader is verified as it streams in. Only the latest snapshot is ever loaded, so accepting an
 // unreadable one would prevent the node from restarting.
@@ -53,7 +52,8 @@ type Sink struct {
 	check *streamVerifier
 }
 
-// WriteState writes this node's state at index applied.
+// WriteState writes this node's state to the snapshot. applied is the index of the last log entry that the state
+// includes.
 func (s *Sink) WriteState(applied uint64, records Records) error {
 	s.local = true
 	return s.keys.WriteSnapshot(s, &s.Meta, applied, records)
@@ -235,8 +235,8 @@ const unfinishedSuffix = ".tmp"
 // dropUnfinished removes partial snapshots left by a crash. It must be called before Raft starts.
 func (s *snapshotStore) dropUnfinished() error {
 	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinishedSuffix))
-	// If the cached index of imported keys (frameIndexFile) was written while its snapshot was being removed, the
-	// snapshot directory remains with only that file. Remove such directories too.
+	// Also remove directories that contain only frameIndexFile, the cached index of imported keys. Such a directory is
+	// left behind if the index is written while the snapshot is being removed.
 	indexes, wrong := filepath.Glob(filepath.Join(s.dir, "*", frameIndexFile))
 	err = errors.Join(err, wrong)
 	for _, path := range indexes {
@@ -312,8 +312,8 @@ func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, *SnapshotFile, erro
 	return metas[at], f, nil
 }
 
-// file opens a snapshot's state file directly. Raft's Open would first read it all for a checksum, which authenticated
-// encryption makes redundant.
+// file opens a snapshot's state file directly. Raft's Open would first read the whole file to verify a checksum, which
+// is redundant because the file uses authenticated encryption.
 func (s *snapshotStore) file(id string) (*os.File, error) {
 	return os.Open(filepath.Join(s.dir, id, stateFile)) // #nosec G304 -- in the node's data directory
 }

@@ -34,8 +34,8 @@ type Config struct {
 	Dir  string // exclusive to this node
 	Keys *Keys
 	Log  hclog.Logger
-	// Bootstrap writes the initial Raft state to an empty directory. If it is nil, the node waits for a leader to send
-	// it.
+	// Bootstrap writes the initial Raft state to an empty directory. If Bootstrap is nil, the node waits to receive the
+	// state from a leader.
 	Bootstrap func(raft.LogStore, raft.StableStore, raft.SnapshotStore) error
 	// ExternalMarkDir is an optional directory that is not restored together with Dir. The store records the last log
 	// index there, so that Open can detect that Dir was rolled back to an older copy.
@@ -210,8 +210,9 @@ func (s *Store) LastPosition() (rollback.Position, error) {
 	return rollback.Position{Term: l.Term, Index: last}, err
 }
 
-// verify checks all stored data except the snapshot content, which Raft loads next. reach is the high-water mark, the
-// index that the log must reach, and marked reports whether that mark's MAC was valid.
+// verify checks all stored data except the snapshot content, which Raft loads next. The reach argument is the
+// high-water mark: the log must extend at least to this index. The marked argument is true if the high-water mark's MAC
+// was valid.
 //
 // The log may end before the latest snapshot if the node was so far behind that the leader sent a snapshot instead of
 // entries.
@@ -274,10 +275,12 @@ func (s *Store) Newest() *raft.SnapshotMeta { return s.newest }
 // keys that were destroyed before a crash.
 func (s *Store) HasObsoleteData() bool { return s.hasObsoleteData }
 
-// SnapshotFailure returns the error from opening a snapshot, which Raft discards, or nil.
+// SnapshotFailure returns the error from a failed attempt to open a snapshot, or nil. The store keeps this error
+// because Raft discards it.
 func (s *Store) SnapshotFailure() error { return s.snaps.failure() }
 
-// SlowestWrite returns the longest log write of the last 10 to 20 seconds, including a write in progress.
+// SlowestWrite returns the duration of the slowest log write in the last 10 to 20 seconds, including a write in
+// progress.
 func (s *Store) SlowestWrite() time.Duration {
 	longest := s.logs.writeLatency.longest()
 	if began := s.logs.writeStartedAt.Load(); began != 0 {
@@ -286,7 +289,8 @@ func (s *Store) SlowestWrite() time.Duration {
 	return longest
 }
 
-// WriteError returns the current failure to save the term or the high-water mark, or nil.
+// WriteError returns an error if the store is currently unable to save the Raft term or the high-water mark (the last
+// log index).
 func (s *Store) WriteError() error {
 	if err := s.stable.writeErr.Load(); err != nil {
 		return fmt.Errorf("Raft cannot save its term: %w", *err) //nolint:staticcheck // Raft is a proper noun

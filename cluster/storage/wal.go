@@ -110,8 +110,8 @@ func (t *wal) clear() error {
 	return t.file.Sync()
 }
 
-// flushAndMark moves the WAL's entries to raft.db. The next write is then the first in the WAL, and the first write
-// always syncs the high-water mark (the last log index) to disk.
+// flushAndMark moves the WAL's entries to raft.db. This forces the next write to sync the high-water mark (the last log
+// index) to disk, as the first write to an empty WAL always does.
 func (t *wal) flushAndMark() error {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
@@ -260,7 +260,8 @@ func (t *wal) contiguous(logs []*raft.Log) (bool, error) {
 	return true, nil
 }
 
-// DeleteRange deletes the entries from lowest to highest, first checkpointing the WAL if the range includes its entries.
+// DeleteRange deletes the entries with indexes in [lowest, highest]. If any of them are still in the WAL, it
+// checkpoints the WAL first.
 func (t *wal) DeleteRange(lowest, highest uint64) error {
 	if held := t.pending.Load(); held != nil && highest < held.first {
 		return t.store.DeleteRange(lowest, highest) // compaction; does not block writes

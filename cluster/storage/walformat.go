@@ -100,9 +100,9 @@ func (k *Keys) openGroup(id []byte, tail []byte, at int64) ([]byte, bool) {
 	return rest[:n], hmac.Equal(rest[n:n+macBytes], k.groupMAC(id, at, rest[:n]))
 }
 
-// readGroups returns the entries in the WAL up to the first group (one write) with an invalid MAC. Such a group is
-// normally a write that a power failure interrupted. A group is written only after its predecessor is durable, so if a
-// valid group follows the invalid one, the file is corrupt and damaged is true.
+// readGroups returns the entries in the WAL, stopping at the first group (one write) with an invalid MAC. Such a group
+// is normally a write that a power failure interrupted. If a valid group follows it, the file must be corrupt, because
+// a group is written only after its predecessor is durable. In that case readGroups returns damaged == true.
 func (k *Keys) readGroups(id, tail []byte) (list []raft.Log, damaged bool, err error) {
 	at, size := int64(0), int64(len(tail))
 	for at < size {

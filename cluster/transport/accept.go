@@ -151,8 +151,8 @@ func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memb
 	return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, err)
 }
 
-// RejectionCount returns the number of peers that rejected this node's latest connection attempt. It is the only way
-// for a node removed while offline to learn of its removal.
+// RejectionCount returns the number of peers that rejected this node's latest connection attempt. These rejections are
+// the only way for a node to learn that it was removed from the cluster while it was offline.
 func (t *Transport) RejectionCount() int {
 	n := 0
 	t.rejectedBy.Range(func(_, _ any) bool { n++; return true })

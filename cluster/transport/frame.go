@@ -106,7 +106,8 @@ func parseRequest(body []byte) (limit time.Duration, method string, payload []by
 	return limit, string(body[5:n]), body[n:], nil
 }
 
-// timing is the peer's wall clock and processing time, as sent in a response.
+// timing holds the peer's wall clock time and the time that the peer spent on the request. Both are sent in the
+// response.
 type timing struct {
 	wall    time.Time
 	elapsed time.Duration

@@ -24,7 +24,7 @@ const (
 	joinIdleTimeout    = 30 * time.Second
 )
 
-// joinServer is an HTTP/1.1 server for connections of protoJoin.
+// joinServer is an HTTP/1.1 server for connections that negotiated the join protocol (protoJoin).
 type joinServer struct {
 	server *http.Server
 	addr   net.Addr
@@ -97,7 +97,7 @@ func (s *joinServer) Accept() (net.Conn, error) {
 // Addr returns the address of the port.
 func (s *joinServer) Addr() net.Addr { return s.addr }
 
-// Close implements net.Listener and does nothing; see close.
+// Close implements net.Listener and does nothing. The unexported close method stops the server.
 func (s *joinServer) Close() error { return nil }
 
 // plainConn hides the *tls.Conn type from net/http, which would reject the unknown ALPN protocol.
@@ -115,12 +115,12 @@ func (c *plainConn) Close() error {
 	return c.Conn.Close()
 }
 
-// JoinClient returns an HTTP client for a joining node, for https URLs on a member's cluster port. fingerprint is the
-// SHA-256 of the cluster's DER CA certificate, taken from the invitation. The server must present that CA and a node
-// certificate issued by it. An empty clusterID accepts any cluster under that CA.
+// JoinClient returns an HTTP client with which a joining node calls a member's cluster port over HTTPS. fingerprint is
+// the SHA-256 of the cluster's DER CA certificate, taken from the invitation. The server must present that CA and a
+// node certificate issued by it. An empty clusterID accepts any cluster under that CA.
 //
-// The client cannot detect that the server was removed from the cluster, so the join protocol must authenticate it
-// further.
+// The client cannot detect that the server was removed from the cluster, so the join protocol must further authenticate
+// the server.
 func JoinClient(fingerprint [32]byte, clusterID string) *http.Client {
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS13, MaxVersion: tls.VersionTLS13, NextProtos: []string{protoJoin}, SessionTicketsDisabled: true,

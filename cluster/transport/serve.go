@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxCallTime caps a handler's timeout, and applies if the caller set none.
+	// maxCallTime is the maximum timeout for a handler. It is also the default if the caller sets no timeout.
 	maxCallTime = time.Minute
 	// rpcIdleTimeout is how long the server keeps an idle connection open. A live client pings more often than this.
 	rpcIdleTimeout = time.Minute

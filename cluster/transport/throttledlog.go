@@ -31,8 +31,8 @@ func newThrottledLog(log *slog.Logger) *throttledLog {
 	return &throttledLog{log: log, last: map[string]*logThrottle{}}
 }
 
-// warn logs a warning with the message kind. The message must be a constant, because the rate limiter keeps one map
-// entry per distinct message.
+// warn logs a warning, using kind as the message. kind must be a constant, because the rate limiter keeps one map entry
+// per distinct message.
 func (n *throttledLog) warn(kind string, attrs ...slog.Attr) {
 	now := time.Now()
 	n.mu.Lock()

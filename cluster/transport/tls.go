@@ -39,7 +39,7 @@ func (t *Transport) newServerTLS() serverTLS {
 	}
 	members := func(proto string) *tls.Config {
 		c := base(proto)
-		// VerifyConnection verifies the chain along with membership.
+		// Require only that a certificate is present; VerifyConnection checks its chain and the peer's membership.
 		c.ClientAuth = tls.RequireAnyClientCert
 		c.VerifyConnection = t.verifyPeer(x509.ExtKeyUsageClientAuth, "")
 		return c

@@ -28,8 +28,8 @@ type Config struct {
 	// defaults to the listener's address.
 	Listen, Advertise string
 	// Certificate returns this node's current certificate (see NodeCertificate), the CA certificate and the private
-	// key. The key may be in an unavailable HSM: an error from this function or from signing fails the handshake and is
-	// logged.
+	// key. The key may be stored in an HSM, which can be unavailable. If this function or signing returns an error, the
+	// handshake fails and the error is logged.
 	Certificate func() (*tls.Certificate, error)
 	// Authority returns the cluster CA certificate. If it returns nil, every peer is rejected.
 	Authority func() *x509.Certificate
@@ -145,7 +145,7 @@ func Listen(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// keepAlive detects a dead peer after 25 s.
+// keepAlive configures TCP keepalive to detect a dead peer after 25 s.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}
 
 // Addr returns the address that other nodes dial.

@@ -66,7 +66,7 @@ func (c *Chain) Next(b []byte) (Line, error) {
 // NextSequence returns the expected sequence number of the next record, or 0 before the first record.
 func (c *Chain) NextSequence() uint64 { return c.next }
 
-// header returns the hash of the segment header that would precede the next record if that record started a new segment.
+// header returns the hash that the segment header would have if the next record started a new segment.
 func (c *Chain) header(node string) [HashBytes]byte {
 	prev := hexOf(c.prev)
 	_, hash := appendHash(appendHeaderStart(nil, node, c.next, &prev), 0, new([hashHex]byte))

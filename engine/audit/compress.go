@@ -24,8 +24,9 @@ const (
 	compressRetryDelay = 5 * time.Minute
 )
 
-// compressOldest compresses the oldest uncompressed segment among refs[:n], if it is old enough or disk space is low,
-// and reports whether it did. A segment that cannot be compressed is left unchanged and skipped for compressRetryDelay.
+// compressOldest compresses the oldest uncompressed segment in refs[:n] if that segment is old enough or disk space is
+// low. It reports whether it compressed a segment. If compression fails, the segment is left unchanged and skipped for
+// compressRetryDelay.
 func (k *RetentionWorker) compressOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
 	now := k.Now()
 	for i, ref := range refs[:n] {

@@ -53,8 +53,8 @@ const (
 )
 
 // body is the part of a record line that does not depend on the record's position in the hash chain: the fields from
-// time through latency_us. It can therefore be encoded without holding the log's lock. A body is reused for successive
-// records. It caches the encoding of the sharedFields and redoes it only when they change.
+// "time" through "latency_us". It can therefore be encoded without holding the log's lock. A body is reused for
+// successive records. It caches the encoded sharedFields and encodes them again only when they change.
 type body struct {
 	text       []byte
 	shared     sharedFields
@@ -141,8 +141,8 @@ func appendHeaderStart(b []byte, node string, first uint64, prev *[hashHex]byte)
 	return append(b, '"')
 }
 
-// appendHash completes the line that starts at b[from:] by appending its hash. It returns the hash and stores its hex
-// form in text.
+// appendHash completes the line that starts at b[from:] by appending its hash. It also returns the hash and writes its
+// hex encoding to *text.
 func appendHash(b []byte, from int, text *[hashHex]byte) ([]byte, [HashBytes]byte) {
 	sum := sha256.Sum256(b[from:])
 	hex.Encode(text[:], sum[:])

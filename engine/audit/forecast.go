@@ -28,8 +28,8 @@ type diskUsage struct {
 	daily      int64 // uncompressed bytes written per day
 }
 
-// daysLeft estimates the number of days until the disk is full at the current growth rate, from 1 to MaxDaysLeft. keep
-// is the retention period; zero means indefinite.
+// daysLeft estimates the number of days until the disk is full at the current growth rate, from 1 to MaxDaysLeft. The
+// argument is the retention period; zero means that records are kept indefinitely.
 func (o diskUsage) daysLeft(keep time.Duration) int {
 	daily := o.daily / compressionRatio
 	if daily == 0 {
@@ -99,8 +99,8 @@ func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error
 	return o, nil
 }
 
-// dailyGrowth returns the average number of bytes written per day during the most recent window, or since the log began
-// if it is younger.
+// dailyGrowth returns the average number of bytes written per day over the given trailing window. If the log is newer
+// than the window, the average covers the log's whole lifetime.
 func (k *RetentionWorker) dailyGrowth(refs []segmentRef, window time.Duration) (int64, error) {
 	now := k.Now()
 	var failed error

@@ -177,7 +177,8 @@ func appendBlocks(b []byte, terms []uint64, blocks int) []byte {
 	return b
 }
 
-// findTerm looks up a term in an index page and sets the bits of the blocks that contain it in the bitmap to.
+// findTerm looks up a term (a hashed field value) in an index page. For each block that contains the term, it sets the
+// block's bit in the given bitmap.
 func findTerm(page []byte, term uint64, to bitmap, blocks int) error {
 	r, mark := fieldReader{b: page}, termTag(term)
 	for len(r.b) > 0 && !r.bad {
@@ -329,7 +330,7 @@ func (r *fieldReader) size() int64 {
 	return int64(n) // #nosec G115 -- checked above
 }
 
-// count reads a number of at most limit.
+// count reads a number that must not exceed limit.
 func (r *fieldReader) count(limit int) int {
 	n := r.size()
 	if n > int64(limit) {
@@ -359,8 +360,8 @@ func (s segmentRef) indexPath() string {
 }
 
 // openIndex opens an index file and returns it with the hash of its root, the signed part of the file. It verifies the
-// root's signature with key. It skips that check if the hash equals trusted, the hash of a root that was verified
-// earlier. A corrupt index yields a damagedError.
+// root's signature with the given key. It skips that check if the hash matches the trusted argument, which identifies a
+// root that was verified earlier. A corrupt index yields a damagedError.
 func openIndex(path string, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -428,7 +429,8 @@ func (x *indexFile) section(offset int64, s section) ([]byte, error) {
 	return b, nil
 }
 
-// find sets, in the bitmap to, the bits of the blocks that may contain a term.
+// find looks up a term (a hashed field value). For each block that may contain the term, it sets the block's bit in the
+// given bitmap.
 func (x *indexFile) find(term uint64, to bitmap) error {
 	if len(x.pages) == 0 {
 		return nil

@@ -42,9 +42,9 @@ func newIndexBuilder(ref segmentRef, node string) *indexBuilder {
 	return &indexBuilder{ref: ref, node: node, root: index{node: node, first: ref.first}, usage: usageTotals{}, sum: xxhash.New()}
 }
 
-// extend adds the segment's newly written lines to the index, in complete blocks of about blockBytes bytes. If closed
-// is set, the segment is final, and a shorter last block is indexed too. After each block, extend calls rest without
-// holding the lock, so that the caller can throttle the work.
+// extend adds the segment's newly written lines to the index, in complete blocks of about blockBytes bytes. If the
+// segment is closed, a shorter last block is indexed too. After each block, extend releases the lock and calls the rest
+// callback, so that the caller can throttle the work.
 func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed bool, rest func() error) error {
 	buffer := make([]byte, 0, blockBytes+shortLine)
 	for off := x.root.size; off < size; off = x.root.size {
@@ -82,8 +82,8 @@ func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed b
 	return nil
 }
 
-// nextBlock reads one block of lines starting at off. If the data ends before the block is full, it returns the
-// remaining complete lines and whole is false.
+// nextBlock reads one block of lines starting at the given offset. If the data ends before the block is full, it
+// returns the remaining complete lines and whole == false.
 func nextBlock(file io.ReaderAt, off, size, blockBytes int64, buffer []byte) (lines []byte, whole bool, err error) {
 	for _, ahead := range [...]int64{shortLine, int64(maxLine)} { // nearly all lines are short
 		want := min(size-off, blockBytes+ahead)
@@ -207,7 +207,8 @@ func (x *index) addAction(action []byte, number int) {
 	x.actions[i].in.set(number)
 }
 
-// find sets, in the bitmap to, the bits of the blocks that may contain a term. The caller must hold x.mu.
+// find looks up a term (a hashed field value). For each block that may contain the term, it sets the block's bit in the
+// given bitmap. The caller must hold x.mu.
 func (x *indexBuilder) find(term uint64, to bitmap) error {
 	for _, t := range x.terms {
 		if t&termBits == term {

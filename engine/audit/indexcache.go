@@ -49,8 +49,8 @@ func (x *indexCache) has(first uint64) bool {
 }
 
 // invalidate discards the cached verification result for a segment's index, so that the index is verified again on its
-// next use. The argument why is the error that prompted this, or nil. If it is a damagedError, the index is rebuilt
-// instead, because the damage may be in a part of the file that verification does not read.
+// next use. The error argument gives the reason and may be nil. If it is a damagedError, the index is rebuilt instead,
+// because the damage may be in a part of the file that verification does not read.
 func (x *indexCache) invalidate(first uint64, why error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -106,8 +106,8 @@ func (x *indexCache) openFile(ref segmentRef) (*indexFile, error) {
 	return file, nil
 }
 
-// excludes reports whether the cached index shows that a segment has no records between from and to. It also returns
-// the time of the segment's first record.
+// excludes reports whether the cached index shows that a segment has no records in the given time range. It also
+// returns the time of the segment's first record.
 func (x *indexCache) excludes(ref segmentRef, from, to time.Time) (time.Time, bool) {
 	x.mu.Lock()
 	k := x.known[ref.first]
@@ -152,8 +152,8 @@ type candidates struct {
 	end    int64       // offset at which the indexed data ends
 }
 
-// candidates uses the index x to find the blocks that may contain records matching the search. The find function must
-// set, in its bitmap argument, the bits of the blocks that contain a term.
+// candidates uses the index x to find the blocks that may contain records matching the search. The find callback looks
+// up a term and marks the blocks that contain it in the given bitmap.
 func (s *search) candidates(x *index, find func(uint64, bitmap) error) (*candidates, error) {
 	c := &candidates{began: x.began, end: x.size}
 	in := newBitmap(len(x.blocks))

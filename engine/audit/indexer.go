@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// indexInterval is how often new records are indexed. Searches scan records that are not indexed yet line by line.
+	// indexInterval is how often new records are indexed. Until they are indexed, searches must scan them line by line.
 	indexInterval = 2 * time.Second
 	// indexTempName is the temporary file to which an index is written before it is renamed.
 	indexTempName = "audit-indexing"

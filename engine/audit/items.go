@@ -77,7 +77,7 @@ func appendItemText(b []byte, text [len(itemText)]string, keyID []byte) []byte {
 // unquoted strips the enclosing quotes.
 func unquoted(b []byte) []byte { return b[1 : len(b)-1] }
 
-// items parses the value of the items member.
+// items parses the value of a batch record's "items" field.
 func (c *cursor) items(l *line) {
 	c.literal(`[`)
 	start := c.i
@@ -95,8 +95,8 @@ func (c *cursor) items(l *line) {
 	c.literal(`]`)
 }
 
-// lastTexts calls f with the last string of each batch item that has any strings. If an item has a key ID of its own,
-// that ID is its last string, so this is how item key IDs get indexed.
+// lastTexts calls f with the last string of each batch item, skipping items that have no strings. It is used to index
+// the items' key IDs: if an item has its own key ID, that ID is its last string.
 func lastTexts(batch []byte, f func([]byte)) {
 	for c := (cursor{b: batch}); !c.stopped(); c.i++ { // skip the comma
 		if text := c.item(nil); len(text) > 0 {

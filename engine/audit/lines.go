@@ -17,13 +17,14 @@ const LinesBytes = 1 << 20
 type LinesQuery struct {
 	After uint64 `json:"after,omitempty"` // exclusive lower bound
 	Last  uint64 `json:"last,omitempty"`  // inclusive upper bound; 0 means none
-	// Tenant restricts the visible records to one tenant, and Appliance also makes the appliance-level records visible.
+	// Tenant restricts the visible records to one tenant. If Appliance is true, appliance-level records are visible as
+	// well.
 	Tenant    string `json:"tenant,omitempty"`
 	Appliance bool   `json:"appliance,omitempty"`
 }
 
-// Lines returns the raw record lines that follow q.After, in order. It returns about LinesBytes bytes and at least one
-// line, unless no durable record follows. A record that the caller may not see is replaced with
+// Lines returns the raw record lines that follow q.After, in order. The result is about LinesBytes bytes long. It is
+// empty only if no durable record follows q.After. A record that the caller is not permitted to see is replaced with
 //
 //	{"v":1,"seq":N,"hash":HASH}
 //
@@ -61,7 +62,7 @@ func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	return text, nil
 }
 
-// linesUpTo returns the prefix of lines with sequence numbers up to and including last.
+// linesUpTo returns the leading lines whose sequence numbers do not exceed the given one.
 func linesUpTo(lines []byte, last uint64) []byte {
 	end := 0
 	for end < len(lines) {
@@ -123,9 +124,9 @@ func (l *Log) Extent(ctx context.Context, from, to time.Time) (Extent, error) {
 	return e, err
 }
 
-// firstSince returns the sequence number of the first record at or after the time from, or 0 if there is none. If the
-// deadline (end) passes before it finds one, it returns the sequence number of the first record that it has not
-// searched.
+// firstSince returns the sequence number of the first record written at or after the given start time, or 0 if there is
+// none. The end argument is a deadline for the search. If it passes first, firstSince returns the sequence number of
+// the first record that it has not examined.
 func (l *Log) firstSince(end, from time.Time) (uint64, error) {
 	refs, err := listSegments(l.cfg.Dir)
 	if err != nil {

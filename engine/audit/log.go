@@ -31,7 +31,7 @@ const (
 	// rounded up to a multiple of 64 KiB. Any line therefore fits in a new segment.
 	minSegmentBytes = int64(2*(maxHeader+maxLine)+64<<10-1) >> 16 << 16
 
-	// 1/retentionReserveDivisor of Config.ReserveBytes is set aside for the audit records that document segment
+	// retentionReserveDivisor sets the fraction (1/32) of Config.ReserveBytes that is kept for audit records of segment
 	// removals, so that the retention worker can still free space on a full disk.
 	retentionReserveDivisor = 32
 
@@ -153,8 +153,8 @@ type Log struct {
 	failure error // first write or sync error; appends fail until the log is reopened
 	closing bool
 
-	// want is the number of unsynced records that the writer goroutine is waiting for before it writes a batch. Append
-	// signals the full channel once there are that many. want is 0 if the writer is not waiting.
+	// want is the number of unsynced records that the writer goroutine waits for before it writes a batch, or 0 if the
+	// writer is not waiting. Append signals the channel l.full once there are that many.
 	want uint64
 	full chan struct{}
 
@@ -168,7 +168,7 @@ type Log struct {
 }
 
 // batch is a group of lines that are written to one segment with a single write. With Strict durability, the Append
-// calls for those lines wait on the done channel.
+// calls for those lines block until the batch has been synced.
 type batch struct {
 	seg    *segment
 	off    int64

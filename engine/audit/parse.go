@@ -152,8 +152,8 @@ func (c *cursor) header(l *line) {
 	}
 }
 
-// cursor is the parser's position in a line. The bad field is set if the input is invalid, and the short field if the
-// input ends in the middle of an otherwise valid line. Once either is set, all methods do nothing.
+// cursor is the parser's position in a line. c.bad is set if the input is invalid, and c.short is set if the input ends
+// in the middle of an otherwise valid line. Once either is set, all methods do nothing.
 type cursor struct {
 	b     []byte
 	i     int

@@ -155,7 +155,8 @@ func (r *Reader) read(last uint64, limit int) (Run, error) {
 	return Run{}, nil
 }
 
-// take returns the complete lines in b with sequence numbers from r.next through last, and the number of bytes consumed.
+// take returns the complete lines in b whose sequence numbers are in [r.next, last]. It also returns the number of
+// bytes consumed.
 func (r *Reader) take(b []byte, last uint64) (run Run, n int, err error) {
 	start := 0
 	for n < len(b) && b[n] != 0 {

@@ -35,8 +35,8 @@ type Record struct {
 	Cause     string        // fixed reason code such as "tag" or "commitment"; never shown to the caller
 	Policies  string        // comma-separated names of violated policies; truncated to 128 bytes
 	Latency   time.Duration // written in microseconds
-	// Administrative allows the record to use the space that is reserved for when the disk is full. A batch record
-	// takes its full line length from that space, like any other record.
+	// Administrative allows the record to use the reserved space that remains available when the disk is full. A batch
+	// record is charged its full line length, like any other record.
 	Administrative bool
 
 	// retention marks a record written by the retention worker. Part of Config.ReserveBytes is set aside for these

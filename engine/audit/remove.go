@@ -72,7 +72,7 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef, n
 }
 
 // endTime returns an upper bound for the timestamps in a segment, given the segments that follow it. The bound is the
-// start time of the first following segment that is not dated in the future.
+// start time of the next segment. Segments with a start time in the future are skipped.
 func (k *RetentionWorker) endTime(later []segmentRef, now clock.Reading) (at time.Time, err error) {
 	for _, ref := range later {
 		if at, err = k.startTime(ref); err != nil || !now.Future(at) {
@@ -138,7 +138,8 @@ func (k *RetentionWorker) prepareRemoval(
 	return removal, nil
 }
 
-// scanSegment verifies a closed segment starting at the chain position from, and returns the position after it.
+// scanSegment verifies a closed segment, starting at the given hash chain position. It returns the position after the
+// segment.
 func (k *RetentionWorker) scanSegment(ctx context.Context, ref segmentRef, from chainPos, record func(*line)) (chainPos, []Finding, error) {
 	file, size, err := ref.open()
 	if err != nil {

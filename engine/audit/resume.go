@@ -122,9 +122,9 @@ func (l *Log) continueAt(s *scan, file segmentFile) error {
 	return nil
 }
 
-// startAfterGap starts a log in a directory that has no writable segment. If the log had segments before, its newest
-// ones were lost. Numbering then resumes above any sequence number that the lost segments could have used, so that the
-// loss is evident as a gap.
+// startAfterGap starts a log in a directory that has no writable segment. If a log existed there before, its newest
+// segments must have been lost. Numbering then resumes above any sequence number that the lost segments could have
+// used, so that the loss shows up as a gap.
 func (l *Log) startAfterGap(refs []segmentRef) error {
 	statement, err := l.latestStatement()
 	if err != nil {

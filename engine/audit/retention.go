@@ -23,8 +23,8 @@ const (
 	// full.
 	retentionInterval = time.Minute
 	lowSpaceInterval  = 2 * time.Second
-	// throttleFactor is how many times longer the retention worker sleeps than it works. It limits the worker to 1% of
-	// one CPU.
+	// throttleFactor is the ratio of the retention worker's sleep time to its working time. It limits the worker to 1%
+	// of one CPU.
 	throttleFactor = 99
 	// protectedSegments is the number of newest segments that are never compressed or removed. Open reads the last two
 	// segments at startup, and earlier releases cannot read compressed segments.
@@ -40,8 +40,8 @@ type RetentionConfig struct {
 	Log *Log
 	// Key is the ECDSA P-256 key that signs retention statements and indexes.
 	Key crypto.Signer
-	// CompressAfter is how long after its last record a segment is compressed. Low disk space triggers compression
-	// earlier. Zero disables age-based compression.
+	// CompressAfter is how old a segment's last record must be before the segment is compressed. Low disk space
+	// triggers compression earlier. Zero disables age-based compression.
 	CompressAfter time.Duration
 	// Retention is how long a segment is kept. Zero keeps segments indefinitely.
 	Retention time.Duration
@@ -54,8 +54,8 @@ type RetentionConfig struct {
 	// the system clock. If Clock is nil, Now is used.
 	Clock func() clock.Reading
 
-	// Tests replace these: beforeStep simulates a crash before a step, space reports the size of the disk, and
-	// throttleFactor overrides the constant.
+	// These fields are test hooks: beforeStep simulates a crash before a step, space reports the size of the disk, and
+	// throttleFactor overrides the constant of the same name.
 	beforeStep     func(step string) error
 	space          func(dir string) (free, total int64, err error)
 	throttleFactor time.Duration
@@ -192,8 +192,8 @@ func (k *RetentionWorker) runOnce(ctx context.Context) error {
 	}
 }
 
-// updateStatement signs a new retention statement if another segment has been closed or a copy of the statement file is
-// missing.
+// updateStatement signs a new retention statement in two cases: a segment has been closed since the last statement, or
+// a copy of the statement file is missing.
 func (k *RetentionWorker) updateStatement(refs []segmentRef) error {
 	if k.statement == nil {
 		if err := k.loadStatement(refs); err != nil {
@@ -264,8 +264,8 @@ func (k *RetentionWorker) loadStatement(refs []segmentRef) error {
 	return nil
 }
 
-// checkContinuity returns an error unless the hash chain continues from closed, the end of the last closed segment
-// according to the signed retention statement.
+// checkContinuity returns an error unless the hash chain continues from the given mark. The mark is the end of the last
+// closed segment, as recorded in the signed retention statement.
 func (k *RetentionWorker) checkContinuity(refs []segmentRef, closed Mark) error {
 	if closed.Sequence == 0 || k.statement.firstPos().next > closed.Sequence {
 		return nil
@@ -295,7 +295,7 @@ func (k *RetentionWorker) forkedLogError(closed Mark) error {
 }
 
 // signAndStore signs a retention statement and writes it to the log directory and to Config.StatementCopy. Between
-// signing and writing, it calls record, which lets the caller audit the change first.
+// signing and writing, it invokes the record callback, so that the caller can audit the change first.
 func (k *RetentionWorker) signAndStore(next Statement, record func() error) error {
 	next.Version, next.Format, next.Node = 1, statementFormat, k.Log.cfg.Node
 	next.Revision++

@@ -34,8 +34,8 @@ type scan struct {
 	ref  segmentRef
 	node string // owner of the log; empty until the first header is read
 	at   chainPos
-	// newest is set for the log's newest segment, which may end with a torn write. live is set if a running node may be
-	// writing the segment during the scan.
+	// The newest field is true for the log's newest segment, which may end with a torn write. The live field is true if
+	// a running node may be writing the segment during the scan.
 	newest, live bool
 	report       func(Finding)
 	// record, if not nil, is called for each valid record.
@@ -53,7 +53,7 @@ type scan struct {
 	base   int64
 }
 
-// run verifies the segment. It returns only read errors; integrity problems are passed to report.
+// run verifies the segment. It returns only read errors; integrity problems are passed to s.report.
 func (s *scan) run() error {
 	for off := int64(0); off < s.size; {
 		b, n, err := s.line(off)
@@ -158,9 +158,9 @@ func (s *scan) addFinding(off int64, problem string) {
 	s.report(Finding{File: s.ref.name(), Offset: off, Sequence: s.at.next, Problem: problem})
 }
 
-// inspectTail examines the data at off, where no valid line starts. It returns the offset just past the last nonzero
-// byte, or off if there is none, and reports whether the data could be a torn write of records that were never
-// acknowledged as durable.
+// inspectTail examines the data at an offset where no valid line starts. It returns the offset just past the last
+// nonzero byte, or the starting offset if there is none. It also reports whether the data could be a torn write of
+// records that were never acknowledged as durable.
 func (s *scan) inspectTail(off int64) (end int64, torn bool, err error) {
 	if end, err = s.lastByte(off); err != nil || end == off {
 		return end, false, err
@@ -175,7 +175,7 @@ func (s *scan) inspectTail(off int64) (end int64, torn bool, err error) {
 	return end, s.isTornWrite(off, region), nil
 }
 
-// isPartialLine reports whether b is a prefix of the line expected at off.
+// isPartialLine reports whether b is a prefix of the line expected at the given offset.
 func (s *scan) isPartialLine(off int64, b []byte) bool {
 	if s.at.unknown {
 		return false
@@ -202,7 +202,7 @@ func (s *scan) isPartialLine(off int64, b []byte) bool {
 	return bytes.Equal(due[:n], b[:n])
 }
 
-// isTornWrite reports whether b, which starts at off, could be a write of which only some sectors reached the disk. The
+// isTornWrite reports whether b, read at the given offset, could be a write that only partly reached the disk. The
 // records in such a write were never acknowledged as durable. All of the following must hold:
 //
 //   - Each run of zeros (a hole) covers whole sectors.
@@ -263,8 +263,8 @@ func (s *scan) validFragment(b []byte, afterHole bool) bool {
 	return true
 }
 
-// changed reports whether the bytes at off differ from before, which happens if a line was read while it was being
-// written.
+// changed reports whether the bytes at the given offset differ from an earlier read of them. This happens if a line was
+// read while it was being written.
 func (s *scan) changed(off int64, before []byte) (bool, error) {
 	if !s.live {
 		return false, nil
@@ -278,8 +278,8 @@ func (s *scan) changed(off int64, before []byte) (bool, error) {
 	return !bytes.HasPrefix(b, before), nil
 }
 
-// skip returns the offset at which to resume scanning after invalid data at off. That is the start of the next line, or
-// the next boundary between zero and nonzero bytes if that comes first.
+// skip returns the offset at which to resume scanning after invalid data at the given offset. Scanning resumes at the
+// start of the next line, or at the next boundary between zero and nonzero bytes if that comes first.
 func (s *scan) skip(off int64) (int64, error) {
 	hole := false
 	for start := off; off < s.size; {
@@ -303,7 +303,8 @@ func (s *scan) skip(off int64) (int64, error) {
 	return s.size, nil
 }
 
-// lastByte returns the offset just past the last nonzero byte at or after off, or off if there is none.
+// lastByte searches from the given offset and returns the offset just past the last nonzero byte. If all bytes are
+// zero, it returns the starting offset.
 func (s *scan) lastByte(off int64) (int64, error) {
 	end := off
 	chunk := make([]byte, min(int64(len(zeros)), s.size-off))
@@ -320,8 +321,8 @@ func (s *scan) lastByte(off int64) (int64, error) {
 	return end, nil
 }
 
-// line returns the data at off and the length of the line that starts there. The length is 0 if no newline occurs
-// within maxLine bytes and before a zero byte. The data is valid until the next call.
+// line returns the data at the given offset and the length of the line that starts there. The length is 0 if the line
+// has no newline within maxLine bytes, or if a zero byte comes first. The data is valid until the next call.
 func (s *scan) line(off int64) ([]byte, int, error) {
 	b, err := s.bytes(off, shortLine)
 	if err != nil {
@@ -339,7 +340,8 @@ func (s *scan) line(off int64) ([]byte, int, error) {
 	return b, n, nil
 }
 
-// bytes returns at least n bytes at off, or everything up to the end of the file. The data is valid until the next call.
+// bytes returns at least n bytes starting at the given offset, or fewer if the file ends first. The data is valid until
+// the next call.
 func (s *scan) bytes(off int64, n int) ([]byte, error) {
 	end := s.base + int64(len(s.window))
 	if off < s.base || off >= end || end < s.size && end-off < int64(n) {
@@ -355,8 +357,9 @@ func (s *scan) bytes(off int64, n int) ([]byte, error) {
 	return s.window[off-s.base:], nil
 }
 
-// lineLength returns the length of the first line in b, including its newline, or 0 if no newline occurs within maxLine
-// bytes and before a zero byte. The open result is true if b contains neither a newline nor a zero byte.
+// lineLength returns the length of the first line in b, including its newline. The length is 0 if there is no newline
+// within maxLine bytes, or if a zero byte comes first. The second result is true if b contains neither a newline nor a
+// zero byte.
 func lineLength(b []byte) (n int, open bool) {
 	b = b[:min(len(b), maxLine)]
 	if n = bytes.IndexByte(b, '\n') + 1; n > 0 {

@@ -25,8 +25,8 @@ type Query struct {
 	Hash string    `json:"hash,omitempty"`
 	From time.Time `json:"from,omitzero"` // inclusive
 	To   time.Time `json:"to,omitzero"`   // exclusive
-	// Tenant restricts the results to one tenant's records, and Appliance adds the appliance-level records. An empty
-	// Tenant matches all records.
+	// Tenant restricts the results to one tenant's records; an empty Tenant matches all records. If Appliance is true,
+	// appliance-level records are included as well.
 	Tenant    string `json:"tenant,omitempty"`
 	Appliance bool   `json:"appliance,omitempty"`
 
@@ -37,8 +37,9 @@ type Query struct {
 	KeyID     string `json:"key_id,omitempty"` // also matches batch items
 	Result    string `json:"result,omitempty"`
 	Code      string `json:"code,omitempty"`
-	// Actions selects records with any of the listed actions. Except excludes the records of one subject. Nodes that
-	// run an earlier release ignore both fields, so pass their results through SearchResult.Filter.
+	// Actions selects records with any of the listed actions. The Except field names a subject whose records are
+	// excluded. Nodes that run an earlier release ignore both fields, so pass their results through
+	// SearchResult.Filter.
 	Actions []string `json:"actions,omitempty"`
 	Except  string   `json:"except,omitempty"`
 	Limit   int      `json:"limit"` // maximum number of records, at least 1; see also maxResultBytes
@@ -65,8 +66,8 @@ type SearchResult struct {
 	Records []Entry `json:"records"` // newest first
 	// Next is the Query.Before value for the next page, or 0 if the whole log was searched.
 	Next uint64 `json:"next,omitempty"`
-	// Reached is set if the search stopped before filling the page. Searches run backward in time, so all records from
-	// Reached onward have been searched.
+	// Reached is the oldest time that the search covered. It is set only if the search stopped before filling the page.
+	// Searches run backward in time, so all newer records have been searched.
 	Reached time.Time `json:"reached,omitzero"`
 }
 
@@ -179,7 +180,7 @@ func (l *Log) Search(ctx context.Context, q Query) (SearchResult, error) {
 }
 
 // acquireSearch waits until fewer than maxSearches searches are running and all appended records have been written. The
-// caller must call done when its search has finished.
+// caller must call the returned function when its search has finished.
 func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), err error) {
 	wait, cancel := context.WithDeadline(ctx, end)
 	defer cancel()

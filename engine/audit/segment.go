@@ -18,7 +18,7 @@ const (
 	spareName = "audit-spare"
 )
 
-// segmentName returns the file name of the segment whose first record is first.
+// segmentName returns the file name of the segment that starts at the given sequence number.
 func segmentName(first uint64) string {
 	return fmt.Sprintf("%s%0*d%s", segmentPrefix, segmentDigits, first, segmentSuffix)
 }

@@ -37,9 +37,9 @@ const (
 	statementSignature = `,"signature":"`
 )
 
-// Statement is a node's signed retention statement. It attests to two facts that the hash chain cannot prove: which of
-// the oldest records the retention policy removed, and which record the log had reached. This makes it possible to
-// detect records that were deleted from either end of the log.
+// Statement is a node's signed retention statement. It attests to two facts that the hash chain cannot prove: which
+// records the retention policy removed from the start of the log, and how far the log extended. This makes it possible
+// to detect records that were deleted from either end of the log.
 type Statement struct {
 	Version  int       `json:"v"`
 	Format   string    `json:"statement"`
@@ -189,9 +189,10 @@ func (e foreignKeyError) Error() string {
 	return "the statement is signed by a different key, whose SHA-256 fingerprint is " + e.fingerprint
 }
 
-// readStatement returns the latest statement in a file that is signed by key, or by any key if key is nil. It returns
-// nil if the file does not exist, and a damagedError if the file holds only invalid statements. If either of the file's
-// two statements is signed by a different key, it returns a foreignKeyError in addition to the result.
+// readStatement returns the latest statement in a file, considering only statements signed by the given key. A nil key
+// accepts any signer. It returns nil if the file does not exist, and a damagedError if the file holds only invalid
+// statements. If either of the file's two statements is signed by a different key, it returns a foreignKeyError in
+// addition to the result.
 func readStatement(path string, key []byte) (*Statement, error) {
 	b, err := os.ReadFile(path) // #nosec G304 -- in the configured directory
 	if errors.Is(err, fs.ErrNotExist) {

@@ -97,8 +97,8 @@ func (d *disk) create(ctx context.Context, path string, size int64) (segmentFile
 	return diskFile{f}, nil
 }
 
-// fill writes size zeros and syncs them. Writing real zeros, rather than leaving a hole or unwritten extents, means
-// that later syncs have no metadata to flush.
+// fill writes the given number of zero bytes and syncs them. Writing real zeros, rather than leaving a hole or
+// unwritten extents, means that later syncs have no metadata to flush.
 func fill(ctx context.Context, f *os.File, size int64) error {
 	// Allocate the space before writing. If the disk is too full, this fails immediately instead of using up the
 	// remaining free space.

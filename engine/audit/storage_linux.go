@@ -18,8 +18,8 @@ func datasync(f *os.File) error {
 	}
 }
 
-// allocate reserves space for the first size bytes without changing the file's contents. On a file system without
-// fallocate, a lack of space is detected only when the zeros are written.
+// allocate reserves disk space for the file up to the given size, without changing its contents. On a file system
+// without fallocate, a lack of space is detected only when the zeros are written.
 func allocate(f *os.File, size int64) error {
 	if size == 0 {
 		return nil

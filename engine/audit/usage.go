@@ -13,7 +13,7 @@ import (
 // UsageQuery selects usage totals.
 type UsageQuery struct {
 	Tenant string `json:"tenant,omitempty"` // empty means all tenants
-	// Whole sums over all subjects of each tenant and leaves Subject empty in the rows.
+	// Whole requests one total for all subjects of each tenant. Subject is then empty in the returned rows.
 	Whole bool     `json:"whole,omitempty"`
 	Month string   `json:"month,omitempty"` // such as 2026-12; empty means all months
 	After UsageKey `json:"after"`           // return only rows that sort after this UsageKey
@@ -29,8 +29,8 @@ type UsageRow struct {
 // Usage is one page of a log's usage totals, sorted by UsageKey.
 type Usage struct {
 	Rows []UsageRow `json:"rows"`
-	// Since is the time of the oldest counted record. Before reports that there were older records that were not
-	// counted.
+	// Since is the time of the oldest counted record. The Before field is true if there were older records that were
+	// not counted.
 	Since  time.Time `json:"since,omitzero"`
 	Before bool      `json:"before,omitempty"`
 }
@@ -146,7 +146,8 @@ func (x *indexCache) totals(ref segmentRef) (usageTotals, time.Time, error) {
 	return all, began, err
 }
 
-// tallySegment adds the records from the given offset onward to all, and returns the time of the first one.
+// tallySegment adds a segment's records to the given totals, starting at the given offset. It returns the time of the
+// first record added.
 func tallySegment(ref segmentRef, from int64, all usageTotals) (began time.Time, err error) {
 	file, size, err := ref.open()
 	if errors.Is(err, fs.ErrNotExist) && !ref.compressed { // compressed concurrently

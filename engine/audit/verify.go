@@ -194,7 +194,7 @@ func (r *Report) next(ref segmentRef, at chainPos, newest bool) (chainPos, error
 	return after, err
 }
 
-// segment verifies one segment starting at the chain position at, and returns the position after it.
+// segment verifies one segment, starting at the given hash chain position. It returns the position after the segment.
 func (r *Report) segment(ref segmentRef, at chainPos, newest bool) (_ chainPos, err error) {
 	f, size, err := ref.open()
 	if err != nil {

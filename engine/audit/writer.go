@@ -84,7 +84,7 @@ func (l *Log) inFlight(b *batch) uint64 {
 }
 
 // awaitGroup delays the next write for up to groupCommitDelay so that more records can share its sync, which saves CPU
-// time. The argument callers is the number of concurrent callers during the last write; they are likely to append again
+// time. The first argument is the number of concurrent callers during the last write; they are likely to append again
 // soon. The wait ends as soon as that many records are pending. There is no wait if there was only one caller.
 func (l *Log) awaitGroup(callers uint64, timer *time.Timer) {
 	l.mu.Lock()
@@ -170,7 +170,7 @@ func (l *Log) activateSegment(seg *segment) error {
 	return nil
 }
 
-// sync makes all written records durable, up to the sequence number last.
+// sync makes all written records durable, up to and including the given sequence number.
 func (l *Log) sync(last uint64) error {
 	if err := l.failed(); err != nil {
 		return err

@@ -157,7 +157,7 @@ func (u *zstdReader) Close() error {
 	return u.file.Close()
 }
 
-// compress writes the first size bytes of a segment to w as one Zstandard frame.
+// compress writes a segment, up to the given size, to w as one Zstandard frame.
 func compress(w io.Writer, from io.ReaderAt, size int64) error {
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(compressWindow), zstd.WithLowerEncoderMem(true),
 		zstd.WithEncoderLevel(compressLevel))

@@ -13,14 +13,14 @@ import (
 // Config connects Queries to the audit logs of the nodes. If a function or interface field is nil, the queries that
 // need it fail with fault.Unavailable.
 type Config struct {
-	// Search searches the logs of all nodes, or of a single node if only is not empty. The from map holds the sequence
-	// number at which each node's search resumes.
+	// Search searches the log of the named node, or the logs of all nodes if the name is empty. The map holds the
+	// sequence number at which each node's search resumes.
 	Search func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []NodeResult
 	// Usage returns the usage totals of every node.
 	Usage func(ctx context.Context, q *audit.UsageQuery) []NodeUsage
-	// Extents returns, for every node, the range of audit records that were written between from and to.
+	// Extents returns, for every node, the range of audit records that were written in the given time interval.
 	Extents func(ctx context.Context, from, to time.Time) []NodeExtent
-	// Lines reads raw lines from the log of one node. The known result is false if the node is not a member.
+	// Lines reads raw lines from the log of one node. It returns known == false if the node is not a cluster member.
 	Lines func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
 	// Signed serves inclusion proofs and the checkpoints and tiles of the nodes' audit logs.
 	Signed SignedLogs

@@ -40,9 +40,9 @@ func (p cursor) String() string {
 	return ""
 }
 
-// merge combines the nodes' search results into one page, newest first. If a node's search stopped early, that node may
-// still have matches older than the time it reached. The other nodes' records from before that time are therefore
-// deferred to a later page, which keeps the pages in time order.
+// merge combines the nodes' search results into one page, newest first. If one node's search stopped early, that node
+// may still have older matches. Other nodes' records that predate the point where it stopped are therefore deferred to
+// a later page, which keeps the pages in time order.
 func merge(parts []NodeResult, from cursor, limit int) *SearchResult {
 	result, next := &SearchResult{Records: []audit.Entry{}}, cursor{}
 	type found struct {

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// HoldSpec describes a legal hold on the audit records in the interval [From, To). A zero To also holds all future
-// records.
+// HoldSpec describes a legal hold on the audit records in the interval [From, To). If To is zero, the hold also covers
+// all future records.
 type HoldSpec struct {
 	Name, Reason string
 	From, To     time.Time
@@ -23,7 +23,7 @@ type HoldSpec struct {
 const opHold = "engine.hold"
 
 // AuditHolds lists the legal holds of the caller's tenant, sorted by name. Operators and auditors see the holds of all
-// tenants, since every hold uses disk space on every node.
+// tenants, because each hold uses disk space on every node.
 func (s *Queries) AuditHolds(
 	_ context.Context, c *usecase.Call, part usecase.Range,
 ) (usecase.List[*directory.AuditHold], error) {
@@ -39,7 +39,8 @@ func (s *Queries) AuditHolds(
 	return usecase.SortedList(list, part.After, func(h *directory.AuditHold) string { return h.Name + "/" + h.ID }), nil
 }
 
-// holds returns the legal holds of the caller's tenant, or of every tenant if all is set.
+// holds returns the legal holds of the caller's tenant. If the boolean argument is true, it returns those of every
+// tenant.
 func (s *Queries) holds(c *usecase.Call, all bool) []*directory.AuditHold {
 	return slices.DeleteFunc(s.base.Store.View().AuditHolds(), func(h *directory.AuditHold) bool {
 		return !all && h.Tenant != c.Tenant()

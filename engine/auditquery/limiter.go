@@ -18,7 +18,7 @@ func newSearchLimiter() searchLimiter {
 
 // begin acquires a search slot. It waits up to searchWait rather than failing immediately, because a user may request
 // the next page before the previous one has arrived. The returned context carries the search deadline. The caller must
-// call done when the search has finished.
+// call the returned function when the search has finished.
 func (s *searchLimiter) begin(ctx context.Context, subject string) (searching context.Context, done func(), err error) {
 	waiting, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()

@@ -20,7 +20,7 @@ type NodeExtent struct {
 	audit.Extent
 }
 
-// LinesRequest selects a range of raw lines from one node's log. A Last of 0 means no upper bound.
+// LinesRequest selects a range of raw lines from one node's log. If Last is 0, the range has no upper bound.
 type LinesRequest struct {
 	Node        string
 	After, Last uint64
@@ -33,8 +33,8 @@ var (
 	errLinesRange = fault.BadField("last", "must be greater than the 'after' parameter")
 )
 
-// AuditExtents returns the range of records in each node's log that falls between from and to. A zero time means no
-// bound.
+// AuditExtents returns the range of records in each node's log that falls within the given time interval. A zero time
+// means no bound.
 func (s *Queries) AuditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "extents"
@@ -74,8 +74,8 @@ func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	return s.finishRead(c, &r, req, lines, err)
 }
 
-// finishRead completes a call that read part of an audit log. It audits the call, unless a recent call by the same
-// caller was audited with a range that includes this part.
+// finishRead completes a call that read part of an audit log, and writes an audit record for it. The record is skipped
+// if the same caller was recently audited for a range that includes this part.
 func (s *Queries) finishRead(
 	c *usecase.Call, r *audit.Record, req LinesRequest, part []byte, err error,
 ) ([]byte, error) {
@@ -141,7 +141,7 @@ type readLog struct {
 	entries map[readKey]readEntry
 }
 
-// readKey identifies a caller who exports the log of one node.
+// readKey identifies an export by its caller and by the node whose log is being exported.
 type readKey struct {
 	subject, source, node string
 	session               [32]byte
@@ -154,7 +154,8 @@ type readEntry struct {
 }
 
 const (
-	// readRecordTTL is how long after an audited read of a log the follow-up reads in the same range are not audited.
+	// readRecordTTL is how long one audit record covers a log export. During that time, further reads in the same range
+	// are not audited.
 	readRecordTTL = time.Hour
 	// maxReadEntries limits the size of a readLog. Exceeding it only causes additional audit records.
 	maxReadEntries = 1000

@@ -46,15 +46,15 @@ type NodeResult struct {
 type SearchResult struct {
 	Records []audit.Entry // newest first
 	Next    string        // cursor for the next page; empty on the last page
-	// Reached is set if the search stopped before filling the page. Searches run backward in time, so all records from
-	// Reached onward have been searched.
+	// Reached is the oldest time that the search covered. It is set only if the search stopped before filling the page.
+	// Searches run backward in time, so all newer records have been searched.
 	Reached time.Time
 	Missing []NodeResult // nodes that could not be searched
 	// Since is the start of the caller's previous session. It is set only if SearchRequest.Missed was set and the
 	// caller had a previous session.
 	Since time.Time
-	// Absent is a message for the caller that no record was found for the requested receipt. It is empty if the record
-	// was found, the record's node was unreachable, or the request had no receipt.
+	// Absent is a message that tells the caller that no record was found for the requested receipt. It is empty if the
+	// record was found, the record's node was unreachable, or the request had no receipt.
 	Absent string
 	next   cursor // decoded form of Next
 }
@@ -69,8 +69,8 @@ type SearchRequest struct {
 
 	Receipt string
 	After   string // the Next cursor of a previous result
-	// Changes restricts the search to mutating actions, by default only successful ones. Missed restricts it further,
-	// to changes that other subjects have made since the start of the caller's previous session.
+	// The Changes flag restricts the search to mutating actions, by default only successful ones. The Missed flag
+	// restricts it further, to changes that other subjects have made since the start of the caller's previous session.
 	Changes, Missed bool
 }
 
@@ -101,7 +101,7 @@ func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	return result, nil
 }
 
-// resource describes the search terms for the audit record of the search itself.
+// resource formats the search terms for the audit record that logs this search.
 func (w *SearchRequest) resource() string {
 	var terms []string
 	for _, part := range [][2]string{

@@ -121,8 +121,9 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	return result, nil
 }
 
-// mergeUsage sums the nodes' rows by UsageKey and returns the first limit rows. Every node sorts its rows in the same
-// order and returns at least its first limit rows, so each returned sum includes the counts of all nodes that responded.
+// mergeUsage sums the nodes' rows by UsageKey and truncates the result to the limit. Every node sorts its rows in the
+// same order and returns at least that many if it has them. Each returned sum therefore includes the counts of all
+// nodes that responded.
 func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.UsageKey]audit.UsageCounts{}
 	whole := true

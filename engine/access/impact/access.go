@@ -99,8 +99,8 @@ func contextsOf(a *directory.Application) (names []string) {
 	return names
 }
 
-// lastDecrypterEffects warns about the contexts in which no application will be able to decrypt once application a has
-// lost the given grants.
+// lastDecrypterEffects warns about contexts in which no application could decrypt anymore if the application lost the
+// given grants.
 func (f *Facts) lastDecrypterEffects(a *directory.Application, lost []directory.Grant) []Effect {
 	var contexts []string
 	for _, g := range lost {
@@ -181,8 +181,8 @@ func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
 	return effect("Applications that the user created keep working: %s.", countAndList(made, "application", "applications"))
 }
 
-// onTenant adapts effects to a function that computes the plan of an operation on a tenant. The plan reports only
-// counts, because cluster operators may not see a tenant's data.
+// onTenant returns a function that computes the plan of an operation on a tenant by calling the effects callback. The
+// plan reports only counts, because cluster operators are not permitted to see a tenant's data.
 func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, ref string) (*Plan, error) {
 		t := f.FindTenant(ref)

@@ -89,8 +89,8 @@ var clusterOperations = []Operation{
 	}},
 }
 
-// onMember adapts effects to a function that computes the plan of an operation on a node. An empty node ID selects the
-// node that serves the request.
+// onMember returns a function that computes the plan of an operation on a node by calling the effects callback. An
+// empty node ID selects the node that serves the request.
 func onMember(effects func(*Facts, *directory.Member) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		id = cmp.Or(id, f.Node)

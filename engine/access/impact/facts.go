@@ -77,7 +77,8 @@ func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
 	return committed.Add(f.Unflushed(keyID))
 }
 
-// grantedApplications returns the names of the applications whose grant for a context satisfies may.
+// grantedApplications returns the names of the applications that have a grant for the context, keeping only grants for
+// which the may callback returns true.
 func (f *Facts) grantedApplications(context string, may func(directory.Grant) bool) []string {
 	var list []string
 	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {

@@ -60,8 +60,8 @@ var keyOperations = []Operation{
 	{Action: rbac.DeletePolicy, plan: planDeletePolicy},
 }
 
-// onContext adapts effects to a function that computes the plan of an operation on a context. The use argument of
-// effects is text that lists the applications with a grant for the context.
+// onContext returns a function that computes the plan of an operation on a context by calling the effects callback. The
+// callback's last argument is text that lists the applications with a grant for the context.
 func onContext(effects func(f *Facts, c *directory.Context, use string) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, name string) (*Plan, error) {
 		c := f.Tenant.Context(name)
@@ -83,8 +83,8 @@ func onKey(effects func(*Facts, *keys.Object) []Effect) func(*Facts, string) (*P
 	}
 }
 
-// onVersion adapts effects to a function that computes the plan of an operation on a key version. The plan starts with
-// the version's usage statistics.
+// onVersion returns a function that computes the plan of an operation on a key version by calling the effects callback.
+// The plan starts with the version's usage statistics.
 func onVersion(effects func(*Facts, *keys.Version) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		v := f.Tenant.Version(id)

@@ -36,8 +36,8 @@ func effect(format string, args ...any) Effect {
 	return Effect{text, text}
 }
 
-// volatileEffect returns an Effect whose text contains counts or times that change frequently. Only fact, not the text,
-// is hashed into the plan digest.
+// volatileEffect returns an Effect whose text contains counts or times that change frequently. The fact argument is
+// hashed into the plan digest instead of the text.
 func volatileEffect(fact, format string, args ...any) Effect {
 	return Effect{fmt.Sprintf(format, args...), fact}
 }

@@ -6,13 +6,13 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// recoveryFollowUp is the step that an operator must take after an unauthorized access recovery. In such a recovery, an
-// attacker with access to a node's host has invited a new operator or owner.
+// recoveryFollowUp is the step that an operator must take after an attacker has run 'cryptoserved recover-access' on a
+// node's host to invite a new operator or owner.
 var recoveryFollowUp = textItem("the attacker had access to a node's host, HSM and PIN: review who has that "+
 	"access, change the PIN and treat the node as compromised", "cryptoserve incident node NODE-ID")
 
-// Recovered returns the incident response plan for a user who was added by an unauthorized access recovery. The
-// operator who reads the plan may belong to another tenant, so the plan lists only objects related to this user.
+// Recovered returns the incident response plan for a user whom an attacker added with 'cryptoserved recover-access'.
+// The operator who reads the plan may belong to another tenant, so the plan lists only objects related to this user.
 func Recovered(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, now int64) *Plan {
 	p := &Plan{Incident: "recovery", ID: u.ID, Name: u.Name}
 	createdByUser := namesWhere(tenant.Applications(), func(a *directory.Application) bool { return a.CreatedBy == u.ID }, applicationLabel)

@@ -124,8 +124,8 @@ func pendingItems(cluster Cluster, tenants []Tenant, u *directory.User, now int6
 }
 
 // adminFollowUps lists the checks to make after an incident that involves an administrator, whose changes may take
-// effect later. Key versions do not record who changed them, so it lists all that are imported or scheduled for
-// destruction. Only the audit log shows who was responsible.
+// effect later. The list includes every key version that was imported or is scheduled for destruction, because key
+// versions do not record who changed them. Only the audit log shows who was responsible.
 func adminFollowUps(tenant Tenant) []Item {
 	id := func(v *keys.Version) string { return v.ID }
 	due := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Never is the retry delay for a request that can never be allowed, because its amount is negative or exceeds the whole
-// limit, or because the limit is invalid.
+// Never is the retry delay for a request that can never be allowed. This happens if the requested amount is negative or
+// exceeds the whole limit, or if the limit is invalid.
 const Never = time.Duration(math.MaxInt64)
 
 // Rate configures a token bucket that holds up to Burst tokens and gains PerSecond tokens per second. In any interval
@@ -30,7 +30,7 @@ type Buckets[K comparable] struct {
 	table table[K, bucket, *bucket]
 }
 
-// NewBuckets returns a Buckets that tracks up to maxKeys keys, with a minimum of one.
+// NewBuckets returns a Buckets that tracks up to maxKeys keys. If maxKeys is less than 1, it is treated as 1.
 func NewBuckets[K comparable](maxKeys int) *Buckets[K] {
 	return &Buckets[K]{table: newTable[K, bucket](maxKeys)}
 }

@@ -21,7 +21,8 @@ type Allowance struct {
 	Window  time.Duration
 }
 
-// valid reports whether no field is negative, and Window is set if Records or Bytes is.
+// valid reports whether the allowance is well formed. No field may be negative, and a limit on Records or Bytes
+// requires a Window.
 func (a Allowance) valid() bool {
 	return a.Records >= 0 && a.Bytes >= 0 && a.Window >= 0 && (a.Window > 0 || !a.limited())
 }
@@ -31,14 +32,15 @@ func (a Allowance) limited() bool { return a.Records > 0 || a.Bytes > 0 }
 // Budget limits the records and bytes spent in a sliding window, separately for each value of K. Create it with
 // NewBudget. It is safe for concurrent use.
 //
-// Spend never allows more than the allowance in any interval as long as the window. Usage normally expires one window
+// Spend never allows more than the allowance in any interval of the window's length. Usage normally expires one window
 // after it was spent. It can expire up to a sixteenth of a window later, because usage is grouped into time slices of
 // that length and each slice expires as a whole.
 type Budget[K comparable] struct {
 	table table[K, spending, *spending]
 }
 
-// NewBudget returns a Budget that tracks up to maxKeys keys, with a minimum of one. Each key uses up to about 1 KiB.
+// NewBudget returns a Budget that tracks up to maxKeys keys. If maxKeys is less than 1, it is treated as 1. Each key
+// uses up to about 1 KiB.
 func NewBudget[K comparable](maxKeys int) *Budget[K] {
 	return &Budget[K]{table: newTable[K, spending](maxKeys)}
 }
@@ -88,9 +90,9 @@ func (b *Budget[K]) Charge(key K, window time.Duration, records, bytes int64, no
 	r.add(records, bytes, t)
 }
 
-// MaxUtilization returns the highest fraction of an allowance that is in use, across all keys of the Budget. Keys that
-// share one overflow record because the Budget is full count as a single key. Keys that have been passed only to Charge
-// are ignored, because their allowance is unknown.
+// MaxUtilization returns the highest fraction of an allowance that is in use, across all keys of the Budget. When the
+// Budget is full, additional keys share one overflow record and count as a single key. A key that has never been passed
+// to Spend is ignored, because its allowance is unknown.
 func (b *Budget[K]) MaxUtilization(now time.Time) float64 {
 	most := 0.0
 	for i := range b.table.shards {

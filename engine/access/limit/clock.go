@@ -18,8 +18,9 @@ type clock struct {
 	started bool
 }
 
-// at converts now to the clock's monotonic time t. If now is slightly earlier than the previous timestamp, as happens
-// when goroutines race, t does not move and behind is the difference (at most raceTolerance).
+// at converts a timestamp to the clock's monotonic time t. When goroutines race, the timestamp can be slightly earlier
+// than the previous one. In that case t does not advance, and the second result is the difference (at most
+// raceTolerance).
 func (c *clock) at(now time.Time) (t int64, behind time.Duration) {
 	if !c.started {
 		c.started, c.last = true, now

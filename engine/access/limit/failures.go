@@ -30,7 +30,7 @@ type Failures[K comparable] struct {
 	table table[K, attempts, *attempts]
 }
 
-// NewFailures returns a Failures that tracks up to maxKeys keys, with a minimum of one.
+// NewFailures returns a Failures that tracks up to maxKeys keys. If maxKeys is less than 1, it is treated as 1.
 func NewFailures[K comparable](maxKeys int) *Failures[K] {
 	return &Failures[K]{table: newTable[K, attempts](maxKeys)}
 }
@@ -54,8 +54,8 @@ func (f *Failures[K]) Check(key K, now time.Time) (retry time.Duration, ok bool)
 	return 0, true
 }
 
-// Failed records a failed attempt. The backoff delay starts at now rather than at the call to Check, because the
-// attempt may have been slow.
+// Failed records a failed attempt. The backoff delay is measured from the given time rather than from the call to
+// Check, because the attempt may have been slow.
 func (f *Failures[K]) Failed(key K, now time.Time) {
 	s := f.table.lock(key)
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (f *Failures[K]) Failed(key K, now time.Time) {
 }
 
 // Succeeded clears the failure count for key; MinAttemptInterval still applies. If the table is full and key shares the
-// overflow record with other keys, nothing is cleared. Otherwise one valid login would reset the failures of all those
+// overflow record with other keys, nothing is cleared, so that one valid login cannot reset the failures of all those
 // keys.
 func (f *Failures[K]) Succeeded(key K) {
 	s := f.table.lock(key)

@@ -18,10 +18,10 @@ const (
 // that has never been seen.
 type record[V any] interface {
 	*V
-	// due returns the time at which the record can be evicted, because it will again be equivalent to a zero record if
-	// it is not used until then. The result is no earlier than t.
+	// due returns the time at which the record can be evicted, assuming that it is not used again. By then it is
+	// equivalent to a zero record. The result is no earlier than t.
 	due(t int64) int64
-	// inherit initializes a zero record with the state of from at time t.
+	// inherit initializes a zero record with the state that the given record has at time t.
 	inherit(from *V, t int64)
 }
 
@@ -54,7 +54,7 @@ type entry[K comparable, V any] struct {
 	value V
 }
 
-// newTable returns a table with capacity for maxKeys keys, with a minimum of one.
+// newTable returns a table with capacity for maxKeys keys. If maxKeys is less than 1, it is treated as 1.
 func newTable[K comparable, V any, P record[V]](maxKeys int) table[K, V, P] {
 	maxKeys = max(maxKeys, 1)
 	n := 1 << (bits.Len(uint(min(max(maxKeys/minShardSize, 1), maxShards))) - 1) // a power of two

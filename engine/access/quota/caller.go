@@ -14,7 +14,8 @@ type Caller struct {
 	Privileged bool
 }
 
-// level is the kind of party that usage is charged to: a network, subject, creator or tenant.
+// level is the kind of party that usage is charged to: a network address, a subject, the user who created the subject,
+// or a tenant.
 type level uint8
 
 const (
@@ -29,8 +30,9 @@ const (
 var levelNames = [levels]string{network: "this network address", subject: "this caller",
 	creator: "the creator of this application", tenant: "this tenant"}
 
-// accounts returns the quota accounts that a caller is charged to: the network if it is unauthenticated, and otherwise
-// the subject, creator and tenant, in that order. A user counts as their own creator.
+// accounts returns the quota accounts that a caller is charged to. An unauthenticated caller is charged to its network
+// address. Any other caller is charged to the subject, the user who created the subject, and the tenant, in that order.
+// A user counts as their own creator.
 func (c *Caller) accounts() (list [levels - 1]account, n int) {
 	add := func(l level, name string) {
 		if name != "" {

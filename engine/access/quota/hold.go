@@ -72,7 +72,7 @@ var errEvicted = &fault.Error{
 	Detail: "request stalled and was evicted under load; retry without pausing the transfer",
 }
 
-// Resize changes the amount of the resource that h holds to n. It returns the same errors as Pool.Acquire, and leaves
+// Resize sets the amount of the resource held by h to n units. It returns the same errors as Pool.Acquire, and leaves
 // the amount unchanged on failure.
 func (h *Hold) Resize(n int64) error {
 	p := h.pool
@@ -114,7 +114,8 @@ func (h *Hold) Release() {
 	h.pool = nil
 }
 
-// idleAt reports whether the hold is idle at now, and since when it has been waiting.
+// idleAt reports whether the hold is idle at the given time. It also returns the time at which the hold started
+// waiting.
 func (h *Hold) idleAt(now int64) (since int64, idle bool) {
 	since = h.waitingSince.Load()
 	if since <= 0 {

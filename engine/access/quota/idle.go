@@ -35,8 +35,8 @@ func (b *balance) remove(h *Hold) {
 	b.holds = b.holds[:last]
 }
 
-// oldestIdle returns the Hold of this account that has been idle the longest, ignoring except. It returns nil if none
-// is idle.
+// oldestIdle returns the Hold of this account that has been idle the longest, skipping the Hold passed as an argument.
+// It returns nil if no Hold is idle.
 func (b *balance) oldestIdle(except *Hold) *Hold {
 	now := nowNanos()
 	if h := b.nextIdle(except, now); h != nil {
@@ -59,7 +59,8 @@ func (b *balance) oldestIdle(except *Hold) *Hold {
 	return h
 }
 
-// nextIdle removes and returns the next Hold found by the last scan that has stayed idle since, or nil if there is none.
+// nextIdle removes and returns the next Hold from the results of the last idle scan, skipping any Hold that has been
+// active since that scan. It returns nil if none is left.
 func (b *balance) nextIdle(except *Hold, now int64) *Hold {
 	for len(b.idle.found) > 0 {
 		f := b.idle.found[0]

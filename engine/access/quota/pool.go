@@ -21,8 +21,9 @@ type Resource struct {
 	// Preemptive allows the pool to take the resource away from a caller that is actively using it, to make room for
 	// another caller that uses less. Otherwise only idle claims are evicted.
 	Preemptive bool
-	// Unbounded marks a resource for which nothing else limits the size of one request. For other resources, a caller
-	// that has only one request in progress may exceed its share. For an unbounded resource, the share always applies.
+	// Unbounded marks a resource of which a single request could otherwise use any amount. The caller's share of the
+	// pool is then always enforced. For other resources, a caller with only one request in progress may exceed its
+	// share.
 	Unbounded bool
 }
 
@@ -166,8 +167,8 @@ func (p *Pool) grow(h *Hold, n int64) (ended []func(), err error) {
 	}
 }
 
-// fits reports whether h can grow by n units. If it cannot, full is the account whose share is exhausted, or nil if the
-// whole pool is exhausted.
+// fits reports whether h can grow by n units. If it cannot, the first result is the account that has exhausted its
+// share, or nil if the whole pool is exhausted.
 func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	if n <= 0 {
 		return nil, true // shrinking always succeeds
@@ -181,7 +182,7 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	room, held := sum, p.held
 	for _, b := range slices.Backward(h.balances[:h.count]) {
 		limit := (room - held + b.held) * p.Shares.of(b.level) / 100
-		// If h is all that the account holds, it may exceed the account's share, unless the resource is Unbounded.
+		// An account whose only claim is h may exceed its share, unless the resource is Unbounded.
 		if b.held+n > limit && (b.held > h.n || p.Unbounded) {
 			return b, false
 		}
@@ -190,9 +191,9 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	return nil, p.held+n <= sum
 }
 
-// findVictim selects a Hold to evict to make room for h, or returns nil if there is none. full is the account whose
-// share is exhausted, or nil if the whole pool is exhausted. The victim belongs to the caller that uses the most within
-// that account or pool.
+// findVictim selects a Hold to evict to make room for h, or returns nil if there is none. The second argument is the
+// account that has exhausted its share, or nil if the whole pool is exhausted. The victim belongs to the caller that
+// uses the most within that account or pool.
 func (p *Pool) findVictim(h *Hold, full *balance) *Hold {
 	if h.count == 0 {
 		return nil
@@ -241,7 +242,8 @@ func (p *Pool) drop(h *Hold) {
 	}
 }
 
-// limitError returns the error for an exhausted account, or for an exhausted pool if full is nil.
+// limitError returns the error for an account that has exhausted its share. If the account is nil, it returns the error
+// for an exhausted pool.
 func (p *Pool) limitError(full *balance) error {
 	what := p.Name
 	if p.Unit != "" {

@@ -26,8 +26,8 @@ type waiter struct {
 	granted      chan struct{}
 }
 
-// NewQueue returns a queue whose running calls are limited to the given total memory and number. Each queued or running
-// call also uses one unit of the resource r, which limits the length of the queue.
+// NewQueue returns a queue that limits the total memory and the number of concurrently running calls. Each queued or
+// running call also uses one unit of the resource r, which limits the length of the queue.
 func NewQueue(r Resource, memory, calls int64) *Queue {
 	return &Queue{slots: NewPool(r), memory: memory, calls: calls, lastGrant: map[account]uint64{},
 		active: map[account]int{}}
@@ -106,7 +106,7 @@ func (q *Queue) dispatch() {
 	}
 }
 
-// before reports whether t takes priority over other, which arrived earlier.
+// before reports whether the waiter t takes priority over a waiter that arrived earlier.
 func (q *Queue) before(t, other *waiter) bool {
 	if a, b := q.lastGrant[t.tenant], q.lastGrant[other.tenant]; t.tenant != other.tenant && a != b {
 		return a < b

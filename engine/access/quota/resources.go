@@ -50,7 +50,8 @@ func SlowWork() Resource {
 	return Resource{Name: "slow signature queue slots", Capacity: 256, Shares: fairShares}
 }
 
-// Spool limits the disk space used to buffer the input of streams whose client has not yet started to read the response.
+// Spool limits the disk space used to buffer stream input. Input is buffered until the client starts to read the
+// response.
 func Spool() Resource {
 	return Resource{Name: "stream spool space", Unit: "bytes", Capacity: 16 << 30, Shares: fairShares, Unbounded: true}
 }

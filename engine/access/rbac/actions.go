@@ -34,7 +34,7 @@ var (
 	KeyDecrypt     = define("crypto.key-decrypt", appDecrypt, processes, NoConfirm, EventUse)
 )
 
-// Operations that use only the data in the request.
+// Operations that use only the data supplied in the request.
 var (
 	Hash           = define("crypto.hash", anyApp, 0, NoConfirm, EventUse)
 	DeriveKey      = define("crypto.kdf", anyApp, 0, NoConfirm, EventUse)
@@ -43,7 +43,7 @@ var (
 	VerifyPassword = define("crypto.password-verify", anyApp, 0, NoConfirm, EventUse)
 )
 
-// The user's own account, and information that every user may read.
+// Actions on the user's own account, and on information that every user may read.
 var (
 	WhoAmI         = define("session.read", allUsers, repairsSettings|beforePasskey, NoConfirm, EventRead)
 	ListSessions   = define("session.list", allUsers, 0, NoConfirm, EventRead)
@@ -293,5 +293,5 @@ var (
 	RemoveAudit       = define("audit.remove", noRole, mutating, NoConfirm, EventDelete)
 )
 
-// Request is the action in the audit record of a request that was rejected before its real action was known.
+// Request is the placeholder action that is audited when a request is rejected before its actual action is known.
 var Request = define("request", noRole, 0, NoConfirm, EventUse)

@@ -94,7 +94,7 @@ func ApplicationMay(s *Subject, app *directory.Application, a Action, context st
 }
 
 // CheckAlgorithm reports whether a context's algorithm policy allows an algorithm. If the algorithm violates a policy
-// whose enforcement level is warn, it is allowed and warning describes the violation.
+// whose enforcement level is "warn", it is allowed, and the returned warning describes the violation.
 func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed bool) {
 	var violation string
 	switch {
@@ -121,8 +121,8 @@ func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed
 	}
 }
 
-// policyListsAlgorithm reports whether a context's list of allowed algorithms admits name. If that list is empty, the
-// result is true only if the context restricts algorithms by cipher or mode instead.
+// policyListsAlgorithm reports whether the named algorithm is in a context's list of allowed algorithms. If that list
+// is empty, the result is true only if the context restricts algorithms by cipher or mode instead.
 func policyListsAlgorithm(c *directory.Context, name algs.Name) bool {
 	if len(c.Allowed) == 0 {
 		return len(c.Ciphers)+len(c.Modes) != 0

@@ -59,10 +59,11 @@ func MayExempt(roles []directory.Role) bool {
 	return slices.Contains(roles, directory.Admin) || slices.Contains(roles, directory.Owner)
 }
 
-// MayAssign reports whether a user with these roles may assign or remove role r. The rules prevent privilege escalation:
+// MayAssign reports whether a user with these roles may assign or remove role r. The rules prevent privilege
+// escalation:
 //
-//   - Administrators may assign viewer and developer.
-//   - Owners may also assign administrator and owner.
+//   - Administrators may assign the viewer and developer roles.
+//   - Owners may also assign the administrator and owner roles.
 //   - Only operators may assign the appliance roles: operator, auditor and backup.
 func MayAssign(roles []directory.Role, r directory.Role) bool {
 	has := func(r directory.Role) bool { return slices.Contains(roles, r) }

@@ -54,13 +54,13 @@ const (
 type traits uint8
 
 const (
-	// mutating marks the actions that an audit search returns when it is restricted to changes. Key use, reads, logins
-	// and routine writes, such as token refreshes and scheduled backups, do not have this trait.
+	// mutating marks the actions that the audit search's filter for changes matches. Key use, reads, logins and routine
+	// writes (such as token refreshes and scheduled backups) do not have this trait.
 	mutating traits = 1 << iota
 	// signIn actions create a user session.
 	signIn
-	// protects marks actions that use a key on new data, such as encrypting or signing. processes marks actions that
-	// use a key on existing data, such as decrypting or verifying. See keys.Class.
+	// The protects trait marks actions that use a key on new data, such as encrypting or signing. The processes trait
+	// marks actions that use a key on existing data, such as decrypting or verifying. See keys.Class.
 	protects
 	processes
 	// repairsSettings marks the actions that are needed to change a tenant's settings. The configured rate limits do
@@ -70,11 +70,12 @@ const (
 	beforePasskey
 )
 
-// Confirmation is the level of confirmation that a user must give for an action. The API sends its numeric value, and
-// it is part of the digest that the user confirms.
+// Confirmation is the level of confirmation that a user must give for an action. Its numeric value is sent by the API
+// and is part of the digest that the user confirms.
 //
-// For every action above NoConfirm, package impact has an entry that describes the action's effects. The entry may
-// cover only the destructive uses of the action. For example, the entry for ChangeApplication covers revoking a grant.
+// For every action with a level above NoConfirm, package impact has an entry that describes the action's effects. Some
+// entries cover only the destructive uses of an action. For example, the entry for ChangeApplication covers revoking a
+// grant.
 type Confirmation uint8
 
 // The confirmation levels.
@@ -114,7 +115,7 @@ const (
 	EventUse // key use, and anything that is not a login, write or read
 )
 
-// The action table. Only define writes to it, during package initialization.
+// The action table. It is written only by the define function, during package initialization.
 var (
 	rows    = map[Action]row{}
 	ordered []Action

@@ -33,8 +33,8 @@ func compileErrorAt(at common.Location, detail string) *fault.Error {
 	return compileError(fmt.Sprintf("line %d, column %d: %s", at.Line(), at.Column()+1, detail))
 }
 
-// compileErrorFrom converts the earliest CEL issue to a compile error. parsed, which may be nil, is used to explain
-// unknown names.
+// compileErrorFrom converts the earliest CEL issue to a compile error. The syntax tree, which may be nil, is used to
+// explain unknown names.
 func compileErrorFrom(issues *cel.Issues, parsed *ast.AST) *fault.Error {
 	found := issues.Errors()
 	if len(found) == 0 {
@@ -72,7 +72,7 @@ func reword(e *cel.Error, parsed *ast.AST) string {
 	return sanitize(e.Message)
 }
 
-// quotedAfter returns the text between a prefix of message and the next single quote.
+// quotedAfter returns the text between the given prefix and the next single quote in message.
 func quotedAfter(message, beginning string) (string, bool) {
 	rest, ok := strings.CutPrefix(message, beginning)
 	if !ok {

@@ -150,7 +150,7 @@ var variables = []variable{
 const (
 	frameworksName = "context.frameworks"
 	nowName        = "now"
-	// SizeName is the data size variable, which the audit log does not record for every operation.
+	// SizeName is the name of the data size variable. The audit log does not record this value for every operation.
 	SizeName = "data.size"
 )
 

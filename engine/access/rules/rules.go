@@ -97,8 +97,8 @@ func check(text string) (*cel.Env, *cel.Ast, error) {
 	return e, checked, nil
 }
 
-// Dynamic reports whether the rule reads data.size or now. If it does not, its result depends only on the algorithm,
-// context, identity, operation and class, and may be cached.
+// Dynamic reports whether the rule reads the "data.size" or "now" variable. If it does not, its result depends only on
+// the algorithm, context, identity, operation and operation class, and may be cached.
 func (r *Rule) Dynamic() bool { return r.dynamic }
 
 // Eval reports whether the rule allows an operation. It returns fault.Forbidden if evaluation fails because of division

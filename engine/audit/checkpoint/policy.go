@@ -241,10 +241,10 @@ type ExternalWitness struct{ Key, URL string }
 
 // ClusterPolicy returns the trust policy file for a cluster. The policy requires cosignatures from a majority of the
 // nodes, so that a minority cannot present a log that the others have not seen. Each node also cosigns its own log, so
-// the policy tolerates the same node failures as Raft. If outside lists external witnesses, one of them must cosign too.
+// the policy tolerates the same node failures as Raft. If external witnesses are given, one of them must cosign too.
 //
-// former lists the keys of logs that are no longer written, so that their proofs remain valid. The format allows each
-// public key for only one log, so a key in former is omitted if it is already listed.
+// The variadic arguments are the keys of logs that are no longer written. They are included so that proofs from those
+// logs remain valid. The format allows each public key for only one log, so keys that are already listed are skipped.
 func ClusterPolicy(nodes []Node, outside []ExternalWitness, former ...string) ([]byte, error) {
 	var b strings.Builder
 	listed := map[string]bool{}

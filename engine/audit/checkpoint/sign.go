@@ -28,8 +28,8 @@ type Signer struct {
 	lock      chan struct{}
 }
 
-// NewSigner returns a signer for the log with the given origin. memory is an Ed25519 key. hsmKey is an ECDSA P-256 key,
-// typically in an HSM, that signs a SHA-256 digest and returns an ASN.1 signature.
+// NewSigner returns a signer for the log with the given origin. It takes an in-memory Ed25519 key and an ECDSA P-256
+// key, which is typically in an HSM. The ECDSA key must sign a SHA-256 digest and return an ASN.1 signature.
 func NewSigner(origin string, memory ed25519.PrivateKey, hsmKey crypto.Signer) (*Signer, error) {
 	if !validName(origin) {
 		return nil, fmt.Errorf("origin %q must not be empty or contain spaces or plus signs; check the cluster "+

@@ -39,9 +39,8 @@ func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, clai
 	return true, claim
 }
 
-// verifyFork checks a witness's evidence of a fork. It returns nil if the evidence is valid: signed is a
-// checkpoint that this log signed and that contradicts the current checkpoint s. It returns an error if the two
-// checkpoints are consistent.
+// verifyFork checks a witness's evidence of a fork. It returns nil if the evidence is a checkpoint that this log signed
+// and that contradicts the current checkpoint s. It returns an error if the two checkpoints are consistent.
 func (n *Notary) verifyFork(signed []byte, s *Signed) error {
 	var keys []note.Verifier
 	for _, name := range s.Keys {

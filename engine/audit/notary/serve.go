@@ -28,8 +28,8 @@ var (
 	errNoTile  = fault.New(fault.NotFound, "audit.tile", "checkpoint or tile not found in this node's audit log")
 )
 
-// Prove returns the inclusion proof for a record as a c2sp.org/tlog-proof file, with the receipt in its extra line. If
-// the latest checkpoint does not cover the record yet, Prove waits for one that does.
+// Prove returns the inclusion proof for a record as a c2sp.org/tlog-proof file. The file's "extra" line holds the
+// record's receipt. If the latest checkpoint does not cover the record yet, Prove waits for one that does.
 func (n *Notary) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	s, err := n.awaitCheckpoint(ctx, of.Sequence)
 	if err != nil {
@@ -73,7 +73,8 @@ func (n *Notary) awaitCheckpoint(ctx context.Context, sequence uint64) (*Signed,
 	}
 }
 
-// File returns a file of the log by its c2sp.org/tlog-tiles path: checkpoint, tile/L/N, tile/L/N.p/W or tile/entries/N.
+// File returns a file of the log, given its path as defined by c2sp.org/tlog-tiles: "checkpoint", "tile/L/N",
+// "tile/L/N.p/W" or "tile/entries/N".
 func (n *Notary) File(path string) ([]byte, error) {
 	s := n.newest.Load()
 	if s == nil {

@@ -26,8 +26,9 @@ var bodies = [...]struct {
 	name, mediaType string
 	// add appends the encoded batch to b.
 	add func(b []byte, e *encoder, records []record) []byte
-	// taken returns how many records at the start of a batch the collector accepted, given the body of a 2xx response.
-	// It fails on an unexpected body, such as a proxy's login page. If taken is nil, all records count as accepted.
+	// taken parses the body of a 2xx response and returns how many records at the start of the batch the collector
+	// accepted. It fails on an unexpected body, such as a proxy's login page. If this function is nil, all records
+	// count as accepted.
 	taken func(response []byte, records int) (int, error)
 }{
 	Lines:         {"lines", mediaTypeNDJSON, addLines, nil},

@@ -54,7 +54,8 @@ func appendECS(b []byte, l *line) []byte {
 	return append(b, "}}"...)
 }
 
-// add appends start followed by the member's value, if the record has that member.
+// add appends the given prefix followed by the value of a JSON member. It appends nothing if the record lacks that
+// member.
 func (l *line) add(b []byte, start string, member int) []byte {
 	if v := l.value[member]; v != nil {
 		b = append(append(b, start...), v...)
@@ -62,7 +63,7 @@ func (l *line) add(b []byte, start string, member int) []byte {
 	return b
 }
 
-// addAndClose is like add, but also closes the object that start opens.
+// addAndClose is like add, but also closes the JSON object that the prefix opens.
 func (l *line) addAndClose(b []byte, start string, member int) []byte {
 	if l.value[member] == nil {
 		return b
@@ -75,7 +76,7 @@ func appendID(b []byte, l *line) []byte {
 	return append(append(append(b, l.text(memberNode)...), '/'), l.value[memberSequence]...)
 }
 
-// outcome returns the ECS event.outcome of a record. It is "unknown" for a started operation.
+// outcome returns the ECS event.outcome of a record. It returns "unknown" if the record's result is "started".
 func outcome(l *line) string {
 	switch string(l.text(memberResult)) {
 	case "success":

@@ -63,9 +63,9 @@ func eventTypeOf(action string) eventType {
 	return t
 }
 
-// inferEvent classifies an action that this version does not know. Such actions occur if a newer version logged them
-// before the node was rolled back. inferEvent looks for a known action with the same verb (the part after the dot) and
-// uses its event, provided that the event is a specific kind of read or change. Otherwise it returns rbac.EventUse.
+// inferEvent classifies an action that this release does not know. Such actions occur if a newer release logged them
+// before the node was rolled back. inferEvent looks for a known action with the same verb (the part after the dot). If
+// that action's event is a specific kind of read or change, inferEvent returns it. Otherwise it returns rbac.EventUse.
 func inferEvent(resource, verb string) rbac.Event {
 	if resource == "crypto" {
 		return rbac.EventUse

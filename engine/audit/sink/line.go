@@ -18,7 +18,8 @@ type record struct {
 	rejected string
 }
 
-// The JSON members that the output formats map to fields, in the order in which they appear in a line.
+// These constants identify the JSON members of a log line that the output formats use, in the order in which they
+// appear in the line.
 const (
 	memberSequence = iota
 	memberPrevious

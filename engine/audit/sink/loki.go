@@ -24,7 +24,7 @@ func addStream(b []byte, e *encoder, records []record) []byte {
 	return append(b, "]}]}"...)
 }
 
-// acceptedByLoki checks for Loki's empty response.
+// acceptedByLoki checks that the response body is empty, which is how Loki reports success.
 func acceptedByLoki(response []byte, records int) (int, error) {
 	if len(bytes.TrimSpace(response)) > 0 {
 		return 0, errors.New("the collector did not return a Loki response; check that the URL ends with " +

@@ -72,8 +72,8 @@ func appendOCSF(b []byte, l *line) []byte {
 	return append(b, "}}"...)
 }
 
-// ocsfStatus returns the severity and status attributes. OCSF has no status for a started operation, so it is reported
-// as Other (99).
+// ocsfStatus returns the severity and status attributes. OCSF has no equivalent of the result "started", so that result
+// is reported as Other (99).
 func ocsfStatus(l *line) string {
 	switch string(l.text(memberResult)) {
 	case "success":
@@ -114,7 +114,8 @@ func appendUser(b []byte, l *line) []byte {
 	return l.addAndClose(b, `{"uid":`, memberSubject)
 }
 
-// entities maps the resource kinds that have an OCSF entity type ID to their type attributes.
+// entities maps a resource kind to its OCSF entity type attributes. It lists only the kinds for which OCSF defines a
+// type ID.
 var entities = map[string]string{
 	"user": `"type_id":2,"type":"User"`, "tenant": `"type_id":4,"type":"Organization"`, "policy": `"type_id":5,"type":"Policy"`,
 }

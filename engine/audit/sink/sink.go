@@ -68,8 +68,8 @@ type Config struct {
 	Node   string // the node that owns the log
 	Target Target
 	Format Format
-	// Cursor is the path of the file that records the last delivered record. Store writes that file and must replace it
-	// atomically.
+	// Cursor is the path of the file that identifies the last delivered record. The Store function writes that file and
+	// must replace it atomically.
 	Cursor string
 	Store  func(path string, data []byte) error
 	// Logger receives operational messages.
@@ -112,7 +112,7 @@ type Sink struct {
 }
 
 // pendingAck is a record sent to a collector that does not acknowledge records. The record counts as delivered if the
-// connection is still open at the time in the at field.
+// connection is still open at the deadline (pendingAck.at).
 type pendingAck struct {
 	audit.Mark
 	at time.Time
@@ -367,8 +367,8 @@ func (s *Sink) noteIdle() {
 	}
 }
 
-// noteDelivered records that all records up to last were sent. If the target has no acknowledgments, they count as
-// delivered only after its ackDelay.
+// noteDelivered records that all records up to and including the given one were sent. If the collector does not
+// acknowledge records, they count as delivered only after the target's ackDelay.
 func (s *Sink) noteDelivered(last *record) {
 	taken := audit.Mark{Sequence: last.sequence, Hash: hashOf(last.line)}
 	s.mu.Lock()
@@ -393,8 +393,8 @@ func (s *Sink) noteWorking() {
 	s.attempts, s.disconnects, s.failing = 0, 0, time.Time{}
 }
 
-// noteFailure records a failed delivery attempt and returns the delay before the next one. lived is how long the failed
-// attempt lasted.
+// noteFailure records a failed delivery attempt and returns the delay before the next one. The duration argument is how
+// long the failed attempt lasted.
 func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 	s.mu.Lock()
 	if lived > maxBackoff && s.oldest.IsZero() { // a long-lived idle connection was healthy

@@ -27,7 +27,7 @@ type connection struct {
 
 var errClosedByCollector = errors.New("the collector closed the connection")
 
-// open connects to the collector. receive must read from the connection until it fails.
+// open connects to the collector. The receive callback must read from the connection until a read fails.
 func (s *Stream) open(ctx context.Context, timeout time.Duration, receive func(net.Conn) error) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -57,7 +57,7 @@ func (s *Stream) open(ctx context.Context, timeout time.Duration, receive func(n
 	return connect(conn, timeout, receive), nil
 }
 
-// connect wraps conn and starts receive in a new goroutine.
+// connect wraps conn and runs the receive callback in a new goroutine.
 func connect(conn net.Conn, timeout time.Duration, receive func(net.Conn) error) *connection {
 	c := &connection{Conn: conn, timeout: timeout, done: make(chan struct{})}
 	go func() {

@@ -12,8 +12,8 @@ const (
 	hashStart, hashEnd = `,"hash":"`, `"}`
 	previousStart      = `,"prev":"`
 	hashDigits         = 2 * audit.HashBytes
-	// maxPreviousOffset is how many bytes at the start of a line are searched for the prev hash. Only a few numeric
-	// fields precede that hash.
+	// maxPreviousOffset is how many bytes at the start of a line are searched for the previous line's hash (the "prev"
+	// field). Only a few numeric fields precede that hash.
 	maxPreviousOffset = 160
 )
 

@@ -31,7 +31,8 @@ type leafCache struct {
 	known []tlog.Hash
 }
 
-// get returns the hash of leaf n, or the zero hash if its record was removed. first is the sequence number of leaf 0.
+// get returns the hash of leaf n, or the zero hash if its record was removed. The second argument is the sequence
+// number of leaf 0.
 func (l *leafCache) get(n int64, first uint64) (tlog.Hash, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,8 +51,8 @@ func (l *leafCache) get(n int64, first uint64) (tlog.Hash, error) {
 	return l.known[n-l.from], nil
 }
 
-// read returns about want leaf hashes, starting at the record with the given sequence number. It returns fewer near the
-// end of the log, but fails if there are fewer than tileWidth.
+// read returns approximately the requested number of leaf hashes, starting at the record with the given sequence
+// number. It returns fewer near the end of the log, but fails if there are fewer than tileWidth.
 func (l *leafCache) read(sequence uint64, want int) (known []tlog.Hash, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
@@ -97,8 +98,8 @@ func appendLeaves(hashes []tlog.Hash, lines []byte) ([]tlog.Hash, error) {
 	return hashes, nil
 }
 
-// Entries returns count leaves starting at index from, as a c2sp.org/tlog-tiles entry bundle: each entry is prefixed
-// with its 2-byte big-endian length.
+// Entries returns the given range of leaves as an entry bundle (c2sp.org/tlog-tiles). Each entry is prefixed with its
+// 2-byte big-endian length.
 func (t *Tree) Entries(from int64, count int) (bundle []byte, err error) {
 	t.mu.RLock()
 	sequence := Head{tlog.Tree{N: from}, t.first}.Next()

@@ -149,8 +149,8 @@ func (t *Tree) resume() error {
 	return t.begin(t.first)
 }
 
-// replay restores the in-memory part of the tree by rereading from the log the leaves that do not fill a complete tile
-// of 256. It then verifies the root hash against head.
+// replay restores the in-memory part of the tree: the trailing leaves that do not fill a 256-leaf tile. It rereads
+// these leaves from the log and then checks that the root hash matches the saved one.
 func (t *Tree) replay(head tlog.Tree) error {
 	want := Head{head, t.first}
 	if last := t.Log.Status().Durable; want.Next() > last+1 {
@@ -269,8 +269,8 @@ func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 	return nil
 }
 
-// skipRemoved reports whether the retention policy removed exactly the records before sequence number first. If so, it
-// advances the tree past them, using the subtree hashes in the retention statement.
+// skipRemoved reports whether the retention policy removed exactly the records that precede the given sequence number.
+// If so, it advances the tree past them, using the subtree hashes in the retention statement.
 func (t *Tree) skipRemoved(first uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,4 +1,4 @@
-// Package treetest provides in-memory Merkle trees for tests that need the log behind a checkpoint.
+// Package treetest provides in-memory Merkle trees for tests that need the tree that a checkpoint describes.
 package treetest
 
 import (

@@ -29,9 +29,10 @@ const maxEvidence = 1000
 // case, the log's next checkpoint extends the cosigned one again, whereas a log that was rolled back or forked keeps
 // sending conflicting checkpoints.
 //
-// If Config.GracePeriod is zero, a second conflicting checkpoint confirms the conflict, provided that it is not smaller
-// than the first. Otherwise, the second conflicting checkpoint must arrive after the grace period has passed without a
-// consistent one. An alarm is not repeated until the log extends the cosigned checkpoint or the witness restarts.
+// If Config.GracePeriod is zero, the conflict is confirmed by a second conflicting checkpoint that is at least as large
+// as the first. If it is nonzero, the conflict is confirmed by a conflicting checkpoint that arrives after a whole
+// grace period with no consistent checkpoint. An alarm is not repeated until the log extends the cosigned checkpoint or
+// the witness restarts.
 type Alarm struct {
 	Origin string
 	// Cosigned is the size of the latest cosigned checkpoint. Shown is the size of the conflicting checkpoint.
@@ -72,8 +73,8 @@ func (w *Witness) stateOf(origin string) *logState {
 	return w.logs[origin]
 }
 
-// contradicts records that the witness rejected the checkpoint whose tree is shown, and reports whether to raise an
-// Alarm. The argument cosigned is the latest cosigned tree, and patience is Config.GracePeriod.
+// contradicts records that the witness rejected a checkpoint, and reports whether to raise an Alarm. It takes the
+// latest cosigned tree, the rejected checkpoint's tree, the rejection and Config.GracePeriod.
 func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *RejectionError, patience time.Duration) bool {
 	switch {
 	case cosigned.N == 0 || shown == cosigned:

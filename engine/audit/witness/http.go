@@ -29,8 +29,8 @@ func (w *Witness) HandleAddCheckpoint(ctx context.Context, body []byte) (status 
 	return rejection.Status, []byte(rejection.Reason + "\n"), nil
 }
 
-// Handler serves POST /add-checkpoint and, for monitors, GET /ORIGIN-HASH/checkpoint. Internal errors are passed to
-// failed.
+// Handler serves POST /add-checkpoint and, for monitors, GET /ORIGIN-HASH/checkpoint. Internal errors are passed to the
+// given callback.
 func (w *Witness) Handler(failed func(error)) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+AddPath, func(rw http.ResponseWriter, r *http.Request) {

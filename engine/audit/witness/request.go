@@ -78,8 +78,8 @@ func parseRequest(body []byte) (*request, error) {
 // emptyTree is the root hash of a tree without leaves (RFC 6962 section 2.1).
 var emptyTree = tlog.Hash(sha256.Sum256(nil))
 
-// check returns nil if the request's checkpoint extends latest, the last cosigned tree. latest has size 0 if nothing
-// has been cosigned.
+// check returns nil if the request's checkpoint extends the given tree, which is the one that the witness cosigned
+// last. That tree has size 0 if nothing has been cosigned.
 func (r *request) check(latest tlog.Tree) *RejectionError {
 	switch size := r.shown.N; {
 	case size == 0 && r.shown.Hash != emptyTree:

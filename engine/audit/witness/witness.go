@@ -35,9 +35,9 @@ type Config struct {
 	Alarm func(Alarm)
 	// Recovered, if not nil, is called when a log that raised an alarm extends the cosigned checkpoint again.
 	Recovered func(origin string)
-	// GracePeriod is how long a log has to present a consistent checkpoint after a conflicting one before it is
-	// considered rolled back. Checkpoints are public and can be replayed, so a publicly reachable witness should use
-	// PublicGracePeriod. Zero is suitable if only cluster nodes can reach the witness.
+	// GracePeriod is the time allowed for a log to present a consistent checkpoint after a conflicting one. If it does
+	// not, the log is considered rolled back. Checkpoints are public and can be replayed, so a publicly reachable
+	// witness should use PublicGracePeriod. Zero is suitable if only cluster nodes can reach the witness.
 	GracePeriod time.Duration
 }
 
@@ -98,9 +98,8 @@ func reject(status int, format string, args ...any) *RejectionError {
 }
 
 // Add processes the body of an add-checkpoint request and returns the cosignature line once the checkpoint is durable.
-// It returns a RejectionError if it declines to cosign; any other error is an internal failure, such as a full disk. A
-// request whose context is canceled while it waits for another request is dropped, because it is stale and its caller
-// has gone.
+// It returns a RejectionError if it declines to cosign; any other error is an internal failure, such as a full disk. If
+// ctx is canceled while Add waits for another request to finish, the request is dropped as stale.
 func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	r, err := parseRequest(body)
 	if err != nil {
@@ -194,7 +193,7 @@ func (w *Witness) read(name string) (tlog.Tree, []byte, error) {
 }
 
 // recognize verifies a stored checkpoint and returns its tree. A valid signature from either the witness or the log is
-// sufficient, because the other one's key may have changed since the checkpoint was stored.
+// sufficient, because one of the two keys may have changed since the checkpoint was stored.
 func (w *Witness) recognize(name string, signed []byte) (tlog.Tree, error) {
 	c, err := checkpoint.Parse(signed)
 	if err != nil {
