@@ -186,7 +186,8 @@ func (r *recordReader) next() (encoded []byte, last bool, err error) {
 		return nil, false, fmt.Errorf("decode snapshot trailer: %w", err)
 	}
 	if !r.uncounted && t.Count != r.count || !bytes.Equal(t.Digest[:], r.digest.Sum(nil)) {
-		return nil, false, fmt.Errorf("the snapshot's records do not match the digest or record count (%d) in its trailer", t.Count)
+		return nil, false, fmt.Errorf("the snapshot's records do not match the digest or record count (%d) "+
+			"in its trailer", t.Count)
 	}
 	return nil, true, nil
 }

@@ -125,14 +125,14 @@ func TestSnapshotContentRefuses(t *testing.T) {
 		frames [][]byte
 		text   string
 	}{
-		"header alone":        {[][]byte{header}, "ends after its header"},
+		"header alone":        {[][]byte{header}, "truncated after its header"},
 		"header of another":   {[][]byte{foreign, marshal(snapshotTrailer{})}, "another cluster"},
 		"rubbish as header":   {[][]byte{{1}, {1}}, "malformed"},
 		"refused record":      {[][]byte{header, {0xff}, {1}}, "frame 1: no record"},
 		"rubbish as trailer":  {[][]byte{header, record, {1}}, "snapshot trailer"},
-		"wrong count":         {[][]byte{header, record, marshal(snapshotTrailer{Count: 2})}, "count of 2"},
-		"wrong digest":        {[][]byte{header, record, marshal(snapshotTrailer{Count: 1})}, "count of 1"},
-		"trailer, no records": {[][]byte{header, marshal(snapshotTrailer{Count: 1})}, "count of 1"},
+		"wrong count":         {[][]byte{header, record, marshal(snapshotTrailer{Count: 2})}, "record count (2)"},
+		"wrong digest":        {[][]byte{header, record, marshal(snapshotTrailer{Count: 1})}, "record count (1)"},
+		"trailer, no records": {[][]byte{header, marshal(snapshotTrailer{Count: 1})}, "record count (1)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := bytes.NewBufferString(snapshotMagic)

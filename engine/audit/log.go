@@ -91,7 +91,8 @@ func (c *Config) validate() error {
 		c.ReserveBytes = min(defaultReserveBytes, c.SegmentBytes/4)
 	}
 	if c.ReserveBytes < 0 || c.ReserveBytes > c.SegmentBytes/2 {
-		errs = append(errs, fmt.Errorf("reserved space (%d bytes) must be between 0 and half the segment size (%d)", c.ReserveBytes, c.SegmentBytes))
+		errs = append(errs, fmt.Errorf("reserved space (%d bytes) must be between 0 and half the segment size (%d)",
+			c.ReserveBytes, c.SegmentBytes))
 	}
 	if c.Durability != Strict && c.Durability != Relaxed {
 		errs = append(errs, fmt.Errorf("unknown durability %d", c.Durability))

@@ -101,7 +101,8 @@ func (f *Facts) usageEffects(v *keys.Version) []Effect {
 	if u.Protected+u.Processed == 0 {
 		return []Effect{effect("This version has never been used.")}
 	}
-	text := fmt.Sprintf("This version has been used to protect %s and to decrypt or verify %s.", plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
+	text := fmt.Sprintf("This version has been used to protect %s and to decrypt or verify %s.",
+		plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
 	list := []Effect{volatileEffect("used "+f.recency(u.LastProcess), "%s%s", text, f.lastDecryptText(u.LastProcess))}
 	if f.Callers == nil {
 		return list
@@ -164,7 +165,8 @@ func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 		"again. No data is lost.")}
 	for i, v := range versions {
 		if u := f.usage(f.Tenant, v.ID); i > 0 && u.LastProcess != 0 && f.Now.Sub(time.UnixMilli(u.LastProcess)) < month {
-			list = append(list, volatileEffect(fmt.Sprint("version ", v.Number, " is used"), "The last decryption or verification with version %d was %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
+			list = append(list, volatileEffect(fmt.Sprint("version ", v.Number, " is used"),
+				"The last decryption or verification with version %d was %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
 		}
 	}
 	return list

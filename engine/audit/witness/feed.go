@@ -124,7 +124,8 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 		r.proof = nil
 		if r.old > 0 {
 			if r.proof, err = tlog.ProveTree(c.N, r.old, tree); err != nil {
-				return nil, fmt.Errorf("failed to build the consistency proof for %q from size %d to %d: %w", c.Origin, r.old, c.N, err)
+				return nil, fmt.Errorf("failed to build the consistency proof for %q from size %d to %d: %w",
+					c.Origin, r.old, c.N, err)
 			}
 		}
 		status, response, err := f.post(ctx, r.marshal())
