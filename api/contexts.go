@@ -70,7 +70,7 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 	case directory.Deterministic.String():
 		spec.Derivation = directory.Deterministic
 	default:
-		return spec, codec.InvalidField("derivation", "must be salted or deterministic")
+		return spec, codec.InvalidField("derivation", "must be 'salted' or 'deterministic'")
 	}
 	if err := parseConsistency(&spec, in.Consistency); err != nil {
 		return spec, err
@@ -84,7 +84,7 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 func parseConsistency(spec *engine.ContextSpec, name string) error {
 	var known bool
 	if spec.Consistency, known = directory.ParseConsistency(name); !known {
-		return codec.InvalidField("consistency", "must be lease or strict")
+		return codec.InvalidField("consistency", "must be 'lease' or 'strict'")
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func parseAlgorithmPolicy(spec *engine.ContextSpec, p *wire.AlgorithmPolicy) err
 func parseEnforcement(field, name string) (directory.Enforcement, error) {
 	e, known := directory.ParseEnforcement(name)
 	if !known {
-		return e, codec.InvalidField(field, "must be none, warn or enforce")
+		return e, codec.InvalidField(field, "must be 'none', 'warn' or 'enforce'")
 	}
 	return e, nil
 }

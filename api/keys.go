@@ -54,7 +54,7 @@ func parseKeySpec(in *wire.CreateKeyRequest) (engine.KeySpec, error) {
 	}
 	switch {
 	case in.Purpose != "" && spec.Purpose == keys.PurposeUnknown:
-		return spec, codec.InvalidField("purpose", "must be sign, mac, kem, agree or encrypt")
+		return spec, codec.InvalidField("purpose", "must be 'sign', 'mac', 'kem', 'agree' or 'encrypt'")
 	case in.Protection != "" && spec.Protection == keys.ProtectionUnknown:
 		return spec, invalidProtection()
 	}

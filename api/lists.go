@@ -26,8 +26,8 @@ const fullListWait = 5 * time.Second
 
 var errFullListBusy = &fault.Error{
 	Kind: fault.RateLimited, Op: "api.list", RetryAfter: time.Second,
-	Detail: "this caller already has an unpaginated list request in progress; paginate with limit and after, or " +
-		"retry later",
+	Detail: "this caller already has an unpaginated list request in progress; paginate with the 'limit' and " +
+		"'after' parameters, or retry later",
 }
 
 // page holds the query parameters of a list request.

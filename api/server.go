@@ -207,7 +207,7 @@ func New(c Config) (*Server, error) {
 		return nil, errors.New("api: Config.Limits has a negative size")
 	}
 	if l := c.Limits; l.RequestMemory < max(l.CryptoBodyBytes, l.ImportBodyBytes, l.BodyBytes)+quota.RequestBytes {
-		return nil, errors.New("api: Config.Limits.RequestMemory is too small for the largest allowed body")
+		return nil, errors.New("api: Config.Limits.RequestMemory is too small for the largest allowed request body")
 	}
 	table := routes(c.Limits)
 	for i := range table {

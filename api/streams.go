@@ -106,7 +106,7 @@ func (x *exchange) runStream(
 }
 
 var errStreamOverHTTP10 = fault.New(fault.Malformed, "api.stream",
-	"streaming requires HTTP/1.1 or HTTP/2, because HTTP/1.0 cannot detect a truncated response")
+	"streaming requires HTTP/1.1 or HTTP/2, because HTTP/1.0 clients cannot detect a truncated response")
 
 // parseStreamRequest parses the query and headers of a stream request.
 func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {

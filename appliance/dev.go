@@ -138,7 +138,7 @@ func (d DevConfig) load(fresh Config) (Config, error) {
 		return c, err
 	}
 	if there, err := os.Stat(c.DataDir); err != nil || !os.SameFile(here, there) {
-		return c, fmt.Errorf("%s belongs to another directory (data_dir: %s); correct its paths, or delete it to "+
+		return c, fmt.Errorf("%s was written for another directory (data_dir: %s); correct its paths, or delete it to "+
 			"generate a new one", path, c.DataDir)
 	}
 	c.Listen = cmp.Or(d.Listen, c.Listen)
@@ -215,8 +215,8 @@ func (n *node) provisionDev(ctx context.Context) error {
 			return err
 		}
 	case n.adoptHSM && !id.TokenAdopted:
-		return fmt.Errorf("%s is from an interrupted setup that created its own PKCS#11 token; adopt the token in "+
-			"an empty directory",
+		return fmt.Errorf("%s was left by an interrupted setup that created its own PKCS#11 token; use an empty "+
+			"directory to adopt an existing token",
 			dir.Path(datadir.UnfinishedFile))
 	default:
 		made := n.cfg.HSM.CreatedFiles()

@@ -76,8 +76,8 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\nWrites that only "+
-		"the removed nodes had are lost. Destroy their data directories before they start again.\n",
+	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\nWrites that had "+
+		"not reached this node are lost. Destroy the data directories of the removed nodes before they start again.\n",
 		recovered.Index, strings.Join(recovered.Removed, ", "))
 	return err
 }

@@ -65,7 +65,7 @@ func Load() (*Document, error) {
 	}
 	root, ok := tree.(map[string]any)
 	if !ok {
-		return nil, errors.New("read openapi.yaml: the document is not an object")
+		return nil, errors.New("invalid openapi.yaml: the top-level value is not an object")
 	}
 	d := &Document{root: root, compiler: jsonschema.NewCompiler(), schemas: map[string]*jsonschema.Schema{}}
 	d.compiler.DefaultDraft(jsonschema.Draft2020)
@@ -166,7 +166,7 @@ func matches(template, path string) bool {
 func (d *Document) RequestSchema(method, path string) (*jsonschema.Schema, error) {
 	op, ok := d.Find(method, path)
 	if !ok {
-		return nil, fmt.Errorf("%s %s is not in the document", method, path)
+		return nil, fmt.Errorf("%s %s is not in the OpenAPI document", method, path)
 	}
 	return d.schema("paths", op.Path, strings.ToLower(op.Method), "requestBody", "content", "application/json", "schema")
 }
@@ -197,7 +197,7 @@ func (d *Document) CheckAnswer(method, path string, status int, h http.Header, b
 	if op, ok := d.Find(method, path); ok {
 		place = []string{"paths", op.Path, strings.ToLower(op.Method), "responses", strconv.Itoa(status)}
 	} else if status != http.StatusNotFound && status != http.StatusMethodNotAllowed && status != http.StatusServiceUnavailable {
-		return fmt.Errorf("%s %s is not in the document but returned status %d", method, path, status)
+		return fmt.Errorf("%s %s is not in the OpenAPI document but returned status %d", method, path, status)
 	}
 	if err := d.checkResponse(place, h, body); err != nil {
 		return fmt.Errorf("%s %s, status %d: %w", method, path, status, err)
@@ -230,7 +230,7 @@ func (d *Document) checkResponse(place []string, h http.Header, body []byte) err
 	}
 	media, ok := object(response["content"])[mediaType]
 	if !ok {
-		return fmt.Errorf("media type %s is not in the document", mediaType)
+		return fmt.Errorf("media type %s is not in the OpenAPI document", mediaType)
 	}
 	if object(media)["schema"] == nil {
 		return nil
@@ -273,7 +273,7 @@ func (d *Document) resolve(place []string) ([]string, map[string]any, error) {
 	for i, name := range place {
 		next, ok := object(node)[name]
 		if !ok {
-			return nil, nil, fmt.Errorf("the document has no %s", strings.Join(place[:i+1], " "))
+			return nil, nil, fmt.Errorf("the OpenAPI document has no %s", strings.Join(place[:i+1], " "))
 		}
 		node = next
 	}

@@ -93,7 +93,7 @@ func (i *Issuer) IssueAccess(ctx context.Context, app *directory.Application) (t
 func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, family string) (token string, expires time.Time, err error) {
 	signer, keyID, err := i.authority.AccessSigner(ctx, app.ID)
 	if err != nil {
-		return "", time.Time{}, fmt.Errorf("load the signing key of application %s: %w", app.ID, err)
+		return "", time.Time{}, fmt.Errorf("failed to load the signing key of application %s: %w", app.ID, err)
 	}
 	c := i.newClaims(app, accessAudience, accessType, AccessLifetime)
 	if app.NotBefore != 0 {
@@ -125,7 +125,7 @@ func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error
 		return nil
 	case ahead > 2*leeway:
 		return fault.New(fault.Unavailable, "sign access token", "the last revocation of the application's tokens "+
-			"is dated in the future, so a node's clock is or was wrong; correct the node clocks, then run "+
+			"has a future timestamp, which indicates a clock error; correct the node clocks, then run "+
 			"'cryptoserve app rotate'")
 	}
 	timer := time.NewTimer(ahead)

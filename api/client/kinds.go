@@ -34,7 +34,7 @@ var (
 		"associated data used to encrypt it, and check that its key version is not suspended or destroyed"}
 	ErrContextMismatch = &Kind{"context-mismatch", "use the context that the ciphertext was encrypted in"}
 	ErrTooLarge        = &Kind{"too-large", "send a smaller request, or use a stream"}
-	ErrRateLimited     = &Kind{"rate-limited", "retry after RetryAfter, or ask an administrator to raise the limit"}
+	ErrRateLimited     = &Kind{"rate-limited", "wait for Error.RetryAfter and retry, or ask an administrator to raise the limit"}
 	ErrNotLeader       = &Kind{"not-leader", "retry in a few seconds"}
 	ErrHSMUnavailable  = &Kind{"hsm-unavailable", "retry; if the error persists, ask an operator to check " +
 		"the node's HSM"}

@@ -78,7 +78,7 @@ func (c *Client) DecryptRange(
 	ctx context.Context, contextName string, associatedData []byte, src io.Reader, first, last int64,
 ) (*Stream, error) {
 	if first < 0 || last < -1 || last != -1 && last < first {
-		return nil, errors.New("client: invalid range; use 0 <= first <= last, or last = -1")
+		return nil, errors.New("client: invalid range: offsets must satisfy 0 <= first <= last (last may also be -1)")
 	}
 	spec := "bytes=" + strconv.FormatInt(first, 10) + "-"
 	if last != -1 {
@@ -143,7 +143,7 @@ func (c *Client) stream(
 		header.Set("Range", spec)
 	}
 	if spec != "" && from.length < 0 {
-		return nil, errors.New("client: a range requires a source that implements io.Seeker or Len() int")
+		return nil, errors.New("client: decrypting a range requires a source that implements io.Seeker or Len() int")
 	}
 	renewed := false
 	for attempts := 1; ; attempts++ {
@@ -313,7 +313,7 @@ func (s *Stream) checkComplete() error {
 		return errors.New("the server did not confirm completion")
 	}
 	if !s.ranged && !s.upload.fullySent() {
-		return errors.New("the server finished before the whole source was sent")
+		return errors.New("the server ended the response before the whole input was sent")
 	}
 	return nil
 }

@@ -141,7 +141,7 @@ func (r *Refresher) Token(ctx context.Context) (string, error) {
 	case r.now().Before(r.expiry):
 		return r.access, nil
 	case ctx.Err() != nil:
-		return "", fmt.Errorf("client: waiting for a new access token: %w", context.Cause(ctx))
+		return "", fmt.Errorf("client: error waiting for a new access token: %w", context.Cause(ctx))
 	default:
 		return "", r.failure()
 	}

@@ -59,7 +59,7 @@ func Scrub(ctx context.Context, path string) (warning string) {
 	if leaked == nil {
 		return ""
 	}
-	outcome := "The secrets were removed from this file, but not from its copies"
+	outcome := "The secrets were removed from this file, but any copies still contain them"
 	if err != nil {
 		outcome = fmt.Sprintf("The file could not be rewritten (%v). To remove the secrets, pass a writable copy "+
 			"as --token-file to any cryptoserve command, then deploy that copy", err)

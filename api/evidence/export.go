@@ -152,8 +152,8 @@ func (x *exporter) loadManifest() (err error) {
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrFolder, err)
 	case !x.manifest.From.Equal(x.From) || !x.manifest.To.Equal(x.To):
-		return fmt.Errorf("%w: it contains an export of a different period; use another directory, or the same "+
-			"period to resume", ErrFolder)
+		return fmt.Errorf("%w: it contains an export of a different period; use another directory, or specify "+
+			"the same period to resume that export", ErrFolder)
 	}
 	return nil
 }

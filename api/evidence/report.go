@@ -47,7 +47,7 @@ var requirements = []requirement{
 	{soc2, "CC7.2", "events that may indicate an attack or a failure", []string{failuresTable, "sign-ins", "changes-appliance", tableName}, "Monitoring procedures are not covered."},
 	{"DORA", "Regulation (EU) 2024/1774, article 12", "logs of access, identities and changes, protected against tampering and deletion",
 		[]string{signedLogsPart, "sign-ins", failuresTable, "changes-people", "changes-applications", "changes-keys", "changes-appliance"},
-		"Capacity, network traffic, physical access, logging failures and the reference clock are not covered."},
+		"Capacity management, network traffic, physical access, logging failures and the reference clock are not covered."},
 	{"NIS2", "Regulation (EU) 2024/2690, annex 3.2", "logs of accounts, permissions, logins, access, " +
 		"administration and critical settings",
 		[]string{signedLogsPart, "sign-ins", "changes-people", "changes-applications", "changes-appliance", tableName},

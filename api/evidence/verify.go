@@ -275,7 +275,7 @@ func (r *Report) String() string {
 	case r.Record != nil:
 		fmt.Fprintf(&b, "receipt record: %s\n", r.Record)
 	case r.receiptFound && r.OK():
-		b.WriteString("receipt record: present, but withheld (hash only)\n")
+		b.WriteString("receipt record: present as a hash only (its contents are withheld)\n")
 	}
 	if r.OK() {
 		b.WriteString("result:   OK, no record or file was modified\n")

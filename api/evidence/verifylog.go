@@ -324,7 +324,7 @@ func (c *logVerifier) checkTruncation() {
 	}
 	switch {
 	case c.actual.First == 0:
-		c.addFinding(c.declared.First, 0, linePosition{file: c.declared.Node}, "this record and all others are missing")
+		c.addFinding(c.declared.First, 0, linePosition{file: c.declared.Node}, "the exported log contains no records")
 		return
 	case c.actual.First > c.declared.First:
 		c.addFinding(c.declared.First, 0, linePosition{}, fmt.Sprintf("the exported log starts at record %d; the "+
@@ -338,9 +338,9 @@ func (c *logVerifier) checkTruncation() {
 		c.addUnproven("%s: the records up to %d are not in the export; a later audit record states that a "+
 			"retention rule removed them", c.declared.Node, c.actual.First-1)
 	case c.startWithheld:
-		c.addUnproven("%s: the time of record %d is withheld, so earlier records in the period could be missing", c.declared.Node, c.actual.First)
+		c.addUnproven("%s: the timestamp of record %d is withheld, so earlier records in the period could be missing", c.declared.Node, c.actual.First)
 	default:
-		c.addUnproven("%s: the records up to %d were no longer in the log; run 'cryptoserved audit verify' on the "+
+		c.addUnproven("%s: the records up to %d were removed before the export; run 'cryptoserved audit verify' on the "+
 			"node to see who removed them", c.declared.Node, c.actual.First-1)
 	}
 	switch {
@@ -349,7 +349,7 @@ func (c *logVerifier) checkTruncation() {
 		c.addUnproven("%s: the signed checkpoint ends at record %d, so the later records, up to %d, are verified "+
 			"only by the hash chain", c.declared.Node, c.tree.lastSequence(), c.actual.Last)
 	case c.endWithheld:
-		c.addUnproven("%s: the time of record %d is withheld, so later records in the period could be missing", c.declared.Node, c.actual.Last)
+		c.addUnproven("%s: the timestamp of record %d is withheld, so later records in the period could be missing", c.declared.Node, c.actual.Last)
 	default:
 		c.addFinding(c.actual.Last+1, 0, at, fmt.Sprintf("the exported log is truncated before this record; the "+
 			"checkpoint covers records up to %d", c.tree.lastSequence()))

@@ -41,7 +41,8 @@ func Questions(p wire.SetupPlace) []Question {
 		{
 			Field: Custodians, Name: "Custodians", Default: "3 of 5", Choices: []string{"3 of 5", "2 of 3", wire.NoCustodians},
 			Consequence: "'3 of 5' creates recovery shares for five custodians; any three can recover the keys if " +
-				"all HSMs are lost. To use existing shares, provide their ceremony.pem. With '" + wire.NoCustodians + "', losing all HSMs means losing all data.",
+				"all HSMs are lost. To use existing shares, provide their ceremony.pem. " +
+				"If you answer '" + wire.NoCustodians + "', losing all HSMs means losing all data.",
 			set: func(in *wire.FirstRun, text string) { in.Custodians = text },
 		},
 	}, Settings(p)...)
@@ -83,8 +84,8 @@ func Settings(p wire.SetupPlace) []Question {
 		},
 		{
 			Field: "config.fips", Name: "FIPS mode",
-			Consequence: "Choose disabled, preferred (the appliance selects FIPS-approved algorithms by default) " +
-				"or enabled (only approved algorithms are allowed).",
+			Consequence: "Choose 'disabled', 'preferred' (the appliance selects FIPS-approved algorithms by default) " +
+				"or 'enabled' (only approved algorithms are allowed).",
 			Default: "disabled", Choices: []string{"disabled", "preferred", "enabled"}, configKeys: []string{"fips.mode"}, set: configSetter("fips.mode"),
 		},
 		{

@@ -118,7 +118,7 @@ func (p *RelyingParty) resume(state string) (*ceremonyState, error) {
 
 // denied returns the error for a rejected passkey. The user sees the same message for every cause.
 func denied(cause fault.Cause) error {
-	return fault.Wrap(fault.Unauthenticated, op, "the passkey was rejected or took longer than five minutes; "+
+	return fault.Wrap(fault.Unauthenticated, op, "the passkey was rejected, or the five-minute time limit expired; "+
 		"start again", cause)
 }
 

@@ -136,10 +136,10 @@ func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 		bad("the tenant is missing")
 	}
 	if p.Preset != GitHub && (len(p.GitHubOrganizations) > 0 || p.GitHubEndpoints != GitHubEndpoints{}) {
-		bad("GitHub settings require the github preset")
+		bad("GitHub settings are allowed only with the github preset")
 	}
 	if p.Preset != Azure && p.TenantID != "" {
-		bad("a tenant ID requires the azure preset")
+		bad("a tenant ID is allowed only with the azure preset")
 	}
 	if err := p.applyPreset(loopback); err != nil {
 		bad("%w", err)

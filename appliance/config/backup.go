@@ -75,7 +75,7 @@ func (c *BackupConfig) problems() []error {
 		seen[t.Name] = true
 		switch {
 		case (t.Directory == "") == (t.S3 == nil):
-			bad(": must have either directory or s3")
+			bad(": exactly one of 'directory' and 's3' must be set")
 		case t.Directory != "" && !filepath.IsAbs(t.Directory):
 			bad(".directory: %q is not an absolute path", t.Directory)
 		case t.S3 != nil:

@@ -208,7 +208,7 @@ func (c *AuditConfig) ParseDurability() (audit.Durability, error) {
 	case "relaxed":
 		return audit.Relaxed, nil
 	default:
-		return 0, fmt.Errorf("%q must be strict or relaxed", c.Durability)
+		return 0, fmt.Errorf("%q must be 'strict' or 'relaxed'", c.Durability)
 	}
 }
 

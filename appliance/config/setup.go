@@ -177,7 +177,7 @@ func AuditSetting(document map[string]any, name string) any {
 
 // DescribeRetention describes the retention and waiting periods for the setup record.
 func (c *Config) DescribeRetention() []string {
-	keep, searchable := "audit records are kept indefinitely", "audit records are not compressed because of their age"
+	keep, searchable := "audit records are kept indefinitely", "age-based compression is disabled"
 	if c.Audit.Keep > 0 {
 		keep = "audit records are deleted after " + userfile.DurationText(c.Audit.Keep)
 	}
@@ -186,7 +186,7 @@ func (c *Config) DescribeRetention() []string {
 	}
 	return []string{
 		"audit.keep: " + keep, "audit.searchable: " + searchable,
-		"keys.destroy_minimum: a key destruction waits at least " + userfile.DurationText(c.Keys.MinimumDestroyWait()),
+		"keys.destroy_minimum: the minimum waiting period for key destruction is " + userfile.DurationText(c.Keys.MinimumDestroyWait()),
 	}
 }
 

@@ -105,7 +105,7 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 		}
 		for _, s := range c.kindSettings() {
 			if s.value != "" && !slices.Contains(strings.Fields(s.kinds), c.Kind) {
-				bad("%s: does not apply to kind %s", s.name, c.Kind)
+				bad("%s: does not apply to a sink of kind %s", s.name, c.Kind)
 			}
 			if strings.HasSuffix(s.name, "_file") && s.value != "" && !filepath.IsAbs(s.value) {
 				bad("%s: %q is not an absolute path", s.name, s.value)
@@ -120,7 +120,7 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 				bad("body: %w", err)
 			} else if format, err := sink.ParseFormat(c.Format); err == nil && body == sink.Elasticsearch &&
 				format == sink.Native {
-				bad("format: must be ecs or ocsf when body is elasticsearch, because native records contain " +
+				bad("format: must be ecs or ocsf if 'body' is elasticsearch, because native records contain " +
 					"arrays that mix numbers and strings, which Elasticsearch rejects")
 			}
 			if c.TokenScheme != "" && c.TokenFile == "" {

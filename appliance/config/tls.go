@@ -33,7 +33,7 @@ func (c *TLSConfig) problems() (problems []error) {
 	case "", ClientCertificatesOff, ClientCertificatesRequest:
 	default:
 		problems = append(problems,
-			fmt.Errorf("tls.client_certificates: %q must be off or request", c.ClientCertificates))
+			fmt.Errorf("tls.client_certificates: %q must be 'off' or 'request'", c.ClientCertificates))
 	}
 	if c.KeyFile != "" && c.CertificateFile == "" {
 		problems = append(problems, errors.New("tls.certificate_file: is required with tls.key_file"))

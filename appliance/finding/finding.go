@@ -131,7 +131,7 @@ func CheckCluster(s *fleet.ClusterStatus) (list []Finding) {
 	if len(slow) > 0 {
 		list = append(list, Finding{
 			"slow-disk", "Raft log writes are slow: " + strings.Join(slow, ", ") + ".",
-			"Check the data disk and other workloads that use it. A write that takes a second causes a leader change.",
+			"Check the data disk and other workloads that use it. A one-second write delay causes a leader change.",
 		})
 	}
 	return list

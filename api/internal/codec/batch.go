@@ -42,7 +42,7 @@ func (d *Decoder) readItems(f *Field) error {
 		}
 		if !d.addItem(f, &values) {
 			return prefixFields(f.Name+"["+strconv.Itoa(len(d.Batch))+"]",
-				InvalidField("id", "cannot be used together with reference"))
+				InvalidField("id", "cannot be used together with the 'reference' field"))
 		}
 	}
 	if _, err := d.reader.ReadToken(); err != nil {

@@ -61,7 +61,7 @@ func Authorize(tb testing.TB, client *http.Client, start, username, password str
 		}
 		action := actionForm.FindSubmatch(body)
 		if resp.StatusCode != http.StatusOK || action == nil {
-			tb.Fatalf("the provider answers %s: %.300s", resp.Status, body)
+			tb.Fatalf("the provider returned %s: %.300s", resp.Status, body)
 		}
 		values := url.Values{"username": {username}, "password": {password}}
 		for _, field := range hiddenForm.FindAllSubmatch(body, -1) {
@@ -73,7 +73,7 @@ func Authorize(tb testing.TB, client *http.Client, start, username, password str
 		}
 		resp, err = browser.PostForm(target.String(), values)
 	}
-	tb.Fatal("the provider does not come to an end")
+	tb.Fatal("the login did not complete within the step limit")
 	return nil
 }
 

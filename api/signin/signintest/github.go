@@ -125,7 +125,7 @@ func (g *GitHub) authorize(w http.ResponseWriter, r *http.Request) {
 	case !allowed:
 		http.Error(w, "the redirect_uri is not associated with this application", http.StatusBadRequest)
 	case q.Get("code_challenge") == "" || q.Get("code_challenge_method") != "S256":
-		http.Error(w, "the stand-in insists on PKCE with S256", http.StatusBadRequest)
+		http.Error(w, "PKCE with S256 is required", http.StatusBadRequest)
 	default:
 		show(w, form{Action: "/session", Hidden: map[string]string{
 			"redirect": redirect, "state": q.Get("state"), "scope": q.Get("scope"), "challenge": q.Get("code_challenge"),

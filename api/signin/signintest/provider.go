@@ -121,7 +121,7 @@ func (p *Provider) SetKey(tb testing.TB, alg jose.SignatureAlgorithm) {
 	case jose.EdDSA:
 		k.public, k.private, err = ed25519.GenerateKey(rand.Reader)
 	default:
-		tb.Fatalf("the provider does not sign with %s", alg)
+		tb.Fatalf("unsupported signing algorithm %s", alg)
 	}
 	if err != nil {
 		tb.Fatal(err)
@@ -164,7 +164,7 @@ func (p *Provider) login(callbackURL func(context.Context, string) string) http.
 			return
 		}
 		if !p.storage.login(id, r.FormValue("username"), r.FormValue("password")) {
-			http.Error(w, "user name or password wrong", http.StatusForbidden)
+			http.Error(w, "invalid username or password", http.StatusForbidden)
 			return
 		}
 		http.Redirect(w, r, callbackURL(r.Context(), id), http.StatusFound)
@@ -205,7 +205,7 @@ func change(w http.ResponseWriter, r *http.Request, next http.Handler, edit func
 	body := recorder.Body.Bytes()
 	var answer map[string]any
 	if err := json.Unmarshal(body, &answer); err != nil {
-		http.Error(w, "the answer is not JSON", http.StatusInternalServerError)
+		http.Error(w, "the response is not JSON", http.StatusInternalServerError)
 		return
 	}
 	err := edit(answer)
@@ -213,7 +213,7 @@ func change(w http.ResponseWriter, r *http.Request, next http.Handler, edit func
 		body, err = json.Marshal(answer)
 	}
 	if err != nil {
-		http.Error(w, "the answer could not be edited", http.StatusInternalServerError)
+		http.Error(w, "failed to edit the response", http.StatusInternalServerError)
 		return
 	}
 	maps.Copy(w.Header(), recorder.Header())

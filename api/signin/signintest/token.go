@@ -53,7 +53,7 @@ func Signer(alg string, key any) func([]byte) ([]byte, error) {
 		case ed25519.PrivateKey:
 			return ed25519.Sign(k, input), nil
 		default:
-			return nil, errors.New("signintest: a key of an unknown type")
+			return nil, errors.New("signintest: unsupported key type")
 		}
 	}
 }
@@ -62,7 +62,7 @@ func Signer(alg string, key any) func([]byte) ([]byte, error) {
 func rewrite(token string, sign func([]byte) ([]byte, error), edit func(*IDToken)) (string, error) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
-		return "", errors.New("signintest: the ID token has not three parts")
+		return "", errors.New("signintest: the ID token does not have three parts")
 	}
 	t := IDToken{Sign: sign}
 	for i, into := range []*map[string]any{&t.Header, &t.Claims} {

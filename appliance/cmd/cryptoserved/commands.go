@@ -26,7 +26,7 @@ Exit codes:
   0   success
   1   error
   2   usage error
-  3   the HSM rejected the PIN; an automatic restart would use up another attempt
+  3   the HSM rejected the PIN; an automatic restart would use up another PIN attempt
   75  restart requested for an upgrade (only if CRYPTOSERVE_STARTS_AGAIN is set)`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -166,7 +166,7 @@ production.`,
 	}
 	c.Flags().StringVar(&d.Dir, "dir", "", "directory `DIR` for all of the node's files")
 	c.Flags().StringVar(&d.Listen, "listen", "127.0.0.1:8443",
-		"API listen address `ADDR` (host:port); with --config, defaults to the file's address")
+		"API listen address `ADDR` (host:port); with --config, defaults to the address in that file")
 	c.Flags().StringVar(&d.Config, "config", "",
 		"configuration `FILE` for the first start, for example to use your own HSM")
 	c.Flags().StringVar(&d.Audit, "audit", "",
@@ -232,8 +232,8 @@ hold the old cluster's keys, and the data directory must be empty. BACKUP is a f
 the ID of a backup in a configured target. It defaults to the newest backup in the
 targets.
 
-The new cluster keeps the old CA, so clients continue to trust it, and the backup
-schedule. Changes made after the backup are lost. If the command is interrupted, run it
+The new cluster keeps the backup schedule and the old CA, so clients continue to trust
+it. Changes made after the backup are lost. If the command is interrupted, run it
 again. Then start the node with 'cryptoserved serve' and join the other nodes.`,
 		Example: `  cryptoserved restore --config /etc/cryptoserve/config.yaml
   cryptoserved restore --config /etc/cryptoserve/config.yaml /media/usb/b.csbackup`,
@@ -314,7 +314,7 @@ command on a stopped node's host, with access to its data directory, HSM and PIN
 cluster, the other nodes keep running, and a quorum must be reachable.
 
 The invitation is recorded in this node's audit log. For one week, every node reports the
-recovery in its log, in 'cryptoserve status' and, with the user's name, in
+recovery in its log and in 'cryptoserve status'. The user's name appears in
 'cryptoserve cluster status'. During that week, the new user does not count as a second
 approver.
 
@@ -384,7 +384,7 @@ func hsmProbeCommand() *cobra.Command {
 objects. Then create, use and delete test keys, and report which operations the HSM
 rejects, its support level (full, derive-only or not usable) and the profile to use.
 
-On an HSM that a node uses, the probe creates only session objects, if they are supported.
+If a node uses the HSM, the probe creates only session objects (where supported).
 On a new HSM, it also briefly creates persistent objects labeled cs-probe. With SoftHSM2,
 stop the node first.
 
@@ -398,8 +398,8 @@ func hsmDrillCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "drill --config FILE",
 		Short: "Inject HSM faults and measure recovery time",
-		Long: `Connect to the configured HSM, kill and freeze the PKCS#11 helper process, and drop its
-sessions and login. Print the time to detect and recover from each fault. Nothing in the
+		Long: `Inject faults into an HSM connection: kill or freeze the PKCS#11 helper process, or drop
+its sessions or login. Print the time to detect and recover from each. Nothing in the
 HSM is changed. Use a test HSM or a maintenance window. With SoftHSM2, stop the node
 first.`,
 	}, func(c *cobra.Command, config appliance.Config) error {
@@ -420,7 +420,7 @@ func auditVerifyCommand() *cobra.Command {
 modified, removed, reordered or inserted. No HSM is needed, and DIR can be a copy or a
 running node's directory.
 
-Records deleted under audit.keep are reported but are not findings, because the node signs
+Records deleted under audit.keep are listed but pass verification, because the node signs
 a retention statement for them. With --key, only statements signed by that key are
 accepted. A hash chain cannot reveal that records were truncated from the end of the log.`,
 		Example: "  cryptoserved audit verify .dev/audit",

@@ -66,8 +66,8 @@ wrapped keys, which only the shares can unwrap.
 The node must be stopped, and hsm.so_pin_file must point to the HSM's security officer
 PIN. In a cluster, the other nodes keep running, and a quorum must be reachable.
 
-Shares from an earlier ceremony still work for the backups created for that ceremony, but
-not for later ones.`,
+Shares from an earlier ceremony can still recover the backups taken while that ceremony
+was in effect, but not later backups.`,
 		Example: "  cryptoserved custodians set --config /etc/cryptoserve/config.yaml /media/usb/ceremony.pem",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -287,7 +287,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Raft log writes are slow"
-          description: "A write that takes a second causes a leader change, which delays other writes."
+          description: "A one-second write delay causes a leader change, which delays other writes."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveslowdisk
       - alert: CryptoServeClockUntrusted
         expr: cryptoserve_finding{code="clock-untrusted"} == 1

@@ -173,15 +173,15 @@ func (s *Signer) TamperFinding() *fleet.Problem {
 	}
 	t := &fleet.Problem{
 		Code: "audit-log-changed",
-		NextStep: "The node's log identifies the audit log and the evidence. See CryptoServeAuditLogChanged in " +
+		NextStep: "Check the node's server log for the affected audit log and the evidence. See CryptoServeAuditLogChanged in " +
 			"runbooks/alerts.md.",
 	}
 	switch {
 	case opened.Forked():
-		t.Detail = "This node's audit log is inconsistent with a checkpoint that others hold: it was rolled back, " +
-			"truncated or rewritten."
+		t.Detail = "This node's audit log is inconsistent with a checkpoint held by a witness or the cluster. " +
+			"The log was rolled back, truncated or rewritten."
 	case len(opened.ForkedLogs()) > 0:
-		t.Detail = "Another node's audit log is inconsistent with a checkpoint that this node holds: it was " +
+		t.Detail = "Another node's audit log is inconsistent with a checkpoint that this node holds. That log was " +
 			"rolled back or rewritten."
 	default:
 		return nil
