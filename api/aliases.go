@@ -20,8 +20,7 @@ import (
 type (
 	// Engine is the type of Config.Engine.
 	Engine = *engine.Engine
-	// Closed is the server of a node that is unprovisioned or sealed and so cannot serve the full API. See
-	// bootstrap.Server.
+	// Closed is the limited API server that a node runs while it is unprovisioned or sealed. See bootstrap.Server.
 	Closed = bootstrap.Server
 	// ClosedConfig configures a Closed server. See bootstrap.Config.
 	ClosedConfig = bootstrap.Config
@@ -38,7 +37,7 @@ func NewClosed(config ClosedConfig) (*Closed, error) { return bootstrap.New(conf
 // Readable returns a random 100-bit secret that is easy to read and type: four groups of five letters and digits.
 func Readable() string { return bootstrap.Readable() }
 
-// Bounded wraps l to limit its number of open connections. It is for the node's servers other than the API server.
+// Bounded wraps l to limit the number of open connections. The node uses it for servers other than the API server.
 func Bounded(l net.Listener, connections int) net.Listener {
 	return conn.NewListener(l, quota.NewPool(quota.Connections().WithCapacity(int64(connections))), func(error) {})
 }
@@ -54,7 +53,7 @@ func TLSConfig(
 // ServerLog returns an error log for an http.Server. It logs failed TLS handshakes at debug level.
 func ServerLog(l *slog.Logger) *log.Logger { return conn.ServerLog(l) }
 
-// ProblemOf returns the problem document that the API would send for an error, for the node's other handlers.
+// ProblemOf returns the problem document that the API would send for err. HTTP handlers outside this package use it.
 func ProblemOf(err error) wire.Problem { return problem.Of(err) }
 
 // ProblemCodes returns every code that a problem document can have.

@@ -21,8 +21,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// parseApplicationKey parses the public key or client certificate, and its proof of possession, of an application that
-// manages its own private key.
+// parseApplicationKey parses the credential of an application that manages its own private key: a public key or client
+// certificate, with a proof of possession.
 func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
 	var key iam.ApplicationKey
 	if in.PublicKey != "" {

@@ -30,8 +30,8 @@ func (s *Server) rewrapBatch(x *exchange) error {
 	return x.runBatch(codec.BatchDecryptFields, 0, s.config.Engine.RewrapBatch, (*exchange).respondCiphertexts)
 }
 
-// runBatch decodes a batch, calls operate and writes the response with resp. overhead is the expected number of bytes
-// by which a result exceeds its input item.
+// runBatch decodes a batch request, passes it to the "operate" callback and writes the response with the "resp"
+// callback. overhead estimates how many bytes longer each result is than its input item.
 func (x *exchange) runBatch(
 	fields []codec.Field, overhead int,
 	operate func(context.Context, *usecase.Call, *engine.BatchRequest) (engine.BatchResult, error),

@@ -12,8 +12,9 @@ import (
 // forwardedFor is the header to which each proxy appends the address of its client.
 const forwardedFor = "X-Forwarded-For"
 
-// clientAddress returns the client's network address. This is the connection's peer, unless the peer is a trusted
-// proxy, in which case it is the rightmost untrusted address in X-Forwarded-For. The header is ignored for other peers.
+// clientAddress returns the client's network address, which is normally the connection's remote address. If the
+// connection comes from a trusted proxy, it returns the rightmost untrusted address in X-Forwarded-For instead. That
+// header is ignored on all other connections.
 func (s *Server) clientAddress(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {

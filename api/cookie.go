@@ -45,7 +45,8 @@ func (x *exchange) authenticateBrowser() (*rbac.Subject, error) {
 const upstreamSDKCookie = "access_token"
 
 // hasSDKCookie reports whether a non-browser client sent upstreamSDKCookie. The node never sets that cookie, but a
-// browser could have received it from another host. Such requests are excluded by their Origin or Sec-Fetch-Site header.
+// browser could have received it from another host. hasSDKCookie therefore returns false for browser requests, which it
+// recognizes by their Origin or Sec-Fetch-Site header.
 func (x *exchange) hasSDKCookie() bool {
 	h := x.r.Header
 	return len(h["Origin"]) == 0 && len(h["Sec-Fetch-Site"]) == 0 && len(x.r.CookiesNamed(upstreamSDKCookie)) > 0

@@ -53,8 +53,8 @@ func (x *exchange) respondCiphertext(res *engine.EncryptResult) {
 	x.out = append(codec.AppendStrings(out, res.Warnings), '}')
 }
 
-// rewrap re-encrypts a ciphertext under the active key version. Its request has the fields of a decrypt request, and
-// its response those of an encrypt response.
+// rewrap re-encrypts a ciphertext under the active key version. It takes a decrypt request and returns an encrypt
+// response.
 func (s *Server) rewrap(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, codec.DecryptFields); err != nil {
 		return err

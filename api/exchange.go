@@ -175,8 +175,8 @@ func (x *exchange) hasCredential() bool {
 	return len(h["Authorization"]) > 0 || len(h["Cookie"]) > 0 || x.r.TLS != nil && len(x.r.TLS.PeerCertificates) > 0
 }
 
-// acquireAnonymousSlot waits for the semaphore that limits how many requests without credentials use the CPU
-// concurrently, so that a flood of them cannot starve authenticated requests. Call releaseAnonymousSlot before any
+// acquireAnonymousSlot waits for a slot in the semaphore that limits concurrent unauthenticated requests. The limit
+// keeps a flood of such requests from starving authenticated requests of CPU time. Call releaseAnonymousSlot before any
 // blocking operation.
 func (x *exchange) acquireAnonymousSlot() {
 	x.server.anonymousSlots <- struct{}{}
@@ -212,8 +212,8 @@ func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 	case len(values) == 0 && len(x.r.CookiesNamed(sessionCookie)) > 0:
 		return x.authenticateBrowser()
 	case len(values) == 0 && x.r.TLS != nil && len(x.r.TLS.PeerCertificates) > 0:
-		// Check the origin to prevent CSRF: browsers present client certificates on cross-site requests, as they do
-		// cookies.
+		// Check the origin to prevent CSRF. Like cookies, client certificates are sent automatically with cross-site
+		// requests.
 		if err := x.checkSameOrigin(); err != nil {
 			return nil, err
 		}
@@ -227,8 +227,8 @@ func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 	return x.server.config.Auth.Authenticate(values[0])
 }
 
-// acceptsInput reports whether the server validates and reads the request's query and body. It does neither for
-// unaudited routes, such as health probes, or for requests that match no route, which are rejected anyway.
+// acceptsInput reports whether the server validates and reads the request's query and body. It is false for unaudited
+// routes, such as health probes, and for requests that match no route.
 func (x *exchange) acceptsInput() bool { return x.route.known() && x.route.audited() }
 
 // resource returns the resource name for the audit record of a rejected request, derived from the request path.

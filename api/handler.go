@@ -12,10 +12,11 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// handler handles the request of an exchange.
+// handler processes one request, which is held in the exchange.
 type handler func(*Server, *exchange) error
 
-// withBody returns a handler that decodes the JSON request body into an In and passes it to handle.
+// withBody returns a handler that decodes the JSON request body into a value of type In and passes it to the given
+// function.
 func withBody[In any](handle func(*Server, *exchange, *In) error) handler {
 	return func(s *Server, x *exchange) error {
 		var in In
@@ -37,7 +38,7 @@ func withOptionalBody[In any](handle func(*Server, *exchange, *In) error) handle
 	}
 }
 
-// withoutBody returns a handler that calls handle only if the request body is absent or an empty JSON object.
+// withoutBody wraps a handler so that it runs only if the request body is absent or an empty JSON object.
 func withoutBody(handle handler) handler {
 	return func(s *Server, x *exchange) error {
 		if len(x.body) > 0 {
@@ -49,8 +50,8 @@ func withoutBody(handle handler) handler {
 	}
 }
 
-// respondAs returns a function that takes the result and error of an engine call. Unless there is an error, that
-// function converts the result to its wire type and responds with it.
+// respondAs returns a function that responds with the result of an engine call, converted to its wire type. If the
+// engine call failed, the function returns the error instead.
 func respondAs[T, W any](x *exchange, convert func(T) W) func(T, error) error {
 	return func(result T, err error) error {
 		if err != nil {

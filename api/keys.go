@@ -147,7 +147,7 @@ func (x *exchange) respondPublicKey(v *keys.Version) error {
 		return fault.New(fault.NotFound, "api.key", "a symmetric key has no public key")
 	}
 	resp := wire.PublicKeyResponse{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), PublicKey: v.Public}
-	// PEM and JWK return fault.Malformed if the algorithm has no such encoding.
+	// keyenc.PEM and keyenc.JWK return fault.Malformed if the format does not support the key's algorithm.
 	text, err := keyenc.PEM(v.Algorithm, v.Public)
 	if err != nil && fault.Of(err) != fault.Malformed {
 		return err

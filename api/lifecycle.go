@@ -57,8 +57,8 @@ func (s *Server) listKeyUsage(x *exchange) error {
 	return x.respondVersions(s.config.Engine.KeyUsage, "", "context")
 }
 
-// respondVersions responds with a page of the key versions that use lists for name, which is a context or a named key.
-// If name is empty, the "context" query parameter is passed instead.
+// respondVersions responds with a page of key versions, which it obtains from the "use" callback. name identifies a
+// context or a named key. If name is empty, the "context" query parameter is used instead.
 func (x *exchange) respondVersions(
 	use func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[engine.VersionInfo], error),
 	name string, extraParams ...string,
@@ -72,7 +72,7 @@ func (x *exchange) respondVersions(
 	}, wireVersion)
 }
 
-// versionChange returns a handler for a key version state change that takes an optional reason.
+// versionChange returns a handler that changes the state of a key version. The request may include a reason.
 func versionChange(
 	act func(*engine.Engine, context.Context, *usecase.Call, string, string) (engine.VersionInfo, error),
 ) handler {

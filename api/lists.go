@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPageSize is the maximum value of the limit parameter.
+// maxPageSize is the maximum value of the "limit" query parameter.
 const maxPageSize = 1000
 
 // listChunkBytes is the approximate number of bytes of a list response that are buffered before they are sent. A longer
@@ -37,7 +37,7 @@ type page struct {
 	context string
 }
 
-// parsePage parses limit and after, plus the parameters in extraParams ("prefix", "context").
+// parsePage parses the "limit" and "after" query parameters, plus those listed in extraParams ("prefix", "context").
 func (x *exchange) parsePage(extraParams ...string) (page, error) {
 	var p page
 	if x.r.URL.RawQuery == "" {
@@ -74,8 +74,8 @@ func respondList[T, W any](
 	return respondPage(x, &p, name, use, convert)
 }
 
-// respondPage responds with one page of a list, encoding it item by item. The response's next member is the cursor for
-// the following page.
+// respondPage responds with one page of a list, encoding it item by item. The response's "next" field holds the cursor
+// for the following page.
 func respondPage[T, W any](
 	x *exchange, p *page, name string, use func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 	convert func(T) W,
@@ -159,8 +159,8 @@ func (x *exchange) flushList() error {
 	return nil
 }
 
-// acquireListSlot waits for a slot of the semaphore Server.listSlots. A request for a long list holds a slot while it
-// encodes items and releases it while it writes them, so that lists never occupy every CPU.
+// acquireListSlot waits for a slot in the semaphore Server.listSlots, which keeps long list responses from occupying
+// every CPU. A request holds its slot while encoding items and releases the slot while writing to the client.
 func (x *exchange) acquireListSlot() {
 	x.server.listSlots <- struct{}{}
 	x.hasListSlot = true

@@ -68,7 +68,7 @@ func invalidHeader(name, detail string) error {
 }
 
 // parseRange parses an optional Range header that has a single byte range (RFC 9110 section 14.1.2). Suffix ranges are
-// rejected because only the engine knows the plaintext length.
+// rejected because resolving them requires the plaintext length, which is not known here.
 func parseRange(values []string) (*engine.ByteRange, error) {
 	if len(values) == 0 {
 		return nil, nil

@@ -52,8 +52,9 @@ func (s *Server) passkeyOrigin() string {
 	return s.config.Passkeys.Origin()
 }
 
-// respondCeremony starts a WebAuthn ceremony with begin and responds with its options and state. allowed and err are
-// the results of the engine's authorization check; if err is not nil, it is returned instead.
+// respondCeremony starts a WebAuthn ceremony by calling the "begin" callback, and responds with the ceremony's options
+// and state. The "allowed" and "err" arguments are the results of the engine's authorization check. If that check
+// failed, respondCeremony returns err instead.
 func respondCeremony[T any](
 	x *exchange, allowed T, err error, begin func(*passkey.RelyingParty, T) (passkey.Ceremony, error),
 ) error {

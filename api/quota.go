@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// baseBodyBytes is the largest body that fits in the memory that every request reserves up front, quota.RequestBytes. A
-// larger body is charged to the caller's memory quota as it arrives.
+// baseBodyBytes is the largest request body that needs no extra memory quota, because it fits in the fixed per-request
+// reservation (quota.RequestBytes). A larger body is charged to the caller's quota as it arrives.
 const baseBodyBytes = 8 << 10
 
 // reserveRequest charges the fixed per-request memory, quota.RequestBytes, to the caller's quota. It runs after
@@ -24,7 +24,7 @@ func (x *exchange) reserveRequest() error {
 	return x.server.memory.Acquire(&x.reservation, &caller, quota.RequestBytes)
 }
 
-// acquireStreamSlot takes one of the limited stream slots until release is called.
+// acquireStreamSlot reserves one of the slots that limit concurrent streams. Call the returned function to release it.
 func (x *exchange) acquireStreamSlot() (release func(), err error) {
 	place, caller := new(quota.Hold), x.call.Caller()
 	if err := x.server.streams.Acquire(place, &caller, 1); err != nil {
@@ -45,8 +45,8 @@ func (x *exchange) reserveBody(n int64) error {
 	return nil
 }
 
-// interrupter lets another goroutine abort a request that is blocked on its client. It aborts only that request,
-// because an HTTP/2 connection may carry healthy ones too.
+// interrupter lets another goroutine abort a request that is blocked on its client. It does not close the connection,
+// because an HTTP/2 connection may also carry healthy requests.
 type interrupter struct {
 	mu      sync.Mutex
 	control *http.ResponseController // nil when the request has ended
@@ -66,8 +66,8 @@ func (c *interrupter) interrupt() {
 	}
 }
 
-// awaitClient marks the request as waiting for the client to send data or, if writes is true, to receive it. A request
-// that stalls in this state can be evicted under memory pressure.
+// awaitClient marks the request as waiting for the client. The argument is true if the server is writing to the client
+// and false if it is reading. A request that stalls in this state can be evicted under memory pressure.
 func (x *exchange) awaitClient(writes bool) {
 	x.releaseAnonymousSlot()
 	if x.interrupter == nil {
@@ -80,7 +80,7 @@ func (x *exchange) awaitClient(writes bool) {
 	x.reservation.Waiting()
 }
 
-// setBusy records whether the node is working on the request, so that its connection does not count as idle.
+// setBusy records whether the node is working on the request. A connection with a busy request does not count as idle.
 func (x *exchange) setBusy(now bool) {
 	c := conn.FromContext(x.r.Context())
 	if c == nil || now == x.connBusy {
@@ -105,8 +105,8 @@ func (x *exchange) releaseReservation() {
 	x.reservation.Evict, x.interrupter, x.reservedBytes = nil, nil, 0
 }
 
-// readBodyIncrementally reads a request body of length bytes, or of unknown size if length is negative. It reserves
-// memory quota as the data arrives, and never reserves more than four times the amount received so far.
+// readBodyIncrementally reads a request body of the given length. A negative length means unknown. It reserves memory
+// quota as the data arrives, and never reserves more than four times the amount received so far.
 func (x *exchange) readBodyIncrementally(length, limit int64) error {
 	x.awaitClient(false)
 	defer x.reservation.Working()
@@ -164,8 +164,8 @@ func (x *exchange) checkHeaderSize() error {
 	return nil
 }
 
-// writeChunkBytes is the size of each write of a large response. Writing in chunks lets the memory quota tell a client
-// that is reading slowly from one that has stalled.
+// writeChunkBytes is the chunk size for writing a large response. Each completed chunk shows progress, so a slow client
+// is not mistaken for a stalled one.
 const writeChunkBytes = 64 << 10
 
 // http2ConnBufferBytes is the amount of unread request body data that net/http buffers per HTTP/2 connection.

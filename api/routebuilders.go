@@ -50,8 +50,8 @@ func withSecretResponse(r route) route {
 	return r
 }
 
-// withStream lets a JSON route also accept a streamed body (application/octet-stream). Such requests go to handle and
-// are audited as action.
+// withStream lets a JSON route also accept a streamed body (application/octet-stream). Streamed requests use the given
+// handler and audit action.
 func withStream(r route, action rbac.Action, handle handler) route {
 	r.stream = &route{
 		method: r.method, path: r.path, action: action, access: r.access, query: true, handle: handle, streams: true,

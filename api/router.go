@@ -58,9 +58,8 @@ func (s *Server) dispatch(w http.ResponseWriter, q *http.Request) {
 	s.serve(&methodNotAllowedRoute, w, q, nil)
 }
 
-// canonicalPath maps the paths that upstream CryptoServe clients use to the paths in the route table. These clients
-// send /v1/... if they append /v1 to the server URL, or /api/api/v1/... if they append /api/v1 to a URL that already
-// ends in /api.
+// canonicalPath maps the paths that upstream CryptoServe clients use to the paths in the route table. Some clients omit
+// the /api prefix and send /v1/... instead. Others send /api/api/v1/... because their server URL already ends in /api.
 func canonicalPath(path string) string {
 	switch {
 	case strings.HasPrefix(path, "/v1/"):

@@ -30,7 +30,7 @@ type route struct {
 	timeout time.Duration
 	// secretResponse marks a response that must be zeroized before its buffer is reused.
 	secretResponse bool
-	// query marks a route that accepts query parameters. Other routes reject them.
+	// query is true if the route accepts query parameters. Other routes reject them.
 	query bool
 	// sdkCookie lets non-browser clients send their session token in the cookie that upstream CryptoServe's SDK uses
 	// (upstreamSDKCookie).
@@ -41,10 +41,10 @@ type route struct {
 	handle handler
 	// stream, if set, handles requests whose body is a stream instead of JSON.
 	stream *route
-	// streams marks a streaming route. It reads its own query and body in constant memory, and its response can be
-	// aborted midway.
+	// streams is true for a streaming route. Its handler parses the query and reads the body itself, in constant
+	// memory. The response can be aborted midway.
 	streams bool
-	// stats counts the route's responses. New allocates it.
+	// stats counts the route's responses. It is allocated by api.New.
 	stats *routeStats
 }
 

@@ -117,14 +117,14 @@ type Config struct {
 	Log    *slog.Logger
 	TLS    *tls.Config // see TLSConfig
 	Limits Limits
-	// SignIn provides single sign-on and is nil if there are no identity providers. Rules holds each provider's rules
-	// by provider name.
+	// SignIn provides single sign-on. It is nil if there are no identity providers. The Rules field maps each
+	// provider's name to its rules.
 	SignIn SignIn
 	Rules  map[string]iam.ProviderRules
 	// Passkeys is the WebAuthn relying party. If nil, passkeys are disabled.
 	Passkeys *passkey.RelyingParty
-	// SpoolDir is the directory that buffers stream uploads while the client is not reading the response. If empty,
-	// clients must read while they send.
+	// SpoolDir is the directory in which stream uploads are buffered while the client is not reading the response. If
+	// it is empty, clients must read the response while they upload.
 	SpoolDir string
 	// Proxies lists the networks whose X-Forwarded-For header is trusted.
 	Proxies []net.IPNet

@@ -13,7 +13,8 @@ func signRequest(in *wire.SignRequest) engine.SignRequest {
 	}
 }
 
-// resolveKeyName uses key_id as the key name if key is absent, as upstream CryptoServe clients expect.
+// resolveKeyName uses the "key_id" field as the key name if the "key" field is absent, as upstream CryptoServe clients
+// expect.
 func resolveKeyName(key, keyID *string) error {
 	if *key == "" {
 		*key, *keyID = *keyID, ""

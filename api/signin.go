@@ -87,7 +87,7 @@ var loginFields = []codec.Field{
 	{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
 }
 
-// login always creates a new session, regardless of any cookie in the request. It checks the origin to prevent login
+// login creates a new session, even if the request already has a session cookie. It checks the origin to prevent login
 // CSRF.
 func (s *Server) login(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, loginFields); err != nil {

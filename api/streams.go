@@ -70,8 +70,8 @@ func (s *Server) decryptStream(x *exchange) error {
 	return x.runStream(&transfer{decrypts: true, byteRange: part}, s.config.Engine.DecryptStream)
 }
 
-// runStream calls operate on the request body. If an error occurs after the response has started, serve aborts the
-// response.
+// runStream runs a streaming operation on the request body. If an error occurs after the response has started, the
+// response is aborted.
 func (x *exchange) runStream(
 	t *transfer, operate func(context.Context, *usecase.Call, *engine.StreamRequest, io.Reader, engine.Begin) error,
 ) error {
@@ -148,8 +148,8 @@ func parseStreamQuery(query string) (string, error) {
 	return given[0], nil
 }
 
-// transfer is the engine's reader and writer for a running stream. It extends the connection deadlines as long as the
-// stream makes progress, replacing the per-request timeouts.
+// transfer is the engine's reader and writer for a running stream. Streams have no overall timeout. Instead, transfer
+// extends the connection deadlines as long as the stream makes progress.
 type transfer struct {
 	decrypts  bool
 	byteRange *engine.ByteRange // nil for the whole stream
@@ -164,9 +164,9 @@ type transfer struct {
 	lastByte      []byte // last byte of a range response, held back until finishRange
 }
 
-// Read reads from the request body. Until the response starts, the engine keeps everything that it reads in memory.
-// That is only a small prefix for a ciphertext in the streaming format, but the whole input for any other ciphertext.
-// Read therefore charges these bytes to the caller's memory quota once they exceed 128 KiB.
+// Read reads from the request body. Until the response starts, the engine buffers all input in memory. For a ciphertext
+// in the streaming format it buffers only a small prefix, but any other ciphertext is buffered in full. Read therefore
+// charges the buffered bytes to the caller's memory quota once they exceed 128 KiB.
 func (t *transfer) Read(p []byte) (int, error) {
 	t.extendDeadlines()
 	n, err := t.body.Read(p)
@@ -227,9 +227,9 @@ func (t *transfer) setWriteTimeout(d time.Duration) {
 func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 	x := t.x
 	if t.bytesRead == 0 && (x.r.ProtoMajor != 1 || len(x.r.Header["Expect"]) > 0) {
-		// Send 100 Continue now, because the client may be waiting for it and the body is read only after the response
-		// starts. The HTTP/2 server hides the Expect header, so always send it over HTTP/2. Clients that did not ask
-		// for it ignore it.
+		// Send 100 Continue now. The client may be waiting for that status, and the body is read only after the
+		// response starts. Over HTTP/2, always send it, because net/http hides the Expect header. Clients ignore a 100
+		// Continue that they did not request.
 		x.w.WriteHeader(http.StatusContinue)
 	}
 	h := x.w.Header()
@@ -298,8 +298,8 @@ func (t *transfer) finishRange() error {
 	return nil
 }
 
-// How long the server keeps discarding the request body of a rejected stream. The time is shorter for HTTP/2, where the
-// error response is not complete until the server stops.
+// Time limits for discarding the request body of a rejected stream. The HTTP/2 limit is shorter, because there the
+// error response is not complete until the server stops reading.
 const (
 	defaultLinger = 2 * time.Second
 	lingerHTTP2   = 100 * time.Millisecond
@@ -323,7 +323,8 @@ func (x *exchange) linger() {
 	}
 }
 
-// abort aborts a response that has started, so that the client cannot mistake it for a complete one. It does not return.
+// abort terminates a partially sent response, so that the client cannot mistake it for a complete one. It never
+// returns.
 func (x *exchange) abort(err error) {
 	x.problemCode = problem.Of(err).Code
 	x.recordTraffic(0)

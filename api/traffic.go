@@ -89,7 +89,7 @@ var signInMethods = map[rbac.Action]string{
 	rbac.FinishPasskeyLogin: "passkey",
 }
 
-// SignIns counts the user sign-ins by one method since the server started.
+// SignIns holds the number of user sign-ins with one authentication method since the server started.
 type SignIns struct {
 	Way                  string // password, provider, device, invitation or passkey
 	Good, Denied, Failed uint64 // Failed counts server errors
@@ -120,7 +120,7 @@ func (s *Server) SignIns() []SignIns {
 	return list
 }
 
-// displayName returns the route's method and path as openapi.yaml writes them.
+// displayName returns the route's method and path as they appear in openapi.yaml.
 func (r *route) displayName() string {
 	parts := strings.Split(r.path, "/")
 	for i, p := range parts {
@@ -142,8 +142,8 @@ func operationOf(path string) string {
 	return name
 }
 
-// Held describes a limited resource, such as connections or request memory. Its field Held is the amount in use, and
-// Sum is the capacity.
+// Held describes the usage of a limited resource, such as connections or request memory. The Held field is the amount
+// in use, and the Sum field is the capacity.
 type Held struct {
 	Resource  string
 	Held, Sum int64

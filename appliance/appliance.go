@@ -22,7 +22,7 @@ var ErrPIN = hsm.ErrPIN
 // Version is the version of this build, set by the linker.
 var Version = "development"
 
-// init truncates Version to the length that a member record allows. The cluster rejects a record with a longer version
+// init truncates Version to the maximum length in a cluster member record. The cluster would reject a longer version
 // string, which would lock the node out.
 func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
 

@@ -26,7 +26,7 @@ func (n *node) openAudit() error {
 	return nil
 }
 
-// recordOperation writes the audit record of an operation on this node. The argument record must already identify the
+// recordOperation writes the audit record of an operation on this node. The given record must already identify the
 // caller; recordOperation fills in the action and the result.
 func (n *node) recordOperation(action rbac.Action, record audit.Record, outcome error) error {
 	record.Action = string(action)

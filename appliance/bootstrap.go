@@ -27,7 +27,8 @@ import (
 // setupCodeLifetime is how long a setup code is valid. The code authenticates requests to set up, join or unseal a node.
 const setupCodeLifetime = 24 * time.Hour
 
-// bootstrapState describes an unprovisioned or sealed node and the operation that takes it out of that state.
+// bootstrapState describes the state of a node that cannot serve yet (unprovisioned or sealed), and the operation that
+// ends that state.
 type bootstrapState struct {
 	state     wire.State
 	setup     api.Setup

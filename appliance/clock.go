@@ -44,8 +44,8 @@ func (n *node) openClock() {
 	}))
 }
 
-// logClockFile logs a failure to read or save the clock guard's state. Such a failure is not fatal, because stale state
-// only delays scheduled deletions.
+// logClockFile logs a failure to read or save the state of the clock guard, which detects clock jumps. Such a failure
+// is not fatal, because stale state only delays scheduled deletions.
 func (n *node) logClockFile(err error) {
 	if n.isNewFailure("clock file", err) {
 		n.log.Warn("failed to read or save clock guard state", "error", err)
@@ -96,7 +96,8 @@ func (n *node) watchClock(ctx context.Context) {
 // clockFinding returns the finding for an untrusted clock, or nil.
 func (n *node) clockFinding() *fleet.Problem {
 	r := n.clock.Read()
-	// A member that was down or has just joined reports no finding until it has compared its time with the other nodes.
+	// A member that was down or has just joined must compare its time with the other nodes before it reports a clock
+	// problem.
 	if r.Trusted() || n.identity.Joined && !n.clockSynced.Load() {
 		return nil
 	}

@@ -31,8 +31,8 @@ type DevConfig struct {
 	Dir    string // data directory; created if missing
 	Listen string
 	Audit  string // audit durability, strict or relaxed; empty keeps the configured value
-	// Cluster is the host:port of the cluster port. If empty, the configuration file applies, which defaults to a
-	// standalone node. Name is the node's display name.
+	// Cluster is the host:port of the cluster listener. If it is empty, the configuration file's value applies; by
+	// default the node is standalone. The Name field is the node's display name.
 	Cluster string
 	Name    string
 	// Join is an invitation code. If set, the first start joins that cluster instead of creating one.
@@ -122,7 +122,7 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 }
 
 // load reads the configuration file of a provisioned directory. If the file is missing, load recreates it from the
-// configuration fresh. The addresses and audit durability in d override the file for this run only and are not saved.
+// given Config. The addresses and audit durability in d override the file for this run only and are not saved.
 func (d DevConfig) load(fresh Config) (Config, error) {
 	path := fresh.Dir().Path(datadir.ConfigFile)
 	c, err := Load(path)
@@ -189,9 +189,9 @@ func (d DevConfig) initialConfig() (Config, error) {
 	return c, c.Validate()
 }
 
-// provisionDev creates the SoftHSM2 token, keys, cluster, contexts, application and owner. It writes node.json last.
-// Until then the directory has only node.json.unfinished, and the next start begins again from scratch, which is safe
-// because no data has been encrypted yet.
+// provisionDev creates the SoftHSM2 token, keys, cluster, contexts, application and owner. It writes node.json last. If
+// it is interrupted before then, it leaves node.json.unfinished and the next start provisions from scratch. This is
+// safe because no data has been encrypted yet.
 func (n *node) provisionDev(ctx context.Context) error {
 	n.dev = true
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
@@ -262,8 +262,8 @@ func (n *node) populateDev(ctx context.Context) error {
 	return err
 }
 
-// writeDevCredentials writes ca.pem, the demo application's app.token and app.refresh, and the owner's session,
-// owner.token. It also writes owner.password if the owner has no password yet.
+// writeDevCredentials writes the CA certificate (ca.pem), the demo application's tokens (app.token and app.refresh) and
+// the owner's session token (owner.token). It also writes owner.password if the owner has no password yet.
 func (n *node) writeDevCredentials(ctx context.Context) error {
 	view := n.cluster.View()
 	tenants := view.Tenants()

@@ -23,11 +23,11 @@ const (
 )
 
 // ensureDevPassword gives the development user a random password and writes it to devPasswordFile. It does nothing if
-// the user already has a login credential, which is always true of an owner created by a production setup. Only the
-// node that created the cluster sets the password, so nodes that start together cannot overwrite each other's password.
+// the user already has a login credential, as an owner from a production setup always does. Only the node that created
+// the cluster sets the password, so nodes that start together cannot overwrite each other's password.
 //
-// The password goes to the existing user rather than to a new one, because with a second operator, joins and restores
-// would require two approvers.
+// It does not create a separate user for the password, because a second operator would make joins and restores require
+// two approvers.
 func (n *node) ensureDevPassword(ctx context.Context, owner *directory.User) error {
 	if !n.dev || n.identity.Joined || owner.HasCredential() {
 		return nil
@@ -41,7 +41,8 @@ func (n *node) ensureDevPassword(ctx context.Context, owner *directory.User) err
 	if err != nil {
 		return err
 	}
-	// Write the file first: if the commit is interrupted, the next start generates another password.
+	// Write the file before committing the password. If the commit is then interrupted, the user still has no password
+	// and the next start generates another one.
 	if err := atomicfile.Replace(n.cfg.Dir().Path(devPasswordFile), []byte(plain+"\n")); err != nil {
 		return err
 	}

@@ -82,8 +82,8 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 	return err
 }
 
-// auditForceNew runs force and writes two audit records. The first is written when force calls its begin argument,
-// before anything has changed. The second records the outcome.
+// auditForceNew runs the "force" function and writes two audit records. The first is written when that function calls
+// its "begin" callback, before anything has changed. The second records the outcome.
 func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered, error)) (*cluster.Recovered, error) {
 	start := time.Now()
 	record := func(result audit.Result, code string) error {
@@ -112,7 +112,7 @@ func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered,
 	}
 }
 
-// checkForceNew verifies the force-new credential and that no majority of the members is reachable.
+// checkForceNew verifies the force-new credential. It also returns an error if a majority of the members is reachable.
 func (n *node) checkForceNew(ctx context.Context, view *cluster.View, credential secret.Bytes) error {
 	record := view.Cluster()
 	sum := sha256.Sum256(credential.Reveal())

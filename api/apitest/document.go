@@ -49,7 +49,7 @@ type Document struct {
 	schemas    map[string]*jsonschema.Schema // compiled schemas, by path
 }
 
-// Load reads the document that the server serves.
+// Load reads the OpenAPI document that the API server publishes.
 func Load() (*Document, error) {
 	var tree any
 	if err := yaml.UnmarshalWithOptions(api.OpenAPI(), &tree, yaml.Strict()); err != nil {
@@ -108,7 +108,7 @@ func (d *Document) SchemaNames() []string {
 	return slices.Sorted(maps.Keys(object(object(d.root["components"])["schemas"])))
 }
 
-// Schema returns a schema of the document's components.
+// Schema returns the named schema from the components section of the OpenAPI document.
 func (d *Document) Schema(name string) (*jsonschema.Schema, error) {
 	return d.schema("components", "schemas", name)
 }
@@ -267,7 +267,7 @@ func (d *Document) checkHeader(place []string, values []string) error {
 	return s.Validate(values[0])
 }
 
-// resolve returns the object at a path in the document, following $ref, and its resolved path.
+// resolve looks up a path in the OpenAPI document, following any $ref. It returns the resolved path and the object.
 func (d *Document) resolve(place []string) ([]string, map[string]any, error) {
 	node := any(d.root)
 	for i, name := range place {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// shared is the document that all transports use, because loading it and compiling its schemas takes longer than most
-// tests.
+// shared holds the OpenAPI document for all transports. It is loaded once, because loading it and compiling its schemas
+// takes longer than most tests do.
 var shared struct {
 	mu       sync.Mutex // held while the document is used
 	document *Document

@@ -32,8 +32,8 @@ type Authority interface {
 	RefreshKey(ctx context.Context) (secret.Bytes, error)
 	// StartRefresh records a new refresh token family: a refresh token and all tokens that later replace it.
 	StartRefresh(ctx context.Context, call *usecase.Call, family directory.RefreshFamily) error
-	// RotateRefresh replaces a refresh token. Presenting a token whose successor has been used revokes the family and
-	// returns fault.Unauthenticated.
+	// RotateRefresh replaces a refresh token. If the token's replacement has already been used, RotateRefresh revokes
+	// the whole token family and returns fault.Unauthenticated.
 	RotateRefresh(ctx context.Context, call *usecase.Call, rotation iam.RefreshRotation) error
 	// RetryCredential is called when this node has no record of a credential, which another node may have just created.
 	// It returns nil if the credential should be looked up again. Otherwise it returns the error to send to the client.
@@ -82,8 +82,8 @@ func NewIssuer(authority Authority, now func() time.Time) (*Issuer, error) {
 // list is too long for a token, it is omitted. In both cases each request is still checked against the application's
 // current grants. IssueAccess returns the errors of Authority.AccessSigner.
 //
-// Immediately after the application's tokens are revoked, IssueAccess blocks for about a second. Issue times are in
-// whole seconds, and the new token's must be later than the revocation.
+// Immediately after the application's tokens are revoked, IssueAccess blocks for about a second. The new token must be
+// dated after the revocation, and timestamps have a resolution of one second.
 func (i *Issuer) IssueAccess(ctx context.Context, app *directory.Application) (token string, expires time.Time, err error) {
 	return i.issueAccess(ctx, app, "")
 }
@@ -116,8 +116,9 @@ func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, fa
 	return token, c.ExpiresAt.time(), nil
 }
 
-// waitUntilValid waits until issuedAt is ahead of the clock by no more than the tolerated clock skew (leeway), so that
-// verifiers accept a token with that issue time. It returns an error instead if the wait would exceed twice the leeway.
+// waitUntilValid waits until verifiers would accept a token issued at issuedAt. Verifiers allow an issue time to be in
+// the future by at most the tolerated clock skew (leeway). If the wait would exceed twice the leeway, waitUntilValid
+// returns an error instead.
 func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error {
 	ahead := issuedAt.time().Sub(i.now().Add(leeway))
 	switch {
@@ -270,7 +271,7 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 }
 
 // verifyRefresh verifies a refresh token and returns its claims, its application and the MAC key. The caller must
-// destroy the MAC key, even on error. Tokens of a disabled application are accepted only if the disabled argument is
+// destroy the MAC key, even on error. Tokens of a disabled application are accepted only if the "disabled" argument is
 // true.
 //
 // The MAC key is derived only after the application has been found, so a token for an unknown application costs no HSM

@@ -8,8 +8,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// recentTokenTTL is how long a token stays in recentTokens. It is short so that a token in constant use is still looked
-// up regularly in the main cache, Verifier.verified, which would otherwise evict the token as unused.
+// recentTokenTTL is how long a token stays in recentTokens. A hit there bypasses the main cache, Verifier.verified. The
+// TTL is short so that the main cache still sees regular lookups and does not evict an active token as unused.
 const recentTokenTTL = time.Second
 
 // recentTokens caches recently verified access tokens, to avoid hashing a token on every request.

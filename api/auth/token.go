@@ -222,8 +222,8 @@ func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.D
 // profile.parse returns the function's errors unchanged.
 type keyFunc func(keyID string, c *claims) (any, error)
 
-// parse verifies a token's format, signature and claims. Its error is a fault.Cause, such as errExpired, or the error
-// that the key function returned.
+// parse verifies a token's format, signature and claims. On failure it returns either a fault.Cause, such as
+// errExpired, or the error from the keyFunc.
 func (p profile) parse(token string, key keyFunc) (*claims, error) {
 	if len(token) > MaxTokenBytes || !wellFormed(token) {
 		return nil, errMalformed
@@ -251,7 +251,7 @@ func (p profile) parse(token string, key keyFunc) (*claims, error) {
 	return c, p.check(c)
 }
 
-// check performs the checks that the JWT library does not: token type, maximum lifetime, and expiry without leeway.
+// check performs the checks that the JWT library omits: token type, maximum lifetime, and expiry without leeway.
 func (p profile) check(c *claims) error {
 	switch {
 	case c.Type != p.kind, c.ID == "", c.IssuedAt <= 0, c.ExpiresAt <= c.IssuedAt:
@@ -294,7 +294,7 @@ func parseHeader(token string) (header, error) {
 	return head, nil
 }
 
-// causeOf maps the JWT library's errors to causes that quote nothing from the token.
+// causeOf maps an error from the JWT library to a cause whose message contains no data from the token.
 func causeOf(err error) error {
 	switch {
 	case errors.Is(err, jwt.ErrTokenSignatureInvalid):

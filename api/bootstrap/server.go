@@ -24,7 +24,7 @@ import (
 
 // Setup provisions a node. Package appliance implements it.
 type Setup interface {
-	// SetupPlace returns information about the host.
+	// SetupPlace returns the information about this host that initial setup needs.
 	SetupPlace(context.Context) (wire.SetupPlace, error)
 	// CheckFirstRun validates the operator's settings for initial setup without applying them.
 	CheckFirstRun(context.Context, *wire.FirstRun) (wire.FirstRunCheck, error)
@@ -236,7 +236,8 @@ func (s *Server) openAPI(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// unavailable rejects the requests that only an operational node can serve.
+// unavailable is the handler for routes that are not available while the node is unprovisioned or sealed. It always
+// returns an error.
 func (s *Server) unavailable(http.ResponseWriter, *http.Request) error {
 	return fault.New(fault.Unavailable, "api.closed", s.config.State.Reasons[0].Detail)
 }
@@ -286,7 +287,7 @@ func withSetupCode[In, Out any](
 	}
 }
 
-// errorLocation describes where a body is invalid, without quoting its contents.
+// errorLocation describes the position of a decoding error in a request body, without quoting the body.
 func errorLocation(err error) string {
 	if e, ok := errors.AsType[*json.SemanticError](err); ok {
 		return "unknown or invalid field at " + codec.TruncateName([]byte(e.JSONPointer))

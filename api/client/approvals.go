@@ -6,8 +6,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// Changed is the result of an operation that may require approval. If Approval is set, the operation is pending and
-// nothing has changed yet.
+// Changed is the result of an operation that may require approval. If Approval is set, the operation is waiting for
+// approval and has not been executed.
 type Changed[T any] struct {
 	Result   T
 	Approval *wire.Approval
@@ -42,9 +42,9 @@ func (c *Client) PlanAct(ctx context.Context, req wire.ActRequest) (wire.ActPlan
 
 type planKey struct{}
 
-// WithPlan returns a context that makes a destructive operation conditional on a preview of its effects. digest
-// identifies the preview (the plan) that PlanAct returned. If the effects have changed since then, the server rejects
-// the operation and returns the current plan in Error.ActPlan.
+// WithPlan returns a context that ties a destructive operation to a plan, the preview of its effects that PlanAct
+// returned. digest identifies that plan. If the effects have changed since the preview, the server rejects the
+// operation and returns the current plan in Error.ActPlan.
 func WithPlan(ctx context.Context, digest string) context.Context {
 	return context.WithValue(ctx, planKey{}, digest)
 }

@@ -76,7 +76,8 @@ func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.A
 	}
 }
 
-// AuditLogs returns, for each node, the range of audit records written between from and to. A zero time is unbounded.
+// AuditLogs returns, for each node, the range of audit records written in the given period. A zero time leaves that end
+// of the period open.
 func (c *Client) AuditLogs(ctx context.Context, from, to time.Time) (wire.AuditLogsResponse, error) {
 	values := url.Values{}
 	for name, limit := range map[string]time.Time{"from": from, "to": to} {
@@ -91,8 +92,8 @@ func (c *Client) AuditLogs(ctx context.Context, from, to time.Time) (wire.AuditL
 	return get[wire.AuditLogsResponse](ctx, c, logs)
 }
 
-// AuditLines returns about 1 MiB of raw lines from one node's audit log, in order, or nothing at the end of the log. To
-// continue, pass the sequence number (the "seq" field) of the last line as q.After.
+// AuditLines returns about 1 MiB of raw lines from one node's audit log, in order. The result is empty at the end of
+// the log. To continue, pass the sequence number (the "seq" field) of the last line as q.After.
 func (c *Client) AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte, error) {
 	values := url.Values{"node": {q.Node}}
 	for name, n := range map[string]uint64{"after": q.After, "last": q.Last} {
@@ -125,7 +126,8 @@ func WriteAuditUsage(w io.Writer, usage []wire.AuditUsage) error {
 func (c *Client) ProveRecord(ctx context.Context, receipt string) ([]byte, error) {
 	node, rest, _ := strings.Cut(receipt, "/")
 	sequence, hash, _ := strings.Cut(rest, "/")
-	// Send "-" for a missing part, so that the request matches the route and the server explains the receipt format.
+	// Substitute "-" for any missing part of the receipt. The request then still matches the route, and the server's
+	// error explains the receipt format.
 	to := apiPath("audit/proofs", node, cmp.Or(url.PathEscape(sequence), "-"), cmp.Or(url.PathEscape(hash), "-"))
 	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: to, authenticated: true, repeatable: true, mediaType: "text/plain"})
 }

@@ -68,9 +68,9 @@ type operation struct {
 	// authenticated reports whether the request carries the access token. Other requests omit the token to limit its
 	// exposure.
 	authenticated bool
-	// repeatable operations are safe to execute twice.
+	// repeatable reports whether the operation is safe to execute twice.
 	repeatable bool
-	// acceptUnavailable reports that a 503 response with a JSON body is a normal result, not an error.
+	// acceptUnavailable, if true, treats a 503 response with a JSON body as a normal result instead of an error.
 	acceptUnavailable bool
 	// mediaType is the type of a non-JSON response, which is stored undecoded in a *[]byte. Empty means JSON.
 	mediaType string
@@ -78,7 +78,7 @@ type operation struct {
 	approval *wire.Approval
 }
 
-// endpoint is a path of the API, or the error that prevented building it.
+// endpoint holds an API path, or the error that occurred while building the path.
 type endpoint struct {
 	path string // URL-escaped
 	err  error
@@ -201,8 +201,8 @@ func neverSent(err error) bool {
 func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
 	var apiErr *Error
 	if errors.As(err, &apiErr) {
-		// A rate-limited request, or a request to a node that has lost contact with the cluster (a stale replica), is
-		// rejected before it executes. After any other retryable error, such as a commit timeout, the operation may
+		// Two errors guarantee that the request was not executed: rate limiting and a stale replica (a node that has
+		// lost contact with the cluster). After any other retryable error, such as a commit timeout, the operation may
 		// have taken effect or may still do so.
 		untouched := apiErr.Status == http.StatusTooManyRequests || apiErr.Code == codeStaleReplica
 		return apiErr.Retryable && (repeatable || untouched), apiErr.RetryAfter
@@ -279,7 +279,8 @@ func withoutURL(err error) error {
 	return err
 }
 
-// withCASource names the trusted CAs in a certificate verification error. It returns other errors unchanged.
+// withCASource adds the source of the trusted CAs, such as a file name, to a certificate verification error. It returns
+// other errors unchanged.
 func (c *Client) withCASource(err error) error {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && c.caSource != "" {
 		return fmt.Errorf("%w (trusted CAs: %s)", err, c.caSource)
@@ -287,7 +288,7 @@ func (c *Client) withCASource(err error) error {
 	return err
 }
 
-// readBody reads a response that must fit into memory.
+// readBody reads a whole response body into memory.
 func (c *Client) readBody(resp *http.Response) ([]byte, error) {
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, c.maxResponseBytes+1))
 	if err != nil {

@@ -25,7 +25,8 @@ type Config struct {
 	Server string
 	// CA holds the PEM certificates of the trusted CAs. If it is nil, Roots is used.
 	CA []byte
-	// CASource describes where CA came from, such as a file name. It is optional and appears in certificate errors.
+	// CASource describes the origin of the CA field's certificates, such as a file name. It is optional and appears in
+	// certificate errors.
 	CASource string
 	// Roots is an alternative to CA. If both are nil, the system roots are used.
 	Roots *x509.CertPool
@@ -36,7 +37,7 @@ type Config struct {
 	// Timeout limits one attempt, from dialing to the last byte of the response. The default is 30 s. Use the call's
 	// context to limit all attempts together. For streams, Timeout is an idle timeout.
 	Timeout time.Duration
-	// MaxAnswerBytes limits the size of a response. The default, 32 MiB, exceeds any response of the API.
+	// MaxAnswerBytes limits the size of a response. The default, 32 MiB, is larger than any API response.
 	MaxAnswerBytes int64
 	// UserAgent is sent with each request. The default is "cryptoserve-go".
 	UserAgent string
@@ -125,7 +126,7 @@ func proxyRejection(_ context.Context, proxy *url.URL, _ *http.Request, response
 		proxy.Host, response.StatusCode)
 }
 
-// WithToken returns a Client that differs only in its TokenSource and shares the connections of c.
+// WithToken returns a copy of c that uses a different TokenSource. The copy shares c's connections.
 func (c *Client) WithToken(source TokenSource) *Client {
 	other := *c
 	other.token = source

@@ -26,8 +26,8 @@ func (c *Client) DownloadBackup(ctx context.Context, id string) (*Stream, error)
 	return on.attemptStream(ctx, op, nil, &source{r: http.NoBody, eof: true})
 }
 
-// ConfirmRecord completes initial setup, like ConfirmFirstRun, but only if record is the node's current setup record
-// (the result of FirstRun). It fails if the node has been set up again since then.
+// ConfirmRecord completes initial setup, like ConfirmFirstRun, but first checks that the given setup record (the result
+// of FirstRun) is still current. It fails if setup has been run again since that record was created.
 func (c *Client) ConfirmRecord(ctx context.Context, record wire.FirstRunRecord) error {
 	_, err := call[struct{}](ctx, c, post(apiPath("setup/confirm"), wire.ConfirmFirstRun{Node: record.Node, Cluster: record.Cluster}))
 	return err

@@ -13,7 +13,7 @@ func (c *Client) Rewrap(ctx context.Context, req wire.RewrapRequest) (wire.Encry
 }
 
 // EncryptBatch encrypts all items under one key version of a context and returns the results in order. Items can fail
-// even if the error is nil: check Failed and each result's Error.
+// even if the error is nil: check the response's Failed field and each result's Error field.
 func (c *Client) EncryptBatch(ctx context.Context, req wire.BatchEncryptRequest) (wire.BatchEncryptResponse, error) {
 	items := make([]wire.BatchEncryptItem, len(req.Items))
 	for i, item := range req.Items {
@@ -25,14 +25,16 @@ func (c *Client) EncryptBatch(ctx context.Context, req wire.BatchEncryptRequest)
 	return answer, checkBatch(err, len(items), len(answer.Results))
 }
 
-// DecryptBatch decrypts all items in one context and returns the results in order. Check Failed and each result's Error.
+// DecryptBatch decrypts all items under one encryption context and returns the results in order. Items can fail even if
+// the error is nil: check the response's Failed field and each result's Error field.
 func (c *Client) DecryptBatch(ctx context.Context, req wire.BatchDecryptRequest) (wire.BatchDecryptResponse, error) {
 	req.Items = nonNilFrames(req.Items)
 	answer, err := compute[wire.BatchDecryptResponse](ctx, c, "batch/decrypt", req)
 	return answer, checkBatch(err, len(req.Items), len(answer.Results))
 }
 
-// RewrapBatch is the batch form of Rewrap. Check Failed and each result's Error.
+// RewrapBatch is the batch form of Rewrap. Items can fail even if the error is nil: check the response's Failed field
+// and each result's Error field.
 func (c *Client) RewrapBatch(ctx context.Context, req wire.BatchDecryptRequest) (wire.BatchEncryptResponse, error) {
 	req.Items = nonNilFrames(req.Items)
 	answer, err := compute[wire.BatchEncryptResponse](ctx, c, "batch/rewrap", req)

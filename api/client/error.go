@@ -38,8 +38,8 @@ type Error struct {
 	Fields    []wire.ProblemField
 	// RetryAfter is the delay that the server requested before a retry, or 0.
 	RetryAfter time.Duration
-	// Plan lists what an incident response (a bulk revocation after a compromise) would do now. It is set if the server
-	// rejected the request because these effects have changed since the caller previewed them.
+	// Plan lists the current effects of an incident response (a bulk revocation after a compromise). It is set if the
+	// server rejected the request because these effects have changed since the caller previewed them.
 	Plan *wire.IncidentPlan
 	// ActPlan lists the current effects of a destructive operation. It is set if they differ from the preview whose
 	// digest was passed to WithPlan.
@@ -108,8 +108,8 @@ func (e *ConnectError) Error() string {
 
 func (e *ConnectError) Unwrap() error { return e.Err }
 
-// parseProblem converts an error response to an Error. A response that is not a problem document, such as a proxy's,
-// yields an Error without a code, which is retryable for status 502, 503 and 504.
+// parseProblem converts an error response to an Error. If the response is not a problem document, for example because
+// it came from a proxy, the Error has no code. Such an Error is retryable if the status is 502, 503 or 504.
 func parseProblem(status int, header http.Header, body []byte, now time.Time) *Error {
 	e := &Error{
 		Status:     status,

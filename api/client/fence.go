@@ -9,14 +9,15 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// codeStaleReplica is the error code of a node that has lost contact with the cluster and did not execute the request.
+// codeStaleReplica is the error code that a node returns when it has lost contact with the cluster. The request was not
+// executed.
 const codeStaleReplica = "stale-replica"
 
 type fenceKey struct{}
 
-// WithFence returns a context that measures how long revocations take to become effective on all nodes. Each call that
-// uses the context and revokes access adds that duration to *took. Other calls, and calls to a single-node cluster, add
-// nothing. Calls that share the context must not run concurrently.
+// WithFence returns a context that measures revocation latency: the time until a revocation is effective on all nodes.
+// Each call that revokes access under this context adds its latency to *took. Other calls, and calls to a single-node
+// cluster, add nothing. Calls that share the context must not run concurrently.
 func WithFence(ctx context.Context, took *time.Duration) context.Context {
 	return context.WithValue(ctx, fenceKey{}, took)
 }

@@ -76,8 +76,8 @@ func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 	return &on, best
 }
 
-// best returns the lowest-latency node that has not failed within the last nodeCooldown. If all nodes have, it returns
-// the node that failed longest ago.
+// best returns the lowest-latency node that has not failed within the last nodeCooldown. If every node has failed that
+// recently, it returns the node with the oldest failure.
 func (n *nodePool) best(now time.Time) *clusterNode {
 	best := n.all[0]
 	for _, node := range n.all[1:] {

@@ -20,11 +20,11 @@ type Page struct {
 	After string
 	// Limit is the maximum number of items; 0 means no limit.
 	Limit int
-	// Prefix filters items by name prefix. Lists of unnamed items reject it.
+	// Prefix filters items by name prefix. It is an error to set it for a list whose items have no names.
 	Prefix string
 }
 
-// paginate fetches page after page while the caller consumes items. An error ends the sequence.
+// paginate returns an iterator that fetches each page of a list on demand. An error ends the iteration.
 func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, open func(*R) ([]T, string)) iter.Seq2[T, error] {
 	if p == nil {
 		p = new(Page)
@@ -59,7 +59,7 @@ func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, 
 	}
 }
 
-// query returns the query string for a page of size items.
+// query returns the query string that requests a page with the given number of items.
 func (p *Page) query(size int) string {
 	values := url.Values{"limit": {strconv.Itoa(size)}}
 	if p.After != "" {
@@ -71,7 +71,8 @@ func (p *Page) query(size int) string {
 	return "?" + values.Encode()
 }
 
-// pagingUnsupported reports whether a node rejected the paging parameters, as releases without paging do.
+// pagingUnsupported reports whether err means that the node rejected the pagination parameters. Releases that predate
+// pagination do so.
 func pagingUnsupported(err error) bool {
 	var apiErr *Error
 	return errors.As(err, &apiErr) && apiErr.Status == http.StatusBadRequest

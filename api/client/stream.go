@@ -25,7 +25,7 @@ type StreamInfo struct {
 	Rewrap    bool // the key version is no longer active; re-encrypt the data
 	Warnings  []string
 	RequestID string
-	// Length is the number of bytes that can be read, -1 if it is not known.
+	// Length is the number of bytes that can be read, or -1 if unknown.
 	Length int64
 	// First is the plaintext offset at which the stream starts. It is 0 except for DecryptRange.
 	First int64
@@ -34,9 +34,9 @@ type StreamInfo struct {
 	Total int64
 }
 
-// Stream is the output of EncryptStream, DecryptStream or DecryptRange. Read returns only plaintext whose content and
-// position are authenticated, but only io.EOF rules out truncation. After any other error the caller must discard the
-// output. For example, write to a temporary file and rename it after io.EOF.
+// Stream is the output of EncryptStream, DecryptStream or DecryptRange. All plaintext that Read returns is authentic
+// and in order, but it is known to be complete only when Read returns io.EOF. After any other error the caller must
+// discard the output. For example, write to a temporary file and rename it after io.EOF.
 //
 // A Stream is not safe for concurrent use. The caller must call Close.
 type Stream struct {
@@ -63,14 +63,14 @@ func (c *Client) EncryptStream(ctx context.Context, contextName string, associat
 	return c.stream(ctx, "encrypt", contextName, associatedData, src, "")
 }
 
-// DecryptStream decrypts the output of EncryptStream, or an Encrypt ciphertext of at most 17 MiB. See EncryptStream for
-// how src is read, and Stream for handling plaintext before io.EOF.
+// DecryptStream decrypts the output of EncryptStream. It also accepts ciphertexts from Encrypt of up to 17 MiB. See
+// EncryptStream for how src is read, and Stream for handling plaintext before io.EOF.
 func (c *Client) DecryptStream(ctx context.Context, contextName string, associatedData []byte, src io.Reader) (*Stream, error) {
 	return c.stream(ctx, "decrypt", contextName, associatedData, src, "")
 }
 
-// DecryptRange decrypts plaintext bytes first through last, zero-based and inclusive (RFC 9110 section 14.1.2). If last
-// is -1 or lies beyond the plaintext, the range extends to the end.
+// DecryptRange decrypts the plaintext bytes in the range [first, last]. Offsets are zero-based and inclusive (RFC 9110
+// section 14.1.2). If "last" is -1 or beyond the end of the plaintext, the range extends to the end.
 //
 // src must implement io.Seeker or have a method Len() int, so that its length is known. All of src may be uploaded,
 // even for a small range. Data after the range is not authenticated.
@@ -343,7 +343,7 @@ func (s *Stream) Receipt() string {
 	return sanitize(s.resp.Header.Get("Audit-Receipt"))
 }
 
-// Close releases the stream. Before io.EOF, it cancels the request.
+// Close releases the stream. If Read has not yet returned io.EOF, Close also cancels the request.
 func (s *Stream) Close() error {
 	if s.err == nil {
 		s.err = errors.New("client: the stream is closed")

@@ -43,7 +43,8 @@ func (t StaticToken) GoString() string { return t.String() }
 // LogValue keeps the token out of structured logs.
 func (t StaticToken) LogValue() slog.Value { return slog.StringValue(t.String()) }
 
-// isValidBearerToken reports whether the token fits into an Authorization header: the b64token of RFC 6750 section 2.1.
+// isValidBearerToken reports whether token has valid syntax for an Authorization header (b64token, RFC 6750 section
+// 2.1).
 func isValidBearerToken(token string) bool {
 	for i := range len(token) {
 		b := token[i]
@@ -55,8 +56,8 @@ func isValidBearerToken(token string) bool {
 }
 
 // Refresh exchanges a refresh token for a new access token and refresh token. The old refresh token is superseded once
-// the new one is used, and reusing it after that revokes the whole token family. Refresh is not retried after an
-// unknown outcome.
+// the new one is used. Presenting a superseded token revokes the whole token family. Refresh does not retry a request
+// that may already have been executed.
 func (c *Client) Refresh(ctx context.Context, refreshToken string) (wire.RefreshResponse, error) {
 	if refreshToken == "" {
 		return wire.RefreshResponse{}, errors.New("client: a refresh token is required")
@@ -75,8 +76,9 @@ type RefresherConfig struct {
 	RefreshToken string
 	// AccessToken is used until 5 minutes before it expires. If it is empty, the first call fetches one.
 	AccessToken string
-	// Rotated is called with each new token pair before the access token is used, and never concurrently. It must
-	// persist the refresh token for use after a restart. If it is nil, the tokens are kept only in memory.
+	// Rotated is called with each new pair of tokens, before the access token is used. Calls are never concurrent. The
+	// function must persist the refresh token for use after a restart. If Rotated is nil, the tokens are kept only in
+	// memory.
 	Rotated func(wire.RefreshResponse)
 }
 

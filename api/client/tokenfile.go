@@ -64,8 +64,8 @@ func (f *TokenFile) Token(ctx context.Context) (string, error) {
 	return f.access, nil
 }
 
-// invalidate stops Token from returning an access token that the server rejected. credential is the hash of the
-// rejected Authorization header. invalidate always returns true, because the next call of Token may obtain a new token.
+// invalidate stops Token from returning an access token that the server rejected. The argument is the hash of the
+// rejected Authorization header. The result is always true, because the next call to Token may obtain a new token.
 func (f *TokenFile) invalidate(credential [32]byte) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

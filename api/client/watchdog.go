@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// errStalled is the cause of a stream that hit the idle timeout.
+// errStalled is the cancellation cause of a stream that exceeded the idle timeout.
 var errStalled = errors.New("idle timeout exceeded")
 
 // watchdog cancels a stream when the server is idle for too long. Time spent reading the source or between the caller's
@@ -20,7 +20,8 @@ type watchdog struct {
 	readingSource  bool // the source is being read
 }
 
-// newWatchdog returns a watchdog that calls expired at most once. It starts out waiting for the server.
+// newWatchdog returns a watchdog that calls the "expired" callback at most once. Its initial state is waiting for the
+// server.
 func newWatchdog(timeout time.Duration, expired func()) *watchdog {
 	w := &watchdog{timeout: timeout, awaitingServer: true}
 	w.timer = time.AfterFunc(timeout, expired)

@@ -31,7 +31,7 @@ func LoadDocument(path string, limit int64) (Document, error) {
 	return doc, err
 }
 
-// AccessToken returns the access token, and whether the document has that member.
+// AccessToken returns the access token and reports whether the document contains one.
 func (d Document) AccessToken() (token string, ok bool) { return d.text("access_token") }
 
 // RefreshToken returns the refresh token, or "".

@@ -30,9 +30,9 @@ type Session struct {
 	SessionCookie string `json:"session_cookie,omitempty"`
 }
 
-// applyUpstreamLogin replaces Server and Token with ServerURL and SessionCookie, the fields that upstream CryptoServe's
-// CLI writes. The appliance's CLI writes the same values to both pairs, so a difference means that the user has since
-// logged in with the upstream CLI.
+// applyUpstreamLogin copies ServerURL and SessionCookie, which upstream CryptoServe's CLI writes, to Server and Token.
+// The appliance's CLI keeps both pairs of fields equal. If they differ, the user's most recent login was with the
+// upstream CLI.
 func (s *Session) applyUpstreamLogin() {
 	if s.ServerURL != "" && !SameCluster(s.ServerURL, s.Server) {
 		s.Server, s.CA = s.ServerURL, ""
@@ -134,7 +134,7 @@ func load(path string, read func(string) ([]byte, error), into any) error {
 	return nil
 }
 
-// Encode writes a Session, an App or a Document in the format of the files.
+// Encode writes a Session, an App or a Document to w in the credential file format.
 func Encode(w io.Writer, content any) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetIndent("", "  ")
@@ -145,7 +145,7 @@ func Encode(w io.Writer, content any) error {
 // Save atomically replaces path with a Session, an App or a Document. The file has mode 0600.
 func Save(path string, content any) error { return save(path, content, nil) }
 
-// save is like Save, but if the like argument is not nil, the new file gets its owner and mode from that FileInfo.
+// save is like Save, but copies the file owner and mode from the given FileInfo if it is not nil.
 func save(path string, content any, like fs.FileInfo) error {
 	file, err := atomicfile.New(path, atomicfile.Options{})
 	if err != nil {

@@ -82,7 +82,8 @@ func loadStripped(path string) (doc Document, formerCA string) {
 	return doc, doc.stripCA()
 }
 
-// stripCA reduces the "ca" member to its certificates. If it removed anything, it returns the original text.
+// stripCA removes everything except certificates from the "ca" field. If anything was removed, it returns the field's
+// original value.
 func (d Document) stripCA() (former string) {
 	ca, _ := d.text("ca")
 	clean := string(Certificates([]byte(ca)))

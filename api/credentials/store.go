@@ -26,14 +26,14 @@ import (
 	"cryptoserve/engine/sys/filelock"
 )
 
-// HomeVariable is the environment variable that overrides the directory.
+// HomeVariable is the environment variable that overrides the credential directory.
 const HomeVariable = "CRYPTOSERVE_HOME"
 
 // Store is the credential directory. The zero Store has no directory and holds nothing; callers must not write to it.
 type Store struct{ Dir string }
 
-// Locate returns the store in the directory override, which is the value of $CRYPTOSERVE_HOME. If override is empty, it
-// returns the store in userHome/.cryptoserve. If both are empty, it returns the zero Store.
+// Locate returns the credential store. Its directory is the first argument, the value of $CRYPTOSERVE_HOME, or
+// userHome/.cryptoserve if that is empty. If both arguments are empty, Locate returns the zero Store.
 func Locate(override, userHome string) Store {
 	if override != "" || userHome == "" {
 		return Store{override}
@@ -47,7 +47,7 @@ func (s Store) SessionPath() string { return filepath.Join(s.Dir, "credentials.j
 // AppsDir returns the directory of the applications' token files.
 func (s Store) AppsDir() string { return filepath.Join(s.Dir, "apps") }
 
-// Files returns the path of the session file, which may not exist, and of every token file.
+// Files returns the paths of the session file and all token files. The session file may not exist.
 func (s Store) Files() []string {
 	if s.Dir == "" {
 		return nil
@@ -62,8 +62,8 @@ func (s Store) Files() []string {
 	return paths
 }
 
-// LoadSession reads the session file with read, such as ReadFile, and returns nil if the file does not exist. It
-// returns a *ModeError for unsafe permissions and a *FormatError for invalid content. The session may be incomplete;
+// LoadSession loads the session file using the given read function, such as ReadFile. It returns nil if the file does
+// not exist, a *ModeError for unsafe permissions and a *FormatError for invalid content. The session may be incomplete;
 // see Session.Complete.
 func (s Store) LoadSession(read func(path string) ([]byte, error)) (*Session, error) {
 	path := s.SessionPath()

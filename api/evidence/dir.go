@@ -62,7 +62,7 @@ func (m *Manifest) exports(name string) bool {
 	return name == policyName || strings.HasPrefix(name, tableName)
 }
 
-// hasLines reports whether the named file holds lines of an audit log that the manifest lists.
+// hasLines reports whether the named file is part of an audit log that the manifest lists.
 func (m *Manifest) hasLines(name string) bool {
 	return isPart(name) && slices.ContainsFunc(m.Logs, func(p Part) bool { return p.Node == path.Dir(name) && p.First > 0 })
 }
@@ -70,8 +70,8 @@ func (m *Manifest) hasLines(name string) bool {
 // Part describes the exported range of one node's log.
 type Part struct {
 	Node string `json:"node"`
-	// First and Last are the sequence numbers of the first and last record, or 0 if there are no records. While
-	// Complete is false, they give the range to be exported; afterward they give the range that was exported.
+	// First and Last are the sequence numbers of the first and last record, or 0 if there are no records. They hold the
+	// planned range until Complete is true, and the exported range afterward.
 	First    uint64 `json:"first"`
 	Last     uint64 `json:"last"`
 	Complete bool   `json:"complete"`
@@ -161,8 +161,8 @@ func (f exportDir) replaceOptions(name string) atomicfile.Options {
 	return atomicfile.Options{Root: f.Root, TempPath: name + tempSuffix, NoSync: true}
 }
 
-// create creates an empty file. It uses mode 0600 because the export directory may have existed before and be readable
-// by other users.
+// create creates an empty file with mode 0600. The restrictive mode is needed because an existing export directory may
+// be readable by other users.
 func (f exportDir) create(name string) (*os.File, error) {
 	return f.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 }

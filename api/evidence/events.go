@@ -41,8 +41,8 @@ var eventTables = []eventTable{
 
 const (
 	failuresTable = "refused"
-	// approvalRequested is a made-up action name that selects the records of approval requests for a table. In the
-	// audit log, such a record has the action of the operation that needs approval.
+	// approvalRequested is a pseudo-action that an event table uses to select approval requests. It never appears in
+	// the audit log, where an approval request is recorded under the action of the operation to be approved.
 	approvalRequested = "approval.asked"
 )
 
@@ -175,7 +175,7 @@ func (w *eventWriter) writeEvent(table string, r *wire.AuditRecord) error {
 	return w.byTable[table].write(r.Time, w.displayName(r.Subject), r.Subject, r.Source, r.Action, r.About(), r.Result, r.Code, r.Cause, r.Receipt())
 }
 
-// failedItems returns how many items of a batch failed, and the code of the first of them.
+// failedItems returns the number of failed items in a batch and the error code of the first failed item.
 func failedItems(r *wire.AuditRecord) (count int, code string) {
 	for _, item := range r.Items {
 		if len(item) > 2 && item[2] != "" {

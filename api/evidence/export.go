@@ -49,7 +49,8 @@ const (
 	checkpointPoll    = 300 * time.Millisecond
 )
 
-// ErrFolder indicates that the directory contains something other than a resumable export. Retrying does not help.
+// ErrFolder indicates that the output directory contains something other than a resumable export. Retrying does not
+// help.
 var ErrFolder = errors.New("cannot use the output directory")
 
 // Write exports the audit logs to dir, creating it if necessary. It resumes an interrupted export and retries nodes
@@ -109,8 +110,8 @@ func (x *exporter) write(ctx context.Context) (*Manifest, error) {
 	return x.manifest, errors.Join(append(failed, err, x.dir.writeManifest(x.manifest))...)
 }
 
-// fetchLogs downloads the trust policy and each node's audit log. failed has one error for each log that could not be
-// downloaded.
+// fetchLogs downloads the trust policy and each node's audit log. The returned slice has one error for each log that
+// could not be downloaded.
 func (x *exporter) fetchLogs(ctx context.Context) (failed []error, err error) {
 	if err := x.fetchRanges(ctx); err != nil {
 		return nil, err
@@ -132,7 +133,7 @@ func (x *exporter) fetchLogs(ctx context.Context) (failed []error, err error) {
 	return failed, nil
 }
 
-// hasStatus reports whether err is a response with one of the statuses.
+// hasStatus reports whether err is an API error with one of the given HTTP status codes.
 func hasStatus(err error, statuses ...int) bool {
 	apiErr, ok := errors.AsType[*client.Error](err)
 	return ok && slices.Contains(statuses, apiErr.Status)
@@ -242,8 +243,8 @@ func (x *exporter) fetchCheckpoint(ctx context.Context, l *Part) ([]byte, error)
 	}
 }
 
-// fetchLines downloads a node's log lines up to record last. It starts one record before the exported period, which
-// proves that no record is missing at the start.
+// fetchLines downloads a node's log lines up to the given sequence number. It starts one record before the exported
+// period, which proves that no record is missing at the start.
 func (x *exporter) fetchLines(ctx context.Context, l *Part, last uint64) (first, have uint64, err error) {
 	w, err := x.resume(l.Node)
 	if err != nil {
@@ -271,8 +272,8 @@ func (x *exporter) fetchLines(ctx context.Context, l *Part, last uint64) (first,
 	return w.first, w.last, nil
 }
 
-// reachedEndTime reports whether the last line exported for a node is dated at or after the end of the export period. A
-// withheld line, whose time is unknown, also counts.
+// reachedEndTime reports whether the last line exported for a node is dated at or after the end of the export period.
+// It also returns true if that line's contents are withheld from the user, because its time is then unknown.
 func (x *exporter) reachedEndTime(node string) bool {
 	parts, err := x.dir.parts(node)
 	if err != nil || len(parts) == 0 {
@@ -291,7 +292,7 @@ func (x *exporter) reachedEndTime(node string) bool {
 	}
 }
 
-// fetchTiles downloads the Merkle tree tiles that are needed to verify records first through last against the signed
+// fetchTiles downloads the Merkle tree tiles that are needed to verify the records in [first, last] against the signed
 // checkpoint.
 func (x *exporter) fetchTiles(ctx context.Context, node string, tree *signedTree, first, last uint64) error {
 	first, last = max(first, tree.first), min(last, tree.lastSequence())

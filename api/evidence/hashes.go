@@ -49,8 +49,8 @@ func (f exportDir) writeHashes(node string) (err error) {
 	return file.Commit()
 }
 
-// readLeaves returns count Merkle tree leaves from a node's hashes file, starting at index first (0 is the first
-// exported line). The leaves are untrusted until they are verified against the signed tree.
+// readLeaves reads a range of Merkle tree leaves from a node's file of line hashes. Index 0 is the first exported line.
+// The leaves are untrusted until they are verified against the signed tree.
 func (f exportDir) readLeaves(node string, first, count int64) (leaves []tlog.Hash, err error) {
 	file, err := f.Open(node + "/" + hashesName)
 	if err != nil {

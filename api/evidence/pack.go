@@ -116,7 +116,7 @@ func (p *packer) writeInventory(of packTable, columns []string, rows func(write 
 	return err
 }
 
-// forEach calls do for each item and stops at the first error.
+// forEach calls the given function for each item and stops at the first error.
 func forEach[T any](list iter.Seq2[T, error], do func(*T) error) error {
 	for item, err := range list {
 		if err == nil {
@@ -168,7 +168,8 @@ func (p *packer) writeApplications(ctx context.Context) error {
 		})
 }
 
-// atLeastOne returns list, or a single zero item if it is empty, so that the parent object still gets a row.
+// atLeastOne returns list, or a slice with one zero value if list is empty. Tables have one row per item, so this
+// ensures that an object with no items still gets a row.
 func atLeastOne[T any](list []T) []T {
 	if len(list) == 0 {
 		return make([]T, 1)

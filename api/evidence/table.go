@@ -52,7 +52,8 @@ func (r *recordCursor) next() error {
 	}
 }
 
-// mergeRecords calls a function with the records of all nodes in the exported period, in time order.
+// mergeRecords merges the records of all nodes in time order and calls the given function for each record in the
+// exported period.
 func (x *exporter) mergeRecords(do func(line []byte) error) (err error) {
 	var all []*recordCursor
 	defer func() {

@@ -15,8 +15,8 @@ const (
 	tileWidth  = checkpoint.TileWidth
 )
 
-// tileStore holds the exported tiles of one log. It downloads missing tiles with fetch, which is nil during offline
-// verification.
+// tileStore holds the exported Merkle tree tiles of one log. It downloads missing tiles with its fetch function, which
+// is nil during offline verification.
 type tileStore struct {
 	dir   exportDir
 	node  string
@@ -30,7 +30,8 @@ func (t *tileStore) name(tile tlog.Tile) string {
 	return t.node + "/" + tilePath(tile)
 }
 
-// tilePath returns a tile's C2SP path, which is its tlog path without the height.
+// tilePath returns a tile's path in the c2sp.org/tlog-tiles layout. This is the path that package tlog uses, without
+// the tile height.
 func tilePath(tile tlog.Tile) string {
 	return strings.Replace(tile.Path(), fmt.Sprintf("tile/%d/", tileHeight), "tile/", 1)
 }

@@ -15,13 +15,13 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
-// Finding is the first verification failure in a log or file.
+// Finding describes the first verification failure in one log or file.
 type Finding struct {
 	// Node and Record identify the first invalid record. Record is 0 if the finding concerns a whole file.
 	Node   string `json:"node,omitempty"`
 	Record uint64 `json:"record,omitempty"`
-	// Last is set if the invalid record cannot be identified exactly, as when an attacker recomputed the hash chain. It
-	// is then one of the records from Record through Last.
+	// Last is set if verification can only narrow the invalid record down to the range [Record, Last]. This can happen
+	// if an attacker recomputed the hash chain.
 	Last    uint64 `json:"last,omitempty"`
 	File    string `json:"file"`
 	Line    int    `json:"line,omitempty"` // 1-based line where the record is or should be
@@ -51,7 +51,7 @@ func (f Finding) String() string {
 // Report is the result of Verify.
 type Report struct {
 	Manifest *Manifest `json:"export"`
-	// PolicySum is the SHA-256 of the trust policy. Own reports that the policy came from the export itself.
+	// PolicySum is the SHA-256 of the trust policy. The Own field is true if the policy came from the export itself.
 	PolicySum string `json:"policy_sha256,omitempty"`
 	Own       bool   `json:"policy_of_export"`
 	Logs      []Log  `json:"logs"`

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
-// logVerifier verifies one node's lines, stopping at the first failure.
+// logVerifier verifies one node's exported audit log, stopping at the first failure.
 type logVerifier struct {
 	dir      exportDir
 	report   *Report
@@ -86,7 +86,7 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 	return nil
 }
 
-// openTree loads and verifies the checkpoint and the proof of the first line.
+// openTree loads and verifies the signed checkpoint and the inclusion proof for the first exported line.
 func (c *logVerifier) openTree(policy *checkpoint.Policy) error {
 	if policy == nil {
 		return nil
@@ -131,7 +131,7 @@ func (c *logVerifier) addUnproven(format string, args ...any) {
 	c.report.addUnproven(format, args...)
 }
 
-// addFinding reports a record, or a range of records, and its position.
+// addFinding adds a finding for a record or a range of records, with its position in the exported files.
 func (c *logVerifier) addFinding(first, last uint64, at linePosition, problem string) {
 	c.report.addFinding(Finding{Node: c.declared.Node, Record: first, Last: last, File: at.file, Line: at.line, Problem: problem})
 }
@@ -215,8 +215,8 @@ const problemRewritten = "the record was rewritten: it does not match the signed
 // covers.
 var errRemoved = errors.New("removed")
 
-// findMismatch returns the smallest known range [bad, end) of c.leaves that contains a mismatch with the tree. end is 0
-// if all leaves match.
+// findMismatch compares c.leaves with the signed Merkle tree. It returns the narrowest index range [bad, end) that is
+// known to contain a mismatch, or end == 0 if all leaves match.
 func (c *logVerifier) findMismatch() (bad, end int, err error) {
 	if ok, err := c.proven(c.leaves); ok || err != nil {
 		return 0, 0, err
@@ -259,7 +259,7 @@ func (c *logVerifier) signedLeaves() ([]tlog.Hash, error) {
 	return nil, err
 }
 
-// proven reports whether the record hashes in leaves are authentic. They must extend from c.firstLeaf to the end of a
+// proven reports whether the given record hashes are authentic. The hashes must extend from c.firstLeaf to the end of a
 // Merkle tree tile. A full tile is checked against the signed tree. A partial tile is checked against the inclusion
 // proof of the first exported line.
 func (c *logVerifier) proven(leaves []tlog.Hash) (bool, error) {
@@ -270,8 +270,8 @@ func (c *logVerifier) proven(leaves []tlog.Hash) (bool, error) {
 	return c.provable(leaves) && provesLeaves(c.proof, leaves), nil
 }
 
-// provable reports whether the inclusion proof of the first exported line can verify leaves: they must start at that
-// line and end at a tile boundary.
+// provable reports whether the inclusion proof of the first exported line can verify the given leaf hashes. This
+// requires that the hashes start at that line and end at a tile boundary.
 func (c *logVerifier) provable(leaves []tlog.Hash) bool {
 	return c.proof != nil && c.proof.Index == c.firstLeaf && (c.firstLeaf+int64(len(leaves)))%tileWidth == 0
 }

@@ -21,8 +21,8 @@ type Question struct {
 	set        func(in *wire.FirstRun, text string)
 }
 
-// Custodians is the Field of the question about recovery share custodians. Besides its listed choices, that question
-// accepts the contents of a ceremony.pem file, which refers to existing shares.
+// Custodians identifies the setup question about recovery share custodians; it is that question's Field value. The
+// answer is one of the listed choices or, to reuse existing shares, the contents of their ceremony.pem file.
 const Custodians = "custodians"
 
 // Questions returns the questions for the first node of a new cluster.
@@ -123,8 +123,8 @@ func configSetter(name string) func(*wire.FirstRun, string) {
 	}
 }
 
-// QuestionFor returns the question to ask again when the server rejects a field of the setup request: the question
-// whose Field is the longest prefix of field. It returns nil if there is none.
+// QuestionFor returns the question to ask again when the server rejects a field of the setup request. It picks the
+// question whose Field value is the longest prefix of the rejected field's name, or nil if none matches.
 func QuestionFor(questions []Question, field string) *Question {
 	var best *Question
 	for i := range questions {

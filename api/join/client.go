@@ -26,7 +26,8 @@ const maxResponseBytes = 1 << 20
 
 // Client is the joining node's client for the join protocol. It is safe for concurrent use.
 type Client struct {
-	// HTTP must authenticate the cluster by its CA fingerprint; see transport.JoinClient.
+	// HTTP is the client that sends the requests. It must authenticate the cluster by its CA fingerprint; see
+	// transport.JoinClient.
 	HTTP *http.Client
 	// Addresses lists the nodes named in the invitation. They are tried in order until one responds, which is safe
 	// because requests are idempotent.
@@ -97,8 +98,8 @@ func (c *Client) Complete(ctx context.Context, id string, secret Secret, check d
 var errBadResponse = fault.New(fault.Internal, "join.client", "unexpected join response from the cluster; run the "+
 	"same version as the cluster")
 
-// call sends the request to each address in turn until it gets a definitive response. ahead is how far the local clock
-// is ahead of the responding node's; see Accepted.ClockSkew.
+// call sends the request to each address in turn until it gets a definitive response. The returned duration is the
+// clock skew between this host and the responding node; see Accepted.ClockSkew.
 func (c *Client) call(ctx context.Context, path string, in, out any) (ahead time.Duration, err error) {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -119,8 +120,8 @@ func (c *Client) call(ctx context.Context, path string, in, out any) (ahead time
 	return 0, errors.Join(errs...)
 }
 
-// post sends a request to one node. It does not follow redirects, so the secret goes only to addresses in the
-// invitation.
+// post sends a request to one node. It does not follow redirects, so the invitation secret is sent only to the
+// addresses listed in the invitation.
 func (c *Client) post(ctx context.Context, address, path string, body []byte, out any) (ahead time.Duration, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+address+path, bytes.NewReader(body))
 	if err != nil {
@@ -168,7 +169,7 @@ func (c *Client) post(ctx context.Context, address, path string, body []byte, ou
 }
 
 // clockSkew returns how far the local clock is ahead of a remote clock, or a negative value if it is behind. The remote
-// time has one-second resolution and was read at some point between the local times from and to. The result is the
+// time has one-second resolution and was read at some point in the local interval [from, to]. The result is the
 // smallest offset that is consistent with these times.
 func clockSkew(remote, from, to time.Time) time.Duration {
 	if before := from.Sub(remote.Add(time.Second)); before > 0 {

@@ -107,7 +107,7 @@ func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 		return fault.Wrap(fault.Malformed, "join.body", "failed to read the request body", err)
 	}
 	if err := json.Unmarshal(body, into, json.RejectUnknownMembers(true)); err != nil {
-		// Drop the error, because it may quote the secret in the body.
+		// Discard the decoding error, because it could quote the invitation secret from the body.
 		return fault.New(fault.Malformed, "join.body", "invalid join request body; check that the joining node "+
 			"runs the same version as the cluster")
 	}

@@ -59,15 +59,15 @@ type Accepted struct {
 	// Fingerprint is the joining node's fingerprint as the cluster computed it. Do not show it to the operator for
 	// verification: the joining node must display the fingerprint that it computes itself.
 	Fingerprint string
-	// ClockSkew is how far this host's clock is ahead of the responding node's, or negative if it is behind. It is a
-	// lower bound that excludes network delay and fractions of a second.
+	// ClockSkew is how far this host's clock is ahead of the responding node's clock. It is negative if this host is
+	// behind. The value is a lower bound that excludes network delay and fractions of a second.
 	ClockSkew time.Duration
 }
 
 // Status is the state of a join request.
 type Status struct {
 	State directory.JoinState
-	// Approved is set in the approved and done states.
+	// Approved is set if the request's state is "approved" or "done".
 	Approved *Approved
 }
 
@@ -171,7 +171,8 @@ type completeRequest struct {
 	Signature []byte      `json:"signature"`
 }
 
-// hashSecret returns the hash of a presented secret, or a hash that matches no invitation if its length is wrong.
+// hashSecret returns the hash of an invitation secret. If the secret has the wrong length, it returns a hash that
+// matches no invitation.
 func hashSecret(secret []byte) [32]byte {
 	if len(secret) != len(Secret{}) {
 		return [32]byte{}

@@ -23,7 +23,7 @@ const serverName = "local-node.invalid"
 
 const connectTimeout = 3 * time.Second
 
-// Address returns the address at which a listener is reached from its own host.
+// Address returns the address that a client on the same host dials to reach the given listen address.
 func Address(listen string) string {
 	host, port, err := net.SplitHostPort(listen)
 	if err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {

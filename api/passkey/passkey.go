@@ -23,7 +23,8 @@ import (
 const (
 	// Lifetime is how long a ceremony may take.
 	Lifetime = 5 * time.Minute
-	// maxSkew is how far ahead the clock of the node that started a ceremony may be.
+	// maxSkew is the tolerated clock skew between the node that starts a WebAuthn ceremony and the node that finishes
+	// it.
 	maxSkew       = time.Minute
 	ticketPurpose = "cryptoserve/1/passkey"
 	// displayName is the relying party name that browsers may show.
@@ -146,8 +147,8 @@ func (p *RelyingParty) descriptors(u *directory.User) []protocol.CredentialDescr
 	return list
 }
 
-// BeginRegistration starts registering a passkey for a user. session is the hash of the user's session token; only that
-// session can finish the registration.
+// BeginRegistration starts registering a passkey for a user. The "session" argument is the hash of the user's session
+// token. Only that session can finish the registration.
 func (p *RelyingParty) BeginRegistration(owner iam.PasskeyOwner, session [32]byte) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {

@@ -90,7 +90,7 @@ func (a *App) EncryptJSON(ctx context.Context, contextName string, value any, wi
 	return a.Encrypt(ctx, contextName, text, with...)
 }
 
-// DecryptJSON decrypts the output of EncryptJSON and unmarshals it into the pointer into.
+// DecryptJSON decrypts the output of EncryptJSON and unmarshals the plaintext. The "into" argument must be a pointer.
 func (a *App) DecryptJSON(ctx context.Context, contextName string, ciphertext []byte, into any, with ...Option) error {
 	text, err := a.Decrypt(ctx, contextName, ciphertext, with...)
 	if err != nil {

@@ -25,8 +25,8 @@ var hashes = map[algs.Name]func() hash.Hash{
 	algs.SHA3_512:   func() hash.Hash { return sha3.New512() },
 }
 
-// linkedHashes are not in the standard library. To keep the SDK free of dependencies, they are available only if the
-// application imports golang.org/x/crypto/blake2b.
+// linkedHashes lists the hash functions that are not in the standard library. To keep the SDK free of dependencies,
+// they are available only if the application imports golang.org/x/crypto/blake2b.
 var linkedHashes = map[algs.Name]crypto.Hash{algs.BLAKE2b256: crypto.BLAKE2b_256, algs.BLAKE2b512: crypto.BLAKE2b_512}
 
 var errNotLinked = errors.New(`sdk: BLAKE2b is not linked; add import _ "golang.org/x/crypto/blake2b" to the application`)
@@ -85,7 +85,7 @@ func finish(h hash.Hash, data []byte, err error) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// VerifyMAC reports whether code is the MAC of data. The comparison runs in constant time.
+// VerifyMAC reports whether the given MAC is valid for data. The comparison runs in constant time.
 func VerifyMAC(data, key []byte, code, algorithm string) (bool, error) {
 	want, err := MAC(data, key, algorithm)
 	return err == nil && hmac.Equal([]byte(want), []byte(code)), err

@@ -26,7 +26,7 @@ const (
 var errInvalidFrame = errors.New("sdk: not a CryptoServe ciphertext")
 
 // messageKey is a short-lived key that a node issued for local encryption and decryption. All ciphertexts under the key
-// start with the same header bytes, which are stored in head. It is safe for concurrent use.
+// start with the same header bytes, which are stored in the head field. A messageKey is safe for concurrent use.
 type messageKey struct {
 	head      []byte
 	prefixLen int // length of the part of head that is authenticated: length field and header
@@ -86,8 +86,8 @@ func framePrefixLen(frame []byte) (int, bool) {
 }
 
 // splitFrame splits a ciphertext into its head (the header and any KEM ciphertext) and its body (nonce, encrypted data
-// and tag). It returns false for ciphertexts that cannot be decrypted locally with a message key: streams, and formats
-// before 4.
+// and tag). It returns false for streams and for ciphertext formats older than format 4, which cannot be decrypted
+// locally.
 func splitFrame(frame []byte) (head, body []byte, ok bool) {
 	n, ok := framePrefixLen(frame)
 	if !ok {

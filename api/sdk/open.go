@@ -129,8 +129,8 @@ func (c *Config) useTokenFile(ctx context.Context, path string, login *credentia
 	return nil
 }
 
-// applySavedServer uses a saved server URL and CA for the client settings that are still unset. It uses the saved CA
-// only if the client's server belongs to the same cluster as the saved server.
+// applySavedServer fills in the client's server URL and CA from saved values, if they are still unset. It uses the
+// saved CA only if the client's server belongs to the same cluster as the saved server.
 func (c *Config) applySavedServer(server, ca string) {
 	if c.Client.Server == "" {
 		c.Client.Server = server

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// initialMessages is the number of messages for which the SDK requests its first message key (a short-lived key for
-	// local encryption or decryption). The number doubles whenever a key is used up before it expires, to at most
-	// maxMessages.
+	// initialMessages is the message quota that the SDK requests for its first message key (a short-lived key for local
+	// encryption or decryption). Whenever a key is used up before it expires, the SDK doubles the requested quota, up
+	// to maxMessages.
 	initialMessages = 1000
 	maxMessages     = 1 << 20
 	// deniedBackoff is how long the SDK waits before it requests a message key again after a node denied the request.
@@ -40,8 +40,8 @@ type keySlot struct {
 	deniedUntil time.Time  // no key is requested before this time
 }
 
-// acquire returns a message key that may process one more message, calling ask for a new key if necessary. It returns
-// nil if no key is available, and the caller must then send the message to a node.
+// acquire returns a message key that can process at least one more message. If necessary, it requests a new key through
+// the "ask" callback. It returns nil if no key is available, and the caller must then send the message to a node.
 func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.MessageKeyResponse, error)) (*messageKey, error) {
 	if key := l.key.Load(); key.tryUse(clock()) {
 		return key, nil
@@ -139,8 +139,8 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 
 var errDecryptFailed = &client.Error{Status: 400, Code: client.ErrDecryptFailed.Code(), Title: "Decryption failed", Detail: "decryption failed"}
 
-// slot returns the entry for name in the cache map in, creating the entry if necessary. known reports whether it
-// already existed.
+// slot returns the entry for name in the given cache map, creating the entry if necessary. The second result reports
+// whether the entry already existed.
 func (k *keyCache) slot(in map[string]*keySlot, name string) (_ *keySlot, known bool) {
 	k.mu.RLock()
 	l := in[name]

@@ -22,7 +22,7 @@ const keyCallTimeout = 30 * time.Second
 // errRotated reports that the key was rotated, so that new signatures no longer match the Signer's public key.
 var errRotated = errors.New("sdk: the key was rotated; create a new Signer and distribute its public key")
 
-// namedKey is a named key in the appliance, with the public key of one version.
+// namedKey refers to a key stored in the appliance and holds the public key of one of its versions.
 type namedKey struct {
 	app     *App
 	name    string
@@ -101,7 +101,7 @@ func (a *App) Decrypter(ctx context.Context, key string) (crypto.Decrypter, erro
 	return decrypter{k}, nil
 }
 
-// Decrypt decrypts a ciphertext for the current or an older version of the key.
+// Decrypt decrypts a ciphertext that was encrypted under the current key version or an older one.
 func (d decrypter) Decrypt(_ io.Reader, ciphertext []byte, opts crypto.DecrypterOpts) ([]byte, error) {
 	if o, ok := opts.(*rsa.OAEPOptions); opts != nil && (!ok || o.Hash != crypto.SHA256 || o.MGFHash != 0 && o.MGFHash != crypto.SHA256 || len(o.Label) > 0) {
 		return nil, errors.New("sdk: the key supports only RSA-OAEP with SHA-256 and no label")

@@ -25,7 +25,7 @@ func loadSession(store credentials.Store) (*credentials.Session, error) {
 	return session, nil
 }
 
-// withFileHint adds the fix to an error about a credential file.
+// withFileHint appends a suggested fix to an error about a credential file.
 func withFileHint(err error) error {
 	if _, ok := errors.AsType[*credentials.ModeError](err); ok {
 		return fmt.Errorf("%w; run 'chmod 600' on it", err)

@@ -25,9 +25,9 @@ func (c claims) lookup(path string) any {
 	return nil
 }
 
-// isDistributed reports whether the provider indicates that it left a claim out of the token. That is the case for a
-// distributed or aggregated claim (OpenID Connect Core 1.0 section 5.6.2), and for Entra ID's "hasgroups" marker, which
-// replaces the groups of a user who has too many.
+// isDistributed reports whether the provider has marked the named claim as omitted from the token. Providers do this
+// with a distributed or aggregated claim (OpenID Connect Core 1.0 section 5.6.2). Entra ID also sends "hasgroups" in
+// place of the groups claim if a user is in too many groups.
 func (c claims) isDistributed(name string) bool {
 	names, _ := c["_claim_names"].(map[string]any)
 	_, named := names[name]
@@ -45,7 +45,7 @@ func isTrue(claim any) bool {
 }
 
 // parseGroups parses a groups claim, which is a string, a list of strings, or an object keyed by group name (Zitadel).
-// Groups for which wanted returns true are always kept. Other groups are dropped if the name is longer than
+// Groups that match the "wanted" predicate are always kept. Other groups are dropped if the name is longer than
 // maxGroupBytes or the result already has maxGroups entries.
 func parseGroups(claim any, wanted func(string) bool) []string {
 	var groups []string
@@ -89,9 +89,9 @@ func (p *ProviderConfig) missingClaims(c claims) (groups, email bool) {
 	return groups, email
 }
 
-// merge adds the claims from the UserInfo response that the ID token lacks. vouching is the name of the claim that
-// marks the email address as verified, such as email_verified. That claim and the address are always taken from the
-// same source, so that one source cannot vouch for the other's address.
+// merge fills in claims that the ID token lacks from the UserInfo response. The "vouching" argument names the claim
+// that marks the email address as verified, such as email_verified. That claim and the address are always taken from
+// the same source, so that an unverified address cannot be paired with the other source's verification.
 func (c claims) merge(info claims, vouching string) {
 	if c["email"] == nil || c[vouching] == nil {
 		delete(c, "email")

@@ -38,10 +38,10 @@ const (
 // KeyBytes is the length of the cookie encryption key.
 const KeyBytes = 32
 
-// DefaultTimeout is the default limit on all provider requests made by one call to Begin or Finish.
+// DefaultTimeout is the default time limit for the provider requests of one Begin or Finish call, taken together.
 const DefaultTimeout = 10 * time.Second
 
-// DefaultUsedStates is the default capacity of the replay cache for state values.
+// DefaultUsedStates is the default capacity of the replay cache for OAuth state values.
 const DefaultUsedStates = 1 << 16
 
 // GitHubEndpoints overrides GitHub's endpoint URLs. If it is empty, the URLs are derived from the configured issuer. If
@@ -61,8 +61,8 @@ type ProviderConfig struct {
 	DisplayName string
 	Preset      Preset
 	// Issuer is the provider's issuer URL. The okta and oidc presets require it. The google and azure presets have a
-	// fixed issuer, which only tests can override, with a loopback address. For the github preset it is the URL of a
-	// GitHub Enterprise server, or empty for github.com.
+	// fixed issuer, although tests can substitute a loopback address. For the github preset it is the URL of a GitHub
+	// Enterprise server, or empty for github.com.
 	Issuer string
 	// TenantID is the GUID of the Azure tenant. Multi-tenant values such as "common" are rejected.
 	TenantID     string
@@ -91,12 +91,13 @@ type ProviderConfig struct {
 // Config configures a SignIn.
 type Config struct {
 	Providers []ProviderConfig
-	// Key encrypts the cookies. It must be KeyBytes long, be the same on all nodes, and not be destroyed while the
-	// SignIn is in use.
+	// Key encrypts the cookies. It must be KeyBytes long and the same on all nodes. The caller must not destroy it
+	// while the SignIn is in use.
 	Key secret.Bytes
 	// Callback returns the HTTPS redirect URL on this node for a provider. It is required.
 	Callback func(provider string) string
-	// Loopback allows plain HTTP, and custom google and azure issuers, on loopback addresses. It is for tests.
+	// Loopback relaxes validation for loopback addresses, for tests. It allows plain HTTP and lets the google and azure
+	// presets use a custom issuer.
 	Loopback bool
 	// Now is the clock. Nil means time.Now.
 	Now func() time.Time

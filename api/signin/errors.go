@@ -15,8 +15,8 @@ const Detail = "sign-in failed; start again"
 
 const detailUnavailable = "the identity provider is unavailable"
 
-// detailGroups is the message for a sign-in whose groups claim was omitted. Unlike Detail, it may reveal the cause,
-// because the provider has already authenticated the user.
+// detailGroups is the error message for a sign-in in which the provider omitted the groups claim. Unlike the generic
+// message in Detail, it reveals the cause. This is safe because the provider has already authenticated the user.
 const detailGroups = "the identity provider omitted the groups claim because the user is in too many groups; " +
 	"configure it to send application roles, and set groups_claim to that claim"
 
@@ -57,8 +57,8 @@ const (
 // denied returns the error for a failed sign-in. The user sees the same message for every cause.
 func denied(cause fault.Cause) error { return fault.Wrap(fault.Unauthenticated, op, Detail, cause) }
 
-// unavailable returns the error for a provider that gave no usable response. It preserves connection, certificate and
-// timeout errors for the log and drops all others, because they may quote the response.
+// unavailable returns the error for a provider that gave no usable response. The result wraps err only if it is a
+// connection, certificate or timeout error. Other errors are dropped because they may quote the response.
 func unavailable(cause fault.Cause, err error) error {
 	var (
 		connection  *net.OpError

@@ -14,7 +14,7 @@ const (
 )
 
 // newClient returns the HTTP client for one provider. It does not follow redirects, so requests go only to the URLs
-// that the provider published. Responses longer than maxResponseBytes fail.
+// that the provider published. It rejects responses longer than maxResponseBytes.
 func newClient(roots *x509.CertPool, timeout time.Duration) *http.Client {
 	return &http.Client{
 		Transport: limitedTransport{&http.Transport{

@@ -23,7 +23,8 @@ const (
 )
 
 // signingAlgorithms lists the accepted ID token algorithms: all asymmetric ones in RFC 7518 section 3.1 and RFC 8037.
-// It excludes "none" and HS256, which would make the client secret a signing key (RFC 8725 sections 3.1 and 3.2).
+// It excludes "none". It also excludes HS256, which would make the client secret a signing key (RFC 8725 sections 3.1
+// and 3.2).
 var signingAlgorithms = []string{
 	oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.EdDSA,
 }
@@ -44,8 +45,8 @@ type cachedMetadata struct {
 	expires time.Time
 }
 
-// verifiers holds the ID token verifiers. A token is accepted only if the strict verifier accepts it. If strict rejects
-// it, signatureOnly is used to determine the cause for the audit log.
+// verifiers holds two ID token verifiers. The strict verifier decides whether a token is accepted. The signatureOnly
+// verifier is used only to determine the cause of a rejection for the audit log.
 type verifiers struct {
 	provider              *oidc.Provider // for the UserInfo endpoint
 	strict, signatureOnly *oidc.IDTokenVerifier
@@ -244,8 +245,8 @@ type remoteKeys struct{ *oidc.RemoteKeySet }
 // VerifySignature implements oidc.KeySet.
 func (k remoteKeys) VerifySignature(ctx context.Context, jwt string) ([]byte, error) {
 	payload, err := k.RemoteKeySet.VerifySignature(ctx, jwt)
-	// RemoteKeySet wraps an underlying error only when fetching the keys failed, so Unwrap distinguishes that case from
-	// an invalid signature.
+	// RemoteKeySet returns a wrapped error only if it failed to fetch the keys. An error that wraps nothing means that
+	// the signature is invalid.
 	if keep, ok := ctx.Value(fetchErrorKey{}).(*error); ok && errors.Unwrap(err) != nil {
 		*keep = err
 	}

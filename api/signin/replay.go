@@ -21,8 +21,8 @@ type usedState struct {
 	expires time.Time
 }
 
-// use marks a state as used, or returns an error if it already is. It also fails if the cache is full, because evicting
-// an unexpired entry would allow a replay.
+// use marks an OAuth state value as used. It returns an error if the value was used before. It also fails if the cache
+// is full, because evicting an unexpired entry would allow a replay.
 func (u *usedStates) use(state string, now time.Time) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()

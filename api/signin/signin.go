@@ -34,7 +34,8 @@ type Identity struct {
 	EmailVerified bool
 	Name          string // display name
 	Groups        []string
-	// Roles holds the mapped or default roles. If it is empty, the user needs an invitation or an existing account.
+	// Roles holds the roles from the provider's role mapping, or else its default roles. If it is empty, the user needs
+	// an invitation or an existing account.
 	Roles      []string
 	Invitation string // as passed to Begin
 }
@@ -51,7 +52,7 @@ type BeginOptions struct {
 	// Redirect is the local path to open after sign-in, at most MaxRedirectBytes long. Any other value is replaced with
 	// "/".
 	Redirect string
-	// Invitation is printable ASCII, at most MaxInvitationBytes.
+	// Invitation is an invitation code: at most MaxInvitationBytes of printable ASCII.
 	Invitation string
 }
 
@@ -76,7 +77,7 @@ type protocol interface {
 // metadata holds a provider's endpoints and token verifiers.
 type metadata struct {
 	endpoint oauth2.Endpoint
-	// issuers are the values that the callback's parameter "iss" may have.
+	// issuers lists the accepted values of the callback's "iss" parameter.
 	issuers []string
 	// issuerRequired is set if the provider advertises that it sends "iss" (RFC 9207 section 3).
 	issuerRequired bool
@@ -206,8 +207,10 @@ func (s *SignIn) Begin(ctx context.Context, name string, o BeginOptions) (redire
 }
 
 // Finish completes a sign-in, given the callback's query and the cookie value. It returns the user's identity and the
-// local path to redirect to. It returns fault.Unauthenticated with Detail and a Cause for a rejected sign-in,
-// fault.Unavailable if the provider is unavailable, and fault.RateLimited if there are too many sign-ins.
+// local path to redirect to.
+//
+// A rejected sign-in returns fault.Unauthenticated, with the generic message in Detail and a fault.Cause. Finish
+// returns fault.Unavailable if the provider is unavailable, and fault.RateLimited if there are too many sign-ins.
 func (s *SignIn) Finish(
 	ctx context.Context, name string, query url.Values, cookie string,
 ) (who Identity, redirect string, err error) {

@@ -13,7 +13,7 @@ import (
 const (
 	// StateLifetime is how long a sign-in may take.
 	StateLifetime = 10 * time.Minute
-	// MaxSkew is how far the clock of the node that began a sign-in may be ahead.
+	// MaxSkew is the tolerated clock skew between the node that begins a sign-in and the node that finishes it.
 	MaxSkew = time.Minute
 	// CookieName is the name of the state cookie. The __Host- prefix makes browsers reject the cookie if it was set by
 	// another host or over plain HTTP.
@@ -33,8 +33,8 @@ type State struct {
 // Value returns the cookie value to pass to Finish.
 func (s State) Value() string { return s.value }
 
-// Cookie returns the cookie to set with the redirect. SameSite is Lax: a browser does not send a strict cookie when the
-// provider redirects to this node.
+// Cookie returns the cookie to set with the redirect. It uses SameSite=Lax, because a browser would not send a
+// SameSite=Strict cookie when the provider redirects back to this node.
 func (s State) Cookie() *http.Cookie { return newCookie(s.value, int(StateLifetime/time.Second)) }
 
 // ClearCookie returns a cookie that deletes the State from the browser. Send it with every response to a callback.

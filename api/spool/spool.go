@@ -69,9 +69,9 @@ type Queue struct {
 	closed     bool
 }
 
-// Queue returns an empty queue, which the caller must close. Before the queue grows, it calls resize with its new size
-// in bytes, so that the caller can enforce a quota. If resize returns an error, Write returns ErrFull. The first block
-// is exempt from this check, so an empty queue always accepts a write.
+// Queue returns an empty queue, which the caller must close. Before the queue grows, it passes its new size in bytes to
+// the resize callback, so that the caller can enforce a quota. If the callback fails, Write returns ErrFull. The first
+// block is exempt from this check, so an empty queue always accepts a write.
 func (s *Store) Queue(resize func(bytes int64) error) (*Queue, error) {
 	file, err := os.CreateTemp(s.dir, "stream-")
 	if err != nil {

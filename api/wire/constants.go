@@ -18,8 +18,8 @@ const (
 // the operation and returns the new plan.
 const PlanHeader = "Act-Plan"
 
-// NoCustodians is the answer during initial setup with which the operator declines to create recovery shares. Without
-// them, losing all HSMs makes the cluster unrecoverable.
+// NoCustodians is the answer that an operator gives during initial setup to decline recovery shares. Without shares,
+// losing all HSMs makes the cluster unrecoverable.
 const NoCustodians = "none, I accept the loss"
 
 // Join states.

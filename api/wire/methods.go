@@ -32,7 +32,7 @@ func (r *AuditRecord) About() string {
 	}
 }
 
-// Add merges the next page of a policy replay's results into r.
+// Add merges the next page of results from a policy replay into r.
 func (r *PolicyReplayResponse) Add(more *PolicyReplayResponse) {
 	r.Judged, r.RefusedAlready, r.Unjudged = r.Judged+more.Judged, r.RefusedAlready+more.RefusedAlready, r.Unjudged+more.Unjudged
 	r.SearchedTo, r.Next, r.Missing = more.SearchedTo, more.Next, append(r.Missing, more.Missing...)

@@ -4,7 +4,7 @@ package wire
 
 // More contains the cursor of the next page.
 type More struct {
-	// Next is the value of the after parameter for the next page. It is absent on the last page.
+	// Next is the cursor to send as the "after" query parameter to get the next page. It is absent on the last page.
 	Next string `json:"next,omitempty"`
 }
 
@@ -19,9 +19,9 @@ type SetupAccess struct {
 	PIN         bool   `json:"pin,omitempty"`   // the sealed node already has its HSM PIN
 }
 
-// ResumeRequest tells restarted nodes to resume serving without waiting for a stopped node. Even with a quorum,
-// restarted nodes wait if they cannot rule out that their own data was rolled back. The request is accepted only on the
-// node's local Unix socket.
+// ResumeRequest tells restarted nodes to resume serving without waiting for a node that is still stopped. Restarted
+// nodes normally wait, even with a quorum, until they can confirm that their data was not rolled back. The request is
+// accepted only on the node's local Unix socket.
 type ResumeRequest struct {
 	AcceptDataLoss bool `json:"accept_data_loss,omitempty"` // resume even if a node is known to be rolled back
 }

@@ -111,7 +111,8 @@ func (c *S3Config) targetConfig(key secret.Bytes, roots *x509.CertPool) backup.S
 	}
 }
 
-// open returns the target. It checks that a directory exists but does not contact a bucket.
+// open returns the backup target. For a directory target, it checks that the directory exists. For an S3 target, it
+// makes no network requests.
 func (t *BackupTargetConfig) open() (backup.Target, error) {
 	if t.S3 == nil {
 		return backup.NewDirectory(t.Directory)
@@ -130,8 +131,9 @@ func (t *BackupTargetConfig) open() (backup.Target, error) {
 	return backup.NewS3(t.S3.targetConfig(key, roots))
 }
 
-// Open opens the backup targets, creating those inside the data directory. A missing directory elsewhere is only
-// logged, so that the node can still serve; backups to it fail until it exists.
+// Open opens the backup targets and creates any target directories that are inside the data directory. If a directory
+// elsewhere is missing, Open logs the problem and continues, so that the node can still serve. Backups to that target
+// fail until the directory exists.
 func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTarget, error) {
 	targets := make([]fleet.BackupTarget, 0, len(c.Targets))
 	for i := range c.Targets {

@@ -48,8 +48,8 @@ func (c *ClusterConfig) problems() []error {
 	return problems
 }
 
-// AdvertisedAddress returns the address that other nodes dial. That is cluster.advertise if it is set, and otherwise
-// the argument bound, the address that the cluster port listens on.
+// AdvertisedAddress returns the address that other nodes dial: cluster.advertise if it is set, and otherwise the given
+// listener address.
 func (c *ClusterConfig) AdvertisedAddress(bound string) string {
 	if c.Advertise != "" {
 		return c.Advertise

@@ -46,8 +46,8 @@ type HSMConfig struct {
 	// Grace is how long cached keys remain usable during an HSM outage. 0 rejects requests immediately.
 	Grace *time.Duration `yaml:"grace"`
 
-	// owner is the UID that owns the identity file, if any settings were read from that file. That user could have
-	// chosen Module, so root must not load it.
+	// owner is the UID that owns the node's identity file. It is set only if settings were read from that file. That
+	// user could have chosen the PKCS#11 library in Module, so root must not load the library.
 	owner int
 }
 
@@ -179,12 +179,12 @@ func (c *HSMConfig) ReadSOPIN() (secret.Bytes, error) {
 	return pin, nil
 }
 
-// DefaultSOPINFile returns the file for the SO PIN, next to the file with the user PIN.
+// DefaultSOPINFile returns the default path of the security officer PIN file, which is next to the user PIN file.
 func DefaultSOPINFile(pinFile string) string {
 	return filepath.Join(filepath.Dir(pinFile), "token.so-pin")
 }
 
-// NewSOPINPath returns the file for the SO PIN of a SoftHSM2 token that the node creates.
+// NewSOPINPath returns the path at which the node stores the security officer PIN when it creates a SoftHSM2 token.
 func (c *HSMConfig) NewSOPINPath() string {
 	return cmp.Or(c.SOPINPath(), DefaultSOPINFile(c.PINPath()))
 }
@@ -197,9 +197,9 @@ func (c *HSMConfig) CreatedFiles() []string {
 	return []string{c.SoftHSMDir, c.PINFile, cmp.Or(c.SOPINFile, DefaultSOPINFile(c.PINFile))}
 }
 
-// NeedsNewToken reports whether the SoftHSM2 token has yet to be created. The argument interrupted is true if an
-// earlier attempt started to create the token but did not finish. Such a half-created token has no keys and is created
-// again. If the token does have keys, the operator has replaced it with a copy of a real token, which must be kept.
+// NeedsNewToken reports whether the node must create its SoftHSM2 token. Pass true if an earlier attempt to create the
+// token was interrupted. A token left by such an attempt has no keys and is created again. A token that does have keys
+// must be kept, because the operator has copied it into place since then.
 func (c *HSMConfig) NeedsNewToken(interrupted bool) (bool, error) {
 	if c.External() {
 		return false, nil

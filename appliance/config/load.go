@@ -60,7 +60,7 @@ func Parse(path string) (Config, error) {
 	if err != nil {
 		return c, err
 	}
-	// A damaged identity file is reported when the node starts.
+	// Ignore a damaged identity file here; it is reported when the node starts.
 	if id, err := c.Dir().ReadIdentity(); err == nil && len(id.Settings) > 0 {
 		dir := c.DataDir
 		c, err = withSettings(id.Settings, path, raw)
@@ -86,8 +86,8 @@ func withSettings(settings []byte, path string, raw []byte) (Config, error) {
 	return c, err
 }
 
-// decode returns a copy of c with the values from a YAML document applied. The argument what names the document in
-// errors.
+// decode returns a copy of c with the values from a YAML document applied. The first argument names the document in
+// error messages.
 func (c Config) decode(what string, raw []byte) (Config, error) {
 	d := yaml.NewDecoder(bytes.NewReader(raw), yaml.Strict(), yaml.DisallowUnknownField(), durationsWithDays(raw))
 	if err := d.Decode(&c); errors.Is(err, io.EOF) {
@@ -101,7 +101,8 @@ func (c Config) decode(what string, raw []byte) (Config, error) {
 	return c, nil
 }
 
-// durationsWithDays decodes every time.Duration in a configuration text with userfile.Duration.
+// durationsWithDays returns a YAML option that parses each time.Duration with userfile.Duration, which also accepts
+// days.
 func durationsWithDays(document []byte) yaml.DecodeOption {
 	return yaml.CustomUnmarshaler(func(d *time.Duration, value []byte) (err error) {
 		var text string

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// RestartRequired compares c with the new configuration next. It returns the names of the top-level settings whose
-// changes take effect only after a restart.
+// RestartRequired compares c with a new configuration. It returns the names of the top-level settings whose changes
+// take effect only after a restart.
 func (c *Config) RestartRequired(next *Config) []string {
 	rest := *next
 	rest.Log, rest.Names = c.Log, c.Names

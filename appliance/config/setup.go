@@ -17,7 +17,8 @@ import (
 )
 
 // MergeSettings combines the settings from initial setup with the configuration file. It returns the merged
-// configuration and the settings to store in the identity file, which include the defaults for a new node.
+// configuration and the settings to store in the node's identity file. The stored settings include the defaults for a
+// new node.
 func (c *Config) MergeSettings(input map[string]any) (merged Config, settings json.RawMessage, err error) {
 	if input == nil {
 		input = map[string]any{}
@@ -67,7 +68,7 @@ func (c *Config) readFile() (file []byte, written map[string]any, err error) {
 	return file, written, err
 }
 
-// settingNames returns the names of the settings in a tree, such as hsm.module.
+// settingNames returns the dotted names, such as hsm.module, of all settings in a nested map.
 func settingNames(place string, tree map[string]any) []string {
 	list := []string{}
 	for name, value := range tree {
@@ -106,8 +107,8 @@ func setPath(in map[string]any, path []string, value any) {
 	in[path[0]] = value
 }
 
-// conflictingSetting returns the name of a setting that has different values in the setup input (input) and the
-// configuration file (written). It returns "" if there is no conflict.
+// conflictingSetting returns the name of a setting whose value in the setup input differs from its value in the
+// configuration file. It returns "" if there is no conflict.
 func conflictingSetting(place string, input, written map[string]any) string {
 	for name, value := range input {
 		other, both := written[name]
@@ -130,9 +131,9 @@ func conflictingSetting(place string, input, written map[string]any) string {
 	return ""
 }
 
-// ApplySetupDefaults applies the defaults of 'cryptoserve init', such as the location of the SoftHSM2 PIN file, to a
-// node that is created by another command. Only settings whose names start with prefix are affected. It returns the
-// applied defaults, which the caller stores in the node's identity for later starts.
+// ApplySetupDefaults applies the defaults of 'cryptoserve init' when another command creates a node. An example is the
+// location of the SoftHSM2 PIN file. Only settings whose names start with prefix are affected. It returns the applied
+// defaults, which the caller stores in the node's identity file for later starts.
 func (c *Config) ApplySetupDefaults(prefix string) (settings json.RawMessage, err error) {
 	defaults := c.setupDefaults()
 	maps.DeleteFunc(defaults, func(name string, _ any) bool { return !strings.HasPrefix(name, prefix) })
@@ -169,13 +170,14 @@ func SetsAuditRetention(documents ...map[string]any) bool {
 	})
 }
 
-// AuditSetting returns a value of the audit section as it was written, or nil.
+// AuditSetting returns the unparsed value of the named setting in the document's audit section, or nil if it is absent.
 func AuditSetting(document map[string]any, name string) any {
 	section, _ := document["audit"].(map[string]any)
 	return section[name]
 }
 
-// DescribeRetention describes the retention and waiting periods for the setup record.
+// DescribeRetention describes the audit retention periods and the waiting period for key destruction. The text is
+// printed in the record of initial setup.
 func (c *Config) DescribeRetention() []string {
 	keep, searchable := "audit records are kept indefinitely", "age-based compression is disabled"
 	if c.Audit.Keep > 0 {

@@ -135,8 +135,8 @@ func (p *ProviderConfig) readFiles() (secret.Bytes, *x509.CertPool, error) {
 	return clientSecret, pool, nil
 }
 
-// build constructs the identity providers. It calls the function files to obtain each provider's client secret and CA
-// pool.
+// build constructs the identity providers. It obtains each provider's client secret and CA pool from the "files"
+// callback.
 func (c *SignInConfig) build(
 	key secret.Bytes, files func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error),
 ) (*signin.SignIn, error) {
@@ -159,7 +159,7 @@ func (c *SignInConfig) build(
 	return signin.New(cfg)
 }
 
-// Rules returns, by provider name, which role assignments each provider controls.
+// Rules returns a map from provider name to the rules that state which role assignments the provider controls.
 func (c *SignInConfig) Rules() map[string]iam.ProviderRules {
 	rules := make(map[string]iam.ProviderRules, len(c.Providers))
 	for _, p := range c.Providers {

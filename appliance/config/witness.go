@@ -66,8 +66,8 @@ func (c *AuditConfig) WitnessKeys() (verifiers []string) {
 // witnessTimeout limits one request to an external witness.
 const witnessTimeout = 10 * time.Second
 
-// Open returns the witness client. An unreadable CA file fails only the requests to this witness, and is retried on
-// each request.
+// Open returns a client for the witness. An unreadable CA file causes only the requests to this witness to fail, and
+// each request tries to read the file again.
 func (c *WitnessConfig) Open() notary.Witness {
 	var kept *http.Client
 	client := func() (*http.Client, error) {

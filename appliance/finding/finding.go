@@ -30,8 +30,8 @@ type Kind struct {
 	Urgency Urgency
 }
 
-// Kinds lists every finding that a node can report. appliance/deploy/prometheus/rules.yml has an alert for each one
-// that is not a notice.
+// Kinds lists every finding that a node can report. Each has an alert in appliance/deploy/prometheus/rules.yml, unless
+// its urgency is Notice.
 var Kinds = []Kind{
 	// Findings that appear as reasons in /health/state.
 	{"hsm-unavailable", Page},
@@ -76,7 +76,7 @@ type Finding struct {
 	Detail, NextStep string
 }
 
-// Urgency returns the urgency of the finding's code. Unknown codes are treated as Page.
+// Urgency returns the urgency of the finding's code. An unknown code gets the highest urgency, Page.
 func (f *Finding) Urgency() Urgency {
 	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Code == f.Code }); i >= 0 {
 		return Kinds[i].Urgency
@@ -137,7 +137,7 @@ func CheckCluster(s *fleet.ClusterStatus) (list []Finding) {
 	return list
 }
 
-// CheckDisk returns a finding if the data disk has too little space. The argument free is the available space in bytes.
+// CheckDisk returns a finding if the data disk is low on space, given the number of free bytes.
 func CheckDisk(free uint64) []Finding {
 	if free >= minFreeBytes {
 		return nil
@@ -167,8 +167,8 @@ func sentence(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:] + "."
 }
 
-// Summary returns a short status text for a list sorted by Sort. It describes the most urgent finding, or reports a
-// healthy node if the list has only notices.
+// Summary returns a short status text for findings that are sorted by urgency. It describes the most urgent finding, or
+// reports the node as healthy if all findings are only notices.
 func Summary(list []Finding, healthyDetail string) string {
 	serious := 0
 	for i := range list {

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// ItemReference is the caller's label for a batch item, which the response echoes. Member is the JSON field that held
-// the label: "reference", or "id" for upstream CryptoServe clients.
+// ItemReference is the caller's label for a batch item, which the response echoes. Its Member field names the JSON
+// field that held the label: "reference", or "id" for upstream CryptoServe clients.
 type ItemReference struct {
 	Member string
 	Text   []byte
@@ -51,7 +51,7 @@ func (d *Decoder) readItems(f *Field) error {
 	return nil
 }
 
-// addItem appends a decoded item to the batch. It returns false if the item has both reference and id.
+// addItem appends a decoded item to the batch. It returns false if the item has both a "reference" and an "id" field.
 func (d *Decoder) addItem(f *Field, values *[maxFields]Value) bool {
 	named := itemReference
 	if values[itemID].present {

@@ -71,9 +71,9 @@ var maxLengths = map[string]int{
 	"after":               4 << 10, // an audit log cursor holds a position for each node
 }
 
-// DecodeInto decodes body into to, which must point to a request struct of package wire. It may modify body. It returns
-// the same errors as DecodeFields, naming nested fields by path, such as keys[2].version. Decoded byte strings point
-// into a buffer that the decoder owns and Wipe zeroizes.
+// DecodeInto decodes body into the second argument, which must point to a request struct of package wire. It may modify
+// body. It returns the same errors as DecodeFields, naming nested fields by path, such as keys[2].version. Decoded byte
+// strings point into the decoder's buffer, which Wipe zeroizes.
 func (d *Decoder) DecodeInto(body []byte, to any) error {
 	if err := d.begin(body); err != nil {
 		return err
@@ -84,8 +84,8 @@ func (d *Decoder) DecodeInto(body []byte, to any) error {
 	return d.end()
 }
 
-// bind decodes the value of the named member into v. If optional is true and the value is an object, none of its
-// members is required.
+// bind decodes the value of the named JSON member into v. For an object value, optional == true makes all of the
+// object's members optional.
 func (d *Decoder) bind(v reflect.Value, name string, optional bool) error {
 	switch v.Kind() {
 	case reflect.String:

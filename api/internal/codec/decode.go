@@ -102,7 +102,7 @@ func (d *Decoder) end() error {
 	return nil
 }
 
-// readMembers decodes the next object, storing each of fields at the same index in values.
+// readMembers decodes the next JSON object. It stores the value of fields[i] in values[i].
 func (d *Decoder) readMembers(fields []Field, values *[maxFields]Value) error {
 	if _, err := d.reader.ReadToken(); err != nil {
 		return syntaxError(err)
@@ -140,7 +140,7 @@ func (d *Decoder) skipNull() error {
 	return nil
 }
 
-// readName reads the name of a member. It is valid until the next read.
+// readName reads the name of a JSON member. The result is valid until the next read.
 func (d *Decoder) readName() ([]byte, error) {
 	quoted, err := d.reader.ReadValue()
 	if err != nil {
@@ -180,8 +180,8 @@ func (d *Decoder) storeSecret(content []byte) []byte {
 	return d.arena[start:len(d.arena):len(d.arena)]
 }
 
-// expect returns an error unless the next JSON value has the given kind. name is the field's name, and called describes
-// the kind for the error message, as in "a string".
+// expect returns an error unless the next JSON value has the given kind. The error message uses "name" for the field
+// and "called" for the expected kind, as in "a string".
 func (d *Decoder) expect(kind jsontext.Kind, name, called string) error {
 	switch d.reader.PeekKind() {
 	case kind:
@@ -196,7 +196,7 @@ func (d *Decoder) expect(kind jsontext.Kind, name, called string) error {
 	}
 }
 
-// readString reads the string of a member. It is valid until the next read.
+// readString reads the string value of a JSON member. The result is valid until the next read.
 func (d *Decoder) readString(name string) ([]byte, error) {
 	if err := d.expect('"', name, "a string"); err != nil {
 		return nil, err
@@ -233,7 +233,7 @@ func (d *Decoder) decodeBase64(content []byte) ([]byte, bool) {
 	return d.arena[start : start+n : start+n], true
 }
 
-// checkRequired reports every required field that an object does not have.
+// checkRequired returns an error that lists all required fields that are missing.
 func checkRequired(fields []Field, values *[maxFields]Value) error {
 	var list []fault.Field
 	for i := range fields {

@@ -12,7 +12,7 @@ import (
 // a secret. Tests check that each response matches the encoding of its wire type.
 type ObjectWriter []byte
 
-// Secret appends a byte string and then zeroizes it.
+// Secret appends a member whose value is the base64 encoding of b, and then zeroizes b.
 func (w *ObjectWriter) Secret(name string, b []byte) {
 	w.Binary(name, b)
 	clear(b)

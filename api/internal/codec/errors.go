@@ -16,11 +16,11 @@ const NotBase64 = "must be standard base64 with padding"
 
 const detailRequired = "is required"
 
-// Malformed returns the error for a body that is invalid as a whole.
+// Malformed returns the error for an invalid request body when no single field is at fault.
 func Malformed(detail string) error { return fault.New(fault.Malformed, "api.body", detail) }
 
-// InvalidField returns the error for an invalid request field. detail must read as a sentence after the field's name,
-// as in "is out of range".
+// InvalidField returns the error for an invalid request field. The message is the field's name followed by detail, so
+// detail must be a phrase such as "is out of range".
 func InvalidField(name, detail string) error {
 	return &fault.Error{
 		Kind: fault.Malformed, Op: "api.body", Detail: "invalid request field",
@@ -58,7 +58,8 @@ func prefixFields(place string, err error) error {
 	return err
 }
 
-// syntaxError converts an error of the JSON reader into one that quotes nothing from the body except a duplicate name.
+// syntaxError converts a JSON parsing error into an error that is safe to return. The message quotes nothing from the
+// body, except the name of a duplicate member.
 func syntaxError(err error) error {
 	s, ok := errors.AsType[*jsontext.SyntacticError](err)
 	switch {
@@ -73,7 +74,7 @@ func syntaxError(err error) error {
 	}
 }
 
-// TruncateName shortens a name chosen by the caller, so that an error can quote it.
+// TruncateName shortens a client-supplied name so that it can be quoted in an error message.
 func TruncateName(name []byte) string {
 	const limit = 64
 	if len(name) <= limit {

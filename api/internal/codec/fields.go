@@ -33,7 +33,7 @@ var DecryptFields = []Field{
 // maxReferenceBytes is the maximum length of the caller's reference for a batch item.
 const maxReferenceBytes = 128
 
-// Indexes of the fields of a batch and of its items.
+// Indexes into the decoded field values of a batch request and of each batch item.
 const (
 	batchItems = iota
 	BatchContext

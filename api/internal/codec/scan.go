@@ -7,8 +7,8 @@ import (
 )
 
 // scanner is the fast path for typical request bodies, in which every member is known and appears once and no string
-// has escapes. It gives up on any other input, valid or not. The strict decoder accepts everything that scanner accepts
-// and yields the same values; the differential tests exercise both.
+// has escapes. Any other input is left to the strict decoder. Differential tests check that the strict decoder accepts
+// everything that the scanner accepts and yields the same values.
 type scanner struct{ rest []byte }
 
 // scan decodes a typical body into d.Values. It returns false if the body needs the strict decoder.

@@ -93,7 +93,8 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// evict closes the connection when the quota pool needs room for another client. It is called from another goroutine.
+// evict closes the connection to make room for another client. The quota pool calls it from a goroutine other than the
+// one serving the connection.
 func (c *Conn) evict() { _ = c.Conn.Close() }
 
 // From returns the Conn beneath a TLS connection, or nil if the connection did not come from NewListener.

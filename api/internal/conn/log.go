@@ -25,5 +25,6 @@ func (s logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// LogBurst is how many log lines of one kind are written before they are limited to one per second.
+// LogBurst is the number of log lines of one kind that may be written in a burst. Further lines are limited to one per
+// second.
 const LogBurst = 10

@@ -17,15 +17,15 @@ import (
 // reading and would otherwise deadlock.
 const stallThreshold = time.Second
 
-// fullSpoolTimeout is how long a stalled client has to start reading the response once there is no more disk space for
-// spooling its request body.
+// fullSpoolTimeout is how long the server waits for a stalled client to read the response after the disk buffer for the
+// request body (the spool) has filled up.
 const fullSpoolTimeout = 5 * time.Second
 
 // ReadAhead is the request body of a stream. It reads directly from the connection as long as the client keeps reading
 // the response. If the client stops reading, the rest of the body is buffered (spooled) on disk and read from there.
 //
-// The input is spooled rather than the output because the engine repeats its checks for each segment that it processes.
-// This way each segment is checked just before it is sent, not long before.
+// The engine repeats its checks for each segment that it processes. Spooling the input, rather than the output, ensures
+// that those checks run just before the segment is sent.
 type ReadAhead struct {
 	Source          io.Reader
 	Store           *spool.Store // nil disables read-ahead
@@ -52,7 +52,7 @@ func (a *ReadAhead) EOF() bool { return a.eof.Load() }
 // SetEOF marks the body as fully read. Call it for a request that has no body.
 func (a *ReadAhead) SetEOF() { a.eof.Store(true) }
 
-// Full reports whether reading ahead has stopped because the spool has no space.
+// Full reports whether read-ahead has stopped because its disk buffer is full.
 func (a *ReadAhead) Full() bool { return a.full.Load() }
 
 // Read reads from the spool if read-ahead has started, and from Source otherwise.
@@ -74,8 +74,8 @@ func (a *ReadAhead) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// WatchWrite starts read-ahead if the next write to the client stalls. Call it before the write, and call done
-// afterward.
+// WatchWrite starts read-ahead if the next write to the client stalls. Call it before the write, and call the returned
+// function afterward.
 func (a *ReadAhead) WatchWrite() (done func()) {
 	if a.Store == nil || a.eof.Load() {
 		return func() {}
@@ -147,7 +147,7 @@ var ErrStalled = fault.New(fault.Malformed, "api.stream",
 	"the client is sending the stream without reading the response, and the node has no more space to buffer it; "+
 		"read while sending, as curl and the CryptoServe SDK do, or send a smaller stream")
 
-// Stop waits for read-ahead to end and releases the spool. It calls interrupt to unblock a pending read.
+// Stop waits for read-ahead to end and releases its disk buffer. It calls the given function to unblock a pending read.
 func (a *ReadAhead) Stop(interrupt func()) {
 	if a.stallTimer != nil {
 		a.stallTimer.Stop()

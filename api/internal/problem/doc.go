@@ -1,3 +1,3 @@
-// Package problem maps errors to HTTP problem documents (RFC 9457). It has the only table from fault kinds to status
-// codes, and defines the errors that exist only in HTTP.
+// Package problem maps errors to HTTP problem documents (RFC 9457). It is the only place where error kinds (fault.Kind)
+// are mapped to status codes. It also defines the HTTP-specific errors.
 package problem

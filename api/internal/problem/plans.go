@@ -9,12 +9,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPlanEntries is the maximum number of object names listed for one item of an incident plan (the preview of what an
-// incident response will do). The item's Count field still reports the full number.
+// maxPlanEntries is the maximum number of object names listed for each item in the preview of an incident response. The
+// item's Count field still reports the total.
 const maxPlanEntries = 100
 
-// IncidentPlan converts the list of an incident response's effects to its wire type. done reports that the effects have
-// been applied rather than only previewed.
+// IncidentPlan converts the plan of an incident response, which lists its effects, to the wire type. The "done"
+// argument is true if the plan has been applied and false for a preview.
 func IncidentPlan(p *incident.Plan, done bool) wire.IncidentPlan {
 	items := func(list []incident.Item) []wire.IncidentItem {
 		out := make([]wire.IncidentItem, 0, len(list))

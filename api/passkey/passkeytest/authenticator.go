@@ -32,7 +32,7 @@ type Authenticator struct {
 	Origin       string // origin of the requesting page
 	Flags        byte
 	Counter      uint32
-	// Bend modifies the client data: type, challenge, origin and crossOrigin.
+	// Bend is a hook that can modify the client data: "type", "challenge", "origin" and "crossOrigin".
 	Bend func(client map[string]any)
 }
 

@@ -31,8 +31,8 @@ var (
 	hiddenForm = regexp.MustCompile(`<input type="hidden" name="([^"]*)" value="([^"]*)"`)
 )
 
-// Authorize logs in at the provider URL start as a browser would, using the client's cookies and trusted CAs. It
-// returns the first redirect to another host.
+// Authorize opens the given provider URL and logs in as a browser would, using the client's cookies and trusted CAs. It
+// returns the target of the first redirect to another host.
 func Authorize(tb testing.TB, client *http.Client, start, username, password string) *url.URL {
 	tb.Helper()
 	browser := *client

@@ -164,7 +164,8 @@ func (g *GitHub) session(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, target.String(), http.StatusFound) //nolint:gosec // G710: the app's own callback
 }
 
-// accessToken redeems a code. Like GitHub, it returns errors with status 200 and form-encodes unless JSON is requested.
+// accessToken exchanges an authorization code for an access token. Like GitHub, it returns errors with status 200, and
+// its response is form-encoded unless the client requests JSON.
 func (g *GitHub) accessToken(w http.ResponseWriter, r *http.Request) {
 	answer := url.Values{}
 	g.mu.Lock()

@@ -198,7 +198,7 @@ func (p *Provider) intercept(next http.Handler) http.Handler {
 	})
 }
 
-// change applies edit to a JSON response before it is sent.
+// change runs the next handler and passes its JSON response to the "edit" callback before sending it.
 func change(w http.ResponseWriter, r *http.Request, next http.Handler, edit func(map[string]any) error) {
 	recorder := httptest.NewRecorder()
 	next.ServeHTTP(recorder, r)

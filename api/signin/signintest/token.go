@@ -58,7 +58,7 @@ func Signer(alg string, key any) func([]byte) ([]byte, error) {
 	}
 }
 
-// rewrite decodes an ID token, applies edit and encodes the result.
+// rewrite decodes an ID token, passes it to the "edit" callback and encodes the result.
 func rewrite(token string, sign func([]byte) ([]byte, error), edit func(*IDToken)) (string, error) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {

@@ -18,8 +18,8 @@ import (
 
 var update = flag.Bool("update-reference", false, "regenerate the CLI reference")
 
-// CheckReference fails the test if the section of the Markdown page that documents the command root is out of date.
-// With -update-reference it rewrites the section instead. The page is locked because the tests of cryptoserve and
+// CheckReference fails the test if the given Markdown page has an outdated reference section for the root command. With
+// -update-reference it rewrites the section instead. The page is locked because the tests of cryptoserve and
 // cryptoserved share it and may run concurrently.
 func CheckReference(t *testing.T, page string, root *cobra.Command) {
 	t.Helper()

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// SignalContext returns a context that is canceled by the first SIGINT, SIGTERM or SIGHUP; a second signal terminates
-// the process. SIGHUP does not cancel the context if the process runs under nohup or ignoreHangup is true. SIGPIPE
+// SignalContext returns a context that is canceled by the first SIGINT, SIGTERM or SIGHUP. A second signal terminates
+// the process. SIGHUP does not cancel the context if ignoreHangup is true or the process runs under nohup. SIGPIPE
 // becomes a write error, so that the command can clean up.
 func SignalContext(ignoreHangup ...bool) (context.Context, context.CancelFunc) {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}

@@ -2,9 +2,9 @@ package cmdutil
 
 import "github.com/spf13/cobra"
 
-// AddVersionFlag adds a --version flag to root. When the flag is given, printVersion runs instead of root.RunE.
-// root.RunE must already be set. Cobra's built-in flag is not used because it cannot share code and output flags with
-// the version subcommand.
+// AddVersionFlag adds a --version flag to the root command, whose RunE must already be set. When the flag is given,
+// printVersion runs instead of RunE. Cobra's built-in version flag is not used because it cannot share its
+// implementation or the output flags with the "version" subcommand.
 func AddVersionFlag(root *cobra.Command, printVersion func() error) {
 	requested := root.Flags().Bool("version", false, "print the version")
 	run := root.RunE

@@ -19,9 +19,9 @@ const (
 	exitDenied = 3 // the HSM rejected the PIN; a restart would use up another attempt
 )
 
-// A supervisor, such as the packaged systemd unit, sets the environment variable restartVariable if it will start the
-// installed version when this process exits with exitUpgrade. If the variable is unset, the process executes the
-// installed version itself.
+// These constants control restarts after an upgrade. If the environment variable restartVariable is set, the process
+// exits with exitUpgrade and relies on its supervisor, such as the packaged systemd unit, to start the installed
+// version. Otherwise the process executes the installed version itself.
 const (
 	restartVariable = "CRYPTOSERVE_STARTS_AGAIN"
 	exitUpgrade     = 75

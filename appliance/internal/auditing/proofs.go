@@ -20,8 +20,7 @@ func (s *Signer) File(ctx context.Context, id, path string) ([]byte, error) {
 const proveRetry = 200 * time.Millisecond
 
 // Prove implements auditquery.SignedLogs. If no checkpoint covers the record yet, Prove polls instead of blocking in
-// the peer RPC. The number of concurrent peer RPCs is limited, and blocked calls would starve those that the cluster
-// needs.
+// the peer RPC. Concurrent peer RPCs are limited, so blocking could starve the cluster's other RPCs.
 func (s *Signer) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	for {
 		proof, err := s.fetch(ctx, of.Node, peers.MethodProve, of.String(),
@@ -37,7 +36,7 @@ func (s *Signer) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	}
 }
 
-// fetch sends a request to the node with the given ID, or calls local if that is this node.
+// fetch sends a request to the node with the given ID. If the ID is this node's, it calls the "local" callback instead.
 func (s *Signer) fetch(
 	ctx context.Context, id string, method peers.Method[string, []byte], request string, local func() ([]byte, error),
 ) ([]byte, error) {

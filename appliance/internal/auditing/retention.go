@@ -34,7 +34,7 @@ type Retention struct {
 	holdID  atomic.Value                // ID of the legal hold most recently logged
 }
 
-// NewRetention returns a Retention for the periods in settings.
+// NewRetention returns a Retention that applies the retention periods from the given audit configuration.
 func NewRetention(c RetentionConfig, settings *config.AuditConfig) (r *Retention, err error) {
 	r = &Retention{cfg: c, next: make(chan *audit.RetentionWorker)}
 	if r.initial, err = r.newWorker(settings); err != nil {
@@ -76,7 +76,8 @@ func (r *Retention) Run(ctx context.Context) {
 	}
 }
 
-// needed reports whether an expired segment must be kept for a legal hold or a sink.
+// needed reports whether an expired segment must be kept because it is under a legal hold or an audit sink has not yet
+// delivered it.
 func (r *Retention) needed(s audit.Span, nearlyFull bool) bool {
 	return r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
 }

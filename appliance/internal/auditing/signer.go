@@ -89,8 +89,8 @@ const (
 	recordTimeout = 5 * time.Second
 )
 
-// notaryKeys loads the node's two Ed25519 keys, generating them on first use. The key named memory signs this node's
-// checkpoints, and cosigner cosigns those of other nodes.
+// notaryKeys loads the node's two Ed25519 keys, generating them on first use. The first key signs this node's audit
+// checkpoints, and the second cosigns those of other nodes.
 func (s *Signer) notaryKeys(ctx context.Context) (memory, cosigner ed25519.PrivateKey, err error) {
 	path := filepath.Join(s.dir.Path(notaryDir), notaryKeysFile)
 	of := derive.Owner{KeyID: s.nodeID, Algorithm: "Ed25519"}
@@ -189,8 +189,8 @@ func (s *Signer) TamperFinding() *fleet.Problem {
 	return t
 }
 
-// auditKeys returns the public keys that verify an audit log's checkpoints. The argument origin is the log's name, as
-// it appears in its checkpoints.
+// auditKeys returns the public keys that verify the checkpoints of an audit log. The log is identified by its origin,
+// the name that appears in its checkpoints.
 func (s *Signer) auditKeys(origin string) []string {
 	if l := s.cluster().View().AuditLog(origin); l != nil {
 		return l.Keys

@@ -17,8 +17,8 @@ const (
 	// compareInterval is how often the audit logs are compared with their checkpoints.
 	compareInterval = time.Minute
 	// maxUnsigned is how long signing may stall before it is reported. Signing is stalled if an audit log has unsigned
-	// records and its checkpoint does not advance. For a node that has no checkpoint yet, the limit is maxNeverSigned,
-	// because the node may first have to read a long log.
+	// records and its checkpoint does not advance. A node with no checkpoint yet has a separate limit, maxNeverSigned,
+	// because it may first have to read a long log.
 	maxUnsigned    = 5 * time.Minute
 	maxNeverSigned = time.Hour
 )
@@ -35,8 +35,8 @@ type stall struct {
 }
 
 // observe updates the tracker and returns the nodes whose signing has stalled for too long. A log is not stalled if it
-// is fully signed or its checkpoint is advancing, no matter how far behind the checkpoint is. A node without an entry
-// in the map logs keeps its previous state.
+// is fully signed or its checkpoint is advancing, no matter how far behind the checkpoint is. A node that is missing
+// from the given map keeps its previous state.
 func (u stallTracker) observe(now time.Time, logs map[string]progress) (nodes []string) {
 	for id, l := range logs {
 		before, known := u[id]
@@ -63,8 +63,8 @@ func signedUpTo(l *directory.AuditLog) uint64 {
 }
 
 // Watch checks that the audit logs of all members keep being signed, until ctx is canceled. Every node checks all logs,
-// because a compromised node would not report its own log. The function current reports whether the replicated state is
-// up to date.
+// because a compromised node would not report its own log. The "current" callback reports whether the replicated state
+// is up to date.
 func (s *Signer) Watch(ctx context.Context, logs *peers.AuditLogs, current func() bool) {
 	tick := time.NewTicker(compareInterval)
 	defer tick.Stop()
