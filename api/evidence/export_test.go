@@ -138,7 +138,7 @@ func TestExportOfOneTenant(t *testing.T) {
 	if n := strings.Count(string(sheet), "\r\n"); n != 301 || strings.Contains(string(sheet), "tenant-2") {
 		t.Errorf("the table has %d lines", n)
 	}
-	if r := verified(t, a.export(t, Export{From: minute(100), To: minute(200)})); !r.OK() || !strings.Contains(strings.Join(r.Unproven, "\n"), "the time of record") {
+	if r := verified(t, a.export(t, Export{From: minute(100), To: minute(200)})); !r.OK() || !strings.Contains(strings.Join(r.Unproven, "\n"), "the timestamp of record") {
 		t.Errorf("who sees no time beyond the export cannot know that it is whole:\n%s", r)
 	}
 }

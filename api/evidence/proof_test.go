@@ -52,7 +52,7 @@ func TestProofOfAReceipt(t *testing.T) {
 	}
 	a.tenant = "tenant-none"
 	dir = a.export(t, Export{})
-	if r := look(receipt); !r.OK() || r.Record != nil || !strings.Contains(r.String(), "present, but withheld") {
+	if r := look(receipt); !r.OK() || r.Record != nil || !strings.Contains(r.String(), "present as a hash only") {
 		t.Error(r)
 	}
 }

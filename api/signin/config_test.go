@@ -92,9 +92,9 @@ func TestNew(t *testing.T) {
 		{"azure for personal accounts", preset(signin.Azure, func(c *signin.ProviderConfig) {
 			c.TenantID = "9188040d-6c67-4c5b-b112-36a304b66dad"
 		}), "GUID"},
-		{"tenant id elsewhere", provider(func(c *signin.ProviderConfig) { c.TenantID = azureTenant }), "requires the azure preset"},
+		{"tenant id elsewhere", provider(func(c *signin.ProviderConfig) { c.TenantID = azureTenant }), "only with the azure preset"},
 		{"organisations elsewhere", provider(func(c *signin.ProviderConfig) { c.GitHubOrganizations = []string{"acme"} }),
-			"require the github preset"},
+			"only with the github preset"},
 		{"github with half of its endpoints", preset(signin.GitHub, func(c *signin.ProviderConfig) {
 			c.GitHubEndpoints.API = "https://ghe.corp.example/api/v3"
 		}), "a GitHub endpoint is not an absolute URL"},

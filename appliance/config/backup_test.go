@@ -43,8 +43,8 @@ func TestBackupConfig(t *testing.T) {
 		target BackupTargetConfig
 		says   string
 	}{
-		"no place":       {BackupTargetConfig{Name: "x"}, "either directory or s3"},
-		"two places":     {BackupTargetConfig{Name: "x", Directory: "/a", S3: &S3Config{}}, "either directory or s3"},
+		"no place":       {BackupTargetConfig{Name: "x"}, "one of 'directory' and 's3'"},
+		"two places":     {BackupTargetConfig{Name: "x", Directory: "/a", S3: &S3Config{}}, "one of 'directory' and 's3'"},
 		"no name":        {BackupTargetConfig{Directory: "/a"}, ".name"},
 		"twice":          {local, "duplicate name"},
 		"relative":       {BackupTargetConfig{Name: "x", Directory: "a"}, "absolute"},

@@ -22,7 +22,7 @@ func TestSinkConfig(t *testing.T) {
 		"unknown kind":                {"name: siem, kind: gelf, address: 'logs:1'", `sinks[0].kind: "gelf"`},
 		"unknown format":              {"name: siem, kind: file, path: /l, format: cef", `sinks[0].format: "cef"`},
 		"no port":                     {"name: siem, kind: relp, address: logs.example.org", `sinks[0].address: "logs.example.org" is not host:port`},
-		"a setting of another kind":   {"name: siem, kind: relp, address: 'logs:1', token_file: /t", "sinks[0].token_file: does not apply to kind relp"},
+		"a setting of another kind":   {"name: siem, kind: relp, address: 'logs:1', token_file: /t", "sinks[0].token_file: does not apply to a sink of kind relp"},
 		"http on another machine":     {"name: siem, kind: https, url: 'http://logs.example.org/in'", "sinks[0].url: must start with https://"},
 		"a password in the URL":       {"name: siem, kind: https, url: 'https://me:pa55@logs.example.org/in'", "sinks[0].url: must not contain credentials"},
 		"no URL":                      {"name: siem, kind: https, address: 'logs:1'", "sinks[0].url: must have the form"},
