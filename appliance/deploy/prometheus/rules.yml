@@ -279,7 +279,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Access recovery was used on a node's host"
-          description: "An invitation was created without an administrator."
+          description: "A user with access to the host created an invitation without logging in as an administrator."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveaccessrecovered
       - alert: CryptoServeSlowDisk
         expr: cryptoserve_finding{code="slow-disk"} == 1
@@ -294,8 +294,8 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "A node's clock is more than 24 hours from the time it can verify"
-          description: "Only uptime counts toward the deletion of keys, tenants and audit records, and backups are not pruned."
+          summary: "A node's system clock is more than 24 hours from its reference time"
+          description: "Waiting and retention periods for keys, tenants and audit records elapse only while the node is running, and backups are not pruned."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveclockuntrusted
       - alert: CryptoServeClockSkew
         expr: cryptoserve_finding{code="clock-skew"} == 1
