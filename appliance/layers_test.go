@@ -93,7 +93,7 @@ var layers = []layer{
 	{path: "hsm/internal/hkdf", alone: true},
 	{path: "hsm/internal/p11", only: []string{"engine/fault", "engine/secret"}},
 	{path: "hsm/internal/subprocess", only: []string{"engine/secret", "hsm/internal/p11"}},
-	{path: "hsm/profile", only: []string{"engine/fault", "hsm/internal/p11"}},
+	{path: "hsm/profile", only: []string{"engine/crypto/algs", "engine/fault", "hsm/internal/p11"}},
 	{path: "hsm", only: []string{"hsm/profile", "engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
 
 	// Replicated state.

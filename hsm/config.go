@@ -95,7 +95,8 @@ const (
 var nodeLabelPattern = regexp.MustCompile(`^` + LabelNode + `(-[a-z0-9-]+)?$`)
 
 // specs describes the persistent keys that an HSM with profile p must hold, with Config.NodeLabel as the label of the
-// node key. If the profile does not support key transfer between HSMs, the master and wrapping keys are non-extractable.
+// node key. If the profile does not support key transfer between HSMs, the master and wrapping keys are
+// non-extractable, unless the vendor utility needs an extractable key for backups.
 func (c *Config) specs(p *Profile) []keySpec {
 	own := slices.Clone(keySpecs)
 	if !p.Wraps() {
@@ -105,17 +106,18 @@ func (c *Config) specs(p *Profile) []keySpec {
 		if own[i].label == LabelNode {
 			own[i].label = c.NodeLabel
 		} else if !p.SupportsTransfer() {
-			own[i].private.attributes = notExtractable(own[i].private.attributes)
+			own[i].private.attributes = withoutTransfer(own[i].private.attributes, p.Exportable)
 		}
 	}
 	return own
 }
 
-func notExtractable(rows []attribute) []attribute {
+// withoutTransfer adapts the attributes of a master or wrapping key to an HSM without key transfer.
+func withoutTransfer(rows []attribute, extractable bool) []attribute {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(a attribute) bool { return a.typ == pkcs11.CKA_WRAP_WITH_TRUSTED })
 	for i := range rows {
 		if rows[i].typ == pkcs11.CKA_EXTRACTABLE {
-			rows[i].want = false
+			rows[i].want = extractable
 		}
 	}
 	return rows

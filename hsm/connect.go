@@ -13,7 +13,6 @@ import (
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/subprocess"
-	"cryptoserve/hsm/profile"
 )
 
 const sessionFlags = pkcs11.CKF_SERIAL_SESSION | pkcs11.CKF_RW_SESSION
@@ -99,14 +98,11 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	if err := checkSessions(op, info, n); err != nil {
 		return nil, err
 	}
-	conn := &connection{slot: slot, profile: selected, mechanisms: map[uint]bool{}}
 	mechanisms, err := m.GetMechanismList(slot)
 	if err != nil {
 		return nil, toFault(op, err)
 	}
-	for _, mech := range mechanisms {
-		conn.mechanisms[mech] = true
-	}
+	conn := &connection{slot: slot, profile: selected, mechanisms: selected.MechanismSet(mechanisms)}
 	for range n {
 		s, err := m.OpenSession(slot, sessionFlags)
 		if err != nil {
@@ -189,7 +185,7 @@ func (c *Config) selectProfile(m p11.Module, token pkcs11.TokenInfo) (*Profile, 
 	if err != nil {
 		return nil, err
 	}
-	return profile.ForManufacturer(info.ManufacturerID, token.ManufacturerID), nil
+	return builtinProfiles().ForManufacturer(info.ManufacturerID, token.ManufacturerID), nil
 }
 
 // sessionCount returns the maximum number of concurrent calls.

@@ -1,7 +1,6 @@
 package hsm
 
 import (
-	_ "embed" // for the table of profiles
 	"encoding/binary"
 
 	"github.com/miekg/pkcs11"
@@ -40,11 +39,9 @@ func (m *profiledModule) template(class, keyType uint, template []*pkcs11.Attrib
 	return fitted
 }
 
-// mechanism translates AES-KWP (RFC 5649) to the module's mechanism number.
+// mechanism translates a standard mechanism to the module's mechanism number.
 func (m *profiledModule) mechanism(how p11.Mechanism) p11.Mechanism {
-	if how.Type == keyWrapKWP {
-		how.Type = m.profile.KeyWrapMechanism()
-	}
+	how.Type = m.profile.Mechanism(how.Type)
 	return how
 }
 
@@ -53,7 +50,7 @@ func (m *profiledModule) GenerateKey(s pkcs11.SessionHandle, how p11.Mechanism, 
 	if how.Type == pkcs11.CKM_AES_KEY_GEN {
 		keyType = pkcs11.CKK_AES
 	}
-	return m.Module.GenerateKey(s, how, m.template(pkcs11.CKO_SECRET_KEY, keyType, a))
+	return m.Module.GenerateKey(s, m.mechanism(how), m.template(pkcs11.CKO_SECRET_KEY, keyType, a))
 }
 
 func (m *profiledModule) GenerateKeyPair(s pkcs11.SessionHandle, how p11.Mechanism, public, private []*pkcs11.Attribute) (

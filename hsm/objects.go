@@ -216,6 +216,9 @@ func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, lab
 			if a.typ == pkcs11.CKA_ID && bytes.HasPrefix(got, []byte(label+tagSeparator)) {
 				continue
 			}
+			if predatesProfile(m.profile, a, got) {
+				continue
+			}
 			err = errors.New("unexpected value")
 		}
 		if err := attributeError(label, a.name, err); err != nil {
@@ -230,6 +233,19 @@ func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, lab
 		err = sameShape(o.unwrap, got)
 	}
 	return attributeError(label, "CKA_UNWRAP_TEMPLATE", err)
+}
+
+// predatesProfile reports whether got, which differs from the value that profile p requires for a, is the value in a
+// key that was created before the profile set exportable or hmac_key_gen. Such a key may protect data and stays usable.
+func predatesProfile(p *Profile, a attribute, got []byte) bool {
+	switch a.typ {
+	case pkcs11.CKA_EXTRACTABLE:
+		return p.Exportable && a.want == true
+	case pkcs11.CKA_KEY_TYPE:
+		return p.HMACKeyGen != 0 && attributeEquals(a, got)
+	default:
+		return false
+	}
 }
 
 // wasUnwrapped reports whether a key was unwrapped rather than generated in this HSM, that is, whether CKA_LOCAL is

@@ -1,6 +1,11 @@
 package hsm
 
-import "cryptoserve/hsm/profile"
+import (
+	_ "embed" // for profiles.yaml
+	"sync"
+
+	"cryptoserve/hsm/profile"
+)
 
 // Profile describes how a PKCS#11 module differs from the standard.
 type Profile = profile.Profile
@@ -18,11 +23,29 @@ const (
 // vendor's number where that differs.
 const keyWrapKWP = profile.KeyWrapKWP
 
+//go:embed profiles.yaml
+var profilesYAML []byte
+
+// builtinProfiles parses the built-in profiles on first use, to keep the daemon and the helper process quick to start.
+var builtinProfiles = sync.OnceValue(func() profile.Table {
+	table, err := profile.ParseTable(profilesYAML)
+	if err != nil {
+		panic("hsm: profiles.yaml: " + err.Error())
+	}
+	return table
+})
+
 // Profiles returns the built-in profiles.
-func Profiles() []Profile { return profile.Builtin() }
+func Profiles() []Profile {
+	var list []Profile
+	for _, p := range builtinProfiles() {
+		list = append(list, *p)
+	}
+	return list
+}
 
 // ProfileNamed returns a built-in profile, or fault.Malformed with the list of valid names.
-func ProfileNamed(name string) (*Profile, error) { return profile.Named(name) }
+func ProfileNamed(name string) (*Profile, error) { return builtinProfiles().Named(name) }
 
-// ParseProfile parses a custom profile, which has the fields of one entry in profile/profiles.yaml.
+// ParseProfile parses a custom profile, which has the fields of one entry in profiles.yaml.
 func ParseProfile(text []byte) (*Profile, error) { return profile.Parse(text) }

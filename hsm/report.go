@@ -134,13 +134,12 @@ func (r *Report) mechanisms(m p11.Module, slot uint) error {
 		return err
 	}
 	slices.Sort(all)
-	have := map[uint]bool{}
+	have := r.profile.MechanismSet(all)
 	for _, mech := range all {
 		info, err := m.GetMechanismInfo(slot, mech)
 		if err != nil {
 			return err
 		}
-		have[mech] = true
 		r.Mechanisms = append(r.Mechanisms, Mechanism{
 			profile.MechanismName(mech), info.MinKeySize, info.MaxKeySize, profile.MechanismFlagNames(info.Flags)})
 	}

@@ -33,6 +33,8 @@ type Token struct {
 
 	nextCheck atomic.Uint32 // selects the key generation that the next health check verifies
 
+	refreshes refreshLimit
+
 	stats usageStats // for metrics
 
 	oaep atomic.Pointer[oaepSupport] // nil until RSA-OAEP support is first tested

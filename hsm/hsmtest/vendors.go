@@ -36,7 +36,7 @@ func InProcess(tb testing.TB, c hsm.Config) hsm.Config {
 }
 
 // Vendor simulates a vendor's HSM. It puts a Shim in front of SoftHSM2 to apply the restrictions found in the vendor's
-// documentation or source code, which hsm/profile/profiles.yaml lists. No simulation has been compared with real
+// documentation or source code, which hsm/profiles.yaml lists. No simulation has been compared with real
 // hardware.
 type Vendor struct {
 	// Name is the profile name.
@@ -110,6 +110,8 @@ func Vendors() []Vendor {
 		}},
 		{Name: "nshield", Rules: []Rule{
 			Manufacturer("nCipher Corp. Ltd"),
+			Retypes(sha256Key), Renumbers(pkcs11.CKM_GENERIC_SECRET_KEY_GEN, pkcs11.CKM_NC_SHA256_HMAC_KEY_GEN),
+			RejectsAttribute(pkcs11.CKA_KEY_TYPE, secretKey, Any, generic, inconsistent),
 			lacks(pkcs11.CKA_UNWRAP_TEMPLATE, typeInvalid), RejectsAttribute(pkcs11.CKA_VALUE, secretKey, Any, Any, prohibited),
 			RejectsAttribute(pkcs11.CKA_EXTRACTABLE, secretKey, Any, 1, prohibited), Renumbers(rfc5649, kwp),
 		}},

@@ -1,21 +1,21 @@
-// Package profile describes how PKCS#11 modules differ from the standard. The built-in profiles are in profiles.yaml,
-// and an operator can supply a custom one. The package makes no call to a module.
+// Package profile describes how PKCS#11 modules differ from the standard. The built-in profiles are in
+// hsm/profiles.yaml, and an operator can supply a custom one. The package makes no call to a module.
 package profile
 
 import (
 	"bytes"
 	"cmp"
-	_ "embed" // for the table of profiles
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/goccy/go-yaml"
 	"github.com/miekg/pkcs11"
 
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
 )
@@ -44,6 +44,19 @@ type Profile struct {
 	KeyWrap uint `yaml:"key_wrap,omitempty"`
 	// HMACKeyType is the CKA_KEY_TYPE of HMAC-SHA256 keys. Zero means CKK_GENERIC_SECRET (0x10).
 	HMACKeyType uint `yaml:"hmac_key_type,omitempty"`
+	// HMACKeyGen is the mechanism that generates HMAC-SHA256 keys. Zero means CKM_GENERIC_SECRET_KEY_GEN (0x350).
+	HMACKeyGen uint `yaml:"hmac_key_gen,omitempty"`
+	// Exportable means that the vendor utility can back up or copy a key only if it has CKA_EXTRACTABLE. Master keys
+	// and resident keys are then generated with that attribute. It applies only to derive-only profiles.
+	Exportable bool `yaml:"exportable,omitempty"`
+	// Escrow reports whether the module can wrap a master key while generating it, which custodians require on an HSM
+	// without key transfer. The default is true.
+	Escrow *bool `yaml:"escrow,omitempty"`
+	// Unsupported lists the algorithms, such as AES-256-GCM, that are known to fail for HSM-protected keys although the
+	// module advertises their mechanisms.
+	Unsupported []string `yaml:"unsupported,omitempty"`
+	// CallTimeout is the default timeout of one PKCS#11 call. Zero means 10 s.
+	CallTimeout time.Duration `yaml:"call_timeout,omitempty"`
 	// PrivatePublicKeys means that the module requires CKA_PRIVATE on public keys.
 	PrivatePublicKeys bool `yaml:"private_public_keys,omitempty"`
 	// SessionKeys reports whether the module supports session objects. The default is true.
@@ -108,23 +121,21 @@ const (
 	KeyWrapKWP = 0x210B
 )
 
-//go:embed profiles.yaml
-var profileTable []byte
+// Table is a list of profiles.
+type Table []*Profile
 
-// profiles parses the built-in profiles on first use, to keep the daemon and the helper process quick to start.
-var profiles = sync.OnceValue(mustProfiles)
-
-func mustProfiles() []*Profile {
-	var rows []*Profile
-	if err := decode(profileTable, &rows); err != nil {
-		panic("hsm: profiles.yaml: " + err.Error())
+// ParseTable parses and validates a YAML list of profiles.
+func ParseTable(text []byte) (Table, error) {
+	var rows Table
+	if err := decode(text, &rows); err != nil {
+		return nil, err
 	}
 	for _, p := range rows {
 		if err := p.validate(); err != nil {
-			panic("hsm: profiles.yaml: " + p.Name + ": " + err.Error())
+			return nil, fmt.Errorf("%s: %w", p.Name, err)
 		}
 	}
-	return rows
+	return rows, nil
 }
 
 func decode(text []byte, into any) error {
@@ -137,19 +148,10 @@ func decode(text []byte, into any) error {
 	return nil
 }
 
-// Builtin returns the built-in profiles.
-func Builtin() []Profile {
-	out := make([]Profile, len(profiles()))
-	for i, p := range profiles() {
-		out[i] = *p
-	}
-	return out
-}
-
-// Named returns a built-in profile, or fault.Malformed with the list of valid names.
-func Named(name string) (*Profile, error) {
+// Named returns the profile with the given name, or fault.Malformed with the list of valid names.
+func (t Table) Named(name string) (*Profile, error) {
 	var names []string
-	for _, p := range profiles() {
+	for _, p := range t {
 		if p.Name == name {
 			return p, nil
 		}
@@ -223,6 +225,17 @@ func (p *Profile) validate() error {
 	if p.Sessions < 0 || p.Sessions > MaxSessions {
 		bad("sessions: must be 0 to 1024")
 	}
+	if p.Exportable && p.Wraps() {
+		bad("exportable: requires keys: derive-only")
+	}
+	for _, name := range p.Unsupported {
+		if _, known := algs.Lookup(algs.Name(name)); !known {
+			bad("unsupported: %q is not an algorithm", name)
+		}
+	}
+	if p.CallTimeout < 0 {
+		bad("call_timeout: must not be negative")
+	}
 	return errors.Join(problems...)
 }
 
@@ -241,9 +254,9 @@ var Omissible = map[string]uint{
 
 // ForManufacturer returns the profile for the first manufacturer ID that matches, or the standard profile. Pass the
 // library's manufacturer ID before the token's, because a proxy library behaves differently from the HSM behind it.
-func ForManufacturer(makers ...string) *Profile {
+func (t Table) ForManufacturer(makers ...string) *Profile {
 	for _, maker := range makers {
-		for _, p := range profiles() {
+		for _, p := range t {
 			for _, begin := range p.Makers {
 				if strings.HasPrefix(strings.ToLower(maker), strings.ToLower(begin)) {
 					return p
@@ -251,7 +264,7 @@ func ForManufacturer(makers ...string) *Profile {
 			}
 		}
 	}
-	p, err := Named(standard)
+	p, err := t.Named(standard)
 	if err != nil {
 		panic(err)
 	}
@@ -273,6 +286,39 @@ func (p *Profile) CanGenerate(label string) bool {
 		label = LabelMaster
 	}
 	return !slices.Contains(p.Made, label)
+}
+
+// SupportsEscrow reports whether the module can generate a master key as a session object and wrap it.
+func (p *Profile) SupportsEscrow() bool {
+	return (p.Escrow == nil || *p.Escrow) && (p.SessionKeys == nil || *p.SessionKeys) && p.CanGenerate(LabelMaster)
+}
+
+// Supports reports whether an algorithm is absent from Unsupported.
+func (p *Profile) Supports(name algs.Name) bool { return !slices.Contains(p.Unsupported, string(name)) }
+
+// Mechanism returns the module's number for a standard mechanism.
+func (p *Profile) Mechanism(standard uint) uint {
+	switch standard {
+	case KeyWrapKWP:
+		return p.KeyWrapMechanism()
+	case pkcs11.CKM_GENERIC_SECRET_KEY_GEN:
+		return cmp.Or(p.HMACKeyGen, standard)
+	default:
+		return standard
+	}
+}
+
+// MechanismSet converts the module's mechanism list to a set. If the list has the vendor's mechanism for generating
+// HMAC keys, the set also has the standard mechanism that it replaces.
+func (p *Profile) MechanismSet(list []uint) map[uint]bool {
+	set := make(map[uint]bool, len(list))
+	for _, m := range list {
+		set[m] = true
+	}
+	if p.HMACKeyGen != 0 && set[p.HMACKeyGen] {
+		set[pkcs11.CKM_GENERIC_SECRET_KEY_GEN] = true
+	}
+	return set
 }
 
 // AllowsReadableSecrets reports whether the module can create a secret whose value can be read.

@@ -1,6 +1,6 @@
 # Built-in PKCS#11 module profiles. Each entry lists the deviations from PKCS#11 v3.1 that affect the appliance. A profile
 # is selected by manufacturer ID (CK_INFO, then CK_TOKEN_INFO) or by hsm.profile in the configuration. A custom profile
-# file has the fields of one entry. The Profile type in profile.go documents each field.
+# file has the fields of one entry. The Profile type in profile/profile.go documents each field.
 
 - name: standard
   module: any unlisted module that conforms to PKCS#11 v3.1
@@ -39,6 +39,7 @@
   sources: ["NSS 3.87, lib/softoken/pkcs11.c"]
   makers: [Mozilla]
   keys: derive-only # accepts unwrap templates but does not enforce them
+  unsupported: [AES-256-GCM] # C_Encrypt returns CKR_BUFFER_TOO_SMALL
   omit:
     all: [CKA_COPYABLE, CKA_ALLOWED_MECHANISMS]
   advice: >-
@@ -54,6 +55,7 @@
   made: [cs-master-1] # lacks C_GenerateKey
   hmac_key_type: 0x2B
   session_keys: false
+  escrow: false
   omit:
     all: [CKA_ID, CKA_MODIFIABLE, CKA_COPYABLE, CKA_ALLOWED_MECHANISMS]
     hmac: [CKA_VERIFY]
@@ -107,9 +109,11 @@
   sources:
     - "xipki, vendor-luna.json"
     - "ThalesGroup/luna-samples, C_Samples/object_management/CKM_AES_KWP_demo.c"
+    - "Thales, Luna Network HSM 7 documentation, Timeouts"
   makers: [SafeNet, Thales]
   keys: derive-only
   key_wrap: 0x80000171 # CKM_AES_KWP
+  call_timeout: 30s # the client waits 20 s for an unresponsive appliance before it fails over
   omit:
     all: [CKA_ALLOWED_MECHANISMS]
   advice: copy the keys to the partitions of additional nodes by cloning or with an HA group, then join with --method preloaded or shared
@@ -120,8 +124,15 @@
   sources:
     - "xipki, vendor-ncipher.json"
     - "Entrust, nShield PKCS #11 library environment variables"
+    - "miekg/pkcs11, pull request 85 and vendor.go"
+    - "ThalesGroup/crypto11, CipherHMACSHA256"
+    - "OpenStack Barbican, installation guide, nCipher settings hmac_key_type and hmac_keygen_mechanism"
   makers: [nCipher, Entrust]
   keys: derive-only
+  hmac_key_type: 0x2B # CKK_SHA256_HMAC; HMAC fails with a generic secret, according to sources that predate version 13
+  hmac_key_gen: 0xDE436997 # CKM_NC_SHA256_HMAC_KEY_GEN
+  escrow: false # rejects extractable secret keys by default
+  unsupported: [HMAC-SHA384, HMAC-SHA512] # each hash requires its own key type
   advice: nodes in the same Security World share their keys, so join additional nodes with --method shared
 
 - name: utimaco
@@ -141,7 +152,10 @@
   makers: [Yubico]
   keys: derive-only
   hmac_key_type: 0x2B # CKK_SHA256_HMAC
+  exportable: true # C_GenerateKey sets exportable-under-wrap only from CKA_EXTRACTABLE, and backups require it
   session_keys: false
+  escrow: false
+  unsupported: [HMAC-SHA384, HMAC-SHA512] # each hash requires its own key type
   max_message: 3136
   omit:
     all: [CKA_ID, CKA_ALLOWED_MECHANISMS]
@@ -156,6 +170,7 @@
   keys: derive-only
   made: [cs-master-1, cs-node]
   session_keys: false
+  escrow: false
   omit:
     all: [CKA_ID, CKA_PRIVATE]
     hmac: [CKA_KEY_TYPE, CKA_VALUE_LEN, CKA_VERIFY]

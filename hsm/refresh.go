@@ -1,0 +1,65 @@
+package hsm
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+)
+
+// Reinitializing the module pauses all HSM calls, so refreshes that do not find their key are limited: within
+// refreshWindow, there is at most one for each label and maxFailedRefreshes in total.
+const (
+	refreshWindow      = time.Minute
+	maxFailedRefreshes = 4
+)
+
+// refreshLimit records the recent refreshes that did not find their key.
+type refreshLimit struct {
+	mu     sync.Mutex
+	failed map[string]time.Time // by label
+}
+
+// allows reports whether the module may be reinitialized to look for label.
+func (l *refreshLimit) allows(label string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.failed, func(_ string, at time.Time) bool { return now.Sub(at) >= refreshWindow })
+	_, tried := l.failed[label]
+	return !tried && len(l.failed) < maxFailedRefreshes
+}
+
+func (l *refreshLimit) recordFailure(label string, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failed == nil {
+		l.failed = map[string]time.Time{}
+	}
+	l.failed[label] = now
+}
+
+// refresh reinitializes the module and reports whether an object with the given label exists afterward. Call it before
+// declaring a key missing: some modules, such as tpm2-pkcs11, show a process only the objects that existed at its last
+// C_Initialize. If the rate limit is exceeded, refresh returns false without calling the HSM.
+//
+// The caller must not hold a session or a cached key. All object handles become invalid.
+func (t *Token) refresh(ctx context.Context, label string) (found bool, err error) {
+	if !t.refreshes.allows(label, time.Now()) {
+		return false, nil
+	}
+	err = t.doExclusive(ctx, "hsm.refresh", func(all []*session) error {
+		// A concurrent refresh may have found the key or reached the limit while this one waited.
+		objects, err := t.findLabel(all[0], label)
+		if found = len(objects) > 0; err != nil || found || !t.refreshes.allows(label, time.Now()) {
+			return err
+		}
+		if err = t.tryReopen(all); err == nil {
+			objects, err = t.findLabel(all[0], label)
+		}
+		if found = len(objects) > 0; !found {
+			t.refreshes.recordFailure(label, time.Now())
+		}
+		return err
+	})
+	return found, err
+}
