@@ -77,7 +77,7 @@ func wireKey(info engine.KeyInfo) wire.Key {
 		Name: o.Name, Context: o.Context, Description: o.Description, Purpose: o.Purpose.String(),
 		Algorithm: string(o.Algorithm), Protection: o.Protection.String(), Status: "active", KeyID: o.ActiveKey,
 		CreatedAt: formatUnixMilli(o.CreatedAt), FIPS: keyFIPS(o),
-		Versions: make([]wire.KeyVersion, 0, len(info.Versions)),
+		Versions: make([]wire.KeyVersion, 0, len(info.Versions)), Warnings: info.Warnings,
 	}
 	if o.Disabled {
 		out.Status = "disabled"
@@ -85,7 +85,7 @@ func wireKey(info engine.KeyInfo) wire.Key {
 	for _, v := range info.Versions {
 		out.Versions = append(out.Versions, wire.KeyVersion{
 			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported,
-			CreatedAt: formatUnixMilli(v.CreatedAt), PublicKey: v.Public,
+			CreatedAt: formatUnixMilli(v.CreatedAt), PublicKey: v.Public, Storage: v.Storage(),
 		})
 	}
 	return out

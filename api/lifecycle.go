@@ -125,6 +125,6 @@ func wireVersion(info engine.VersionInfo) wire.Version {
 		DeactivatedAt: formatOptionalTime(v.DeactivatedAt), DestroyAt: formatOptionalTime(v.DestroyAt),
 		DestroyedAt: formatOptionalTime(v.DestroyedAt), Reason: v.Reason, Protected: u.Protected,
 		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
-		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable,
+		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable, Storage: info.Record.Storage(),
 	}
 }

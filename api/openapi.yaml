@@ -6704,6 +6704,17 @@ components:
               public_key:
                 $ref: "#/components/schemas/Binary"
                 description: The public key in the algorithm's native encoding. Absent for secret keys.
+              storage:
+                type: string
+                enum: [sealed, wrapped, resident, adopted]
+                description: &storage >-
+                  How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups
+                  contain both. A resident key was generated in an HSM that cannot wrap keys, and an adopted key by
+                  another application; both exist only in the HSM. Absent for a derived or destroyed key.
+        warnings:
+          type: array
+          items: { type: string }
+          description: Warnings about the new version, in responses to requests that create one.
     KeysResponse:
       type: object
       additionalProperties: false
@@ -8302,6 +8313,7 @@ components:
         processed: { type: integer, minimum: 0 }
         last_protected_at: { type: string, format: date-time }
         last_processed_at: { type: string, format: date-time }
+        storage: { type: string, enum: [sealed, wrapped, resident, adopted], description: *storage }
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
@@ -8327,6 +8339,7 @@ components:
         processed: { type: integer, minimum: 0 }
         last_protected_at: { type: string, format: date-time }
         last_processed_at: { type: string, format: date-time }
+        storage: { type: string, enum: [sealed, wrapped, resident, adopted], description: *storage }
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.

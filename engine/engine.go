@@ -85,6 +85,11 @@ type Config struct {
 	Standalone func() directory.Member
 	// Masters is required for master key rotation.
 	Masters fleet.MasterKeyStore
+	// Resident manages the keys that the HSM stores as persistent objects. KeepsKeys reports that the HSM cannot wrap
+	// keys, so that it stores every HSM-protected key as such an object. KeyPeers is required in a multi-node cluster.
+	Resident  ResidentStore
+	KeepsKeys bool
+	KeyPeers  KeyPeers
 	// Archive and Targets are required for backups; target names must be unique. Program is the software version.
 	Archive fleet.Archive
 	Targets []fleet.BackupTarget
@@ -157,6 +162,7 @@ type Engine struct {
 	// it about once per second.
 	coarseNow   atomic.Int64
 	tasks       taskState
+	resident    residentState
 	sweepWindow sweepWindow
 	// minDestroyWait is Config.DestroyMinimum in milliseconds.
 	minDestroyWait int64
@@ -220,6 +226,7 @@ func New(c Config) (*Engine, error) {
 	e.Queries = auditquery.New(base, auditquery.Config{
 		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,
 	})
+	e.resident.store, e.resident.peers = c.Resident, c.KeyPeers
 	e.tasks.retryAt, e.tasks.droppedLegacy = map[string]time.Time{}, map[uint32]bool{}
 	e.updateCoarseNow()
 	e.slowQueue = quota.NewQueue(quota.SlowWork(), 0, int64(max(1, runtime.GOMAXPROCS(0)/2)))

@@ -30,6 +30,8 @@ type KeySpec struct {
 type KeyInfo struct {
 	Record   *keys.Object
 	Versions []*keys.Version
+	// Warnings is set only by operations that create a version.
+	Warnings []string
 }
 
 // CreateKey creates a named key and its first version in the caller's tenant.

@@ -164,7 +164,7 @@ func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 	}
 	for _, o := range tenant.Objects() {
 		active := tenant.Version(o.ActiveKey)
-		due := !o.Disabled && enabled[o.Context] && r.dueByAge(active, o.RotationDays)
+		due := !o.Disabled && enabled[o.Context] && r.dueByAge(active, o.RotationDays) && !active.Adopted()
 		if !due && !replaced(active) {
 			continue
 		}
@@ -189,10 +189,12 @@ func (r *taskRound) dueByAge(active *keys.Version, days uint16) bool {
 // A new cluster master key replaces only earlier cluster master keys. A new tenant master key replaces all master keys
 // that the tenant used before. The predicate is false for imported versions, because other systems use the same key
 // material.
+//
+// It is also false for resident and adopted keys, which no master key protects.
 func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active *keys.Version) bool {
 	list, current := view.MasterKeys(), view.Generation(tenant)
 	return func(active *keys.Version) bool {
-		if active == nil || active.Imported || !active.Allows(keys.Protect, false) {
+		if active == nil || active.Imported || active.HSMOnly() || !active.Allows(keys.Protect, false) {
 			return false
 		}
 		under := createdUnder(list, active, now)

@@ -702,6 +702,8 @@ type Key struct {
 	FIPS KeyFIPS `json:"fips"`
 	// The versions, newest first.
 	Versions []KeyVersion `json:"versions"`
+	// Warnings about the new version, in responses to requests that create one.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // KeyFIPS is used in Key.FIPS.
@@ -730,6 +732,10 @@ type KeyVersion struct {
 	CreatedAt string `json:"created_at"`
 	// The public key in the algorithm's native encoding. Absent for secret keys.
 	PublicKey []byte `json:"public_key,omitempty"`
+	// How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups contain both.
+	// A resident key was generated in an HSM that cannot wrap keys, and an adopted key by another application; both
+	// exist only in the HSM. Absent for a derived or destroyed key. One of: sealed, wrapped, resident, adopted.
+	Storage string `json:"storage,omitempty"`
 }
 
 // KeysResponse is the response of GET /api/v1/keys.
@@ -2126,6 +2132,10 @@ type Version struct {
 	LastProtectedAt string `json:"last_protected_at,omitempty"`
 	// An RFC 3339 time.
 	LastProcessedAt string `json:"last_processed_at,omitempty"`
+	// How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups contain both.
+	// A resident key was generated in an HSM that cannot wrap keys, and an adopted key by another application; both
+	// exist only in the HSM. Absent for a derived or destroyed key. One of: sealed, wrapped, resident, adopted.
+	Storage string `json:"storage,omitempty"`
 	// Whether destruction makes the key unrecoverable, even with the master key.
 	Shreddable bool `json:"shreddable"`
 }

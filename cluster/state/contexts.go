@@ -197,7 +197,7 @@ func checkNewActiveVersion(
 		return rejection(fault.Malformed, "the key version is not active and unused")
 	case v.Algorithm != algorithm:
 		return rejection(fault.Malformed, "the key version has another algorithm than what it is of")
-	case !mayProtect(txn, tenant, v.MasterKey()):
+	case !v.HSMOnly() && !mayProtect(txn, tenant, v.MasterKey()):
 		return rejection(fault.Malformed, "the key version comes from a master key that is not active, or of another tenant")
 	case v.Number > maxVersions && since3(txn):
 		return rejection(fault.Conflict, fmt.Sprintf("the key has had %d versions, as many as one can have: make another one", maxVersions))

@@ -34,7 +34,7 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 	}
 	for r := range allRecords(txn, tableVersions) {
 		switch v := r.(*keys.Version); {
-		case v.DestroyedAt != 0:
+		case v.DestroyedAt != 0, v.HSMOnly():
 		case v.Derived():
 			add(v.MasterKey(), keys.NeedDataKey, v.State)
 		default:

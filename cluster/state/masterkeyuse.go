@@ -22,7 +22,7 @@ func (v *View) KeysUnder(generation uint32) (names []string) {
 		add := func(format string, args ...any) { names = append(names, fmt.Sprintf(format, args...)+owner) }
 		t := v.Tenant(tenant.ID)
 		for _, k := range t.Versions() {
-			if k.State != keys.Destroyed && (k.Derived() && k.MasterKey() == generation || under(k.Sealed, k.Wrapped)) {
+			if k.State != keys.Destroyed && k.MasterKey() == generation {
 				add("key version %s", k.ID)
 			}
 		}

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/usecase"
 )
@@ -20,6 +21,11 @@ var (
 	// methodSplitBrain reports a split brain to a member of the caller's previous cluster. It means that the caller
 	// left by forcing a new cluster and is still running.
 	methodSplitBrain = newMethod("split-brain", empty, empty)
+
+	// methodCheckKey verifies a resident or adopted key with a test operation.
+	methodCheckKey = newMethod("check-key", asJSON[engine.KeyCheck](), asJSON[engine.KeyCheckResult]())
+	// methodHSMKeys lists the resident key objects in a node's HSM.
+	methodHSMKeys = newMethod("hsm-keys", empty, asJSON[engine.NodeHSMKeys]())
 
 	// methodBackups lists the backups in a node's directories.
 	methodBackups = newMethod("backups", empty, asJSON[[]backupListing]())

@@ -58,6 +58,7 @@ func New(c Config) *Service {
 	methodAuthority.Handle(s, func(context.Context, string, None) ([]byte, error) { return s.pki.CABytes(), nil })
 	methodSpent.Handle(s, s.handleSpent)
 	methodSplitBrain.Handle(s, s.handleSplitBrain)
+	methodCheckKey.Handle(s, s.handleCheckKey)
 	return s
 }
 

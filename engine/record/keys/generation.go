@@ -47,8 +47,11 @@ func AuthorityUnder(blob []byte) (generation uint32) {
 }
 
 // MasterKey returns the master key generation that the version depends on.
+// It returns 0 for a resident or adopted key, which depends on none.
 func (v *Version) MasterKey() (generation uint32) {
 	switch {
+	case v.HSMOnly():
+		return 0
 	case len(v.Sealed) > 0:
 		generation, _ = SealedUnder(v.Sealed)
 	case len(v.Wrapped) > 0:

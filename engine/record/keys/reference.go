@@ -92,3 +92,20 @@ func (v *Version) Adopted() bool { return bytes.HasPrefix(v.Wrapped, []byte(adop
 // HSMOnly reports whether the version's key exists only in an HSM. No master key protects such a key, and neither
 // backups nor key custodians can recover it.
 func (v *Version) HSMOnly() bool { return v.Resident() || v.Adopted() }
+
+// Storage returns how the version's key is stored, as the API reports it: "sealed", "wrapped", "resident" or "adopted".
+// It returns "" for a derived or destroyed key.
+func (v *Version) Storage() string {
+	switch {
+	case v.Resident():
+		return "resident"
+	case v.Adopted():
+		return "adopted"
+	case len(v.Wrapped) > 0:
+		return "wrapped"
+	case len(v.Sealed) > 0:
+		return "sealed"
+	default:
+		return ""
+	}
+}

@@ -440,6 +440,7 @@ class KeyVersions(TypedDict):
     imported: bool
     created_at: str
     public_key: NotRequired[str]
+    storage: NotRequired[str]
 
 
 class Key(TypedDict):
@@ -454,6 +455,7 @@ class Key(TypedDict):
     created_at: str
     fips: KeyFips
     versions: list[KeyVersions]
+    warnings: NotRequired[list[str]]
 
 
 class KeysResponse(TypedDict):
@@ -1455,6 +1457,7 @@ class VersionRecord(TypedDict):
     processed: int
     last_protected_at: NotRequired[str]
     last_processed_at: NotRequired[str]
+    storage: NotRequired[str]
     shreddable: bool
 
 
@@ -1476,6 +1479,7 @@ class DestroyResponse(TypedDict):
     processed: int
     last_protected_at: NotRequired[str]
     last_processed_at: NotRequired[str]
+    storage: NotRequired[str]
     shreddable: bool
     warnings: list[str]
 
