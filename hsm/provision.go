@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/profile"
 )
@@ -23,7 +24,7 @@ import (
 // the error lists the labels that may remain. Those keys protect no data and can be deleted with the vendor utility.
 func (t *Token) Provision(ctx context.Context) error {
 	const op = "hsm.Provision"
-	return t.doExclusive(ctx, op, t.provision)
+	return t.doExclusive(ctx, op, func(all []*session) error { return t.provision(all, nil) })
 }
 
 // doExclusive calls f while holding every session, for operations that reconnect to the HSM. It fails if the HSM is
@@ -41,7 +42,9 @@ func (t *Token) doExclusive(ctx context.Context, op string, f func(all []*sessio
 	})
 }
 
-func (t *Token) provision(all []*session) error {
+// provision creates and loads the keys. If createShared is not nil, it creates the master and wrapping keys in place of
+// Token.generate.
+func (t *Token) provision(all []*session, createShared func(*session, []keySpec) error) error {
 	const op = "hsm.Provision"
 	s := all[0]
 	present, _, joining, err := t.inventory(s)
@@ -56,7 +59,28 @@ func (t *Token) provision(all []*session) error {
 			", so no keys were generated; use the existing keys or an empty PKCS#11 token")
 	}
 	var handles []pkcs11.ObjectHandle
+	if createShared != nil {
+		rows := t.generationSpecs(1)
+		err := createShared(s, rows)
+		for _, label := range labels(rows) {
+			found, findErr := t.findLabel(s, label)
+			if findErr != nil {
+				return t.leftoverObjectsError(errors.Join(err, findErr))
+			}
+			for _, h := range found { // another process may be provisioning the same HSM
+				if creator, err := t.creatorOfObject(s, h, label); err == nil && creator != keys.OtherCluster {
+					handles = append(handles, h)
+				}
+			}
+		}
+		if err != nil {
+			return t.rollBackProvision(s, handles, err)
+		}
+	}
 	for i := range t.specs {
+		if createShared != nil && t.specs[i].label != t.cfg.NodeLabel {
+			continue
+		}
 		some, err := t.generate(s, &t.specs[i])
 		if err != nil {
 			return t.rollBackProvision(s, handles, fmt.Errorf("generate %s: %w", t.specs[i].label, t.diagnoseGeneration(s, &t.specs[i], err)))

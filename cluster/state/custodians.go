@@ -29,7 +29,7 @@ func setCustodians(txn *memdb.Txn, c command.SetCustodians) command.Outcome {
 		return rejection(fault.Malformed, "the description of the ceremony is not whole")
 	}
 	for i := range c.Custodians.Keys {
-		if !validTransfer(&c.Custodians.Keys[i].Transfer) || len(c.Custodians.Keys[i].Proof) > sha256.Size {
+		if k := &c.Custodians.Keys[i]; !validGenerationTransfer(txn, &k.Transfer) || len(k.Proof) > sha256.Size {
 			return rejection(fault.Malformed, "the keys for the custodians are not whole")
 		}
 	}

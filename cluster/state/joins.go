@@ -229,6 +229,12 @@ func validTransfer(t *directory.KeyTransfer) bool {
 	return validCheckValues(&t.Check)
 }
 
+// validGenerationTransfer is like validTransfer, but since protocol version 4 it also accepts the master key alone, from
+// an HSM that has no wrapping keys.
+func validGenerationTransfer(txn *memdb.Txn, t *directory.KeyTransfer) bool {
+	return validTransfer(t) || since4(txn) && t.MasterOnly() && len(t.Master) <= maxWrapped && validCheckValues(&t.Check)
+}
+
 func completeJoin(txn *memdb.Txn, c command.CompleteJoin) command.Outcome {
 	j := openJoin(txn, c.ID, c.At)
 	switch {

@@ -143,12 +143,14 @@ func giveMasterKey(txn *memdb.Txn, c command.GiveMasterKey) command.Outcome {
 		return masterKeyNotFound
 	}
 	h := m.Holder(c.Node)
+	// An HSM without trusted wrapping hands out its copies before it stores the key and records the check values.
+	atGeneration := since4(txn) && !m.Generated()
 	switch {
 	case !isActiveMember(txn, c.Node):
 		return memberNotFound
 	case h == nil || h.Request == nil || sha256.Sum256(h.Request.JoinKey) != c.JoinKey:
 		return rejection(fault.Conflict, "the node does not ask for the master key with this key any more")
-	case !validTransfer(&c.Transfer) || !c.Transfer.Check.Equal(&m.Check):
+	case !validGenerationTransfer(txn, &c.Transfer) || !atGeneration && !c.Transfer.Check.Equal(&m.Check):
 		return rejection(fault.Malformed, "the key transfer is not whole, or of other keys")
 	}
 	put(txn, tableMasterKeys, m.With(directory.MasterHolder{Node: c.Node, Request: h.Request, Transfer: &c.Transfer}))

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 )
@@ -30,7 +31,8 @@ type CustodianKeys struct {
 	Transfer   KeyTransfer `cbor:"2,keyasint"`
 	// Proof is set for master key generations after the first. It shows that a holder of the first master key wrapped
 	// this generation. Operators verify only the first master key manually, and the proof extends that trust to this
-	// generation.
+	// generation. Generation 1 has a proof only on HSMs without trusted wrapping, where a node must accept copies that it
+	// cannot wrap itself.
 	Proof []byte `cbor:"3,keyasint,omitempty"`
 }
 
@@ -66,10 +68,36 @@ func (c *Custodians) Validate() error {
 }
 
 // Has reports whether master key m is wrapped for the custodians. It compares key check values, because a restarted
-// rotation generates new keys under the same generation number.
+// rotation generates new keys under the same generation number. If m was migrated to an HSM that has no wrapping keys,
+// only the master keys are compared.
 func (c *Custodians) Has(m *MasterKey) bool {
 	t := c.Wrapped(m.Generation)
-	return t != nil && t.Check.Equal(&m.Check)
+	return t != nil && t.Covers(&m.Check)
+}
+
+// Covers reports whether the transfer contains every key that the check values identify.
+func (t *KeyTransfer) Covers(keys *KeyCheckValues) bool {
+	return t.Check.Equal(keys) || keys.masterOnly() && len(keys.Master) > 0 && bytes.Equal(t.Check.Master, keys.Master)
+}
+
+// MasterOnly reports whether the transfer comes from an HSM that has no wrapping keys, and so contains only a master key.
+func (t *KeyTransfer) MasterOnly() bool {
+	return len(t.Master) > 0 && len(t.WrapPrivate) == 0 && len(t.WrapSecret) == 0 && t.Check.masterOnly()
+}
+
+// masterOnly reports whether both wrapping keys have the all-zero check value, which stands for an absent key.
+func (k *KeyCheckValues) masterOnly() bool {
+	var absent [8]byte
+	return bytes.Equal(k.WrapPrivate, absent[:]) && bytes.Equal(k.WrapSecret, absent[:])
+}
+
+// ProofInput returns the values that k.Proof authenticates. For generation 1, they include the recovery key.
+func (c *Custodians) ProofInput(k *CustodianKeys) [][]byte {
+	input := [][]byte{k.Transfer.Master, k.Transfer.WrapPrivate, k.Transfer.WrapSecret}
+	if k.Generation == 1 {
+		input = append(input, c.PublicKey)
+	}
+	return input
 }
 
 // Wrapped returns the keys of a master key generation, wrapped under the custodians' recovery key, or nil.
