@@ -11,7 +11,7 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// Agree performs ECDH between the wrapped ECDH or ECIES key in blob and the peer's public key, an uncompressed point
+// Agree performs ECDH between the ECDH or ECIES key in blob and the peer's public key, an uncompressed point
 // (SEC 1 section 2.3.3). It returns the x-coordinate: 32 bytes for P-256 and 48 for P-384 (SP 800-56A section 5.7.1.2).
 // The caller must pass the result through a KDF before using it as a key.
 //
@@ -26,16 +26,12 @@ func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (s
 		return secret.Bytes{}, fieldError(op, "peer_public_key", "the peer public key is not an uncompressed point on the curve of "+string(name))
 	}
 	var out []byte
-	err = t.do(ctx, op, func(s *session) error {
-		if err := t.checkSupported(op, k); err != nil {
-			return err
-		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
-			out, err = t.agree(s, k.curve, held.handle, peer)
-			return err
-		})
+	err = t.useKey(ctx, op, k, blob, func(s *session, held *cachedKey) error {
+		out, err = t.agree(s, k.curve, held.handle, peer)
+		return err
 	})
 	if err != nil {
+		clear(out)
 		return secret.Bytes{}, err
 	}
 	return secret.New(out), nil

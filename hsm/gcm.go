@@ -37,7 +37,7 @@ func (t *Token) checkMessage(op string, parts ...[]byte) error {
 	return nil
 }
 
-// EncryptGCM encrypts with AES-256-GCM (SP 800-38D) under the wrapped key in blob. It returns
+// EncryptGCM encrypts with AES-256-GCM (SP 800-38D) under the key in blob. It returns
 //
 //	nonce (12 bytes) || ciphertext (same length as plaintext) || tag (16 bytes)
 //
@@ -83,12 +83,7 @@ func tagError(op string) error {
 
 func (t *Token) withGCM(ctx context.Context, op string, blob []byte, f func(*session, pkcs11.ObjectHandle) error) error {
 	k := keyKindsByName[algs.AES256GCM]
-	return t.do(ctx, op, func(s *session) error {
-		if err := t.checkSupported(op, k); err != nil {
-			return err
-		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error { return f(s, held.handle) })
-	})
+	return t.useKey(ctx, op, k, blob, func(s *session, held *cachedKey) error { return f(s, held.handle) })
 }
 
 func (t *Token) sealGCM(s *session, h pkcs11.ObjectHandle, plaintext, aad []byte) ([]byte, error) {

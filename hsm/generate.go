@@ -31,6 +31,9 @@ import (
 // both with AES-KWP (RFC 5649). N is the tenant's active key generation, or the cluster's if tenant is empty. Any HSM
 // with the same wrapping keys can use the blob, but none can export the plaintext key.
 //
+// An HSM without wrapping keys stores the key as a persistent object instead, and blob is a reference to that resident
+// key (see keys.NewResident). If the HSM is full, GenerateKey returns fault.Conflict wrapping ErrFull.
+//
 // GenerateKey returns fault.AlgorithmDisallowed, with the reason, if the HSM does not support the algorithm.
 func (t *Token) GenerateKey(ctx context.Context, tenant string, name algs.Name) (public, blob []byte, err error) {
 	const op = "hsm.GenerateKey"
@@ -89,6 +92,9 @@ func (t *Token) Supports(name algs.Name) error {
 }
 
 func (t *Token) generateKind(ctx context.Context, op, tenant string, k *keyKind) (pub crypto.PublicKey, blob []byte, err error) {
+	if t.GeneratesResidentKeys() {
+		return t.generateResident(ctx, op, k)
+	}
 	// Key generation is serialized, because some modules lose sessions or fail more severely when keys are generated
 	// concurrently.
 	if err := t.lockKeygen(ctx, op); err != nil {
@@ -256,23 +262,12 @@ func readRSAKey(m p11.Module, s *session, bits int, h pkcs11.ObjectHandle) (*rsa
 func (t *Token) verifyWrapped(ctx context.Context, op string, s *session, k *keyKind, pub crypto.PublicKey, blob []byte,
 	made pkcs11.ObjectHandle) error {
 	return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
-		switch k.mechanism {
-		case pkcs11.CKM_ECDSA, pkcs11.CKM_RSA_PKCS, pkcs11.CKM_RSA_PKCS_PSS:
-			return t.verifySigner(s, k, pub, held.handle)
-		case pkcs11.CKM_ECDH1_DERIVE:
-			return t.verifyAgreement(s, k.curve, pub, held.handle)
-		case pkcs11.CKM_RSA_PKCS_OAEP:
-			return t.verifyOAEP(s, k, pub, held.handle)
-		case pkcs11.CKM_AES_GCM:
-			return t.verifyGCM(s, made, held.handle)
-		default:
-			return t.verifyMAC(s, k, made, held.handle)
-		}
+		return t.testCopy(s, k, pub, made, held.handle)
 	})
 }
 
-// errKeyMismatch means that an unwrapped key differs from the original or does not match its public key.
-var errKeyMismatch = errors.New("the unwrapped key does not match the original key")
+// errKeyMismatch means that a key in the HSM differs from the original or does not match its public key.
+var errKeyMismatch = errors.New("the key in the HSM does not match the original key")
 
 func (t *Token) verifySigner(s *session, k *keyKind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
 	digest := sha256.Sum256([]byte("cryptoserve/kcv"))
@@ -281,7 +276,10 @@ func (t *Token) verifySigner(s *session, k *keyKind, pub crypto.PublicKey, h pkc
 	if err != nil {
 		return err
 	}
-	return k.verify(pub, hashes[algs.SHA256], digest[:], signature)
+	if k.verify(pub, hashes[algs.SHA256], digest[:], signature) != nil {
+		return errBadSignature
+	}
+	return nil
 }
 
 func (t *Token) verifyAgreement(s *session, c *curve, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {

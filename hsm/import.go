@@ -349,9 +349,7 @@ var errLength = errors.New("key has the wrong length")
 // on private keys. ECDH with the curve's base point yields the public key's x-coordinate. Two points have that
 // coordinate, and a test signature shows which one is the public key.
 func (t *Token) computePublic(s *session, c *curve, h pkcs11.ObjectHandle) (*ecdsa.PublicKey, error) {
-	params := c.elliptic.Params()
-	base := append([]byte{4}, params.Gx.FillBytes(make([]byte, c.bytes))...)
-	x, err := t.agree(s, c, h, append(base, params.Gy.FillBytes(make([]byte, c.bytes))...))
+	x, err := t.agree(s, c, h, c.basePoint())
 	if err != nil {
 		return nil, err
 	}

@@ -183,11 +183,26 @@ func (k *keyKind) missingMechanisms(has map[uint]bool) (lacks []string) {
 	return lacks
 }
 
-// checkSupported fails if the HSM has no wrapping keys or lacks a capability that k requires.
-func (t *Token) checkSupported(op string, k *keyKind) error {
+// checkWraps fails if the HSM has no wrapping keys.
+func (t *Token) checkWraps(op string) error {
 	if p := t.module.profile; !p.Wraps() {
-		return fault.New(fault.AlgorithmDisallowed, op, "this HSM is derive-only (profile "+
-			p.Name+") and holds only the master key and the node key; set protection to \"host\"")
+		return fault.New(fault.AlgorithmDisallowed, op, "this HSM cannot import or wrap keys (profile "+p.Name+
+			" is derive-only); generate the key in the HSM, or set protection to \"host\"")
+	}
+	return nil
+}
+
+// checkSupported fails if the HSM lacks a capability that k requires.
+func (t *Token) checkSupported(op string, k *keyKind) error {
+	if k == importPairKind || k == legacyKeyKind {
+		if err := t.checkWraps(op); err != nil {
+			return err
+		}
+	}
+	// A module that cannot generate the node key pair cannot generate resident keys either.
+	if p := t.module.profile; !p.Supports(k.name) || !p.Wraps() && !p.CanGenerate(LabelNode) {
+		return fault.New(fault.AlgorithmDisallowed, op, "the HSM (profile "+p.Name+") does not support "+
+			string(k.name)+" keys; choose another algorithm, or set protection to \"host\"")
 	}
 	if k.mechanism == pkcs11.CKM_ECDH1_DERIVE && !t.module.profile.AllowsReadableSecrets() {
 		return fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support "+string(k.name)+

@@ -120,6 +120,22 @@ func (r *keyring) remove(k *cachedKey) {
 	k.element = nil
 }
 
+// forget evicts a persistent object, so that its next use looks it up again.
+func (r *keyring) forget(id [sha256.Size]byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if k := r.keys[id]; k != nil {
+		r.remove(k)
+	}
+}
+
+// currentGeneration returns the cache generation, which changes whenever object handles may have become invalid.
+func (r *keyring) currentGeneration() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.generation
+}
+
 // release drops a reference and reports whether the caller must destroy the key.
 func (r *keyring) release(k *cachedKey) (last bool) {
 	r.mu.Lock()

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// MAC computes the MAC of message under the wrapped key in blob. name selects HMAC-SHA256, HMAC-SHA384 or HMAC-SHA512
+// MAC computes the MAC of message under the key in blob. name selects HMAC-SHA256, HMAC-SHA384 or HMAC-SHA512
 // (FIPS 198-1; 32, 48 or 64 bytes) or AES-CMAC (SP 800-38B; 16 bytes). It returns fault.TooLarge if message exceeds the
 // HSM's limit.
 func (t *Token) MAC(ctx context.Context, name algs.Name, blob, message []byte) (mac []byte, err error) {
@@ -22,17 +22,12 @@ func (t *Token) MAC(ctx context.Context, name algs.Name, blob, message []byte) (
 	if err := t.checkMessage(op, message); err != nil {
 		return nil, err
 	}
-	err = t.do(ctx, op, func(s *session) error {
-		if err := t.checkSupported(op, k); err != nil {
-			return err
+	err = t.useKey(ctx, op, k, blob, func(s *session, held *cachedKey) error {
+		mac, err = t.module.Sign(s.handle, p11.Mechanism{Type: k.mechanism}, held.handle, message)
+		if err == nil && len(mac) != k.macBytes() {
+			err = fmt.Errorf("the HSM returned a %d-byte MAC, expected %d", len(mac), k.macBytes())
 		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
-			mac, err = t.module.Sign(s.handle, p11.Mechanism{Type: k.mechanism}, held.handle, message)
-			if err == nil && len(mac) != k.macBytes() {
-				err = fmt.Errorf("the HSM returned a %d-byte MAC, expected %d", len(mac), k.macBytes())
-			}
-			return err
-		})
+		return err
 	})
 	if err != nil {
 		return nil, err

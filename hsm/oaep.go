@@ -48,7 +48,7 @@ func (o *oaep) encrypt(pub *rsa.PublicKey, message, label []byte) ([]byte, error
 // maxLabelBytes is the maximum size of an RSA-OAEP label.
 const maxLabelBytes = 64 << 10
 
-// DecryptOAEP decrypts an RSA-OAEP SHA-256 ciphertext (RFC 8017 section 7.1.2) with the wrapped key in blob. It returns
+// DecryptOAEP decrypts an RSA-OAEP SHA-256 ciphertext (RFC 8017 section 7.1.2) with the key in blob. It returns
 // the same fault.DecryptFailed error for every invalid ciphertext or label.
 func (t *Token) DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertext, label []byte) (plaintext []byte, err error) {
 	const op = "hsm.DecryptOAEP"
@@ -66,20 +66,15 @@ func (t *Token) decryptOAEP(ctx context.Context, op string, k *keyKind, blob, ci
 	if len(ciphertext) != k.bits/8 {
 		return nil, fault.New(fault.DecryptFailed, op, publicDetails[fault.DecryptFailed])
 	}
-	err = t.do(ctx, op, func(s *session) error {
-		if err := t.checkSupported(op, k); err != nil {
+	err = t.useKey(ctx, op, k, blob, func(s *session, held *cachedKey) error {
+		open := func() error {
+			plaintext, err = t.openOAEP(s, k, held.handle, ciphertext, label)
 			return err
 		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
-			open := func() error {
-				plaintext, err = t.openOAEP(s, k, held.handle, ciphertext, label)
-				return err
-			}
-			if causedByInput(open(), func() error { return t.openOwnOAEP(s, k, held.handle) }, open) {
-				return fault.New(fault.DecryptFailed, op, publicDetails[fault.DecryptFailed])
-			}
-			return err
-		})
+		if causedByInput(open(), func() error { return t.openOwnOAEP(s, k, held.handle) }, open) {
+			return fault.New(fault.DecryptFailed, op, publicDetails[fault.DecryptFailed])
+		}
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -151,7 +146,12 @@ func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k
 		return nil
 	}
 	if t.oaep.Load() == nil {
-		_, _, err := t.generateAndWrap(ctx, op, s, "", keyKindsByName[algs.RSAOAEP2048])
+		var err error
+		if test := keyKindsByName[algs.RSAOAEP2048]; t.GeneratesResidentKeys() {
+			err = t.tryResident(s, test, false)
+		} else {
+			_, _, err = t.generateAndWrap(ctx, op, s, "", test)
+		}
 		switch classOf(err) {
 		case classNone, classRequest:
 		default:

@@ -1,6 +1,7 @@
 package hsm
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -40,7 +41,7 @@ var hashes = map[algs.Name]*hashSpec{
 	algs.SHA3_512:   {host: crypto.SHA3_512, arc: 10},
 }
 
-// SignDigest signs a digest with a wrapped ECDSA, RSA-PSS or RSA-PKCS1 key from GenerateKey or ImportWrapped. public is
+// SignDigest signs a digest with an ECDSA, RSA-PSS or RSA-PKCS1 key from GenerateKey or ImportWrapped. public is
 // the key's DER SubjectPublicKeyInfo. An ECDSA signature is r || s, each 32, 48 or 66 bytes depending on the curve. An
 // RSA signature has the length of the modulus (RFC 8017 section 8), and the PSS salt has the length of the digest.
 // Every signature is verified against public before it is returned, because a faulty signature can leak the private key.
@@ -92,24 +93,22 @@ func (t *Token) signDigest(ctx context.Context, op string, k *keyKind, blob []by
 	mechanism, input := k.signingInput(h, digest)
 	var pub crypto.PublicKey
 	var generation uint64
-	err = t.do(ctx, op, func(s *session) error {
-		if err := t.checkSupported(op, k); err != nil {
+	err = t.useKey(ctx, op, k, blob, func(s *session, held *cachedKey) error {
+		generation = held.generation
+		if pub, err = public(held); err != nil {
 			return err
 		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
-			generation = held.generation
-			if pub, err = public(held); err != nil {
-				return err
-			}
-			signature, err = t.module.Sign(s.handle, mechanism, held.handle, input)
-			return err
-		})
+		signature, err = t.module.Sign(s.handle, mechanism, held.handle, input)
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	// Verify after releasing the session, so that other operations can use it.
 	if err := k.verify(pub, h, digest, signature); err != nil {
+		if t.isResident(blob) { // a second test distinguishes a replaced key from a transient fault
+			return nil, cmp.Or(t.checkKey(ctx, op, k, blob, pub), err)
+		}
 		t.ring.invalidate(generation) // the HSM may have reused the handle for another key
 		return nil, err
 	}

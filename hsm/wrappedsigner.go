@@ -15,7 +15,11 @@ import (
 // GenerateWrapped is like GenerateKey, but generates a P-256 key pair for the appliance's own use. blob is the wrapped
 // private key, which can be passed to WrappedSigner on any HSM with the same wrapping key.
 func (t *Token) GenerateWrapped(ctx context.Context) (pub *ecdsa.PublicKey, blob []byte, err error) {
-	key, blob, err := t.generateKind(ctx, "hsm.GenerateWrapped", "", keyKindsByName[algs.ECDSAP256])
+	const op = "hsm.GenerateWrapped"
+	if err := t.checkWraps(op); err != nil {
+		return nil, nil, err
+	}
+	key, blob, err := t.generateKind(ctx, op, "", keyKindsByName[algs.ECDSAP256])
 	if err != nil {
 		return nil, nil, err
 	}

@@ -37,6 +37,7 @@ func Operations(t *testing.T, level hsm.Level, fresh func(t *testing.T) hsm.Conf
 func runOperations(t *testing.T, level hsm.Level, keys keySelection, fresh func(t *testing.T) hsm.Config) {
 	if level == hsm.KeysDeriveOnly {
 		t.Run("DeriveOnly", func(t *testing.T) { deriveOnly(t, fresh(t)) })
+		t.Run("ResidentKeys", func(t *testing.T) { residentKeys(t, fresh(t)) })
 	} else {
 		t.Run("TokenKeys", func(t *testing.T) { tokenKeys(t, fresh(t), keys) })
 		t.Run("Operations", func(t *testing.T) { operations(t, fresh(t)) })

@@ -12,12 +12,11 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm"
 )
 
-// deriveOnly tests an HSM that holds only the master key and the node key. It makes few calls, because some HSMs take
+// deriveOnly tests the master key and the node key of a derive-only HSM. It makes few calls, because some HSMs take
 // 20 ms per call.
 func deriveOnly(t *testing.T, c hsm.Config) {
 	token, closeToken := open(t, c)
@@ -76,14 +75,13 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 	})
 }
 
-// requireUnsupportedKeysRejected checks that a derive-only HSM rejects key generation and joining by key transfer, and
-// that each error tells the operator what to use instead.
+// requireUnsupportedKeysRejected checks that a derive-only HSM rejects key import and joining by key transfer.
 func requireUnsupportedKeysRejected(t *testing.T, token *hsm.Token) {
-	for _, name := range []algs.Name{algs.ECDSAP256, algs.HMACSHA256, algs.AES256GCM} {
-		_, _, err := token.GenerateKey(t.Context(), "", name)
-		if !errors.Is(err, fault.AlgorithmDisallowed) || !strings.Contains(err.Error(), `protection to "host"`) {
-			t.Errorf("a key for %s: %v", name, err)
-		}
+	if _, _, _, err := token.ImportPair(t.Context(), ""); !errors.Is(err, fault.AlgorithmDisallowed) {
+		t.Errorf("key import: %v", err)
+	}
+	if _, _, err := token.GenerateWrapped(t.Context()); !errors.Is(err, fault.AlgorithmDisallowed) {
+		t.Errorf("a wrapped key: %v", err)
 	}
 	_, err := token.PrepareJoin(t.Context())
 	if !errors.Is(err, fault.AlgorithmDisallowed) || !strings.Contains(err.Error(), "--method shared") {

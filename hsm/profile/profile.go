@@ -86,8 +86,8 @@ type Level string
 const (
 	// KeysFull means that the HSM holds the master key, the node key pair and two wrapping keys.
 	KeysFull Level = "full"
-	// KeysDeriveOnly means that the HSM holds only the master key and the node key pair. HSM-protected keys and joining
-	// by key transfer are unavailable.
+	// KeysDeriveOnly means that the HSM has no wrapping keys. HSM-protected keys are stored in the HSM as resident keys,
+	// and key import and joining by key transfer are unavailable.
 	KeysDeriveOnly Level = "derive-only"
 )
 

@@ -13,7 +13,7 @@ import (
 // one of the prefixes below. The output of AES key wrap is pseudorandom, so it does not start with either in practice.
 // References require cluster protocol version 4.
 //
-//	resident key: residentPrefix (16 bytes) || random ID (24 bytes) || key check value (empty for a key pair)
+//	resident key: residentPrefix (16 bytes) || random ID (24 bytes) || key check value (empty for a signing key)
 //	adopted key:  adoptedPrefix (16 bytes) || AdoptedKey as JSON
 const (
 	residentPrefix = "cs/1/resident/\x00\x00"
@@ -27,7 +27,7 @@ const (
 const ResidentLabelPrefix = "cs-key-"
 
 // NewResident returns a reference for a new resident key: a key that the appliance generates in an HSM that cannot wrap
-// keys. For a secret key, append its key check value after generating it.
+// keys. Append its key check value, if any, after generating it.
 func NewResident() []byte {
 	id := make([]byte, residentIDBytes)
 	rand.Read(id)
