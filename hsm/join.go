@@ -357,5 +357,6 @@ func notDeletedError(op, label string, cause error) error {
 	if !ok {
 		row.kind = fault.Of(cause)
 	}
-	return fault.Wrap(row.kind, op, "failed to delete "+label+" from the HSM; the object is unused and the next attempt deletes it", cause)
+	return fault.Wrap(row.kind, op, "failed to delete "+label+" from the HSM; the object is unused and will be "+
+		"deleted when you retry", cause)
 }

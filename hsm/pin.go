@@ -71,7 +71,7 @@ func (c *Config) checkPINAttempt(op string, countLow uint) error {
 	switch {
 	case s.rejected:
 		return fault.Wrap(fault.HSMUnavailable, op,
-			"login skipped because the HSM already rejected this PIN; correct the PIN and restart", ErrPIN)
+			"login was not attempted because the HSM already rejected this PIN; correct the PIN and restart", ErrPIN)
 	case s.indeterminate && (!s.accepted || countLow != 0):
 		return indeterminateLoginError(op, nil)
 	default:

@@ -181,8 +181,8 @@ func (t *Token) DeleteJoinKeys(ctx context.Context) error {
 func (t *Token) deleteJoinKeys(ctx context.Context, op string) error {
 	err := t.do(ctx, op, func(s *session) error { return t.sweepJoinKeys(op, s) })
 	if err != nil {
-		return fault.Wrap(fault.Of(err), op, "a trusted join key may remain in the HSM; the next restart or "+
-			"transfer deletes it, or you can delete every object labeled "+joinPrefix+"... with the vendor utility", err)
+		return fault.Wrap(fault.Of(err), op, "a trusted join key may remain in the HSM; it will be deleted at the "+
+			"next restart or transfer. To remove it now, delete every object labeled "+joinPrefix+"... with the vendor utility", err)
 	}
 	return nil
 }

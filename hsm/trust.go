@@ -144,7 +144,7 @@ func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) er
 	case flags&pkcs11.CKF_SO_PIN_LOCKED != 0:
 		return fault.Wrap(fault.HSMUnavailable, op, "the HSM security officer PIN is locked; see the vendor documentation", ErrPIN)
 	case flags&pkcs11.CKF_SO_PIN_FINAL_TRY != 0:
-		return fault.Wrap(fault.HSMUnavailable, op, "login skipped because one more wrong security officer PIN "+
+		return fault.Wrap(fault.HSMUnavailable, op, "login was not attempted because one more wrong security officer PIN "+
 			"would lock the HSM; verify the PIN by logging in with the vendor utility", ErrPIN)
 	}
 	err := officer.tryPIN(op, flags&pkcs11.CKF_SO_PIN_COUNT_LOW, func() error { return m.Login(s.handle, pkcs11.CKU_SO, c.PIN.Reveal()) })

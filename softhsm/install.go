@@ -51,9 +51,9 @@ func install(ctx context.Context, w io.Writer, find func() (string, error), look
 		}
 		if err := run(ctx, w, command); err != nil {
 			if m.root && uid != 0 {
-				return fmt.Errorf("install SoftHSM2: %v: %w; install the package manually as root and retry", command, err)
+				return fmt.Errorf("failed to install SoftHSM2: %v: %w; install the package manually as root and retry", command, err)
 			}
-			return fmt.Errorf("install SoftHSM2: %v: %w", command, err)
+			return fmt.Errorf("failed to install SoftHSM2: %v: %w", command, err)
 		}
 	}
 	if path, err = find(); err != nil {
@@ -69,7 +69,7 @@ func choosePackageManager(look func(string) (string, error)) (packageManager, er
 			return m, nil
 		}
 	}
-	return packageManager{}, fmt.Errorf("install SoftHSM2: apt-get, dnf and brew were not found; install SoftHSM2 "+
+	return packageManager{}, fmt.Errorf("failed to install SoftHSM2: apt-get, dnf and brew were not found; install SoftHSM2 "+
 		"manually, and set %s if it is in a nonstandard location", LibraryEnv)
 }
 

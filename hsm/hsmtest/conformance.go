@@ -78,7 +78,7 @@ func restrictions(t *testing.T, r *rawSession) {
 	secrets := []string{hsm.LabelMaster, hsm.LabelWrapPrivate, hsm.LabelWrapSecret}
 	known := aesKey(t, r)
 	if _, err := r.m.WrapKey(r.s, mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD), known, r.hmacKey(make([]byte, 32), true)); err != nil {
-		t.Fatalf("the known key cannot wrap, so the test would prove nothing: %v", err)
+		t.Fatalf("test setup failed: the key with a known value cannot wrap other keys: %v", err)
 	}
 	for _, label := range hsm.Labels() {
 		h := r.key(label)

@@ -192,7 +192,7 @@ func (p *Profile) validate() error {
 		bad("name: is required")
 	}
 	if p.Keys != "" && p.Keys != KeysFull && p.Keys != KeysDeriveOnly {
-		bad("keys: %q must be full or derive-only", p.Keys)
+		bad("keys: %q must be 'full' or 'derive-only'", p.Keys)
 	}
 	for _, label := range p.Made {
 		if label != LabelMaster && label != LabelNode {
@@ -201,7 +201,7 @@ func (p *Profile) validate() error {
 	}
 	for group, names := range p.Omit {
 		if !slices.Contains([]string{"all", "hmac", "aes", "private", "public"}, group) {
-			bad("omit: %q must be all, hmac, aes, private or public", group)
+			bad("omit: %q must be 'all', 'hmac', 'aes', 'private' or 'public'", group)
 		}
 		for _, name := range names {
 			if _, known := Omissible[name]; !known {
@@ -214,10 +214,10 @@ func (p *Profile) validate() error {
 		}
 	}
 	if p.GCMNonce != "" && p.GCMNonce != NonceFromHSM && p.GCMNonce != "host" {
-		bad("gcm_nonce: %q must be host or token", p.GCMNonce)
+		bad("gcm_nonce: %q must be 'host' or 'token'", p.GCMNonce)
 	}
 	if p.Trust != "" && p.Trust != TrustMark && p.Trust != TrustReplace {
-		bad("trust: %q must be mark or replace", p.Trust)
+		bad("trust: %q must be 'mark' or 'replace'", p.Trust)
 	}
 	if p.MaxMessage < 0 || p.MaxMessage > 0 && p.MaxMessage < 1024 {
 		bad("max_message: must be at least 1024")

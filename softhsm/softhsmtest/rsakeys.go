@@ -23,7 +23,7 @@ func PreloadRSAKeys(folder string) error {
 	c := exec.Command("gcc", "-xc", "-O1", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", library, "-", "-ldl") // #nosec G204 -- the directory belongs to the test
 	c.Stdin = strings.NewReader(pairsSource)
 	if said, err := c.CombinedOutput(); err != nil {
-		return fmt.Errorf("compile the RSA key preload library: %w\n%s", err, said)
+		return fmt.Errorf("failed to compile the RSA key preload library: %w\n%s", err, said)
 	}
 	return errors.Join(os.Chmod(library, 0o755), os.Setenv("LD_PRELOAD", library)) // #nosec G302 -- daemons of other users load it
 }

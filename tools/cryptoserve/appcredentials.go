@@ -139,9 +139,11 @@ func (a *app) appCreateCommand() *cobra.Command {
 		Use: "create NAME", Short: "Create an application",
 		Long: `Create an application and print its tokens. The tokens are shown only once.
 
-No tokens are issued with --public-key (the application signs its own tokens) or
---certificate (it uses mTLS). On a multi-tenant appliance, both require proof of
-possession: pass --private-key, which is used only locally, or --proof.`,
+With --public-key, the application signs its own tokens. With --certificate, it uses mTLS.
+In both cases the appliance issues no tokens.
+
+On a multi-tenant appliance, both flags require proof that you hold the private key. Pass
+either --proof or --private-key. The private key is used only locally.`,
 		Example: `  cryptoserve app create shop --team web --environment production --grant user-pii --save
   cryptoserve app create intake --encrypt user-pii --certificate intake.crt --private-key intake.key`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -215,8 +217,8 @@ func (a *app) appRegisterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "register NAME", Short: "Register an application",
 		Long: `Register an application and print its tokens. If you already have an application with the
-same name and environment, the command issues new tokens for it. Its earlier tokens stay
-valid, and it is not granted additional contexts.`,
+same name and environment, the command only issues new tokens for that application.
+Earlier tokens stay valid, and no additional contexts are granted.`,
 		Example: `  cryptoserve app register my-service --context user-pii --save`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.AppName = args[0]
@@ -280,7 +282,7 @@ func (o *clientKeyOption) read() (key clientKey, err error) {
 	}
 	defer clear(text)
 	if key.signer, err = parseSigner(userfile.PEM(text)); err != nil {
-		return key, fmt.Errorf("read the private key from %s: %w", o.private, err)
+		return key, fmt.Errorf("failed to read the private key from %s: %w", o.private, err)
 	}
 	if public, ok := key.signer.Public().(ed25519.PublicKey); ok && key.PublicKey == "" && key.ClientCertificate == "" {
 		spki, err := x509.MarshalPKIXPublicKey(public)
@@ -317,7 +319,7 @@ func readPublicPEM(what, name, label string) (string, error) {
 		}
 	}
 	if blocks == nil {
-		return "", fmt.Errorf("read the %s from %s: no %s PEM block found", what, name, label)
+		return "", fmt.Errorf("failed to read the %s from %s: no %s PEM block found", what, name, label)
 	}
 	return string(blocks), nil
 }

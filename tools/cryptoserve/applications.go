@@ -54,7 +54,7 @@ are preserved.`,
 		a.requireConfirmation("application.delete", false, targetByLookup(applicationID), &cobra.Command{
 			Use: "delete APPLICATION", Short: "Delete an application and its tokens",
 			Long: `Delete an application and its tokens. Other applications with a grant for the same context
-can still decrypt its data.`,
+can still decrypt the data that it encrypted.`,
 			Example: "  cryptoserve app delete app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, applicationStatusChange("deleted", (*client.Client).DeleteApplication), applicationStatusView),
 		}),
@@ -201,7 +201,7 @@ func (a *app) appGrantCommand() *cobra.Command {
 		Use: "grant APPLICATION CONTEXT", Short: "Grant an application access to a context",
 		Long: `Allow an application to encrypt and decrypt in a context. Use --encrypt or --decrypt to
 allow only one operation. The grant replaces any existing grant for the context. Only
-administrators can set a decryption budget or --compromised.`,
+administrators can use --compromised or limit decryption with the budget flags.`,
 		Example: `  cryptoserve app grant app_shop_0123456789abcdef user-pii --encrypt
   cryptoserve app grant app_shop_0123456789abcdef cards --budget-records 1000 --budget-seconds 3600`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -226,10 +226,8 @@ administrators can set a decryption budget or --compromised.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&g.Encrypt, "encrypt", false, "allow encryption; decryption is then allowed only if --decrypt "+
-		"is also set")
-	flags.BoolVar(&g.Decrypt, "decrypt", false, "allow decryption; encryption is then allowed only if --encrypt "+
-		"is also set")
+	flags.BoolVar(&g.Encrypt, "encrypt", false, "allow only encryption, unless --decrypt is also set")
+	flags.BoolVar(&g.Decrypt, "decrypt", false, "allow only decryption, unless --encrypt is also set")
 	flags.BoolVar(&g.Compromised, "compromised", false, "allow decryption with compromised key versions")
 	flags.Uint64Var(&budget.Records, "budget-records", 0, "decrypt at most `n` records per budget window")
 	flags.Uint64Var(&budget.Bytes, "budget-bytes", 0, "decrypt at most `n` bytes per budget window")

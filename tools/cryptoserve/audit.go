@@ -61,7 +61,7 @@ operators and auditors also see appliance-level records. Each search is itself a
 	f.StringVar(&q.KeyID, "key-id", "", "filter by key version ID")
 	f.StringVar(&q.Result, "result", "", "filter by result: success, denied, failed or started")
 	f.StringVar(&q.Code, "code", "", "filter by error code, such as decrypt-failed")
-	f.BoolVar(&q.Changes, "changes", false, "show only changes, omitting reads and key operations")
+	f.BoolVar(&q.Changes, "changes", false, "show only changes, omitting reads and cryptographic operations")
 	f.BoolVar(&q.Missed, "missed", false, "show only changes by other users since your previous login")
 	f.StringVar(&q.RequestID, "request-id", "", "filter by request ID")
 	f.StringVar(&q.Receipt, "receipt", "", "find the record with this receipt (the value of an Audit-Receipt "+
@@ -115,9 +115,9 @@ func (a *app) auditUsageCommand() *cobra.Command {
 	var asCSV bool
 	cmd := &cobra.Command{
 		Use: "usage", Short: "Show monthly usage",
-		Long: `Show your tenant's cryptographic operations per month and subject, counted from the audit
-logs of all nodes. With --tenants, operators see totals per tenant without individual
-subjects.`,
+		Long: `Show how many cryptographic operations each application or user in your tenant performed
+per month. The counts come from the audit logs of all nodes. Operators can use --tenants
+to see only the total for each tenant.`,
 		Example: `  cryptoserve audit usage --month 2026-12
   cryptoserve audit usage --tenants --csv > usage.csv`,
 		Args: cobra.NoArgs,

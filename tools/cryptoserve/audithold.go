@@ -74,7 +74,7 @@ Without --to, the hold also covers future records.`,
 	}
 	p.flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&req.Reason, "reason", "", "`text` stating the reason for the hold (required)")
+	f.StringVar(&req.Reason, "reason", "", "`text` that explains why the hold is needed (required)")
 	f.Var(&since, "since", "start the hold this long ago, such as 48h or 7d")
 	markRequired(cmd, "reason")
 	return cmd

@@ -10,10 +10,10 @@ func (a *app) auditReportCommand() *cobra.Command {
 	var o exportOptions
 	cmd := &cobra.Command{
 		Use: "report", Short: "Create a compliance evidence pack",
-		Long: `Create an evidence pack with permissions, key versions and their states, approvals,
-changes, denied requests and the signed audit logs. Its report.html maps the evidence to
-PCI DSS, ISO 27001, SOC 2, DORA and NIS2 requirements. Data that your role cannot read is
-omitted; auditors can read everything in their tenant.`,
+		Long: `Collect evidence for a compliance audit: permissions, key versions and their states,
+approvals, changes, denied requests and the signed audit logs. The included report.html
+maps the evidence to PCI DSS, ISO 27001, SOC 2, DORA and NIS2 requirements. Data that your
+role cannot read is omitted; auditors can read everything in their tenant.`,
 		Example: `  cryptoserve audit report --from 2026-10-01 --to 2027-01-01 --out q4
   cryptoserve audit verify q4 --policy audit.policy`,
 		Args: cobra.NoArgs,

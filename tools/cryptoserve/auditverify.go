@@ -26,8 +26,10 @@ func (a *app) auditVerifyCommand() *cobra.Command {
 nodes signed it. The report lists the first invalid record in each log and anything that
 could not be verified.
 
---policy supplies the trusted keys from 'cryptoserve audit policy'. Without it, the keys
-in the export are used, and an attacker who forged the export could have replaced them.
+--policy supplies the trusted keys from 'cryptoserve audit policy'. Without --policy, the
+command trusts the keys in the export itself, so it cannot detect an export that was
+forged with other keys.
+
 --receipt takes the value of an Audit-Receipt header. The command then checks that the
 export contains that record, and prints the record.`,
 		Example: `  cryptoserve audit verify q4 --policy audit.policy

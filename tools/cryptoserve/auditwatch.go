@@ -47,9 +47,9 @@ that is consistent with the previous one. If a log was rolled back or forked, th
 prints an alarm and saves both signed checkpoints as evidence.
 
 The witness needs no appliance account. It generates its key on the first start and stores
-the key and its state in --dir. It accepts requests from any client, but only for the logs
-given with --log. It implements c2sp.org/tlog-witness, so it also works with other
-transparency logs.`,
+the key and its state in --dir. Any client can submit checkpoints, but only for the logs
+given with --log. The witness implements c2sp.org/tlog-witness, so it also works with
+other transparency logs.`,
 		Example: `  cryptoserve audit watch --dir /var/lib/witness --listen 192.0.2.7:8444 \
     --log cryptoserve/bank/node-1+8c2e1f5a+AW... --log cryptoserve/bank/node-2+07d1b2c4+AX...`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -118,8 +118,8 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 		Recovered: func(origin string) {
 			printing.Lock()
 			defer printing.Unlock()
-			a.printEvent("NOTE", fmt.Sprintf("log %q is consistent again: either the alarm was caused by a replay "+
-				"of older checkpoints, or the log was repaired", origin))
+			a.printEvent("NOTE", fmt.Sprintf("log %q is consistent again: either the log was repaired, or the "+
+				"earlier alarm was caused by replayed old checkpoints", origin))
 		},
 	})
 	if err != nil {
@@ -259,7 +259,7 @@ func (w *auditWatch) newCosigner(path string) (*checkpoint.Cosigner, error) {
 	if name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return nil, &hintError{err: fmt.Errorf("get hostname: %w", err), hint: "set the witness name with --name"}
+			return nil, &hintError{err: fmt.Errorf("failed to get the hostname: %w", err), hint: "set the witness name with --name"}
 		}
 		name = host + "/witness"
 	}

@@ -79,7 +79,7 @@ func (a *app) backupListCommand() *cobra.Command {
 		Use: "list", Short: "List backups or backup runs",
 		Long: `List backups, newest first. The list includes backups in all backup targets configured on
 the queried node and in the backup directories of other nodes. With --runs, list recent
-backup, rehearsal and restore attempts and the reasons for any failures.`,
+backup, rehearsal (restore test) and restore attempts and the reasons for any failures.`,
 		Example: "  cryptoserve backup list\n  cryptoserve backup list --runs",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list, err := callLongRunning(cmd, a, "reading the backup targets", (*client.Client).Backups)
@@ -140,8 +140,9 @@ func (a *app) backupRehearseCommand() *cobra.Command {
 	var req wire.RehearseBackupRequest
 	cmd := &cobra.Command{
 		Use: "rehearse BACKUP", Short: "Test a backup without restoring it",
-		Long: `Read a backup as a restore would: authenticate all of its data, recompute the state digest
-and check that the records are consistent. Nothing is changed.
+		Long: `Check that a backup can be restored. The node authenticates all of the backup's data,
+recomputes the state digest and checks that the records are consistent. Nothing is
+changed.
 
 The exit code is 1 if records are inconsistent or the node's HSM lacks a master key that
 the backup needs.`,
@@ -234,8 +235,8 @@ func (a *app) backupScheduleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "schedule", Short: "Show or change the backup schedule",
 		Long: `Without flags, show the backup schedule and retention policy. With flags, change only the
-given settings; --every 0 disables scheduled backups. Retention never deletes the latest
-good backup, unreadable backups or another cluster's backups.`,
+given settings; --every 0 disables scheduled backups. The retention policy never deletes
+unreadable backups, another cluster's backups or the latest good backup.`,
 		Example: "  cryptoserve backup schedule --every 1h --target offsite --keep 24 --days 7 --months 12 --rehearse 24h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every%time.Minute != 0 || rehearse%time.Minute != 0 || every < 0 || rehearse < 0 {
@@ -261,8 +262,8 @@ good backup, unreadable backups or another cluster's backups.`,
 	}
 	flags := cmd.Flags()
 	flags.DurationVar(&every, "every", 0, "backup interval in whole minutes; 0 disables")
-	flags.DurationVar(&rehearse, "rehearse", 0, "rehearsal interval for the latest backup, in whole minutes; 0 "+
-		"disables")
+	flags.DurationVar(&rehearse, "rehearse", 0, "interval between restore tests of the latest backup, in whole "+
+		"minutes; 0 disables")
 	flags.StringVar(&s.Target, "target", "", "`name` of a configured backup target")
 	flags.Uint32Var(&s.Keep, "keep", 0, "number of most recent backups to retain")
 	flags.Uint32Var(&s.Days, "days", 0, "number of daily backups to retain")
@@ -296,9 +297,11 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 verifies the backup and backs up the current state.
 
 Afterward all users, including you, must log in again with the accounts in the backup. Key
-versions destroyed since the backup stay destroyed. Use --new-cluster on a replacement for
-a lost cluster; its HSM must hold the same keys. If every node is lost, use
-'cryptoserved restore'.`,
+versions destroyed since the backup stay destroyed.
+
+To restore a lost cluster's backup into a running replacement cluster, add --new-cluster.
+The replacement's HSM must hold the lost cluster's keys. If no node is left to send the
+request to, use 'cryptoserved restore' instead.`,
 		Example: "  cryptoserve backup restore B --confirm B --reason 'contexts were deleted by mistake'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -321,10 +324,10 @@ a lost cluster; its HSM must hold the same keys. If every node is lost, use
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&req.Target, "target", "", "`name` of the backup target (default: search all targets)")
-	flags.StringVar(&req.Reason, "reason", "", "`text` stating the reason, for the node's log (required)")
+	flags.StringVar(&req.Reason, "reason", "", "reason `text` to record in the node's log (required)")
 	flags.StringVar(&confirm, "confirm", "", "repeat the backup `id` to confirm (default: prompt on a terminal)")
 	flags.BoolVar(&req.Force, "force", false, "restore even if the current state is newer, the backup was "+
-		"restored before, or the backup has problems")
+		"restored before, or its records are inconsistent")
 	flags.BoolVar(&req.NewCluster, "new-cluster", false, "restore a backup from another cluster that no longer exists")
 	return cmd
 }

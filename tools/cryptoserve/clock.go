@@ -13,10 +13,11 @@ func (a *app) confirmClockCommand() *cobra.Command {
 		Use: "confirm-clock", Short: "Confirm that the clock is correct after a jump or a long outage",
 		Long: `Confirm that the clock is correct. Run this command when 'cryptoserve status' reports an
 untrusted clock and you have checked the time. The confirmation applies to every node
-whose clock agrees.
+whose clock agrees with the confirmed time.
 
-Audit records and backups whose retention period has expired according to this clock are
-then deleted. Scheduled key and tenant deletions keep their remaining waiting time.`,
+After the confirmation, audit records and backups that are past their retention period are
+deleted. Keys and tenants that are scheduled for deletion still wait out the rest of their
+waiting period.`,
 		Example: "  cryptoserve cluster confirm-clock",
 		RunE: printResult(a, func(c *client.Client, ctx context.Context) (struct{}, error) {
 			return struct{}{}, c.ConfirmClock(ctx)

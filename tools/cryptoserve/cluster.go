@@ -27,8 +27,9 @@ func (a *app) clusterCommand() *cobra.Command {
 		},
 		{
 			Use: "ca", Short: "Print the cluster CA certificate",
-			Long: `Print the cluster CA certificate in PEM format. Distribute it to clients before their copy
-expires; 'cryptoserve status' warns in advance.`,
+			Long: `Print the cluster CA certificate in PEM format. Distribute it to clients before the CA
+certificate that they currently trust expires. 'cryptoserve status' warns ahead of the
+expiry.`,
 			Example: "  cryptoserve cluster ca > ca.pem",
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				s, err := call(cmd.Context(), a, (*client.Client).Cluster)
@@ -65,8 +66,8 @@ expires; 'cryptoserve status' warns in advance.`,
 matches the one displayed on the new node.
 
 An approved node receives the cluster's keys, so anyone with that node and its HSM PIN can
-decrypt the data of all tenants. If there are two operators, one must invite the node and
-the other must approve it.`,
+decrypt the data of all tenants. If the cluster has more than one operator, the operator
+who invited the node cannot approve it.`,
 			Example: "  cryptoserve cluster joins",
 		}, false, (*client.Client).AllJoins, []any{"ID", "NAME", "STATE", "ADDRESS", "METHOD", "EXPIRES", "FINGERPRINT"}, func(j wire.Join) []any {
 			return []any{j.ID, j.Name, j.State, j.Address, j.Method, j.ExpiresAt, j.Fingerprint}
@@ -77,9 +78,10 @@ the other must approve it.`,
 'cryptoserve cluster joins'. Enter at least the first 16 hexadecimal digits; spaces are
 ignored.
 
-With the wrap method, a member's HSM wraps the cluster's keys for the new node's HSM. The
-cluster cannot verify that the new node's private key is stored in an HSM. If there are
-two operators, one must invite the node and the other must approve it.`,
+If the node joins with --method wrap, an existing member's HSM wraps the cluster's keys
+for the new node's HSM. The cluster cannot verify that the new node's private key is
+stored in an HSM. If the cluster has more than one operator, the operator who invited the
+node cannot approve it.`,
 			Example: "  cryptoserve cluster approve join_0123456789abcdef 0123 4567 89ab cdef",
 			Args:    argsValidator("approve JOIN FINGERPRINT..."), // spaces split a fingerprint into several arguments
 			RunE: func(cmd *cobra.Command, args []string) error {
@@ -270,7 +272,7 @@ func (a *app) clusterInviteCommand() *cobra.Command {
 valid for one hour unless you set --expires-minutes.
 
 Run 'cryptoserve join CODE' on the new host. Anyone with the code can request to join, but
-the node is admitted only after 'cryptoserve cluster approve'.`,
+the node is admitted only after an operator runs 'cryptoserve cluster approve'.`,
 		Example: "  cryptoserve cluster invite --expires-minutes 15",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("expires-minutes") && req.ExpiresMinutes < 1 {
@@ -332,8 +334,9 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 	var req wire.RemoveMemberRequest
 	cmd := &cobra.Command{
 		Use: "remove NODE --yes", Short: "Remove a node permanently",
-		Long: `Permanently remove a node, given by name or ID. The command returns once no remaining node
-trusts it. The host can rejoin only as a new node, with a new invitation and new keys.
+		Long: `Permanently remove a node, given by name or ID. The command returns once all other nodes
+have stopped trusting the removed node. The host can rejoin only as a new node, with a new
+invitation and new keys.
 
 The request is rejected if the remaining nodes could not commit writes. Use --force to
 override this check when the unavailable nodes are permanently lost. The last node cannot
@@ -349,7 +352,7 @@ be removed.`,
 		},
 	}
 	cmd.Flags().BoolVar(&req.Force, "force", false, "remove the node even if the remaining nodes cannot commit writes")
-	cmd.Flags().StringVar(&req.Reason, "reason", "", "`text` stating the reason, for the node's log")
+	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason `text` to record in the node's log")
 	return a.requireConfirmation("cluster.remove", true, targetByLookup(memberID), cmd)
 }
 
@@ -360,7 +363,7 @@ func (a *app) clusterDigestCommand() *cobra.Command {
 		Use: "digest", Short: "Compare state digests across nodes",
 		Long: `Compare the nodes' state digests at the same log index. They must always match. If they
 differ, the exit code is 1, and the divergent node may hold keys that no other node has.
-The result is "unknown" if not all nodes reported a digest for the same index.`,
+If any node does not report a digest for that index, the result is "unknown".`,
 		Example: "  cryptoserve cluster digest",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			answer, err := call(cmd.Context(), a, (*client.Client).ClusterDigest)
@@ -376,8 +379,8 @@ The result is "unknown" if not all nodes reported a digest for the same index.`,
 			})
 			if err == nil && answer.Agreement == "different" {
 				err = &hintError{
-					err: errDigestMismatch, hint: "use the divergent node to decrypt any data that the other " +
-						"nodes cannot, then remove that node and join it again",
+					err: errDigestMismatch, hint: "if some data can be decrypted only on the divergent node, " +
+						"decrypt it there first; then remove that node and join it again",
 				}
 			}
 			return err

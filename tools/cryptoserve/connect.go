@@ -73,7 +73,7 @@ func (a *app) connection(withToken bool) (connection, error) {
 	case caFile != "":
 		pem, err := userfile.Read(context.Background(), caFile, caFileBytes)
 		if err != nil {
-			return c, fmt.Errorf("read the CA file %s: %w", caFile, err)
+			return c, fmt.Errorf("failed to read the CA file %s: %w", caFile, err)
 		}
 		c.ca, c.caFrom = client.Certificates(userfile.PEM(pem)), caFile
 		if a.caFile == "" {
@@ -150,7 +150,7 @@ func (a *app) token() (token client.TokenSource, tokens string, err error) {
 			return client.StaticToken(one), "", nil
 		}
 	}
-	return nil, "", fmt.Errorf("read the file given in %s: %w", from, err)
+	return nil, "", fmt.Errorf("failed to read the file given in %s: %w", from, err)
 }
 
 // isTokenFile reports whether text is an application token file, as written by --save and --out-dir.

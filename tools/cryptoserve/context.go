@@ -32,8 +32,8 @@ decrypted; 'cryptoserve rewrap' re-encrypts them under the new version.`,
 		},
 		{
 			Use: "show NAME", Short: "Show a context",
-			Long: `Show a context, its key versions (newest first) and the requirements derived from its
-data classification, with the rationale.`,
+			Long: `Show a context and its key versions, newest first. The output also lists the requirements
+derived from the context's data classification and the reasons for them.`,
 			Example: "  cryptoserve context show user-pii", RunE: printResultOfArg(a, (*client.Client).Context, contextView),
 		},
 		a.contextChangeCommand(),
@@ -47,12 +47,12 @@ data classification, with the rationale.`,
 			Example: "  cryptoserve context enable invoices", RunE: printResultOfArg(a, (*client.Client).EnableContext, contextView),
 		},
 		a.minVersionCommand("context", (*client.Client).SetContextMinimum),
-		a.deleteCommand("context", "Delete an empty context", `Delete a context. All of its key versions must be destroyed, and it must have no named
-keys and no application grants.`, (*client.Client).DeleteContext),
+		a.deleteCommand("context", "Delete an empty context", `Delete a context. Before you can delete it, you must destroy all of its key versions, and
+it must have no named keys or application grants.`, (*client.Client).DeleteContext),
 		{
 			Use: "explain FILE", Short: "Preview the requirements derived from a data classification",
-			Long: `Show the algorithm and requirements that a data classification leads to, with the
-rationale, without creating a context. FILE contains the classification layers as JSON:
+			Long: `Show which algorithm and requirements would be chosen for a data classification, and why.
+No context is created. FILE contains the classification as JSON:
 
   {"data_identity": {"category": "health", "sensitivity": "critical", "phi": true},
    "regulatory": {"frameworks": ["HIPAA"]},
@@ -127,8 +127,8 @@ func (o *contextOptions) register(cmd *cobra.Command) {
 	flags.BoolVar(&o.SelfService, "self-service", false, "allow developers to grant the context to their own applications")
 	flags.StringVar(&o.Consistency, "consistency", "lease", "authorization `mode`: lease (a node uses its local "+
 		"state while it holds a lease) or strict (a node checks with the cluster on every request)")
-	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "`seconds` for which an application may use a "+
-		"node-issued key to encrypt and decrypt locally; 0 disables")
+	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "lifetime in `seconds` of the keys that nodes issue "+
+		"to applications for client-side encryption; 0 disables")
 }
 
 // algorithmPolicyFlags lists the flags that define an algorithm policy.
@@ -159,9 +159,9 @@ func (a *app) contextCreateCommand() *cobra.Command {
 		Use: "create NAME", Short: "Create a context",
 		Long: `Create a context and its first key version. Only NAME is required.
 
-Without --algorithm, the algorithm is derived from the data classification in --layers.
-If neither flag is set, it is AES-256-GCM, or a hybrid post-quantum algorithm with
---require-quantum-safe.
+Without --algorithm, the algorithm is derived from the data classification in --layers. If
+neither flag is set, the algorithm is AES-256-GCM. --require-quantum-safe changes that
+default to a hybrid post-quantum algorithm.
 
 --allow, --allow-cipher, --allow-mode, --minimum-bits and --require-quantum-safe define
 the algorithm policy. --enforcement controls what happens when a request violates it.`,

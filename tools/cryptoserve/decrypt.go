@@ -24,18 +24,18 @@ func (a *app) decryptCommand() *cobra.Command {
 		Use: "decrypt --context NAME [FILE]", Short: "Decrypt a file or standard input",
 		Long: `Decrypt FILE, or standard input if FILE is omitted or "-".
 
-The input format is detected automatically: base64 (any alphabet, with optional line
-breaks), the JSON from 'encrypt --output json', or a binary frame or stream, optionally
-base64-encoded. --raw forces binary. The output is the exact plaintext, or with --output
-json, the key ID and the base64-encoded plaintext.
+The input format is detected automatically. It can be binary, base64 (any alphabet, with
+optional line breaks) or the JSON from 'encrypt --output json'. --raw treats the input as
+binary. The output is the exact plaintext. With --output json, it is the key ID and the
+base64-encoded plaintext.
 
 Binary input can be any size and uses little memory. With --out, the file is created only
 after all data is authenticated, so a truncated stream leaves no file. On standard output,
 plaintext over 8 MiB is written incrementally: every byte is authenticated, but only exit
 code 0 guarantees that the output is complete. In a shell, use 'set -o pipefail'.
 
---range A-B returns plaintext bytes A through B, counting from 0, and A- returns
-everything from A. Data after the range is not verified.`,
+--range A-B returns plaintext bytes A through B, counting from 0. Omit B to read to the
+end. Data after the range is not verified.`,
 		Example: `  cryptoserve decrypt --context user-pii letter.enc -o letter.txt
   cryptoserve decrypt --context general photos.tar.enc | tar x
   cryptoserve decrypt --context general --range 0-1023 film.enc -o beginning
@@ -120,7 +120,7 @@ func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part 
 		}
 		src, err := j.input.reader()
 		if err != nil {
-			return fmt.Errorf("read the input: %w", err)
+			return fmt.Errorf("failed to read the input: %w", err)
 		}
 		return a.decryptStream(ctx, j, o, src, part)
 	}

@@ -103,11 +103,11 @@ func (a *app) encryptCommand() *cobra.Command {
 	var stream bool
 	cmd := &cobra.Command{
 		Use: "encrypt --context NAME [FILE]", Short: "Encrypt a file or standard input",
-		Long: `Encrypt FILE, or standard input if FILE is omitted or "-", in a context.
+		Long: `Encrypt FILE with a context's key. If FILE is omitted or "-", read standard input.
 
-Input of up to 8 MiB produces one ciphertext frame, written as a line of base64 or, with
---raw, as binary. --output json prints the full response, including the algorithm and key
-ID.
+Input of up to 8 MiB produces a single ciphertext (a frame). It is written as one line of
+base64, or as binary with --raw. --output json prints the full response, including the
+algorithm and key ID.
 
 Larger input, or any input with --stream, produces a binary stream, which can be any size
 and uses little memory. With --out, the file is created only when the stream is complete.
@@ -143,8 +143,8 @@ Contexts with hybrid algorithms do not support streams. For these contexts, inpu
 	}
 	o.register(cmd, "write the ciphertext as binary instead of base64")
 	cmd.Flags().BoolVar(&stream, "stream", false, "produce a stream regardless of the input size")
-	cmd.Flags().StringVar(&o.algorithm, "algorithm", "", "`name` of an algorithm that overrides the context's "+
-		"default, if its policy allows")
+	cmd.Flags().StringVar(&o.algorithm, "algorithm", "", "`name` of an algorithm to use instead of the context's "+
+		"default; the context's policy must allow it")
 	cmd.Flags().StringVar(&o.usage, "usage", "", "intended `use` of the data: at_rest, in_transit, in_use or streaming")
 	return cmd
 }
@@ -174,7 +174,7 @@ func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, 
 	}
 	src, err := j.input.reader()
 	if err != nil {
-		return fmt.Errorf("read the input: %w", err)
+		return fmt.Errorf("failed to read the input: %w", err)
 	}
 	s, err := j.client.EncryptStream(cmd.Context(), o.context, o.associated, src)
 	if problemCode(err) == "algorithm-disallowed" {

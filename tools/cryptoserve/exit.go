@@ -100,7 +100,7 @@ var problemHints = map[string]string{
 	"conflict":         "check the current state before you retry",
 	"key-state": "an administrator can check the key state with 'cryptoserve key versions', then " +
 		"resume, enable or rotate the key",
-	"algorithm-disallowed": "choose another algorithm or context ('cryptoserve algorithms' lists them), or ask an administrator",
+	"algorithm-disallowed": "choose another algorithm or context ('cryptoserve algorithms' lists the algorithms), or ask an administrator",
 	"algorithm-not-approved": "choose an algorithm that 'cryptoserve algorithms' lists as allowed in the PROTECT " +
 		"or PROCESS column",
 	"hsm-unavailable": "the node cannot use its HSM; run 'cryptoserve status'",
@@ -148,9 +148,9 @@ func hintFor(err error) string {
 		return "retry; if the transfer is interrupted again, check the node's log and whether the input is " +
 			"corrupt or truncated"
 	case errors.As(err, &certificate) && strings.Contains(err.Error(), "has expired or is not yet valid"): // x509 reports an expired CA only in the message
-		return "check the clocks on this host and the node; if both are correct, the CA in --ca has expired or " +
-			"was issued with an incorrect clock: get the current CA with 'cryptoserved cluster ca --config " +
-			"FILE' on the node's host"
+		return "check the clocks on this host and the node; if both are correct, the certificate in --ca has " +
+			"expired or was issued with an incorrect clock. To get the current CA, run 'cryptoserved cluster ca " +
+			"--config FILE' on the node's host"
 	case errors.As(err, &certificate):
 		return "set the node's CA with --ca, and use a hostname in --server that is listed in the node's certificate"
 	case errors.As(err, &connect):

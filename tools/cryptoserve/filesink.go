@@ -24,7 +24,7 @@ func newFileSink(name string, private bool) (*fileSink, error) {
 func (s *fileSink) Commit() error {
 	err := s.File.Commit()
 	if _, ok := errors.AsType[*atomicfile.SyncDirError](err); ok {
-		return fmt.Errorf("sync the directory of %s: %w", s.Path(), withoutPath(err))
+		return fmt.Errorf("failed to sync the directory of %s: %w", s.Path(), withoutPath(err))
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", s.Path(), withoutPath(err))

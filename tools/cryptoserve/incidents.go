@@ -24,7 +24,7 @@ immediately.
   Lost laptop or phone           cryptoserve incident person USER
   Offboarding                    cryptoserve incident person USER --left
   Compromised node               cryptoserve incident node NODE
-  Unauthorized access recovery   cryptoserve incident recovery NAME`
+  Misuse of access recovery      cryptoserve incident recovery NAME`
 	return cmd
 }
 
@@ -154,8 +154,9 @@ func (a *app) incidentUserCommand() *cobra.Command {
 	var heir string
 	cmd := &cobra.Command{
 		Use: "person USER", Short: "Revoke a user's access after a lost device or offboarding",
-		Long: `Revoke a user's sessions, password, and open invitations, approvals and join codes. --left
-also disables the user. Applications that the user created keep working unless you add
+		Long: `Revoke a user's sessions and password, and cancel their open invitations, approvals and
+join codes. For a user who has left the organization, add --left to also disable the
+account. Applications that the user created keep working unless you add
 --revoke-applications.
 
 ` + usersHelp + planHelp,
@@ -188,13 +189,13 @@ func (a *app) incidentRecoveryCommand() *cobra.Command {
 	var req wire.RecoveryIncident
 	var o planOptions
 	cmd := &cobra.Command{
-		Use: "recovery NAME", Short: "Disable a user added by an unauthorized access recovery",
-		Long: `Disable a user, in any tenant, who was added by an unauthorized access recovery. Their
-sessions, pending requests and application tokens are revoked, as is the recovery
-invitation if it is still unused. This requires the operator role.
+		Use: "recovery NAME", Short: "Disable a user added through misuse of access recovery",
+		Long: `Disable a user that an attacker added with 'cryptoserved recover-access'. The user can be
+in any tenant. Their sessions, pending requests and application tokens are revoked. If the
+recovery invitation is still unused, it is revoked too. This requires the operator role.
 
 NAME is a user ID, or the name that 'cryptoserve cluster status' shows in its
-access-recovered notice.` + planHelp,
+"access-recovered" notice.` + planHelp,
 		Example: "  cryptoserve incident recovery eve --dry-run\n  cryptoserve incident recovery 'eve in default' --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {
@@ -212,9 +213,10 @@ func (a *app) incidentNodeCommand() *cobra.Command {
 	var o planOptions
 	cmd := &cobra.Command{
 		Use: "node NODE", Short: "Remove a compromised node",
-		Long: `Permanently remove a node that may be compromised. This also revokes all sessions except
-yours, all open user invitations, and all join invitations and requests. Use --server to
-send the request to a different node. NODE is an ID from 'cryptoserve cluster members'.` + planHelp,
+		Long: `Permanently remove a node that may be compromised. This also revokes all open user
+invitations, all join invitations and requests, and every session except yours. Use
+--server to send the request to a node other than the one being removed. NODE is an ID
+from 'cryptoserve cluster members'.` + planHelp,
 		Example: "  cryptoserve incident node node_0123456789abcdef --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {

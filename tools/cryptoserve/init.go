@@ -154,7 +154,7 @@ func readCeremony(in *wire.FirstRun) error {
 	}
 	ceremony, err := readPublicPEM("custodian ceremony", name, "CRYPTOSERVE CUSTODIANS")
 	if err != nil {
-		return fmt.Errorf("%w; set custodians to a ceremony.pem, \"3 of 5\" or %q", err, wire.NoCustodians)
+		return fmt.Errorf("%w; set 'custodians' to the path of a ceremony.pem file, \"3 of 5\" or %q", err, wire.NoCustodians)
 	}
 	in.Custodians = ceremony
 	return nil

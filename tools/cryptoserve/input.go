@@ -51,7 +51,7 @@ func inputName(name string) string {
 func readFile(what, name string, limit int) ([]byte, error) {
 	data, err := userfile.Read(context.Background(), name, limit)
 	if err != nil {
-		return nil, fmt.Errorf("read the %s from %s: %w", what, name, err)
+		return nil, fmt.Errorf("failed to read the %s from %s: %w", what, name, err)
 	}
 	return data, nil
 }
@@ -65,7 +65,7 @@ func readWord(what, name string, limit int) (string, error) {
 	defer clear(data)
 	word, err := userfile.Token(data)
 	if err != nil {
-		return "", fmt.Errorf("read the %s from %s: %w", what, name, err)
+		return "", fmt.Errorf("failed to read the %s from %s: %w", what, name, err)
 	}
 	return word, nil
 }
@@ -159,7 +159,7 @@ func (m *inputSource) textStream() (io.Reader, error) {
 	}
 	text, err := m.reader()
 	if err != nil {
-		return nil, fmt.Errorf("read the input: %w", err)
+		return nil, fmt.Errorf("failed to read the input: %w", err)
 	}
 	return userfile.Base64Reader(text)
 }

@@ -19,12 +19,12 @@ func (a *app) joinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "join CODE [--file FILE]", Short: "Join this node to an existing cluster",
 		Long: `Join this node to a cluster with an invitation from 'cryptoserve cluster invite'. Run this
-command on an unprovisioned node's host, as root or the service account. It prompts for
-settings missing from the configuration file, or reads them from the "config" section of
---file.
+command on an unprovisioned node's host, as root or the service account. The command
+prompts for any settings that the node's configuration file lacks. With --file, it reads
+them from the "config" section of FILE instead.
 
-The command prints a fingerprint and waits until an operator has compared it and run
-'cryptoserve cluster approve'. If it is interrupted, run it again.`,
+The command prints a fingerprint, then waits for an operator to verify the fingerprint and
+run 'cryptoserve cluster approve'. If the command is interrupted, run it again.`,
 		Example: `  cryptoserve join csj1_...
   cryptoserve join csj1_... --file first-run.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -88,8 +88,8 @@ func (a *app) encapsulateCommand() *cobra.Command {
 	var o secretOutputOptions
 	cmd := &cobra.Command{
 		Use: "encapsulate KEY", Short: "Generate and encapsulate a shared secret",
-		Long: `Generate a shared secret and a ciphertext from which the key's owner can recover it. KEY
-must have the purpose kem.`,
+		Long: `Generate a shared secret and a ciphertext that encapsulates it. The holder of the private
+key can recover the secret from the ciphertext. KEY must have the purpose "kem".`,
 		Example: "  cryptoserve kem encapsulate session --secret-out secret.bin --ciphertext-out secret.kem",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(a, cmd); err != nil {
@@ -140,7 +140,7 @@ func (a *app) agreeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "agree KEY PEERFILE", Short: "Derive a shared key with a peer",
 		Long: `Perform key agreement with a peer and derive a key from the shared secret with
-HKDF-SHA256. KEY must have the purpose agree. PEERFILE ("-" for standard input) contains
+HKDF-SHA256. KEY must have the purpose "agree". PEERFILE ("-" for standard input) contains
 the peer's public key as PEM, or as base64 of the curve's standard encoding.`,
 		Example: "  cryptoserve agree exchange peer.pem --info session-17 --bytes 32 -o key.b64",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -178,10 +178,10 @@ func (a *app) datakeyCommand() *cobra.Command {
 	var wrapped bool
 	cmd := &cobra.Command{
 		Use: "datakey --context NAME", Short: "Generate a data key for envelope encryption",
-		Long: `Generate a random data key and return it both in plaintext and encrypted in a context.
-Encrypt your data with the plaintext key, store the encrypted key with the data, and
-discard the plaintext key. 'cryptoserve decrypt' recovers it. With --wrapped, only the
-encrypted key is returned.`,
+		Long: `Generate a random data key and return two copies: one in plaintext and one encrypted with
+the context's key. Encrypt your data with the plaintext key, store the encrypted key with
+the data, and discard the plaintext key. To recover the data key, pass the encrypted key
+to 'cryptoserve decrypt'. With --wrapped, only the encrypted key is returned.`,
 		Example: "  cryptoserve datakey --context general --secret-out key.bin --ciphertext-out key.enc",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.check(a, cmd); err != nil {
@@ -218,7 +218,7 @@ func (a *app) keyEncryptCommand() *cobra.Command {
 	var info, aad bytesOption
 	cmd := &cobra.Command{
 		Use: "encrypt NAME [FILE]", Short: "Encrypt with a named key",
-		Long: `Encrypt FILE or standard input with a key whose purpose is encrypt. The ciphertext uses
+		Long: `Encrypt FILE or standard input with a key whose purpose is "encrypt". The ciphertext uses
 the algorithm's standard format (HPKE, ECIES or RSA-OAEP), so anyone with the public key
 can also encrypt without the appliance.`,
 		Example: "  cryptoserve key encrypt letters --info order-17 letter.txt -o letter.enc",
@@ -248,7 +248,7 @@ func (a *app) keyDecryptCommand() *cobra.Command {
 	var info, aad bytesOption
 	cmd := &cobra.Command{
 		Use: "decrypt NAME [FILE]", Short: "Decrypt with a named key",
-		Long: `Decrypt FILE or standard input with a key whose purpose is encrypt. The ciphertext may
+		Long: `Decrypt FILE or standard input with a key whose purpose is "encrypt". The ciphertext may
 come from the appliance or another implementation. The input is base64, or binary with
 --raw. The output is the exact plaintext.`,
 		Example: "  cryptoserve key decrypt letters --info order-17 letter.enc",

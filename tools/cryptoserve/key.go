@@ -83,8 +83,8 @@ func (o *keyOptions) register(cmd *cobra.Command) {
 	flags.StringVar(&o.Algorithm, "algorithm", "", "algorithm `name`; see 'cryptoserve algorithms' (required)")
 	flags.StringVar(&o.Purpose, "purpose", "", "key `purpose`: sign, mac, kem, agree or encrypt (default: derived "+
 		"from the algorithm)")
-	flags.StringVar(&o.Protection, "protection", "", "protection `level`: host (default), or hsm to keep the key "+
-		"inside the HSM")
+	flags.StringVar(&o.Protection, "protection", "", "protection `level`: \"host\" (default), or \"hsm\" to keep "+
+		"the key inside the HSM")
 	flags.StringVar(&o.Description, "description", "", "description `text`")
 	markRequired(cmd, "context", "algorithm")
 }

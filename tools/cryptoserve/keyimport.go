@@ -34,14 +34,16 @@ func (a *app) keyImportCommand() *cobra.Command {
 	var publicFile string
 	cmd := &cobra.Command{
 		Use: "import NAME FILE --context CONTEXT --algorithm ALGORITHM", Short: "Import an existing key",
-		Long: `Import a key from FILE ("-" for standard input), which contains an unencrypted PKCS#8
+		Long: `Import a key from FILE ("-" for standard input). FILE contains an unencrypted PKCS#8
 private key in DER or PEM, or the raw bytes of a secret key. If NAME already exists, the
 key becomes its next version.
 
-The key is wrapped locally before it is sent. Only the node can unwrap it or, with
---protection hsm, only the node's HSM. An HSM-protected elliptic-curve key also needs its
-public key, which is computed from FILE or read from --public. An imported RSA key that
-is restricted to one hash function signs only with that function.`,
+The key is wrapped locally before it is sent. Only the node can unwrap it. With
+--protection hsm, only the node's HSM can.
+
+Importing an elliptic-curve key into the HSM also requires the public key, which is
+computed from FILE or read from --public. If an RSA key is restricted to one hash
+function, the restriction still applies after the import.`,
 		Example: `  openssl genpkey -algorithm ED25519 | cryptoserve key import signer - --context general --algorithm Ed25519
   cryptoserve key import old-mac secret.bin --context general --algorithm HMAC-SHA256 --protection hsm`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -72,11 +74,11 @@ is restricted to one hash function signs only with that function.`,
 func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, file, public string) (wire.Key, error) {
 	key, err := a.read(ctx, file, keyFileBytes)
 	if err != nil {
-		return wire.Key{}, fmt.Errorf("read the key from %s: %w", file, err)
+		return wire.Key{}, fmt.Errorf("failed to read the key from %s: %w", file, err)
 	}
 	defer clear(key)
 	if len(key) == 0 {
-		return wire.Key{}, fmt.Errorf("read the key from %s: file is empty", file)
+		return wire.Key{}, fmt.Errorf("failed to read the key from %s: file is empty", file)
 	}
 	key, err = pkcs8(userfile.PEM(key))
 	if err != nil {
@@ -194,7 +196,7 @@ func wrapForImport(pair wire.ImportResponse, key []byte) ([]byte, error) {
 	}
 	wrapped, err := keywrap.Wrap(public, algs.Name(pair.OAEPHash), key)
 	if err != nil {
-		return nil, &hintError{err: fmt.Errorf("wrap the key: %w", faultDetail(err)), hint: "check that the file contains only the key"}
+		return nil, &hintError{err: fmt.Errorf("failed to wrap the key: %w", faultDetail(err)), hint: "check that the file contains only the key"}
 	}
 	return wrapped, nil
 }

@@ -52,19 +52,20 @@ decrypted and rewrapped. Imported keys are never used for encryption.
 
 --master-file contains the value of CRYPTOSERVE_MASTER_KEY, and --salt-file the value of
 CRYPTOSERVE_HKDF_SALT (cryptoserve-local-salt if it was unset). Both are read as text: hex
-is not decoded, and trailing line breaks are ignored. Neither string is sent.
-HMAC-SHA256(salt, master) is computed locally, wrapped and imported into the HSM as
-cs-legacy-N. The command prints N; use --master-number N to add keys later.
+is not decoded, and trailing line breaks are ignored. Neither value is sent to the node.
+The command computes HMAC-SHA256(salt, master) locally, wraps the result and imports it
+into the HSM as cs-legacy-N. The command prints N; use --master-number N to add keys
+later.
 
---keys takes full exports of the keys and pqc_keys tables, as JSON or as CSV with a header
-row. Binary values are hex or base64. These columns are required:
+--keys takes full exports of the "keys" and "pqc_keys" database tables, as JSON or as CSV
+with a header row. Binary values are hex or base64. These columns are required:
 
   keys      id, context, tenant_id, version
   pqc_keys  id, context, algorithm, private_key_nonce, encrypted_private_key
 
---check takes existing ciphertexts, binary or one base64 value per line, and tests them
-before the import to detect a wrong master key or salt. --dry-run runs all checks and
-changes nothing.
+--check tests existing ciphertexts before the import, to detect a wrong master key or
+salt. Its file contains one binary ciphertext, or one base64 ciphertext per line.
+--dry-run runs all checks and changes nothing.
 
 Each context must already exist under the same name. Rows are sent in batches. After an
 error or interruption, run the same command again; keys that were already imported are
@@ -189,7 +190,7 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 			return in.verifyMasterKey(&row, tried, found)
 		})
 		if err != nil {
-			return nil, fmt.Errorf("read the keys from %s: %w", name, err)
+			return nil, fmt.Errorf("failed to read the keys from %s: %w", name, err)
 		}
 	}
 	if found.versions+found.pairs == 0 {
@@ -201,7 +202,7 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	if len(old) > 0 {
 		return nil, &hintError{
 			err:  fmt.Errorf("the --check ciphertexts use keys that are missing from the exports: %s", truncatedList(slices.Sorted(maps.Keys(old)))),
-			hint: "export all rows of the keys and pqc_keys tables, regardless of status",
+			hint: "export all rows of the 'keys' and 'pqc_keys' tables, regardless of status",
 		}
 	}
 	return found, nil
@@ -423,8 +424,8 @@ report usage once a minute.`,
 		a.legacyDestroyCommand(),
 		{
 			Use: "cancel-destroy MASTER-NUMBER", Short: "Cancel the scheduled destruction of an imported master key",
-			Long: `Cancel the scheduled destruction of an imported master key. Its keys can decrypt again
-immediately.`,
+			Long: `Cancel the scheduled destruction of an imported master key. The keys that were imported
+with it can be used for decryption again immediately.`,
 			Example: "  cryptoserve legacy cancel-destroy 1",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				number, err := legacyNumber(cmd, args[0])
@@ -454,11 +455,12 @@ func (a *app) legacyDestroyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "destroy MASTER-NUMBER --reason TEXT", Short: "Schedule the destruction of an imported master key",
 		Long: `Destroy an imported master key and all of its keys after the tenant's waiting period. The
-keys stop working immediately; 'cryptoserve legacy cancel-destroy' restores them until the
-period ends. After that, data encrypted under them is unrecoverable.
+keys stop working immediately. Until the period ends, you can restore them with
+'cryptoserve legacy cancel-destroy'. After that, data encrypted under them is
+unrecoverable.
 
-The request is rejected if the keys decrypted anything within the last waiting period. It
-may require approval, depending on the tenant's settings.`,
+The keys must have been unused for at least the length of the waiting period; otherwise
+the request is rejected. The tenant's settings may also require approval.`,
 		Example: "  cryptoserve legacy destroy 1 --reason 'all data rewrapped'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			number, err := legacyNumber(cmd, args[0])

@@ -182,7 +182,7 @@ func parseLegacyRow(values map[string]string) (legacyRow, error) {
 	if private == "" {
 		number, err := strconv.ParseUint(column("version"), 10, 32)
 		if err != nil || number == 0 {
-			return legacyRow{}, errors.New("column version must be a positive integer")
+			return legacyRow{}, errors.New("column 'version' must be a positive integer")
 		}
 		tenant := column("tenant_id", "tenant")
 		if tenant == "" {

@@ -45,8 +45,8 @@ func (a *app) setupPath(ctx context.Context, named string) string {
 
 // localFlag adds --setup to a command that otherwise connects to --server.
 func (a *app) localFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&a.setup, "setup", "", "query the local node described by this setup.json `file` "+
-		"instead of --server")
+	cmd.Flags().StringVar(&a.setup, "setup", "", "ignore --server and query the local node that this setup.json "+
+		"`file` describes")
 	return cmd
 }
 

@@ -21,9 +21,9 @@ func (a *app) loginCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "login [--user NAME]", Short: "Log in and save the session",
 		Long: `Log in and save the session for later commands. With --user, the password is read from the
-terminal, or from standard input with --password-stdin. Without --user, a device login
-starts: the command prints a code, which you approve in a browser or with
-'cryptoserve approve-login' from an existing session.
+terminal, or from standard input with --password-stdin. Without --user, the command starts
+a device login and prints a code. Approve the code in a browser, or run
+'cryptoserve approve-login' in an existing session.
 
 The session, server and CA are saved in ~/.cryptoserve/credentials.json, which only you
 can read. Set CRYPTOSERVE_HOME to use another directory.`,
@@ -224,7 +224,8 @@ func (a *app) passkeyCommand() *cobra.Command {
 			return []any{k.ID, k.Name, k.Site, k.CreatedAt, k.UsedAt}
 		}),
 		a.requireConfirmation("passkey.remove", false, targetFromArg, &cobra.Command{
-			Use: "remove ID", Short: "Remove one of your passkeys", Long: `Remove one of your passkeys and revoke the other sessions that were created with it.`,
+			Use: "remove ID", Short: "Remove one of your passkeys", Long: `Remove one of your passkeys and revoke the sessions that were created with it, except the
+current one.`,
 			Example: "  cryptoserve passkey remove passkey_0123456789abcdef", RunE: printResultOfArg(a, withoutResult((*client.Client).RemovePasskey), printDone("removed")),
 		}),
 	})

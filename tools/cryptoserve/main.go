@@ -40,9 +40,10 @@ A token file written by 'cryptoserve app create --save' is refreshed automatical
 be shared by concurrent processes.
 
 Remaining settings come from the last 'cryptoserve login', which is saved in
-~/.cryptoserve or CRYPTOSERVE_HOME. Without a login, root and the service account connect
-to the node on this host. If that node is not configured in /etc/cryptoserve/config.yaml,
-set CRYPTOSERVE_SETUP to the path of its setup.json.
+~/.cryptoserve or CRYPTOSERVE_HOME. If there is no saved login and you run as root or the
+service account, the command connects to the node on this host. If that node's
+configuration file is not /etc/cryptoserve/config.yaml, set CRYPTOSERVE_SETUP to the path
+of its setup.json.
 
 Exit codes:
 

@@ -24,24 +24,26 @@ func (a *app) rotateMasterKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rotate-master-key", Short: "Rotate the master key and wrapping keys",
 		Long: `Rotate the cluster's master key and wrapping keys, for example after removing a node whose
-HSM still holds them. One HSM generates the new keys, and the other HSMs receive them as
-they did when joining. The new master key becomes active once every node has it. Service
-continues during the rotation, and existing data can still be decrypted.
+HSM still holds them. One HSM generates the new keys, and the other HSMs receive them by
+the same method as when their nodes joined. The new master key becomes active once every
+node has it. Service continues during the rotation, and existing data can still be
+decrypted.
 
---rotate-keys then rotates every context and named key, so that the old master key cannot
-decrypt new data.
+With --rotate-keys, every context and named key is rotated afterward, so that the old
+master key cannot decrypt new data.
 
 --tenant creates or rotates a dedicated master key, which protects only that tenant's new
 keys. Each master key is rotated separately: after losing a node, run the command for the
-cluster and for each such tenant.
+cluster and for each tenant that has a dedicated master key.
 
-The command waits up to --wait for the new key to become active, but the rotation
-continues after it exits. Check progress with 'cryptoserve cluster master-key', or cancel
-with 'cryptoserve cluster cancel-rotation'.
+The command waits for the new key to become active, for at most the time set by --wait.
+The rotation continues even if the command exits. Check progress with
+'cryptoserve cluster master-key', or cancel with 'cryptoserve cluster cancel-rotation'.
 
-Each master key has a generation number. Numbers that another cluster has used in the
-same HSM are skipped. If the HSM already holds keys that are not marked with a cluster ID,
-a cluster restored from a backup uses them only if --generation gives their number.`,
+Each master key has a generation number. The rotation skips numbers that another cluster
+has used in the same HSM. A cluster that was restored from a backup also does not adopt
+existing HSM keys that have no cluster ID. To use such keys, pass their number with
+--generation.`,
 		Example: "  cryptoserve cluster rotate-master-key --rotate-keys\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			keys, err := call(cmd.Context(), a, withArg((*client.Client).RotateMasterKey, req))
@@ -56,8 +58,8 @@ a cluster restored from a backup uses them only if --generation gives their numb
 		},
 	}
 	cmd.Flags().BoolVar(&req.RotateKeys, "rotate-keys", false, "also rotate every context and named key")
-	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "`name` or ID of the tenant whose dedicated master key to "+
-		"create or rotate")
+	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "create or rotate the dedicated master key of the tenant with "+
+		"this `name` or ID")
 	cmd.Flags().Uint32Var(&req.Generation, "generation", 0, "`number` of the new generation (default: the next free one)")
 	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "maximum time to wait for the new key to become active; "+
 		"0 returns immediately")
@@ -81,18 +83,19 @@ func (a *app) retireMasterKeyCommand() *cobra.Command {
 		Long: `Permanently delete a master key and its wrapping keys from the HSMs of all nodes. The
 first master key cannot be retired.
 
-The request is rejected while any object or backup depends on the key, or while a node,
-backup target or backup cannot be checked. 'cryptoserve cluster master-key' lists the
-dependent objects and how to release them.
+The request is rejected while any object or backup depends on the key. It is also rejected
+if a node, backup target or backup cannot be checked. 'cryptoserve cluster master-key'
+lists the dependent objects and explains how to remove each dependency.
 
-A cluster restored from a backup inherits master keys from the original cluster, and
-deletes them only with --delete-inherited.
+A cluster restored from a backup inherits master keys from the original cluster. To delete
+an inherited key, add --delete-inherited.
 
 --abandon retires a master key without deleting it. Use it for an inherited key that the
 original cluster still uses, or for a lost key that no HSM has. Data under a lost key
 stays unreadable, but 'cryptoserve status' stops reporting the key as missing.
 
-If there are two operators, both must run this command within one day.`,
+If the cluster has more than one operator, a second operator must run the same command
+within one day.`,
 		Example: "  cryptoserve cluster retire-master-key 2 --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			retire := func(c *client.Client, ctx context.Context, generation string) (wire.MasterKeys, error) {
@@ -114,9 +117,9 @@ func (a *app) rotateCACommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rotate-ca", Short: "Rotate the CA that issues API certificates",
 		Long: `Rotate the CA that issues API certificates, in two steps. First, run this command to
-create the new CA, and distribute the output of 'cryptoserve cluster ca', which contains
-both CAs, to every client. Then run it with --use to switch the nodes to the new CA.
-Clients that do not trust the new CA can no longer connect.
+create the new CA. 'cryptoserve cluster ca' then prints both CAs; distribute that output
+to every client. Second, run this command again with --use to switch the nodes to the new
+CA. Clients that do not trust the new CA can no longer connect.
 
 If a removed node's HSM is outside your control, it can still issue certificates from the
 old CA. In that case, run 'cryptoserve cluster rotate-master-key' and then rotate the CA.`,

@@ -108,7 +108,7 @@ func (a *app) password(ctx context.Context, file string, repeat bool) (string, e
 	}
 	password, err := a.readSecret(ctx, file, passwordBytes)
 	if err != nil {
-		return "", fmt.Errorf("read the password: %w", err)
+		return "", fmt.Errorf("failed to read the password: %w", err)
 	}
 	defer clear(password)
 	return string(password), nil
@@ -171,7 +171,7 @@ func (a *app) prompt(ctx context.Context, text string) (string, error) {
 	fd := int(f.Fd())
 	before, err := term.GetState(fd)
 	if err != nil {
-		return "", fmt.Errorf("read the password: %w", err)
+		return "", fmt.Errorf("failed to read the password: %w", err)
 	}
 	_, _ = fmt.Fprint(a.stderr, text) // best effort
 	type result struct {
@@ -189,14 +189,14 @@ func (a *app) prompt(ctx context.Context, text string) (string, error) {
 		defer clear(r.line)
 		switch {
 		case r.err != nil:
-			return "", fmt.Errorf("read the password: %w", r.err)
+			return "", fmt.Errorf("failed to read the password: %w", r.err)
 		case len(r.line) > passwordBytes:
-			return "", fmt.Errorf("read the password: %w", userfile.TooLarge(passwordBytes))
+			return "", fmt.Errorf("failed to read the password: %w", userfile.TooLarge(passwordBytes))
 		}
 		return string(r.line), nil
 	case <-ctx.Done():
 		_ = term.Restore(fd, before) // best effort
 		_, _ = fmt.Fprintln(a.stderr)
-		return "", fmt.Errorf("read the password: %w", context.Cause(ctx))
+		return "", fmt.Errorf("failed to read the password: %w", context.Cause(ctx))
 	}
 }

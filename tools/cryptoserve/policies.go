@@ -71,8 +71,8 @@ func (o *policyOptions) register(cmd *cobra.Command) {
 	flags.StringSliceVar(&o.Contexts, "context", nil, "`name` of a context that the policy applies to "+
 		"(repeatable; default: all)")
 	flags.StringSliceVar(&o.Operations, "operation", nil, "`action` that the policy applies to, such as "+
-		"crypto.encrypt, or a group: protect (encrypt, sign) or process (decrypt, verify) (repeatable; default: "+
-		"all)")
+		"crypto.encrypt; \"protect\" covers encrypting and signing, and \"process\" covers decrypting and verifying "+
+		"(repeatable; default: all)")
 	flags.BoolVar(&o.disabled, "disabled", false, "save the policy as disabled")
 }
 
@@ -96,9 +96,12 @@ func (a *app) policyCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a policy",
 		Long: `Create a policy, which takes effect immediately. Its rule is a CEL expression
-(https://cel.dev) over the algorithm, context, application, operation, data.size and now.
-The expression is validated before it is saved. --default starts from a template in
-'cryptoserve policy defaults', and other flags override the template.`,
+(https://cel.dev), which is validated before it is saved. The expression can refer to the
+algorithm, context, application, operation, data size ("data.size") and current time
+("now").
+
+To start from a template, pass its name with --default. 'cryptoserve policy defaults'
+lists the templates. Other flags override the template's settings.`,
 		Example: `  cryptoserve policy create strong --expression 'algorithm.key_bits >= 256'
   cryptoserve policy create no-legacy-algorithms --default no-legacy-algorithms
   cryptoserve policy create office-hours --enforcement warn --expression 'now.getHours() < 20'`,

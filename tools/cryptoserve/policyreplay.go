@@ -22,11 +22,11 @@ func (a *app) policyReplayCommand() *cobra.Command {
 	since, within := lookback(7*24*time.Hour), time.Minute
 	cmd := &cobra.Command{
 		Use: "replay FILE", Short: "Test a policy against past requests",
-		Long: `Evaluate an unsaved policy, as if enforced, against the requests in the audit logs of all
-nodes, newest first. FILE contains a CEL expression, or a policy in the format of
-'cryptoserve policy show NAME --output json'. Such a policy takes the place of the saved
-policy NAME during the replay. Inputs that the audit log does not record, such as an
-application's team, use their current values.
+		Long: `Show which past requests a policy would have denied, without saving the policy. Requests
+are read from the audit logs of all nodes, newest first. FILE contains a CEL expression,
+or a policy in the format of 'cryptoserve policy show NAME --output json'. A policy in
+that format replaces the saved policy of the same name for the replay only. Inputs that
+the audit log does not record, such as an application's team, use their current values.
 
 The exit code is 0 if all requests would pass and 3 otherwise.`,
 		Example: `  cryptoserve policy replay strong.cel --since 7d
@@ -34,7 +34,7 @@ The exit code is 0 if all requests would pass and 3 otherwise.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := a.read(cmd.Context(), args[0], policyFileBytes)
 			if err != nil {
-				return fmt.Errorf("read the policy from %s: %w", inputName(args[0]), err)
+				return fmt.Errorf("failed to read the policy from %s: %w", inputName(args[0]), err)
 			}
 			req, err := proposedPolicy(text)
 			if err != nil {

@@ -17,10 +17,10 @@ func (a *app) sealCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "seal [NODE] --yes", Short: "Seal nodes and zeroize their in-memory keys",
-		Long: `Immediately log a node out of its HSM and zeroize the keys in its memory. This applies to
-the queried node, to NODE, or to every node with --all. A sealed node serves no requests,
-even after a restart, until an operator runs 'cryptoserve unseal' on its host. Sealing
-requires no approval.`,
+		Long: `Immediately log a node out of its HSM and zeroize the keys in its memory. By default, the
+node that receives the request is sealed. Specify NODE to seal another node, or --all to
+seal every node. A sealed node serves no requests, even after a restart, until an operator
+runs 'cryptoserve unseal' on its host. Sealing requires no approval.`,
 		Example: `  cryptoserve seal node-2 --yes
   cryptoserve seal --all --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -68,12 +68,12 @@ func (a *app) unsealCommand() *cobra.Command {
 	var setup, file string
 	cmd := &cobra.Command{
 		Use: "unseal", Short: "Unseal the node on this host",
-		Long: `Log the node on this host in to its HSM so that it can serve requests. Run this command as
-a user who can read the node's data directory, such as root.
+		Long: `Unseal the node on this host. The node logs in to its HSM and can then serve requests. Run
+this command as a user who can read the node's data directory, such as root.
 
-The node uses the PIN from its configured file or credential, if it has one. Otherwise the
-PIN is read from the terminal without echo, or from --pin-file. An HSM locks after a few
-consecutive incorrect PINs.`,
+If a PIN file or credential is configured, the node reads the PIN from there. Otherwise
+the PIN is read from the terminal without echo, or from --pin-file. An HSM locks after a
+few consecutive incorrect PINs.`,
 		Example: `  cryptoserve unseal
   cryptoserve unseal --setup /srv/node-1/setup.json --pin-file - < pin`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -57,7 +57,7 @@ func (a *app) settingsSetCommand() *cobra.Command {
 		Use: "set [FILE]", Short: "Replace the tenant's settings",
 		Long: `Replace the tenant's limits and approval rules with the JSON in FILE or standard input.
 Start from the output of 'cryptoserve settings show --output json'. The request is
-rejected if the settings have changed since the revision in the input.`,
+rejected if the input's revision is out of date because the settings have changed since.`,
 		Example: "  cryptoserve settings set settings.json --reason 'two approvers from now on'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := a.input(cmd.Context(), args)

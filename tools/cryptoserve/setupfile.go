@@ -29,10 +29,10 @@ func readSetup(ctx context.Context, name string) (access wire.SetupAccess, err e
 		}
 	case errors.Is(err, fs.ErrPermission):
 		return access, &hintError{
-			err: fmt.Errorf("read %s: %w", name, fs.ErrPermission), hint: "run this as root or the service account",
+			err: fmt.Errorf("failed to read %s: %w", name, fs.ErrPermission), hint: "run this as root or the service account",
 		}
 	case err != nil:
-		return access, fmt.Errorf("read %s: %w", name, err)
+		return access, fmt.Errorf("failed to read %s: %w", name, err)
 	}
 	if err := json.Unmarshal(text, &access); err != nil || access.Server == "" || access.Certificate == "" {
 		return access, &hintError{err: fmt.Errorf("%s is not a valid setup.json", name), hint: "restart the node to regenerate the file"}

@@ -55,11 +55,13 @@ func (a *app) clusterResumeCommand() *cobra.Command {
 	var socket string
 	var request wire.ResumeRequest
 	cmd := &cobra.Command{
-		Use: "resume", Short: "Resume a quorum that is waiting for a stopped node",
-		Long: `Resume the cluster without waiting for a stopped node. Restarted nodes wait for that node
-if they cannot verify that their own data was not rolled back, for example after the nodes
-were stopped one by one. 'cryptoserve status' shows the exact command to run. Run it on
-the host of a waiting node, as root or the service account.
+		Use: "resume", Short: "Resume a cluster that is waiting for a stopped node",
+		Long: `Resume the cluster without waiting for a stopped node. After a restart, nodes sometimes
+need the stopped node to confirm that their own data was not rolled back. This can happen
+when the nodes were stopped one by one.
+
+'cryptoserve status' shows the exact command to run. Run it on the host of a waiting node,
+as root or the service account.
 
 A quorum of voters must be running. The node with the newest log becomes the leader, and
 no member is removed. Nothing is lost unless a running node was restored from an older

@@ -44,8 +44,8 @@ func (a *app) signCommand() *cobra.Command {
 	var result resultOption
 	cmd := &cobra.Command{
 		Use: "sign --key NAME [FILE]", Short: "Sign a file or standard input",
-		Long: `Sign FILE or standard input with a key whose purpose is sign. The signature is written as
-base64, as binary with --raw, or as a detached JSON Web Signature with --format jws.
+		Long: `Sign FILE or standard input with a key whose purpose is "sign". The signature is written
+as base64, as binary with --raw, or as a detached JSON Web Signature with --format jws.
 
 The input limit is 11 MiB. For larger data, compute the digest locally and use
 --prehashed, if the algorithm supports it.`,
@@ -133,7 +133,7 @@ func (a *app) macCommand() *cobra.Command {
 	var result resultOption
 	cmd := &cobra.Command{
 		Use: "mac --key NAME [FILE]", Short: "Compute a message authentication code",
-		Long:    `Compute the MAC of FILE or standard input with a key whose purpose is mac.`,
+		Long:    `Compute the MAC of FILE or standard input with a key whose purpose is "mac".`,
 		Example: "  cryptoserve mac --key sessions cookie.txt -o cookie.mac",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(o.check(cmd), result.check(a, cmd)); err != nil {

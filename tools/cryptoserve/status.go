@@ -19,9 +19,9 @@ func (a *app) statusCommand() *cobra.Command {
 	return a.localFlag(&cobra.Command{
 		Use: "status", Short: "Show a node's status",
 		Long: `Show a node's state, the reasons for it and the recommended next steps. No login is
-required, but after 'cryptoserve login' the output also lists requests that await your
-decision. Without a server or saved login, the command queries the node on this host,
-which requires root or the service account.
+required. If you are logged in, the output also lists requests that await your approval.
+If no server is configured, the command queries the node on this host, which requires root
+or the service account.
 
 The exit code is 0 if the node is serving (operational or degraded) and 4 if it is not
 serving or is unreachable.`,
@@ -118,8 +118,8 @@ func (a *app) algorithmsCommand() *cobra.Command {
 		Use: "algorithms", Short: "List supported algorithms and their FIPS status",
 		Long: `List the algorithms that a node supports. The columns include:
 
-  APPROVED   FIPS 140-3 approval: yes, no, or process (decrypt and verify only)
-  RUNS IN    implementation: module (the Go Cryptographic Module) or library
+  APPROVED   FIPS 140-3 approval: "yes", "no" or "process" (decrypt and verify only)
+  RUNS IN    implementation: "module" (the Go Cryptographic Module) or "library"
   VALIDATED  whether that module is validated as it runs on this node
   HSM        whether this node's HSM can generate and use such keys
   PROTECT    whether the node's FIPS mode allows encryption and signing

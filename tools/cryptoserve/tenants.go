@@ -68,8 +68,8 @@ func (a *app) tenantInviteCommand() *cobra.Command {
 	var req wire.InviteOwnerRequest
 	cmd := &cobra.Command{
 		Use: "invite TENANT", Short: "Create a new invitation for a tenant's first owner",
-		Long: `Print a new invitation code for the first owner of a tenant, given by name or ID. Once a
-tenant has an owner, it manages its own invitations.`,
+		Long: `Print a new invitation code for the first owner of a tenant, given by name or ID. Once the
+tenant has an owner, further invitations are created within the tenant.`,
 		Example: "  cryptoserve tenant invite acme",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return callAndPrint(cmd.Context(), a, withArgs((*client.Client).InviteOwner, args[0], req), invitationView)
@@ -86,8 +86,8 @@ func (a *app) tenantDeleteCommand() *cobra.Command {
 		Use: "delete TENANT --yes", Short: "Schedule a tenant for deletion",
 		Long: `Disable a tenant, given by name or ID, and delete it with all of its keys after a waiting
 period. Its encrypted data is then unrecoverable. Until then, 'cryptoserve tenant restore'
-cancels the deletion. If the tenant requires approval, the command prints the approval
-request and changes nothing yet.`,
+cancels the deletion. If the tenant's settings require approval, the command prints the
+approval request, and nothing changes until it is approved.`,
 		Example: "  cryptoserve tenant delete acme --yes --reason 'the contract has ended'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("wait-days") {

@@ -54,10 +54,11 @@ Without arguments, the command upgrades the node on this host and must run as ro
 NODE or --all, it requires an operator session. --all performs a rolling upgrade, with the
 leader last.
 
-A node restarts only if the cluster can tolerate its absence. It first transfers
-leadership and finishes in-flight requests. The next node restarts once the previous one
-is a voter with a valid lease again. If the command is interrupted, run it again to
-upgrade the remaining nodes. It is safe to run on several hosts concurrently.`,
+A node restarts only if the cluster can keep serving without it. Before restarting, the
+node transfers leadership and finishes in-flight requests. The next node waits until the
+previous one is a voter again and holds a valid lease. If the command is interrupted, run
+it again to upgrade the remaining nodes. You can safely run the command on several hosts
+at the same time.`,
 		Example: `  cryptoserve upgrade
   cryptoserve upgrade --all`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -82,8 +83,9 @@ upgrade the remaining nodes. It is safe to run on several hosts concurrently.`,
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "upgrade every node in the cluster")
-	cmd.Flags().BoolVar(&u.interrupt, "interrupt", false, "restart even if it interrupts service, as on a single node")
-	cmd.Flags().DurationVar(&u.wait, "wait", 2*time.Minute, "give up if a node stays unhealthy for this long")
+	cmd.Flags().BoolVar(&u.interrupt, "interrupt", false, "restart even if service is interrupted, for example in a "+
+		"single-node cluster")
+	cmd.Flags().DurationVar(&u.wait, "wait", 2*time.Minute, "maximum time to wait for a node to become healthy")
 	cmd.Flags().StringVar(&socket, "socket", hostSocket, "`path` of the node's local socket")
 	return cmd
 }
@@ -183,7 +185,7 @@ func (u *upgrade) upgradeLocal(ctx context.Context, socket string) error {
 			return &hintError{err: errors.New("permission denied for the local node's socket"), hint: "run this as root or the service account"}
 		case errors.Is(err, fs.ErrNotExist) && !reached:
 			return &hintError{
-				err: errors.New("no packaged node is running on this host"),
+				err: errors.New("no node installed from the system package is running on this host"),
 				hint: "if the node is stopped or runs a previous version, run 'systemctl restart cryptoserve'; to " +
 					"upgrade other hosts, specify NODE or --all",
 			}

@@ -106,8 +106,8 @@ func (a *app) userCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create NAME --role ROLE", Short: "Create a user",
 		Long: `Create a user. --password-file sets the initial password, which must be 12 to 1024 bytes.
-Without it, the user cannot log in until you run 'cryptoserve user reset-password'. To let
-users choose their own password, use 'cryptoserve invitation create' instead.`,
+Without that flag, the user cannot log in until you run 'cryptoserve user reset-password'.
+To let users choose their own password, use 'cryptoserve invitation create' instead.`,
 		Example: `  cryptoserve user create alice --role developer --email alice@example.org
   cryptoserve user create bob --role viewer --role developer --password-file secret.txt`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -151,8 +151,8 @@ func (a *app) userResetCommand() *cobra.Command {
 
 func (a *app) roleCommand() *cobra.Command {
 	return groupCommand("role", "Inspect roles", []*cobra.Command{{
-		Use: "list", Short: "List roles", Long: `List the roles and the number of actions that each allows. With --output json, list the
-actions.`,
+		Use: "list", Short: "List roles", Long: `List the roles and the number of actions that each allows. --output json also lists the
+actions themselves.`,
 		Example: "  cryptoserve role list --output json",
 		RunE: printResult(a, (*client.Client).Roles, func(list []wire.Role) table {
 			view := table{{"ROLE", "ACTIONS"}}

@@ -87,7 +87,7 @@ func (a *app) keyUsageCommand() *cobra.Command {
 	var contextName string
 	cmd := &cobra.Command{
 		Use: "usage", Short: "List old key versions that are still in use",
-		Long: `List the key versions that have been used since a newer version replaced them.
+		Long: `List the key versions that were still used after a newer version replaced them.
 'cryptoserve rewrap' re-encrypts data under the active version.`,
 		Example: "  cryptoserve key usage --context user-pii",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -155,8 +155,9 @@ func (a *app) keyDestroyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "destroy VERSION --reason TEXT", Short: "Schedule a key version for destruction",
 		Long: `Destroy a key version after a waiting period. Data still encrypted under it is then
-unrecoverable. The version stops working immediately, so applications that still need it
-fail during the waiting period, when 'cryptoserve key cancel-destroy' can restore it.
+unrecoverable. The version stops working immediately, so any application that still needs
+it starts to fail. Until the waiting period ends, you can restore the version with
+'cryptoserve key cancel-destroy'.
 
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve key destroy key_user-pii_0123456789abcdef --reason 'customer left' --wait-days 30",
@@ -184,8 +185,8 @@ func (a *app) minVersionCommand(
 	return a.requireConfirmation(of+".minimum-version", false, targetFromArg, &cobra.Command{
 		Use: "minimum-version NAME VERSION", Short: "Set a " + of + "'s minimum usable version",
 		Long: `Block decryption and verification with versions below VERSION until the minimum is lowered
-again. 0 allows all versions. Check 'cryptoserve key usage' first to see which old
-versions are still in use.`,
+again. Set VERSION to 0 to allow all versions. Check 'cryptoserve key usage' first to see
+which old versions are still in use.`,
 		Example: "  cryptoserve " + of + " minimum-version invoices 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			version, err := strconv.ParseUint(args[1], 10, 32)

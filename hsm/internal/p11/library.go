@@ -43,7 +43,7 @@ func Load(path, parameters string) (*Library, error) {
 	}
 	ctx := pkcs11.New(resolved)
 	if ctx == nil {
-		return nil, fmt.Errorf("open PKCS#11 module %s: not a PKCS#11 library for this platform", path)
+		return nil, fmt.Errorf("cannot open PKCS#11 module %s: not a PKCS#11 library for this platform", path)
 	}
 	l := &Library{calls: &calls{ctx}}
 	if parameters != "" {

@@ -11,7 +11,7 @@ typedef struct {
 	unsigned long length;
 } cs_attribute;
 
-_Static_assert(sizeof(unsigned long) == 8, "CK_ULONG is taken to have 8 bytes");
+_Static_assert(sizeof(unsigned long) == 8, "CK_ULONG must be 8 bytes");
 
 static cs_attribute *cs_attributes(size_t n) { return calloc(n, sizeof(cs_attribute)); }
 

@@ -117,7 +117,7 @@ func socketPair() (ours, theirs *os.File, err error) {
 	defer syscall.ForkLock.RUnlock()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("create a socket for the PKCS#11 helper process: %w", err)
+		return nil, nil, fmt.Errorf("failed to create a socket for the PKCS#11 helper process: %w", err)
 	}
 	syscall.CloseOnExec(pair[0])
 	syscall.CloseOnExec(pair[1])
