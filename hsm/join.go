@@ -204,8 +204,8 @@ func (t *Token) testJoinKey(s *session, label string, pair pkcs11.ObjectHandle, 
 			"--method preloaded")
 }
 
-// joinTestTemplate returns a template that violates the unwrap template of cs-join. It has the required attributes,
-// except that the attribute given in wrong is negated.
+// joinTestTemplate returns a template that the cs-join key must reject. It matches that key's unwrap template, except
+// that one attribute, selected by the "wrong" parameter, is negated.
 func joinTestTemplate(label string, wrong uint) []*pkcs11.Attribute {
 	rows := receivedKeyAttributes()
 	for i := range rows {

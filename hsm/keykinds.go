@@ -156,8 +156,8 @@ func (k *keyKind) template(rows []attribute, allowed []uint, mechanisms ...uint)
 	}, usages(all, allowed...)))
 }
 
-// kindOf returns the keyKind for an algorithm. If use lists any PKCS#11 mechanisms, kindOf fails unless the algorithm's
-// mechanism is among them.
+// kindOf returns the keyKind for an algorithm. If any PKCS#11 mechanisms are passed, kindOf fails unless the algorithm
+// uses one of them.
 func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
 	k := keyKindsByName[name]
 	if k == nil {

@@ -181,8 +181,8 @@ func (r *keyring) nextGeneration() {
 	r.generation++
 }
 
-// stale returns the current cache generation and reports in due whether the key session, which owns the cached keys,
-// must be replaced. If wait is not nil, keys of the old session are still in use, and wait is closed when the last one
+// stale returns the current cache generation. The "due" result is true if the session that owns the cached keys must be
+// replaced. If keys of the old session are still in use, stale also returns a channel that is closed when the last one
 // is released.
 func (r *keyring) stale() (generation uint64, due bool, wait <-chan struct{}) {
 	r.mu.Lock()
@@ -249,8 +249,8 @@ func checkBlob(op string, blob []byte) error {
 	return nil
 }
 
-// blobID returns the cache key for a wrapped key and its purpose, such as an algorithm. A wrapped key that serves two
-// purposes is unwrapped into two HSM objects.
+// blobID returns the cache key for a wrapped key and its intended use, such as an algorithm name. The same wrapped key
+// is therefore unwrapped into a separate HSM object for each use.
 func blobID(use string, parts ...[]byte) (id [sha256.Size]byte) {
 	h := sha256.New()
 	h.Write([]byte(use))

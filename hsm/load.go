@@ -162,8 +162,8 @@ func findLabel(m p11.Module, s *session, label string) ([]pkcs11.ObjectHandle, e
 	return m.Find(s.handle, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_LABEL, label)})
 }
 
-// Load finds the keys by label, checks their attributes and check values, tests them and makes them the Token's active
-// keys.
+// Load finds the keys by label and verifies their attributes and key check values. It then tests the keys and makes
+// them the Token's active keys.
 //
 // It returns fault.Conflict if an object is duplicated or has a wrong attribute. If the keys differ from those loaded
 // before, it returns fault.Conflict wrapping ErrOtherMaster. If a key is missing, it returns fault.Unavailable wrapping
@@ -296,9 +296,9 @@ func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 	return handle, nil
 }
 
-// verifyGeneration uses the master key and both wrapping keys of a generation once and returns their check values. This
-// verifies that the objects contain key material (a full disk can leave them empty) and that the HSM enforces the
-// restrictions that it reports.
+// verifyGeneration performs a test operation with a generation's master key and with both of its wrapping keys, and
+// returns their check values. The test confirms that the objects contain key material, since a full disk can leave them
+// empty. It also confirms that the HSM enforces the restrictions that it reports.
 func (t *Token) verifyGeneration(s *session, keys *masterKeys, generation uint32) (kcvs KCVs, err error) {
 	if kcvs.Master, err = t.hmacKCV(s, keys.master); err != nil {
 		return kcvs, fmt.Errorf("verify %s: %w", LabelOf(LabelMaster, generation), err)
@@ -413,8 +413,9 @@ func (t *Token) wrappingKCV(s *session, key pkcs11.ObjectHandle) (kcv []byte, er
 // kcvPairKind describes the temporary key pair used by unwrapZeros.
 var kcvPairKind = rsaKind("check value key pair", 2048, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
-// unwrapZeros imports a key of 32 zero bytes through a temporary RSA-OAEP key pair, for HSMs that reject plaintext keys
-// in C_CreateObject. refused is that rejection, which is included in the returned error if the import also fails.
+// unwrapZeros imports a key of 32 zero bytes through a temporary RSA-OAEP key pair. It is the fallback for HSMs that
+// reject plaintext keys in C_CreateObject. The "refused" parameter is the C_CreateObject error, which is included in
+// the result if the fallback also fails.
 func (t *Token) unwrapZeros(s *session, refused error) (zeros pkcs11.ObjectHandle, err error) {
 	private, public, err := t.generateSessionKey(s, kcvPairKind)
 	if err != nil {

@@ -138,9 +138,10 @@ func (t *Token) verifyOAEP(s *session, k *keyKind, pub crypto.PublicKey, h pkcs1
 // oaepSupport is the cached result of testing RSA-OAEP.
 type oaepSupport struct{ err error }
 
-// checkOAEPSupported fails if k is an RSA-OAEP kind and the HSM lacks OAEP with SHA-256 and labels. The mechanism list
-// is not enough: SoftHSM2 lists CKM_RSA_PKCS_OAEP but supports only SHA-1 without labels. Support is therefore tested
-// once with a 2048-bit key pair. Until the result is cached, the caller must hold a session and the key generation lock.
+// checkOAEPSupported fails if k is an RSA-OAEP key type and the HSM does not support both SHA-256 and labels in OAEP.
+// The mechanism list cannot show this: SoftHSM2 lists CKM_RSA_PKCS_OAEP but supports only SHA-1 without labels. Support
+// is therefore tested once with a 2048-bit key pair, and the result is cached. For that first call, the caller must
+// hold a session and the key generation lock.
 func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k *keyKind) error {
 	if k.oaep != oaepSHA256 {
 		return nil
@@ -172,9 +173,9 @@ func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k
 // causedByInput reports whether err was caused by the caller's input rather than by an HSM failure. If C_DecryptInit or
 // a similar call succeeded and the HSM then rejected the data, the input is at fault.
 //
-// Some modules report bad input with a generic code such as CKR_GENERAL_ERROR. causedByInput then makes two more calls:
-// good, which uses a valid input, and again, which repeats the failed call. The input is at fault if good succeeds and
-// again fails.
+// Some modules report bad input with a generic code such as CKR_GENERAL_ERROR. causedByInput then calls good(), which
+// uses a valid input, and again(), which repeats the failed call. The input is at fault if only the repeated call
+// fails.
 func causedByInput(err error, good, again func() error) bool {
 	var early *p11.InitError
 	switch {

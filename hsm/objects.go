@@ -159,7 +159,8 @@ var (
 	}
 )
 
-// usages returns the attributes in all, set to true if listed in allowed and to false otherwise.
+// usages returns the given attributes with their values set: true for those in the allowed list, and false for the
+// rest.
 func usages(all []attribute, allowed ...uint) []attribute {
 	out := make([]attribute, len(all))
 	for i, a := range all {

@@ -62,10 +62,11 @@ func (c Config) markPINAccepted(pin secret.Bytes) {
 	triedPINs.pins[digest] = pinState{accepted: true}
 }
 
-// checkPINAttempt fails if a login with the PIN must not be attempted, because the HSM rejected it before or may have.
+// checkPINAttempt returns an error if the HSM has rejected this PIN before, or might have. The caller must then not
+// attempt a login.
 //
 // If the helper process exited during the last login, the outcome of that login is unknown. The PIN may then be retried
-// only if the HSM accepted it earlier and countLow, the token's CKF_USER_PIN_COUNT_LOW flag, is zero.
+// only if the HSM accepted it earlier and the token's CKF_USER_PIN_COUNT_LOW flag (countLow) is clear.
 func (c *Config) checkPINAttempt(op string, countLow uint) error {
 	s := c.pinState()
 	switch {
@@ -84,9 +85,10 @@ func indeterminateLoginError(op string, cause error) error {
 		"so login is not retried; verify the PIN by logging in with the vendor utility, then restart", errors.Join(ErrPIN, cause))
 }
 
-// tryPIN calls login if checkPINAttempt allows it, and records the outcome. If the helper process exits during the
-// login and the HSM has never accepted this PIN, tryPIN returns ErrPIN. The PIN may be wrong, and ErrPIN keeps a
-// supervisor from restarting the daemon and trying it again.
+// tryPIN calls login if checkPINAttempt allows it, and records the outcome.
+//
+// If the helper process exits during the login, a PIN that the HSM has never accepted may be wrong. tryPIN then returns
+// ErrPIN, so that a supervisor does not restart the daemon and try the same PIN again.
 func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
 	if err := c.checkPINAttempt(op, countLow); err != nil {
 		return err

@@ -44,7 +44,8 @@ type prober struct {
 	s          *session
 	profile    *Profile
 	rejections []Refusal
-	// permanent selects persistent test keys. Otherwise session objects are used if the HSM supports them.
+	// permanent makes the prober create its test keys as persistent objects. If it is false, the prober uses session
+	// objects where the HSM supports them.
 	permanent bool
 }
 
@@ -58,9 +59,9 @@ func newProber(t *Token, s *session) *prober {
 	return &prober{t: &Token{cfg: t.cfg, slot: t.slot, module: module, attached: true}, s: s, profile: &p}
 }
 
-// run adapts the profile until every key can be generated and used. It first tests with session objects. If empty is
-// true, meaning that the HSM holds none of the appliance's keys, it repeats the test with persistent objects, for which
-// some modules are stricter.
+// run adapts the profile until every key can be generated and used. It first tests with session objects. If the HSM
+// holds none of the appliance's keys (the "empty" parameter), run repeats the test with persistent objects, because
+// some modules apply stricter rules to those.
 func (x *prober) run(empty bool) Verdict {
 	given := x.t.cfg.Profile
 	changed := false
@@ -251,9 +252,9 @@ func attributeGroups(sp *keySpec) []attributeGroup {
 	return all
 }
 
-// tryWithAttribute tests whether the HSM accepts one optional attribute, by generating a test key that has this
-// attribute and no other optional ones. name is the attribute's name. The parameter in is the Profile.Omit group to
-// test it in, such as "hmac" or "public".
+// tryWithAttribute tests whether the HSM accepts the named optional attribute. It generates a test key that has this
+// attribute and no other optional ones. The "in" parameter selects the Profile.Omit group to test, such as "hmac" or
+// "public".
 func (x *prober) tryWithAttribute(sp *keySpec, in, name string) error {
 	kept := x.profile.Omit
 	defer func() { x.profile.Omit = kept }()
@@ -306,9 +307,9 @@ func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 	return all
 }
 
-// relax searches for the smallest set of candidateChanges under which the HSM can generate the key, with all optional
-// attributes omitted, and applies that set to the profile. It returns the key's spec under the new profile, or nil if
-// no set works.
+// relax finds the smallest set of candidateChanges that lets the HSM generate the key, and applies that set to the
+// profile. Optional attributes are omitted during the search. relax returns the key's spec under the new profile, or
+// nil if no set works.
 func (x *prober) relax(sp *keySpec) *keySpec {
 	first, all := *x.profile, x.candidateChanges(sp)
 	var sets []uint

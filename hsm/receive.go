@@ -11,9 +11,10 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// ReceiveKeys unwraps the cluster keys into an HSM prepared by PrepareJoin, with the attributes listed in objects.go.
-// It reconnects, verifies the keys against the transfer's check values, deletes the cs-join key pair and loads the
-// keys. It is safe to retry, even after a crash: if the keys were already received, it only loads them.
+// ReceiveKeys unwraps the cluster keys into an HSM that PrepareJoin has prepared. The keys get the attributes listed in
+// objects.go. ReceiveKeys then reconnects, verifies the keys against the transfer's check values, deletes the cs-join
+// key pair and loads the keys. It is safe to retry, even after a crash: if the keys were already received, it only
+// loads them.
 //
 // On failure, it deletes the unwrapped keys and keeps cs-join for another attempt. If a key is not wrapped for this
 // HSM, it returns fault.Malformed for the request field "transfer". If a check value differs, it returns fault.Conflict
@@ -80,8 +81,8 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	return t.syncFiles(op)
 }
 
-// unwrapKeys unwraps the master key and the two wrapping keys in transfer, using the RSA key pair that receiving
-// describes, and checks their attributes.
+// unwrapKeys unwraps the transferred master key and both wrapping keys, and checks their attributes. The "receiving"
+// parameter identifies the RSA key pair to unwrap with.
 func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving *keySpec, rows []keySpec) error {
 	at := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == transfer.OAEPHash })
 	if at < 0 {
@@ -140,7 +141,7 @@ func (t *Token) causedByBlob(s *session, err error) bool {
 	}
 }
 
-// findMatchingKeys finds and verifies every key, and fails unless the check values equal want.
+// findMatchingKeys finds and verifies every key. It fails if the keys do not have the expected check values.
 func (t *Token) findMatchingKeys(op string, s *session, want KCVs) (*keySet, error) {
 	keys, err := t.findKeys(s)
 	if err != nil {
@@ -158,11 +159,12 @@ func checkKeysMatch(op string, keys *keySet, want KCVs) error {
 }
 
 // AdoptKeys loads cluster keys that the HSM already holds, either because several nodes share the HSM or because the
-// keys were copied with the vendor utility. It generates the node key if it is missing. The keys must match the check
-// values in want. An empty want accepts any keys, for a node that learns the cluster's check values later.
+// keys were copied with the vendor utility. It generates the node key if it is missing. The keys must match the given
+// check values. A node that does not know the cluster's check values yet can pass empty values to accept any keys.
 //
-// A cloned HSM may hold the source node's key, and that cannot be detected. AdoptKeys therefore reuses an existing node
-// key only if Config.NodeLabel is not the default, and returns fault.Conflict for an existing cs-node.
+// A cloned HSM may also hold the node key of the node that it was cloned from, and AdoptKeys cannot detect this. It
+// therefore reuses an existing node key only if Config.NodeLabel is set to a custom label. If a key with the default
+// label cs-node exists, it returns fault.Conflict.
 //
 // It returns fault.Unavailable wrapping ErrNotProvisioned if a key is missing, and fault.Conflict wrapping
 // ErrOtherMaster if a key differs. On failure, it deletes any node key that it generated and can be retried.

@@ -8,9 +8,9 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// Rewrap decrypts the keys in t with key, the RSA private key that they were wrapped for, and wraps them under the join
-// key of another HSM. The plaintext keys pass through this process's memory, so Rewrap is used only on an offline host,
-// when key custodians recover the cluster keys.
+// Rewrap decrypts the transferred keys with the given RSA private key and wraps them under the join key of another HSM.
+// The plaintext keys pass through this process's memory, so Rewrap is used only on an offline host, when key custodians
+// recover the cluster keys.
 func (t *Transfer) Rewrap(key *rsa.PrivateKey, to *JoinKeys) (Transfer, error) {
 	const op = "hsm.Rewrap"
 	pub, err := parseJoinKey(op, to.Join)

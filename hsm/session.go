@@ -60,8 +60,8 @@ func (p *pool) fill(handles []pkcs11.SessionHandle) {
 // size returns the number of sessions, including reserved ones.
 func (p *pool) size() int { return cap(p.idle) + cap(p.probe) + cap(p.keySession) }
 
-// takeSession receives a session from one of the pool's channels. It returns false if the wait duration elapses, ctx is
-// canceled or stop is closed first.
+// takeSession receives a session from one of the pool's channels. It gives up and returns false when the timeout
+// expires, ctx is canceled or the stop channel is closed.
 func takeSession(ctx context.Context, from chan *session, wait time.Duration, stop <-chan struct{}) (s *session, taken bool) {
 	select {
 	case s := <-from:
@@ -138,7 +138,7 @@ func (t *Token) attempt(s *session, f func(*session) error) error {
 			return err
 		}
 		if err = f(s); classOf(err) == classSession {
-			// Losing a new session immediately indicates an HSM failure.
+			// The replacement session was lost too, which indicates an HSM failure.
 			t.markDown(err)
 		}
 	}

@@ -124,9 +124,9 @@ func (k *keyKind) signingInput(h *hashSpec, digest []byte) (mechanism p11.Mechan
 		salt := uint(h.host.Size()) // #nosec G115 -- a small constant
 		return p11.Mechanism{Type: pkcs11.CKM_RSA_PKCS_PSS, Parameter: pkcs11.NewPSSParams(h.mechanism, h.mgf, salt)}, digest
 	default:
-		// ECDSA uses only as many leftmost bits of the digest as the curve order has (FIPS 186-5 section 6.4.1 step 2).
-		// The order of P-521 is not a whole number of bytes, but truncating by bytes is still correct, because every
-		// supported digest is shorter than 521 bits.
+		// ECDSA truncates the digest to the bit length of the curve order (FIPS 186-5 section 6.4.1 step 2). Truncating
+		// to whole bytes is also correct for P-521, because no supported digest is long enough to be truncated on that
+		// curve.
 		return p11.Mechanism{Type: pkcs11.CKM_ECDSA}, digest[:min(len(digest), k.curve.bytes)]
 	}
 }

@@ -90,20 +90,20 @@ func parseJoinKey(op string, public []byte) (*rsa.PublicKey, error) {
 // deletion runs even if the caller's context is canceled.
 const deleteTimeout = 30 * time.Second
 
-// TransferKeys wraps the master key and the wrapping keys for a joining node, inside this HSM. join is the public key
-// of the joining node's HSM. TransferKeys first deletes any join keys left by a crash. It then imports join, calls
-// trust to set CKA_TRUSTED on the imported key, and wraps the cluster keys under it. It always deletes the imported key
-// afterward.
+// TransferKeys wraps the master key and the wrapping keys for a joining node, inside this HSM. The "join" parameter is
+// the public key of the joining node's HSM. TransferKeys first deletes any join keys left by a crash. It then imports
+// the public key, calls trust() to set CKA_TRUSTED on it, and wraps the cluster keys under it. It always deletes the
+// imported key afterward.
 //
 // Only the security officer can set CKA_TRUSTED, from a separate process; see Trust. The trust callback receives only
 // the key's label, so the caller must approve the join before calling TransferKeys. If Config.AfterLogin is set, all
-// operations are blocked while trust runs, and trust must not use the Token.
+// operations are blocked while the callback runs, and the callback must not use the Token.
 //
 // oaepHash is the joining node's JoinKeys.OAEPHash. If this HSM does not support that hash, the next weaker one is used
 // and recorded in the Transfer.
 //
-// TransferKeys returns fault.Malformed if join or oaepHash is invalid, and fault.Conflict if the HSM does not enforce
-// CKA_WRAP_WITH_TRUSTED.
+// TransferKeys returns fault.Malformed if the public key or oaepHash is invalid, and fault.Conflict if the HSM does not
+// enforce CKA_WRAP_WITH_TRUSTED.
 func (t *Token) TransferKeys(ctx context.Context, join []byte, oaepHash algs.Name,
 	trust func(ctx context.Context, label string) error) (transfer Transfer, err error) {
 	return t.TransferGeneration(ctx, 1, join, oaepHash, trust)

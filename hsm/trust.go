@@ -134,8 +134,8 @@ func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha25
 	return found[0], pub, o.check(m, s, found[0], label)
 }
 
-// loginOfficer logs in as the security officer. It tries a PIN at most once, and not at all if another wrong PIN would
-// lock the security officer out, which cannot be undone.
+// loginOfficer logs in as the security officer. It tries each PIN at most once. If only one attempt remains, it does
+// not try at all, because a security officer lockout cannot be undone.
 func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) error {
 	// Login history is recorded per token label. Add a suffix that no real label contains, to keep the security
 	// officer's history separate from the user's.

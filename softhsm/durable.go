@@ -45,8 +45,8 @@ func (s *Store) Sync() error {
 	return nil
 }
 
-// syncTree calls fsync on every file and directory under root. It ignores files that are deleted concurrently, and
-// errors below root that match one of the errors in pass.
+// syncTree calls fsync on every file and directory under root. It ignores files that are deleted concurrently. For
+// entries below root, it also ignores any error that matches one of the given errors.
 func syncTree(root string, pass ...error) error {
 	root, err := filepath.EvalSymlinks(root)
 	if err != nil {
@@ -66,8 +66,8 @@ func syncTree(root string, pass ...error) error {
 	})
 }
 
-// restoreEmptyFiles restores each token.object file that a power failure left empty from its backup, and returns the
-// paths of the restored files.
+// restoreEmptyFiles finds token.object files that a power failure left empty and restores them from their backups. It
+// returns the paths of the restored files.
 func (s *Store) restoreEmptyFiles() (restored []string, err error) {
 	err = s.eachToken(func(object, backup string) error {
 		info, err := os.Stat(object)

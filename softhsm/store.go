@@ -108,7 +108,7 @@ func Remove(dir string) error {
 // Restored returns the files that Open restored from backups.
 func (s *Store) Restored() []string { return s.restored }
 
-// withTokenDir returns the configuration with the given token directory, and whether that changed it.
+// withTokenDir sets the token directory in conf. It returns the new configuration and reports whether anything changed.
 func withTokenDir(conf, tokens string) (string, bool) {
 	lines := strings.Split(conf, "\n")
 	for i, line := range lines {

@@ -18,7 +18,7 @@ import (
 )
 
 // Conformance runs the full suite against a module that supports every PKCS#11 v2.40 attribute. Each subtest calls
-// fresh for an initialized, empty token. Subtests run sequentially.
+// fresh() to get an initialized, empty token. Subtests run sequentially.
 func Conformance(t *testing.T, fresh func(t *testing.T) hsm.Config) {
 	t.Run("Derive", func(t *testing.T) { deriveVectors(t, openRaw(t, fresh(t)), true) })
 	t.Run("Attributes", func(t *testing.T) { attributes(t, provisioned(t, fresh(t))) })
@@ -345,8 +345,8 @@ func byTheMasterKey(t *testing.T, r *rawSession, out, kcv []byte) {
 	}
 }
 
-// expands checks three properties of Token.Expand: shorter outputs are prefixes of longer ones, different info values
-// yield different keys, and no output block repeats.
+// expands checks that a shorter output of Token.Expand is a prefix of a longer one. It also checks that different info
+// values yield different keys and that no output block repeats.
 func expands(t *testing.T, token *hsm.Token) {
 	expand := func(info []byte, n int) []byte {
 		t.Helper()

@@ -171,8 +171,8 @@ func signsWith(t *testing.T, token *hsm.Token, name algs.Name, pub crypto.Public
 	}
 }
 
-// checkAgreement compares the HSM's ECDH results with the standard library's. It repeats the agreement secrets times,
-// so that a large count also covers shared secrets that start with a zero byte.
+// checkAgreement compares the HSM's ECDH results with the standard library's. The "secrets" parameter is the number of
+// agreements to run. A large number also covers shared secrets that start with a zero byte.
 func checkAgreement(t *testing.T, token *hsm.Token, name algs.Name, pub *ecdsa.PublicKey, blob []byte, secrets int) {
 	t.Helper()
 	ours, err := pub.ECDH()
@@ -230,7 +230,7 @@ func (i importer) wrap(t *testing.T, key []byte) []byte {
 	return wrapped
 }
 
-// imports imports keys with known values and checks that the HSM computes the expected results with them.
+// imports loads keys with known values into the HSM and checks that the HSM computes the expected results with them.
 func (i importer) imports(t *testing.T, keys keySelection) {
 	token := i.token
 	bring := func(t *testing.T, name algs.Name, key []byte) (spki, blob []byte) {

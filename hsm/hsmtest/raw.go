@@ -29,7 +29,7 @@ func openRaw(tb testing.TB, c hsm.Config) *rawSession {
 	return openModule(tb, m, c.TokenLabel, string(c.PIN.Reveal()))
 }
 
-// openModule is openRaw for a loaded module. Without a PIN it does not log in.
+// openModule is like openRaw but takes a module that is already loaded. If pin is empty, it does not log in.
 func openModule(tb testing.TB, m p11.Module, label, pin string) *rawSession {
 	tb.Helper()
 	if err := m.Initialize(); err != nil {

@@ -33,14 +33,15 @@ type Rule string
 // Manufacturer sets the manufacturer ID of the library and the token.
 func Manufacturer(maker string) Rule { return Rule("m " + maker) }
 
-// Returns makes the named PKCS#11 function return code for a range of its calls. first and last number the calls from
-// 1. If both are 0, every call is affected.
+// Returns makes the named PKCS#11 function fail with the given code. It affects the calls numbered "first" through
+// "last", counting from 1. If both are 0, it affects every call.
 func Returns(function string, code, first, last uint) Rule {
 	return Rule(fmt.Sprintf("f %s %x %x %x", function, code, first, last))
 }
 
-// ReturnsOnce makes one PKCS#11 call return code. turn selects the call, counting the calls to all functions in the
-// process from 1. The shim creates file to record that the rule has fired.
+// ReturnsOnce makes a single PKCS#11 call return the given code. The "turn" parameter is the number of that call,
+// counting from 1 across all functions in the process. The shim creates the given file to record that the rule has
+// fired.
 func ReturnsOnce(file string, code, turn uint) Rule {
 	return Rule(fmt.Sprintf("o %s %x %x", file, code, turn))
 }
@@ -49,23 +50,23 @@ func ReturnsOnce(file string, code, turn uint) Rule {
 // file named after the function, such as C_GenerateKey. The file holds the CKR code to return, in hexadecimal.
 func FaultsIn(dir string) Rule { return Rule("d " + dir) }
 
-// RejectsAttribute makes the module return code for templates that set attribute to value on objects of the given class
-// and key type. Pass Any to match every class, key type or value.
+// RejectsAttribute makes the module return the given code for any template that sets the given attribute to the given
+// value. The rule applies to objects of one class and key type. Pass Any to match every class, key type or value.
 func RejectsAttribute(attribute, class, keyType, value, code uint) Rule {
 	return Rule(fmt.Sprintf("a %x %x %x %x %x", attribute, class, keyType, value, code))
 }
 
-// Renumbers makes the module offer mechanism under the vendor-specific number given in theirs. If theirs is Any, the
-// mechanism is hidden.
+// Renumbers makes the module offer a mechanism under a vendor-specific number, the "theirs" parameter. If that number
+// is Any, the mechanism is hidden.
 func Renumbers(mechanism, theirs uint) Rule { return Rule(fmt.Sprintf("n %x %x", theirs, mechanism)) }
 
-// Retypes makes the module present 32-byte CKK_GENERIC_SECRET keys with the key type given in theirs.
+// Retypes makes the module report a vendor-specific key type for 32-byte CKK_GENERIC_SECRET keys.
 func Retypes(theirs uint) Rule {
 	return Rule(fmt.Sprintf("t %x %x", theirs, uint(pkcs11.CKK_GENERIC_SECRET)))
 }
 
-// LimitsLength makes the named PKCS#11 function return code if its input or output length in bytes is outside the range
-// from least to most.
+// LimitsLength makes the named PKCS#11 function return the given code if its input or output length is outside the
+// range [least, most] bytes.
 func LimitsLength(function string, least, most, code uint) Rule {
 	return Rule(fmt.Sprintf("l %s %x %x %x", function, least, most, code))
 }
@@ -81,8 +82,8 @@ func GeneratesNonces() Rule { return "g" }
 // FIPS mode.
 func ListedBy(symbol string) Rule { return Rule("s " + symbol) }
 
-// Shim returns the path of a PKCS#11 module that forwards calls to module, modified by the rules. It requires a C
-// compiler.
+// Shim returns the path of a PKCS#11 module that forwards calls to the given module and applies the rules to them. It
+// requires a C compiler.
 func Shim(tb testing.TB, module string, rules ...Rule) string {
 	tb.Helper()
 	path := filepath.Join(tb.TempDir(), "shim.so")

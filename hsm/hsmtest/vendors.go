@@ -27,7 +27,7 @@ func SoftHSM(tb testing.TB) hsm.Config {
 	return c
 }
 
-// InProcess returns c changed to load the module into the test process. The test cannot be parallel.
+// InProcess returns a copy of c that loads the module into the test process. The test cannot be parallel.
 func InProcess(tb testing.TB, c hsm.Config) hsm.Config {
 	tb.Helper()
 	softhsmtest.Setenv(tb, c.Env)

@@ -38,7 +38,8 @@ type Profile struct {
 	// Made lists the labels of keys that must be created with the vendor utility because the module cannot generate
 	// them.
 	Made []string `yaml:"made,omitempty"`
-	// Omit lists attributes that are neither set nor checked, by object group: all, hmac, aes, private or public.
+	// Omit lists attributes that are neither set nor checked. The map key is an object group: "all", "hmac", "aes",
+	// "private" or "public".
 	Omit map[string][]string `yaml:"omit,omitempty"`
 	// KeyWrap is the module's mechanism number for RFC 5649 key wrap. Zero means CKM_AES_KEY_WRAP_KWP (0x210B).
 	KeyWrap uint `yaml:"key_wrap,omitempty"`
@@ -113,7 +114,7 @@ const (
 	// MaxSessions is the upper limit of Profile.Sessions.
 	MaxSessions = 1024
 
-	// standard is the name of the profile that is used for unrecognized modules.
+	// standard is the name of the fallback profile for unrecognized modules.
 	standard = "standard"
 
 	// KeyWrapKWP is the PKCS#11 v3.1 mechanism CKM_AES_KEY_WRAP_KWP, AES key wrap with padding (RFC 5649, SP 800-38F

@@ -72,8 +72,8 @@ var scenarios = []scenario{
 	}},
 }
 
-// holdConnections keeps up to most connections to the node open until ctx is canceled. Once it has reached that number,
-// it continually replaces the oldest connections with new ones.
+// holdConnections opens connections to the node, up to the given maximum, and holds them until ctx is canceled. At the
+// maximum, it continually replaces the oldest connections with new ones.
 func holdConnections(ctx context.Context, most int, open func() io.Closer) {
 	var all sync.WaitGroup
 	for range openAtOnce {

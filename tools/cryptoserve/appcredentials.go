@@ -91,9 +91,9 @@ func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forS
 	return nil
 }
 
-// issueTokens requests application tokens and prints or saves them. The tokens callback extracts the application's
-// identity from the response, along with pointers to the response's token fields. After saving the tokens, issueTokens
-// clears those fields so that the tokens are not also printed.
+// issueTokens requests application tokens and prints or saves them. Its callback returns the application's identity and
+// pointers to the token fields in the response. If the tokens are saved, issueTokens clears those fields so that the
+// tokens are not also printed.
 func issueTokens[T any](
 	cmd *cobra.Command, a *app, o *credentialsOption, forSDK bool, request func(*client.Client, context.Context) (T, error),
 	tokens func(answer *T) (of credentials.App, access, refresh *string), view func(T) table,
@@ -300,9 +300,9 @@ func (o *clientKeyOption) read() (key clientKey, err error) {
 // rawPublicKey matches an Ed25519 public key in base64, which the API accepts in place of PEM.
 var rawPublicKey = regexp.MustCompile(`^[A-Za-z0-9+/]{43}=\s*$`)
 
-// readPublicPEM reads the named file and returns only the PEM blocks whose type ends in label, such as "CERTIFICATE".
-// The rest of the file may hold a private key or other secrets, so it is never sent to the server. what describes the
-// file in errors.
+// readPublicPEM reads the named file and returns only the PEM blocks whose type ends in the given label, such as
+// "CERTIFICATE". The rest of the file may hold a private key or other secrets, so it is never sent to the server. The
+// "what" parameter describes the file in errors.
 func readPublicPEM(what, name, label string) (string, error) {
 	text, err := readFile(what, name, caFileBytes)
 	if err != nil {

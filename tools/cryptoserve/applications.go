@@ -95,8 +95,8 @@ func applicationID(c *client.Client, ctx context.Context, named string) (string,
 	return uniqueID("application", named, ids, places, "see 'cryptoserve app list'")
 }
 
-// uniqueID returns the only element of ids, or an error if the name is unknown or ambiguous. places describes each
-// candidate for the error message.
+// uniqueID returns the single ID that matched a name. It returns an error if ids is empty or has several elements. The
+// "places" parameter describes each match for the error message.
 func uniqueID(what, named string, ids, places []string, hint string) (string, error) {
 	switch len(ids) {
 	case 0:

@@ -22,7 +22,7 @@ const (
 	// request. The server accepts 1,000 items and 16 MiB.
 	batchItems = 1000
 	batchBytes = 8 << 20
-	// lineBytes limits an input line to the size of the largest ciphertext that fits in a request.
+	// lineBytes is the maximum length of an input line. It allows for the largest ciphertext that fits in a request.
 	lineBytes = 15 << 20
 )
 
@@ -41,8 +41,8 @@ func (o *batchOptions) register(cmd *cobra.Command) {
 	markRequired(cmd, "context")
 }
 
-// forEachBatch splits the input lines into groups that each fit in one request. It calls handle with each group and the
-// 1-based number of its first line, and reports progress on bar.
+// forEachBatch splits the input lines into groups that each fit in one request. It passes each group to the callback,
+// along with the 1-based number of the group's first line, and updates the progress bar.
 func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar, handle func(first int, group [][]byte) error) error {
 	defer bar.finish()
 	in, name := a.stdin, "standard input"

@@ -212,7 +212,7 @@ func nodeHSMsView(s wire.Cluster) table {
 	return view
 }
 
-// membersView lists the nodes, including removed nodes if all is set.
+// membersView lists the nodes. Removed nodes are included only if the "all" parameter is true.
 func membersView(s wire.Cluster, all bool) table {
 	view := table{{"ID", "NAME", "STATE", "ADDRESS", "LEASE", "APPLIED", "PROTOCOL", "VERSION", "REASON"}}
 	var removed table

@@ -118,8 +118,8 @@ func checkOptions(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// resetUnsetFlags gives new values to the flags that the user did not set. It calls fill, which may overwrite any flag
-// variable, and then restores the values given on the command line.
+// resetUnsetFlags changes the values of only those flags that the user did not set. It calls fill(), which may
+// overwrite any flag variable, and then restores the values given on the command line.
 func resetUnsetFlags(cmd *cobra.Command, fill func()) {
 	var given []func()
 	cmd.Flags().Visit(func(f *pflag.Flag) {

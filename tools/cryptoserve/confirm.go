@@ -16,8 +16,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// On a terminal, a destructive command first prints the effects that the node predicts and, if they are irreversible,
-// asks the user to type the target's name. With --yes or without a terminal, it does not prompt.
+// On a terminal, a destructive command first prints its effects, as predicted by the node. If the effects are
+// irreversible, it asks the user to type the target's name. It does not prompt if --yes is set or there is no terminal.
 
 // targetResolver maps a command's arguments to the target identifier that the API expects.
 type targetResolver func(c *client.Client, ctx context.Context, args []string) (string, error)
@@ -38,8 +38,9 @@ func targetByLookup(find func(*client.Client, context.Context, string) (string, 
 // operationAnnotation is the cobra annotation that lists a command's destructive operations.
 const operationAnnotation = "takes"
 
-// requireConfirmation makes cmd ask for confirmation before it runs the destructive operation named act. Without a
-// terminal, the command runs unconfirmed, unless must is true, in which case it requires --yes.
+// requireConfirmation makes cmd ask for confirmation before it runs the named destructive operation. The "must"
+// parameter controls what happens without a terminal: if true, the command requires --yes; if false, it runs
+// unconfirmed.
 func (a *app) requireConfirmation(act string, must bool, target targetResolver, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.Annotations = map[string]string{operationAnnotation: act}
@@ -112,7 +113,7 @@ func operationPlanText(w io.Writer, p *wire.ActPlan) {
 
 var errNotConfirmed = errors.New("not confirmed; nothing was changed")
 
-// promptForWord asks the user to type word exactly. It returns early if ctx is canceled.
+// promptForWord asks the user to type the given word exactly. It returns early if ctx is canceled.
 func (a *app) promptForWord(ctx context.Context, word string) error {
 	_, _ = fmt.Fprintf(a.stderr, "Type %s to confirm: ", stripControlChars(word)) // best effort
 	line := make(chan string, 1)

@@ -126,8 +126,8 @@ func (a *app) connect(to connection) (*client.Client, error) {
 	return c.WithToken(tokens), nil
 }
 
-// token reads the access token from --token-file, CRYPTOSERVE_TOKEN or CRYPTOSERVE_TOKEN_FILE, in that order. If the
-// file is an application token file, it returns the file's path in tokens instead. Errors never include the path,
+// token reads the access token from --token-file, CRYPTOSERVE_TOKEN or CRYPTOSERVE_TOKEN_FILE, in that order. For a
+// file written by 'app create --save', it returns the file's path instead of a token. Errors never include the path,
 // because the user may have passed a token in its place by mistake.
 func (a *app) token() (token client.TokenSource, tokens string, err error) {
 	name, from := a.tokenFile, "--token-file"

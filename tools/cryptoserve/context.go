@@ -131,10 +131,10 @@ func (o *contextOptions) register(cmd *cobra.Command) {
 		"to applications for client-side encryption; 0 disables")
 }
 
-// algorithmPolicyFlags lists the flags that define an algorithm policy.
+// algorithmPolicyFlags lists the flags that define a context's algorithm policy.
 var algorithmPolicyFlags = []string{"enforcement", "allow", "allow-cipher", "allow-mode", "minimum-bits", "require-quantum-safe"}
 
-// layersFileBytes limits the size of a layers file.
+// layersFileBytes is the maximum size of the data classification file given with --layers.
 const layersFileBytes = 64 << 10
 
 // readLayers reads a context's data classification layers from a JSON file.

@@ -97,9 +97,9 @@ func (a *app) hasExplicitToken() bool {
 	return cmp.Or(a.tokenFile, strings.TrimSpace(a.getenv("CRYPTOSERVE_TOKEN")), a.getenv("CRYPTOSERVE_TOKEN_FILE")) != ""
 }
 
-// saveForUpstreamSDK writes application tokens to the file that upstream CryptoServe's SDK reads. It requests separate
-// tokens for that SDK, because the SDK keeps reusing its first refresh token. If another client shared the tokens and
-// had moved on to a newer refresh token, the server would treat the reuse as theft and revoke them all.
+// saveForUpstreamSDK writes application tokens to the file that upstream CryptoServe's SDK reads. That SDK keeps
+// reusing its first refresh token, so it gets tokens of its own. If it shared them with a client that rotates refresh
+// tokens, the server would treat the reuse as theft and revoke them all.
 func (a *app) saveForUpstreamSDK(ctx context.Context, dir string, of credentials.App) error {
 	name := of.UpstreamFileName()
 	if name == "" {

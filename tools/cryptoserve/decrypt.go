@@ -61,7 +61,8 @@ end. Data after the range is not verified.`,
 	return cmd
 }
 
-// byteRange is an inclusive range of plaintext bytes. A last of -1 means the end; a nil range means everything.
+// byteRange is an inclusive range of plaintext bytes. If the "last" field is -1, the range extends to the end. A nil
+// *byteRange selects the whole plaintext.
 type byteRange struct{ first, last int64 }
 
 func parseRange(s string) (*byteRange, error) {

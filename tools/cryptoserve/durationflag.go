@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// durationValue gives a duration flag the syntax of the configuration file, which includes days.
+// durationValue is a duration flag that accepts the same syntax as the configuration file, including days (7d).
 type durationValue struct{ pflag.Value }
 
 // Set implements pflag.Value.

@@ -85,8 +85,8 @@ func exitCode(err error) int {
 	}
 }
 
-// problemHints maps API error codes to hints. The codes malformed-request and forbidden have none: each has many
-// causes, and the server's detail states the fix for the one that applies.
+// problemHints maps API error codes to hints. "malformed-request" and "forbidden" have no hint, because they have many
+// causes and the server's error detail already explains the fix.
 var problemHints = map[string]string{
 	"unauthenticated": "the access token is invalid, expired or revoked; run 'cryptoserve login', or " +
 		"replace the token file",
@@ -166,8 +166,8 @@ func hintFor(err error) string {
 	}
 }
 
-// withConflictHint adds a hint to a conflict error that names the command that shows the conflicting state. That is
-// the status or list command in the group of cmd, or master-key for the master key commands.
+// withConflictHint adds a hint to a conflict error. The hint names a sibling of cmd that shows the current state:
+// 'status' or 'list', or 'master-key' for the master key commands.
 func withConflictHint(cmd *cobra.Command, err error) error {
 	if _, done := errors.AsType[*hintError](err); done || !errors.Is(err, client.ErrConflict) || !cmd.HasParent() {
 		return err

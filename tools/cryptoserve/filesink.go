@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// fileSink is a sink that replaces a regular file atomically. A killed process leaves no partial output behind, where
-// the file system supports that.
+// fileSink is a sink that replaces a regular file atomically. On file systems that support it, no partial output
+// remains even if the process is killed.
 type fileSink struct{ *atomicfile.File }
 
 // newFileSink starts writing a file that Commit creates or replaces. A new file has mode 0600. A replacement keeps the

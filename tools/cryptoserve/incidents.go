@@ -47,7 +47,7 @@ func (o *planOptions) register(cmd *cobra.Command) {
 }
 
 // runIncidentAction shows the predicted effects (the plan) of an incident response and then executes it. It calls
-// request without a digest to fetch the plan, and with the plan's digest to execute it.
+// request() twice: first without a digest to fetch the plan, then with the plan's digest to execute it.
 func (a *app) runIncidentAction(
 	cmd *cobra.Command, o *planOptions, request func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error),
 ) error {

@@ -47,7 +47,7 @@ func inputName(name string) string {
 	return name
 }
 
-// readFile reads a file of at most limit bytes. what describes the file in errors.
+// readFile reads a file, up to the given size limit. The "what" parameter describes the file in errors.
 func readFile(what, name string, limit int) ([]byte, error) {
 	data, err := userfile.Read(context.Background(), name, limit)
 	if err != nil {
@@ -87,8 +87,7 @@ func decodeText(text []byte) ([]byte, error) {
 	return userfile.Base64(text, "ciphertext", "signature", "mac")
 }
 
-// inputSource is an input file or pipe of any size. Its first bytes have been read into head, so that its format can be
-// detected.
+// inputSource is an input file or pipe of any size. Its first bytes are buffered so that its format can be detected.
 type inputSource struct {
 	head  []byte   // bytes read so far
 	whole bool     // head is the entire input
@@ -100,9 +99,9 @@ type inputSource struct {
 // headBytes is the number of bytes read to detect a file's format.
 const headBytes = 64
 
-// open opens the file named by args, or standard input if the name is absent or "-". An input of at most limit bytes is
-// read into memory. The size of a pipe is not known in advance, so open reads from a pipe until it ends or exceeds the
-// limit.
+// open opens the file named by args, or standard input if the name is absent or "-". If the input fits within the
+// limit, it is read into memory. The size of a pipe is not known in advance, so open reads from a pipe until it ends or
+// exceeds the limit.
 func (a *app) open(ctx context.Context, args []string, limit int64) (*inputSource, error) {
 	name := argument(args, 0)
 	m := &inputSource{size: -1, rest: a.stdin}

@@ -69,8 +69,8 @@ function, the restriction still applies after the import.`,
 	return cmd
 }
 
-// importKey has the appliance generate a temporary key pair, wraps the key from file under that pair's public key, and
-// uploads the result. If the import fails, importKey deletes the temporary key pair immediately.
+// importKey imports the key in the given file. It asks the appliance for a temporary key pair, wraps the key under that
+// pair's public key, and uploads the result. If the import fails, importKey deletes the temporary key pair immediately.
 func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, file, public string) (wire.Key, error) {
 	key, err := a.read(ctx, file, keyFileBytes)
 	if err != nil {

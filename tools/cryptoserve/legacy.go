@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// legacyRowsPerRequest and legacyBytes are the number of keys and the approximate number of bytes at which an
-	// import request is sent. The server accepts 1,000 keys and 1 MiB of JSON.
+	// An import request is sent once it has legacyRowsPerRequest keys or roughly legacyBytes bytes. The server accepts
+	// at most 1,000 keys and 1 MiB of JSON per request.
 	legacyRowsPerRequest = 1000
 	legacyBytes          = 512 << 10
 	// masterBytes limits the length of the master key string and the salt.
@@ -208,8 +208,8 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	return found, nil
 }
 
-// verifyMasterKey returns an error if the key in row was not derived from or encrypted under in.master. If the key
-// would match with upstream CryptoServe's default salt, the error's hint says so.
+// verifyMasterKey checks that the row's key was derived from, or encrypted under, the master key that the user
+// supplied. If the key matches only with upstream CryptoServe's default salt, the error's hint says so.
 func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Ciphertext, found *legacySurvey) error {
 	with := func(m *upstream.Master) (upstream.Verdict, error) {
 		if row.pair != nil {

@@ -20,9 +20,9 @@ import (
 )
 
 // setupPath returns the path of the local node's setup.json. It tries, in order:
-//   - named, the value of --setup, unless it is the default path
+//   - the value of --setup, unless it is the default path
 //   - $CRYPTOSERVE_SETUP
-//   - the data directory that the packaged configuration file names
+//   - the data directory set in /etc/cryptoserve/config.yaml
 func (a *app) setupPath(ctx context.Context, named string) string {
 	if named != "" && named != defaultSetupPath {
 		return named
@@ -60,8 +60,8 @@ func (a *app) localConnection() (connection, error) {
 	return connection{server: access.Server, ca: client.Certificates([]byte(access.Certificate)), local: &access}, nil
 }
 
-// noServerError returns the error for a command that has no server configured and could not connect to the node on this
-// host either. local is the reason that the local connection failed.
+// noServerError returns the error for a command that has no server configured and cannot connect to the node on this
+// host. Its argument is the error from the local connection attempt.
 func noServerError(local error) error {
 	hint := "add --server https://HOST:8443, or set CRYPTOSERVE_SERVER"
 	if errors.Is(local, fs.ErrPermission) {
@@ -107,9 +107,9 @@ func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*clien
 	return client.New(config)
 }
 
-// awaitUnsealed waits until a node is serving requests. setup is the path of the node's setup.json, which the node
-// rewrites once it has started. Until then, known, if not nil, supplies the address and certificate for reaching the
-// node. That matters when setup.json was copied from another host, because the copy is never updated.
+// awaitUnsealed waits until a node is serving requests. It reads the node's address and certificate from setup.json,
+// which the node rewrites once it has started. Until the file is rewritten, it uses the "known" parameter, if not nil.
+// This fallback is needed when setup.json was copied from another host, because the copy is never updated.
 func (a *app) awaitUnsealed(ctx context.Context, setup string, known *wire.SetupAccess) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()

@@ -93,8 +93,8 @@ func followLinks(name string) (place string, linked bool, err error) {
 // procFDPattern matches the paths of a process's open file descriptors.
 var procFDPattern = regexp.MustCompile(`^(/proc/[0-9]+/fd|/dev/fd)/([0-9]+)$`)
 
-// descriptor returns the number of this process's file descriptor that a path such as /proc/PID/fd/1 refers to, or -1
-// for any other path. /dev/stdout resolves to such a path.
+// descriptor returns the file descriptor number in a path such as /proc/PID/fd/1, which is what /dev/stdout resolves
+// to. It returns -1 if the path does not refer to a descriptor of this process.
 func descriptor(place string) int {
 	m := procFDPattern.FindStringSubmatch(place)
 	if m == nil || strings.HasPrefix(m[1], "/proc") && m[1] != fmt.Sprintf("/proc/%d/fd", os.Getpid()) {

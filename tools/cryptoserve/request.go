@@ -155,7 +155,8 @@ func callAndWrite[T any](
 // tableChunkLines is the number of table rows that are aligned and written together.
 const tableChunkLines = 5000
 
-// configureList makes cmd print a paginated list and adds --limit and --after. If named is set, it also adds --prefix.
+// configureList makes cmd print a paginated list and adds --limit and --after. If the "named" parameter is true, it
+// also adds --prefix.
 func configureList[T any](
 	a *app, cmd *cobra.Command, named bool, all func(*client.Client, context.Context, *client.Page) iter.Seq2[T, error],
 	head []any, line func(T) []any,

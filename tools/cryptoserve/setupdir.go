@@ -63,8 +63,8 @@ func (a *app) openRecordDir(dir string, in *wire.FirstRun) (*recordDir, error) {
 	return d, d.create(parts)
 }
 
-// recordParts splits a setup record into one file per recipient. typed holds the answers of an interactive setup as
-// YAML, or is empty.
+// recordParts splits a setup record into one file per recipient. The "typed" parameter holds the answers that the user
+// entered at the prompts, as YAML. It is empty for a non-interactive setup.
 func recordParts(r *wire.FirstRunRecord, typed string) []recordPart {
 	public := withoutRecordSecrets(r)
 	parts := []recordPart{

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// interview asks every setup question and passes the answers to check. It then asks again each question whose answer
-// was rejected.
+// interview asks every setup question and validates the answers with check(). It then repeats each question whose
+// answer was rejected.
 func (a *app) interview(ctx context.Context, questions []interview.Question, check func(context.Context, wire.FirstRun) error) (wire.FirstRun, error) {
 	in := interview.New()
 	lines := bufio.NewReader(a.stdin)

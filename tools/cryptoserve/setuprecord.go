@@ -12,7 +12,8 @@ import (
 // recordOutput is the destination of the setup record, which holds a new cluster's initial passwords and recovery
 // shares. The init command opens it before provisioning the node.
 type recordOutput interface {
-	// Write stores the record durably. typed holds the answers of an interactive setup as YAML, or is empty.
+	// Write stores the record durably. The "typed" parameter holds the answers that the user entered at the prompts, as
+	// YAML. It is empty for a non-interactive setup.
 	Write(r *wire.FirstRunRecord, typed string) error
 	// Done tells the operator what to do next. It is called after the node has confirmed the setup.
 	Done(r *wire.FirstRunRecord) error

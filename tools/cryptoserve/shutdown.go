@@ -14,7 +14,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// resumePoll is how often 'cluster resume' checks whether the node serves.
+// resumePoll is how often 'cluster resume' checks whether the node is serving requests.
 const resumePoll = 200 * time.Millisecond
 
 func (a *app) clusterShutdownCommand() *cobra.Command {
@@ -99,7 +99,7 @@ copy of its disk.`,
 	return cmd
 }
 
-// awaitResumed waits until the local node serves.
+// awaitResumed waits until the local node is serving requests.
 func (a *app) awaitResumed(ctx context.Context, socket string) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()

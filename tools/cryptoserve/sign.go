@@ -193,8 +193,8 @@ func (o *proofOption) register(cmd *cobra.Command, name, what string) {
 	markRequired(cmd, name)
 }
 
-// read reads the signature or MAC. It uses args, which names the message file, only to reject a command line that would
-// read both inputs from standard input.
+// read returns the signature or MAC to verify. It fails if both that value and the message (named in args) would come
+// from standard input.
 func (o *proofOption) read(cmd *cobra.Command, a *app, what string, args []string) ([]byte, error) {
 	if o.file == "-" && argument(args, 0) == "-" {
 		return nil, commandUsageError(cmd, "only one input can come from standard input; pass the message as FILE")

@@ -72,8 +72,8 @@ func (a *app) print(answer any, people table) error {
 	return a.show(&streamSink{out: a.stdout}, answer, people.write)
 }
 
-// show writes a result to out and commits it. With --output json it writes answer as JSON; without, it calls the
-// otherwise function to write the result.
+// show writes a result to the sink and commits it. With --output json, it encodes the result as JSON. Otherwise it
+// calls the given function to write the result.
 func (a *app) show(out sink, answer any, otherwise func(io.Writer) error) error {
 	var err error
 	if a.output == outputJSON {

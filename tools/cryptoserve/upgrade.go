@@ -90,7 +90,7 @@ at the same time.`,
 	return cmd
 }
 
-// upgradeCluster upgrades every node or, if only is not empty, the node with that ID.
+// upgradeCluster upgrades the node with the given ID, or every node if the ID is empty.
 func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only string) error {
 	for {
 		s, err := callWithTimeout(ctx, u.app, c, (*client.Client).Cluster)
@@ -124,9 +124,9 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 	}
 }
 
-// restartBlocker returns the reason why no node can safely restart now, or "" if there is none. only is the ID of the
-// single node to upgrade, or empty for all. A node that does not report its installed version blocks the upgrade only
-// if that node is to be upgraded.
+// restartBlocker returns the reason why no node can safely restart now, or "" if a restart is safe. The "only"
+// parameter is the ID of the node to upgrade, or empty for all nodes. Each node to be upgraded must report its
+// installed version; other nodes need not.
 func restartBlocker(s *wire.Cluster, only string) string {
 	for i := range s.Members {
 		m := &s.Members[i]

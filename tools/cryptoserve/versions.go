@@ -126,8 +126,8 @@ func versionView(v wire.Version) table {
 	}
 }
 
-// changeVersionCommand returns a command that changes the state of one key version. If act is not empty, the change is
-// destructive, and the command asks the user to confirm the operation with that name.
+// changeVersionCommand returns a command that changes the state of one key version. For a destructive change, the "act"
+// parameter names the operation that the user must confirm. It is empty for other changes.
 func (a *app) changeVersionCommand(
 	name, act, short, long string, change func(c *client.Client, ctx context.Context, keyID, reason string) (wire.Version, error),
 ) *cobra.Command {

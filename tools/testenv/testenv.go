@@ -18,7 +18,7 @@ import (
 	"testing"
 )
 
-// Slow moves a test from `make test` to `make test-integration`. The test still runs under the race detector.
+// Slow marks a test as slow, so that `make test` skips it. `make test-integration` and `make test-race` still run it.
 func Slow(tb testing.TB) {
 	tb.Helper()
 	if testing.Short() {
@@ -26,8 +26,8 @@ func Slow(tb testing.TB) {
 	}
 }
 
-// Require skips the test if err, the result of probing for a privilege or a program, is not nil. In CI it fails the
-// test instead, so that missing coverage cannot go unnoticed.
+// Require skips the test if err is not nil. Pass it the result of probing for a privilege or a program. In CI, Require
+// fails the test instead, so that missing coverage cannot go unnoticed.
 func Require(tb testing.TB, err error) {
 	tb.Helper()
 	switch {
@@ -52,8 +52,8 @@ func Sequential(tb testing.TB) {
 // SkipsSequential reports whether this run leaves out the tests that call Sequential, as `make test-race` does.
 func SkipsSequential() bool { return os.Getenv("TEST_SKIP_SEQUENTIAL") != "" }
 
-// SelectFlag defines a flag that runs only the given test. A make target passes the flag instead of a -run pattern,
-// which would silently match nothing after the test is renamed. Call it before the flags are parsed.
+// SelectFlag defines a flag that runs only the given test. Make targets use the flag instead of a -run pattern, because
+// a pattern would silently match nothing if the test were renamed. Call SelectFlag before the flags are parsed.
 func SelectFlag(name string, test func(*testing.T)) {
 	testName := strings.TrimPrefix(path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()), ".")
 	flag.BoolFunc(name, "run only "+testName, func(string) error { return flag.Set("test.run", "^"+testName+"$") })

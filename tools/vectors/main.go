@@ -1,5 +1,5 @@
-// Command vectors runs the test vector tests (those with Vectors in their name) of the given packages. It prints one
-// result line for each algorithm and vector source. `make vectors` runs it.
+// Command vectors runs the known-answer tests of the given packages, that is, the tests with "Vectors" in their name.
+// It prints one result line for each algorithm and vector source. `make vectors` runs it.
 package main
 
 import (
@@ -70,7 +70,7 @@ func run(in io.Reader, out io.Writer) error {
 	return nil
 }
 
-// read returns the results and the failure lines in the output of go test.
+// read parses the output of 'go test' and returns the results and the lines that report failures.
 func read(in io.Reader) (lines []line, failed []string, err error) {
 	s := bufio.NewScanner(in)
 	s.Buffer(nil, 1<<20)

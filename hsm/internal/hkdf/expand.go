@@ -9,8 +9,8 @@ import (
 // MaxLength is the maximum output length of Expand: 255 blocks of 32 bytes.
 const MaxLength = 255 * sha256.Size
 
-// Expand returns n bytes, 1 to MaxLength, of HKDF-Expand-SHA256 with the key of mac as PRK. mac must return the 32-byte
-// HMAC-SHA256 of its argument in a slice that Expand may overwrite.
+// Expand returns n bytes of HKDF-Expand-SHA256 output, where n is between 1 and MaxLength. The mac function must
+// compute HMAC-SHA256 keyed with the PRK, and return the 32-byte result in a slice that Expand may overwrite.
 //
 //	T(0) = empty, T(i) = mac(T(i-1) || info || byte(i)), output = first n bytes of T(1) || T(2) || ...
 //

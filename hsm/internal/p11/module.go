@@ -57,7 +57,7 @@ type Module interface {
 // Mechanism is CK_MECHANISM as a plain value. At most one of its parameters is set.
 type Mechanism struct {
 	Type uint
-	// Parameter is a structure without pointers, such as pkcs11.NewPSSParams returns.
+	// Parameter holds a parameter structure that contains no pointers, such as the result of pkcs11.NewPSSParams.
 	Parameter []byte
 	GCM       *GCM
 	OAEP      *pkcs11.OAEPParams

@@ -4,7 +4,7 @@ package p11
 #include <stdlib.h>
 #include <string.h>
 
-// CK_ATTRIBUTE of PKCS#11 v2.40 section 3.5, as every Unix module lays it out.
+// This matches the layout of CK_ATTRIBUTE (PKCS#11 v2.40 section 3.5) in all Unix modules.
 typedef struct {
 	unsigned long type;
 	void *value;

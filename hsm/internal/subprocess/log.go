@@ -15,8 +15,8 @@ import (
 const (
 	// maxLine is the length in bytes at which a line of module output is truncated in the log.
 	maxLine = 500
-	// maxPIN is the number of bytes read beyond maxLine, so that a PIN of up to this length is still detected if
-	// truncation would split it.
+	// maxPIN is the length of the longest PIN that is still detected when it straddles the point where a log line is
+	// truncated. This many extra bytes are read beyond maxLine.
 	maxPIN = 256
 	// Rate limit for logging module output. Excess lines are dropped and counted.
 	linesPerSecond = 5

@@ -31,8 +31,9 @@ func init() {
 }
 
 func run() int {
-	// Survive signals sent to the process group or unit, because the parent needs the HSM during shutdown. Catch them
-	// instead of ignoring them, since processes started by the module would inherit ignored signals.
+	// Keep running when a signal is sent to the whole process group or systemd unit, because the daemon needs the HSM
+	// during shutdown. The signals are caught rather than ignored, because processes started by the module would
+	// inherit an ignored disposition.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	debug.SetTraceback("none")
 	err := syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})

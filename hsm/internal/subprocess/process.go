@@ -54,7 +54,7 @@ type pendingCall struct {
 	timer   *time.Timer // calls onTimeout after timeout
 }
 
-// newProcess returns a process that communicates over conn and is stopped by kill.
+// newProcess returns a process that communicates over conn. The kill function is called to stop it.
 func newProcess(conn *os.File, kill func(), onExit func(error)) *process {
 	return &process{conn: conn, out: sender{to: conn}, in: bufio.NewReaderSize(conn, bufferSize), kill: kill, onExit: onExit,
 		exited: make(chan struct{}), calls: map[uint64]*pendingCall{}}
@@ -124,8 +124,8 @@ func socketPair() (ours, theirs *os.File, err error) {
 	return os.NewFile(uintptr(pair[0]), "module"), os.NewFile(uintptr(pair[1]), "daemon"), nil // #nosec G115 -- descriptors
 }
 
-// call sends a request and waits up to limit for the reply, or slowFactor times as long if the request is a slow call
-// such as a login. The returned reply is never nil, even on error.
+// call sends a request and waits for the reply. The timeout is limit, multiplied by slowFactor for a slow call such as
+// a login. The returned reply is never nil, even on error.
 func (p *process) call(r *request, limit time.Duration) (*reply, error) {
 	c, _ := p.callers.Get().(*pendingCall)
 	if c == nil {
@@ -216,8 +216,8 @@ func (p *process) exitCause() error {
 	return p.cause
 }
 
-// read reads replies from the helper process and delivers each to its caller. When the reply to request number arrives,
-// read lets another waiting caller take over reading and returns that reply.
+// read reads replies from the helper process and delivers each to its caller. When the reply with the given request
+// number arrives, read hands the reader role to another waiting caller and returns that reply.
 func (p *process) read(number uint64) ([]byte, error) {
 	for {
 		n, message, err := readFrame(p.in)

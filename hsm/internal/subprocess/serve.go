@@ -55,8 +55,8 @@ func (s *server) work() {
 	}
 }
 
-// inlineCallLimit is the duration below which a signature counts as fast. The goroutine that reads requests computes
-// fast signatures itself, because waking another goroutine to take over reading takes about this long.
+// inlineCallLimit is roughly the time that it takes to wake another goroutine. The goroutine that reads requests runs
+// signing calls itself if they are faster than this, because handing them off would save no time.
 const inlineCallLimit = 50 * time.Microsecond
 
 // next reads and handles one request. Another worker takes over reading while the call runs.
@@ -84,8 +84,8 @@ func (s *server) next() error {
 	return s.out.send(number, a)
 }
 
-// read returns the next request that a worker must handle; r points into the buffer message. read handles signature
-// requests for fast mechanisms (see inlineCallLimit) itself and sends their replies in a batch.
+// read returns the next request that needs a worker. The request r points into the returned message buffer. Fast
+// signing requests (see inlineCallLimit) need no worker: read handles them itself and sends their replies in a batch.
 //
 // If sending those replies would block, read returns a nil request. The reading goroutine must never block on a write,
 // or the daemon could be unable to send and the two processes could deadlock.

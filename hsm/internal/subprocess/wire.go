@@ -397,8 +397,8 @@ func (p *parser) bool() bool {
 	return n == 1
 }
 
-// count reads the length prefix of a list whose items have at least size bytes each. It marks the message as invalid if
-// that many items cannot fit in the remaining bytes.
+// count reads the item count that prefixes a list. size is the minimum size of one item in bytes. If that many items
+// cannot fit in the remaining bytes, count marks the message as invalid.
 func (p *parser) count(size int) int {
 	b := p.take(4)
 	if b == nil {
