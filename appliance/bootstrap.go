@@ -89,15 +89,15 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 	return errors.Join(err, listener.reclaim())
 }
 
-// pages returns a function that creates the handler of the browser setup wizard, or nil if the node is already
-// provisioned.
+// pages returns a function that creates the console: the setup wizard of an unprovisioned node, or the status page of a
+// sealed node.
 func (s *bootstrapState) pages(
 	certificate *x509.Certificate, log *slog.Logger,
 ) func(http.Handler) (http.Handler, error) {
-	if s.setup == nil {
-		return nil
-	}
 	return func(api http.Handler) (http.Handler, error) {
+		if s.setup == nil {
+			return console.NewSealed(api, s.state.Reasons[0], log.With("part", "console"))
+		}
 		return console.NewSetup(api, directory.FormatFingerprint(sha256.Sum256(certificate.Raw)),
 			log.With("part", "console"))
 	}

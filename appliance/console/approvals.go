@@ -35,7 +35,7 @@ func approvalPage(v *request) (*page, error) {
 	p := &page{
 		Title: a.Act + " " + a.Resource, Parent: &link{Text: "Approvals", URL: pageURL("approvals")},
 		Sections: []section{
-			{Text: a.Details},
+			{Text: approvalDetails(&a)},
 			{Facts: []fact{
 				{"Status", stateCell(a.State)}, {"Requester", subjectCell(v, names, a.Requester)}, {"Reason", text(a.Reason)}, {"Requested", timeCell(a.CreatedAt)}, {"Expires", timeCell(a.ExpiresAt)},
 				{"Approvals required", countCell(a.Required)}, {"Decided", timeCell(a.DecidedAt)},
@@ -51,6 +51,15 @@ func approvalPage(v *request) (*page, error) {
 		}
 	}
 	return p, nil
+}
+
+// approvalDetails returns the parameters of the requested operation as sentences.
+func approvalDetails(a *wire.Approval) []string {
+	lines := make([]string, 0, len(a.Details))
+	for _, detail := range a.Details {
+		lines = append(lines, sentence(spellDurations(detail)))
+	}
+	return lines
 }
 
 func decisionsTable(v *request, names map[string]string, decisions []wire.ApprovalDecision) *table {
@@ -72,7 +81,7 @@ func approvalText(v *request, id string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append([]string{strings.TrimSpace(a.Act + " " + a.Resource + ", requested by " + a.Requester + ": " + a.Reason)}, a.Details...), nil
+	return append([]string{strings.TrimSpace(a.Act + " " + a.Resource + ", requested by " + a.Requester + ": " + a.Reason)}, approvalDetails(&a)...), nil
 }
 
 var approvalOperations = []*operation{

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -142,7 +143,11 @@ var backupOperations = []*operation{
 	},
 }
 
-const minutesPerHour = 60
+const (
+	minutesPerHour = 60
+	// defaultBackupsKept is the form's initial retention if no schedule exists. The API then reports 0, which is invalid.
+	defaultBackupsKept = 24
+)
 
 func scheduleFields(v *request, _ string) ([]field, error) {
 	s, err := v.api.BackupSchedule(v.ctx)
@@ -157,7 +162,8 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 		{Name: "target", Label: "Target", Kind: textField, Value: s.Target},
 		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "A rehearsal tests whether the "+
 			"latest backup can be restored. 0 disables rehearsals."),
-		number("keep", "Latest backups to keep", s.Keep, ""), number("days", "Daily backups to keep", s.Days, ""),
+		number("keep", "Latest backups to keep", cmp.Or(s.Keep, defaultBackupsKept), "Must be at least 1."),
+		number("days", "Daily backups to keep", s.Days, ""),
 		number("weeks", "Weekly backups to keep", s.Weeks, ""), number("months", "Monthly backups to keep", s.Months, ""),
 	}, nil
 }

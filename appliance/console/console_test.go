@@ -31,3 +31,17 @@ func TestRecommendationIsNotShownAsInUse(t *testing.T) {
 		t.Errorf("same algorithm: %+v", s)
 	}
 }
+
+func TestApprovalDetailsSpellDurations(t *testing.T) {
+	for detail, want := range map[string]string{
+		"waiting period: 168h0m0s after the final approval": "Waiting period: 7 days after the final approval.",
+		"period: 49h1m30s": "Period: 2 days 1 hour 1 minute 30 seconds.",
+		"period: 5m0s":     "Period: 5 minutes.",
+		"period: 1m0.5s":   "Period: 1m0.5s.",
+		"period: 1ms":      "Period: 1ms.",
+	} {
+		if got := approvalDetails(&wire.Approval{Details: []string{detail}}); len(got) != 1 || got[0] != want {
+			t.Errorf("%q: got %q, want %q", detail, got, want)
+		}
+	}
+}

@@ -3,6 +3,9 @@
 package systemtest
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"html"
 	"io"
@@ -349,5 +352,155 @@ func TestConsoleAuditFilters(t *testing.T) {
 	}
 	if resp, text := b.open("/console/audit?from=yesterday", nil); resp.StatusCode != http.StatusBadRequest || !strings.Contains(text, `value="yesterday"`) {
 		t.Errorf("invalid time: %s, want status 400 and the form: %s", resp.Status, text)
+	}
+}
+
+// TestConsoleSealed checks that a sealed node serves HTML on console URLs and JSON on API routes.
+func TestConsoleSealed(t *testing.T) {
+	testenv.Slow(t)
+	f := newFreshHost(t)
+	d, lines := f.serve("unprovisioned")
+	record := f.init()
+	f.awaitState(d, lines, "ready")
+	f.requireSignIn(&record, 0)
+	if out, code := f.run("", "seal", "--yes"); code != 0 {
+		t.Fatalf("seal exited with %d:\n%s", code, out)
+	}
+	f.awaitState(d, lines, "sealed")
+	var access wire.SetupAccess
+	roots := x509.NewCertPool()
+	if err := json.Unmarshal([]byte(d.file("setup.json")), &access); err != nil || !roots.AppendCertsFromPEM([]byte(access.Certificate)) {
+		t.Fatalf("setup.json has no certificate: %v", err)
+	}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}
+	t.Cleanup(transport.CloseIdleConnections)
+	b := &browser{t: t, d: d, client: &http.Client{Transport: transport}}
+
+	const page, problem, unavailable = "text/html", "application/problem+json", http.StatusServiceUnavailable
+	for _, c := range []struct {
+		path, accept        string
+		status              int
+		mediaType, contains string
+	}{
+		{"/", page, unavailable, page, "cryptoserve unseal"},
+		{"/console/nodes", page, unavailable, page, "cryptoserve unseal"},
+		{"/device", page, unavailable, page, "cryptoserve unseal"},
+		{"/console/assets/console.css", "*/*", http.StatusOK, "text/css", ".alert"},
+		{"/", "*/*", unavailable, problem, `"sealed"`},
+		{"/api/v1/contexts", page, unavailable, problem, `"sealed"`},
+		{"/health/state", page, http.StatusOK, "application/json", `"sealed"`},
+	} {
+		resp, text := b.open(c.path, nil, "Accept", c.accept)
+		if got := resp.Header.Get("Content-Type"); resp.StatusCode != c.status || !strings.HasPrefix(got, c.mediaType) || !strings.Contains(text, c.contains) {
+			t.Errorf("%+v: got %s, %s: %s", c, resp.Status, got, text)
+		}
+	}
+}
+
+var (
+	inputs    = regexp.MustCompile(`<input [^>]*name="([^"]+)"[^>]* value="([^"]*)"([^>]*)>`)
+	selects   = regexp.MustCompile(`(?s)<select [^>]*name="([^"]+)"(.*?)</select>`)
+	options   = regexp.MustCompile(`<option value="([^"]*)"( selected)?`)
+	textareas = regexp.MustCompile(`(?s)<textarea [^>]*name="([^"]+)"[^>]*>\n(.*?)</textarea>`)
+	failures  = regexp.MustCompile(`<div class="alert (bad|warn)".*?</div>`)
+)
+
+// submit opens a form and submits it as a browser would. changes holds pairs of field name and value; all other fields
+// keep their defaults. submit returns the response body, and the error or warning if the form was rejected.
+func (b *browser) submit(path string, changes ...string) (text, rejection string) {
+	b.t.Helper()
+	_, text = b.open(path, nil)
+	_, text, _ = strings.Cut(text, "<main")
+	text, _, _ = strings.Cut(text, "</main>")
+	form := url.Values{}
+	for _, m := range inputs.FindAllStringSubmatch(text, -1) {
+		if !strings.Contains(m[0], `type="checkbox"`) || strings.Contains(m[3], "checked") {
+			form.Add(m[1], html.UnescapeString(m[2]))
+		} else {
+			form[m[1]] = append([]string{}, form[m[1]]...) // the field exists but is not submitted
+		}
+	}
+	for _, m := range selects.FindAllStringSubmatch(text, -1) {
+		for i, option := range options.FindAllStringSubmatch(m[2], -1) {
+			if i == 0 || option[2] != "" {
+				form.Set(m[1], html.UnescapeString(option[1]))
+			}
+		}
+	}
+	for _, m := range textareas.FindAllStringSubmatch(text, -1) {
+		form.Set(m[1], html.UnescapeString(m[2]))
+	}
+	for i := 0; i < len(changes); i += 2 {
+		if !form.Has(changes[i]) {
+			b.t.Errorf("%s has no field %q: %v", path, changes[i], form)
+		}
+		form.Set(changes[i], changes[i+1])
+	}
+	resp, text := b.open(path, form)
+	if resp.StatusCode >= http.StatusBadRequest || planField.MatchString(text) {
+		rejection = resp.Status + " " + failures.FindString(text)
+	}
+	return text, rejection
+}
+
+// TestConsoleFormDefaults submits forms with their default values. It fills in only required fields that have no default.
+func TestConsoleFormDefaults(t *testing.T) {
+	testenv.Slow(t)
+	port := freePorts(t)
+	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed", "--listen", fmt.Sprint("127.0.0.1:", port), "--cluster", fmt.Sprint("127.0.0.1:", port+1))
+	b := browse(t, d, d.file("owner.token"))
+	for _, c := range [][]string{
+		{"backup-schedule/"},
+		{"create-backup/"},
+		{"change-settings/"},
+		{"invite-node/"},
+		{"invite-user/", "roles", "viewer"},
+		{"create-tenant/", "name", "sales"},
+		{"explain-context/"},
+		{"create-context/", "name", "invoices"},
+		{"change-context/invoices"},
+		{"create-key/", "name", "bills", "context", "invoices"},
+		{"create-application/", "name", "till"},
+		{"create-policy/", "name", "open", "expression", "true"},
+		{"change-policy/open"},
+		{"test-policy/", "context", "invoices"},
+		{"replay-policy/", "expression", "true"},
+		{"rotate-ca/"},
+		{"rotate-master-key/"},
+	} {
+		if _, rejection := b.submit("/console/do/"+c[0], c[1:]...); rejection != "" {
+			t.Errorf("%s: %s", c[0], rejection)
+		}
+	}
+}
+
+// TestConsoleForcedRestore checks that a restore that would undo later writes requires the force checkbox.
+func TestConsoleForcedRestore(t *testing.T) {
+	testenv.Slow(t)
+	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
+	owner, b := d.as("owner.token"), browse(t, d, d.file("owner.token"))
+	postCreated[wire.Context](owner, "/api/v1/contexts", wire.CreateContextRequest{Name: "invoices", Description: "before the backup"})
+	if _, rejection := b.submit("/console/do/create-backup/"); rejection != "" {
+		t.Fatal(rejection)
+	}
+	if _, rejection := b.submit("/console/do/change-context/invoices", "description", "after the backup"); rejection != "" {
+		t.Fatal(rejection)
+	}
+	_, text := b.open("/console/backups", nil)
+	restore := regexp.MustCompile(`/console/do/restore-backup/[^"]+`).FindString(text)
+	fields := []string{"reason", "undo a mistake", "confirm", filepath.Base(restore)}
+	restored := func() bool {
+		resp, _ := b.signIn(url.Values{"username": {"owner"}, "password": {d.file("owner.password")}}) // a restore revokes all sessions
+		if len(resp.Cookies()) != 1 {
+			t.Fatalf("sign-in failed: %s", resp.Status)
+		}
+		_, text := browse(t, d, resp.Cookies()[0].Value).open("/console/contexts/invoices", nil)
+		return strings.Contains(text, "before the backup")
+	}
+	if _, rejection := b.submit(restore, fields...); !strings.Contains(rejection, "force the restore") || restored() {
+		t.Fatalf("without force: rejection %q, restored = %t", rejection, restored())
+	}
+	if _, rejection := b.submit(restore, append(fields, "force", "yes")...); rejection != "" || !restored() {
+		t.Errorf("with force: rejection %q, restored = %t", rejection, restored())
 	}
 }
