@@ -110,7 +110,7 @@ func (n *node) publishSetupCodes(
 ) error {
 	access.Certificate = pki.EncodePEM(certificate)
 	access.Fingerprint = directory.FormatFingerprint(sha256.Sum256(certificate.Raw))
-	access.State, access.PIN = mode.state.State, mode.unseal != nil && n.cfg.HSM.PINPath() != ""
+	access.State, access.PIN = mode.state.State, mode.unseal != nil && !n.cfg.HSM.PromptsForPIN()
 	for {
 		access.Code = codes.Renew()
 		if err := n.cfg.Dir().WriteAccess(&access); err != nil {

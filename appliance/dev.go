@@ -169,7 +169,7 @@ func (d DevConfig) initialConfig() (Config, error) {
 	}
 	c.DataDir = dir
 	c.Listen = cmp.Or(d.Listen, c.Listen)
-	if c.HSM.PINFile == "" {
+	if c.HSM.PINFile == "" && c.HSM.LogsIn() {
 		c.HSM.SoftHSMDir = filepath.Join(dir, "token")
 		c.HSM.PINFile = filepath.Join(dir, "token.pin")
 		c.HSM.SOPINFile = config.DefaultSOPINFile(c.HSM.PINFile)

@@ -238,6 +238,6 @@ func (n *node) warnSharedPartition(out io.Writer, original string) error {
 		"  If that cluster still uses this partition, retiring a shared key there also deletes it here.\n"+
 		"  This cluster deletes the shared keys only with 'retire-master-key --delete-inherited'. "+
 		"For tests, use a separate copy.\n",
-		original, n.cfg.HSM.TokenLabel)
+		original, n.hsm.Label())
 	return err
 }

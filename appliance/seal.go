@@ -57,7 +57,7 @@ func (n *node) sealedReason() (*wire.Reason, error) {
 	switch record, sealed, err := n.cfg.Dir().ReadSeal(); {
 	case err != nil:
 		return nil, err
-	case !sealed && n.cfg.HSM.PINPath() != "":
+	case !sealed && !n.cfg.HSM.PromptsForPIN():
 		return nil, nil //nolint:nilnil // the node is not sealed
 	case !sealed:
 		reason.Detail = "The node is waiting for its HSM PIN."

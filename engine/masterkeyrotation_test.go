@@ -46,7 +46,7 @@ func (h *fakeHSM) remove(generation uint32) {
 }
 
 func (h *fakeHSM) MasterKeys() map[uint32]directory.KeyCheckValues    { return maps.Clone(h.held) }
-func (h *fakeHSM) FindMasterKeys(context.Context) error               { return nil }
+func (h *fakeHSM) FindMasterKeys(context.Context, uint32) error       { return nil }
 func (h *fakeHSM) CanGenerateMasterKey(context.Context, uint32) error { return nil }
 func (h *fakeHSM) CanWrapMasterKey() error                            { return h.pinErr }
 func (h *fakeHSM) InheritedKeys() bool                                { return h.inherited }

@@ -41,7 +41,9 @@ func (k *hsmMasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
 	return list
 }
 
-func (k *hsmMasterKeys) FindMasterKeys(ctx context.Context) error { return sharedHSM.Load(ctx) }
+func (k *hsmMasterKeys) FindMasterKeys(ctx context.Context, generation uint32) error {
+	return sharedHSM.FindGeneration(ctx, generation)
+}
 
 func (k *hsmMasterKeys) GenerateMasterKey(ctx context.Context, generation uint32) error {
 	_, err := sharedHSM.MakeGeneration(ctx, generation)

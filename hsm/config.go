@@ -23,14 +23,26 @@ type Config struct {
 	// Env holds additional environment variables, as KEY=value, for the PKCS#11 helper process. They override those
 	// of this process. InProcess ignores them.
 	Env []string
-	// TokenLabel is the label of the PKCS#11 token, at most 32 bytes. Tokens cannot be selected by slot number, because
-	// slot numbers are not stable.
-	TokenLabel string
+	// TokenLabel, TokenSerial and Slot select the PKCS#11 token by label (at most 32 bytes), serial number and slot ID.
+	// At least one must be set, and exactly one token must match all that are set.
+	TokenLabel  string
+	TokenSerial string
+	Slot        *uint
 	// NodeLabel is the label of the node key. The default is cs-node. Nodes that share an HSM must each use
 	// cs-node-<suffix> with a unique suffix of lowercase letters, digits and hyphens. The label is at most 64 bytes.
 	NodeLabel string
 	// PIN is the user PIN. Open makes its own copy.
 	PIN secret.Bytes
+	// ReadPIN, if set, returns the current PIN. The Token calls it before each login after the first, and periodically
+	// while the HSM rejects the PIN. The Token zeroizes the result.
+	ReadPIN func() (secret.Bytes, error)
+	// VerifyPIN makes the HSM check the PIN at the first login even if the module is already logged in, which otherwise
+	// counts as a successful login.
+	VerifyPIN bool
+	// UserType is the CK_USER_TYPE for C_Login. Zero means CKU_USER.
+	UserType uint
+	// NoLogin skips C_Login, for a PKCS#11 token that does not require it.
+	NoLogin bool
 	// Profile describes how the module deviates from the PKCS#11 standard. If nil, a profile is selected by the
 	// module's manufacturer ID.
 	Profile *Profile
@@ -72,6 +84,8 @@ type Config struct {
 
 	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitToken.
 	soPIN secret.Bytes
+	// officer means that PIN is the security officer PIN, which has its own login history.
+	officer bool
 	// noKeyCheck disables the part of the periodic health check that looks for the wrapping keys and for master keys
 	// after generation 1. Tests set it so that a health check does not consume a fault that was injected for another
 	// call.
@@ -147,7 +161,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Module == "" {
 		problems = append(problems, errors.New("the PKCS#11 module path is required"))
 	}
-	if err := checkLabel(c.TokenLabel); err != nil {
+	if err := checkLabel(c.TokenLabel); err != nil && (c.TokenLabel != "" || c.TokenSerial == "" && c.Slot == nil) {
 		problems = append(problems, err)
 	}
 	if !nodeLabelPattern.MatchString(c.NodeLabel) || len(c.NodeLabel) > maxNodeLabelBytes {

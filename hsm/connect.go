@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/miekg/pkcs11"
 
@@ -21,6 +19,7 @@ const sessionFlags = pkcs11.CKF_SERIAL_SESSION | pkcs11.CKF_RW_SESSION
 // while it holds all of those sessions.
 type connection struct {
 	slot       uint
+	label      string
 	profile    *Profile
 	mechanisms map[uint]bool
 	sessions   []pkcs11.SessionHandle
@@ -81,11 +80,11 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 		}
 	}()
 
-	slot, info, err := findToken(m, op, c.TokenLabel)
+	slot, info, err := c.findToken(m, op)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkLoginFlags(op, info.Flags); err != nil {
+	if err := c.checkLogin(op, info.Flags); err != nil {
 		return nil, err
 	}
 	selected, err := c.selectProfile(m, info)
@@ -102,7 +101,7 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	if err != nil {
 		return nil, toFault(op, err)
 	}
-	conn := &connection{slot: slot, profile: selected, mechanisms: selected.MechanismSet(mechanisms)}
+	conn := &connection{slot: slot, label: info.Label, profile: selected, mechanisms: selected.MechanismSet(mechanisms)}
 	for range n {
 		s, err := m.OpenSession(slot, sessionFlags)
 		if err != nil {
@@ -121,71 +120,22 @@ func finalizeQuietly(m p11.Module) error {
 	return nil
 }
 
-// findToken returns the PKCS#11 token with the given label. It fails unless exactly one token matches.
-func findToken(m p11.Module, op, label string) (slot uint, info pkcs11.TokenInfo, err error) {
-	slots, err := m.GetSlotList(true)
-	if err != nil {
-		return 0, info, toFault(op, err)
-	}
-	found := 0
-	var others []string
-	for _, s := range slots {
-		ti, err := m.GetTokenInfo(s)
-		if err != nil {
-			return 0, info, toFault(op, err)
-		}
-		if ti.Flags&pkcs11.CKF_TOKEN_INITIALIZED == 0 {
-			continue
-		}
-		if ti.Label != label {
-			others = append(others, strconv.Quote(ti.Label))
-			continue
-		}
-		slot, info = s, ti
-		found++
-	}
-	switch found {
-	case 1:
-		return slot, info, nil
-	case 0:
-		detail := fmt.Sprintf("no PKCS#11 token is labeled %q; check the label and the module, or initialize the "+
-			"token", label)
-		if len(others) > 0 {
-			detail += "; available labels: " + strings.Join(others, ", ")
-		}
-		return 0, info, fault.Wrap(fault.HSMUnavailable, op, detail, ErrNoToken)
-	default:
-		return 0, info, fault.New(fault.Conflict, op,
-			fmt.Sprintf("%d PKCS#11 tokens are labeled %q; give each token a unique label", found, label))
-	}
-}
-
-func checkLoginFlags(op string, flags uint) error {
-	switch {
-	case flags&pkcs11.CKF_USER_PIN_LOCKED != 0:
-		return fault.Wrap(fault.HSMUnavailable, op,
-			"the HSM user PIN is locked; the security officer must reset it with the vendor utility", ErrPIN)
-	case flags&pkcs11.CKF_USER_PIN_FINAL_TRY != 0:
-		return fault.Wrap(fault.HSMUnavailable, op, "login skipped because one more wrong PIN would lock the HSM; "+
-			"verify the PIN by logging in with the vendor utility, then restart", ErrPIN)
-	case flags&pkcs11.CKF_USER_PIN_INITIALIZED == 0:
-		return fault.Wrap(fault.HSMUnavailable, op,
-			"the HSM user PIN is not initialized; the security officer must set it", ErrPIN)
-	default:
-		return nil
-	}
-}
-
 // selectProfile returns the configured profile, or else the built-in profile for the module's manufacturer.
 func (c *Config) selectProfile(m p11.Module, token pkcs11.TokenInfo) (*Profile, error) {
-	if c.Profile != nil {
-		return c.Profile, nil
+	selected := c.Profile
+	if selected == nil {
+		info, err := m.GetInfo()
+		if err != nil {
+			return nil, err
+		}
+		selected = builtinProfiles().ForManufacturer(info.ManufacturerID, token.ManufacturerID)
 	}
-	info, err := m.GetInfo()
-	if err != nil {
-		return nil, err
+	if c.NoLogin {
+		public := *selected
+		public.PublicObjects = true
+		return &public, nil
 	}
-	return builtinProfiles().ForManufacturer(info.ManufacturerID, token.ManufacturerID), nil
+	return selected, nil
 }
 
 // sessionCount returns the maximum number of concurrent calls.
@@ -227,25 +177,4 @@ func checkSessions(op string, token pkcs11.TokenInfo, want int) error {
 			"configure fewer sessions", limit, want))
 	}
 	return nil
-}
-
-func login(m p11.Module, c *Config, op string, s pkcs11.SessionHandle, info pkcs11.TokenInfo) error {
-	if info.Flags&pkcs11.CKF_USER_PIN_COUNT_LOW != 0 {
-		c.Log.Warn("HSM reports a wrong PIN attempt since the last successful login", "token", c.TokenLabel)
-	}
-	err := c.tryPIN(op, info.Flags&pkcs11.CKF_USER_PIN_COUNT_LOW, func() error { return m.Login(s, pkcs11.CKU_USER, c.PIN.Reveal()) })
-	if err == nil && c.AfterLogin != nil {
-		if err := c.AfterLogin(); err != nil {
-			return fault.Wrap(fault.HSMUnavailable, op, "failed to sync the HSM's files after login", err)
-		}
-	}
-	if err == nil {
-		return nil
-	}
-	_, row, _ := lookUpCKR(err)
-	if row.class != classPIN {
-		return toFault(op, err)
-	}
-	return fault.Wrap(fault.HSMUnavailable, op, "the HSM rejected the PIN ("+row.name+
-		"); login is not retried; correct the PIN and restart", errors.Join(ErrPIN, err))
 }

@@ -28,6 +28,8 @@ type masterKeys struct {
 	master      pkcs11.ObjectHandle
 	wrapPrivate pkcs11.ObjectHandle // 0, like wrapSecret, if the HSM has no wrapping keys
 	wrapSecret  pkcs11.ObjectHandle
+	// unexportable means that the profile is exportable, but the master key was generated without CKA_EXTRACTABLE.
+	unexportable bool
 }
 
 // LabelOf converts the HSM label of a generation 1 key to the label of the corresponding key in the given generation.
@@ -99,6 +101,25 @@ func (t *Token) Held() []uint32 {
 	loaded := t.Generations()
 	maps.DeleteFunc(loaded, func(generation uint32, kcvs KCVs) bool { return !t.hasExpectedKCV(generation, kcvs.Master) })
 	return slices.SortedFunc(maps.Keys(loaded), func(a, b uint32) int { return cmp.Compare(b, a) })
+}
+
+// Unexportable returns, in ascending order, the loaded generations whose master key the vendor utility cannot back up.
+// It is empty unless the profile sets exportable. It does not call the HSM.
+func (t *Token) Unexportable() (generations []uint32) {
+	loaded := t.keys.Load()
+	if loaded == nil {
+		return nil
+	}
+	if loaded.unexportable {
+		generations = append(generations, 1)
+	}
+	for generation, g := range loaded.later {
+		if g.unexportable {
+			generations = append(generations, generation)
+		}
+	}
+	slices.Sort(generations)
+	return generations
 }
 
 // wrapKey wraps an HSM key object under the wrapping key of the tenant's active key generation. For generation 2 and
@@ -208,6 +229,13 @@ func (t *Token) findGeneration(s *session, generation uint32) (*masterKeys, KCVs
 		case LabelOf(LabelWrapSecret, generation):
 			keys.wrapSecret = h
 		}
+	}
+	if t.module.profile.Exportable {
+		extractable, err := readAttribute(t.module, s, keys.master, pkcs11.CKA_EXTRACTABLE)
+		if err != nil {
+			return nil, KCVs{}, err
+		}
+		keys.unexportable = attributeEquals(attribute{want: false}, extractable)
 	}
 	kcvs, err := t.verifyGeneration(s, &keys, generation)
 	return &keys, kcvs, err

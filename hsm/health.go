@@ -29,7 +29,7 @@ func (h *health) downError(op string) error {
 	case h.closed:
 		return fault.Wrap(fault.HSMUnavailable, op, "the HSM connection is closed", ErrClosed)
 	case h.pinRejected:
-		return fault.Wrap(fault.HSMUnavailable, op, "the HSM rejected the PIN; correct the PIN and restart", h.cause)
+		return fault.Wrap(fault.HSMUnavailable, op, "the HSM rejected the PIN; correct the PIN file", h.cause)
 	case h.down():
 		return fault.Wrap(fault.HSMUnavailable, op, "the HSM is not responding; retry later", h.cause)
 	default:
@@ -48,8 +48,8 @@ type Status struct {
 	// Down reports whether the HSM is unavailable. Since is the start of the outage.
 	Down  bool
 	Since time.Time
-	// PINRefused reports whether the HSM rejected the PIN during recovery. The HSM then stays down until the process
-	// restarts, because retrying the PIN could lock it.
+	// PINRefused reports whether the HSM rejected the PIN during recovery. The HSM then stays down until the PIN changes
+	// or the process restarts, because retrying the PIN could lock it.
 	PINRefused bool
 }
 
@@ -108,7 +108,7 @@ func (t *Token) markUp() {
 	}
 }
 
-// markPINRejected keeps the HSM marked down until the process restarts.
+// markPINRejected keeps the HSM marked down until the PIN changes or the process restarts.
 func (t *Token) markPINRejected(cause error) {
 	t.updateHealth(func(h health) *health {
 		if h.closed || h.pinRejected {
@@ -133,7 +133,7 @@ func (t *Token) checkHealth(s *session) error {
 	if err != nil {
 		return err
 	}
-	if info.Label != t.cfg.TokenLabel {
+	if !t.cfg.selects(t.slot, info) {
 		return fmt.Errorf("the slot now holds a different PKCS#11 token, %q", info.Label)
 	}
 	keys := t.keys.Load()
@@ -173,7 +173,9 @@ func (t *Token) Run(ctx context.Context) error {
 			return nil
 		case <-t.wake:
 		case <-ticker.C:
-			if !t.health.Load().down() {
+			if h := t.health.Load(); h.pinRejected {
+				t.resumeIfPINChanged(ctx)
+			} else if !h.down() {
 				t.runHealthCheck(ctx)
 			}
 		}

@@ -37,7 +37,8 @@ func InitTokenWith(c Config, soPIN secret.Bytes) error {
 }
 
 func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
-	_, _, err := findToken(m, op, label)
+	selector := Config{TokenLabel: label}
+	_, _, err := selector.findToken(m, op)
 	if err == nil {
 		return fault.New(fault.Conflict, op, fmt.Sprintf("a PKCS#11 token labeled %q already exists and was not modified", label))
 	}
@@ -58,7 +59,7 @@ func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
 		return toFault(op, err)
 	}
 	// Initialization may move the token to another slot.
-	if slot, _, err = findToken(m, op, label); err != nil {
+	if slot, _, err = selector.findToken(m, op); err != nil {
 		return err
 	}
 	s, err := m.OpenSession(slot, sessionFlags)

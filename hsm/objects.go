@@ -237,11 +237,14 @@ func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, lab
 }
 
 // predatesProfile reports whether got, which differs from the value that profile p requires for a, is the value in a
-// key that was created before the profile set exportable or hmac_key_gen. Such a key may protect data and stays usable.
+// key that was created before the profile set exportable or hmac_key_gen, or before login was disabled. Such a key may
+// protect data and stays usable.
 func predatesProfile(p *Profile, a attribute, got []byte) bool {
 	switch a.typ {
 	case pkcs11.CKA_EXTRACTABLE:
 		return p.Exportable && a.want == true
+	case pkcs11.CKA_PRIVATE:
+		return p.PublicObjects
 	case pkcs11.CKA_KEY_TYPE:
 		return p.HMACKeyGen != 0 && attributeEquals(a, got)
 	default:

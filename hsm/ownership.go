@@ -97,11 +97,22 @@ func (t *Token) creatorOf(s *session, labels ...string) (keys.Creator, error) {
 }
 
 // Creator reports which cluster created the master and wrapping keys of the given generation in this HSM, whether or
-// not the keys are usable.
+// not the keys are usable. Before it reports that there are none, it reinitializes the module (see refresh). That is not
+// rate-limited, because an operator may have just created the key, so Creator must not be called periodically.
 func (t *Token) Creator(ctx context.Context, generation uint32) (creator keys.Creator, err error) {
-	err = t.doSearch(ctx, "hsm.Creator", func(s *session) error {
+	const op = "hsm.Creator"
+	search := func(s *session) (err error) {
 		creator, err = t.creatorOf(s, labels(t.generationSpecs(generation))...)
 		return err
+	}
+	if err := t.doSearch(ctx, op, search); err != nil || creator != keys.NoObjects {
+		return creator, err
+	}
+	err = t.doExclusive(ctx, op, func(all []*session) error {
+		if err := t.tryReopen(all); err != nil {
+			return err
+		}
+		return search(all[0])
 	})
 	return creator, err
 }

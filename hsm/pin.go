@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"os"
 	"sync"
 
@@ -26,12 +27,17 @@ func newSalt() (salt [32]byte) {
 	return salt
 }
 
-// pinDigest identifies a PIN and its PKCS#11 token without storing the PIN. It is a SHA-256 hash with a per-process
-// salt.
+// pinDigest identifies a PIN and its PKCS#11 token and user without storing the PIN. It is a SHA-256 hash with a
+// per-process salt.
 func (c *Config) pinDigest() [32]byte {
 	h := sha256.New()
 	h.Write(triedPINs.salt[:])
-	for _, part := range append([]string{c.Module, c.TokenLabel}, c.Env...) { // Env can select another token store
+	token := Config{TokenSerial: c.TokenSerial, Slot: c.Slot}
+	if c.TokenSerial == "" && c.Slot == nil { // otherwise the label may be unknown until the first connection
+		token.TokenLabel = c.TokenLabel
+	}
+	user := fmt.Sprint(c.userType(), c.officer)
+	for _, part := range append([]string{c.Module, token.selector(), user}, c.Env...) { // Env can select another token store
 		h.Write([]byte(part))
 		h.Write([]byte{0})
 	}
@@ -72,7 +78,7 @@ func (c *Config) checkPINAttempt(op string, countLow uint) error {
 	switch {
 	case s.rejected:
 		return fault.Wrap(fault.HSMUnavailable, op,
-			"login was not attempted because the HSM already rejected this PIN; correct the PIN and restart", ErrPIN)
+			"login was not attempted because the HSM already rejected this PIN; correct the PIN", ErrPIN)
 	case s.indeterminate && (!s.accepted || countLow != 0):
 		return indeterminateLoginError(op, nil)
 	default:

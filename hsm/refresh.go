@@ -3,12 +3,16 @@ package hsm
 import (
 	"context"
 	"maps"
+	"strings"
 	"sync"
 	"time"
+
+	"cryptoserve/hsm/profile"
 )
 
 // Reinitializing the module pauses all HSM calls, so refreshes that do not find their key are limited: within
-// refreshWindow, there is at most one for each label and maxFailedRefreshes in total.
+// refreshWindow, there is at most one for each label and maxFailedRefreshes in total. Master keys are exempt from the
+// total, so that missing resident keys cannot stall a master key rotation.
 const (
 	refreshWindow      = time.Minute
 	maxFailedRefreshes = 4
@@ -26,7 +30,7 @@ func (l *refreshLimit) allows(label string, now time.Time) bool {
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.failed, func(_ string, at time.Time) bool { return now.Sub(at) >= refreshWindow })
 	_, tried := l.failed[label]
-	return !tried && len(l.failed) < maxFailedRefreshes
+	return !tried && (len(l.failed) < maxFailedRefreshes || strings.HasPrefix(label, profile.MasterPrefix))
 }
 
 func (l *refreshLimit) recordFailure(label string, now time.Time) {
@@ -62,4 +66,17 @@ func (t *Token) refresh(ctx context.Context, label string) (found bool, err erro
 		return err
 	})
 	return found, err
+}
+
+// FindGeneration loads the keys of a master key generation if another node or the vendor utility has added them to the
+// HSM. It is not an error if the HSM lacks them.
+func (t *Token) FindGeneration(ctx context.Context, generation uint32) error {
+	if err := t.Load(ctx); err != nil {
+		return err
+	}
+	if _, loaded := t.Generations()[generation]; loaded {
+		return nil
+	}
+	_, err := t.refresh(ctx, LabelOf(LabelMaster, generation))
+	return err
 }

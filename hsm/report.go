@@ -103,7 +103,7 @@ func report(m p11.Module, c *Config, op string) (r Report, err error) {
 	}
 	r.Library = fmt.Sprintf("%s %d.%d", info.LibraryDescription, info.LibraryVersion.Major, info.LibraryVersion.Minor)
 	r.Cryptoki = fmt.Sprintf("%d.%d", info.CryptokiVersion.Major, info.CryptokiVersion.Minor)
-	slot, token, err := findToken(m, op, c.TokenLabel)
+	slot, token, err := c.findToken(m, op)
 	if err != nil {
 		return r, err
 	}
@@ -158,10 +158,10 @@ func (r *Report) mechanisms(m p11.Module, slot uint) error {
 }
 
 func (r *Report) objects(m p11.Module, c *Config, op string, slot uint, token pkcs11.TokenInfo) error {
-	if c.PIN.Len() == 0 {
+	if c.PIN.Len() == 0 && !c.NoLogin {
 		return nil
 	}
-	if err := checkLoginFlags(op, token.Flags); err != nil {
+	if err := c.checkLogin(op, token.Flags); err != nil {
 		return err
 	}
 	h, err := m.OpenSession(slot, sessionFlags)

@@ -82,6 +82,8 @@ func open(c Config) (*Token, error) {
 	}
 	t.module, t.process = &profiledModule{m, conn.profile, t.cfg.tag}, process
 	t.cfg.Profile, t.cfg.Sessions = conn.profile, len(conn.sessions)-reservedSessions
+	// Later logins require the same label, so that the PIN is not sent to another token that has taken over the slot.
+	t.cfg.TokenLabel, t.cfg.VerifyPIN = conn.label, false
 	t.specs = t.cfg.specs(conn.profile)
 	t.pool = newPool(t.cfg.Sessions)
 	t.attach(conn)
@@ -91,6 +93,9 @@ func open(c Config) (*Token, error) {
 
 // Profile returns the module profile in use.
 func (t *Token) Profile() Profile { return *t.module.profile }
+
+// Label returns the label of the PKCS#11 token.
+func (t *Token) Label() string { return t.cfg.TokenLabel }
 
 // Sessions returns the maximum number of concurrent HSM calls.
 func (t *Token) Sessions() int { return t.cfg.Sessions }
@@ -131,6 +136,9 @@ func (t *Token) detach() error {
 func (t *Token) reconnect(all []*session) error {
 	if err := t.detach(); err != nil {
 		return err
+	}
+	if _, err := t.reloadPIN(); err != nil {
+		t.cfg.Log.Warn("failed to reread the HSM PIN; using the previous one", "token", t.cfg.TokenLabel, "error", err)
 	}
 	conn, err := connect(t.module, &t.cfg, len(all))
 	if err != nil {

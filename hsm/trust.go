@@ -45,7 +45,7 @@ func Trust(c Config, label string, fingerprint [sha256.Size]byte) error {
 
 func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256.Size]byte) (err error) {
 	const op = "hsm.Trust"
-	slot, info, err := findToken(module, op, c.TokenLabel)
+	slot, info, err := c.findToken(module, op)
 	if err != nil {
 		return err
 	}
@@ -137,9 +137,8 @@ func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha25
 // loginOfficer logs in as the security officer. It tries each PIN at most once. If only one attempt remains, it does
 // not try at all, because a security officer lockout cannot be undone.
 func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) error {
-	// Login history is recorded per token label. Add a suffix that no real label contains, to keep the security
-	// officer's history separate from the user's.
-	officer := Config{Module: c.Module, Env: c.Env, TokenLabel: c.TokenLabel + "\x00officer", PIN: c.PIN}
+	officer := *c
+	officer.officer = true
 	switch {
 	case flags&pkcs11.CKF_SO_PIN_LOCKED != 0:
 		return fault.Wrap(fault.HSMUnavailable, op, "the HSM security officer PIN is locked; see the vendor documentation", ErrPIN)
@@ -148,6 +147,9 @@ func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) er
 			"would lock the HSM; verify the PIN by logging in with the vendor utility", ErrPIN)
 	}
 	err := officer.tryPIN(op, flags&pkcs11.CKF_SO_PIN_COUNT_LOW, func() error { return m.Login(s.handle, pkcs11.CKU_SO, c.PIN.Reveal()) })
+	if errors.Is(err, errAlreadyLoggedIn) {
+		return nil
+	}
 	_, row, _ := lookUpCKR(err)
 	if row.class != classPIN {
 		return err

@@ -26,8 +26,18 @@ type HSMConfig struct {
 	Profile string `yaml:"profile,omitempty"`
 	// Parameters is a string passed to `C_Initialize`. Few modules need one; NSS does.
 	Parameters string `yaml:"parameters,omitempty"`
-	// TokenLabel is the label of the PKCS#11 token, 1 to 32 characters. Exactly one token must have this label.
+	// TokenLabel is the label of the PKCS#11 token, 1 to 32 characters. If `hsm.token_serial` or `hsm.slot` is set,
+	// the token must also have this label, unless it is empty or the default.
 	TokenLabel string `yaml:"token_label"`
+	// TokenSerial selects the PKCS#11 token by its serial number. Use it if several tokens have the same label.
+	TokenSerial string `yaml:"token_serial,omitempty"`
+	// Slot selects the PKCS#11 token by its slot ID. Prefer `hsm.token_serial`, because many modules renumber slots.
+	Slot *uint `yaml:"slot,omitempty"`
+	// Login is `false` for a PKCS#11 token that is used without a login or PIN. Default: `true`.
+	Login *bool `yaml:"login,omitempty"`
+	// UserType is the PKCS#11 user to log in as: `user`, `crypto-user` (the read-only Luna role) or a vendor-defined
+	// number. Default: `user`.
+	UserType string `yaml:"user_type,omitempty"`
 	// PINFile is a secret file with the user PIN. If no PIN is configured, the node starts sealed. Default: the systemd
 	// credential `token.pin`.
 	PINFile string `yaml:"pin_file"`
@@ -75,12 +85,17 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	if err != nil {
 		return hsm.Config{}, nil, fmt.Errorf("hsm.profile: %w", err)
 	}
+	userType, err := c.userType()
+	if err != nil {
+		return hsm.Config{}, nil, err
+	}
 	var env []string // if the node does not manage the token, the inherited SOFTHSM2_CONF applies
 	if store != nil {
 		env = store.Env()
 	}
 	return hsm.Config{
-		Module: library, Env: env, TokenLabel: c.TokenLabel, Profile: profile, Parameters: c.Parameters,
+		Module: library, Env: env, Profile: profile, Parameters: c.Parameters,
+		TokenLabel: c.requiredLabel(), TokenSerial: c.TokenSerial, Slot: c.Slot, UserType: userType, NoLogin: !c.LogsIn(),
 		Sessions: c.Sessions, Wait: c.Wait, ProbeInterval: c.ProbeInterval,
 	}, store, nil
 }
@@ -126,10 +141,7 @@ func (c *HSMConfig) External() bool { return c.SoftHSMDir == "" }
 
 // problems validates the hsm section without accessing any files.
 func (c *HSMConfig) problems() []error {
-	var problems []error
-	if c.TokenLabel == "" || len(c.TokenLabel) > 32 {
-		problems = append(problems, errors.New("hsm.token_label: must have 1 to 32 characters"))
-	}
+	problems := c.loginProblems()
 	if c.Profile != "" && !filepath.IsAbs(c.Profile) {
 		if _, err := hsm.ProfileNamed(c.Profile); err != nil {
 			problems = append(problems, fmt.Errorf("hsm.profile: %w; use an absolute path for a profile file", err))
@@ -153,8 +165,11 @@ func (c *HSMConfig) PINPath() string { return cmp.Or(c.PINFile, host.Credential(
 // SOPINPath is like PINPath for the security officer (SO) PIN.
 func (c *HSMConfig) SOPINPath() string { return cmp.Or(c.SOPINFile, host.Credential(soPINCredential)) }
 
-// ReadPIN reads the user PIN.
+// ReadPIN reads the user PIN. The PIN is empty if hsm.login is false.
 func (c *HSMConfig) ReadPIN() (secret.Bytes, error) {
+	if !c.LogsIn() {
+		return secret.Bytes{}, nil
+	}
 	file := c.PINPath()
 	if file == "" {
 		return secret.Bytes{}, errors.New("no HSM PIN is configured; set hsm.pin_file or pass the systemd credential " + pinCredential)

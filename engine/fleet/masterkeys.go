@@ -23,9 +23,9 @@ import (
 // master key, together with its wrapping keys.
 type MasterKeyStore interface {
 	// MasterKeys returns the check values of every master key generation loaded from the HSM. FindMasterKeys searches
-	// the HSM for generations that are not loaded yet, such as those added by another node or an operator.
+	// the HSM for a generation that is not loaded yet, such as one added by another node or an operator.
 	MasterKeys() map[uint32]directory.KeyCheckValues
-	FindMasterKeys(ctx context.Context) error
+	FindMasterKeys(ctx context.Context, generation uint32) error
 	// GenerateMasterKey generates the keys of a master key generation in the HSM, reusing any that already exist.
 	GenerateMasterKey(ctx context.Context, generation uint32) error
 	// RequestMasterKey generates a transfer key pair and returns a request that is signed by the node key. The request
@@ -260,7 +260,7 @@ func (f *Fleet) fetchMasterKey(
 ) error {
 	store, self := f.config.MasterKeys, f.config.NodeID
 	if !f.withinRetryDelay(s.searchedAt) { // nodes may share an HSM, and an operator may have copied the keys into it
-		if err := store.FindMasterKeys(ctx); err != nil || f.hasMasterKey(m) {
+		if err := store.FindMasterKeys(ctx, m.Generation); err != nil || f.hasMasterKey(m) {
 			return err
 		}
 		s.searchedAt = f.now()

@@ -60,6 +60,8 @@ type Profile struct {
 	CallTimeout time.Duration `yaml:"call_timeout,omitempty"`
 	// PrivatePublicKeys means that the module requires CKA_PRIVATE on public keys.
 	PrivatePublicKeys bool `yaml:"private_public_keys,omitempty"`
+	// PublicObjects means that keys are created without CKA_PRIVATE. It is set for connections that do not log in.
+	PublicObjects bool `yaml:"-"`
 	// SessionKeys reports whether the module supports session objects. The default is true.
 	SessionKeys *bool `yaml:"session_keys,omitempty"`
 	// ReadableSecrets reports whether the module can create readable secret keys, which key agreement requires. The
@@ -366,6 +368,8 @@ func (p *Profile) Adapt(group string, a *pkcs11.Attribute) (fitted *pkcs11.Attri
 	switch {
 	case a.Type == pkcs11.CKA_KEY_TYPE && group == "hmac" && p.HMACKeyType != 0:
 		return pkcs11.NewAttribute(a.Type, p.HMACKeyType), true
+	case a.Type == pkcs11.CKA_PRIVATE && p.PublicObjects:
+		return pkcs11.NewAttribute(a.Type, false), true
 	case a.Type == pkcs11.CKA_PRIVATE && group == "public" && p.PrivatePublicKeys:
 		return pkcs11.NewAttribute(a.Type, true), true
 	case a.Type == pkcs11.CKA_ALLOWED_MECHANISMS:

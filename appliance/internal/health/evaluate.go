@@ -153,8 +153,9 @@ func (r *Report) addHSM(token hsm.Status, grace time.Duration, now time.Time) {
 	what, next := "The HSM is unavailable",
 		"Check the connection to the HSM and the HSM's own log. The node reconnects automatically."
 	if token.PINRefused {
-		what, next = "The HSM rejected the PIN", "Correct the PIN file or connect the correct HSM, then restart "+
-			"the node. A rejected PIN is not retried."
+		what, next = "The HSM rejected the PIN", "Correct the PIN file; the node logs in again when the file "+
+			"changes. If the PIN comes from a systemd credential or from 'cryptoserve unseal', or if the wrong HSM "+
+			"was connected, restart the node."
 	}
 	if left := grace - now.Sub(token.Since); left > 0 {
 		r.add(wire.StateDegraded, fault.HSMUnavailable,

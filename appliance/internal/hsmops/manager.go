@@ -61,16 +61,19 @@ func New(c Config) *Manager {
 func (m *Manager) Token() *hsm.Token { return m.token }
 
 // Open opens the HSM and makes one login attempt; a wrong PIN is never retried. If pin is empty, Open uses the
-// configured PIN. It zeroizes pin.
+// configured PIN and rereads it before each later login. It zeroizes pin.
 func (m *Manager) Open(ctx context.Context, pin secret.Bytes) error {
 	c, store, err := m.cfg.ClientConfig()
 	if err != nil {
 		return err
 	}
-	if c.PIN = pin; c.PIN.Len() == 0 {
+	if c.PIN = pin; pin.Len() > 0 {
+		c.VerifyPIN = true // an existing login must not let a wrong PIN unseal the node
+	} else if !c.NoLogin {
 		if c.PIN, err = m.currentPIN(); err != nil {
 			return err
 		}
+		c.ReadPIN = m.rereadPIN
 	}
 	defer c.PIN.Destroy() // hsm.Open makes its own copy
 	c.Generation, c.CheckValue, c.Cluster = m.Generation, m.masterCheckValue, m.hsmCluster

@@ -30,9 +30,9 @@ func (k MasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
 	return list
 }
 
-// FindMasterKeys reloads the master keys from the HSM.
-func (k MasterKeys) FindMasterKeys(ctx context.Context) error {
-	return hsm.Explain(k.m.token.Load(ctx))
+// FindMasterKeys searches the HSM for a master key generation and loads it.
+func (k MasterKeys) FindMasterKeys(ctx context.Context, generation uint32) error {
+	return hsm.Explain(k.m.token.FindGeneration(ctx, generation))
 }
 
 // GenerateMasterKey creates the keys of a new master key generation in the HSM.

@@ -50,7 +50,9 @@ func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
 	if err != nil {
 		return fmt.Errorf("the HSM PIN may or may not have changed; rerun the command: %w", err)
 	}
-	_, err = m.FinishPINChange()
+	if _, err = m.FinishPINChange(); errors.Is(err, hsm.ErrPINUnverified) { // the HSM has confirmed the change
+		return m.commitPIN(change, file+newPINSuffix)
+	}
 	return err
 }
 
@@ -78,6 +80,15 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 		m.log.Error("failed to complete interrupted PIN change", "error", err)
 	}
 	return host.ReadPIN(file)
+}
+
+// rereadPIN is the callback for hsm.Config.ReadPIN. It fails while a PIN change is incomplete, because the configured
+// file may then hold the old PIN.
+func (m *Manager) rereadPIN() (secret.Bytes, error) {
+	if pending, err := host.Exists(m.dir.Path(pinChangeFile)); err != nil || pending {
+		return secret.Bytes{}, errors.Join(errors.New("a PIN change is incomplete; restart the node"), err)
+	}
+	return m.cfg.ReadPIN()
 }
 
 // FinishPINChange resolves an interrupted PIN change by testing whether the HSM accepts the old or the new PIN. It

@@ -220,6 +220,9 @@ func (c *Client) Login(s pkcs11.SessionHandle, userType uint, pin []byte) error 
 	return err
 }
 
+// SetRedact replaces Config.Redact. It may be called only while the module is finalized.
+func (c *Client) SetRedact(pins ...secret.Bytes) { c.config.Redact = pins }
+
 func (c *Client) Logout(s pkcs11.SessionHandle) error {
 	_, err := c.call(&request{call: callLogout, session: s})
 	return err

@@ -1,0 +1,71 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Vendor-defined values of CK_USER_TYPE. cryptoUser is Luna's CKU_CRYPTO_USER.
+const (
+	minVendorUserType = 0x80
+	cryptoUser        = 0x80000001
+)
+
+// maxSerialBytes is the size of CK_TOKEN_INFO.serialNumber.
+const maxSerialBytes = 16
+
+// LogsIn returns hsm.login or its default.
+func (c *HSMConfig) LogsIn() bool { return c.Login == nil || *c.Login }
+
+// PromptsForPIN reports whether an operator must enter the PIN, because the HSM needs one and none is configured.
+func (c *HSMConfig) PromptsForPIN() bool { return c.LogsIn() && c.PINPath() == "" }
+
+func (c *HSMConfig) selectsBySerialOrSlot() bool { return c.TokenSerial != "" || c.Slot != nil }
+
+// requiredLabel returns the label that the PKCS#11 token must have, or "" if any label is accepted.
+func (c *HSMConfig) requiredLabel() string {
+	if c.selectsBySerialOrSlot() && c.TokenLabel == defaultTokenLabel {
+		return ""
+	}
+	return c.TokenLabel
+}
+
+// userType returns hsm.user_type as the value of hsm.Config.UserType.
+func (c *HSMConfig) userType() (uint, error) {
+	switch c.UserType {
+	case "", "user":
+		return 0, nil
+	case "crypto-user":
+		return cryptoUser, nil
+	}
+	n, err := strconv.ParseUint(c.UserType, 0, 32)
+	if err != nil || n < minVendorUserType {
+		return 0, fmt.Errorf("hsm.user_type: %q must be user, crypto-user or a vendor-defined number from 0x80 to "+
+			"0xFFFFFFFF", c.UserType)
+	}
+	return uint(n), nil
+}
+
+// loginProblems validates the settings that select the PKCS#11 token and its user.
+func (c *HSMConfig) loginProblems() (problems []error) {
+	bad := func(text string) { problems = append(problems, errors.New(text)) }
+	if c.TokenLabel == "" && !c.selectsBySerialOrSlot() || len(c.TokenLabel) > 32 {
+		bad("hsm.token_label: must have 1 to 32 characters")
+	}
+	if len(c.TokenSerial) > maxSerialBytes || strings.TrimSpace(c.TokenSerial) != c.TokenSerial {
+		bad("hsm.token_serial: must have at most 16 characters and no leading or trailing spaces")
+	}
+	userType, err := c.userType()
+	if err != nil {
+		problems = append(problems, err)
+	}
+	if !c.LogsIn() && (c.PINFile != "" || c.UserType != "") {
+		bad("hsm.login: false cannot be combined with hsm.pin_file or hsm.user_type")
+	}
+	if !c.External() && (c.selectsBySerialOrSlot() || !c.LogsIn() || userType != 0) {
+		bad("hsm.softhsm_dir: cannot be combined with hsm.token_serial, hsm.slot, hsm.login or hsm.user_type")
+	}
+	return problems
+}
