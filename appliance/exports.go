@@ -79,6 +79,11 @@ func DrillToken(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger
 	return offline.DrillToken(ctx, cfg, out, log)
 }
 
+// RenewCustodians calls [offline.RenewCustodians].
+func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string, in io.Reader, out io.Writer) error {
+	return offline.RenewCustodians(ctx, needed, shares, dir, backup, in, out)
+}
+
 // NewCustodians calls [offline.NewCustodians].
 func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	return offline.NewCustodians(needed, shares, dir, out)

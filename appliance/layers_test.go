@@ -85,7 +85,7 @@ var layers = []layer{
 	{path: "engine/access/impact", only: []string{"engine/access/rbac", "engine/fault", "engine/record/directory", "engine/record/keys", "engine/format/lp"}},
 	{path: "engine/record/command", never: []string{"api/wire"}},
 	{path: "engine/derive", only: values},
-	{path: "engine/custodian", only: append([]string{"engine/record/command"}, values...)},
+	{path: "engine/custodian", only: append([]string{"engine/derive", "engine/record/command"}, values...)},
 
 	// HSM access.
 	{path: "softhsm", only: []string{"engine/sys/atomicfile"}},

@@ -26,6 +26,7 @@ import (
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 )
@@ -36,9 +37,11 @@ type node struct {
 	identity *datadir.Identity
 	log      *slog.Logger
 
-	dev           bool // a development node
-	adoptHSM      bool // initial setup uses the keys that the HSM already has
-	invitedSince4 bool // the cluster that this node has just joined has finalized protocol version 4
+	dev      bool // a development node
+	adoptHSM bool // initial setup uses the keys that the HSM already has
+
+	setupCustodians *directory.Custodians // the key ceremony chosen for initial setup, or nil
+	invitedSince4   bool                  // the cluster that this node has just joined has finalized protocol version 4
 
 	audit         *audit.Log
 	clock         *clock.Guard

@@ -147,7 +147,7 @@ func (n *node) openHSM(ctx context.Context, pin secret.Bytes) error {
 
 // provisionHSM opens the HSM of a new cluster and creates or adopts its keys.
 func (n *node) provisionHSM(ctx context.Context) error {
-	return n.attachHSM(func(m *hsmops.Manager) error { return m.Provision(ctx) })
+	return n.attachHSM(func(m *hsmops.Manager) error { return m.Provision(ctx, n.setupCustodians) })
 }
 
 // attachHSM creates the HSM manager and calls the function open to connect it. It then creates the certificate manager,

@@ -161,6 +161,7 @@ func (n *node) provisionFirstNode(
 	if err != nil {
 		return record, err
 	}
+	n.setupCustodians = custodians
 	var first string
 	err = n.provision(ctx, func(ctx context.Context) (err error) {
 		if record.Owners, first, err = n.createOwners(ctx, in); err != nil || custodians == nil {

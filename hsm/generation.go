@@ -430,9 +430,12 @@ const LabelReceive = "cs-receive"
 
 // receiveSpec describes the cs-receive key pair. It has the same attributes as the cs-join key pair. Unlike cs-join,
 // its presence does not prevent the use of the cluster keys in the HSM.
-func receiveSpec() *keySpec {
+func (t *Token) receiveSpec() *keySpec {
 	sp := joinSpec
 	sp.label = LabelReceive
+	if !t.module.profile.SupportsTransfer() {
+		sp.private.unwrap = nil // the template requires CKA_WRAP_WITH_TRUSTED
+	}
 	return &sp
 }
 
@@ -444,15 +447,20 @@ func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 	if err := t.checkTransferSupported(op); err != nil {
 		return JoinKeys{}, err
 	}
+	if err := t.checkSupported(op, importPairKind); err != nil {
+		return JoinKeys{}, err
+	}
+	return t.prepareReceive(ctx, op, t.verifyJoinKeys)
+}
+
+// prepareReceive replaces the cs-receive key pair, and calls verify to test it and read the public keys.
+func (t *Token) prepareReceive(ctx context.Context, op string, verify func(*session, *keySpec) (JoinKeys, error)) (JoinKeys, error) {
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return JoinKeys{}, err
 	}
 	defer t.unlockKeygen()
 	var keys JoinKeys
 	err := t.do(ctx, op, func(s *session) (err error) {
-		if err := t.checkSupported(op, importPairKind); err != nil {
-			return err
-		}
 		if err := t.deleteLabels(op, s, LabelReceive); err != nil {
 			return err
 		}
@@ -461,10 +469,10 @@ func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 				err = errors.Join(err, t.deleteLabels(op, s, LabelReceive))
 			}
 		}()
-		if _, err := t.generate(s, receiveSpec()); err != nil {
+		if _, err := t.generate(s, t.receiveSpec()); err != nil {
 			return fmt.Errorf("generate %s: %w", LabelReceive, err)
 		}
-		keys, err = t.verifyJoinKeys(s, receiveSpec())
+		keys, err = verify(s, t.receiveSpec())
 		return err
 	})
 	if err != nil {
@@ -479,7 +487,7 @@ func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 func (t *Token) ReceiveGeneration(ctx context.Context, generation uint32, transfer Transfer) error {
 	const op = "hsm.ReceiveGeneration"
 	_, err := t.addGeneration(ctx, op, generation, &transfer.KeyCheckValues, func(s *session) error {
-		return t.unwrapKeys(op, s, &transfer, receiveSpec(), t.generationSpecs(generation))
+		return t.unwrapKeys(op, s, &transfer, t.receiveSpec(), t.generationSpecs(generation))
 	})
 	if err != nil {
 		return err

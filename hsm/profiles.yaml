@@ -38,6 +38,7 @@
   tried: conformance suite on 3.87.1
   sources: ["NSS 3.87, lib/softoken/pkcs11.c"]
   makers: [Mozilla]
+  backup: by copying its database directory
   keys: derive-only # accepts unwrap templates but does not enforce them
   unsupported: [AES-256-GCM] # C_Encrypt returns CKR_BUFFER_TOO_SMALL
   omit:
@@ -93,6 +94,7 @@
     - "AWS CloudHSM User Guide: PKCS #11 library attributes tables, supported mechanisms and known issues for Client SDK 5"
     - "aws-cloudhsm-pkcs11-examples, include/cryptoki/awscloudhsm.h"
   makers: [CloudHSM, Cavium]
+  backup: with CloudHSM cluster backups
   key_wrap: 0x8000216F # CKM_CLOUDHSM_AES_KEY_WRAP_ZERO_PAD
   private_public_keys: true
   max_message: 16224
@@ -111,6 +113,7 @@
     - "ThalesGroup/luna-samples, C_Samples/object_management/CKM_AES_KWP_demo.c"
     - "Thales, Luna Network HSM 7 documentation, Timeouts"
   makers: [SafeNet, Thales]
+  backup: by cloning the partition to a Luna Backup HSM
   keys: derive-only
   key_wrap: 0x80000171 # CKM_AES_KWP
   call_timeout: 30s # the client waits 20 s for an unresponsive appliance before it fails over
@@ -128,6 +131,7 @@
     - "ThalesGroup/crypto11, CipherHMACSHA256"
     - "OpenStack Barbican, installation guide, nCipher settings hmac_key_type and hmac_keygen_mechanism"
   makers: [nCipher, Entrust]
+  backup: "with the vendor's procedure for a Security World: copy the kmdata directory and keep the Administrator Card Set"
   keys: derive-only
   hmac_key_type: 0x2B # CKK_SHA256_HMAC; HMAC fails with a generic secret, according to sources that predate version 13
   hmac_key_gen: 0xDE436997 # CKM_NC_SHA256_HMAC_KEY_GEN
@@ -140,6 +144,7 @@
   tried: not tested on hardware, based on xipki's vendor data
   sources: ["xipki, vendor-utimaco.json"]
   makers: [Utimaco]
+  backup: with the vendor's tool, p11tool2, and keep the shares of the Master Backup Key
   keys: derive-only
   omit:
     all: [CKA_ALLOWED_MECHANISMS]
@@ -150,6 +155,7 @@
   tried: not tested on hardware, based on its source code
   sources: ["yubihsm-shell 2.8, pkcs11/util_pkcs11.c and pkcs11/yubihsm_pkcs11.c"]
   makers: [Yubico]
+  backup: with the vendor's tool, yubihsm-manager, which exports the keys under a wrap key
   keys: derive-only
   hmac_key_type: 0x2B # CKK_SHA256_HMAC
   exportable: true # C_GenerateKey sets exportable-under-wrap only from CKA_EXTRACTABLE, and backups require it

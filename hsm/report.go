@@ -128,6 +128,9 @@ func sessionCountOf(n uint, isMaximum bool) int {
 	return int(n) // #nosec G115 -- bounded above
 }
 
+// Profile returns the profile that a node would use for this HSM.
+func (r *Report) Profile() *Profile { return r.profile }
+
 func (r *Report) mechanisms(m p11.Module, slot uint) error {
 	all, err := m.GetMechanismList(slot)
 	if err != nil {

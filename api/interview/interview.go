@@ -42,7 +42,8 @@ func Questions(p wire.SetupPlace) []Question {
 			Field: Custodians, Name: "Custodians", Default: "3 of 5", Choices: []string{"3 of 5", "2 of 3", wire.NoCustodians},
 			Consequence: "'3 of 5' creates recovery shares for five custodians; any three can recover the keys if " +
 				"all HSMs are lost. To use existing shares, provide their ceremony.pem. " +
-				"If you answer '" + wire.NoCustodians + "', losing all HSMs means losing all data.",
+				"If you answer '" + wire.NoCustodians + "', losing all HSMs means losing all data. " +
+				"Most hardware HSMs do not allow adding custodians later.",
 			set: func(in *wire.FirstRun, text string) { in.Custodians = text },
 		},
 	}, Settings(p)...)

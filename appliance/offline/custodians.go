@@ -20,6 +20,43 @@ const ceremonyFile = "ceremony.pem"
 // NewCustodians generates a recovery key and writes one printable share per custodian to a new or empty directory,
 // along with the ceremony description for SetCustodians. It does not need a node.
 func NewCustodians(needed, shares int, dir string, out io.Writer) error {
+	return holdCeremony(needed, shares, dir, out, func(*directory.Custodians) error { return nil })
+}
+
+// RenewCustodians is like NewCustodians, for a cluster whose HSM cannot wrap its existing master keys. It reads a
+// quorum of the current shares from in, and adds the master keys in the given backup to the new ceremony description,
+// wrapped under the new recovery key. Those keys pass through this process's memory, so the host must be offline.
+func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string, in io.Reader, out io.Writer) error {
+	m, err := ceremony.ReadManifest(backup)
+	if err != nil {
+		return fmt.Errorf("%w; specify a backup file", err)
+	}
+	previous, err := ceremony.FromManifest(&m)
+	if err != nil {
+		return err
+	}
+	return holdCeremony(needed, shares, dir, out, func(next *directory.Custodians) error {
+		_, err := fmt.Fprintf(out, "%s of %s\nceremony %s, master key %s\nrecovery key %s\nverify that the ceremony, "+
+			"master key and recovery key match the current shares before you enter any share\n", m.ID, m.Cluster,
+			previous.ID, ceremony.MasterCheckValue(previous), ceremony.RecoveryFingerprint(previous))
+		if err != nil {
+			return err
+		}
+		quorum, err := ceremony.ReadShares(ctx, previous, in, out)
+		if err != nil {
+			return err
+		}
+		key, err := custodian.Open(previous, quorum)
+		if err != nil {
+			return err
+		}
+		return custodian.Rewrap(ctx, previous, key, next)
+	})
+}
+
+// holdCeremony generates a recovery key and its shares, calls complete with their description, and then writes the
+// files.
+func holdCeremony(needed, shares int, dir string, out io.Writer, complete func(*directory.Custodians) error) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
@@ -38,6 +75,9 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	}
 	c, list, err := custodian.New(needed, shares, host.Now())
 	if err != nil {
+		return err
+	}
+	if err := complete(c); err != nil {
 		return err
 	}
 	for i := range list {

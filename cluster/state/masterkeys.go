@@ -210,11 +210,12 @@ func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
 		return rejection(fault.Malformed, "the cancellation has no time")
 	case m == nil || !m.Pending():
 		return rejection(fault.Conflict, "no master key rotation is in progress")
-	case !m.Generated():
+	}
+	dropCustodianCopy(txn, m.Generation)
+	if !m.Generated() {
 		drop(txn, tableMasterKeys, m)
 		return accepted
 	}
-	dropCustodianCopy(txn, m.Generation)
 	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.RetiredAt = c.At })
 }
 

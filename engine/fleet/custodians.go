@@ -53,14 +53,16 @@ func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *director
 // wrapForCustodians wraps the master keys under the custodians' public recovery key. It includes generation 1 and every
 // later generation that has been activated and not retired.
 func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians) ([]directory.CustodianKeys, error) {
+	if f.escrow() != nil {
+		return f.acceptCustodianCopies(ctx, in)
+	}
 	if f.config.Keys == nil {
 		return nil, errClusterUnavailable
 	}
 	t, err := f.config.Keys.TransferKeys(ctx, in.PublicKey, algs.SHA256)
 	if fault.Of(err) == fault.AlgorithmDisallowed {
 		return nil, fault.Wrap(fault.AlgorithmDisallowed, opCustodians, "the HSM cannot wrap its keys for "+
-			"custodians because it is derive-only or marks no key as trusted; back up the HSM with the vendor's "+
-			"tool and store the copy offline", err)
+			"custodians; back up the HSM with the vendor's tool and store the copy offline", err)
 	}
 	if err != nil {
 		return nil, err

@@ -70,7 +70,7 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 	if m := pendingRotation(view); m != nil {
 		return m.Generation, nil // the state machine decides whether the rotation may restart
 	}
-	if view.Custodians() != nil {
+	if view.Custodians() != nil && f.escrow() == nil {
 		if err := f.config.MasterKeys.CanWrapMasterKey(); err != nil {
 			detail := "the new master key cannot be wrapped for the custodians: " + errorDetail(err)
 			return 0, fault.Wrap(fault.Conflict, opMaster, detail, err)
@@ -79,6 +79,11 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 	generation, err := f.chooseGeneration(ctx, view, selected)
 	if err != nil {
 		return 0, err
+	}
+	if view.Custodians() != nil && f.escrow() != nil {
+		if err := f.canEscrowForCustodians(ctx, view, generation); err != nil {
+			return 0, err
+		}
 	}
 	err = f.config.MasterKeys.CanGenerateMasterKey(ctx, generation)
 	if fault.Of(err) == fault.Unavailable && ctx.Err() == nil { // a retry does not help until an operator creates the key

@@ -77,6 +77,7 @@ type generationProgress struct {
 	searchedAt  time.Time // when the HSM was last searched for the missing keys
 	requestedAt time.Time // when a peer's unanswered key request was first seen
 	discarded   bool
+	escrowWorks bool // EscrowStore.TryEscrow has succeeded
 }
 
 // withinRetryDelay reports whether t is less than masterKeyRetryDelay away from now. It uses the absolute difference so
@@ -231,9 +232,9 @@ func (f *Fleet) ensureMasterKey(
 		return nil
 	case !m.Generated():
 		if m.Maker != self && (isActive(view, m.Maker) || !f.replica.Leads()) {
-			return nil // another node generates the key
+			return f.requestEscrow(ctx, view, m) // another node generates the key
 		}
-		if err := store.GenerateMasterKey(ctx, m.Generation); err != nil {
+		if generated, err := f.generateMasterKey(ctx, view, m, s); err != nil || !generated {
 			return err
 		}
 	case !f.hasMasterKey(m):
@@ -244,6 +245,13 @@ func (f *Fleet) ensureMasterKey(
 	s.searchedAt = time.Time{}
 	if m.Held(self) {
 		return nil
+	}
+	if h := m.Holder(self); f.escrow() != nil && h != nil && h.Transfer != nil && h.Transfer.Check.Equal(&m.Check) {
+		// The keys may have arrived by replication or before a crash. Receiving them again deletes the key pair that
+		// could unwrap them as extractable.
+		if err := store.ReceiveMasterKey(ctx, m.Generation, h.Transfer); err != nil {
+			return err
+		}
 	}
 	check, there := store.MasterKeys()[m.Generation]
 	if !there {
@@ -263,6 +271,9 @@ func (f *Fleet) fetchMasterKey(
 		if err := store.FindMasterKeys(ctx, m.Generation); err != nil || f.hasMasterKey(m) {
 			return err
 		}
+		if f.awaitsEscrowCopy(view, m) {
+			return nil
+		}
 		s.searchedAt = f.now()
 	}
 	if m.Held(self) && view.Cluster().Since4() {
@@ -277,12 +288,12 @@ func (f *Fleet) fetchMasterKey(
 			"needs it", m.Generation))
 	case other:
 		return nil
-	case h != nil && h.Transfer != nil:
+	case h != nil && h.Transfer != nil && h.Transfer.Check.Equal(&m.Check):
 		err := store.ReceiveMasterKey(ctx, m.Generation, h.Transfer)
 		if kind := fault.Of(err); kind != fault.Malformed && kind != fault.Unavailable {
 			return err
 		} // the transfer key pair is no longer in the HSM, so request the key again
-	case h != nil && h.Request != nil:
+	case h != nil && h.Request != nil && f.escrow() == nil:
 		return nil // waiting for another node to wrap the key
 	}
 	if !mayRequest || !f.heldByPeer(view, m) {
@@ -321,7 +332,7 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 		}
 		missing = true
 		h := m.Holder(member.ID)
-		if h == nil || h.Request == nil || h.Transfer != nil || !wraps {
+		if h == nil || h.Request == nil || h.Transfer != nil || !wraps || f.escrow() != nil {
 			continue
 		}
 		if err := verifyMasterRequest(view, member, m.Generation, h.Request); err != nil {
@@ -374,19 +385,18 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	if now == nil || now.Has(m) || !f.isKeyDistributor(view, m, leads) {
 		return nil
 	}
-	t, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)})
+	if f.escrow() != nil && m.Pending() {
+		return fault.New(fault.Conflict, opMaster, notWrappable(m.Generation)+"; cancel the rotation and start another")
+	}
+	if f.escrow() != nil {
+		return nil // HSMRedundancy reports that the custodians cannot recover this generation
+	}
+	recoveryKey := &directory.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)}
+	t, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, recoveryKey)
 	if err != nil {
 		return err
 	}
-	next := *now
-	wrapped, err := f.addCustodianProof(ctx, m, t)
-	if err != nil {
-		return err
-	}
-	others := slices.DeleteFunc(slices.Clone(now.Keys), func(k directory.CustodianKeys) bool { return k.Generation == m.Generation })
-	next.Keys = append(others, wrapped)
-	set := command.SetCustodians{Custodians: next, Replaces: now.ID}
-	return superseded(f.proposeStep(ctx, rbac.SetCustodians, now.ID, "", set))
+	return f.saveCustodianCopy(ctx, now.ID, m, t)
 }
 
 // isKeyDistributor reports whether this node is responsible for sending master key generation m to other nodes. Once m

@@ -77,6 +77,10 @@ func (f *Fleet) hsmRedundancy(facts []NodeInfo) (summary string, safe bool) {
 	const lost = ". Backups cannot be restored without the master key: add a node with its own HSM, or back up " +
 		"the HSM and store the copy off-site (see operate/backups.md)"
 	if c := f.replica.View().Custodians(); c != nil {
+		if missing := notCovered(f.replica.View(), c); missing != "" {
+			return "the custodians cannot recover master key generation " + missing + "; back up the HSM with the " +
+				"vendor's tool and store the copy off-site", false
+		}
 		return fmt.Sprintf("%d of the %d custodians from ceremony %s can recover the master key for backups "+
 			"created since %s", c.Needed, c.Shares, c.ID,
 			time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly)), true

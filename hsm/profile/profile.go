@@ -81,6 +81,8 @@ type Profile struct {
 	Parameters string `yaml:"parameters,omitempty"`
 	// Advice tells the operator how to work around the module's limitations with the vendor's utilities.
 	Advice string `yaml:"advice,omitempty"`
+	// Backup names the vendor's procedure for backing up the keys. It completes the sentence "back up the HSM ...".
+	Backup string `yaml:"backup,omitempty"`
 }
 
 // Level describes which keys an HSM can hold.
@@ -279,6 +281,11 @@ func (p Profile) Wraps() bool { return p.Keys != KeysDeriveOnly }
 
 // SupportsTransfer reports whether the cluster keys can be transferred to or from the HSM.
 func (p *Profile) SupportsTransfer() bool { return p.Wraps() && p.Trust != "" }
+
+// BackupProcedure returns the instruction for backing up the keys without custodians.
+func (p *Profile) BackupProcedure() string {
+	return "back up the HSM " + cmp.Or(p.Backup, "with the vendor's tool")
+}
 
 // CanGenerate reports whether the module can generate the key with this label.
 func (p *Profile) CanGenerate(label string) bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,6 +87,11 @@ every secret. Secrets are shown only once. If the command is interrupted, run it
 			if err := readCeremony(&in); err != nil {
 				return err
 			}
+			if answers != "" && in.Custodians == wire.NoCustodians {
+				if check, err := c.CheckFirstRun(cmd.Context(), in); err == nil { // provision reports any error
+					a.showCustodianNotes(check.Notes)
+				}
+			}
 			output, err := a.openRecordOutput(out, outDir, &in)
 			if err != nil {
 				return err
@@ -131,13 +137,30 @@ func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wi
 	if err != nil {
 		return wire.FirstRun{}, err
 	}
+	warned := false
 	return a.interview(ctx, interview.Questions(place), func(ctx context.Context, in wire.FirstRun) error {
 		if err := readCeremony(&in); err != nil {
 			return &client.Error{Fields: []wire.ProblemField{{Field: "custodians", Detail: err.Error()}}}
 		}
-		_, err := c.CheckFirstRun(ctx, in)
+		check, err := c.CheckFirstRun(ctx, in)
+		if i := slices.IndexFunc(check.Notes, isCustodianNote); err == nil && i >= 0 && !warned {
+			warned = true // ask again, because the answer cannot be changed after setup
+			detail := check.Notes[i].Detail + " To confirm, give the same answer again."
+			return &client.Error{Fields: []wire.ProblemField{{Field: interview.Custodians, Detail: detail}}}
+		}
 		return err
 	})
+}
+
+func isCustodianNote(n wire.AnswerNote) bool { return n.Answer == interview.Custodians }
+
+// showCustodianNotes prints the node's warnings about the choice of custodians.
+func (a *app) showCustodianNotes(notes []wire.AnswerNote) {
+	for _, n := range notes {
+		if isCustodianNote(n) {
+			a.note("%s", stripControlChars(n.Detail))
+		}
+	}
 }
 
 // shareCountPattern matches a "custodians" setup answer, such as "3 of 5", that asks the node to generate recovery

@@ -42,10 +42,10 @@ run 'cryptoserve cluster approve'. If the command is interrupted, run it again.`
 			}
 			req.Code = args[0]
 			if req.Config, err = a.joinSettings(cmd, c, req, answers); err != nil {
-				return err
+				return withMethodHint(err)
 			}
 			if err := a.awaitJoin(cmd.Context(), c, req, setup); err != nil {
-				return err
+				return withMethodHint(err)
 			}
 			return a.awaitUnsealed(cmd.Context(), setup, nil)
 		},
@@ -112,4 +112,13 @@ func (a *app) awaitJoin(ctx context.Context, c *client.Client, req wire.JoinClus
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// withMethodHint replaces the general hint for "algorithm-disallowed". During a join, that error means that an HSM
+// cannot transfer keys.
+func withMethodHint(err error) error {
+	if problemCode(err) != "algorithm-disallowed" {
+		return err
+	}
+	return &hintError{err: err, hint: "run the command again with --method shared or --method preloaded"}
 }

@@ -20,20 +20,30 @@ func custodiansCommand() *cobra.Command {
 
 func custodiansNewCommand() *cobra.Command {
 	var shares, needed int
+	var from string
 	c := &cobra.Command{
 		Use:   "new DIR",
 		Short: "Generate a recovery key and split it into shares",
 		Long: `Generate a recovery key and split it into shares. The new directory DIR receives a
 printable file for each custodian, and ceremony.pem for 'cryptoserved custodians set'. The
 recovery key itself is not stored. Use an air-gapped host and a memory-backed DIR, such as
-/dev/shm/ceremony, so that no share is written to disk.`,
+/dev/shm/ceremony, so that no share is written to disk.
+
+An HSM without trusted wrapping cannot wrap its existing master keys for new custodians.
+For such a cluster, add --from with its latest backup and enter a quorum of the current
+shares on standard input. The master keys are then exposed in this host's memory, so never
+use a node's host, and keep the host offline until it has been powered off.`,
 		Example: "  cryptoserved custodians new --shares 5 --needed 3 /dev/shm/ceremony",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			if from != "" {
+				return appliance.RenewCustodians(c.Context(), needed, shares, args[0], from, c.InOrStdin(), c.OutOrStdout())
+			}
 			return appliance.NewCustodians(needed, shares, args[0], c.OutOrStdout())
 		},
 	}
 	c.Flags().IntVar(&shares, "shares", 5, "number of custodians, at most 16")
+	c.Flags().StringVar(&from, "from", "", "rewrap the master keys in this `BACKUP`, using the current shares")
 	c.Flags().IntVar(&needed, "needed", 3, "number of shares required for recovery, at least 2")
 	return c
 }
@@ -63,8 +73,10 @@ func custodiansSetCommand() *cobra.Command {
 is the ceremony.pem from 'cryptoserved custodians new'. Every later backup includes the
 wrapped keys, which only the shares can unwrap.
 
-The node must be stopped, and hsm.so_pin_file must point to the HSM's security officer
-PIN. In a cluster, the other nodes keep running, and a quorum must be reachable.
+The node must be stopped. In a cluster, the other nodes keep running, and a quorum must be
+reachable. hsm.so_pin_file must point to the HSM's security officer PIN. An HSM without
+trusted wrapping needs no such PIN, but accepts only a CEREMONY that was created with
+'cryptoserved custodians new --from BACKUP'.
 
 Shares from an earlier ceremony can still recover the backups taken while that ceremony
 was in effect, but not later backups.`,

@@ -70,13 +70,20 @@ func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in
 	keys, err := k.m.token.PrepareGeneration(ctx)
 	if errors.Is(err, hsm.ErrNoTransfer) {
 		return in, fault.Wrap(fault.Unavailable, "appliance.master-key",
-			fmt.Sprintf("the HSM has no %s, and its PKCS#11 module cannot import keys from other HSMs; use the "+
-				"vendor's tool to copy the keys of generation %d from a node that has them",
+			fmt.Sprintf("the HSM has no %s, and its PKCS#11 module cannot import existing keys from other HSMs; use "+
+				"the vendor's tool to copy the keys of generation %d from a node that has them, or, if the cluster has "+
+				"custodians and the generation is active, run 'cryptoserved recover' into this HSM from an offline host",
 				hsm.LabelOf(hsm.LabelMaster, generation), generation), err)
 	}
 	if err != nil {
 		return in, hsm.Explain(err)
 	}
+	return k.signRequest(ctx, generation, &keys)
+}
+
+func (k MasterKeys) signRequest(
+	ctx context.Context, generation uint32, keys *hsm.JoinKeys,
+) (in directory.MasterRequest, err error) {
 	in = directory.MasterRequest{NodeKey: keys.Node, JoinKey: keys.Join, OAEP: string(keys.OAEPHash)}
 	in.Signature, err = k.m.token.SignAsNode(ctx, in.Digest(k.m.identity.ClusterID, k.m.identity.NodeID, generation))
 	return in, err
@@ -122,10 +129,15 @@ func (m *Manager) transferKeys(
 	if err != nil {
 		return directory.KeyTransfer{}, err
 	}
+	return fromTransfer(&t), nil
+}
+
+// fromTransfer converts wrapped keys to their form in the replicated state.
+func fromTransfer(t *hsm.Transfer) directory.KeyTransfer {
 	return directory.KeyTransfer{
 		Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret, Check: CheckValues(t.KeyCheckValues),
 		OAEP: string(t.OAEPHash),
-	}, nil
+	}
 }
 
 // KeyCheckValues returns the check values of the cluster keys in the HSM.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/sys/atomicfile"
@@ -19,7 +20,10 @@ import (
 
 // Provision opens the HSM during initial setup and generates the cluster's keys. If Identity.TokenAdopted is set, it
 // loads the keys that the HSM already holds instead.
-func (m *Manager) Provision(ctx context.Context) error {
+//
+// custodians is the key ceremony of the new cluster, or nil. If the HSM lacks trusted wrapping, Provision wraps the keys
+// for the custodians while it generates them, and stores that copy in custodians.Keys.
+func (m *Manager) Provision(ctx context.Context, custodians *directory.Custodians) error {
 	if m.identity.TokenAdopted {
 		if err := m.Open(ctx, secret.Bytes{}); err != nil {
 			return err
@@ -30,7 +34,7 @@ func (m *Manager) Provision(ctx context.Context) error {
 		return nil
 	}
 	if m.cfg.External() {
-		return m.provisionExternal(ctx)
+		return m.provisionExternal(ctx, custodians)
 	}
 	if err := m.createSoftHSM(); err != nil {
 		return fmt.Errorf("HSM: %w", err)
@@ -38,7 +42,13 @@ func (m *Manager) Provision(ctx context.Context) error {
 	if err := m.Open(ctx, secret.Bytes{}); err != nil {
 		return err
 	}
-	if err := m.token.Provision(ctx); err != nil {
+	var err error
+	if custodians != nil && m.needsEscrow() {
+		err = m.provisionForCustodians(ctx, custodians)
+	} else {
+		err = m.token.Provision(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("HSM: %w", err)
 	}
 	return m.syncSoftHSM()
@@ -46,9 +56,15 @@ func (m *Manager) Provision(ctx context.Context) error {
 
 // provisionExternal generates the keys in an HSM that the operator has initialized. It reuses any keys left by an
 // interrupted setup, because those keys have not encrypted any user data.
-func (m *Manager) provisionExternal(ctx context.Context) error {
+func (m *Manager) provisionExternal(ctx context.Context, custodians *directory.Custodians) error {
 	if err := m.Open(ctx, secret.Bytes{}); err != nil {
 		return err
+	}
+	if custodians != nil && m.needsEscrow() {
+		if err := m.provisionForCustodians(ctx, custodians); err != nil {
+			return fmt.Errorf("HSM: %w", err)
+		}
+		return nil
 	}
 	there, err := m.token.Provisioned(ctx)
 	if err != nil {
@@ -77,8 +93,7 @@ func (m *Manager) provisionExternal(ctx context.Context) error {
 		}
 	}
 	if !there {
-		m.identity.TokenEmpty, m.identity.EmptyToken = true, serial
-		if err := m.dir.WriteUnfinished(m.identity); err != nil {
+		if err := m.recordEmpty(serial); err != nil {
 			return err
 		}
 	}
@@ -86,6 +101,13 @@ func (m *Manager) provisionExternal(ctx context.Context) error {
 		return fmt.Errorf("HSM: %w", err)
 	}
 	return nil
+}
+
+// recordEmpty records that the HSM with this serial number had no keys, so that a retry can recognize the keys that this
+// setup attempt is about to create.
+func (m *Manager) recordEmpty(serial string) error {
+	m.identity.TokenEmpty, m.identity.EmptyToken = true, serial
+	return m.dir.WriteUnfinished(m.identity)
 }
 
 // createSoftHSM creates a SoftHSM2 token. It uses existing PIN files and creates any missing ones with random PINs.

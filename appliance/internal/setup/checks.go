@@ -115,13 +115,47 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 		k.problem("config.hsm", err.Error())
 	case report.Verdict.Keys == "":
 		k.problem("config.hsm", "the HSM cannot be used: "+report.Verdict.Why+"; see 'cryptoserved hsm probe'")
-	case custodians && (report.Verdict.Keys != hsm.KeysFull || c.HSM.SOPINPath() == ""):
-		k.problem("custodians", "wrapping keys for custodians requires an HSM with the 'full' profile and the "+
-			"security officer PIN in hsm.so_pin_file; otherwise choose \""+wire.NoCustodians+"\" and back up the HSM with the vendor's tool")
 	default:
 		k.note("config.hsm", "%s, PKCS#11 token %s: %s.", report.Library, report.Label, report.Verdict.Keys)
+		k.custodians(ctx, c, cfg, &report, custodians)
 	}
 }
+
+// custodians checks that an external HSM can wrap its keys for custodian recovery, if that is wanted. Otherwise it notes
+// whether the choice is permanent.
+func (k *checks) custodians(ctx context.Context, c *config.Config, cfg hsm.Config, report *hsm.Report, wanted bool) {
+	profile := report.Profile()
+	without := "choose \"" + wire.NoCustodians + "\" and " + profile.BackupProcedure()
+	switch {
+	case profile.SupportsTransfer():
+		if wanted && (report.Verdict.Keys != hsm.KeysFull || c.HSM.SOPINPath() == "") {
+			k.problem("custodians", "with profile "+profile.Name+", wrapping keys for custodians requires an HSM that "+
+				"'cryptoserved hsm probe' rates as full, and the security officer PIN in hsm.so_pin_file; otherwise "+without)
+		}
+	case !wanted:
+		k.note("custodians", "%s After setup, %s.", permanentChoice, profile.BackupProcedure())
+	default:
+		err := tryEscrow(ctx, cfg)
+		if f, ok := errors.AsType[*fault.Error](err); ok && errors.Is(err, hsm.ErrNoEscrow) {
+			k.problem("custodians", "custodians are not supported: "+f.Detail+"; "+without)
+		} else if err != nil {
+			k.problem("config.hsm", err.Error())
+		}
+	}
+}
+
+// tryEscrow tests with throwaway keys whether the HSM can wrap a master key while generating it.
+func tryEscrow(ctx context.Context, cfg hsm.Config) error {
+	token, err := hsm.Open(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	return errors.Join(token.TryEscrow(ctx), token.Close(context.WithoutCancel(ctx)))
+}
+
+// permanentChoice is the warning for a setup without custodians on an HSM that lacks trusted wrapping.
+const permanentChoice = "Setting up without custodians is permanent on this HSM: its master key cannot be wrapped " +
+	"later, so you can never add custodians or move to another vendor's HSM."
 
 // minPlausiblePeriod is the shortest retention or waiting period that is plausible in production. A shorter value
 // usually means that the operator used the unit "m" (minutes) to mean months.

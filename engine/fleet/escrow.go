@@ -1,0 +1,299 @@
+package fleet
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// EscrowStore is implemented by a MasterKeyStore whose HSM may lack trusted wrapping. Such an HSM stores master keys as
+// non-extractable, so it can wrap a master key only while generating it. That procedure is called escrow.
+type EscrowStore interface {
+	// NeedsEscrow reports whether the HSM lacks trusted wrapping. The other methods apply only if it does.
+	NeedsEscrow() bool
+	// TryEscrow tests the procedure with throwaway keys. It returns fault.AlgorithmDisallowed if the HSM does not
+	// support it.
+	TryEscrow(ctx context.Context) error
+	// RequestEscrow is like RequestMasterKey, for a master key generation that has not been generated yet.
+	RequestEscrow(ctx context.Context, generation uint32) (directory.MasterRequest, error)
+	// EscrowMasterKey generates a master key generation, wraps it under the JoinKey of each recipient and passes the
+	// copies to save, in the same order. It stores the keys in the HSM only if save succeeds.
+	EscrowMasterKey(ctx context.Context, generation uint32, recipients []directory.MasterRequest,
+		save func([]directory.KeyTransfer) error) error
+}
+
+// escrow returns this node's EscrowStore, or nil if its HSM can wrap master keys at any time.
+func (f *Fleet) escrow() EscrowStore {
+	if store, ok := f.config.MasterKeys.(EscrowStore); ok && store.NeedsEscrow() {
+		return store
+	}
+	return nil
+}
+
+// canEscrowForCustodians returns an error if this node's HSM could not wrap a new master key for the custodians.
+func (f *Fleet) canEscrowForCustodians(ctx context.Context, view usecase.View, generation uint32) error {
+	if !view.Cluster().Since4() {
+		return needsVersion4("wrapping a new master key for the custodians on this HSM")
+	}
+	err := f.escrow().TryEscrow(ctx)
+	if fault.Of(err) == fault.AlgorithmDisallowed {
+		return fault.Wrap(fault.Conflict, opMaster, "the custodians could not recover a new master key: "+
+			errorDetail(err)+". To rotate the master key, first migrate to an HSM that supports custodians", err)
+	}
+	if err != nil {
+		return err
+	}
+	creator, err := f.config.MasterKeys.MasterKeyCreator(ctx, generation)
+	if err == nil && creator == keys.UnknownCreator {
+		return fault.New(fault.Conflict, opMaster, notWrappable(generation)+
+			fmt.Sprintf("; add --generation %d to have the appliance generate a new key", generation+1))
+	}
+	return err
+}
+
+func notWrappable(generation uint32) string {
+	return fmt.Sprintf("master key generation %d cannot be wrapped for the custodians, because this HSM can wrap only "+
+		"a key that the appliance is generating, and this key already exists", generation)
+}
+
+// generateMasterKey generates master key generation m in this node's HSM. It returns false if it must first wait for
+// other nodes to submit their requests.
+func (f *Fleet) generateMasterKey(
+	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress,
+) (bool, error) {
+	store, escrow, custodians := f.config.MasterKeys, f.escrow(), view.Custodians()
+	if escrow == nil || !view.Cluster().Since4() && custodians == nil {
+		return true, store.GenerateMasterKey(ctx, m.Generation)
+	}
+	receivers, known := f.escrowReceivers(ctx, view, m)
+	if custodians == nil && (!known || len(receivers) > 0) && !s.escrowWorks {
+		err := escrow.TryEscrow(ctx)
+		if fault.Of(err) == fault.AlgorithmDisallowed { // the operator copies the key with the vendor utility
+			return true, store.GenerateMasterKey(ctx, m.Generation)
+		}
+		if s.escrowWorks = err == nil; err != nil {
+			return false, err
+		}
+	}
+	if !known || slices.ContainsFunc(receivers, func(node string) bool { return requestOf(m, node) == nil }) {
+		return false, nil
+	}
+	if err := store.FindMasterKeys(ctx); err != nil {
+		return false, err
+	}
+	// The keys exist if a vendor utility created them, or if an earlier attempt stopped before it recorded them.
+	check, exists := store.MasterKeys()[m.Generation]
+	if exists && custodians != nil && !custodians.Has(&directory.MasterKey{Generation: m.Generation, Check: check}) {
+		return false, fault.New(fault.Conflict, opMaster, notWrappable(m.Generation)+
+			"; cancel the rotation and start another with a higher --generation")
+	}
+	nodes, recipients, err := f.escrowRequests(view, m)
+	switch {
+	case err != nil:
+		return false, err
+	case exists || custodians == nil && len(nodes) == 0:
+		return true, store.GenerateMasterKey(ctx, m.Generation)
+	case custodians != nil:
+		recipients = append(recipients, directory.MasterRequest{JoinKey: custodians.PublicKey, OAEP: string(algs.SHA256)})
+	}
+	return true, escrow.EscrowMasterKey(ctx, m.Generation, recipients, func(copies []directory.KeyTransfer) error {
+		if now := pendingRotation(f.replica.View()); now == nil || now.BeganAt != m.BeganAt || now.Generated() {
+			return errSuperseded
+		}
+		for i, node := range nodes {
+			give := command.GiveMasterKey{
+				Generation: m.Generation, Node: node, JoinKey: sha256.Sum256(recipients[i].JoinKey), Transfer: copies[i],
+			}
+			if err := f.proposeTransferStep(ctx, m, node, "given", give); err != nil {
+				return superseded(err)
+			}
+		}
+		if custodians == nil {
+			return nil
+		}
+		made := &directory.MasterKey{Generation: m.Generation, Check: copies[len(nodes)].Check}
+		return f.saveCustodianCopy(ctx, custodians.ID, made, copies[len(nodes)])
+	})
+}
+
+// requestOf returns a node's request for master key generation m, or nil.
+func requestOf(m *directory.MasterKey, node string) *directory.MasterRequest {
+	if h := m.Holder(node); h != nil {
+		return h.Request
+	}
+	return nil
+}
+
+// escrowRequests returns the other members that have requested master key generation m, and their verified requests.
+func (f *Fleet) escrowRequests(view usecase.View, m *directory.MasterKey) ([]string, []directory.MasterRequest, error) {
+	var nodes []string
+	var requests []directory.MasterRequest
+	for _, h := range m.Holders {
+		if h.Request == nil || h.Node == f.config.NodeID || !isActive(view, h.Node) {
+			continue
+		}
+		if err := verifyMasterRequest(view, view.Member(h.Node), m.Generation, h.Request); err != nil {
+			return nil, nil, err
+		}
+		nodes, requests = append(nodes, h.Node), append(requests, *h.Request)
+	}
+	return nodes, requests, nil
+}
+
+// escrowReceivers returns the members that must request master key generation m before it is generated: one for each
+// HSM other than that of the node that generates m. It leaves out HSMs with another profile, which may be unable to
+// unwrap the keys. known is false while a member or its HSM is unreachable.
+func (f *Fleet) escrowReceivers(
+	ctx context.Context, view usecase.View, m *directory.MasterKey,
+) (nodes []string, known bool) {
+	var members []string
+	for _, member := range view.Members() {
+		if member.Status == directory.MemberActive {
+			members = append(members, member.ID)
+		}
+	}
+	if len(members) < 2 || f.config.NodeInfo == nil || !isActive(view, m.Maker) {
+		return nil, true
+	}
+	facts := map[string]NodeInfo{}
+	for _, n := range f.config.NodeInfo(ctx) {
+		facts[n.ID] = n
+	}
+	if slices.ContainsFunc(members, func(id string) bool { return facts[id].HSMID == "" || facts[id].HSM == nil }) {
+		return nil, false
+	}
+	maker := facts[m.Maker]
+	if slices.Contains(maker.Generations, m.Generation) {
+		return nil, true // too late to wrap it
+	}
+	served := map[string]bool{maker.HSMID: true}
+	slices.Sort(members)
+	for _, id := range members {
+		if n := facts[id]; !served[n.HSMID] && n.HSM.Profile == maker.HSM.Profile {
+			nodes, served[n.HSMID] = append(nodes, id), true
+		}
+	}
+	return nodes, true
+}
+
+// requestEscrow requests master key generation m before another node generates it, if this node's HSM could not
+// receive it afterward.
+func (f *Fleet) requestEscrow(ctx context.Context, view usecase.View, m *directory.MasterKey) error {
+	escrow, self := f.escrow(), f.config.NodeID
+	if escrow == nil || !view.Cluster().Since4() || requestOf(m, self) != nil {
+		return nil
+	}
+	if receivers, _ := f.escrowReceivers(ctx, view, m); !slices.Contains(receivers, self) {
+		return nil
+	}
+	request, err := escrow.RequestEscrow(ctx, m.Generation)
+	if fault.Of(err) == fault.AlgorithmDisallowed {
+		return nil // the generating node has the same profile, and does not wait for requests either
+	}
+	if err != nil {
+		return err
+	}
+	ask := command.AskMasterKey{Generation: m.Generation, Node: self, Request: request}
+	return superseded(f.proposeTransferStep(ctx, m, self, "asked", ask))
+}
+
+// awaitsEscrowCopy reports whether another node is about to unwrap master key generation m, possibly into an HSM that
+// this node shares.
+func (f *Fleet) awaitsEscrowCopy(view usecase.View, m *directory.MasterKey) bool {
+	return f.escrow() != nil && m.Pending() && requestOf(m, f.config.NodeID) == nil &&
+		slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
+			return h.Transfer != nil && isActive(view, h.Node)
+		})
+}
+
+// acceptCustodianCopies returns the wrapped keys that come with a key ceremony, for an HSM that cannot wrap them
+// itself. They come from initial setup, or from an offline ceremony with a quorum of the previous shares. Each copy has
+// a proof that only a holder of the first master key can compute.
+func (f *Fleet) acceptCustodianCopies(ctx context.Context, in *directory.Custodians) ([]directory.CustodianKeys, error) {
+	const renew = "run 'cryptoserved custodians new --from BACKUP' on an offline host, with a new backup and a " +
+		"quorum of the current shares"
+	view := f.replica.View()
+	switch first := slices.IndexFunc(in.Keys, func(k directory.CustodianKeys) bool { return k.Generation == 1 }); {
+	case first >= 0 && len(in.Keys[first].Proof) > 0:
+	case view.Custodians() == nil:
+		return nil, fault.New(fault.AlgorithmDisallowed, opCustodians, "this HSM can wrap a master key only while "+
+			"generating it, so custodians cannot be added after initial setup; back up the HSM with the vendor's tool "+
+			"and store the copy offline")
+	default:
+		return nil, fault.New(fault.AlgorithmDisallowed, opCustodians, "this HSM cannot wrap its existing master "+
+			"keys for new custodians; "+renew)
+	}
+	if !view.Cluster().Since4() {
+		return nil, needsVersion4("replacing the custodians on this HSM")
+	}
+	if pendingRotation(view) != nil {
+		return nil, fault.New(fault.Conflict, opCustodians, "a master key rotation is in progress; cancel it with "+
+			"'cryptoserve cluster cancel-rotation', or let it finish and then "+renew)
+	}
+	needed := []*directory.MasterKey{{Generation: 1, Check: f.config.MasterKeys.MasterKeys()[1]}}
+	for _, m := range view.MasterKeys() {
+		if m.Live() && (in.Has(m) || view.Custodians() == nil || view.Custodians().Has(m)) {
+			needed = append(needed, m)
+		}
+	}
+	var list []directory.CustodianKeys
+	for _, m := range needed {
+		if !in.Has(m) {
+			return nil, fault.New(fault.Conflict, opCustodians, fmt.Sprintf("the ceremony file lacks this cluster's "+
+				"master key generation %d; %s", m.Generation, renew))
+		}
+		k := in.Keys[slices.IndexFunc(in.Keys, func(k directory.CustodianKeys) bool { return k.Generation == m.Generation })]
+		proof, err := derive.CustodianProof(ctx, f.config.HSM, k.Generation, in.ProofInput(&k)...)
+		if err != nil {
+			return nil, err
+		}
+		if !hmac.Equal(proof, k.Proof) {
+			return nil, fault.New(fault.Malformed, opCustodians, fmt.Sprintf("master key generation %d in the "+
+				"ceremony file failed authentication; the file was modified, so use another copy", m.Generation))
+		}
+		list = append(list, k)
+	}
+	return list, nil
+}
+
+// saveCustodianCopy records t, the keys of master key generation m wrapped under the recovery key of the given ceremony.
+func (f *Fleet) saveCustodianCopy(ctx context.Context, ceremony string, m *directory.MasterKey, t directory.KeyTransfer) error {
+	wrapped, err := f.addCustodianProof(ctx, m, t)
+	if err != nil {
+		return err
+	}
+	now := f.replica.View().Custodians()
+	if now == nil || now.ID != ceremony {
+		return errSuperseded
+	}
+	next := *now
+	next.Keys = append(slices.DeleteFunc(slices.Clone(now.Keys), func(k directory.CustodianKeys) bool {
+		return k.Generation == m.Generation
+	}), wrapped)
+	set := command.SetCustodians{Custodians: next, Replaces: ceremony}
+	return superseded(f.proposeStep(ctx, rbac.SetCustodians, ceremony, "", set))
+}
+
+// notCovered returns the numbers of the master key generations in use that the custodians cannot recover, separated by
+// commas.
+func notCovered(view usecase.View, c *directory.Custodians) string {
+	var list []string
+	for _, m := range view.MasterKeys() {
+		if m.Live() && !c.Has(m) {
+			list = append(list, fmt.Sprint(m.Generation))
+		}
+	}
+	return strings.Join(list, ", ")
+}
