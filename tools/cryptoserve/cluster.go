@@ -87,7 +87,7 @@ node cannot approve it.`,
 			RunE: func(cmd *cobra.Command, args []string) error {
 				join, err := call(cmd.Context(), a, withArgs((*client.Client).ApproveJoin, args[0], strings.Join(args[1:], " ")))
 				if err != nil {
-					return err
+					return withMethodHint(err)
 				}
 				a.warn(join.Warnings)
 				return a.print(join, joinView(join))

@@ -120,5 +120,5 @@ func withMethodHint(err error) error {
 	if problemCode(err) != "algorithm-disallowed" {
 		return err
 	}
-	return &hintError{err: err, hint: "run the command again with --method shared or --method preloaded"}
+	return &hintError{err: err, hint: "run 'cryptoserve join' again with --method shared or --method preloaded"}
 }

@@ -30,6 +30,6 @@ owners: [alice, bob]
 
 # Custodians hold the shares of a recovery key. "3 of 5" generates five shares now, one file each. Alternatively, name
 # the ceremony.pem that 'cryptoserved custodians new' wrote on an offline host. Without custodians, losing every HSM
-# loses all data.
+# loses all data. Most hardware HSMs do not allow adding custodians later.
 #   custodians: /root/ceremony/ceremony.pem
 custodians: none, I accept the loss

@@ -1,0 +1,196 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// escrowHSM is a fakeHSM without trusted wrapping.
+type escrowHSM struct {
+	fakeHSM
+
+	trialErr error
+	// crash interrupts the next EscrowMasterKey once it has "saved" the copies or "stored" the key.
+	crash string
+}
+
+func (h *escrowHSM) NeedsEscrow() bool               { return true }
+func (h *escrowHSM) TryEscrow(context.Context) error { return h.trialErr }
+
+func (h *escrowHSM) RequestEscrow(ctx context.Context, generation uint32) (directory.MasterRequest, error) {
+	return h.RequestMasterKey(ctx, generation)
+}
+
+func (h *escrowHSM) newCopy() directory.KeyTransfer {
+	h.made++
+	absent := make([]byte, 8)
+	check := directory.KeyCheckValues{Master: fmt.Appendf(nil, "%8d", h.made), WrapPrivate: absent, WrapSecret: absent}
+	return directory.KeyTransfer{Master: check.Master, Check: check}
+}
+
+func (h *escrowHSM) EscrowMasterKey(
+	_ context.Context, generation uint32, to []directory.MasterRequest, save func([]directory.KeyTransfer) error,
+) error {
+	made, crash := h.newCopy(), h.crash
+	h.crash = ""
+	var copies []directory.KeyTransfer
+	for range to {
+		copies = append(copies, made)
+	}
+	if err := save(copies); err != nil {
+		return err
+	}
+	if crash != "saved" {
+		h.held[generation], h.creators[generation] = made.Check, keys.ThisCluster
+	}
+	if crash != "" {
+		return errors.New("crash")
+	}
+	return nil
+}
+
+// escrowFixture is a cluster of one node with an escrowHSM and custodians.
+type escrowFixture struct {
+	*clusterFixture
+
+	device *escrowHSM
+	first  directory.KeyTransfer
+}
+
+func newEscrowFixture(t *testing.T) *escrowFixture {
+	f := &escrowFixture{device: &escrowHSM{}}
+	f.first = f.device.newCopy()
+	f.device.held, f.device.creators = map[uint32]directory.KeyCheckValues{1: f.first.Check}, map[uint32]keys.Creator{}
+	f.clusterFixture = newClusterFixture(t, func(cfg *engine.Config) { cfg.Masters = f.device })
+	if err := f.set(f.ceremony("00000001", directory.CustodianKeys{Generation: 1, Transfer: f.first})); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// ceremony returns a ceremony description with authentic copies of the given keys.
+func (f *escrowFixture) ceremony(id string, copies ...directory.CustodianKeys) *directory.Custodians {
+	c := &directory.Custodians{
+		ID: id, MadeAt: 1, Needed: 2, Shares: 2, PublicKey: []byte(id), PrivateKey: []byte{1}, Commitments: [][]byte{{1}, {2}},
+	}
+	for _, k := range copies {
+		var err error
+		if k.Proof, err = derive.CustodianProof(f.t.Context(), sharedHSM, k.Generation, c.ProofInput(&k)...); err != nil {
+			f.t.Fatal(err)
+		}
+		c.Keys = append(c.Keys, k)
+	}
+	return c
+}
+
+func (f *escrowFixture) set(c *directory.Custodians) error {
+	_, err := f.engine.SetCustodians(f.t.Context(), f.appliance(""), c)
+	return err
+}
+
+func (f *escrowFixture) rotate() error {
+	_, err := f.engine.RotateMasterKey(f.t.Context(), f.operator, fleet.RotationSpec{})
+	return err
+}
+
+// reconcile runs enough steps to finish a rotation, and returns the newest generation.
+func (f *escrowFixture) reconcile() *directory.MasterKey {
+	for range 4 {
+		f.clock.Add(int64(time.Minute)) // wait out the retry backoff
+		f.engine.ReconcileMasterKeys(f.t.Context())
+	}
+	list := f.store.View().MasterKeys()
+	return list[len(list)-1]
+}
+
+func TestEscrowRotationSurvivesCrashes(t *testing.T) {
+	f := newEscrowFixture(t)
+	for _, f.device.crash = range []string{"", "saved", "stored"} {
+		if err := f.rotate(); err != nil {
+			t.Fatal(err)
+		}
+		m := f.reconcile()
+		if held := f.device.held[m.Generation]; !m.Live() || !held.Equal(&m.Check) || !f.store.View().Custodians().Has(m) {
+			t.Errorf("generation %d is not active with a copy for the custodians: %s", m.Generation, f.engine.MasterKeyProblem())
+		}
+	}
+}
+
+func TestEscrowNeverActivatesAKeyWithoutACopy(t *testing.T) {
+	f := newEscrowFixture(t)
+	f.device.trialErr = fault.New(fault.AlgorithmDisallowed, "test", "no session keys")
+	if err := f.rotate(); fault.Of(err) != fault.Conflict {
+		t.Errorf("on an HSM that fails the trial run: %v", err)
+	}
+	f.device.trialErr = nil
+	f.device.put(2, keys.UnknownCreator)
+	if err := f.rotate(); fault.Of(err) != fault.Conflict {
+		t.Errorf("with a key from the vendor utility: %v", err)
+	}
+
+	f.device.remove(2)
+	if err := f.rotate(); err != nil {
+		t.Fatal(err)
+	}
+	f.device.put(2, keys.UnknownCreator)
+	if m := f.reconcile(); m.Generated() || f.engine.StalledRotation() == nil {
+		t.Errorf("a key that the vendor utility created during the rotation was used: %+v", m)
+	}
+
+	// A restore can bring in a generation that the custodians do not have.
+	f.propose(command.CancelRotation{Generation: 2, At: 1})
+	f.device.remove(2)
+	if err := f.rotate(); err != nil {
+		t.Fatal(err)
+	}
+	f.reconcile()
+	if _, safe := f.engine.HSMRedundancy(t.Context()); !safe {
+		t.Error("the custodians are not reported although they have every generation")
+	}
+	partial := f.ceremony("00000001", directory.CustodianKeys{Generation: 1, Transfer: f.first})
+	f.propose(command.SetCustodians{Custodians: *partial, Replaces: partial.ID})
+	if summary, safe := f.engine.HSMRedundancy(t.Context()); safe {
+		t.Errorf("without generation 2: %s", summary)
+	}
+}
+
+func TestEscrowAcceptsOnlyCompleteAuthenticCeremonies(t *testing.T) {
+	f := newEscrowFixture(t)
+	if err := f.rotate(); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.set(f.ceremony("00000002", f.store.View().Custodians().Keys...)); fault.Of(err) != fault.Conflict {
+		t.Errorf("during a rotation: %v", err)
+	}
+	f.reconcile()
+	all := f.store.View().Custodians().Keys
+	otherKey, otherCopy := f.ceremony("00000002", all...), f.ceremony("00000002", all...)
+	otherKey.PublicKey, otherCopy.Keys[1].Transfer.Master = []byte("another"), []byte("another")
+	for name, c := range map[string]struct {
+		in   *directory.Custodians
+		want fault.Kind
+	}{
+		"no copies":            {f.ceremony("00000002"), fault.AlgorithmDisallowed},
+		"an outdated backup":   {f.ceremony("00000002", all[0]), fault.Conflict},
+		"another recovery key": {otherKey, fault.Malformed},
+		"a modified copy":      {otherCopy, fault.Malformed},
+	} {
+		if err := f.set(c.in); fault.Of(err) != c.want {
+			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
+	if err := f.set(f.ceremony("00000002", all...)); err != nil || f.store.View().Custodians().ID != "00000002" {
+		t.Errorf("a valid ceremony: %v", err)
+	}
+}
