@@ -90,7 +90,7 @@ func (f *Fleet) generateMasterKey(
 	if !known || slices.ContainsFunc(receivers, func(node string) bool { return requestOf(m, node) == nil }) {
 		return false, nil
 	}
-	if err := store.FindMasterKeys(ctx); err != nil {
+	if err := store.FindMasterKeys(ctx, m.Generation); err != nil {
 		return false, err
 	}
 	// The keys exist if a vendor utility created them, or if an earlier attempt stopped before it recorded them.
