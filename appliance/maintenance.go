@@ -8,11 +8,13 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"cryptoserve/api/auth"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
@@ -25,6 +27,9 @@ import (
 // An interrupted change is completed by repeating the call or by the next start of the node. A rejected PIN is never
 // tried twice.
 func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
+	if !cfg.HSM.LogsIn() {
+		return errors.New("the HSM has no PIN to change because hsm.login is false")
+	}
 	if former != "" {
 		cfg.HSM.PINFile = former
 	}
@@ -34,6 +39,10 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 		return fmt.Errorf("%s: %w", cfg.DataDir, err)
 	}
 	if err := n.lock(); err != nil {
+		return err
+	}
+	sharing, unknown, err := peers.SharingHSM(cfg.Dir(), n.identity.NodeID)
+	if err != nil {
 		return err
 	}
 	device := n.newHSMManager()
@@ -60,8 +69,24 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(out, "changed the HSM PIN and updated %s; delete %s and start the node\n", file, next)
+	_, err = fmt.Fprintf(out, "changed the HSM PIN and updated %s; delete %s and start the node\n%s", file, next,
+		sharedPINAdvice(sharing, unknown))
 	return err
+}
+
+// sharedPINAdvice names the nodes that need the new PIN too. It returns "" if no other node can be affected.
+func sharedPINAdvice(sharing, unknown []string) (text string) {
+	if len(sharing) > 0 {
+		text = "nodes that report the same PKCS#11 token: " + strings.Join(sharing, ", ") + "\n"
+	}
+	if len(unknown) > 0 {
+		text += "nodes whose PKCS#11 token is unknown: " + strings.Join(unknown, ", ") + "\n"
+	}
+	if text == "" {
+		return ""
+	}
+	return text + "on each node that shares the token, write the new PIN to hsm.pin_file now, and do not run " +
+		"change-pin there; a node that gets its PIN from systemd must also be restarted\n"
 }
 
 // custodiansTimeout limits the time that SetCustodians takes to wrap the cluster's keys and replicate the result.

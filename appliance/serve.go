@@ -70,6 +70,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.retention.Run(background) })
 	loops.Go(func() { n.signer.Run(background) })
 	loops.Go(func() { n.watchCluster(background) })
+	loops.Go(func() { n.peers.WatchSharedHSM(background, n.cfg.Dir(), n.allFacts) })
 	loops.Go(func() { n.peers.WatchPreviousCluster(background) })
 	loops.Go(func() { n.signer.Watch(background, n.auditLogs, n.engine.HasLease) })
 	loops.Go(func() { n.peers.ShareBudgets(background) })

@@ -156,6 +156,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	if n.engine.HasLease() { // without a lease, the replica may lack the latest backup records
 		list = append(list, health.BackupFindings(n.engine.BackupStatus(), n.dev)...)
 	}
+	list = append(list, finding.CheckExportable(n.hsm.Unexportable())...)
 	finding.Sort(list)
 	return list
 }

@@ -30,7 +30,7 @@ type HSMConfig struct {
 	// the token must also have this label, unless it is empty or the default.
 	TokenLabel string `yaml:"token_label"`
 	// TokenSerial selects the PKCS#11 token by its serial number. Use it if several tokens have the same label.
-	TokenSerial string `yaml:"token_serial,omitempty"`
+	TokenSerial SerialNumber `yaml:"token_serial,omitempty"`
 	// Slot selects the PKCS#11 token by its slot ID. Prefer `hsm.token_serial`, because many modules renumber slots.
 	Slot *uint `yaml:"slot,omitempty"`
 	// Login is `false` for a PKCS#11 token that is used without a login or PIN. Default: `true`.
@@ -95,7 +95,8 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	}
 	return hsm.Config{
 		Module: library, Env: env, Profile: profile, Parameters: c.Parameters,
-		TokenLabel: c.requiredLabel(), TokenSerial: c.TokenSerial, Slot: c.Slot, UserType: userType, NoLogin: !c.LogsIn(),
+		TokenLabel: c.requiredLabel(), TokenSerial: string(c.TokenSerial), Slot: c.Slot,
+		UserType: userType, NoLogin: !c.LogsIn(),
 		Sessions: c.Sessions, Wait: c.Wait, ProbeInterval: c.ProbeInterval,
 	}, store, nil
 }

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
 )
 
 // Vendor-defined values of CK_USER_TYPE. cryptoUser is Luna's CKU_CRYPTO_USER.
@@ -15,6 +18,20 @@ const (
 
 // maxSerialBytes is the size of CK_TOKEN_INFO.serialNumber.
 const maxSerialBytes = 16
+
+// SerialNumber is the serial number of a PKCS#11 token.
+type SerialNumber string
+
+// UnmarshalYAML keeps an unquoted serial number as it is written. YAML would read 0012 as an octal number.
+func (s *SerialNumber) UnmarshalYAML(node ast.Node) error {
+	switch node.(type) {
+	case *ast.IntegerNode, *ast.FloatNode:
+		*s = SerialNumber(node.GetToken().Value)
+		return nil
+	default:
+		return yaml.NodeToValue(node, (*string)(s))
+	}
+}
 
 // LogsIn returns hsm.login or its default.
 func (c *HSMConfig) LogsIn() bool { return c.Login == nil || *c.Login }
@@ -54,7 +71,7 @@ func (c *HSMConfig) loginProblems() (problems []error) {
 	if c.TokenLabel == "" && !c.selectsBySerialOrSlot() || len(c.TokenLabel) > 32 {
 		bad("hsm.token_label: must have 1 to 32 characters")
 	}
-	if len(c.TokenSerial) > maxSerialBytes || strings.TrimSpace(c.TokenSerial) != c.TokenSerial {
+	if serial := string(c.TokenSerial); len(serial) > maxSerialBytes || strings.TrimSpace(serial) != serial {
 		bad("hsm.token_serial: must have at most 16 characters and no leading or trailing spaces")
 	}
 	userType, err := c.userType()

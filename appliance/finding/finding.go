@@ -62,6 +62,7 @@ var Kinds = []Kind{
 	{"upgrade-not-finalised", Notice},
 	{"one-operator", Notice},
 	{"one-owner", Notice},
+	{"master-key-not-exportable", Notice},
 	// Cluster and host findings.
 	{"no-majority", Page},
 	{"no-spare-node", Page},
@@ -186,4 +187,19 @@ func Summary(list []Finding, healthyDetail string) string {
 	default:
 		return "Healthy. " + healthyDetail
 	}
+}
+
+// CheckExportable returns a finding for each master key generation that the HSM vendor's utility cannot back up.
+func CheckExportable(unexportable []uint32) (list []Finding) {
+	for _, generation := range unexportable {
+		next := "Run 'cryptoserve cluster rotate-master-key', back up the new key with the vendor utility, then retire " +
+			"the old generation."
+		if generation == 1 {
+			next = "The attribute cannot be changed, and the cluster always needs generation 1. Set up a new cluster, " +
+				"back up its master key with the vendor utility, and re-encrypt your data there."
+		}
+		list = append(list, Finding{"master-key-not-exportable", fmt.Sprintf("Master key generation %d is not "+
+			"extractable, so the vendor utility cannot back it up and it would be lost with the HSM.", generation), next})
+	}
+	return list
 }

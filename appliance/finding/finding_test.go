@@ -28,6 +28,12 @@ func TestCheckInstalledVersion(t *testing.T) {
 	}
 }
 
+func TestCheckExportable(t *testing.T) {
+	if list := CheckExportable([]uint32{1, 3}); len(list) != 2 || list[0].Urgency() != Notice || CheckExportable(nil) != nil {
+		t.Errorf("found %v", list)
+	}
+}
+
 func TestCheckCluster(t *testing.T) {
 	cluster := func(voters, healthy int, edit func(*directory.NodeStatus)) *fleet.ClusterStatus {
 		s := &fleet.ClusterStatus{

@@ -15,6 +15,9 @@ func hsmPINCommand() *cobra.Command {
 must be stopped, and NEW must be readable only by the service account. If the command is
 interrupted, run it again or start the node. An incorrect PIN is never tried twice.
 
+The command lists the other nodes that use the same PKCS#11 token. Write the new PIN to
+their PIN files immediately afterward.
+
 If systemd supplies the PIN as a credential, use --pin-file to specify the file that holds
 the current PIN. That file is updated instead.`,
 		Example: "  cryptoserved hsm change-pin --config /etc/cryptoserve/config.yaml /var/lib/cryptoserve/pin",
