@@ -132,7 +132,7 @@ func (r *reference) typeName(t reflect.Type) string {
 		return "string"
 	case reflect.Bool:
 		return "boolean"
-	case reflect.Int, reflect.Int64:
+	case reflect.Int, reflect.Uint, reflect.Int64:
 		return "integer"
 	default:
 		r.t.Errorf("no name for the type %s", t)
