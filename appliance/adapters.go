@@ -63,7 +63,10 @@ type viewAdapter struct{ *cluster.View }
 func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
 // backupAdapter exposes the replicated state to the engine for backup and restore.
-type backupAdapter struct{ cluster *cluster.Node }
+type backupAdapter struct {
+	cluster *cluster.Node
+	hsm     *hsm.Token
+}
 
 // Take captures this node's latest replicated state for a backup.
 func (a backupAdapter) Take() (*fleet.StateBackup, error) {
@@ -83,6 +86,7 @@ func (a backupAdapter) Read(r io.Reader) (fleet.LoadedState, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.SetCheckValues(func(m *directory.MasterKey) directory.KeyCheckValues { return localCheckValues(a.hsm, m) })
 	return backupState{a.cluster, s}, nil
 }
 
@@ -108,7 +112,7 @@ func (b backupState) Losses() (names []string, count int) { return b.state.Losse
 
 func (b backupState) Cluster() *directory.Cluster { return b.state.View().Cluster() }
 
-func (b backupState) MasterKeys() []*directory.MasterKey { return b.state.View().MasterKeys() }
+func (b backupState) MasterKeys() []*directory.MasterKey { return b.state.MasterKeys() }
 
 func (b backupState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
 

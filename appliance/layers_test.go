@@ -94,7 +94,7 @@ var layers = []layer{
 	{path: "hsm/internal/p11", only: []string{"engine/fault", "engine/secret"}},
 	{path: "hsm/internal/subprocess", only: []string{"engine/secret", "hsm/internal/p11"}},
 	{path: "hsm/profile", only: []string{"engine/crypto/algs", "engine/fault", "hsm/internal/p11"}},
-	{path: "hsm", only: []string{"hsm/profile", "engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
+	{path: "hsm", only: []string{"hsm/profile", "engine/crypto/keywrap", "engine/crypto/mac", "engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
 
 	// Replicated state.
 	{path: "cluster/fence", alone: true},
@@ -174,6 +174,7 @@ var layers = []layer{
 		"engine/record/directory", "engine/sys/atomicfile", "engine/usecase",
 	}},
 	{path: "appliance/internal/hsmops", only: []string{
+		"cluster/state", "cluster/storage", "engine/backup", "engine/crypto/keyenc",
 		"appliance/config", "appliance/internal/datadir", "appliance/internal/host", "cluster", "engine/crypto/algs",
 		"engine/derive", "engine/fault", "engine/record/directory", "engine/record/keys", "engine/secret",
 		"engine/sys/atomicfile", "hsm", "softhsm",
@@ -198,6 +199,7 @@ var layers = []layer{
 		"engine/fault", "engine/iam", "engine/sys/userfile", "hsm", "softhsm",
 	}},
 	{path: "appliance/offline", only: []string{
+		"engine/record/command",
 		"api/localnode", "api/wire", "appliance/config", "appliance/finding", "appliance/internal/ceremony",
 		"appliance/internal/datadir", "appliance/internal/host", "appliance/internal/hsmops",
 		"appliance/internal/pki", "engine/audit", "engine/custodian", "engine/record/directory", "engine/secret",

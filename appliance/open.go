@@ -257,7 +257,7 @@ func (n *node) openEngine() error {
 		Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode,
 		Authority: n.pki.CABytes, NewAuthority: n.pki.NewAPICA,
 
-		Archive: backupAdapter{n.cluster}, Targets: n.backupTargets, Elsewhere: n.peers.RemoteBackups,
+		Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.backupTargets, Elsewhere: n.peers.RemoteBackups,
 
 		Audit: n.audit, Signed: n.signer, Witnesses: n.cfg.Audit.WitnessKeys(),
 		Trails: n.auditLogs.Search, Work: n.auditLogs.Usage, Extents: n.auditLogs.Extents, Lines: n.auditLogs.Lines,

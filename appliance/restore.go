@@ -67,7 +67,13 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	if err := writeProblems(out, &s.Report); err != nil {
 		return err
 	}
+	if err := n.checkMigration(ctx, s.Cluster); err != nil {
+		return err
+	}
 	if err := n.restoreSite(ctx, s); err != nil {
+		return err
+	}
+	if err := n.adviseRotation(out, s.Cluster); err != nil {
 		return err
 	}
 	if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {
@@ -214,12 +220,16 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	if err != nil {
 		return err
 	}
-	err = n.engine.RestoreSite(ctx, n.engine.ApplianceCall("restore", ""), s, directory.Cluster{
+	cluster := directory.Cluster{
 		ID: id.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: id.CACertificate, CAKey: id.CAKey,
 		Credential: credential, Backups: old.Backups, TwoPeople: old.TwoPeople, LegacyUsesSince: old.LegacyUsesSince,
 		APIAuthority: old.APIAuthority, NextAuthority: old.NextAuthority, InheritedKeys: true,
-	})
-	if err != nil {
+		Migrated: n.migrated(old),
+	}
+	if cluster.Migrated && !old.Migrated {
+		cluster.MigratedFrom = old.ID
+	}
+	if err := n.engine.RestoreSite(ctx, n.engine.ApplianceCall("restore", ""), s, cluster); err != nil {
 		return err
 	}
 	if err := n.openCertificates(); err != nil { // verifies that the HSM can unwrap the CA key

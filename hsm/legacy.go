@@ -215,6 +215,9 @@ func (t *Token) LegacyExpand(ctx context.Context, n uint32, blob, kcv, info []by
 	if err := checkBlob(op, blob); err != nil {
 		return secret.Bytes{}, err
 	}
+	if t.isResident(blob) {
+		return t.expandMigrated(ctx, op, blob, kcv, info, length)
+	}
 	id := blobID(LabelLegacy(n), kcv, blob)
 	var out []byte
 	err := t.do(ctx, op, func(s *session) error {

@@ -23,6 +23,9 @@ type Cluster struct {
 	// Inherited means that this cluster started with another cluster's keys, so objects without a cluster ID may belong
 	// to the other cluster.
 	Inherited bool
+	// MigratedFrom is the ID of the cluster whose wrapped keys were migrated for this cluster, or "". That cluster's HSM
+	// had no resident keys, so the resident key objects that carry its ID belong to this cluster.
+	MigratedFrom string
 }
 
 // tagSeparator separates the label from the cluster ID in CKA_ID.
@@ -72,6 +75,11 @@ func (t *Token) creatorOfObject(s *session, h pkcs11.ObjectHandle, label string)
 		return keys.UnknownCreator, err
 	case t.cfg.cluster().ID:
 		return keys.ThisCluster, nil
+	case t.cfg.cluster().MigratedFrom:
+		if strings.HasPrefix(label, keys.ResidentLabelPrefix) {
+			return keys.ThisCluster, nil
+		}
+		return keys.OtherCluster, nil
 	default:
 		return keys.OtherCluster, nil
 	}

@@ -40,6 +40,7 @@
   makers: [Mozilla]
   backup: by copying its database directory
   keys: derive-only # accepts unwrap templates but does not enforce them
+  public_value_attribute: 0xD5A0DB00 # CKA_NSS_DB
   unsupported: [AES-256-GCM] # C_Encrypt returns CKR_BUFFER_TOO_SMALL
   omit:
     all: [CKA_COPYABLE, CKA_ALLOWED_MECHANISMS]

@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"slices"
+	"strings"
 	"sync"
 
 	"cryptoserve/appliance/config"
@@ -14,11 +17,13 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/hsmops"
 	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/record/command"
 )
 
 // Recover imports a cluster's keys from a backup into a new HSM, using custodian shares from the input reader. The
 // recovery key and the cluster's keys pass through this process's memory, so the host must be offline and must not
-// contain a node. Recover is idempotent. Run Restore afterward to rebuild the site.
+// contain a node. If the HSM cannot wrap keys, Recover also stores the backup's wrapped keys in it. Recover is
+// idempotent. Afterward, run Restore to rebuild the site, or join a running cluster with the "preloaded" method.
 func Recover(
 	ctx context.Context, cfg config.Config, from string, in io.Reader, out io.Writer, log *slog.Logger,
 ) (err error) {
@@ -28,6 +33,10 @@ func Recover(
 	m, err := ceremony.ReadManifest(from)
 	if err != nil {
 		return fmt.Errorf("%w; specify a backup file", err)
+	}
+	if m.Commands > command.LatestVersion() {
+		return fmt.Errorf("the backup requires cluster protocol version %d, but this program supports only version "+
+			"%d; use cryptoserved %s or later", m.Commands, command.LatestVersion(), m.Program)
 	}
 	id := &datadir.Identity{}
 	if m.Commands >= 4 { // tag the keys with the cluster ID only from protocol version 4; older releases reject tags
@@ -68,13 +77,55 @@ func Recover(
 	})
 	device := hsmops.New(hsmops.Config{HSM: cfg.HSM, Dir: cfg.Dir(), Identity: id, Log: log})
 	defer func() { err = errors.Join(err, device.Close()) }()
-	if err := device.OpenForRecovery(ctx, recoveryKey); err != nil {
+	if err := device.OpenForRecovery(ctx, c, recoveryKey); err != nil {
 		return err
 	}
+	if device.Token().CanReceiveKeys() != nil { // releases before protocol version 4 cannot use these keys anyway
+		id.ClusterID = m.Cluster
+	}
+	recoveryKey = device.AfterTrial(ctx, c, recoveryKey)
 	if err := device.RecoverKeys(ctx, c, recoveryKey); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out,
-		"recovered the keys of %s into the HSM\nnext, restore the site: cryptoserved restore --config FILE %s\n", m.Cluster, from)
-	return err
+	file, err := os.Open(from) // #nosec G304 -- operator-supplied path
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	migration, err := device.MigrateKeys(ctx, file, c, recoveryKey)
+	if err != nil {
+		return err
+	}
+	return reportRecovery(out, m.Cluster, from, &migration)
+}
+
+// ErrKeysLeftBehind means that the HSM could not import some of the keys that a backup contains.
+var ErrKeysLeftBehind = errors.New("the recovery is incomplete")
+
+// reportRecovery prints the result of a recovery. It fails if the HSM could not import a key from the backup. Resident
+// and adopted keys are only listed, because no backup contains them.
+func reportRecovery(out io.Writer, cluster, from string, m *hsmops.Migration) error {
+	var text strings.Builder
+	left := slices.Concat(m.Failed, m.NotInBackup)
+	if len(left) == 0 {
+		fmt.Fprintf(&text, "recovered the keys of %s into the HSM\n", cluster)
+	} else {
+		fmt.Fprintf(&text, "recovered the master keys of %s into the HSM\n", cluster)
+	}
+	if m.Verified > 0 {
+		fmt.Fprintf(&text, "migrated keys, each verified with a test operation: %d\n", m.Verified)
+	}
+	if len(left) > 0 {
+		fmt.Fprintf(&text, "WARNING: these keys were not recovered:\n  %s\n", strings.Join(left, "\n  "))
+	}
+	if len(m.Failed) == 0 {
+		fmt.Fprintf(&text, "next, restore the site: cryptoserved restore --config FILE %s\n"+
+			"or, to add this host to a running cluster: cryptoserved join --config FILE --method preloaded CODE\n", from)
+	}
+	if _, err := io.WriteString(out, text.String()); err != nil || len(m.Failed) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: the HSM did not import %d of the keys in the backup; keep the old HSM, fix the causes "+
+		"listed above and run this command again, or run 'cryptoserved restore' to continue without those keys",
+		ErrKeysLeftBehind, len(m.Failed))
 }

@@ -10,6 +10,7 @@ import (
 	"io"
 
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 )
 
 // The plaintext of a backup, which package backup encrypts, is a sequence of
@@ -47,6 +48,31 @@ type Backup struct {
 	Records uint64
 
 	view *View
+	// checkValues replaces the check values of master key generations, by generation number; see SetCheckValues.
+	checkValues map[uint32]directory.KeyCheckValues
+}
+
+// SetCheckValues sets the key check values with which each activated master key generation is restored. A backup that
+// moves to another HSM needs this if only one of the two HSMs has wrapping keys.
+func (b *Backup) SetCheckValues(of func(*directory.MasterKey) directory.KeyCheckValues) {
+	b.checkValues = map[uint32]directory.KeyCheckValues{}
+	for _, m := range b.view.MasterKeys() {
+		if m.ActiveAt != 0 {
+			b.checkValues[m.Generation] = of(m)
+		}
+	}
+}
+
+// MasterKeys returns the backup's master key generations, with the check values from SetCheckValues.
+func (b *Backup) MasterKeys() (list []*directory.MasterKey) {
+	for _, m := range b.view.MasterKeys() {
+		next := *m
+		if check, ok := b.checkValues[m.Generation]; ok {
+			next.Check = check
+		}
+		list = append(list, &next)
+	}
+	return list
 }
 
 // View returns the state in the backup.

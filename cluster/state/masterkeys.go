@@ -239,7 +239,7 @@ func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
 // on them. It clears each record's list of the nodes that hold the master key, since the backup may be restored into a
 // different cluster.
 func (b *Backup) restoreMasterKeys(txn *memdb.Txn) {
-	for _, m := range b.view.MasterKeys() {
+	for _, m := range b.MasterKeys() {
 		if m.ActiveAt != 0 && masterKeyOf(txn, m.Generation) == nil {
 			next := *m
 			next.Holders, next.RotateKeys = nil, false

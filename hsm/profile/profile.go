@@ -56,6 +56,9 @@ type Profile struct {
 	// Unsupported lists the algorithms, such as AES-256-GCM, that are known to fail for HSM-protected keys although the
 	// module advertises their mechanisms.
 	Unsupported []string `yaml:"unsupported,omitempty"`
+	// PublicValueAttribute is a vendor attribute in which C_UnwrapKey requires the public point of an EC private key.
+	// Zero means that the module needs none.
+	PublicValueAttribute uint `yaml:"public_value_attribute,omitempty"`
 	// CallTimeout is the default timeout of one PKCS#11 call. Zero means 10 s.
 	CallTimeout time.Duration `yaml:"call_timeout,omitempty"`
 	// PrivatePublicKeys means that the module requires CKA_PRIVATE on public keys.

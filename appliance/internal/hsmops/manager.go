@@ -126,7 +126,7 @@ func (m *Manager) hsmCluster() hsm.Cluster {
 	owner := hsm.Cluster{ID: id.ClusterID, Inherited: id.TokenAdopted, Untagged: id.Joined && !m.invitedSince4}
 	if c := m.cluster(); c != nil {
 		if record := c.View().Cluster(); record != nil {
-			owner.Untagged = !record.Since4()
+			owner.Untagged, owner.MigratedFrom = !record.Since4(), record.MigratedFrom
 			owner.Inherited = owner.Inherited || record.InheritedKeys
 		}
 	}

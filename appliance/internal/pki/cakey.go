@@ -45,13 +45,14 @@ func (m *Manager) newCAKey(ctx context.Context) (signer crypto.Signer, stored []
 	return s, s.sealed, err
 }
 
-// caSigner returns the signer for a CA key in its stored form.
+// caSigner returns the signer for a CA key in its stored form. After a migration to another HSM, that form can differ
+// from the one that newCAKey would choose.
 func (m *Manager) caSigner(public any, stored []byte) (crypto.Signer, error) {
 	key, ok := public.(*ecdsa.PublicKey)
 	if !ok {
 		return nil, errors.New("the cluster CA certificate does not have an ECDSA key")
 	}
-	if m.hsm.Profile().Wraps() {
+	if keys.AuthorityWrapped(stored) {
 		return m.hsm.WrappedSigner(key, stored), nil
 	}
 	return &sealedSigner{m.hsm, key, stored}, nil

@@ -91,7 +91,7 @@ func Unwrap(private *rsa.PrivateKey, hashName algs.Name, wrapped []byte, most in
 	if len(transport) != transportBytes {
 		return nil, badKey(errors.New("the transport key is not an AES-256 key"))
 	}
-	key, err := unwrapAES(transport, wrapped[block:])
+	key, err := UnwrapAES(transport, wrapped[block:])
 	if err != nil {
 		return nil, badKey(err)
 	}
@@ -108,7 +108,8 @@ func openBlock(private *rsa.PrivateKey, hashName algs.Name, block []byte) ([]byt
 	return rsa.DecryptOAEP(newHash(), nil, private, block, nil)
 }
 
-func unwrapAES(transport, wrapped []byte) ([]byte, error) {
+// UnwrapAES unwraps a key with AES-KWP (RFC 5649) under the AES key transport.
+func UnwrapAES(transport, wrapped []byte) ([]byte, error) {
 	aes, err := kwp.NewKWP(transport)
 	if err != nil {
 		return nil, err

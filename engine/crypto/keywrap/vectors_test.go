@@ -34,7 +34,7 @@ func TestVectorsWycheproof(t *testing.T) {
 			case valid && len(c.Msg) < MinKey:
 				account.LeaveOut("no key here is shorter than 16 bytes")
 			default:
-				got, err := unwrapAES(c.Key, c.Ct)
+				got, err := UnwrapAES(c.Key, c.Ct)
 				if err == nil && valid {
 					err = vectortest.Differ("the unwrapped key", string(got), string(c.Msg))
 				}
@@ -139,7 +139,7 @@ func FuzzUnwrapAES(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(make([]byte, MaxKey+16))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if got, err := unwrapAES(transport, b); err == nil && (len(got) < MinKey || len(got) > len(b)-8) {
+		if got, err := UnwrapAES(transport, b); err == nil && (len(got) < MinKey || len(got) > len(b)-8) {
 			t.Fatalf("%d bytes of %d", len(got), len(b))
 		}
 	})

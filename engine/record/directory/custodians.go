@@ -77,16 +77,16 @@ func (c *Custodians) Has(m *MasterKey) bool {
 
 // Covers reports whether the transfer contains every key that the check values identify.
 func (t *KeyTransfer) Covers(keys *KeyCheckValues) bool {
-	return t.Check.Equal(keys) || keys.masterOnly() && len(keys.Master) > 0 && bytes.Equal(t.Check.Master, keys.Master)
+	return t.Check.Equal(keys) || keys.MasterOnly() && len(keys.Master) > 0 && bytes.Equal(t.Check.Master, keys.Master)
 }
 
 // MasterOnly reports whether the transfer comes from an HSM that has no wrapping keys, and so contains only a master key.
 func (t *KeyTransfer) MasterOnly() bool {
-	return len(t.Master) > 0 && len(t.WrapPrivate) == 0 && len(t.WrapSecret) == 0 && t.Check.masterOnly()
+	return len(t.Master) > 0 && len(t.WrapPrivate) == 0 && len(t.WrapSecret) == 0 && t.Check.MasterOnly()
 }
 
-// masterOnly reports whether both wrapping keys have the all-zero check value, which stands for an absent key.
-func (k *KeyCheckValues) masterOnly() bool {
+// MasterOnly reports whether both wrapping keys have the all-zero check value, which stands for an absent key.
+func (k *KeyCheckValues) MasterOnly() bool {
 	var absent [8]byte
 	return bytes.Equal(k.WrapPrivate, absent[:]) && bytes.Equal(k.WrapSecret, absent[:])
 }

@@ -66,6 +66,11 @@ type Cluster struct {
 	// TimesForced counts how often a node has forced a new cluster after quorum loss, which forks the Raft log. It is
 	// recorded since protocol version 4.
 	TimesForced uint32 `cbor:"22,keyasint,omitempty"`
+	// Migrated means that this cluster or a predecessor moved to an HSM that cannot wrap keys. MigratedFrom is the ID of
+	// the source cluster, and is set only in the cluster that the migration created. Both are recorded since protocol
+	// version 4.
+	Migrated     bool   `cbor:"30,keyasint,omitempty"`
+	MigratedFrom string `cbor:"31,keyasint,omitempty"`
 }
 
 // Authority is a CA: a DER certificate and a private key protected like Cluster.CAKey.

@@ -46,6 +46,13 @@ func AuthorityUnder(blob []byte) (generation uint32) {
 	return generation
 }
 
+// AuthorityWrapped reports whether a CA's private key was wrapped by an HSM rather than sealed. A sealed P-256 key is
+// 199 bytes long, which is not a multiple of the key wrap block size with or without a generation prefix.
+func AuthorityWrapped(blob []byte) bool {
+	_, rest := WrappedUnder(blob)
+	return len(rest)%wrapBlock == 0
+}
+
 // MasterKey returns the master key generation that the version depends on.
 // It returns 0 for a resident or adopted key, which depends on none.
 func (v *Version) MasterKey() (generation uint32) {

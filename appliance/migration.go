@@ -1,0 +1,58 @@
+package appliance
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"io"
+
+	"cryptoserve/appliance/internal/hsmops"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/hsm"
+)
+
+// migrated reports whether a cluster's keys were wrapped by an HSM with a full profile while this node's HSM cannot
+// wrap keys. Only 'cryptoserved recover' makes such keys usable.
+func (n *node) migrated(c *directory.Cluster) bool {
+	return !n.hsm.Profile().Wraps() && keys.AuthorityWrapped(c.CAKey)
+}
+
+// checkMigration fails if the cluster in a backup needs a migration that has not been run on this node's HSM.
+func (n *node) checkMigration(ctx context.Context, c *directory.Cluster) error {
+	if !n.migrated(c) {
+		return nil
+	}
+	certificate, err := x509.ParseCertificate(c.CACertificate)
+	if err == nil {
+		err = n.hsm.CheckKey(ctx, algs.ECDSAP256, c.CAKey, certificate.RawSubjectPublicKeyInfo)
+	}
+	if err != nil {
+		return fmt.Errorf("the backup's CA key is wrapped, and this HSM cannot unwrap keys; first run 'cryptoserved "+
+			"recover' with this backup: %w", err)
+	}
+	return nil
+}
+
+// adviseRotation tells the operator to replace the master keys after a migration.
+func (n *node) adviseRotation(out io.Writer, source *directory.Cluster) error {
+	if !n.migrated(source) {
+		return nil
+	}
+	_, err := fmt.Fprintln(out, "note: the master keys and the migrated keys passed through this host's memory and "+
+		"may still exist in the old HSM\n  After starting the node, run 'cryptoserve cluster rotate-master-key'; see "+
+		"runbooks/migrate-hsm.md in the manual.")
+	return err
+}
+
+// localCheckValues returns the check values that this node's HSM reports for a master key generation from a backup.
+// They differ from the recorded ones if only one of the two HSMs has wrapping keys.
+func localCheckValues(t *hsm.Token, m *directory.MasterKey) directory.KeyCheckValues {
+	held, ok := t.Generations()[m.Generation]
+	if ok && m.Check.MasterOnly() && bytes.Equal(held.Master, m.Check.Master) {
+		return hsmops.CheckValues(held)
+	}
+	return hsmops.CheckValues(t.ExpectedKCVs(hsm.KCVs(m.Check)))
+}
