@@ -112,7 +112,7 @@ func TestWrittenConfigLoads(t *testing.T) {
 	}
 	back.HSM.Grace = c.HSM.Grace
 	back.Names = c.Names
-	if a, b := back, c; a.DataDir != b.DataDir || a.HSM != b.HSM || !reflect.DeepEqual(a.Audit, b.Audit) || a.ShutdownTimeout != b.ShutdownTimeout {
+	if a, b := back, c; a.DataDir != b.DataDir || !reflect.DeepEqual(a.HSM, b.HSM) || !reflect.DeepEqual(a.Audit, b.Audit) || a.ShutdownTimeout != b.ShutdownTimeout {
 		t.Errorf("%+v became %+v", c, back)
 	}
 }

@@ -92,9 +92,11 @@ var layers = []layer{
 	{path: "softhsm/cmd/softhsm-install", only: []string{"softhsm"}},
 	{path: "hsm/internal/hkdf", alone: true},
 	{path: "hsm/internal/p11", only: []string{"engine/fault", "engine/secret"}},
-	{path: "hsm/internal/subprocess", only: []string{"engine/secret", "hsm/internal/p11"}},
+	{path: "hsm/p11uri", alone: true, std: true},
+	{path: "hsm/internal/keystore", only: []string{"hsm/internal/p11"}},
+	{path: "hsm/internal/subprocess", only: []string{"engine/secret", "hsm/internal/keystore", "hsm/internal/p11"}},
 	{path: "hsm/profile", only: []string{"engine/crypto/algs", "engine/fault", "hsm/internal/p11"}},
-	{path: "hsm", only: []string{"hsm/profile", "engine/crypto/keywrap", "engine/crypto/mac", "engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
+	{path: "hsm", only: []string{"hsm/p11uri", "hsm/profile", "engine/crypto/keywrap", "engine/crypto/mac", "engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
 
 	// Replicated state.
 	{path: "cluster/fence", alone: true},
@@ -162,7 +164,7 @@ var layers = []layer{
 		"appliance/internal/pki", "engine/audit", "engine/audit/checkpoint", "engine/audit/notary",
 		"engine/audit/sink", "engine/audit/witness", "engine/backup", "engine/crypto/algs", "engine/fault",
 		"engine/fleet", "engine/iam", "engine/record/directory", "engine/secret", "engine/sys/atomicfile",
-		"engine/sys/userfile", "hsm", "softhsm",
+		"engine/sys/userfile", "hsm", "hsm/p11uri", "softhsm",
 	}},
 	{path: "appliance/internal/ceremony", only: []string{
 		"api/wire", "appliance/internal/host", "engine/backup", "engine/custodian", "engine/fleet",
@@ -248,6 +250,7 @@ var layers = []layer{
 // owners maps a third-party library to the only directories that may import it, which keeps the library replaceable.
 var owners = map[string][]string{
 	"github.com/miekg/pkcs11":                        {"hsm"},
+	"github.com/ThalesGroup/crypto11":                {"hsm/internal/keystore"},
 	"github.com/hashicorp/raft":                      {"cluster"},
 	"github.com/hashicorp/raft-boltdb/v2":            {"cluster/storage"},
 	"github.com/hashicorp/go-memdb":                  {"cluster"},

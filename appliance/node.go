@@ -46,6 +46,7 @@ type node struct {
 	audit         *audit.Log
 	clock         *clock.Guard
 	sinks         sink.Group
+	stores        *hsmops.Stores
 	hsmOps        *hsmops.Manager
 	hsm           *hsm.Token
 	pki           *pki.Manager

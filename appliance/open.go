@@ -159,6 +159,12 @@ func (n *node) attachHSM(open func(*hsmops.Manager) error) error {
 		return err
 	}
 	n.hsm = n.hsmOps.Token()
+	stores, err := hsmops.OpenStores(n.cfg.HSM, n.log)
+	if err != nil {
+		return err
+	}
+	n.stores = stores
+	n.onClose(stores)
 	n.pki = pki.NewManager(pki.Config{
 		Dir: n.cfg.Dir(), Identity: n.identity, HSM: n.hsm, Cluster: n.clusterRecord, Log: n.log,
 	})

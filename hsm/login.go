@@ -27,7 +27,7 @@ func (c *Config) checkLogin(op string, flags uint) error {
 	switch {
 	case c.NoLogin && flags&pkcs11.CKF_LOGIN_REQUIRED != 0:
 		return fault.New(fault.Malformed, op, "the PKCS#11 token requires a login, but login is disabled; "+
-			"remove hsm.login and configure the PIN")
+			"remove the login setting and configure the PIN")
 	case c.NoLogin, c.userType() != pkcs11.CKU_USER: // the PIN flags describe only CKU_USER
 		return nil
 	default:
@@ -84,7 +84,7 @@ func loginUser(m p11.Module, c *Config, op string, s pkcs11.SessionHandle, info 
 			"another application's login; stop that application and retry", ErrPINUnverified)
 	case code == pkcs11.CKR_USER_TYPE_INVALID:
 		return fault.Wrap(fault.Malformed, op,
-			fmt.Sprintf("the HSM does not support user type 0x%X; correct hsm.user_type", c.userType()), err)
+			fmt.Sprintf("the HSM does not support user type 0x%X; correct the user_type setting", c.userType()), err)
 	case row.class == classPIN:
 		return fault.Wrap(fault.HSMUnavailable, op, "the HSM rejected the PIN ("+row.name+
 			"); login is not retried until the PIN is corrected", errors.Join(ErrPIN, err))

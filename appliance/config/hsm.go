@@ -55,6 +55,8 @@ type HSMConfig struct {
 	ProbeInterval time.Duration `yaml:"probe_interval"`
 	// Grace is how long cached keys remain usable during an HSM outage. 0 rejects requests immediately.
 	Grace *time.Duration `yaml:"grace"`
+	// Stores lists the HSM partitions whose existing key pairs can be adopted. See docs/operate/key-stores.md.
+	Stores []StoreConfig `yaml:"stores,omitempty"`
 
 	// owner is the UID that owns the node's identity file. It is set only if settings were read from that file. That
 	// user could have chosen the PKCS#11 library in Module, so root must not load the library.
@@ -72,10 +74,8 @@ func (c *HSMConfig) GracePeriod() time.Duration {
 // ClientConfig returns the hsm.Config for these settings, without the PIN. If hsm.softhsm_dir is set, it also opens and
 // returns that SoftHSM2 store.
 func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
-	if c.owner != 0 && os.Geteuid() == 0 {
-		return hsm.Config{}, nil, fmt.Errorf("root must not load a PKCS#11 module that another user configured, "+
-			"or create files that user cannot read; run this command as the service account: 'runuser -u \"$(id "+
-			"-nu %d)\" -- COMMAND'", c.owner)
+	if err := c.checkNotRoot(); err != nil {
+		return hsm.Config{}, nil, err
 	}
 	library, store, err := c.Library()
 	if err != nil {
@@ -99,6 +99,16 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 		UserType: userType, NoLogin: !c.LogsIn(),
 		Sessions: c.Sessions, Wait: c.Wait, ProbeInterval: c.ProbeInterval,
 	}, store, nil
+}
+
+// checkNotRoot fails if root would load a PKCS#11 library that another user may have chosen.
+func (c *HSMConfig) checkNotRoot() error {
+	if c.owner != 0 && os.Geteuid() == 0 {
+		return fmt.Errorf("root must not load a PKCS#11 module that another user configured, "+
+			"or create files that user cannot read; run this command as the service account: 'runuser -u \"$(id "+
+			"-nu %d)\" -- COMMAND'", c.owner)
+	}
+	return nil
 }
 
 // Library returns the path of the PKCS#11 library. If hsm.softhsm_dir is set, it also returns the SoftHSM2 store for

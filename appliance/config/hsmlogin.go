@@ -51,16 +51,21 @@ func (c *HSMConfig) requiredLabel() string {
 
 // userType returns hsm.user_type as the value of hsm.Config.UserType.
 func (c *HSMConfig) userType() (uint, error) {
-	switch c.UserType {
+	n, err := parseUserType(c.UserType)
+	return n, inSetting("hsm.user_type", err)
+}
+
+func parseUserType(text string) (uint, error) {
+	switch text {
 	case "", "user":
 		return 0, nil
 	case "crypto-user":
 		return cryptoUser, nil
 	}
-	n, err := strconv.ParseUint(c.UserType, 0, 32)
+	n, err := strconv.ParseUint(text, 0, 32)
 	if err != nil || n < minVendorUserType {
-		return 0, fmt.Errorf("hsm.user_type: %q must be user, crypto-user or a vendor-defined number from 0x80 to "+
-			"0xFFFFFFFF", c.UserType)
+		return 0, fmt.Errorf("%q must be user, crypto-user or a vendor-defined number from 0x80 to "+
+			"0xFFFFFFFF", text)
 	}
 	return uint(n), nil
 }

@@ -32,6 +32,7 @@ func (c *Config) Validate() error {
 	}
 	problems = append(problems, c.TLS.problems()...)
 	problems = append(problems, c.HSM.problems()...)
+	problems = append(problems, storeProblems(c.HSM.Stores)...)
 	notNegative := func(name string, d time.Duration) {
 		if d < 0 {
 			bad("%s: must not be negative", name)
@@ -136,6 +137,7 @@ func (c *Config) CheckFiles() error {
 		token.Destroy()
 		bad("metrics.token_file", err)
 	}
+	problems = append(problems, storeFileProblems(c.HSM.Stores)...)
 	problems = append(problems, sinkFileProblems(c.Audit.Sinks)...)
 	problems = append(problems, c.Backup.fileProblems()...)
 	problems = append(problems, c.SignIn.fileProblems()...)

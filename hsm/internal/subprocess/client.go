@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -30,6 +31,10 @@ type Config struct {
 	Redact []secret.Bytes
 	// OnExit, if set, is called with the cause when the process exits between Initialize and Finalize.
 	OnExit func(error)
+	// Store marks the helper of a key store, which then has its own command line.
+	Store bool
+	// Context, if set, kills the process when it is canceled, even during Initialize.
+	Context context.Context
 }
 
 const slowFactor = 12
@@ -38,7 +43,7 @@ const slowFactor = 12
 // which can stall if a member of the HSM cluster is unreachable.
 func (c call) slow() bool {
 	switch c {
-	case callLoad, callInitialize, callLogin, callInitToken, callSetPIN, callGenerateKeyPair:
+	case callLoad, callInitialize, callLogin, callInitToken, callSetPIN, callGenerateKeyPair, callOpenStore:
 		return true
 	default:
 		return false

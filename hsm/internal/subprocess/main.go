@@ -11,17 +11,20 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// arguments is the command line that selects helper mode.
-var arguments = []string{"hsm", "serve-module"}
+// The command lines that select helper mode. They differ only so that an operator can tell the processes apart.
+var (
+	moduleArguments = []string{"hsm", "serve-module"}
+	storeArguments  = []string{"hsm", "serve-store"}
+)
 
 // socket is the helper's file descriptor for the connection to the daemon.
 const socket = 3
 
-// init runs the PKCS#11 helper instead of main if the command line is "hsm serve-module", so any binary that imports
+// init runs the PKCS#11 helper instead of main if the command line selects it, so any binary that imports
 // this package can act as the helper. It runs before the daemon's packages are initialized. Initializing them would
 // make the helper take ten times as long to start and use several times as much memory.
 func init() {
-	if len(os.Args) != 3 || !slices.Equal(os.Args[1:], arguments) {
+	if len(os.Args) != 3 || !slices.Equal(os.Args[1:], moduleArguments) && !slices.Equal(os.Args[1:], storeArguments) {
 		return
 	}
 	// The main goroutine is locked to its thread during package initialization, which would slow every call, so serve

@@ -2,6 +2,7 @@ package subprocess
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -72,7 +73,11 @@ func start(c *Config) (*process, error) {
 		return nil, errors.Join(err, ours.Close())
 	}
 	defer func() { _ = say.Close() }()
-	command := selfCommand()
+	arguments := moduleArguments
+	if c.Store {
+		arguments = storeArguments
+	}
+	command := selfCommand(arguments)
 	command.Env = append(os.Environ(), c.Env...)
 	command.ExtraFiles = []*os.File{theirs}
 	command.Stdout, command.Stderr = say, say
@@ -86,6 +91,9 @@ func start(c *Config) (*process, error) {
 		started <- err
 		if err != nil {
 			return
+		}
+		if c.Context != nil {
+			defer context.AfterFunc(c.Context, func() { p.terminate(errors.New("the PKCS#11 helper process was stopped")) })()
 		}
 		if err = command.Wait(); err == nil {
 			err = errors.New("exit status 0")

@@ -10,9 +10,9 @@ import (
 
 // selfCommand returns a command that runs the current executable, even if its file was replaced. The child is killed
 // when its parent exits and inherits no stray file descriptors.
-func selfCommand() *exec.Cmd {
+func selfCommand(arguments []string) *exec.Cmd {
 	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // mark inherited descriptors close-on-exec; Go marks its own
-	c := exec.Command("/proc/self/exe", arguments...)
+	c := exec.Command("/proc/self/exe", arguments...)                // #nosec G204 -- runs this binary
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return c
 }

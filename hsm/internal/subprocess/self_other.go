@@ -7,7 +7,7 @@ import (
 	"os/exec"
 )
 
-func selfCommand() *exec.Cmd {
+func selfCommand(arguments []string) *exec.Cmd {
 	path, _ := os.Executable()              // on error, starting the command fails
 	return exec.Command(path, arguments...) // #nosec G204 -- runs this binary
 }

@@ -12,13 +12,15 @@ import (
 
 	"github.com/miekg/pkcs11"
 
+	"cryptoserve/hsm/internal/keystore"
 	"cryptoserve/hsm/internal/p11"
 )
 
 // server runs in the helper process and dispatches requests to the module.
 type server struct {
 	load   func(path, parameters string) (p11.Module, error)
-	module p11.Module // set by callLoad, which runs before all other calls
+	module p11.Module                     // set by callLoad, which runs before all other calls
+	store  atomic.Pointer[keystore.Store] // set by callOpenStore
 
 	out   sender
 	ended chan error // receives the first worker's exit error
@@ -207,6 +209,8 @@ func (s *server) dispatch(r *request, a *reply) (err error) {
 		a.data, err = m.Decrypt(r.session, r.mechanism, r.object, r.data)
 	case callGenerateRandom:
 		a.data, err = m.GenerateRandom(r.session, int(r.number)) // #nosec G115 -- a length from the peer process
+	case callOpenStore, callStoreFind, callStoreSign, callStoreDecrypt:
+		err = s.dispatchStore(r, a)
 	case callEnd: // rejected by parseRequest
 	}
 	return err

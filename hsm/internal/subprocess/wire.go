@@ -184,6 +184,10 @@ const (
 	callDecrypt
 	callGenerateRandom
 	callSetPIN
+	callOpenStore // this call and the next three use package keystore
+	callStoreFind
+	callStoreSign
+	callStoreDecrypt
 	callEnd // marks the end of the valid values
 )
 
