@@ -69,68 +69,14 @@ func TestTryEscrow(t *testing.T) {
 	}
 }
 
-// The recipient's copy is the key that the HSM uses, and a generation is stored only after its copies were saved.
 func TestEscrow(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	key, err := recoveryKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	to := hsm.Recipient{Key: public, OAEPHash: algs.SHA256}
-	requireCopy := func(t *testing.T, token *hsm.Token, generation uint32, got *hsm.Transfer) {
-		t.Helper()
-		master, err := rsa.DecryptOAEP(sha1.New(), nil, key, got.Master, nil) // SoftHSM2 supports only SHA-1
-		mac := hmac.New(sha256.New, master)
-		mac.Write([]byte("cryptoserve/kcv"))
-		want := token.Generations()[generation]
-		if err != nil || !bytes.Equal(mac.Sum(nil)[:8], want.Master) || !bytes.Equal(got.KeyCheckValues.WrapSecret, want.WrapSecret) {
-			t.Errorf("the copy of generation %d is not the key in the HSM: %v", generation, err)
-		}
-		if wraps := token.Profile().Wraps(); wraps != (len(got.WrapPrivate) > 0) || wraps != (len(got.WrapSecret) > 0) {
-			t.Errorf("the copy has wrapping keys of %d and %d bytes", len(got.WrapPrivate), len(got.WrapSecret))
-		}
-	}
-	t.Run("cloudhsm", func(t *testing.T) {
-		token := openWithoutKeys(t, simulatedHSM(t, "cloudhsm"))
-		first, err := token.ProvisionFor(t.Context(), to)
-		if err != nil {
-			t.Fatal(err)
-		}
-		requireCopy(t, token, 1, &first)
-	})
+	t.Run("cloudhsm", func(t *testing.T) { provisionWithEscrow(t, simulatedHSM(t, "cloudhsm")) })
 	t.Run("luna", func(t *testing.T) {
 		config := simulatedHSM(t, "luna")
-		token := openWithoutKeys(t, config)
-		first, err := token.ProvisionFor(t.Context(), to)
-		if err != nil {
-			t.Fatal(err)
-		}
-		requireCopy(t, token, 1, &first)
-
-		var copies []hsm.Transfer
-		generate := func(result error) error {
-			return token.MakeGenerationFor(t.Context(), 2, []hsm.Recipient{to}, func(made []hsm.Transfer) error {
-				copies = made
-				return result
-			})
-		}
-		noQuorum := errors.New("no quorum")
-		if err := generate(noQuorum); !errors.Is(err, noQuorum) {
-			t.Fatal(err)
-		}
-		if err := generate(nil); err != nil { // would conflict if the first attempt had stored its key
-			t.Fatal(err)
-		}
-		requireCopy(t, token, 2, &copies[0])
-		if err := generate(nil); fault.Of(err) != fault.Conflict {
-			t.Errorf("for an existing key: %v", err)
-		}
-
+		token := provisionWithEscrow(t, config)
+		rotateWithEscrow(t, token)
 		if err := token.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -141,4 +87,75 @@ func TestEscrow(t *testing.T) {
 			}
 		}
 	})
+}
+
+func custodians(t *testing.T) hsm.Recipient {
+	t.Helper()
+	key, err := recoveryKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return hsm.Recipient{Key: public, OAEPHash: algs.SHA256}
+}
+
+// requireCopy checks that the recovery key decrypts the master key that the HSM uses.
+func requireCopy(t *testing.T, token *hsm.Token, generation uint32, got *hsm.Transfer) {
+	t.Helper()
+	key, _ := recoveryKey() // custodians has checked the error
+	hash := sha256.New()
+	if got.OAEPHash == hsm.SHA1 {
+		hash = sha1.New()
+	}
+	master, err := rsa.DecryptOAEP(hash, nil, key, got.Master, nil)
+	mac := hmac.New(sha256.New, master)
+	mac.Write([]byte("cryptoserve/kcv"))
+	want := token.Generations()[generation]
+	if err != nil || !bytes.Equal(mac.Sum(nil)[:8], want.Master) || !bytes.Equal(got.KeyCheckValues.WrapSecret, want.WrapSecret) {
+		t.Errorf("the copy of generation %d is not the key in the HSM: %v", generation, err)
+	}
+	if wraps := token.Profile().Wraps(); wraps != (len(got.WrapPrivate) > 0) || wraps != (len(got.WrapSecret) > 0) {
+		t.Errorf("the copy has wrapping keys of %d and %d bytes", len(got.WrapPrivate), len(got.WrapSecret))
+	}
+}
+
+func provisionWithEscrow(t *testing.T, c hsm.Config) *hsm.Token {
+	t.Helper()
+	token := openWithoutKeys(t, c)
+	first, err := token.ProvisionFor(t.Context(), custodians(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	requireCopy(t, token, 1, &first)
+	return token
+}
+
+var errNoQuorum = errors.New("no quorum")
+
+// generateFor generates a master key for one recipient. Saving the copy fails with result, unless that is nil.
+func generateFor(t *testing.T, token *hsm.Token, generation uint32, to hsm.Recipient, result error) (saved hsm.Transfer, err error) {
+	err = token.MakeGenerationFor(t.Context(), generation, []hsm.Recipient{to}, func(copies []hsm.Transfer) error {
+		saved = copies[0]
+		return result
+	})
+	return saved, err
+}
+
+// rotateWithEscrow checks that generation 2 is stored only after its copy was saved, and is never replaced.
+func rotateWithEscrow(t *testing.T, token *hsm.Token) {
+	t.Helper()
+	if _, err := generateFor(t, token, 2, custodians(t), errNoQuorum); !errors.Is(err, errNoQuorum) {
+		t.Fatal(err)
+	}
+	second, err := generateFor(t, token, 2, custodians(t), nil) // would conflict if the first attempt had stored its key
+	if err != nil {
+		t.Fatal(err)
+	}
+	requireCopy(t, token, 2, &second)
+	if _, err := generateFor(t, token, 2, custodians(t), nil); fault.Of(err) != fault.Conflict {
+		t.Errorf("for an existing key: %v", err)
+	}
 }

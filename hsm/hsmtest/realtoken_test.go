@@ -3,6 +3,7 @@
 package hsmtest
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"testing"
@@ -39,6 +40,32 @@ func TestRealToken(t *testing.T) {
 		t.Run("Empty", func(t *testing.T) { openRaw(t, c).empty(report.Verdict.Profile.Made) })
 		return c
 	})
+	if profile := report.Profile(); profile.SupportsEscrow() && !profile.SupportsTransfer() {
+		t.Run("Empty", func(t *testing.T) { openRaw(t, c).empty(nil) })
+		t.Run("Escrow", func(t *testing.T) { escrowOnRealToken(t, c) })
+	}
+}
+
+// escrowOnRealToken wraps master keys at generation for custodians, and for the token's own cs-receive key in place of
+// another node's.
+func escrowOnRealToken(t *testing.T, c hsm.Config) {
+	token := provisionWithEscrow(t, c)
+	if err := token.TryEscrow(t.Context()); err != nil {
+		t.Error(err)
+	}
+	rotateWithEscrow(t, token)
+	keys, err := token.PrepareEscrow(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	third, err := generateFor(t, token, 3, hsm.Recipient{Key: keys.Join, OAEPHash: keys.OAEPHash}, errNoQuorum)
+	if !errors.Is(err, errNoQuorum) {
+		t.Fatal(err)
+	}
+	err = token.ReceiveGeneration(t.Context(), 3, third)
+	if err = errors.Join(err, token.DropGeneration(t.Context(), 2), token.DropGeneration(t.Context(), 3)); err != nil {
+		t.Error(err)
+	}
 }
 
 // empty deletes the appliance's keys, except those whose label is in kept.
