@@ -435,6 +435,8 @@ func (t *Token) receiveSpec() *keySpec {
 	sp.label = LabelReceive
 	if !t.module.profile.SupportsTransfer() {
 		sp.private.unwrap = nil // the template requires CKA_WRAP_WITH_TRUSTED
+		// NSS does not store CKA_MODULUS_BITS. PrepareEscrow checks the modulus itself.
+		sp.public = publicKey(pkcs11.CKK_RSA, nil)
 	}
 	return &sp
 }
@@ -469,7 +471,9 @@ func (t *Token) prepareReceive(ctx context.Context, op string, verify func(*sess
 				err = errors.Join(err, t.deleteLabels(op, s, LabelReceive))
 			}
 		}()
-		if _, err := t.generate(s, t.receiveSpec()); err != nil {
+		sized := t.receiveSpec()
+		sized.public = joinSpec.public
+		if _, err := t.generate(s, sized); err != nil {
 			return fmt.Errorf("generate %s: %w", LabelReceive, err)
 		}
 		keys, err = verify(s, t.receiveSpec())

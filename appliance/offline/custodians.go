@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/custodian"
@@ -27,6 +28,11 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 // quorum of the current shares from in, and adds the master keys in the given backup to the new ceremony description,
 // wrapped under the new recovery key. Those keys pass through this process's memory, so the host must be offline.
 func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string, in io.Reader, out io.Writer) error {
+	node := config.Default()
+	if _, err := node.Dir().ReadIdentity(); err == nil {
+		return fmt.Errorf("%s contains a node, and the recovery key must never be exposed on a node's host; use "+
+			"another host", node.DataDir)
+	}
 	m, err := ceremony.ReadManifest(backup)
 	if err != nil {
 		return fmt.Errorf("%w; specify a backup file", err)

@@ -198,10 +198,10 @@ func (f *Fleet) requestEscrow(ctx context.Context, view usecase.View, m *directo
 	if receivers, _ := f.escrowReceivers(ctx, view, m); !slices.Contains(receivers, self) {
 		return nil
 	}
-	request, err := escrow.RequestEscrow(ctx, m.Generation)
-	if fault.Of(err) == fault.AlgorithmDisallowed {
+	if fault.Of(escrow.TryEscrow(ctx)) == fault.AlgorithmDisallowed {
 		return nil // the generating node has the same profile, and does not wait for requests either
 	}
+	request, err := escrow.RequestEscrow(ctx, m.Generation)
 	if err != nil {
 		return err
 	}
