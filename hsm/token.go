@@ -83,7 +83,10 @@ func open(c Config) (*Token, error) {
 	t.module, t.process = &profiledModule{m, conn.profile, t.cfg.tag}, process
 	t.cfg.Profile, t.cfg.Sessions = conn.profile, len(conn.sessions)-reservedSessions
 	// Later logins require the same label, so that the PIN is not sent to another token that has taken over the slot.
-	t.cfg.TokenLabel, t.cfg.VerifyPIN = conn.label, false
+	if t.cfg.TokenLabel == "" {
+		t.cfg.TokenLabel = conn.label
+	}
+	t.cfg.VerifyPIN = false
 	t.specs = t.cfg.specs(conn.profile)
 	t.pool = newPool(t.cfg.Sessions)
 	t.attach(conn)
