@@ -304,6 +304,14 @@ func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 			p.Omit["hmac"] = append(slices.Clone(p.Omit["hmac"]), "CKA_VALUE_LEN")
 		}})
 	}
+	if sp.public == nil && x.profile.HMACKeyGen == 0 {
+		list, err := x.t.module.GetMechanismList(x.t.slot)
+		if err == nil && slices.Contains(list, pkcs11.CKM_NC_SHA256_HMAC_KEY_GEN) {
+			all = append(all, profileChange{"CKM_GENERIC_SECRET_KEY_GEN", func(p *Profile) {
+				p.HMACKeyType, p.HMACKeyGen = keyTypeSHA256HMAC, pkcs11.CKM_NC_SHA256_HMAC_KEY_GEN
+			}})
+		}
+	}
 	return all
 }
 

@@ -137,6 +137,7 @@
   hmac_key_type: 0x2B # CKK_SHA256_HMAC; HMAC fails with a generic secret, according to sources that predate version 13
   hmac_key_gen: 0xDE436997 # CKM_NC_SHA256_HMAC_KEY_GEN
   escrow: false # rejects extractable secret keys by default
+  readable_secrets: false # for the same reason
   unsupported: [HMAC-SHA384, HMAC-SHA512] # each hash requires its own key type
   advice: nodes in the same Security World share their keys, so join additional nodes with --method shared
 

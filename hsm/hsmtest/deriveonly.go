@@ -68,8 +68,9 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 			if value, err := r.value(h, pkcs11.CKA_VALUE); err == nil && len(value) > 0 {
 				t.Errorf("%s can be read", label)
 			}
-			if got, err := r.value(h, pkcs11.CKA_EXTRACTABLE); err == nil && (len(got) != 1 || got[0] != 0) {
-				t.Errorf("%s is extractable", label)
+			want := label == hsm.LabelMaster && token.Profile().Exportable
+			if got, err := r.value(h, pkcs11.CKA_EXTRACTABLE); err == nil && (len(got) != 1 || (got[0] != 0) != want) {
+				t.Errorf("%s: CKA_EXTRACTABLE is %x, want %v", label, got, want)
 			}
 		}
 	})

@@ -78,6 +78,9 @@ func RejectsReadOnlySessions(code uint) Rule { return Rule(fmt.Sprintf("r %x", c
 // module overwrites.
 func GeneratesNonces() Rule { return "g" }
 
+// DerivesOnHost exempts C_DeriveKey from the attribute rules, like a module that keeps ECDH secrets in host memory.
+func DerivesOnHost() Rule { return "k" }
+
 // ListedBy loads the underlying module's function list from symbol instead of C_GetFunctionList, as NSS requires in
 // FIPS mode.
 func ListedBy(symbol string) Rule { return Rule("s " + symbol) }

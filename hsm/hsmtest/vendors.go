@@ -129,7 +129,7 @@ func Vendors() []Vendor {
 			RejectsAttribute(pkcs11.CKA_TOKEN, secretKey, Any, 0, valueInvalid), RejectsAttribute(pkcs11.CKA_TOKEN, pkcs11.CKO_PRIVATE_KEY, Any, 0, valueInvalid),
 			RejectsAttribute(pkcs11.CKA_MODIFIABLE, Any, Any, 1, valueInvalid), RejectsAttribute(pkcs11.CKA_COPYABLE, Any, Any, 1, valueInvalid),
 			Renumbers(pkcs11.CKM_AES_KEY_WRAP, Any), Renumbers(rfc5649, Any), LimitsLength("C_Sign", 0, 3136, lengthRange),
-			Returns("C_SetPIN", unsupported, 0, 0),
+			Returns("C_SetPIN", unsupported, 0, 0), DerivesOnHost(),
 		}},
 		{Name: "kmsp11", Made: true, Rules: []Rule{
 			Manufacturer("Google"),

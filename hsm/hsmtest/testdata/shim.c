@@ -11,6 +11,7 @@
 //	l FUNCTION least most answer         bytes that a function takes or gives
 //	r answer                             read-only sessions
 //	g                                    the module makes the nonces of AES-GCM
+//	k                                    attribute rules do not apply to C_DeriveKey
 //	o FILE answer turn                   the call with this number, of whatever function, gets an answer unless FILE exists, and makes it
 //	d DIRECTORY                          a function returns the code in the file DIRECTORY/FUNCTION while that file exists
 //	s SYMBOL                             what the module behind is listed by, in place of C_GetFunctionList
@@ -203,7 +204,10 @@ static CK_RV call(word f, word *x) {
 	switch (f) {
 	case N_C_CreateObject: result = fit(x, 1, ANY, ANY, first, numbers[0]); break;
 	case N_C_GenerateKey: result = fit(x, 2, CKO_SECRET_KEY, how.mechanism == CKM_AES_KEY_GEN ? CKK_AES : CKK_GENERIC_SECRET, first, numbers[0]); break;
-	case N_C_DeriveKey: result = fit(x, 3, CKO_SECRET_KEY, ANY, first, numbers[0]); break;
+	case N_C_DeriveKey:
+		EACH(r, 'k') return real[f](x[0], x[1], x[2], x[3], x[4], x[5], x[6], x[7]);
+		result = fit(x, 3, CKO_SECRET_KEY, ANY, first, numbers[0]);
+		break;
 	case N_C_UnwrapKey: result = fit(x, 5, ANY, ANY, first, numbers[0]); break;
 	case N_C_GenerateKeyPair:
 		result = fit(x, 2, CKO_PUBLIC_KEY, ANY, first, numbers[0]);
