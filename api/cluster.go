@@ -64,6 +64,9 @@ func clusterRoutes(l Limits) []route {
 			withoutBody((*Server).cancelRotation)),
 		writeRoute(l, http.MethodDelete, masterKeysPath+"/:generation", rbac.RetireMasterKey,
 			withOptionalBody((*Server).retireMasterKey)),
+		getRoute(l, hsmKeysPath, rbac.ListHSMKeys, (*Server).listHSMKeys),
+		writeRoute(l, http.MethodDelete, hsmKeysPath+"/:label", rbac.DeleteOrphanedKey,
+			withOptionalBody((*Server).deleteOrphanedKey)),
 		writeRoute(l, http.MethodPost, clusterPath+"/ca", rbac.RotateCA,
 			withOptionalBody((*Server).rotateCA)),
 	}

@@ -5232,6 +5232,65 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/hsm-keys:
+    get:
+      operationId: listHSMKeys
+      summary: Lists the orphaned and unusable keys in each node's HSM
+      tags: [cluster]
+      x-roles: [operator, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      responses:
+        "200":
+          description: A report for each node.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/HSMKeys" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/hsm-keys/{label}:
+    delete:
+      operationId: deleteOrphanedKey
+      summary: Deletes an orphaned key from every HSM
+      description: >-
+        The request is rejected if a record names the object, and while a node is creating a resident key. Each node
+        deletes the object within a minute, or after it starts again.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Label"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/DeleteOrphanedKeyRequest" }
+      responses:
+        "200":
+          description: The nodes are deleting the object.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/DeleteOrphanedKeyResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/cluster/finalise:
     post:
       operationId: finaliseVersion
@@ -5755,6 +5814,12 @@ components:
       in: path
       required: true
       description: The node ID.
+      schema: { type: string }
+    Label:
+      name: label
+      in: path
+      required: true
+      description: The PKCS#11 label of the HSM object, which starts with cs-key-.
       schema: { type: string }
     Generation:
       name: generation
@@ -8880,6 +8945,62 @@ components:
           description: >-
             The number of the new generation. If the HSM already holds keys with that number that are not marked with a
             cluster ID, the cluster uses them. The default is the next free number.
+    HSMKeys:
+      type: object
+      additionalProperties: false
+      required: [nodes]
+      properties:
+        nodes:
+          type: array
+          items: { $ref: "#/components/schemas/NodeHSMKeys" }
+    NodeHSMKeys:
+      type: object
+      description: The differences between the cluster's key records and one node's HSM.
+      additionalProperties: false
+      required: [name, creating, orphans, unusable]
+      properties:
+        name: { type: string, description: The node's name. }
+        problem: { type: string, description: Why the node's orphans could not be listed. }
+        creating: { type: boolean, description: "Whether the node is creating a resident key, which may briefly appear as an orphan." }
+        orphans:
+          type: array
+          items: { $ref: "#/components/schemas/OrphanedKey" }
+        unusable:
+          type: array
+          items: { $ref: "#/components/schemas/UnusableKey" }
+    OrphanedKey:
+      type: object
+      description: A resident key object that no record names.
+      additionalProperties: false
+      required: [label, creator, deleting]
+      properties:
+        label: { type: string }
+        creator: { type: string, enum: [this-cluster, other-cluster, unknown] }
+        deleting: { type: boolean, description: Whether the nodes are already deleting the object. }
+    UnusableKey:
+      type: object
+      description: A resident, migrated or adopted key version that failed its latest periodic verification on a node.
+      additionalProperties: false
+      required: [tenant, key, key_id, version, problem]
+      properties:
+        tenant: { type: string, description: The tenant's name. }
+        key: { $ref: "#/components/schemas/KeyName" }
+        key_id: { $ref: "#/components/schemas/KeyID" }
+        version: { $ref: "#/components/schemas/Version" }
+        problem: { type: string }
+    DeleteOrphanedKeyRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        foreign:
+          type: boolean
+          description: Confirms the deletion of an object that another cluster created, or may have.
+    DeleteOrphanedKeyResponse:
+      type: object
+      additionalProperties: false
+      required: [label]
+      properties:
+        label: { type: string }
     RetireMasterKeyRequest:
       type: object
       additionalProperties: false
@@ -9009,6 +9130,14 @@ components:
           items: { type: string, maxLength: 64 }
           description: The roles that require a passkey. If omitted from an update, the list is unchanged.
         revision: { type: integer, minimum: 0, maximum: 4294967295, description: The revision number of the settings. An update must send the current revision. }
+        resident_key_limit:
+          type: integer
+          format: uint32
+          minimum: 0
+          maximum: 4294967295
+          description: >-
+            The maximum number of resident key versions, up to 10,000. The default is 64. If omitted from an update, or 0,
+            the limit is unchanged.
     ChangeSettingsRequest:
       type: object
       additionalProperties: false

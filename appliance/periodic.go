@@ -63,3 +63,20 @@ func (n *node) isNewFailure(task string, err error) bool {
 	_, before := n.failing.LoadOrStore(task, true)
 	return !before
 }
+
+// verifyHSMKeys tests resident, migrated and adopted keys as soon as the replicated state is current, and then once per
+// periodicInterval. It has its own loop so that a key store that hangs cannot delay the periodic tasks.
+func (n *node) verifyHSMKeys(ctx context.Context) {
+	for {
+		wait := min(time.Second, periodicInterval)
+		if n.engine.HasLease() {
+			n.engine.VerifyHSMKeys(ctx)
+			wait = periodicInterval
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+	}
+}

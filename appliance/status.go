@@ -157,6 +157,9 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 		list = append(list, health.BackupFindings(n.engine.BackupStatus(), n.dev)...)
 	}
 	list = append(list, finding.CheckExportable(n.hsm.Unexportable())...)
+	if p := n.engine.UnusableKeysFinding(); p != nil {
+		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
+	}
 	finding.Sort(list)
 	return list
 }

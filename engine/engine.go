@@ -226,7 +226,7 @@ func New(c Config) (*Engine, error) {
 	e.Queries = auditquery.New(base, auditquery.Config{
 		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,
 	})
-	e.resident.store, e.resident.peers = c.Resident, c.KeyPeers
+	e.resident.store, e.resident.peers, e.resident.keepsKeys = c.Resident, c.KeyPeers, c.KeepsKeys
 	e.tasks.retryAt, e.tasks.droppedLegacy = map[string]time.Time{}, map[uint32]bool{}
 	e.updateCoarseNow()
 	e.slowQueue = quota.NewQueue(quota.SlowWork(), 0, int64(max(1, runtime.GOMAXPROCS(0)/2)))

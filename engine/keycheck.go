@@ -65,7 +65,7 @@ type UnusableKey struct {
 	Tenant  string `json:"tenant"` // tenant name
 	Key     string `json:"key"`
 	KeyID   string `json:"key_id"`
-	Version uint32 `json:"version"`
+	Version int    `json:"version"`
 	Problem string `json:"problem"`
 }
 

@@ -31,7 +31,7 @@ func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) Version
 	info := VersionInfo{Record: v, Shreddable: true, Usage: e.usage(tenant, v.ID)}
 	if v.Object != "" {
 		o := tenant.Object(v.Object)
-		info.Active = o != nil && o.ActiveKey == v.ID
+		info.Active, info.Shreddable = o != nil && o.ActiveKey == v.ID, !v.Adopted()
 		return info
 	}
 	if c := tenant.Context(v.Context); c != nil {
@@ -155,6 +155,10 @@ const maxWaitDays = 366
 const warnNotShreddable = "this context derives its keys deterministically: the appliance will reject the " +
 	"destroyed version, but anyone with the master key can derive its key again"
 
+// warnAdoptedKept warns that destroying a version does not delete its adopted key.
+const warnAdoptedKept = "this is an adopted key: the appliance will stop using it, but the key stays in its HSM until " +
+	"you delete it with the HSM vendor's tools"
+
 // DestroyVersion schedules a deactivated or compromised version for destruction. During the waiting period it cannot be
 // used, and CancelDestruction can restore it. A reason is required. If waitDays is not nil it overrides the default
 // waiting period, subject to the node's and the tenant's minimums.
@@ -189,7 +193,9 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 	if err != nil {
 		return Destruction{}, err
 	}
-	if !out.Version.Shreddable {
+	if out.Version.Record.Adopted() {
+		out.Warnings = []string{warnAdoptedKept}
+	} else if !out.Version.Shreddable {
 		out.Warnings = []string{warnNotShreddable}
 	}
 	if out.Approval == nil {

@@ -36,9 +36,11 @@ type KeyInfo struct {
 
 // CreateKey creates a named key and its first version in the caller's tenant.
 func (e *Engine) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (KeyInfo, error) {
-	return e.addKey(ctx, c, rbac.CreateKey, spec, func(o *keys.Object, v *keys.Version) (string, error) {
-		return "", e.generateKeyMaterial(ctx, o, v)
+	creation := keyCreation{engine: e, call: c}
+	info, err := e.addKey(ctx, c, rbac.CreateKey, spec, func(o *keys.Object, v *keys.Version) (string, error) {
+		return "", creation.generate(ctx, o, v)
 	})
+	return creation.finish(ctx, info, err)
 }
 
 // addKey creates a named key. The fill callback must set the key material of the first version. If the material comes
@@ -159,12 +161,14 @@ func (e *Engine) RotateKey(ctx context.Context, c *usecase.Call, name string) (K
 // rotateKey rotates a named key. If the "from" argument is not empty, it must be the ID of the active version, or the
 // rotation fails.
 func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from string) (KeyInfo, error) {
-	return e.addKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
+	creation := keyCreation{engine: e, call: c}
+	info, err := e.addKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
 		if from != "" && o.ActiveKey != from {
 			return "", errAlreadyRotated
 		}
-		return "", e.generateKeyMaterial(ctx, o, v)
+		return "", creation.generate(ctx, o, v)
 	})
+	return creation.finish(ctx, info, err)
 }
 
 func (e *Engine) addKeyVersion(

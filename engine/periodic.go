@@ -45,7 +45,7 @@ type taskState struct {
 //   - destroys key versions and deletes tenants whose waiting period is over;
 //   - re-encrypts stored keys under a new master key.
 //
-// Every node then runs the backup schedule and erases destroyed keys from its own disk.
+// Every node then runs the backup schedule and erases destroyed keys from its own disk and HSM.
 //
 // Each command specifies the state it expects, so if two nodes both believe that they are the leader, the second
 // command is rejected. A failed task does not stop the others.
@@ -72,7 +72,7 @@ func (e *Engine) RunDuties(ctx context.Context) error {
 	if err := e.store.Compact(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("failed to erase destroyed keys from disk: %w", err))
 	}
-	return errors.Join(append(errs, e.dropLegacyObjects(ctx))...)
+	return errors.Join(append(errs, e.dropLegacyObjects(ctx), e.deleteHSMKeys(ctx))...)
 }
 
 // taskRound is one round of periodic tasks.

@@ -61,6 +61,11 @@ var clusterRoutes = []routeTest{
 		return nil, c.ConfirmRecord(ctx, wire.FirstRunRecord{Node: "n", Cluster: "c"})
 	},
 		`POST /api/v1/setup/confirm {"node":"n","cluster":"c"}`, `{}`, false},
+	{"HSM keys", func(ctx context.Context, c *Client) (any, error) { return c.HSMKeys(ctx) },
+		`GET /api/v1/cluster/hsm-keys `, `{"nodes":[{"name":"a"}]}`, true},
+	{"delete an orphan", func(ctx context.Context, c *Client) (any, error) {
+		return c.DeleteOrphanedKey(ctx, "cs-key-1", wire.DeleteOrphanedKeyRequest{Foreign: true})
+	}, `DELETE /api/v1/cluster/hsm-keys/cs-key-1 {"foreign":true}`, `{"label":"cs-key-1"}`, false},
 	{"digest", func(ctx context.Context, c *Client) (any, error) { return c.ClusterDigest(ctx) },
 		`GET /api/v1/cluster/digest `, `{"agreement":"equal"}`, true},
 	{"finalise", func(ctx context.Context, c *Client) (any, error) { return c.FinaliseVersion(ctx, 2) },

@@ -2079,6 +2079,33 @@ func (c *Client) ClusterDigest(ctx context.Context) (wire.ClusterDigest, error) 
 	})
 }
 
+// HSMKeys lists the orphaned and unusable keys in each node's HSM.
+//
+// It calls GET /api/v1/cluster/hsm-keys.
+func (c *Client) HSMKeys(ctx context.Context) (wire.HSMKeys, error) {
+	return call[wire.HSMKeys](ctx, c, operation{
+		method:        http.MethodGet,
+		endpoint:      apiPath("cluster/hsm-keys"),
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// DeleteOrphanedKey deletes an orphaned key from every HSM.
+//
+// The request is rejected if a record names the object, and while a node is creating a resident key. Each node
+// deletes the object within a minute, or after it starts again.
+//
+// It calls DELETE /api/v1/cluster/hsm-keys/{label}. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) DeleteOrphanedKey(ctx context.Context, label string, req wire.DeleteOrphanedKeyRequest) (wire.DeleteOrphanedKeyResponse, error) {
+	return call[wire.DeleteOrphanedKeyResponse](ctx, c, operation{
+		method:        http.MethodDelete,
+		endpoint:      apiPath("cluster/hsm-keys", label),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // FinaliseVersion finalizes a cluster protocol version.
 //
 // All nodes must support the version. Afterward, nodes cannot be rolled back to a release that does not support it.

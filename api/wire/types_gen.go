@@ -2720,6 +2720,60 @@ type RotateMasterKeyRequest struct {
 	Generation uint32 `json:"generation,omitempty"`
 }
 
+// HSMKeys is the response of GET /api/v1/cluster/hsm-keys.
+type HSMKeys struct {
+	Nodes []NodeHSMKeys `json:"nodes"`
+}
+
+// NodeHSMKeys is used in HSMKeys.Nodes.
+//
+// The differences between the cluster's key records and one node's HSM.
+type NodeHSMKeys struct {
+	// The node's name.
+	Name string `json:"name"`
+	// Why the node's orphans could not be listed.
+	Problem string `json:"problem,omitempty"`
+	// Whether the node is creating a resident key, which may briefly appear as an orphan.
+	Creating bool          `json:"creating"`
+	Orphans  []OrphanedKey `json:"orphans"`
+	Unusable []UnusableKey `json:"unusable"`
+}
+
+// OrphanedKey is used in NodeHSMKeys.Orphans.
+//
+// A resident key object that no record names.
+type OrphanedKey struct {
+	Label string `json:"label"`
+	// One of: this-cluster, other-cluster, unknown.
+	Creator string `json:"creator"`
+	// Whether the nodes are already deleting the object.
+	Deleting bool `json:"deleting"`
+}
+
+// UnusableKey is used in NodeHSMKeys.Unusable.
+//
+// A resident, migrated or adopted key version that failed its latest periodic verification on a node.
+type UnusableKey struct {
+	// The tenant's name.
+	Tenant string `json:"tenant"`
+	Key    string `json:"key"`
+	// The key version ID.
+	KeyID   string `json:"key_id"`
+	Version int    `json:"version"`
+	Problem string `json:"problem"`
+}
+
+// DeleteOrphanedKeyRequest is the request body of DELETE /api/v1/cluster/hsm-keys/{label}.
+type DeleteOrphanedKeyRequest struct {
+	// Confirms the deletion of an object that another cluster created, or may have.
+	Foreign bool `json:"foreign,omitempty"`
+}
+
+// DeleteOrphanedKeyResponse is the response of DELETE /api/v1/cluster/hsm-keys/{label}.
+type DeleteOrphanedKeyResponse struct {
+	Label string `json:"label"`
+}
+
 // RetireMasterKeyRequest is the request body of DELETE /api/v1/cluster/master-keys/{generation}.
 type RetireMasterKeyRequest struct {
 	// Deletes the master key even if backups require it or might require it.
@@ -2815,6 +2869,9 @@ type Settings struct {
 	PasskeyRoles []string `json:"passkey_roles,omitzero"`
 	// The revision number of the settings. An update must send the current revision.
 	Revision uint32 `json:"revision"`
+	// The maximum number of resident key versions, up to 10,000. The default is 64. If omitted from an update, or 0,
+	// the limit is unchanged.
+	ResidentKeyLimit uint32 `json:"resident_key_limit,omitempty"`
 }
 
 // Rate is used in Settings.AddressRate.

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"iter"
+	"slices"
 	"strconv"
 
 	"cryptoserve/api/client"
@@ -47,6 +48,13 @@ func keyPage(v *request) (*page, error) {
 			{"Protection", text(formatProtection(k.Protection))}, {"FIPS-approved algorithm", text(k.FIPS.ApprovedAlgorithm)}, {"Created", timeCell(k.CreatedAt)},
 		}}},
 	}
+	if slices.ContainsFunc(k.Versions, func(v wire.KeyVersion) bool { return v.Storage == "resident" }) {
+		p.Alert = &alert{
+			Level: "warn", Next: "Back up the key with the HSM vendor's tools.",
+			Lines: []string{"This key has resident versions, which exist only in the HSM. Backups do not contain " +
+				"them, and key custodians cannot recover them."},
+		}
+	}
 	versions, err := versionsSection(v, func(ctx context.Context, p *client.Page) iter.Seq2[wire.Version, error] {
 		return v.api.AllKeyVersions(ctx, k.Name, p)
 	})
@@ -77,6 +85,9 @@ func versionPage(v *request) (*page, error) {
 		{"Created", timeCell(ver.CreatedAt)}, {"Encrypt/sign operations", countCell(ver.Protected)}, {"Decrypt/verify operations", countCell(ver.Processed)}, {"Last decrypt/verify", timeCell(ver.LastProcessedAt)},
 		{"Reason for state", text(ver.Reason)}, {"Scheduled destruction", timeCell(ver.DestroyAt)},
 	}}}}
+	if ver.Storage != "" {
+		p.Sections[0].Facts = append(p.Sections[0].Facts, fact{"Key storage", text(ver.Storage)})
+	}
 	p.Parent = &link{Text: ver.Context, URL: pageURL("contexts", ver.Context)}
 	if ver.Key != "" {
 		p.Parent = &link{Text: ver.Key, URL: pageURL("keys", ver.Key)}

@@ -45,6 +45,8 @@ func (v *request) remedies(code string) []link {
 		return page("Certificates", "certificates")
 	case "master-key-missing", "master-key-rotation-stalled":
 		return page("Master keys", "master-keys")
+	case "hsm-key-unusable":
+		return page("Keys in HSMs", "hsm-keys")
 	case "clock-untrusted":
 		return v.buttons("", "confirm-clock")
 	case "hsm-unavailable":

@@ -28,6 +28,7 @@ func settingsPage(v *request) (*page, error) {
 				{"Rate limit per source address", text(formatRate(s.AddressRate))}, {"Rate limit per application or user", text(formatRate(s.SubjectRate))}, {"Rate limit per context", text(formatRate(s.ContextRate))},
 				{"Decryption budget per application and context", text(budget)}, {"Key destruction waiting period", text(plural(waitDaysOrDefault(s.DestroyWaitDays), "day"))},
 				{"Roles that require a passkey", listCell(s.PasskeyRoles, "none")},
+				{"Resident key versions (maximum)", countCell(int(s.ResidentKeyLimit))},
 			}},
 			{Title: "Operations that require approval", Table: approvals},
 		},
@@ -68,6 +69,7 @@ var settingsOperations = []*operation{{
 			number("subject", "Rate limit per application or user (requests/s; 0 for no limit)", int(s.SubjectRate.PerSecond)), number("subject-burst", "Burst per application or user (requests)", int(s.SubjectRate.Burst)),
 			number("context", "Rate limit per context (requests/s; 0 for no limit)", int(s.ContextRate.PerSecond)), number("context-burst", "Burst per context (requests)", int(s.ContextRate.Burst)),
 			number("wait", "Key destruction waiting period (days)", waitDaysOrDefault(s.DestroyWaitDays)),
+			number("resident", "Resident key versions (maximum)", int(s.ResidentKeyLimit)),
 		}
 		for _, name := range approvable {
 			needed := 0
@@ -120,6 +122,7 @@ func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 	s.SubjectRate = wire.Rate{PerSecond: uint32(numbers["subject"]), Burst: uint32(numbers["subject-burst"])} //nolint:gosec // formValues.number checks the range
 	s.ContextRate = wire.Rate{PerSecond: uint32(numbers["context"]), Burst: uint32(numbers["context-burst"])} //nolint:gosec // formValues.number checks the range
 	s.DestroyWaitDays = numbers["wait"]
+	s.ResidentKeyLimit = uint32(numbers["resident"]) //nolint:gosec // formValues.number checks the range
 	s.Approvals = []wire.ApprovalRule{}
 	for _, name := range approvable {
 		if n := numbers["approvers-"+name]; n > 0 {

@@ -34,6 +34,7 @@ func views() []view {
 		{path: "backups", group: "Cluster", name: "Backups", permission: rbac.ListBackups, show: backupsPage},
 		{path: "certificates", group: "Cluster", name: "Certificates", permission: rbac.ReadCluster, show: certificatesPage},
 		{path: "tokens", group: "Cluster", name: "HSMs", permission: rbac.ReadCluster, show: hsmPage},
+		{path: "hsm-keys", group: "Cluster", name: "Keys in HSMs", permission: rbac.ListHSMKeys, show: hsmKeysPage},
 		{path: "master-keys", group: "Cluster", name: "Master keys", permission: rbac.ReadMasterKeys, show: masterKeysPage},
 		{path: "tenants", group: "Cluster", name: "Tenants", permission: rbac.ListTenants, show: tenantsPage},
 		{path: "contexts", group: "Keys", name: "Contexts", permission: rbac.ListContexts, show: contextsPage},

@@ -69,6 +69,7 @@ var Kinds = []Kind{
 	{"data-disk-full", Page},
 	{"slow-disk", Ticket},
 	{"clock-skew", Ticket},
+	{"hsm-key-unusable", Ticket},
 }
 
 // Finding is a condition that requires operator action.

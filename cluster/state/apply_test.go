@@ -144,6 +144,7 @@ func oneOfEachType() []command.Command {
 		command.RevokeAccess{}, command.ContainApplication{}, command.ContainPerson{}, command.ContainNode{}, command.SetCustodians{},
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
 		command.CancelRotation{}, command.LoseMasterKey{},
+		command.DeleteOrphanedKey{}, command.ConfirmKeyDeletions{},
 		command.PrepareAuthority{}, command.UseAuthority{}, command.ResealKeys{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.CoverDisk{}, command.RecordCheckpoint{},
 		command.SetAuditHold{}, command.ReleaseAuditHold{},
 	}, statetest.MembershipCommands(), []command.Command{command.DropJoinInvitation{}})

@@ -46,7 +46,7 @@ func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, numb
 	if (len(v.Wrapped) != 0) != (o.Protection == keys.HSM) {
 		return rejection(fault.Malformed, "the key version is not protected as its key says")
 	}
-	return accepted
+	return checkHSMOnlyVersion(txn, v)
 }
 
 // consumeImport validates and deletes the pending import with the given ID. A pending import is the single-use key pair

@@ -90,6 +90,7 @@ func destroyVersion(txn *memdb.Txn, c command.DestroyVersion) command.Outcome {
 		return rejection(fault.Conflict, "the version is not due to be destroyed")
 	}
 	put(txn, tableVersions, v.Destroy(c.At))
+	scheduleKeyDeletions(txn, v)
 	return accepted
 }
 

@@ -24,6 +24,7 @@ var permissionsByTable = map[string]string{
 	tableApplications: "none of a person's: it serves its program, and package incident lists it",
 	tableRefresh:      "none of a person's: it ends with its application's tokens, see TestInvariant04TokensEnd",
 	tableDeleted:      "none: it only records a deletion",
+	tableKeyDeletions: "none: it only records a deletion",
 	tableRevoked:      "none: it takes one away",
 	tableMasterKeys:   "none: a removed node gets no more keys",
 	tableImports:      "none: whoever has the public half needs a session of his own to import a key",

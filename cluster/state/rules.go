@@ -138,6 +138,8 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(loseMasterKey, noEffects),
 		ruleFor(dropMasterKey, noEffects),
 		ruleFor(recordDiskGeneration, noEffects),
+		ruleFor(deleteOrphanedKey, noEffects),
+		ruleFor(confirmKeyDeletions, noEffects),
 		ruleFor(addPasskey, changesPermissions),
 		ruleFor(usePasskey, noEffects),
 		ruleFor(removePasskey, changesAndRevokes),

@@ -43,6 +43,7 @@ const (
 	tableAuditLogs    = "auditlogs"
 	tableAuditHolds   = "auditholds"
 	tableDeleted      = "deleted"
+	tableKeyDeletions = "keydeletions"
 )
 
 // Index names. memdb requires every table's primary index to be named "id".
@@ -59,6 +60,8 @@ const (
 	indexIdentity    = "identity"
 	indexCode        = "code"
 	indexLogIndex    = "place" // by log index
+	// indexLabel finds HSM-protected key versions by the label of their HSM object.
+	indexLabel = "label"
 )
 
 // table describes the indexes, snapshot encoding and restore behavior of one record type.
@@ -81,6 +84,7 @@ var tables = []table{
 	newTable(4, tableVersions, restoreFromBackup, func(r *keys.Version) []string { return []string{r.ID} }, secondaryIndexes[keys.Version]{
 		// r.Object is the name of a named key, or empty for a version of the context's own key.
 		indexContext: {of: func(r *keys.Version) []string { return []string{r.Tenant, r.Context, r.Object, numberKey(r.Number)} }},
+		indexLabel:   {optional: true, of: func(r *keys.Version) []string { return []string{hsmLabel(r)} }},
 	}),
 	newTable(5, tableApplications, restoreFromBackup, func(r *directory.Application) []string { return []string{r.ID} },
 		secondaryIndexes[directory.Application]{
@@ -145,6 +149,7 @@ var tables = []table{
 		indexName: {unique: true, of: func(r *directory.AuditHold) []string { return []string{r.Tenant, r.Name} }},
 	}),
 	newTable(31, tableDeleted, restoreKeepCurrent, func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} }, nil),
+	newTable(32, tableKeyDeletions, restoreKeepCurrent, func(r *keys.Deletion) []string { return []string{r.Label} }, nil),
 }
 
 func tableNamed(name string) table {

@@ -77,7 +77,9 @@ func deleteTenant(txn *memdb.Txn, c command.DeleteTenant) command.Outcome {
 	case t.DeleteAt == 0 || c.At < t.DeleteAt:
 		return rejection(fault.Conflict, "the tenant is not due to be deleted")
 	}
+	versions := all[keys.Version](txn, tableVersions, indexContext+"_prefix", t.ID)
 	dropTenant(txn, t)
+	scheduleKeyDeletions(txn, versions...)
 	markDeleted(txn, t.ID, "", c.At)
 	return accepted
 }
@@ -112,6 +114,8 @@ func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
 		return tenantNotFound
 	case c.Settings.Validate() != nil:
 		return rejection(fault.Malformed, "the settings are not valid")
+	case c.Settings.ResidentKeyLimit != 0 && !since4(txn):
+		return rejection(fault.Conflict, "a resident key limit requires cluster protocol version 4")
 	case c.Settings.Revision != t.EffectiveSettings().Revision+1:
 		return rejection(fault.Conflict, "the settings were changed in between: read them again")
 	}

@@ -87,6 +87,7 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 		Vault: vault, Ledger: n.State, Audit: n.Audit, Now: n.Clock.Now, Clock: guard, Grace: time.Minute,
 		NodeID: NodeID, RelyingParty: RelyingParty, VerifyPassword: verifyWithoutRehash, Program: "1.0",
 		Archive: archive{n.State}, Targets: []fleet.BackupTarget{{Name: "local", Storage: target}},
+		Resident: orphanStore{vault},
 	}
 	n.Peers.configure(&config)
 	n.Audit.configure(&config)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
@@ -106,3 +107,16 @@ var sharedHSM = sync.OnceValues(func() (*softHSM, error) {
 	}()
 	return h, token.Provision(ctx)
 })
+
+// OrphanLabel is the label of an orphaned key that every Node reports. Another cluster created it.
+const OrphanLabel = keys.ResidentLabelPrefix + "0123456789abcdef01234567"
+
+// orphanStore is the shared HSM with a simulated orphan, which keeps the tests independent of each other's objects.
+type orphanStore struct{ *softHSM }
+
+func (orphanStore) ResidentKeys(context.Context) (map[string]keys.Creator, error) {
+	return map[string]keys.Creator{OrphanLabel: keys.OtherCluster}, nil
+}
+
+func (orphanStore) DropKey(context.Context, string) error          { return nil }
+func (orphanStore) DropOrphan(context.Context, string, bool) error { return nil }

@@ -41,6 +41,9 @@ func ApprovalDetails(a *directory.Approval) []string {
 		} else {
 			list = append(list, "no decryption budget")
 		}
+		if s.ResidentKeyLimit != 0 {
+			list = append(list, fmt.Sprintf("resident key limit: %d versions", s.ResidentKeyLimit))
+		}
 		for _, r := range s.Approvals {
 			list = append(list, fmt.Sprintf("approvers required for %s: %d", r.Act, r.Approvers))
 		}

@@ -40,9 +40,25 @@ func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directo
 			return nil, err
 		}
 		next := s
+		if err := p.resolveResidentKeyLimit(tenant.Record().EffectiveSettings(), &next); err != nil {
+			return nil, err
+		}
 		next.Revision++
 		return command.ChangeSettings{Tenant: c.Subject.Tenant, Settings: next}, nil
 	})
+}
+
+// resolveResidentKeyLimit keeps the stored limit if the request omits the limit or repeats its effective value. Nodes
+// that predate cluster protocol version 4 could not decode a stored limit.
+func (p *Manager) resolveResidentKeyLimit(now, next *directory.Settings) error {
+	switch {
+	case next.ResidentKeyLimit == 0 || next.ResidentKeyLimit == now.MaxResidentKeys():
+		next.ResidentKeyLimit = now.ResidentKeyLimit
+	case !p.store.View().Cluster().Since4():
+		return fault.New(fault.Conflict, "engine.settings", "resident_key_limit requires cluster protocol version 4; "+
+			"upgrade every node and run 'cryptoserve cluster finalise 4'")
+	}
+	return nil
 }
 
 // checkPasskeyRoles lets the caller require passkeys for additional roles only if the caller logged in with a passkey.

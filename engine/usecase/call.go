@@ -23,6 +23,8 @@ type Call struct {
 	// FenceWait is the total time that this call's writes waited for the other nodes, so that no node still honors a
 	// revoked permission. A write waits until each node has either applied it or lost its read lease.
 	FenceWait time.Duration
+	// MayHaveCommitted is set once one of this call's writes has been applied or has an unknown outcome.
+	MayHaveCommitted bool
 	// lease is the expiry time of the node's read lease. It is loaded before the records that authorize the call, and
 	// checked before the call succeeds. It is 0 if no lease has been loaded. See fence.go.
 	lease int64

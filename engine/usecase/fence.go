@@ -112,6 +112,7 @@ func (b *Base) ConfirmLease(c *Call) error {
 func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
 	out, err := b.Store.Propose(ctx, cmd)
 	c.FenceWait += out.Fenced
+	c.MayHaveCommitted = c.MayHaveCommitted || out.Refused == 0
 	if err == nil || out.Refused != 0 {
 		c.lease = unlimitedLease
 	}

@@ -68,6 +68,12 @@ type View interface {
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// KeyInventory lists the key material in use. It reads every key version.
 	KeyInventory() keys.Inventory
+	// HSMProtectedVersions returns the wrapped, resident and adopted key versions of all tenants. KeyDeletions returns
+	// the HSM objects that at least one member has yet to delete. LabelInUse reports whether a record names the HSM
+	// objects with the given label.
+	HSMProtectedVersions() []*keys.Version
+	KeyDeletions() []*keys.Deletion
+	LabelInUse(label string) bool
 	// DiskKeyError returns the error, if any, that occurred while reading records that are stored on disk rather than
 	// in memory.
 	DiskKeyError() error

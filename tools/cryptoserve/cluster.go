@@ -141,6 +141,8 @@ HSMs until nothing depends on them and you run 'cryptoserve cluster retire-maste
 		a.rotateMasterKeyCommand(),
 		a.cancelRotationCommand(),
 		a.retireMasterKeyCommand(),
+		a.hsmKeysCommand(),
+		a.deleteOrphanCommand(),
 		a.rotateCACommand(),
 	})
 }

@@ -26,7 +26,10 @@ func (a *app) keyCommand() *cobra.Command {
 		&cobra.Command{
 			Use: "rotate NAME", Short: "Rotate a named key",
 			Long:    `Create a new active version of a named key. Older versions can still verify and decrypt.`,
-			Example: "  cryptoserve key rotate invoices", RunE: printResultOfArg(a, (*client.Client).RotateKey, keyView),
+			Example: "  cryptoserve key rotate invoices",
+			RunE: func(cmd *cobra.Command, args []string) error {
+				return a.printNewVersion(call(cmd.Context(), a, withArg((*client.Client).RotateKey, args[0])))
+			},
 		},
 		a.requireConfirmation("key.disable", false, targetFromArg, &cobra.Command{
 			Use: "disable NAME", Short: "Disable a named key",
@@ -57,6 +60,15 @@ imports; starting another cancels the oldest.`,
 	))
 }
 
+// printNewVersion prints a key that has just been created or rotated, and the warnings about its new version.
+func (a *app) printNewVersion(k wire.Key, err error) error {
+	if err != nil {
+		return err
+	}
+	a.warn(k.Warnings)
+	return a.print(k, keyView(k))
+}
+
 func keyView(k wire.Key) table {
 	view := table{
 		{"name", k.Name}, {"context", k.Context}, {"description", k.Description}, {"purpose", k.Purpose}, {"algorithm", k.Algorithm},
@@ -68,7 +80,14 @@ func keyView(k wire.Key) table {
 		if v.Imported {
 			origin = "imported"
 		}
-		view = append(view, []any{fmt.Sprintf("version %d", v.Version), []string{v.KeyID, v.State, origin, v.CreatedAt}})
+		if v.Storage == "adopted" {
+			origin = v.Storage
+		}
+		row := []string{v.KeyID, v.State, origin, v.CreatedAt}
+		if v.Storage == "resident" {
+			row = append(row, "resident (not in backups)")
+		}
+		view = append(view, []any{fmt.Sprintf("version %d", v.Version), row})
 	}
 	return view
 }
@@ -104,7 +123,8 @@ func (a *app) keyCreateCommand() *cobra.Command {
 		Use: "create NAME --context CONTEXT --algorithm ALGORITHM", Short: "Create a named key",
 		Long: `Generate a named key for signing, MACs, key encapsulation, key agreement or public-key
 encryption. The private or secret key never leaves the appliance. With --protection hsm,
-it never leaves the HSM.`,
+it never leaves the HSM. An HSM that cannot wrap keys stores it as a resident key, which
+backups do not contain.`,
 		Example: `  cryptoserve key create invoices --context general --algorithm ML-DSA-65
   cryptoserve key create web-tokens --context general --algorithm ECDSA-P256 --protection hsm`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -112,7 +132,7 @@ it never leaves the HSM.`,
 				return err
 			}
 			o.Name = args[0]
-			return callAndPrint(cmd.Context(), a, withArg((*client.Client).CreateKey, o.CreateKeyRequest), keyView)
+			return a.printNewVersion(call(cmd.Context(), a, withArg((*client.Client).CreateKey, o.CreateKeyRequest)))
 		},
 	}
 	o.register(cmd)

@@ -122,7 +122,7 @@ func versionView(v wire.Version) table {
 		{"key id", v.KeyID}, {"version", v.Version}, {"context", v.Context}, {"key", v.Key}, {"state", v.State}, {"active", v.Active},
 		{"algorithm", v.Algorithm}, {"created", v.CreatedAt}, {"deactivated", v.DeactivatedAt}, {"destroy at", v.DestroyAt},
 		{"destroyed", v.DestroyedAt}, {"reason", v.Reason}, {"protected", v.Protected}, {"processed", v.Processed},
-		{"last used", max(v.LastProtectedAt, v.LastProcessedAt)}, {"shreddable", v.Shreddable},
+		{"last used", max(v.LastProtectedAt, v.LastProcessedAt)}, {"shreddable", v.Shreddable}, {"storage", v.Storage},
 	}
 }
 

@@ -250,6 +250,14 @@ groups:
           summary: "An HSM is missing a master key"
           description: "The node cannot use keys that depend on it. If no other node has the master key, do not restart any node."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservemasterkeymissing
+      - alert: CryptoServeHSMKeyUnusable
+        expr: cryptoserve_finding{code="hsm-key-unusable"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A node cannot use a key that exists only in an HSM"
+          description: "A resident, migrated or adopted key is missing, was replaced or failed its test operation. Run 'cryptoserve cluster hsm-keys'."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservehsmkeyunusable
       - alert: CryptoServeMasterKeyRotationStalled
         expr: cryptoserve_finding{code="master-key-rotation-stalled"} == 1
         for: 5m

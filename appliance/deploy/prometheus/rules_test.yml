@@ -11,6 +11,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-missing"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-key-unusable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-stalled"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '1x15'}
@@ -42,6 +43,7 @@ tests:
           - {labels: '{alertname="CryptoServeSplitBrain"}', value: 1}
           - {labels: '{alertname="CryptoServeNoWrites"}', value: 1}
           - {labels: '{alertname="CryptoServeMasterKeyMissing"}', value: 1}
+          - {labels: '{alertname="CryptoServeHSMKeyUnusable"}', value: 1}
           - {labels: '{alertname="CryptoServeMasterKeyRotationStalled"}', value: 1}
           - {labels: '{alertname="CryptoServeNoMajority"}', value: 1}
           - {labels: '{alertname="CryptoServeOneMoreFailureStopsWrites"}', value: 1}
@@ -84,6 +86,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-missing"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-key-unusable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-stalled"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '0x60'}

@@ -18,6 +18,14 @@ func (s *Service) handleCheckKey(ctx context.Context, _ string, k engine.KeyChec
 	return e.CheckLocalKey(ctx, k), nil
 }
 
+func (s *Service) handleHSMKeys(ctx context.Context, _ string, _ None) (engine.NodeHSMKeys, error) {
+	e := s.engine.Load()
+	if e == nil {
+		return engine.NodeHSMKeys{}, errStarting
+	}
+	return e.LocalHSMKeys(ctx), nil
+}
+
 // CheckKey asks another member to verify a key with a test operation.
 func (s *Service) CheckKey(ctx context.Context, node string, k engine.KeyCheck) (engine.KeyCheckResult, error) {
 	return callMember(ctx, s, methodCheckKey, node, k)

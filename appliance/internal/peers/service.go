@@ -59,6 +59,7 @@ func New(c Config) *Service {
 	methodSpent.Handle(s, s.handleSpent)
 	methodSplitBrain.Handle(s, s.handleSplitBrain)
 	methodCheckKey.Handle(s, s.handleCheckKey)
+	methodHSMKeys.Handle(s, s.handleHSMKeys)
 	return s
 }
 

@@ -73,12 +73,12 @@ var accessOperations = []Operation{
 		for _, v := range t.Versions() {
 			protected += f.usage(t, v.ID).Protected
 		}
-		return []Effect{
+		return append([]Effect{
 			effect("All of the tenant's users and applications immediately lose access on every node."), tenantContentsEffect(t),
 			volatileEffect("lost", "After the waiting period (30 days by default), all of the tenant's keys are "+
 				"destroyed and the data they protect (%s) becomes unrecoverable. You can cancel the deletion "+
 				"until then.", plural(protected, "message", "messages")),
-		}
+		}, hsmOnlyEffects(t.Versions()...)...)
 	})},
 }
 

@@ -72,6 +72,7 @@ var clusterOperations = []Operation{
 			"key once all nodes have it. The previous master key is kept for existing data.")), nil
 	}},
 	{Action: rbac.RetireMasterKey, plan: planRetireMasterKey},
+	{Action: rbac.DeleteOrphanedKey, plan: planDeleteOrphan},
 	{Action: rbac.RotateCA, plan: func(*Facts, string) (*Plan, error) {
 		return newPlan("the CA", effect("Rotation takes two steps. The first creates a new CA; distribute its "+
 			"certificate to every client. The second switches the nodes to the new CA, after which clients that "+
@@ -142,6 +143,8 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 	}
 	p := newPlan("master key "+target, effect("Every node permanently deletes the master key from its HSM. "+
 		"Backups that need it can no longer be restored."),
+		effect("Resident and adopted keys do not depend on a master key and remain usable. To destroy them, destroy "+
+			"their versions or delete their tenant."),
 		effect("If you abandon the master key instead, it is retired but not deleted, and the nodes stop "+
 			"waiting for it."))
 	if needed > 0 {

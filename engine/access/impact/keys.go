@@ -54,7 +54,7 @@ var keyOperations = []Operation{
 		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
 	})},
 	{Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
-		return f.destructionEffects(f.usage(f.Tenant, v.ID).Protected)
+		return append(f.destructionEffects(f.usage(f.Tenant, v.ID).Protected), hsmOnlyEffects(v)...)
 	})},
 	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: planDestroyLegacy},
 	{Action: rbac.DeletePolicy, plan: planDeletePolicy},

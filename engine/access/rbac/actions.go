@@ -200,6 +200,14 @@ var (
 	RotateCA        = define("cluster.ca-rotate", operator, mutating, ConfirmPlan, EventUpdate)
 )
 
+// Resident keys in the nodes' HSMs.
+var (
+	ListHSMKeys       = define("cluster.hsm-keys", operator|auditor, 0, NoConfirm, EventRead)
+	DeleteOrphanedKey = define("cluster.orphan-delete", operator, mutating, ConfirmName, EventDelete)
+	// PurgeHSMKeys records that a node has deleted the objects of destroyed or orphaned keys from its HSM.
+	PurgeHSMKeys = define("cluster.hsm-key-purge", appliance, mutating, NoConfirm, EventDelete)
+)
+
 // Backups.
 var (
 	RehearseBackup    = define("backup.rehearse", operator|appliance, 0, NoConfirm, EventUse)

@@ -280,6 +280,8 @@ var examples = [len(kinds)]Command{
 	91: ReleaseAuditHold{ID: "hold_0123456789abcdef"},
 	95: CancelRotation{Generation: 2, At: 1760000000070},
 	96: LoseMasterKey{Generation: 2, Node: "node-2"},
+	97: DeleteOrphanedKey{Label: "cs-key-0123456789abcdef01234567", Foreign: true},
+	98: ConfirmKeyDeletions{Node: "node-2", Labels: []string{"cs-key-0123456789abcdef01234567"}},
 }
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.

@@ -109,6 +109,8 @@ var kinds = [...]kind{
 	94: kindOf[PostponeDeletions](4),
 	95: kindOf[CancelRotation](4),
 	96: kindOf[LoseMasterKey](4),
+	97: kindOf[DeleteOrphanedKey](4),
+	98: kindOf[ConfirmKeyDeletions](4),
 }
 
 // kind describes one command type.

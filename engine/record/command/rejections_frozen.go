@@ -649,6 +649,28 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the invitation code is unknown, already used or expired; request a new one",
 	},
 	{"the refresh token was revoked", "the refresh token was revoked; request new tokens"},
+	{
+		"resident and adopted keys require cluster protocol version 4",
+		"resident and adopted keys require cluster protocol version 4; run 'cryptoserve cluster finalise 4'",
+	},
+	{
+		"a resident key limit requires cluster protocol version 4",
+		"resident_key_limit requires cluster protocol version 4; run 'cryptoserve cluster finalise 4'",
+	},
+	{
+		"the HSM object of the new key is being deleted",
+		"an operator deleted the new key's HSM object as an orphan; retry the request",
+	},
+	{
+		"the tenant has reached its limit of resident key versions",
+		"the tenant has reached its limit of resident key versions; destroy unused versions, or raise " +
+			"resident_key_limit in the tenant's settings",
+	},
+	{"the label is not that of a resident key", "the label must be cs-key- followed by 24 hexadecimal digits"},
+	{
+		"the HSM object belongs to a key of this cluster",
+		"the HSM object is not an orphan: it belongs to a key of this cluster; destroy the key version instead",
+	},
 	{"the refresh token is not known", "the refresh token is unknown; request new tokens"},
 	{"the sign-in was used before", "the passkey challenge was already used; sign in again"},
 	{

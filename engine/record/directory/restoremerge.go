@@ -42,6 +42,9 @@ func (s *Settings) Stricter(o *Settings) *Settings {
 		ContextRate: s.ContextRate.stricter(o.ContextRate), Budget: o.Budget.Stricter(s.Budget),
 		Approvals: StricterRules(s.Approvals, o.Approvals), DestroyWait: s.DestroyWait,
 	}
+	if next.ResidentKeyLimit = s.ResidentKeyLimit; o.MaxResidentKeys() < s.MaxResidentKeys() {
+		next.ResidentKeyLimit = o.ResidentKeyLimit
+	}
 	if o.DestructionDelay() > s.DestructionDelay() {
 		next.DestroyWait = o.DestroyWait
 	}
@@ -69,7 +72,8 @@ func StricterRules(a, b []ApprovalRule) []ApprovalRule {
 // Equal reports whether two settings are equivalent.
 func (s *Settings) Equal(o *Settings) bool {
 	sameBudget := (s.Budget == nil) == (o.Budget == nil) && (s.Budget == nil || *s.Budget == *o.Budget)
-	return sameBudget && s.AddressRate == o.AddressRate && s.SubjectRate == o.SubjectRate && s.ContextRate == o.ContextRate &&
+	return sameBudget && s.MaxResidentKeys() == o.MaxResidentKeys() &&
+		s.AddressRate == o.AddressRate && s.SubjectRate == o.SubjectRate && s.ContextRate == o.ContextRate &&
 		s.DestructionDelay() == o.DestructionDelay() && s.Revision == o.Revision && slices.Equal(s.Approvals, o.Approvals) && slices.Equal(s.PasskeyRoles, o.PasskeyRoles)
 }
 

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -57,7 +58,16 @@ type Settings struct {
 	// PasskeyRoles lists the roles that require a passkey. If a user with such a role signs in without a passkey, the
 	// session can only register a passkey.
 	PasskeyRoles []Role `cbor:"8,keyasint,omitempty"`
+	// ResidentKeyLimit is the maximum number of resident key versions; 0 means DefaultResidentKeyLimit. It requires
+	// cluster protocol version 4.
+	ResidentKeyLimit uint32 `cbor:"9,keyasint,omitempty"`
 }
+
+// Limits on a tenant's resident key versions. The default is a quarter of the 256 objects that a YubiHSM 2 holds.
+const (
+	DefaultResidentKeyLimit = 64
+	MaxResidentKeyLimit     = 10_000
+)
 
 // DefaultDestroyWait is the default destruction waiting period: seven days, in milliseconds.
 const DefaultDestroyWait = 7 * 24 * 60 * 60 * 1000
@@ -93,6 +103,9 @@ func (s *Settings) Validate() error {
 	}
 	if len(s.PasskeyRoles) > 0 && !ValidRoles(s.PasskeyRoles) {
 		return fmt.Errorf("the roles that require a passkey must be known roles without duplicates")
+	}
+	if s.ResidentKeyLimit > MaxResidentKeyLimit {
+		return fmt.Errorf("resident_key_limit must be between 1 and %d", MaxResidentKeyLimit)
 	}
 	if s.DestroyWait < 0 || s.DestroyWait > maxDestroyWait {
 		return fmt.Errorf("the destruction waiting period must be between 0 and 366 days")
@@ -132,4 +145,9 @@ func (s *Settings) Approvers(a ApprovalAction) int {
 		}
 	}
 	return 0
+}
+
+// MaxResidentKeys returns the effective limit on the tenant's resident key versions.
+func (s *Settings) MaxResidentKeys() uint32 {
+	return cmp.Or(s.ResidentKeyLimit, DefaultResidentKeyLimit)
 }

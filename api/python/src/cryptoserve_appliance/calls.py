@@ -923,6 +923,16 @@ def cluster_digest() -> Request[wire.ClusterDigest]:
     return Request("GET", "/api/v1/cluster/digest", repeatable=True)
 
 
+def list_hsm_keys() -> Request[wire.HSMKeys]:
+    """Lists the orphaned and unusable keys in each node's HSM."""
+    return Request("GET", "/api/v1/cluster/hsm-keys", repeatable=True)
+
+
+def delete_orphaned_key(label: str, body: wire.DeleteOrphanedKeyRequest) -> Request[wire.DeleteOrphanedKeyResponse]:
+    """Deletes an orphaned key from every HSM."""
+    return Request("DELETE", f"/api/v1/cluster/hsm-keys/{one(label)}", body)
+
+
 def finalise_version(body: wire.FinaliseRequest) -> Request[wire.FinaliseResponse]:
     """Finalizes a cluster protocol version."""
     return Request("POST", "/api/v1/cluster/finalise", body)

@@ -1852,6 +1852,40 @@ class RotateMasterKeyRequest(TypedDict):
     generation: NotRequired[int]
 
 
+class HSMKeys(TypedDict):
+    nodes: list[NodeHSMKeys]
+
+
+class NodeHSMKeys(TypedDict):
+    name: str
+    problem: NotRequired[str]
+    creating: bool
+    orphans: list[OrphanedKey]
+    unusable: list[UnusableKey]
+
+
+class OrphanedKey(TypedDict):
+    label: str
+    creator: str
+    deleting: bool
+
+
+class UnusableKey(TypedDict):
+    tenant: str
+    key: str
+    key_id: str
+    version: int
+    problem: str
+
+
+class DeleteOrphanedKeyRequest(TypedDict):
+    foreign: NotRequired[bool]
+
+
+class DeleteOrphanedKeyResponse(TypedDict):
+    label: str
+
+
 class RetireMasterKeyRequest(TypedDict):
     lose_backups: NotRequired[bool]
     delete_inherited: NotRequired[bool]
@@ -1903,6 +1937,7 @@ class Settings(TypedDict):
     destroy_wait_days: int
     passkey_roles: NotRequired[list[str]]
     revision: int
+    resident_key_limit: NotRequired[int]
 
 
 class ChangeSettingsRequest(TypedDict):
@@ -1914,6 +1949,7 @@ class ChangeSettingsRequest(TypedDict):
     destroy_wait_days: int
     passkey_roles: NotRequired[list[str]]
     revision: int
+    resident_key_limit: NotRequired[int]
     reason: NotRequired[str]
 
 

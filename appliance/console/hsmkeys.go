@@ -1,0 +1,53 @@
+package console
+
+import (
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+func hsmKeysPage(v *request) (*page, error) {
+	list, err := v.api.HSMKeys(v.ctx)
+	if err != nil {
+		return nil, err
+	}
+	unusable := &table{
+		Columns: []string{"Node", "Tenant", "Key", "Version", "Problem"}, Empty: "No node has reported an unusable key.",
+	}
+	orphans := &table{Columns: []string{"Node", "Label", "Creator", "Being deleted"}, Empty: "No orphans were found."}
+	var notes []string
+	for _, n := range list.Nodes {
+		if n.Problem != "" {
+			notes = append(notes, sentence("node "+n.Name+" was not checked: "+n.Problem))
+		}
+		for _, k := range n.Unusable {
+			unusable.Rows = append(unusable.Rows,
+				[]cell{text(n.Name), text(k.Tenant), text(k.Key), countCell(k.Version), text(k.Problem)})
+		}
+		for _, o := range n.Orphans {
+			orphans.Rows = append(orphans.Rows, []cell{text(n.Name), text(o.Label), text(o.Creator), boolCell(o.Deleting)})
+		}
+	}
+	return &page{
+		Title: "Keys in HSMs", Buttons: v.buttons("", "delete-orphan"),
+		Sections: []section{
+			{Title: "Unusable keys", Table: unusable},
+			{Title: "Orphans (HSM objects that no record names)", Text: notes, Table: orphans},
+		},
+	}, nil
+}
+
+var deleteOrphanOperation = &operation{
+	name: "delete-orphan", permission: rbac.DeleteOrphanedKey, label: "Delete orphan", title: "Delete an orphaned key",
+	button: "Delete orphan", planName: "cluster.orphan-delete", command: "cryptoserve cluster delete-orphan LABEL --yes",
+	notice: "The nodes are deleting the object from their HSMs.", returnURL: func(string) string { return pageURL("hsm-keys") },
+	fields: func(*request, string) ([]field, error) {
+		return []field{
+			{Name: "label", Label: "Label of the HSM object", Required: true},
+			{Name: "foreign", Label: "Delete the object even if another cluster created it", Kind: checkboxField},
+		}, nil
+	},
+	run: func(v *request, _ string, f formValues) (outcome, error) {
+		_, err := v.api.DeleteOrphanedKey(v.ctx, f.text("label"), wire.DeleteOrphanedKeyRequest{Foreign: f.checked("foreign")})
+		return outcome{}, err
+	},
+}
