@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/derive"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
@@ -78,7 +79,8 @@ func runWithHSM(m *testing.M) (code int, err error) {
 	if err := sharedHSM.Provision(ctx); err != nil {
 		return 0, err
 	}
-	return m.Run(), nil
+	code = m.Run()
+	return code, enginetest.Close()
 }
 
 // masterKeyFixture is the fixture, if any, that is rotating its master keys.

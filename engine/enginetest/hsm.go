@@ -26,6 +26,9 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
+// Close removes the SoftHSM2 token. It is for packages whose TestMain cannot call Main.
+func Close() error { return closeHSM() }
+
 // softHSM is a SoftHSM2 token that reuses one RSA wrapping key pair for all key imports, because generating a pair
 // takes seconds.
 type softHSM struct {

@@ -50,10 +50,8 @@ func TestDevOnOtherHSMs(t *testing.T) {
 			inHost := newKey(owner, "ECDSA-P256", "host")
 			requestOK[wire.Key](owner, http.MethodGet, keysPath+"/"+inHost, nil)
 			inToken := wire.CreateKeyRequest{Name: "in-token", Context: "general", Algorithm: "ECDSA-P256", Protection: "hsm"}
-			if v.Profile(t).Wraps() {
-				postCreated[wire.Key](owner, keysPath, inToken)
-			} else if p := owner.requireProblem(http.StatusForbidden, "algorithm-disallowed", http.MethodPost, keysPath, inToken); !strings.Contains(p.Detail, `protection to "host"`) {
-				t.Errorf("a key in the token: %+v", p)
+			if key := postCreated[wire.Key](owner, keysPath, inToken); (key.Versions[0].Storage == "wrapped") != v.Profile(t).Wraps() {
+				t.Errorf("the HSM-protected key is %+v", key)
 			}
 			d.stop()
 

@@ -312,6 +312,19 @@ var extendedExamples = map[string]Command{
 		c.Settings.PasskeyRoles = []directory.Role{directory.Owner, directory.Operator}
 		return c
 	}(),
+	"CreateTenant-resident": func() Command {
+		settings := fullSettings
+		settings.PasskeyRoles, settings.ResidentKeyLimit = []directory.Role{directory.Owner}, 100
+		return CreateTenant{directory.Tenant{
+			ID: tenantID, Name: "example", Status: directory.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037,
+			Settings: &settings, FirstUser: userID,
+		}}
+	}(),
+	"ChangeSettings-resident": func() Command {
+		c := example[ChangeSettings]()
+		c.Settings.PasskeyRoles, c.Settings.ResidentKeyLimit = []directory.Role{directory.Owner}, 100
+		return c
+	}(),
 	"AcceptInvitation-passkeys": func() Command {
 		c := example[AcceptInvitation]()
 		c.User.Controls, c.User.Passkeys = []directory.Control{{User: userID, Made: true}}, []directory.Passkey{fullPasskey}
