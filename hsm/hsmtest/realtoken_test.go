@@ -40,7 +40,7 @@ func TestRealToken(t *testing.T) {
 		t.Run("Empty", func(t *testing.T) { openRaw(t, c).empty(report.Verdict.Profile.Made) })
 		return c
 	})
-	if profile := report.Profile(); profile.SupportsEscrow() && !profile.SupportsTransfer() {
+	if report.Profile().Name == "nss" { // the other modules that support escrow are proxies for SoftHSM2
 		t.Run("Empty", func(t *testing.T) { openRaw(t, c).empty(nil) })
 		t.Run("Escrow", func(t *testing.T) { escrowOnRealToken(t, c) })
 	}

@@ -137,19 +137,33 @@ func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wi
 	if err != nil {
 		return wire.FirstRun{}, err
 	}
-	warned := false
-	return a.interview(ctx, interview.Questions(place), func(ctx context.Context, in wire.FirstRun) error {
+	check := func(ctx context.Context, in wire.FirstRun) (wire.FirstRunCheck, error) {
 		if err := readCeremony(&in); err != nil {
-			return &client.Error{Fields: []wire.ProblemField{{Field: "custodians", Detail: err.Error()}}}
+			return wire.FirstRunCheck{}, custodiansProblem(err.Error())
 		}
-		check, err := c.CheckFirstRun(ctx, in)
-		if i := slices.IndexFunc(check.Notes, isCustodianNote); err == nil && i >= 0 && !warned {
-			warned = true // ask again, because the answer cannot be changed after setup
-			detail := check.Notes[i].Detail + " To confirm, give the same answer again."
-			return &client.Error{Fields: []wire.ProblemField{{Field: interview.Custodians, Detail: detail}}}
+		return c.CheckFirstRun(ctx, in)
+	}
+	return a.interview(ctx, interview.Questions(place), confirmingCustodians(check))
+}
+
+// confirmingCustodians adapts check for app.interview. The first time that the node warns about the choice of
+// custodians, the question is asked again, because the answer cannot be changed after setup.
+func confirmingCustodians(
+	check func(context.Context, wire.FirstRun) (wire.FirstRunCheck, error),
+) func(context.Context, wire.FirstRun) error {
+	warned := false
+	return func(ctx context.Context, in wire.FirstRun) error {
+		result, err := check(ctx, in)
+		if i := slices.IndexFunc(result.Notes, isCustodianNote); err == nil && i >= 0 && !warned {
+			warned = true
+			return custodiansProblem(result.Notes[i].Detail + " To confirm, give the same answer again.")
 		}
 		return err
-	})
+	}
+}
+
+func custodiansProblem(detail string) error {
+	return &client.Error{Fields: []wire.ProblemField{{Field: interview.Custodians, Detail: detail}}}
 }
 
 func isCustodianNote(n wire.AnswerNote) bool { return n.Answer == interview.Custodians }

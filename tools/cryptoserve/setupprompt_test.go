@@ -70,3 +70,18 @@ func TestInterview(t *testing.T) {
 		t.Error("the end of the input was taken for answers")
 	}
 }
+
+// A warning about the choice of custodians is shown before setup starts, and the operator answers once more.
+func TestInterviewConfirmsAPermanentChoice(t *testing.T) {
+	var screen bytes.Buffer
+	a := &app{stdin: strings.NewReader("alice\n" + strings.Repeat(wire.NoCustodians+"\n", 2)), stderr: &screen}
+	checks := 0
+	check := func(context.Context, wire.FirstRun) (wire.FirstRunCheck, error) {
+		checks++
+		return wire.FirstRunCheck{Notes: []wire.AnswerNote{{Answer: interview.Custodians, Detail: "the warning"}}}, nil
+	}
+	in, err := a.interview(t.Context(), interview.Questions(wire.SetupPlace{})[:2], confirmingCustodians(check))
+	if err != nil || checks != 2 || in.Custodians != wire.NoCustodians || !strings.Contains(screen.String(), "the warning") {
+		t.Errorf("%d checks, custodians %q, %v\n%s", checks, in.Custodians, err, &screen)
+	}
+}
