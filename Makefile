@@ -21,7 +21,7 @@ BUILD := build -trimpath -buildvcs=false
 # The frozen Go Cryptographic Module that the binaries use: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 
-.PHONY: help deps netdeps build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -32,6 +32,10 @@ deps: ## Install SoftHSM2 if it is missing
 # Only the cluster tests need these tools.
 netdeps:
 	@tools/netdeps.sh
+
+# The slow tests create keys with OpenSC's pkcs11-tool. If it cannot be installed, they skip, or fail if CI is set.
+opensc:
+	@tools/package/deps.sh pkcs11-tool:opensc || true
 
 build: ## Build bin/cryptoserved and bin/cryptoserve
 	GOFIPS140=$(FIPS140) CGO_ENABLED=1 $(GO) $(BUILD) -ldflags '-X cryptoserve/appliance.Version=$(VERSION)' -o bin/cryptoserved ./appliance/cmd/cryptoserved
@@ -75,10 +79,10 @@ INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/testdir.sh) TEST_DISK_DIR=$${GOTMPDI
 test: deps ## Run the short tests; needs no privileges
 	$(INMEMORY) $(TIER) -short ./...
 
-test-integration: deps netdeps ## Run the slow tests too; those that lack a privilege skip, or fail if CI is set
+test-integration: deps netdeps opensc ## Run the slow tests too; those that lack a privilege skip, or fail if CI is set
 	$(INMEMORY) $(TIER) ./...
 
-test-race: deps netdeps ## Run the tests with the race detector, except those that are marked as sequential
+test-race: deps netdeps opensc ## Run the tests with the race detector, except those that are marked as sequential
 	$(INMEMORY) TEST_SKIP_SEQUENTIAL=1 $(TIER) -race ./...
 
 test-tokens: deps ## Run the HSM conformance suite on other PKCS#11 modules, such as NSS and a software TPM; needs Debian 12
@@ -89,7 +93,7 @@ witnesses: deps build ## Test the audit log against third-party witnesses and ve
 	$(TEST) -count=1 -v -tags witnesses ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
 	cd tools/witnesses && $(GO) test -count=1 -v . -args -cryptoserved '$(abspath bin/cryptoserved)' -fsck '$(abspath .cache/witnesses/fsck)'
 
-race: deps netdeps ## Run all tests with the race detector, including the sequential ones
+race: deps netdeps opensc ## Run all tests with the race detector, including the sequential ones
 	$(INMEMORY) $(TEST) -race -timeout 1h ./...
 
 compat: deps netdeps ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root

@@ -58,8 +58,8 @@ func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
 	return conn, nil
 }
 
-// storeModule lets connect select the token and log in as it does for the node's own HSM. In between, when connect opens
-// its only session, storeModule hands the token to crypto11.
+// storeModule lets connect select the token and log in as it does for the node's own HSM. In between, when connect
+// opens its only session, storeModule hands the token to crypto11.
 type storeModule struct {
 	*subprocess.Client
 	sessions int // size of the crypto11 pool; zero selects the default

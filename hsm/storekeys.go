@@ -79,7 +79,7 @@ func (s *Store) List(ctx context.Context) (list []StoredKey, err error) {
 		return err
 	})
 	if err != nil {
-		return nil, s.keyFault(op, "the key listing", err)
+		return nil, s.keyFault(op, "listing keys", err)
 	}
 	slices.SortFunc(list, func(a, b StoredKey) int { return cmp.Compare(a.URI, b.URI) })
 	return list, nil
@@ -180,7 +180,9 @@ func (c *storeConn) describe(ctx context.Context, object pkcs11.ObjectHandle) (*
 			Label: strings.ToValidUTF8(name.Label, "\uFFFD"), ID: name.ID, URI: name.String(),
 			Extractable: flag(pkcs11.CKA_EXTRACTABLE, true), Local: flag(pkcs11.CKA_LOCAL, false),
 		},
-		usages: map[uint]bool{pkcs11.CKA_SIGN: flag(pkcs11.CKA_SIGN, true), pkcs11.CKA_DECRYPT: flag(pkcs11.CKA_DECRYPT, true)},
+		usages: map[uint]bool{
+			pkcs11.CKA_SIGN: flag(pkcs11.CKA_SIGN, true), pkcs11.CKA_DECRYPT: flag(pkcs11.CKA_DECRYPT, true),
+		},
 	}
 	switch {
 	case strings.HasPrefix(name.Label, ownLabelPrefix):
@@ -276,7 +278,7 @@ func (s *Store) keyFault(op, subject string, err error) *fault.Error {
 	kind, detail := fault.HSMUnavailable, describeStoreFailure(err)
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		if kind, detail = f.Kind, f.Detail; kind == fault.HSMUnavailable {
-			return fault.Wrap(kind, op, subject+" cannot be used: "+detail, f.Err)
+			return fault.Wrap(kind, op, subject+": "+detail, f.Err)
 		}
 		err = f.Err
 	}

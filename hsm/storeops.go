@@ -60,7 +60,8 @@ func (s *Store) SignDigest(ctx context.Context, uri string, name algs.Name, publ
 	}
 	h := hashes[hashName]
 	if h == nil || h.mechanism == 0 {
-		return nil, fault.New(fault.AlgorithmDisallowed, op, "adopted keys support only SHA-224, SHA-256, SHA-384 and SHA-512")
+		return nil, fault.New(fault.AlgorithmDisallowed, op,
+			"adopted keys support only SHA-224, SHA-256, SHA-384 and SHA-512")
 	}
 	if len(digest) != h.host.Size() {
 		return nil, fieldError(op, "digest", fmt.Sprintf("a %s digest must be %d bytes", hashName, h.host.Size()))
@@ -223,7 +224,8 @@ func (c *curve) rawSignature(der []byte) []byte {
 //
 // A plaintext cannot be verified with the public key, so every call also decrypts a known ciphertext. That separates
 // invalid input from a failing key, and detects a handle that the HSM has reassigned to another key.
-func (c *storeConn) decrypt(o *oaep, pair *storePair, ciphertext, label []byte) (plaintext []byte, valid bool, _ error) {
+func (c *storeConn) decrypt(o *oaep, pair *storePair, ciphertext, label []byte) (
+	plaintext []byte, valid bool, _ error) {
 	plaintext, err := c.helper.DecryptWithKeyPair(pair.number, o.host, ciphertext, label)
 	if storeLost(err) {
 		return nil, false, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/miekg/pkcs11"
 )
@@ -49,6 +50,9 @@ func ReturnsOnce(file string, code, turn uint) Rule {
 // FaultsIn lets a test inject errors while the module is in use. A PKCS#11 function fails as long as dir contains a
 // file named after the function, such as C_GenerateKey. The file holds the CKR code to return, in hexadecimal.
 func FaultsIn(dir string) Rule { return Rule("d " + dir) }
+
+// Delays makes every PKCS#11 call take d longer. Calls still run in parallel.
+func Delays(d time.Duration) Rule { return Rule(fmt.Sprintf("w %x", d.Microseconds())) }
 
 // RejectsAttribute makes the module return the given code for any template that sets the given attribute to the given
 // value. The rule applies to objects of one class and key type. Pass Any to match every class, key type or value.

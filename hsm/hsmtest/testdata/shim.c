@@ -14,6 +14,7 @@
 //	k                                    attribute rules do not apply to C_DeriveKey
 //	o FILE answer turn                   the call with this number, of whatever function, gets an answer unless FILE exists, and makes it
 //	d DIRECTORY                          a function returns the code in the file DIRECTORY/FUNCTION while that file exists
+//	w microseconds                       every call takes this much longer; calls still run in parallel
 //	s SYMBOL                             what the module behind is listed by, in place of C_GetFunctionList
 //
 // The answers HANG, ABORT and DROP are no CKR codes. shim.go writes such files.
@@ -175,6 +176,7 @@ static word injected(word f) {
 }
 
 static CK_RV call(word f, word *x) {
+	EACH(r, 'w') usleep(r->n[0]);
 	word fault = injected(f);
 	if (fault != CKR_OK) return answer(fault, f, x);
 	word turn = __atomic_add_fetch(&calls[f], 1, __ATOMIC_SEQ_CST);

@@ -22,7 +22,11 @@ const poolWait = time.Minute
 
 // Store is a crypto11 context and the key pairs found in it. It is safe for concurrent use.
 type Store struct {
+	config  crypto11.Config
 	context *crypto11.Context
+	// separate means that crypto11 has its own instance of the module, which does not share the caller's login.
+	// p11-kit-client.so creates an instance for each call to C_GetFunctionList.
+	separate bool
 
 	mu      sync.RWMutex
 	numbers map[[2]string]uint // by CKA_ID and CKA_LABEL
@@ -32,8 +36,8 @@ type Store struct {
 // Open hands module m, which was loaded from path and initialized, over to crypto11 with a pool of sessions for the
 // token in slot. m must have no open sessions, and remains usable.
 //
-// Open does not log in. The caller does so through m, which logs in every session of the process. crypto11 would keep
-// the PIN in a string, and would attempt a login that can lock the token.
+// Open does not log in. The caller does so through m, with its own safeguards against locking the token, and then calls
+// ShareLogin.
 func Open(m p11.Module, path string, slot uint, sessions int) (*Store, error) {
 	before, err := m.GetTokenInfo(slot)
 	if err != nil {
@@ -42,12 +46,17 @@ func Open(m p11.Module, path string, slot uint, sessions int) (*Store, error) {
 	if err := m.Finalize(); err != nil { // crypto11 rejects a module that is already initialized
 		return nil, err
 	}
-	context, err := crypto11.Configure(&crypto11.Config{
+	s := &Store{numbers: map[[2]string]uint{}, pairs: map[uint]crypto.Signer{}, config: crypto11.Config{
 		Path: path, SlotNumber: new(int(slot)), LoginNotSupported: true, // #nosec G115 -- crypto11 converts it back
 		MaxSessions:     sessions + 1, // crypto11 keeps one session outside its pool
 		PoolWaitTimeout: poolWait,
-	})
-	if err != nil {
+	}}
+	if s.context, err = crypto11.Configure(new(s.config)); err != nil {
+		return nil, err
+	}
+	if err := m.Initialize(); err == nil {
+		s.separate = true
+	} else if !errors.Is(err, pkcs11.Error(pkcs11.CKR_CRYPTOKI_ALREADY_INITIALIZED)) {
 		return nil, err
 	}
 	// A module may renumber its slots when it is initialized, and the PIN must not reach another token.
@@ -58,7 +67,27 @@ func Open(m p11.Module, path string, slot uint, sessions int) (*Store, error) {
 	if after.Label != before.Label || after.SerialNumber != before.SerialNumber {
 		return nil, pkcs11.Error(pkcs11.CKR_TOKEN_NOT_RECOGNIZED)
 	}
-	return &Store{context: context, numbers: map[[2]string]uint{}, pairs: map[uint]crypto.Signer{}}, nil
+	return s, nil
+}
+
+// ShareLogin logs crypto11 in with a PIN that the token has just accepted. Most modules need no second login, because a
+// login applies to every session of the process. No other call may be running.
+func (s *Store) ShareLogin(userType uint, pin []byte) error {
+	if !s.separate {
+		return nil
+	}
+	if userType != pkcs11.CKU_USER && userType != crypto11.CryptoUser { // crypto11 would log in as another user
+		return pkcs11.Error(pkcs11.CKR_USER_TYPE_INVALID)
+	}
+	config := s.config
+	config.LoginNotSupported, config.UserType, config.Pin = false, int(userType), string(pin) // #nosec G115 -- see above
+	context, err := crypto11.Configure(&config)
+	config.Pin = "" // crypto11 retains config
+	if err != nil {
+		return err
+	}
+	context, s.context = s.context, context
+	return context.Close()
 }
 
 // Find counts the matching private keys that have a public key object or a certificate. If there is exactly one, Find

@@ -174,6 +174,9 @@ func (s *server) dispatch(r *request, a *reply) (err error) {
 		err = m.CloseSession(r.session)
 	case callLogin:
 		err = m.Login(r.session, r.number, r.data)
+		if store := s.store.Load(); store != nil && err == nil {
+			err = store.ShareLogin(r.number, r.data)
+		}
 	case callLogout:
 		err = m.Logout(r.session)
 	case callFind:
