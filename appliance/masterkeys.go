@@ -3,6 +3,7 @@ package appliance
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -43,7 +44,8 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 			step, cancel := context.WithTimeout(ctx, rotationStepTimeout)
 			n.engine.ReconcileMasterKeys(step)
 			if !time.Now().Before(retryAt) { // report on every tick, in case the HSM lost and regained the master key
-				if err := n.engine.ReportDiskSealed(step, rekeyed); err != nil {
+				err := errors.Join(n.hsmOps.SaveGenerations(), n.engine.ReportDiskSealed(step, rekeyed))
+				if err != nil {
 					n.log.Warn("failed to record master key generation of data directory; retrying", "error", err)
 					retryAt = time.Now().Add(rekeyRetry)
 				}
@@ -84,6 +86,9 @@ func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 		key = before
 	}
 	n.storageKeys[generation] = key
+	if err := n.hsmOps.SaveGenerations(); err != nil {
+		return err
+	}
 	if err := n.cluster.Cover(ctx, generation, key); err != nil {
 		return err
 	}

@@ -219,7 +219,7 @@ func (n *node) openCluster(ctx context.Context) error {
 	n.cluster, err = cluster.Open(ctx, cfg)
 	if err != nil {
 		key.Destroy()
-		return fmt.Errorf("replicated state: %w", err)
+		return errors.Join(fmt.Errorf("replicated state: %w", err), n.hsmOps.ForgetGenerations())
 	}
 	if cfg.Join {
 		n.identity.LogMade = true
@@ -228,6 +228,9 @@ func (n *node) openCluster(ctx context.Context) error {
 		}
 	}
 	n.openedCluster.Store(n.cluster)
+	if err := n.hsmOps.SaveGenerations(); err != nil {
+		n.log.Warn("failed to record master key generations; the next start may be slower", "error", err)
+	}
 	n.onClose(closerFunc(func() error {
 		// If Raft fails to stop, do not zeroize the storage keys. Raft could otherwise go on to encrypt data under an
 		// all-zero key.

@@ -1,6 +1,7 @@
 package hsm
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"regexp"
@@ -53,7 +54,8 @@ type Config struct {
 	Sessions int
 	// UnwrappedKeys is the number of unwrapped keys cached in the HSM, at most 65536. Zero means 256.
 	UnwrappedKeys int
-	// Wait is the timeout for acquiring a session and for a health check. Zero means 2 s.
+	// Wait is the timeout for acquiring a session and for a health check. Zero means 2 s. If Limit or the profile
+	// sets a longer call timeout, that is the default instead. A health check may always take such a call timeout.
 	Wait time.Duration
 	// ProbeInterval is the interval between health checks in Run. Zero means 1 s.
 	ProbeInterval time.Duration
@@ -69,6 +71,9 @@ type Config struct {
 	// nil if none is recorded. If the HSM holds a master key with a different check value, that key is neither used nor
 	// deleted.
 	CheckValue func(generation uint32) []byte
+	// ExpectedGenerations, if set, returns master key generations that every load looks up by label. If complete is
+	// false or the function is nil, the first load also reads the label of every secret key in the HSM.
+	ExpectedGenerations func() (generations []uint32, complete bool)
 	// Cluster, if set, identifies the cluster that uses the HSM. If it is nil, new HSM objects are not tagged with a
 	// cluster ID.
 	Cluster func() Cluster
@@ -79,7 +84,8 @@ type Config struct {
 	// terminates this process.
 	InProcess bool
 	// Limit is the timeout for each call to the PKCS#11 helper process. Startup, login and key pair generation may take
-	// twelve times as long. When a call times out, it fails and the helper process is restarted. Zero means 10 s.
+	// twelve times as long. When a call times out, it fails and the helper process is restarted. Zero selects the
+	// profile's call timeout, or else 10 s.
 	Limit time.Duration
 
 	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitToken.
@@ -97,8 +103,19 @@ type Config struct {
 // DefaultSessions is the number of concurrent HSM calls if neither Config nor the profile sets one.
 const DefaultSessions = 8
 
-// defaultCallTimeout is the default for Config.Limit.
-const defaultCallTimeout = 10 * time.Second
+// Defaults for Config.Limit and Config.Wait.
+const (
+	defaultCallTimeout = 10 * time.Second
+	defaultWait        = 2 * time.Second
+)
+
+// callTimeout returns the call timeout that applies until the profile is detected.
+func (c *Config) callTimeout() time.Duration {
+	if c.Profile != nil {
+		return cmp.Or(c.Limit, c.Profile.CallTimeout, defaultCallTimeout)
+	}
+	return cmp.Or(c.Limit, defaultCallTimeout)
+}
 
 const (
 	maxTokenLabelBytes = 32 // CK_TOKEN_INFO.label, PKCS#11 v2.40 section 3.2
@@ -145,14 +162,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.UnwrappedKeys == 0 {
 		c.UnwrappedKeys = 256
 	}
-	if c.Wait == 0 {
-		c.Wait = 2 * time.Second
-	}
 	if c.ProbeInterval == 0 {
 		c.ProbeInterval = time.Second
-	}
-	if c.Limit == 0 {
-		c.Limit = defaultCallTimeout
 	}
 	if c.Log == nil {
 		c.Log = slog.Default()

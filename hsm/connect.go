@@ -38,7 +38,7 @@ func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess
 	} else {
 		process = subprocess.New(subprocess.Config{
 			Module: c.Module, Parameters: c.parameters(), Env: c.Env,
-			Timeout: c.Limit, Log: c.Log, Redact: []secret.Bytes{c.PIN, c.soPIN}, OnExit: lost,
+			Timeout: c.callTimeout(), Log: c.Log, Redact: []secret.Bytes{c.PIN, c.soPIN}, OnExit: lost,
 		})
 		m = process
 	}

@@ -15,7 +15,6 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/hsm/profile"
 )
 
 // ErrNoGeneration means that the HSM lacks the requested key generation. A generation is a master key and its two
@@ -145,52 +144,6 @@ func (t *Token) unwrapKind(op string, s *session, held *keySet, k *keyKind, blob
 		return 0, err
 	}
 	return t.module.UnwrapKey(s.handle, keyWrap(), k.wrappingKey(of), blob, k.unwrapTemplate())
-}
-
-// findLaterGenerations finds and verifies the master and wrapping keys of generation 2 and later. It skips a generation
-// whose keys are incomplete or invalid, so that only the requests that need those keys fail.
-func (t *Token) findLaterGenerations(s *session) (further map[uint32]*masterKeys, identities map[uint32]KCVs, err error) {
-	there, err := t.laterGenerations(s)
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, generation := range there {
-		keys, kcvs, err := t.findGeneration(s, generation)
-		if err != nil {
-			if class := classOf(err); class != classNone && class != classRequest {
-				return nil, nil, err
-			}
-			t.cfg.Log.Warn("skipping unusable master key generation", "token", t.cfg.TokenLabel, "generation", generation, "cause", err.Error())
-			continue
-		}
-		if further == nil {
-			further, identities = map[uint32]*masterKeys{}, map[uint32]KCVs{}
-		}
-		further[generation], identities[generation] = keys, kcvs
-	}
-	return further, identities, nil
-}
-
-// laterGenerations returns, in ascending order, the number of each generation above 1 whose master key is in the HSM.
-// Deleted generations leave gaps in the numbering, so it reads all secret key labels instead of searching for each
-// number in turn.
-func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
-	found, err := t.module.Find(s.handle, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY)})
-	if err != nil {
-		return nil, err
-	}
-	for _, h := range found {
-		label, err := readAttribute(t.module, s, h, pkcs11.CKA_LABEL)
-		if class := classOf(err); err != nil && class != classRequest && class != classObject {
-			return nil, err
-		}
-		number, is := strings.CutPrefix(string(label), profile.MasterPrefix)
-		if generation, err := strconv.ParseUint(number, 10, 32); is && err == nil && generation > 1 {
-			list = append(list, uint32(generation))
-		}
-	}
-	slices.Sort(list)
-	return slices.Compact(list), nil
 }
 
 // unloadGeneration removes a generation's master and wrapping keys from the set of loaded keys. Otherwise the next
@@ -334,6 +287,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		if _, err := t.loadedKeys(op); err != nil {
 			return err
 		}
+		t.known.add(generation)
 		if err := t.load(all[0]); err != nil { // a node that shares the HSM may have created the keys
 			return err
 		}
@@ -354,6 +308,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		if err := t.fillGeneration(op, all[0], generation, want, make); err != nil {
 			return errors.Join(err, t.deleteLabels(op, all[0], created...))
 		}
+		t.known.add(generation) // the load above found it absent
 		// Reconnect so that the keys are read from persistent storage, as in Provision.
 		if err := t.reconnect(all); err != nil {
 			return err

@@ -185,7 +185,7 @@ func (t *Token) Run(ctx context.Context) error {
 	}
 }
 
-// runHealthCheck runs one health check and marks the HSM down if the check fails or takes longer than Config.Wait.
+// runHealthCheck runs one health check and marks the HSM down if the check fails or takes longer than healthTimeout.
 func (t *Token) runHealthCheck(ctx context.Context) {
 	var s *session
 	select {
@@ -205,14 +205,14 @@ func (t *Token) runHealthCheck(ctx context.Context) {
 			t.markDown(err)
 		}
 	}()
-	timer := time.NewTimer(t.cfg.Wait)
+	timer := time.NewTimer(t.healthTimeout)
 	defer timer.Stop()
 	select {
 	case <-done:
 	case <-ctx.Done():
 	case <-t.closing:
 	case <-timer.C:
-		t.markDown(fmt.Errorf("the health check timed out after %v", t.cfg.Wait))
+		t.markDown(fmt.Errorf("the health check timed out after %v", t.healthTimeout))
 		t.killHelper("the health check timed out")
 	}
 }
@@ -220,13 +220,13 @@ func (t *Token) runHealthCheck(ctx context.Context) {
 // killHelper kills the PKCS#11 helper process, which makes all running calls fail. It does nothing if the module may be
 // busy with a call that is expected to be slow, or if the module is loaded in-process.
 func (t *Token) killHelper(reason string) {
-	if t.process != nil && !t.process.Busy(t.cfg.Wait) {
+	if t.process != nil && !t.process.Busy(t.healthTimeout) {
 		t.process.Kill(errors.New(reason))
 	}
 }
 
 // recoverHSM reconnects to the HSM. It gives up when ctx is canceled, the Token is closed or the PIN is rejected. If
-// running calls do not return within Config.Wait, the helper process is killed. A call to an in-process module may
+// running calls do not return within healthTimeout, the helper process is killed. A call to an in-process module may
 // never return, so recovery runs in a goroutine that can outlive Run.
 func (t *Token) recoverHSM(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -250,10 +250,10 @@ func (t *Token) recoverHSM(ctx context.Context) {
 	cancel()
 }
 
-// killStuck aborts hung calls by killing the PKCS#11 helper process each time the Config.Wait timeout elapses, until
+// killStuck aborts hung calls by killing the PKCS#11 helper process each time healthTimeout elapses, until
 // ctx is canceled.
 func (t *Token) killStuck(ctx context.Context) {
-	ticker := time.NewTicker(t.cfg.Wait)
+	ticker := time.NewTicker(t.healthTimeout)
 	defer ticker.Stop()
 	for {
 		select {

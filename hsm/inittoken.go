@@ -25,7 +25,7 @@ func InitTokenWith(c Config, soPIN secret.Bytes) error {
 	if err := checkLabel(label); err != nil {
 		return fault.Wrap(fault.Malformed, op, err.Error(), nil)
 	}
-	c = Config{Module: c.Module, Env: c.Env, Limit: defaultCallTimeout, Log: slog.Default(), PIN: pin, soPIN: soPIN}
+	c = Config{Module: c.Module, Env: c.Env, Log: slog.Default(), PIN: pin, soPIN: soPIN}
 	m, _, err := c.loadModule(nil)
 	if err != nil {
 		return err

@@ -262,13 +262,16 @@ func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 		want[sp.public.class] = sp.public
 	}
 	if len(found) == 0 {
-		return 0, fault.Wrap(fault.Unavailable, op, "the HSM has no key "+sp.label, ErrNotProvisioned)
+		return 0, fault.Wrap(fault.Unavailable, op, "the HSM has no key "+sp.label, absentError{sp.label})
 	}
 	if len(found) != len(want) {
 		return 0, fault.New(fault.Conflict, op, fmt.Sprintf(
 			"the HSM has %d objects labeled %s, expected %d; none is used because the correct one cannot be "+
 				"identified",
 			len(found), sp.label, len(want)))
+	}
+	if sp.public == nil {
+		return found[0], sp.private.check(t.module, s, found[0], sp.label)
 	}
 	var handle pkcs11.ObjectHandle
 	for _, h := range found {

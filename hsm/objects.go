@@ -195,22 +195,35 @@ func encodeAttributes(rows []attribute) []*pkcs11.Attribute {
 // profile omits. The values inside CKA_UNWRAP_TEMPLATE cannot be read back, so verifyWrappingKey tests their effect
 // instead.
 func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, label string) error {
-	rows := append(slices.Clone(o.attributes),
-		attribute{"CKA_CLASS", pkcs11.CKA_CLASS, o.class},
-		attribute{"CKA_ID", pkcs11.CKA_ID, []byte(label)})
+	rows := slices.Concat([]attribute{{"CKA_CLASS", pkcs11.CKA_CLASS, o.class}}, o.attributes,
+		[]attribute{{"CKA_ID", pkcs11.CKA_ID, []byte(label)}})
 	var keyType uint
 	for _, a := range rows {
 		if a.typ == pkcs11.CKA_KEY_TYPE {
 			keyType = a.want.(uint)
 		}
 	}
+	wants := map[uint][]byte{}
+	var query []*pkcs11.Attribute
 	for _, a := range rows {
-		want, compared := m.profile.Adapt(profile.Group(o.class, keyType), pkcs11.NewAttribute(a.typ, a.want))
+		if want, compared := m.profile.Adapt(profile.Group(o.class, keyType), pkcs11.NewAttribute(a.typ, a.want)); compared {
+			wants[a.typ], query = want.Value, append(query, pkcs11.NewAttribute(a.typ, nil))
+		}
+	}
+	// One call reads all attributes. If the HSM rejects it, they are read one by one to name the unreadable attribute.
+	values, err := m.GetAttributeValue(s.handle, h, query)
+	if class := classOf(err); class == classRequest {
+		values = nil
+	} else if class != classNone {
+		return err
+	}
+	for _, a := range rows {
+		want, compared := wants[a.typ]
 		if !compared {
 			continue
 		}
-		got, err := readAttribute(m, s, h, a.typ)
-		if err == nil && !sameValue(want.Value, got) {
+		got, err := attributeIn(values, m, s, h, a.typ)
+		if err == nil && !sameValue(want, got) {
 			if a.typ == pkcs11.CKA_VALUE_LEN && attributeEquals(attribute{want: uint(0)}, got) && wasUnwrapped(m, s, h) {
 				continue
 			}
@@ -275,6 +288,14 @@ func attributeError(label, name string, err error) error {
 	}
 	return fault.Wrap(fault.Conflict, "hsm.check", "HSM object "+label+" cannot be used because it has the wrong "+name+
 		"; it was modified or was not created by the appliance", err)
+}
+
+// attributeIn returns an attribute of h from values, or reads it from the HSM if values lacks it.
+func attributeIn(values []*pkcs11.Attribute, m p11.Module, s *session, h pkcs11.ObjectHandle, typ uint) ([]byte, error) {
+	if i := slices.IndexFunc(values, func(a *pkcs11.Attribute) bool { return a.Type == typ }); i >= 0 {
+		return values[i].Value, nil
+	}
+	return readAttribute(m, s, h, typ)
 }
 
 func readAttribute(m p11.Module, s *session, h pkcs11.ObjectHandle, typ uint) ([]byte, error) {

@@ -106,7 +106,7 @@ func TestCallThatHangsFailsAndTheModuleIsReplaced(t *testing.T) {
 // An unanswered health check must kill the helper process long before the call timeout.
 func TestFrozenModuleIsReplaced(t *testing.T) {
 	r := provisionedFixture(t)
-	r.cfg.Limit, r.cfg.Wait = time.Hour, 200*time.Millisecond
+	r.cfg.Wait = 200 * time.Millisecond
 	r.load(t)
 	r.run(t)
 	before := r.client.PID()
@@ -122,7 +122,7 @@ func TestFrozenModuleIsReplaced(t *testing.T) {
 // for that.
 func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
 	r := newFixture(t)
-	r.cfg.Limit, r.cfg.Wait = time.Hour, 50*time.Millisecond
+	r.cfg.Wait = 50 * time.Millisecond
 	r.open(t)
 	before := r.client.PID()
 	r.signal(t, syscall.SIGSTOP)

@@ -87,6 +87,7 @@ func (t *Token) provision(all []*session, createShared func(*session, []keySpec)
 		}
 		handles = append(handles, some...)
 	}
+	t.known.update(nil) // a new cluster has no later generations to scan for
 	if err := t.load(s); err != nil {
 		return t.rollBackProvision(s, handles, err)
 	}

@@ -71,12 +71,20 @@ func (t *Token) refresh(ctx context.Context, label string) (found bool, err erro
 // FindGeneration loads the keys of a master key generation if another node or the vendor utility has added them to the
 // HSM. It is not an error if the HSM lacks them.
 func (t *Token) FindGeneration(ctx context.Context, generation uint32) error {
-	if err := t.Load(ctx); err != nil {
+	label := LabelOf(LabelMaster, generation)
+	load := func(s *session) error {
+		found, err := t.findLabel(s, label)
+		if _, loaded := t.Generations()[generation]; err != nil || len(found) == 0 && !loaded {
+			return err
+		}
+		t.known.add(generation)
+		return t.load(s)
+	}
+	err := t.doSearch(ctx, "hsm.Load", load)
+	if _, loaded := t.Generations()[generation]; err != nil || loaded {
 		return err
 	}
-	if _, loaded := t.Generations()[generation]; loaded {
-		return nil
-	}
-	_, err := t.refresh(ctx, LabelOf(LabelMaster, generation))
+	t.known.add(generation) // for the load that follows the reinitialization
+	_, err = t.refresh(ctx, label)
 	return err
 }

@@ -1,6 +1,7 @@
 package hsm
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,8 @@ type Token struct {
 	process *subprocess.Client // PKCS#11 helper process; nil with InProcess
 	pool    *pool
 	specs   []keySpec // this node's persistent keys
+	// healthTimeout is how long a health check may take, and how long recovery waits for running calls.
+	healthTimeout time.Duration
 
 	// A goroutine must hold at least one session to read these fields, and all sessions to write them.
 	slot        uint
@@ -34,6 +37,7 @@ type Token struct {
 	nextCheck atomic.Uint32 // selects the key generation that the next health check verifies
 
 	refreshes refreshLimit
+	known     knownGenerations
 
 	stats usageStats // for metrics
 
@@ -88,10 +92,21 @@ func open(c Config) (*Token, error) {
 	}
 	t.cfg.VerifyPIN = false
 	t.specs = t.cfg.specs(conn.profile)
+	t.applyTimeouts(conn.profile)
 	t.pool = newPool(t.cfg.Sessions)
 	t.attach(conn)
 	t.pool.fill(conn.sessions)
 	return t, nil
+}
+
+// applyTimeouts sets the timeouts that depend on the profile, which may be unknown until the module is loaded.
+func (t *Token) applyTimeouts(p *Profile) {
+	limit := cmp.Or(t.cfg.Limit, p.CallTimeout)
+	t.cfg.Wait = cmp.Or(t.cfg.Wait, max(limit, defaultWait))
+	t.healthTimeout = max(t.cfg.Wait, limit)
+	if t.process != nil {
+		t.process.SetTimeout(cmp.Or(limit, defaultCallTimeout))
+	}
 }
 
 // Profile returns the module profile in use.
@@ -102,6 +117,9 @@ func (t *Token) Label() string { return t.cfg.TokenLabel }
 
 // Sessions returns the maximum number of concurrent HSM calls.
 func (t *Token) Sessions() int { return t.cfg.Sessions }
+
+// Busy reports whether an operation would have to wait for a session now. It does not call the HSM.
+func (t *Token) Busy() bool { return len(t.pool.idle) == 0 }
 
 // Close waits for running calls, finalizes the module, which logs out, and zeroizes the PIN. If ctx is canceled first,
 // the module stays initialized, because finalizing it during a call can crash the process; Close can then be called

@@ -49,6 +49,10 @@ type HSMConfig struct {
 	SoftHSMDir string `yaml:"softhsm_dir"`
 	// Sessions is the size of the PKCS#11 session pool, at most 1024. Default: `8`.
 	Sessions int `yaml:"sessions"`
+	// CallTimeout limits one PKCS#11 call, after which the node restarts the module. It must exceed the failover time of
+	// the HSM client. If it is set here or in the profile, health checks and `hsm.wait` default to it too. Default: the
+	// profile's `call_timeout`, or `10s`.
+	CallTimeout time.Duration `yaml:"call_timeout"`
 	// Wait limits how long an operation waits for a free session. Default: `2s`.
 	Wait time.Duration `yaml:"wait"`
 	// ProbeInterval is the interval between HSM health checks. Default: `1s`.
@@ -97,7 +101,7 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 		Module: library, Env: env, Profile: profile, Parameters: c.Parameters,
 		TokenLabel: c.requiredLabel(), TokenSerial: string(c.TokenSerial), Slot: c.Slot,
 		UserType: userType, NoLogin: !c.LogsIn(),
-		Sessions: c.Sessions, Wait: c.Wait, ProbeInterval: c.ProbeInterval,
+		Sessions: c.Sessions, Limit: c.CallTimeout, Wait: c.Wait, ProbeInterval: c.ProbeInterval,
 	}, store, nil
 }
 

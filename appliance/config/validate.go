@@ -38,6 +38,7 @@ func (c *Config) Validate() error {
 			bad("%s: must not be negative", name)
 		}
 	}
+	notNegative("hsm.call_timeout", c.HSM.CallTimeout)
 	notNegative("hsm.wait", c.HSM.Wait)
 	notNegative("hsm.probe_interval", c.HSM.ProbeInterval)
 	notNegative("hsm.grace", c.HSM.GracePeriod())

@@ -44,16 +44,22 @@ type Manager struct {
 	invitedSince4 bool
 	log           *slog.Logger
 
-	token *hsm.Token // nil until it is open
+	// stateless is set for commands that never open the replicated state. They scan the HSM for master key generations.
+	stateless bool
+
+	token            *hsm.Token // nil until it is open
+	savedGenerations []uint32   // nil until SaveGenerations has written them
 }
 
 // New returns a Manager that is not connected yet.
 func New(c Config) *Manager {
-	if c.Cluster == nil {
+	stateless := c.Cluster == nil
+	if stateless {
 		c.Cluster = func() *cluster.Node { return nil }
 	}
 	return &Manager{
 		cfg: c.HSM, dir: c.Dir, identity: c.Identity, cluster: c.Cluster, invitedSince4: c.InvitedSince4, log: c.Log,
+		stateless: stateless,
 	}
 }
 
@@ -77,6 +83,9 @@ func (m *Manager) Open(ctx context.Context, pin secret.Bytes) error {
 	}
 	defer c.PIN.Destroy() // hsm.Open makes its own copy
 	c.Generation, c.CheckValue, c.Cluster = m.Generation, m.masterCheckValue, m.hsmCluster
+	if !m.stateless {
+		c.ExpectedGenerations = m.expectedGenerations
+	}
 	c.NodeLabel, c.Log, c.AfterLogin = m.identity.NodeLabel, m.log.With("part", "hsm"), m.afterLogin(c.Module, store)
 	if m.token, err = hsm.Open(ctx, c); err != nil {
 		return fmt.Errorf("HSM: %w", err)

@@ -79,7 +79,7 @@ func TestExternalCertificateReload(t *testing.T) {
 		shows := func(what string, own bool) *tls.Certificate {
 			t.Helper()
 			got, err := r.GetCertificate(hello("keys.example.org"))
-			if err != nil || (got == r.node.Load()) != own {
+			if err != nil || (got.Leaf == r.node.Load().Leaf) != own {
 				t.Errorf("%s: the cluster's own certificate %v, %v", what, !own, err)
 			}
 			return got
@@ -99,7 +99,7 @@ func TestExternalCertificateReload(t *testing.T) {
 		if trouble := r.external.finding(time.Now()); trouble != nil || told != 1 {
 			t.Errorf("%+v, told %d times", trouble, told)
 		}
-		if got, _ := r.GetCertificate(hello("localhost")); got != r.node.Load() {
+		if got, _ := r.GetCertificate(hello("localhost")); got.Leaf != r.node.Load().Leaf {
 			t.Error("another name gets the certificate, too")
 		}
 		r.down.Store(true)

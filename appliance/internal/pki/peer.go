@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 type PeerCertificate struct {
 	manager *Manager
 	log     *slog.Logger
+	// Peers pin the node key, so handshakes cannot fall back to an in-memory key. They share a quarter of the sessions.
+	handshakes handshakeSlots
 
 	renewing sync.Mutex
 	current  atomic.Pointer[tls.Certificate]
@@ -36,6 +39,10 @@ func (c *PeerCertificate) Get() (*tls.Certificate, error) {
 	}
 	cert, err := c.manager.issuePeer(at)
 	if err == nil {
+		if c.handshakes == nil {
+			c.handshakes = newHandshakeSlots(c.manager.hsm.Sessions() / 4)
+		}
+		cert = c.handshakes.queue(context.Background(), cert, peerHandshakeWait)
 		c.current.Store(cert)
 		return cert, nil
 	}

@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -30,13 +31,16 @@ const (
 
 // ServerCertificates holds the certificates of the API listener. The node certificate uses the node key in the HSM. The
 // standby certificate has an in-memory key and is valid for two days. It is served during an HSM outage, so that
-// clients get an error response instead of a failed TLS handshake.
+// clients get an error response instead of a failed TLS handshake, and while the HSM is busy, so that handshakes do not
+// queue there.
 type ServerCertificates struct {
 	currentIssuer func() *issuer
 	nodeKey       crypto.Signer
 	nodeID        string
 	names         []string
 	hsmDown       func() (time.Time, bool)
+	hsmBusy       func() bool
+	handshakes    handshakeSlots
 	log           *slog.Logger
 	external      *externalCertificate // nil for none
 	onChange      func()               // called when the external certificate or the issuing CA may have changed
@@ -116,15 +120,29 @@ func (c *ServerCertificates) issueLeaf(key crypto.Signer, now time.Time, life ti
 // GetCertificate implements tls.Config.GetCertificate.
 func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	_, down := c.hsmDown()
+	ctx := context.Background()
+	if hello != nil && hello.Context() != nil {
+		ctx = hello.Context()
+	}
 	if c.external != nil {
-		if external := c.external.forHandshake(hello, down); external != nil {
+		switch external := c.external.forHandshake(hello, down); {
+		case external == nil:
+		case external.PrivateKey == c.nodeKey: // its clients may not trust the CA of the standby certificate
+			return c.handshakes.queue(ctx, external, apiHandshakeWait), nil
+		default:
 			return external, nil
 		}
 	}
-	if down {
-		return c.standby.Load(), nil
+	node, standby := c.node.Load(), c.standby.Load()
+	switch {
+	case down:
+		return standby, nil
+	case ctx.Done() == nil, host.Now().After(standby.Leaf.NotAfter): // a reservation would never end, or has no fallback
+		return c.handshakes.queue(ctx, node, apiHandshakeWait), nil
+	case c.hsmBusy():
+		return standby, nil
 	}
-	return c.node.Load(), nil
+	return cmp.Or(c.handshakes.reserve(ctx, node), standby), nil
 }
 
 // Run renews both the node certificate and the standby certificate once half of the standby certificate's lifetime has

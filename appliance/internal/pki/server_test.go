@@ -68,6 +68,7 @@ func newCertificates(t *testing.T) *serverFixture {
 		names:   []string{"localhost", "keys.example.org", "192.0.2.7", "2001:db8::7"},
 		log:     slog.New(slog.NewTextHandler(&r.lines, nil)),
 		hsmDown: func() (time.Time, bool) { return time.Time{}, r.down.Load() },
+		hsmBusy: func() bool { return false }, handshakes: newHandshakeSlots(4),
 	}
 	if err := r.issue(time.Now()); err != nil {
 		t.Fatal(err)
@@ -123,7 +124,7 @@ func TestCertificateOfAHandshake(t *testing.T) {
 		if down {
 			want = r.standby.Load()
 		}
-		if got, err := r.GetCertificate(nil); err != nil || got != want {
+		if got, err := r.GetCertificate(nil); err != nil || got.Leaf != want.Leaf {
 			t.Errorf("token down %v: got the other certificate, %v", down, err)
 		}
 	}

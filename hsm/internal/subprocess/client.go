@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -55,6 +56,7 @@ func (c call) slow() bool {
 // Initialize.
 type Client struct {
 	config  Config
+	timeout atomic.Int64            // overrides config.Timeout unless zero
 	process atomic.Pointer[process] // nil if not running
 }
 
@@ -62,6 +64,13 @@ var _ p11.Module = (*Client)(nil)
 
 // New returns a Client. Initialize starts its process.
 func New(c Config) *Client { return &Client{config: c} }
+
+// SetTimeout replaces Config.Timeout for later calls.
+func (c *Client) SetTimeout(d time.Duration) { c.timeout.Store(int64(d)) }
+
+func (c *Client) limit() time.Duration {
+	return cmp.Or(time.Duration(c.timeout.Load()), c.config.Timeout)
+}
 
 // LostError means that the helper process exited before or during a call. It wraps CKR_CRYPTOKI_NOT_INITIALIZED, so it
 // is handled like a removed device.
@@ -87,11 +96,11 @@ func (c *Client) Initialize() error {
 	if err != nil {
 		return &LoadError{err}
 	}
-	if _, err := p.call(&request{call: callLoad, data: []byte(c.config.Module), label: []byte(c.config.Parameters)}, c.config.Timeout); err != nil {
+	if _, err := p.call(&request{call: callLoad, data: []byte(c.config.Module), label: []byte(c.config.Parameters)}, c.limit()); err != nil {
 		p.stop()
 		return &LoadError{err}
 	}
-	if _, err := p.call(&request{call: callInitialize}, c.config.Timeout); err != nil {
+	if _, err := p.call(&request{call: callInitialize}, c.limit()); err != nil {
 		p.stop()
 		return err
 	}
@@ -106,7 +115,7 @@ func (c *Client) Finalize() error {
 		return pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED)
 	}
 	p.expected.Store(true)
-	_, err := p.call(&request{call: callFinalize}, c.config.Timeout)
+	_, err := p.call(&request{call: callFinalize}, c.limit())
 	p.stop()
 	var onExit *LostError
 	if errors.As(err, &onExit) {
@@ -155,7 +164,7 @@ func (c *Client) call(r *request) (*reply, error) {
 	if p == nil {
 		return &reply{}, pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED)
 	}
-	return p.call(r, c.config.Timeout)
+	return p.call(r, c.limit())
 }
 
 // read sends request r to the helper process and decodes the JSON struct in the reply.
