@@ -21,7 +21,7 @@ BUILD := build -trimpath -buildvcs=false
 # The frozen Go Cryptographic Module that the binaries use: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-cluster bench-hsm abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -177,6 +177,9 @@ bench-short: bin/bench ## Smoke-test the benchmark
 
 bench-cluster: deps netdeps ## Measure failover time, revocation latency and follower overhead; needs root
 	GO='$(GO)' tools/benchmarks.sh cluster
+
+bench-hsm: deps ## Measure startup, TLS handshakes and signing with an HSM that takes 20 ms per call
+	GO='$(GO)' tools/benchmarks.sh hsm
 
 # Duration of each abuse scenario.
 SECONDS ?= 60

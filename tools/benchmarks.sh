@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the Go benchmarks that start real daemons: tools/benchmarks.sh node|cluster
+# Runs the Go benchmarks that start real daemons: tools/benchmarks.sh node|cluster|hsm
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -14,8 +14,12 @@ cluster)
 	bench clustertest 'Revoke|FollowerCost' 1 10m
 	bench clustertest Failover 20 10m
 	;;
+hsm)
+	bench systemtest SlowHSM 3 20m
+	bench ../../hsm/hsmtest 'ResidentSign|StoreSign' 10 10m
+	;;
 *)
-	echo "usage: tools/benchmarks.sh node|cluster" >&2
+	echo "usage: tools/benchmarks.sh node|cluster|hsm" >&2
 	exit 2
 	;;
 esac

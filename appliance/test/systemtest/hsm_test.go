@@ -21,7 +21,7 @@ import (
 
 // writeTokenConfig writes a configuration file that specifies only the PKCS#11 token. It also sets SOFTHSM2_CONF for
 // the test's daemons, as an operator with their own SoftHSM2 token would.
-func writeTokenConfig(t *testing.T, c hsm.Config) string {
+func writeTokenConfig(t testing.TB, c hsm.Config) string {
 	t.Helper()
 	softhsmtest.Setenv(t, c.Env)
 	pin, file := filepath.Join(t.TempDir(), "pin"), filepath.Join(t.TempDir(), "token.yaml")
