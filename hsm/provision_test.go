@@ -64,7 +64,7 @@ func TestProvisionFailsHalfWay(t *testing.T) {
 		{"the first key", "C_GenerateKey", p11test.Fault{Err: full, Times: 1}},
 		{"the third key", "C_GenerateKey", p11test.Fault{Err: full, After: 2, Times: 1}},
 		{"the pair", "C_GenerateKeyPair", p11test.Fault{Err: full, Times: 1}},
-		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID), After: 30, Times: 1}},
+		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID), After: 4, Times: 2}},
 		{"the proof", "C_WrapKey", p11test.Fault{Err: full, Times: 1}},
 	}
 	for _, c := range cases {

@@ -122,7 +122,7 @@ func TestReceiveFailsHalfWay(t *testing.T) {
 	}{
 		{"the first key", "C_UnwrapKey", p11test.Fault{Err: full, Times: 1}},
 		{"the third key", "C_UnwrapKey", p11test.Fault{Err: full, After: 2, Times: 1}},
-		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID), After: 70, Times: 1}},
+		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID), After: 4, Times: 2}},
 		{"the proof", "C_WrapKey", p11test.Fault{Err: full, Times: 1}},
 		{"the proof after the token was opened anew", "C_WrapKey", p11test.Fault{Err: full, After: 4, Times: 1}},
 		{"cs-join stays", "C_DestroyObject", p11test.Fault{Err: full, After: 10, Times: 1}},

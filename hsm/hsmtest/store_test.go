@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -367,19 +366,7 @@ func BenchmarkStoreSign(b *testing.B) {
 	}
 	digest := make([]byte, 32)
 	round := func(sign func(caller int) ([]byte, error)) time.Duration {
-		began := time.Now()
-		var callers sync.WaitGroup
-		for i := range sessions {
-			callers.Go(func() {
-				for range each {
-					if _, err := sign(i); err != nil {
-						b.Error(err)
-					}
-				}
-			})
-		}
-		callers.Wait()
-		return time.Since(began)
+		return signConcurrently(b, sessions, each, sign)
 	}
 	throughStore := func(int) ([]byte, error) {
 		return s.SignDigest(b.Context(), key.URI, algs.ECDSAP256, key.Public, algs.SHA256, digest)
