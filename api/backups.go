@@ -133,6 +133,7 @@ func (s *Server) createBackup(x *exchange, in *wire.CreateBackupRequest) error {
 	}
 	x.setCreated(backupsPath + "/" + run.Backup)
 	resp := wireBackupRun(run)
+	resp.ExcludedKeys = wireExcludedKeys(s.config.Engine.ExcludedKeys())
 	if words, safe := s.config.Engine.HSMRedundancy(x.r.Context()); !safe {
 		resp.Warning = words
 	}
@@ -187,6 +188,17 @@ func wireReport(m *backup.Manifest, r *fleet.StateReport) wire.BackupReport {
 		out.Tables = append(out.Tables, wire.BackupTable(t))
 	}
 	out.Kept, out.KeptFound, out.Changed, out.ChangedFound = r.Kept, r.KeptCount, r.Changed, r.ChangedCount
+	out.ExcludedKeys = wireExcludedKeys(r.Excluded)
+	return out
+}
+
+func wireExcludedKeys(list []fleet.ExcludedKey) (out []wire.ExcludedKey) {
+	for _, k := range list {
+		out = append(out, wire.ExcludedKey{
+			Tenant: k.Tenant, Key: k.Key, KeyID: k.KeyID, Version: int(k.Version), Label: k.Label, Store: k.Store,
+			URI: k.URI, State: k.State, Problem: k.Problem, Description: k.String(),
+		})
+	}
 	return out
 }
 

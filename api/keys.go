@@ -84,8 +84,8 @@ func wireKey(info engine.KeyInfo) wire.Key {
 	}
 	for _, v := range info.Versions {
 		out.Versions = append(out.Versions, wire.KeyVersion{
-			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported,
-			CreatedAt: formatUnixMilli(v.CreatedAt), PublicKey: v.Public, Storage: v.Storage(),
+			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported || o.Adopted,
+			CreatedAt: formatUnixMilli(v.CreatedAt), PublicKey: v.Public, Storage: v.Storage(), Adopted: wireAdopted(v),
 		})
 	}
 	return out

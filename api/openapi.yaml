@@ -1631,6 +1631,111 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/key-stores:
+    get:
+      operationId: listKeyStores
+      summary: Lists the key stores that a tenant may use
+      description: A key store is an HSM partition with existing keys, configured in `hsm.stores`.
+      tags: [keys]
+      x-roles: [admin, owner, operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - name: tenant
+          in: query
+          description: The name or ID of the tenant. The default is the caller's tenant; only operators may name another.
+          schema: { type: string }
+      responses:
+        "200":
+          description: The stores, with their state on the responding node.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KeyStores" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/key-stores/{store}/keys:
+    get:
+      operationId: discoverKeys
+      summary: Lists the key pairs in a key store
+      description: A store that the tenant may not use is reported as not found.
+      tags: [keys]
+      x-roles: [admin, owner, operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - name: store
+          in: path
+          required: true
+          description: The name of the key store.
+          schema: { type: string }
+        - name: tenant
+          in: query
+          description: The name or ID of the tenant. The default is the caller's tenant; only operators may name another.
+          schema: { type: string }
+      responses:
+        "200":
+          description: The key pairs.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/StoreKeys" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/key-adoptions:
+    post:
+      operationId: adoptKey
+      summary: Adopts a key pair from a key store
+      description: >-
+        Creates a named key that refers to the key pair, or adds a version to the adopted key with that name. Every node
+        must verify the key pair with a test operation. Another administrator of the tenant must approve, unless it is
+        the caller's own tenant and has no independent approver. Requires cluster protocol version 4.
+      tags: [keys]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/AdoptKeyRequest" }
+      responses:
+        "201":
+          description: The named key.
+          headers: *created
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Key" }
+        "202":
+          description: The operation is pending approval. Nothing has changed.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Approval" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/key-imports:
     get:
       operationId: listImports
@@ -6764,7 +6869,8 @@ components:
               state:
                 type: string
                 enum: [pre-activation, active, suspended, deactivated, compromised, destroyed]
-              imported: { type: boolean }
+              imported: { type: boolean, description: "Whether the key was generated outside the appliance, that is, imported or adopted." }
+              adopted: { $ref: "#/components/schemas/AdoptedKey" }
               created_at: { type: string, format: date-time }
               public_key:
                 $ref: "#/components/schemas/Binary"
@@ -6840,6 +6946,70 @@ components:
       properties:
         imports: { type: array, items: { $ref: "#/components/schemas/Import" } }
         next: { $ref: "#/components/schemas/Next" }
+    KeyStores:
+      type: object
+      description: The key stores that a tenant may use.
+      additionalProperties: false
+      required: [stores]
+      properties:
+        stores: { type: array, items: { $ref: "#/components/schemas/KeyStore" } }
+    KeyStore:
+      type: object
+      description: An HSM partition with keys of other applications.
+      additionalProperties: false
+      required: [name, state]
+      properties:
+        name: { type: string }
+        state: { type: string, enum: [available, unavailable], description: The state on the responding node. }
+        problem: { type: string, description: Why the store is unavailable. }
+    StoreKeys:
+      type: object
+      description: The key pairs in a key store.
+      additionalProperties: false
+      required: [keys]
+      properties:
+        keys: { type: array, items: { $ref: "#/components/schemas/StoreKey" } }
+    StoreKey:
+      type: object
+      description: A key pair in a key store.
+      additionalProperties: false
+      required: [label, id, uri, type, algorithms, extractable, local]
+      properties:
+        label: { type: string }
+        id: { type: string, description: The key's CKA_ID in hex. }
+        uri: { type: string, description: The PKCS#11 URI (RFC 7512) that selects the key pair. }
+        type: { type: string, description: "The key type and size, such as EC P-256 or RSA 2048." }
+        algorithms: { type: array, items: { type: string }, description: The algorithms with which it can be adopted. }
+        fingerprint: { type: string, description: The SHA-256 hash of the DER SubjectPublicKeyInfo in hex. }
+        extractable: { type: boolean, description: Whether the HSM allows wrapping the private key (CKA_EXTRACTABLE). }
+        local: { type: boolean, description: Whether the key was generated in this HSM (CKA_LOCAL). }
+        adopted_as: { type: array, items: { type: string }, description: The tenant's named keys that refer to it. }
+        problem: { type: string, description: Why the key pair cannot be adopted. }
+    AdoptKeyRequest:
+      type: object
+      description: Adopts a key pair. Exactly one of uri and label selects it.
+      additionalProperties: false
+      required: [name, context, algorithm, store]
+      properties:
+        name: { $ref: "#/components/schemas/KeyName" }
+        context: { $ref: "#/components/schemas/ContextName" }
+        algorithm: { type: string, maxLength: 64 }
+        store: { type: string, maxLength: 64 }
+        uri: { type: string, description: "A PKCS#11 URI (RFC 7512) with only the attributes object, id and type." }
+        label: { type: string, description: The label of the key pair. }
+        description: { type: string, maxLength: 256 }
+        reason: { type: string, maxLength: 512, description: The reason that the approver sees. }
+        tenant: { type: string, description: The name or ID of the tenant. The default is the caller's tenant. }
+    AdoptedKey:
+      type: object
+      description: The location of an adopted key pair, which the appliance did not generate.
+      additionalProperties: false
+      required: [store, uri, extractable, local]
+      properties:
+        store: { type: string }
+        uri: { type: string }
+        extractable: { type: boolean, description: The private key's CKA_EXTRACTABLE when it was adopted. }
+        local: { type: boolean, description: The private key's CKA_LOCAL when it was adopted. }
     ImportKeyRequest:
       type: object
       description: >-
@@ -7305,7 +7475,7 @@ components:
       required: [act]
       properties:
         act: { $ref: "#/components/schemas/ActName" }
-        target: { type: string, maxLength: 256, description: "The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT." }
+        target: { type: string, maxLength: 2048, description: "The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT. For key.adopt, use [TENANT/]STORE/URI." }
     ActName:
       type: string
       description: The operation name. It matches the audit action, unless that action covers several operations.
@@ -7321,6 +7491,7 @@ components:
         - key.deactivate
         - key.compromise
         - key.destroy
+        - key.adopt
         - legacy.destroy
         - policy.delete
         - application.disable
@@ -8462,7 +8633,7 @@ components:
       required: [id, act, resource, details, state, required, decisions, requester, reason, created_at, expires_at]
       properties:
         id: { type: string, pattern: "^approval_[0-9a-f]{16}$" }
-        act: { type: string, enum: [key.destroy, tenant.delete, settings.change] }
+        act: { type: string, enum: [key.destroy, tenant.delete, settings.change, key.adopt] }
         resource: { type: string }
         details: { type: array, items: { type: string }, description: A description of the requested operation. }
         state: { type: string, enum: [pending, executed, rejected, cancelled, failed, expired] }
@@ -8646,6 +8817,10 @@ components:
         scheduled: { type: boolean }
         reason: { type: string, description: Why the run failed. }
         warning: { type: string, description: "A warning, for example that no other known HSM holds the keys needed to decrypt the backup." }
+        excluded_keys:
+          type: array
+          items: { $ref: "#/components/schemas/ExcludedKey" }
+          description: The keys that the new backup does not contain. Only the response to creating a backup lists them.
     CreateBackupRequest:
       type: object
       additionalProperties: false
@@ -8701,6 +8876,29 @@ components:
           description: The first 100 current records that a restore changes or deletes.
         changed_found: { type: integer, minimum: 0, description: The total number of current records that a restore changes or deletes. }
         tokens: { type: string, description: "A description of which HSMs are known to be able to decrypt the backup, with any recommended operator action." }
+        excluded_keys:
+          type: array
+          items: { $ref: "#/components/schemas/ExcludedKey" }
+          description: The keys that the backup does not contain, each tested on the responding node.
+    ExcludedKey:
+      type: object
+      description: A resident or adopted key version. A backup contains its record, but not its private or secret key.
+      additionalProperties: false
+      required: [tenant, key, key_id, version, description]
+      properties:
+        tenant: { type: string, description: The tenant's name. }
+        key: { $ref: "#/components/schemas/KeyName" }
+        key_id: { $ref: "#/components/schemas/KeyID" }
+        version: { $ref: "#/components/schemas/Version" }
+        label: { type: string, description: The PKCS#11 label of a resident key. }
+        store: { type: string, description: The key store of an adopted key. }
+        uri: { type: string, description: The PKCS#11 URI of an adopted key. }
+        state:
+          type: string
+          enum: [verified, missing, unchecked]
+          description: The result of a test operation on the responding node. Absent when a backup is created.
+        problem: { type: string, description: Why the key is missing or could not be checked. }
+        description: { type: string, description: The other fields as one line of text. }
     BackupSchedule:
       type: object
       additionalProperties: false

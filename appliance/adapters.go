@@ -116,6 +116,8 @@ func (b backupState) MasterKeys() []*directory.MasterKey { return b.state.Master
 
 func (b backupState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
 
+func (b backupState) HSMOnlyVersions() []keys.TenantVersion { return b.state.View().HSMOnlyVersions() }
+
 func (b backupState) Dependents(m *directory.MasterKey) (tenant string, names []string) {
 	tenant = m.Tenant
 	if t := b.state.View().Tenant(m.Tenant).Record(); t != nil {

@@ -62,6 +62,7 @@ func (n *node) readMetrics(server *api.Server) *metrics.Snapshot {
 		Traffic: server.Traffic(), SignIns: server.SignIns(), Quotas: server.Held(),
 		Cluster: metrics.Cluster{FaultTolerance: -1},
 	}
+	r.Stores, r.StoresUnavailable = n.countStores()
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	r.FIPS = err == nil && mode == algs.Enabled
 	if status := n.clusterStatus.Load(); status != nil {

@@ -257,7 +257,7 @@ func (n *node) openEngine() error {
 		Log: n.log.With("part", "engine"), RelyingParty: n.cfg.SignIn.RelyingPartyID(),
 
 		Vault: n.hsm, Keys: n.hsmOps.MasterKeys(), Masters: n.hsmOps.MasterKeys(),
-		Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), KeyPeers: n.peers,
+		Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), KeyPeers: n.peers, Stores: storeAdapter{n.stores},
 		TokenCalls: max(1, n.hsm.Sessions()*3/4), Grace: n.cfg.HSM.GracePeriod(),
 		CachedKeys: n.cfg.Keys.Cached, CacheIdle: n.cfg.Keys.Idle,
 		DestroyMinimum: engineDestroyMinimum(n.cfg.Keys.MinimumDestroyWait()),

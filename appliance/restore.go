@@ -91,10 +91,20 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	return err
 }
 
-// writeProblems lists the master keys that are missing from the HSM and the inconsistent records in the backup.
+// writeProblems lists the master keys that are missing from the HSM, the keys that the backup does not contain, and the
+// inconsistent records in the backup.
 func writeProblems(out io.Writer, r *fleet.StateReport) error {
 	for _, missing := range r.MissingMasterKeys {
 		if _, err := fmt.Fprintln(out, "WARNING:", missing); err != nil {
+			return err
+		}
+	}
+	for _, k := range r.Excluded {
+		prefix := "WARNING: not in the backup:"
+		if k.State == fleet.KeyVerified {
+			prefix = "not in the backup:"
+		}
+		if _, err := fmt.Fprintln(out, prefix, k); err != nil {
 			return err
 		}
 	}

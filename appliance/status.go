@@ -147,6 +147,8 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	if status := n.clusterStatus.Load(); status != nil && n.cluster.Status().Blocked == nil {
 		list = append(list, finding.CheckCluster(status)...)
 	}
+	_, unavailable := n.countStores()
+	list = append(list, finding.CheckStores(unavailable)...)
 	if installed := n.upgrades.installedVersion.Load(); installed != nil {
 		list = append(list, finding.CheckInstalledVersion(Version, *installed)...)
 	}

@@ -21,6 +21,9 @@ import (
 func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
 	r := c.Begin(rbac.PlanAction)
 	r.Resource = target
+	if i := strings.Index(target, "pkcs11:"); i >= 0 {
+		r.Resource = target[:i] // a URI that has not been validated may contain a PIN
+	}
 	_, err := e.base.AuthorizeUser(c, rbac.PlanAction)
 	var p *impact.Plan
 	if err == nil {
@@ -98,6 +101,9 @@ func (e *Engine) computePlan(
 			return nil
 		},
 		Nodes: func() []directory.NodeStatus { return e.NodeStates(ctx) }, Unflushed: e.counters.unflushed,
+		FindAdoption: func(tenant, store, uri string) (*impact.Adoption, error) {
+			return e.findAdoption(ctx, c, user, tenant, store, uri)
+		},
 	}
 	if callers {
 		f.Callers = func(keyID string) []impact.Caller { return e.recentCallers(ctx, user, tenant, keyID) }

@@ -82,7 +82,9 @@ func (b *backupState) Report() fleet.StateReport {
 func (b *backupState) Losses() (names []string, count int) {
 	return b.state.Losses(b.ledger.Node.View())
 }
-func (b *backupState) Cluster() *directory.Cluster  { return b.state.View().Cluster() }
+func (b *backupState) Cluster() *directory.Cluster           { return b.state.View().Cluster() }
+func (b *backupState) HSMOnlyVersions() []keys.TenantVersion { return b.state.View().HSMOnlyVersions() }
+
 func (b *backupState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
 func (b *backupState) MasterKeys() []*directory.MasterKey {
 	list := b.state.View().MasterKeys()

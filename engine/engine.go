@@ -90,6 +90,8 @@ type Config struct {
 	Resident  ResidentStore
 	KeepsKeys bool
 	KeyPeers  KeyPeers
+	// Stores gives access to the key stores. If it is nil, no keys can be adopted.
+	Stores KeyStores
 	// Archive and Targets are required for backups; target names must be unique. Program is the software version.
 	Archive fleet.Archive
 	Targets []fleet.BackupTarget
@@ -153,6 +155,7 @@ type Engine struct {
 	log      *slog.Logger
 	now      func() time.Time
 	hsm      Vault
+	stores   storeSet
 	fips     algs.Mode
 	plans    *otter.Cache[planKey, *plan]
 	hotPlans hotPlanCache
@@ -213,6 +216,7 @@ func New(c Config) (*Engine, error) {
 		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now,
 		Manager: iam.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
 		hsm:     hsm, fips: c.FIPS, plans: plans, policyCache: cache,
+		stores:         newStoreSet(c.Stores),
 		minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
 	}
 	e.Fleet = fleet.New(base, fleet.Config{
@@ -221,7 +225,7 @@ func New(c Config) (*Engine, error) {
 		Targets: c.Targets, Version: c.Program,
 		Seal: c.Seal, Upgrade: c.Upgrade, NodeInfo: c.Facts, RemoteTargets: c.Elsewhere, Authority: c.Authority,
 		NewAuthority: c.NewAuthority, Restored: e.evictAllKeys,
-		Shutdown: c.Shutdown,
+		Shutdown: c.Shutdown, CheckKey: e.checkKeyOf,
 	})
 	e.Queries = auditquery.New(base, auditquery.Config{
 		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,

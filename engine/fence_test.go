@@ -328,7 +328,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"ChangePolicy", "ChangeSettings", "CompromiseVersion", "CreateApplication", "CreateContext", "CreateImport", "CreateInvitation",
 		"CreateKey", "CreatePolicy", "CreateUser", "DeactivateVersion", "DecideApproval", "DecideDevice", "DeleteApplication",
 		"DeleteContext", "DeletePolicy", "DeleteTenant", "DeleteUser", "DestroyLegacy", "DestroyVersion", "DropImport", "DropInvitation", "EndSession", "EndUserSessions",
-		"CreateTenant", "ImportKey", "ImportLegacy", "InviteOwner", "Login", "Logout", "RedeemDevice", "ResetPassword", "RestoreTenant",
+		"AdoptKey", "CreateTenant", "ImportKey", "ImportLegacy", "InviteOwner", "Login", "Logout", "RedeemDevice", "ResetPassword", "RestoreTenant",
 		"RecoverAccess", "RemovePasskey", "RemovePasskeys", "ResumeVersion", "RevokeToken", "RevokeTokens", "RotateContext", "RotateKey", "RotateRefresh", "RotateTokens",
 		"SetApplicationStatus", "SetContextDisabled", "SetContextMinimum", "SetKeyDisabled", "SetKeyMinimum", "SetKeyRotation",
 		"ApproveJoin", "DenyJoin", "DropJoinInvitation", "FinaliseVersion", "InviteMember", "RemoveMember", "TransferLeadership",

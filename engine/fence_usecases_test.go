@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/password"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
@@ -210,6 +211,11 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	_, err = e.CreateImport(ctx, call(), keys.Host)
 	must(err)
 	list("Imports", func() (int, error) { l, err := listAll(e.Imports)(ctx, call()); return len(l), err })
+	list("Stores", func() (int, error) { l, err := e.Stores(ctx, call(), ""); return len(l), err })
+	list("DiscoverKeys", func() (int, error) {
+		l, err := e.DiscoverKeys(ctx, call(), "", enginetest.StoreName)
+		return len(l), err
+	})
 	list("Applications", func() (int, error) { l, err := listAll(e.Applications)(ctx, call()); return len(l), err })
 	list("Tenants", func() (int, error) { l, err := listAll(e.Tenants)(ctx, call()); return len(l), err })
 	record := func(method string, run func() (any, error)) {

@@ -82,7 +82,15 @@ func (e *Engine) CheckLocalKey(ctx context.Context, k KeyCheck) KeyCheckResult {
 
 // checkLocalKey verifies the key of a resident, migrated or adopted version on this node with a test operation. It
 // reads only the version's Tenant, Algorithm, Wrapped and Public fields.
-func (e *Engine) checkLocalKey(ctx context.Context, v *keys.Version) (err error) {
+func (e *Engine) checkLocalKey(ctx context.Context, v *keys.Version) error {
+	return e.checkKeyOf(ctx, e.tenantName(v.Tenant), v)
+}
+
+// checkKeyOf is like checkLocalKey, but takes the tenant's name, because the tenant may exist only in a backup.
+func (e *Engine) checkKeyOf(ctx context.Context, tenantName string, v *keys.Version) (err error) {
+	if v.Adopted() {
+		return e.checkAdopted(ctx, tenantName, v)
+	}
 	if e.resident.store == nil {
 		return fault.New(fault.KeyState, opHSMKey, "the node's HSM does not support resident keys")
 	}

@@ -105,6 +105,9 @@ func (e *Engine) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecrypt
 
 // keyDecrypt decrypts in the HSM if the key is HSM-protected, and in memory otherwise.
 func (e *Engine) keyDecrypt(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
+	if v.Adopted() {
+		return e.decryptAdopted(ctx, v, in.Ciphertext, in.AssociatedData)
+	}
 	if len(v.Wrapped) != 0 {
 		return e.hsmDecrypt(ctx, v, row, in)
 	}

@@ -295,6 +295,7 @@ func newFixture(t testing.TB, options ...option) *fixture {
 		}
 	})
 	config := engine.Config{
+		Stores:  &enginetest.Stores{Tenant: "first"},
 		Trails:  func(context.Context, *audit.Query, string, map[string]uint64) []auditquery.NodeResult { return nil },
 		Work:    func(context.Context, *audit.UsageQuery) []auditquery.NodeUsage { return nil },
 		Extents: func(context.Context, time.Time, time.Time) []auditquery.NodeExtent { return nil },

@@ -182,6 +182,9 @@ func (e *Engine) addKeyVersion(
 		if err != nil {
 			return nil, err
 		}
+		if o.Adopted {
+			return nil, errAdoptedRotation
+		}
 		if o.Disabled && c.Subject.Kind != rbac.KindAppliance { // see rotateDue
 			return nil, fault.New(fault.KeyState, "engine.key", "the key is disabled; enable it first")
 		}

@@ -124,15 +124,23 @@ func (e *Engine) signMessage(ctx context.Context, v *keys.Version, message []byt
 	if err != nil {
 		return nil, err
 	}
-	spki, err := keyenc.MarshalSPKI(v.Algorithm, v.Public)
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, "engine.sign", "", err)
-	}
-	raw, err := e.hsm.SignDigest(ctx, v.Algorithm, v.Wrapped, spki, hash, digest)
+	raw, err := e.signDigest(ctx, v, hash, digest)
 	if err != nil {
 		return nil, err
 	}
 	return signature.FromHSM(v.Algorithm, raw, o.Format)
+}
+
+// signDigest signs with an HSM-protected version, in the node's HSM or in the key store that holds it.
+func (e *Engine) signDigest(ctx context.Context, v *keys.Version, hash algs.Name, digest []byte) ([]byte, error) {
+	if v.Adopted() {
+		return e.signAdopted(ctx, v, hash, digest)
+	}
+	spki, err := keyenc.MarshalSPKI(v.Algorithm, v.Public)
+	if err != nil {
+		return nil, fault.Wrap(fault.Internal, "engine.sign", "", err)
+	}
+	return e.hsm.SignDigest(ctx, v.Algorithm, v.Wrapped, spki, hash, digest)
 }
 
 // VerifyRequest describes a signature to verify with a named key.

@@ -130,6 +130,9 @@ func (e *Engine) SetKeyRotation(ctx context.Context, c *usecase.Call, name strin
 			return nil, err
 		}
 		r.Context = o.Context
+		if o.Adopted && days != 0 {
+			return nil, errAdoptedRotation
+		}
 		return command.SetKeyRotation{Tenant: o.Tenant, Name: o.Name, Days: uint16(days)}, nil
 	})
 }

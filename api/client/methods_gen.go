@@ -541,6 +541,22 @@ func (c *Client) EnableKey(ctx context.Context, name string) (wire.Key, error) {
 	})
 }
 
+// AdoptKey adopts a key pair from a key store.
+//
+// Creates a named key that refers to the key pair, or adds a version to the adopted key with that name. Every node
+// must verify the key pair with a test operation. Another administrator of the tenant must approve, unless it is
+// the caller's own tenant and has no independent approver. Requires cluster protocol version 4.
+//
+// It calls POST /api/v1/key-adoptions. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) AdoptKey(ctx context.Context, req wire.AdoptKeyRequest) (Changed[wire.Key], error) {
+	return callApprovable[wire.Key](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("key-adoptions"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // AllImports lists pending key imports.
 //
 // It calls GET /api/v1/key-imports for each page, as the caller iterates.

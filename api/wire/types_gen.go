@@ -726,8 +726,10 @@ type KeyVersion struct {
 	KeyID   string `json:"key_id"`
 	Version uint32 `json:"version"`
 	// One of: pre-activation, active, suspended, deactivated, compromised, destroyed.
-	State    string `json:"state"`
-	Imported bool   `json:"imported"`
+	State string `json:"state"`
+	// Whether the key was generated outside the appliance, that is, imported or adopted.
+	Imported bool        `json:"imported"`
+	Adopted  *AdoptedKey `json:"adopted,omitempty"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
 	// The public key in the algorithm's native encoding. Absent for secret keys.
@@ -736,6 +738,18 @@ type KeyVersion struct {
 	// A resident key was generated in an HSM that cannot wrap keys, and an adopted key by another application; both
 	// exist only in the HSM. Absent for a derived or destroyed key. One of: sealed, wrapped, resident, adopted.
 	Storage string `json:"storage,omitempty"`
+}
+
+// AdoptedKey is used in KeyVersion.Adopted.
+//
+// The location of an adopted key pair, which the appliance did not generate.
+type AdoptedKey struct {
+	Store string `json:"store"`
+	URI   string `json:"uri"`
+	// The private key's CKA_EXTRACTABLE when it was adopted.
+	Extractable bool `json:"extractable"`
+	// The private key's CKA_LOCAL when it was adopted.
+	Local bool `json:"local"`
 }
 
 // KeysResponse is the response of GET /api/v1/keys.
@@ -803,6 +817,75 @@ type Import struct {
 type ImportsResponse struct {
 	Imports []Import `json:"imports"`
 	More
+}
+
+// KeyStores is the response of GET /api/v1/key-stores.
+//
+// The key stores that a tenant may use.
+type KeyStores struct {
+	Stores []KeyStore `json:"stores"`
+}
+
+// KeyStore is used in KeyStores.Stores.
+//
+// An HSM partition with keys of other applications.
+type KeyStore struct {
+	Name string `json:"name"`
+	// The state on the responding node. One of: available, unavailable.
+	State string `json:"state"`
+	// Why the store is unavailable.
+	Problem string `json:"problem,omitempty"`
+}
+
+// StoreKeys is the response of GET /api/v1/key-stores/{store}/keys.
+//
+// The key pairs in a key store.
+type StoreKeys struct {
+	Keys []StoreKey `json:"keys"`
+}
+
+// StoreKey is used in StoreKeys.Keys.
+//
+// A key pair in a key store.
+type StoreKey struct {
+	Label string `json:"label"`
+	// The key's CKA_ID in hex.
+	ID string `json:"id"`
+	// The PKCS#11 URI (RFC 7512) that selects the key pair.
+	URI string `json:"uri"`
+	// The key type and size, such as EC P-256 or RSA 2048.
+	Type string `json:"type"`
+	// The algorithms with which it can be adopted.
+	Algorithms []string `json:"algorithms"`
+	// The SHA-256 hash of the DER SubjectPublicKeyInfo in hex.
+	Fingerprint string `json:"fingerprint,omitempty"`
+	// Whether the HSM allows wrapping the private key (CKA_EXTRACTABLE).
+	Extractable bool `json:"extractable"`
+	// Whether the key was generated in this HSM (CKA_LOCAL).
+	Local bool `json:"local"`
+	// The tenant's named keys that refer to it.
+	AdoptedAs []string `json:"adopted_as,omitempty"`
+	// Why the key pair cannot be adopted.
+	Problem string `json:"problem,omitempty"`
+}
+
+// AdoptKeyRequest is the request body of POST /api/v1/key-adoptions.
+//
+// Adopts a key pair. Exactly one of uri and label selects it.
+type AdoptKeyRequest struct {
+	Name      string `json:"name"`
+	Context   string `json:"context"`
+	Algorithm string `json:"algorithm"`
+	Store     string `json:"store"`
+	// A PKCS#11 URI (RFC 7512) with only the attributes object, id and type.
+	URI string `json:"uri,omitempty"`
+	// The label of the key pair.
+	Label       string `json:"label,omitempty"`
+	Description string `json:"description,omitempty"`
+	// The reason that the approver sees.
+	Reason string `json:"reason,omitempty"`
+	// The name or ID of the tenant. The default is the caller's tenant.
+	Tenant string `json:"tenant,omitempty"`
 }
 
 // ImportKeyRequest is the request body of POST /api/v1/key-imports/{import}.
@@ -1230,12 +1313,12 @@ type IncidentItem struct {
 type ActPlan struct {
 	// The operation name. It matches the audit action, unless that action covers several operations. One of:
 	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
-	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, policy.delete,
-	// application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all, user.disable,
-	// user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable,
-	// tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer,
-	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.ca-rotate,
-	// audit.hold-release, backup.restore, settings.change.
+	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, key.adopt, legacy.destroy,
+	// policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all,
+	// user.disable, user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove,
+	// tenant.disable, tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade,
+	// cluster.transfer, cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
+	// cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
 	// The target's display name.
@@ -1258,14 +1341,15 @@ type ActPlan struct {
 type ActRequest struct {
 	// The operation name. It matches the audit action, unless that action covers several operations. One of:
 	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
-	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, policy.delete,
-	// application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all, user.disable,
-	// user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable,
-	// tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer,
-	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.ca-rotate,
-	// audit.hold-release, backup.restore, settings.change.
+	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, key.adopt, legacy.destroy,
+	// policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all,
+	// user.disable, user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove,
+	// tenant.disable, tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade,
+	// cluster.transfer, cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
+	// cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
 	Act string `json:"act"`
-	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT.
+	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT. For
+	// key.adopt, use [TENANT/]STORE/URI.
 	Target string `json:"target,omitempty"`
 }
 
@@ -2193,7 +2277,7 @@ type KeyRotation struct {
 // A pending or completed approval request.
 type Approval struct {
 	ID string `json:"id"`
-	// One of: key.destroy, tenant.delete, settings.change.
+	// One of: key.destroy, tenant.delete, settings.change, key.adopt.
 	Act      string `json:"act"`
 	Resource string `json:"resource"`
 	// A description of the requested operation.
@@ -2449,6 +2533,33 @@ type BackupRun struct {
 	Reason string `json:"reason,omitempty"`
 	// A warning, for example that no other known HSM holds the keys needed to decrypt the backup.
 	Warning string `json:"warning,omitempty"`
+	// The keys that the new backup does not contain. Only the response to creating a backup lists them.
+	ExcludedKeys []ExcludedKey `json:"excluded_keys,omitempty"`
+}
+
+// ExcludedKey is used in BackupRun.ExcludedKeys.
+//
+// A resident or adopted key version. A backup contains its record, but not its private or secret key.
+type ExcludedKey struct {
+	// The tenant's name.
+	Tenant string `json:"tenant"`
+	Key    string `json:"key"`
+	// The key version ID.
+	KeyID   string `json:"key_id"`
+	Version int    `json:"version"`
+	// The PKCS#11 label of a resident key.
+	Label string `json:"label,omitempty"`
+	// The key store of an adopted key.
+	Store string `json:"store,omitempty"`
+	// The PKCS#11 URI of an adopted key.
+	URI string `json:"uri,omitempty"`
+	// The result of a test operation on the responding node. Absent when a backup is created. One of: verified,
+	// missing, unchecked.
+	State string `json:"state,omitempty"`
+	// Why the key is missing or could not be checked.
+	Problem string `json:"problem,omitempty"`
+	// The other fields as one line of text.
+	Description string `json:"description"`
 }
 
 // BackupSchedule is the response of GET /api/v1/backup-schedule, and is used by other operations.
@@ -2516,6 +2627,8 @@ type BackupReport struct {
 	ChangedFound int `json:"changed_found,omitempty"`
 	// A description of which HSMs are known to be able to decrypt the backup, with any recommended operator action.
 	Tokens string `json:"tokens,omitempty"`
+	// The keys that the backup does not contain, each tested on the responding node.
+	ExcludedKeys []ExcludedKey `json:"excluded_keys,omitempty"`
 }
 
 // BackupTable is used in BackupReport.Tables.

@@ -80,6 +80,7 @@ func backupReportSections(r *wire.BackupReport) []section {
 	if r.Before != "" {
 		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed or removed", countCell(r.Replaced)})
 	}
+	parts = append(parts, excludedKeySections(r.ExcludedKeys)...)
 	if len(r.Kept) > 0 {
 		parts = append(parts, section{Title: "Preserved by a restore", Text: r.Kept})
 	}
@@ -105,8 +106,8 @@ var backupOperations = []*operation{
 			return []field{{Name: "target", Label: "Target", Kind: selectField, Choices: targets}}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
-			_, err := v.api.CreateBackup(v.ctx, wire.CreateBackupRequest{Target: f.text("target")})
-			return outcome{}, err
+			run, err := v.api.CreateBackup(v.ctx, wire.CreateBackupRequest{Target: f.text("target")})
+			return outcome{sections: excludedKeySections(run.ExcludedKeys)}, err
 		},
 	},
 	{

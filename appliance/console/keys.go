@@ -62,6 +62,7 @@ func keyPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p.Sections = append(p.Sections, versions)
+	p.Sections = append(p.Sections, adoptedSections(&k)...)
 	if len(k.Versions) > 0 && k.Versions[0].PublicKey != nil {
 		public, err := v.api.PublicKey(v.ctx, k.Name, 0)
 		if err != nil {

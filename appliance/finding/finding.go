@@ -54,6 +54,7 @@ var Kinds = []Kind{
 	{"backup-on-host", Notice},
 	{"certificate-ends", Ticket},
 	{"clock-untrusted", Ticket},
+	{"key-store-unavailable", Ticket},
 	{"configuration-not-taken", Ticket},
 	{"master-key-missing", Ticket},
 	{"master-key-rotation-stalled", Ticket},
@@ -203,4 +204,15 @@ func CheckExportable(unexportable []uint32) (list []Finding) {
 			"extractable, so the vendor utility cannot back it up and it would be lost with the HSM.", generation), next})
 	}
 	return list
+}
+
+// CheckStores returns a finding if key stores are unavailable. It does not name them, because every tenant sees it.
+func CheckStores(unavailable int) []Finding {
+	if unavailable == 0 {
+		return nil
+	}
+	return []Finding{{
+		"key-store-unavailable", "A key store is unavailable on this node, so its adopted keys cannot be used.",
+		"Run 'cryptoserve key stores' or see the node's log for the cause.",
+	}}
 }

@@ -26,6 +26,9 @@ const Prefix = "cryptoserve_"
 // Snapshot holds a node's metric values at one point in time. Taking it does not access the HSM, the log files or
 // another node.
 type Snapshot struct {
+	// Stores is the number of configured key stores, of which StoresUnavailable are unavailable.
+	Stores, StoresUnavailable int
+
 	Version  string
 	State    string
 	FIPS     bool

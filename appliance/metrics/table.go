@@ -66,6 +66,10 @@ var table = []Metric{
 			}
 		},
 	},
+	{"key_stores", gauge, []string{"state"}, "Configured key stores that are `available` or `unavailable`.", func(r *Snapshot, s emitter) {
+		s.value(float64(r.Stores-r.StoresUnavailable), "available")
+		s.value(float64(r.StoresUnavailable), "unavailable")
+	}},
 	{"hsm_refused_total", counter, nil, "HSM calls that could not get a session.", func(r *Snapshot, s emitter) { s.value(float64(r.HSMStats.Refused)) }},
 	{"hsm_sessions_in_use", gauge, nil, "HSM sessions in use.", func(r *Snapshot, s emitter) { s.value(float64(r.HSMStats.Busy)) }},
 	{"hsm_sessions_max", gauge, nil, "Size of the HSM session pool.", func(r *Snapshot, s emitter) { s.value(float64(r.HSMStats.Sessions)) }},

@@ -37,6 +37,14 @@ func ApprovalActionOf(c command.Command) (act directory.ApprovalAction, tenant s
 		if !c.Cancel {
 			return directory.ActionDeleteTenant, c.Tenant
 		}
+	case command.CreateKey:
+		if c.Version.Adopted() {
+			return directory.ActionAdoptKey, c.Version.Tenant
+		}
+	case command.RotateKey:
+		if c.Version.Adopted() {
+			return directory.ActionAdoptKey, c.Version.Tenant
+		}
 	case command.ChangeSettings:
 		return directory.ActionChangeSettings, c.Tenant
 	}
@@ -80,7 +88,7 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 		return rejection(fault.Malformed, "the request for approval is not valid")
 	case !requesterUnchanged(txn, &a):
 		return requesterPermissionsChanged
-	case int(a.Required) != tenant.EffectiveSettings().Approvers(act) || a.Required == 0:
+	case int(a.Required) != approversFor(txn, tenant, act) || a.Required == 0:
 		return rejection(fault.Conflict, "the number of approvers was changed in between")
 	case first[directory.Approval](txn, tableApprovals, indexID, a.Tenant, a.ID) != nil:
 		return rejection(fault.Conflict, "the request for approval exists already")
@@ -100,6 +108,14 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 	}
 	put(txn, tableApprovals, &a)
 	return accepted
+}
+
+// approversFor returns the number of approvers that a new request for an action must require.
+func approversFor(txn *memdb.Txn, tenant *directory.Tenant, act directory.ApprovalAction) int {
+	if act == directory.ActionAdoptKey && since4(txn) {
+		return directory.AdoptionApprovers
+	}
+	return tenant.EffectiveSettings().Approvers(act)
 }
 
 // approvalEndTime returns the time at which a request was decided, or its expiry if it is undecided.

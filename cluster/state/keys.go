@@ -46,7 +46,10 @@ func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, numb
 	if (len(v.Wrapped) != 0) != (o.Protection == keys.HSM) {
 		return rejection(fault.Malformed, "the key version is not protected as its key says")
 	}
-	return checkHSMOnlyVersion(txn, v)
+	if out := checkHSMOnlyVersion(txn, v); out.Refused != 0 {
+		return out
+	}
+	return checkAdoption(txn, o, v)
 }
 
 // consumeImport validates and deletes the pending import with the given ID. A pending import is the single-use key pair

@@ -52,6 +52,7 @@ type Node struct {
 	Audit     *AuditLog
 	Clock     *Clock
 	Peers     *Peers
+	Stores    *Stores
 	BackupDir string // directory of the backup target "local"
 
 	tb testing.TB
@@ -89,6 +90,8 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 		Archive: archive{n.State}, Targets: []fleet.BackupTarget{{Name: "local", Storage: target}},
 		Resident: orphanStore{vault},
 	}
+	n.Stores = new(Stores)
+	config.Stores = n.Stores
 	n.Peers.configure(&config)
 	n.Audit.configure(&config)
 	for _, option := range options {

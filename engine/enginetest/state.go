@@ -174,6 +174,8 @@ func (b *loadedBackup) MasterKeys() []*directory.MasterKey { return b.view.Maste
 func (b *loadedBackup) KeyInventory() keys.Inventory       { return b.view.KeyInventory() }
 func (b *loadedBackup) Losses() ([]string, int)            { return b.backup.Losses(b.onto.view.Load()) }
 
+func (b *loadedBackup) HSMOnlyVersions() []keys.TenantVersion { return b.view.HSMOnlyVersions() }
+
 func (b *loadedBackup) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
 	return b.view.MasterNeeds(at)
 }

@@ -41,6 +41,8 @@ type LoadedState interface {
 	MasterKeys() []*directory.MasterKey
 	// KeyInventory lists the key material in the backup.
 	KeyInventory() keys.Inventory
+	// HSMOnlyVersions lists the resident and adopted versions that have a record in the backup.
+	HSMOnlyVersions() []keys.TenantVersion
 	// Dependents returns the name of the tenant that owns master key generation m, if any, and the names of the keys
 	// that depend on m.
 	Dependents(m *directory.MasterKey) (tenant string, names []string)
@@ -64,6 +66,8 @@ type StateReport struct {
 	ProblemCount int      // total number of inconsistent records
 	// MissingMasterKeys describes each master key generation that the backup uses but this node's HSM lacks.
 	MissingMasterKeys []string
+	// Excluded lists the keys that the backup does not contain, each tested on this node.
+	Excluded []ExcludedKey
 	// Kept lists the current keys and safeguards that a restore preserves. These are either missing from the backup or
 	// weaker in it. Kept holds the first 100; KeptCount is the total.
 	Kept      []string

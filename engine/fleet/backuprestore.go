@@ -56,8 +56,9 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 func (f *Fleet) rehearse(ctx context.Context, dest *BackupTarget, id string, run *directory.BackupRun) (*Rehearsal, error) {
 	run.Rehearse, run.Backup = true, id
 	found := &Rehearsal{Run: run}
-	m, _, report, err := f.openBackup(ctx, dest, id)
+	m, state, report, err := f.openBackup(ctx, dest, id)
 	if err == nil {
+		report.Excluded = f.testExcludedKeys(ctx, state)
 		found.Manifest, found.Report = m, report
 		run.Bytes, run.Index, run.Digest = m.Bytes, m.Index, report.Digest
 		if missing := report.MissingMasterKeys; len(missing) > 0 {
@@ -194,6 +195,7 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 	if err != nil {
 		return nil, err
 	}
+	out.Report.Excluded = f.testExcludedKeys(ctx, state)
 	if len(f.replica.View().Tenants()) > 0 {
 		home, err := f.localTarget(dest)
 		if err != nil {

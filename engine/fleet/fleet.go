@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -71,6 +72,9 @@ type Config struct {
 	Shutdown func(ctx context.Context, ids []string, by string) []error
 	// Upgrade restarts a node into the version installed on its host and returns the previous and new versions.
 	Upgrade func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
+	// CheckKey verifies a resident or adopted version of the named tenant on this node with a test operation. It is
+	// required for backups.
+	CheckKey func(ctx context.Context, tenantName string, v *keys.Version) error
 	// Restored is called after a backup has replaced the state.
 	Restored func()
 }

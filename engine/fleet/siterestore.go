@@ -51,6 +51,7 @@ func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, dest *BackupTarge
 		return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("%d records are inconsistent in the latest "+
 			"backup, %s (first: %s); specify this backup or an older one explicitly", report.ProblemCount, id, report.Problems[0]))
 	}
+	report.Excluded = f.testExcludedKeys(ctx, state)
 	s := &SiteBackup{Manifest: m, Report: report, Cluster: state.Cluster(), Target: dest.Name, state: state}
 	if s.Cluster == nil {
 		return nil, fault.New(fault.Conflict, opBackup, "the backup contains no cluster record; use another backup")

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -28,6 +29,10 @@ func ApprovalDetails(a *directory.Approval) []string {
 		return []string{wait(c.Wait)}
 	case command.ScheduleTenantDeletion:
 		return []string{wait(c.Wait)}
+	case command.CreateKey:
+		return adoptionDetails(&c.Version)
+	case command.RotateKey:
+		return adoptionDetails(&c.Version)
 	case command.ChangeSettings:
 		s := &c.Settings
 		list := []string{
@@ -102,6 +107,10 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 			if err := requireOtherApprover(p.store.View(), found, user); err != nil {
 				return nil, err
 			}
+		}
+		if v := adoptedVersion(found); v != nil { // the tenant's audit log must show which key pair was approved
+			k, _ := keys.ParseAdopted(v.Wrapped)
+			r.Resource, r.KeyID = id+" "+usecase.AdoptionResource(v.Object, k.Store, k.URI), v.ID
 		}
 		if r.Cause = string(found.Act); !approve {
 			r.Cause += ", rejected" // audited because the approval request is deleted later

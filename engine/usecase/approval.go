@@ -44,21 +44,39 @@ func (b *Base) ChangeWithApproval(
 		if user == nil {
 			return nil, fault.New(fault.Forbidden, "engine.approval", "this operation requires approval and can be requested only by a user")
 		}
-		encoded, err := command.Encode(cmd)
-		if err != nil {
-			return nil, fault.Wrap(fault.Internal, "engine.approval", "", err)
+		if waiting, err = b.NewApproval(user, about, cmd, needed); err != nil {
+			return nil, err
 		}
-		now := b.Clock().Latest()
-		waiting = &directory.Approval{
-			ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Action, Resource: about.Resource, Command: encoded,
-			Required: uint8(needed), Requester: user.ID, Revision: user.Revision, Reason: about.Reason, //nolint:gosec // at most MaxApprovers
-			State: directory.ApprovalPending, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(approvalLifetime).UnixMilli(),
-		}
-		r.Cause = "approval-asked"
+		r.Cause = CauseApprovalAsked
 		return command.RequestApproval{Approval: *waiting}, nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	return waiting, nil
+}
+
+// CauseApprovalAsked is the audit cause of an operation that only created an approval request.
+const CauseApprovalAsked = "approval-asked"
+
+// NewApproval returns a user's request to execute cmd once the given number of other users have approved it.
+func (b *Base) NewApproval(
+	user *directory.User, about Approvable, cmd command.Command, needed int,
+) (*directory.Approval, error) {
+	encoded, err := command.Encode(cmd)
+	if err != nil {
+		return nil, fault.Wrap(fault.Internal, "engine.approval", "", err)
+	}
+	now := b.Clock().Latest()
+	return &directory.Approval{
+		ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Action, Resource: about.Resource,
+		Command: encoded, Requester: user.ID, Revision: user.Revision, Reason: about.Reason,
+		Required: uint8(needed), //nolint:gosec // at most MaxApprovers
+		State:    directory.ApprovalPending, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(approvalLifetime).UnixMilli(),
+	}, nil
+}
+
+// AdoptionResource returns the audited resource of an adoption: the named key and the location of its key pair.
+func AdoptionResource(name, store, uri string) string {
+	return name + " store=" + store + " uri=" + uri
 }

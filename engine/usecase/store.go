@@ -74,6 +74,8 @@ type View interface {
 	HSMProtectedVersions() []*keys.Version
 	KeyDeletions() []*keys.Deletion
 	LabelInUse(label string) bool
+	// HSMOnlyVersions lists the resident and adopted versions of all tenants. It reads every key version.
+	HSMOnlyVersions() []keys.TenantVersion
 	// DiskKeyError returns the error, if any, that occurred while reading records that are stored on disk rather than
 	// in memory.
 	DiskKeyError() error

@@ -53,7 +53,8 @@ func (a *app) backupCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create", Short: "Create a backup",
 		Long: `Back up the replicated state and print the backup ID. This requires the operator or backup
-role. Backups do not include audit logs.`,
+role. Backups do not include audit logs, resident keys or adopted keys. The output lists
+these keys.`,
 		Example: "  cryptoserve backup create --target offsite",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			run, err := callLongRunning(cmd, a, "writing the backup", withArg((*client.Client).CreateBackup, req))
@@ -63,9 +64,13 @@ role. Backups do not include audit logs.`,
 			if run.Warning != "" {
 				a.warn([]string{run.Warning})
 			}
+			if n := len(run.ExcludedKeys); n > 0 {
+				a.warn([]string{fmt.Sprintf("the backup does not contain %d resident or adopted key version(s); "+
+					"back them up with the HSM vendor's tools", n)})
+			}
 			return a.print(run, table{
 				{"backup", run.Backup}, {"target", run.Target}, {"bytes", run.Bytes}, {"log index", run.Index}, {"duration", fmt.Sprintf("%d ms", run.TookMS)},
-			})
+			}.addExcludedKeys(run.ExcludedKeys))
 		},
 	}
 	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of a configured backup target (default: the only "+
@@ -145,13 +150,15 @@ recomputes the state digest and checks that the records are consistent. Nothing 
 changed.
 
 The exit code is 1 if records are inconsistent or the node's HSM lacks a master key that
-the backup needs.`,
+the backup needs. Resident and adopted keys, which backups do not contain, are tested on the
+node and listed, but do not affect the exit code.`,
 		Example: "  cryptoserve backup rehearse backup_20260304t050607z_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			report, err := callLongRunning(cmd, a, "reading the backup", withArgs((*client.Client).RehearseBackup, args[0], req))
 			if err != nil {
 				return err
 			}
+			a.warnUnusableKeys(report.ExcludedKeys)
 			if err = a.print(report, backupReportView(report)); err == nil && report.ProblemsFound > 0 {
 				err = fmt.Errorf("the rehearsal failed; problems found: %d", report.ProblemsFound)
 			}
@@ -174,7 +181,7 @@ func backupReportView(r wire.BackupReport) table {
 			view = append(view, []any{"  " + t.Name, t.Records})
 		}
 	}
-	view = append(view, []any{"problems", r.ProblemsFound}).addAll("", r.Problems)
+	view = append(view, []any{"problems", r.ProblemsFound}).addAll("", r.Problems).addExcludedKeys(r.ExcludedKeys)
 	if r.ChangedFound > 0 {
 		view = append(view, []any{"changed by restore", fmt.Sprintf("%d current records", r.ChangedFound)}).addAll("", r.Changed)
 	}
@@ -318,6 +325,7 @@ request to, use 'cryptoserved restore' instead.`,
 			if err != nil {
 				return err
 			}
+			a.warnUnusableKeys(report.ExcludedKeys)
 			a.note("restore complete; log in again with an account from the backup")
 			return a.print(report, backupReportView(report))
 		},

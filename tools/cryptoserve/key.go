@@ -25,7 +25,8 @@ func (a *app) keyCommand() *cobra.Command {
 		},
 		&cobra.Command{
 			Use: "rotate NAME", Short: "Rotate a named key",
-			Long:    `Create a new active version of a named key. Older versions can still verify and decrypt.`,
+			Long: `Create a new active version of a named key. Older versions can still verify and decrypt. To
+rotate an adopted key, run 'cryptoserve key adopt' with the same name and a new key pair.`,
 			Example: "  cryptoserve key rotate invoices",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return a.printNewVersion(call(cmd.Context(), a, withArg((*client.Client).RotateKey, args[0])))
@@ -42,6 +43,7 @@ func (a *app) keyCommand() *cobra.Command {
 		},
 		a.keyPublicCommand(),
 		a.keyImportCommand(),
+		a.keyStoresCommand(), a.keyDiscoverCommand(), a.keyAdoptCommand(),
 		configureList(a, &cobra.Command{
 			Use: "imports", Short: "List pending key imports",
 			Long: `List pending key imports. An import expires after one hour. Each user can have 16 pending
@@ -88,6 +90,7 @@ func keyView(k wire.Key) table {
 			row = append(row, "resident (not in backups)")
 		}
 		view = append(view, []any{fmt.Sprintf("version %d", v.Version), row})
+		view = append(view, adoptedRows(v.Adopted)...)
 	}
 	return view
 }

@@ -305,6 +305,14 @@ groups:
           summary: "A node's system clock is more than 24 hours from its reference time"
           description: "Waiting and retention periods for keys, tenants and audit records elapse only while the node is running, and backups are not pruned."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveclockuntrusted
+      - alert: CryptoServeKeyStoreUnavailable
+        expr: cryptoserve_finding{code="key-store-unavailable"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A node cannot reach a key store"
+          description: "The store's adopted keys cannot sign or decrypt on this node. Run 'cryptoserve key stores'."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekeystoreunavailable
       - alert: CryptoServeClockSkew
         expr: cryptoserve_finding{code="clock-skew"} == 1
         for: 5m

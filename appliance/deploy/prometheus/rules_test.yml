@@ -31,6 +31,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restart-needed"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-skew"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-untrusted"}', values: '1x15'}
     promql_expr_test:
@@ -63,6 +64,7 @@ tests:
           - {labels: '{alertname="CryptoServeRestartNeeded"}', value: 1}
           - {labels: '{alertname="CryptoServeAccessRecovered"}', value: 1}
           - {labels: '{alertname="CryptoServeSlowDisk"}', value: 1}
+          - {labels: '{alertname="CryptoServeKeyStoreUnavailable"}', value: 1}
           - {labels: '{alertname="CryptoServeClockSkew"}', value: 1}
           - {labels: '{alertname="CryptoServeClockUntrusted"}', value: 1}
   - name: new keys get time for their triggered backup
@@ -107,6 +109,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restart-needed"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-skew"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-untrusted"}', values: '0x60'}
       - {series: 'up{job="cryptoserve", instance="a"}', values: '1x60'}

@@ -46,7 +46,7 @@ var missing = map[string]string{
 	"version": "key_zz-missing_0000000000000000", "approval": "approval_0000000000000000",
 	"backup": "backup_20260101t000000z_0123456789abcdef", "member": "node_0000000000000000", "join": "join_0000000000000000",
 	"invitation": "invite_0000000000000000", "session": "0000000000000000", "code": "BBBB-BBBB", "master": "99", "generation": "99",
-	"hold": "zz-missing", "node": "node_0000000000000000", "sequence": "1", "hash": "0000000000000000000000000000000000000000000000000000000000000000",
+	"store": "zz-missing", "hold": "zz-missing", "node": "node_0000000000000000", "sequence": "1", "hash": "0000000000000000000000000000000000000000000000000000000000000000",
 }
 
 // TestInvariant08RoutesTimesRolesTimesTenants calls every API operation as each role, each pair of roles, an

@@ -29,6 +29,8 @@ type Facts struct {
 	Node  string
 	// NeedsSecondOperator reports whether restoring a backup or retiring a master key requires dual control.
 	NeedsSecondOperator bool
+	// FindAdoption looks up a key pair in a key store on behalf of a tenant. An empty tenant selects the caller's.
+	FindAdoption func(tenant, store, uri string) (*Adoption, error)
 }
 
 // Caller is an application that used a key version.

@@ -27,6 +27,10 @@ var keyOperations = []Operation{
 		return f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name))
 	})},
 	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+		if k.Adopted {
+			return []Effect{effect("The request will be rejected because the key is adopted. To rotate it, adopt " +
+				"another key pair under the same name.")}
+		}
 		return []Effect{effect("New operations use a new key version. Applications that store the public key need " +
 			"the new one. Older versions can still verify and decrypt existing data.")}
 	})},
@@ -54,9 +58,13 @@ var keyOperations = []Operation{
 		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
 	})},
 	{Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+		if v.Adopted() { // no data is lost, because the key pair can be adopted again
+			return append([]Effect{f.blockedUntilDestroyed()}, hsmOnlyEffects(v)...)
+		}
 		return append(f.destructionEffects(f.usage(f.Tenant, v.ID).Protected), hsmOnlyEffects(v)...)
 	})},
 	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: planDestroyLegacy},
+	{Action: rbac.AdoptKey, plan: planAdoption},
 	{Action: rbac.DeletePolicy, plan: planDeletePolicy},
 }
 
@@ -201,11 +209,16 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 // destructionEffects describes the data loss from destroying a key version.
 func (f *Facts) destructionEffects(protected uint64) []Effect {
 	return []Effect{
-		effect("The version is blocked immediately, so that any application that still needs it fails visibly. "+
-			"The version is destroyed after %s; you can cancel until then.",
-			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
+		f.blockedUntilDestroyed(),
 		volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages")),
 	}
+}
+
+// blockedUntilDestroyed describes the waiting period before a key version is destroyed.
+func (f *Facts) blockedUntilDestroyed() Effect {
+	return effect("The version is blocked immediately, so that any application that still needs it fails visibly. "+
+		"The version is destroyed after %s; you can cancel until then.",
+		formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay()))
 }
 
 func planDestroyLegacy(f *Facts, target string) (*Plan, error) {

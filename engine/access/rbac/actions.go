@@ -122,6 +122,13 @@ var (
 	ImportLegacy = define("legacy.import", admins, mutating, NoConfirm, EventCreate)
 )
 
+// Key stores, which are HSM partitions with keys of other applications.
+var (
+	ListStores   = define("key.store-list", admins|operator, 0, NoConfirm, EventRead)
+	DiscoverKeys = define("key.discover", admins|operator, 0, NoConfirm, EventRead)
+	AdoptKey     = define("key.adopt", operator, mutating, ConfirmApproval, EventCreate)
+)
+
 // Key versions.
 var (
 	SuspendVersion    = define("key.suspend", admins, mutating, ConfirmPlan, EventSuspend)

@@ -83,7 +83,7 @@ const (
 	NoConfirm       Confirmation = iota // easy to undo
 	ConfirmPlan                         // the user must confirm a preview of the effects
 	ConfirmName                         // the user must also type the target's name
-	ConfirmApproval                     // dual control may apply, and a waiting period allows cancellation
+	ConfirmApproval                     // dual control may apply, and a destruction has a waiting period
 )
 
 // Event is the SIEM classification of an action. Package sink maps it to an OCSF class and activity, and to an ECS

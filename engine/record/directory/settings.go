@@ -30,7 +30,14 @@ const (
 	ActionChangeSettings ApprovalAction = "settings.change"
 )
 
-// ApprovalActions lists all operations that can require approval.
+// ActionAdoptKey is the adoption of a key pair. It is not a tenant setting: it always needs AdoptionApprovers
+// approvals, unless an operator adopts a key for their own tenant and no other user could approve.
+const (
+	ActionAdoptKey    ApprovalAction = "key.adopt"
+	AdoptionApprovers                = 1
+)
+
+// ApprovalActions lists the operations for which a tenant's settings can require approval.
 var ApprovalActions = []ApprovalAction{ActionDestroyKey, ActionDeleteTenant, ActionChangeSettings}
 
 // ApprovalRule requires an action to be approved by a number of users other than the requester.

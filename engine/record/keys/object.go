@@ -119,6 +119,8 @@ type Object struct {
 	// automatically; 0 disables that.
 	MinimumVersion uint32 `cbor:"12,keyasint,omitempty"`
 	RotationDays   uint16 `cbor:"13,keyasint,omitempty"`
+	// Adopted means that every version is an adopted key pair. It requires cluster protocol version 4.
+	Adopted bool `cbor:"20,keyasint,omitempty"`
 }
 
 // DescriptionMax is the maximum length of a description, in characters.

@@ -306,6 +306,21 @@ def enable_key(key: str) -> Request[wire.Key]:
     return Request("POST", f"/api/v1/keys/{one(key)}/enable", {})
 
 
+def list_key_stores(*, tenant: Optional[str] = None) -> Request[wire.KeyStores]:
+    """Lists the key stores that a tenant may use."""
+    return Request("GET", "/api/v1/key-stores", query={"tenant": tenant}, repeatable=True)
+
+
+def discover_keys(store: str, *, tenant: Optional[str] = None) -> Request[wire.StoreKeys]:
+    """Lists the key pairs in a key store."""
+    return Request("GET", f"/api/v1/key-stores/{one(store)}/keys", query={"tenant": tenant}, repeatable=True)
+
+
+def adopt_key(body: wire.AdoptKeyRequest) -> Request[Union[wire.Key, wire.Approval]]:
+    """Adopts a key pair from a key store."""
+    return Request("POST", "/api/v1/key-adoptions", body)
+
+
 def list_imports(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.ImportsResponse]:
     """Lists pending key imports."""
     return Request("GET", "/api/v1/key-imports", query={"limit": limit, "after": after}, repeatable=True)

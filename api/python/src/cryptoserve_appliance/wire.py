@@ -438,6 +438,7 @@ class KeyVersions(TypedDict):
     version: int
     state: str
     imported: bool
+    adopted: NotRequired[AdoptedKey]
     created_at: str
     public_key: NotRequired[str]
     storage: NotRequired[str]
@@ -495,6 +496,52 @@ class Import(TypedDict):
 class ImportsResponse(TypedDict):
     imports: list[Import]
     next: NotRequired[str]
+
+
+class KeyStores(TypedDict):
+    stores: list[KeyStore]
+
+
+class KeyStore(TypedDict):
+    name: str
+    state: str
+    problem: NotRequired[str]
+
+
+class StoreKeys(TypedDict):
+    keys: list[StoreKey]
+
+
+class StoreKey(TypedDict):
+    label: str
+    id: str
+    uri: str
+    type: str
+    algorithms: list[str]
+    fingerprint: NotRequired[str]
+    extractable: bool
+    local: bool
+    adopted_as: NotRequired[list[str]]
+    problem: NotRequired[str]
+
+
+class AdoptKeyRequest(TypedDict):
+    name: str
+    context: str
+    algorithm: str
+    store: str
+    uri: NotRequired[str]
+    label: NotRequired[str]
+    description: NotRequired[str]
+    reason: NotRequired[str]
+    tenant: NotRequired[str]
+
+
+class AdoptedKey(TypedDict):
+    store: str
+    uri: str
+    extractable: bool
+    local: bool
 
 
 class ImportKeyRequest(TypedDict):
@@ -1651,6 +1698,7 @@ class BackupRun(TypedDict):
     scheduled: bool
     reason: NotRequired[str]
     warning: NotRequired[str]
+    excluded_keys: NotRequired[list[ExcludedKey]]
 
 
 class CreateBackupRequest(TypedDict):
@@ -1688,6 +1736,20 @@ class BackupReport(TypedDict):
     changed: NotRequired[list[str]]
     changed_found: NotRequired[int]
     tokens: NotRequired[str]
+    excluded_keys: NotRequired[list[ExcludedKey]]
+
+
+class ExcludedKey(TypedDict):
+    tenant: str
+    key: str
+    key_id: str
+    version: int
+    label: NotRequired[str]
+    store: NotRequired[str]
+    uri: NotRequired[str]
+    state: NotRequired[str]
+    problem: NotRequired[str]
+    description: str
 
 
 class BackupSchedule(TypedDict):

@@ -1,0 +1,48 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/keys"
+)
+
+// checkAdoption validates a new version of a named key if either of them is adopted.
+func checkAdoption(txn *memdb.Txn, o *keys.Object, v *keys.Version) command.Outcome {
+	if !o.Adopted && !v.Adopted() {
+		return accepted
+	}
+	if _, ok := keys.ParseAdopted(v.Wrapped); !ok || !o.Adopted {
+		return rejection(fault.Conflict, "a key cannot have both adopted and other versions")
+	}
+	for r := range allRecords(txn, tableVersions) {
+		if v.AdoptionConflict(r.(*keys.Version)) != keys.NoConflict {
+			return rejection(fault.Conflict, "the key pair is already adopted: for another purpose, as a "+
+				"compromised version, or as this key's active version")
+		}
+	}
+	return accepted
+}
+
+// HSMOnlyVersions returns the resident and adopted versions of all tenants, sorted by tenant name, key name and number.
+// It reads every key version.
+func (v *View) HSMOnlyVersions() (list []keys.TenantVersion) {
+	for r := range allRecords(v.txn, tableVersions) {
+		if k := r.(*keys.Version); k.HSMOnly() {
+			name := k.Tenant
+			if t := v.Tenant(k.Tenant).Record(); t != nil {
+				name = t.Name
+			}
+			list = append(list, keys.TenantVersion{TenantName: name, Version: k})
+		}
+	}
+	slices.SortFunc(list, func(a, b keys.TenantVersion) int {
+		return cmp.Or(cmp.Compare(a.TenantName, b.TenantName), cmp.Compare(a.Version.Object, b.Version.Object),
+			cmp.Compare(a.Version.Number, b.Version.Number))
+	})
+	return list
+}

@@ -1,0 +1,220 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"cryptoserve/engine/access/impact"
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/iam"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+const opAdopt = "engine.adopt"
+
+// AdoptSpec describes a key pair to adopt and the named key that will refer to it.
+type AdoptSpec struct {
+	Tenant      string // name or ID; empty selects the caller's tenant
+	Name        string
+	Context     string
+	Description string
+	Algorithm   string
+	Store       string
+	// Exactly one of URI (RFC 7512) and Label selects the key pair.
+	URI, Label string
+	Reason     string // shown to the approver
+	// Plan is the digest of the plan that the caller confirmed, if any.
+	Plan string
+}
+
+// Adoption is the result of AdoptKey: either the named key or a pending approval request.
+type Adoption struct {
+	Key      KeyInfo
+	Approval *directory.Approval
+}
+
+// errAdoptedRotation is returned for operations that would put generated or imported key material into an adopted key.
+var errAdoptedRotation = fault.New(fault.Conflict, opAdopt, "the key is adopted, so the appliance cannot create its "+
+	"next version; create a key pair in the key store and run 'cryptoserve key adopt' with the same key name")
+
+// AdoptKey makes a key pair in a key store available as a named key. If an adopted key with that name exists, the key
+// pair becomes its next version. Every node must first verify the key pair with a test operation.
+func (e *Engine) AdoptKey(ctx context.Context, c *usecase.Call, spec AdoptSpec) (Adoption, error) {
+	r := c.Begin(rbac.AdoptKey)
+	uri := cmp.Or(spec.URI, "pkcs11:object="+url.PathEscape(spec.Label))
+	// The URI is audited only after the store has accepted it, because a rejected one may contain a PIN.
+	r.Context, r.Resource, r.Algorithm = spec.Context, spec.Name+" store="+spec.Store, spec.Algorithm
+	var out Adoption
+	var v *keys.Version
+	err := e.base.ChangeAs(ctx, c, &r, rbac.AdoptKey, func(user *directory.User) (command.Command, error) {
+		if (spec.URI == "") == (spec.Label == "") {
+			return nil, fault.BadField("uri", "or label must be set, but not both")
+		}
+		if err := e.base.CheckReason(spec.Reason); err != nil {
+			return nil, err
+		}
+		a, err := e.findAdoption(ctx, c, user, spec.Tenant, spec.Store, uri)
+		if err != nil {
+			return nil, err
+		}
+		r.Resource = usecase.AdoptionResource(spec.Name, a.Store, a.Key.URI)
+		if err := checkAdoptionPlan(a, spec.Plan); err != nil {
+			return nil, err
+		}
+		var cmd command.Command
+		if cmd, v, err = e.adoptionCommand(a, spec); err != nil {
+			return nil, err
+		}
+		r.KeyID = v.ID
+		if err := e.checkOnEveryMember(ctx, v); err != nil {
+			return nil, err
+		}
+		if !a.NeedsApproval {
+			return cmd, nil
+		}
+		r.Cause = usecase.CauseApprovalAsked
+		about := usecase.Approvable{
+			Action: directory.ActionAdoptKey, Tenant: v.Tenant, Resource: spec.Name, Reason: spec.Reason,
+		}
+		if out.Approval, err = e.base.NewApproval(user, about, cmd, directory.AdoptionApprovers); err != nil {
+			return nil, err
+		}
+		return command.RequestApproval{Approval: *out.Approval}, nil
+	})
+	if err != nil {
+		return Adoption{}, err
+	}
+	if out.Approval == nil {
+		out.Key = e.keyInfo(e.store.View().Tenant(v.Tenant), spec.Name)
+	}
+	return out, nil
+}
+
+// findAdoption looks up the key pair that a user wants to adopt for a tenant.
+func (e *Engine) findAdoption(
+	ctx context.Context, c *usecase.Call, user *directory.User, tenant, store, uri string,
+) (*impact.Adoption, error) {
+	t, err := e.storeTenant(c, user, tenant)
+	switch {
+	case err != nil:
+		return nil, err
+	case !e.stores.allows(store, t.Name):
+		return nil, errNoStore
+	case !e.store.View().Cluster().Since4():
+		return nil, fault.New(fault.Conflict, opAdopt, "adopting a key requires cluster protocol version 4; upgrade "+
+			"every node, then run 'cryptoserve cluster finalise 4'")
+	}
+	key, err := callStore(quota.WithCaller(ctx, c.Caller()), e.stores, store, func() (keys.StoreKey, error) {
+		return e.stores.Find(ctx, store, uri)
+	})
+	if err != nil {
+		return nil, err
+	}
+	// The approval is waived only if nobody could give it, and never for another tenant.
+	needsApproval := t.ID != user.Tenant || iam.HasIndependentApprover(e.store.View(), user)
+	return &impact.Adoption{Tenant: t, Store: store, Key: key, NeedsApproval: needsApproval}, nil
+}
+
+// checkAdoptionPlan verifies that the plan digest that the caller confirmed, if any, describes the key pair that is
+// about to be adopted. CheckPlan is not enough: it looks up the digest's target, which may differ from the request.
+func checkAdoptionPlan(a *impact.Adoption, seen string) error {
+	if seen == "" {
+		return nil
+	}
+	act, target, err := impact.ParseDigest(seen)
+	if err != nil {
+		return err
+	}
+	if act.Action != rbac.AdoptKey {
+		return fault.New(fault.Malformed, opAdopt, "the plan digest belongs to a different operation: "+act.Name)
+	}
+	p, err := act.Plan(&impact.Facts{
+		FindAdoption: func(_, _, _ string) (*impact.Adoption, error) { return a, nil },
+	}, target)
+	if err == nil && p.Digest() != seen {
+		err = &impact.PlanChangedError{Plan: p}
+	}
+	return err
+}
+
+// adoptionCommand returns the command that adopts a key pair, and the version that it creates.
+func (e *Engine) adoptionCommand(a *impact.Adoption, spec AdoptSpec) (command.Command, *keys.Version, error) {
+	row, err := e.lookupAlgorithm(spec.Algorithm, algs.ClassSignature, algs.ClassPublicEncryption)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := e.checkFIPS(row, algs.Protect); err != nil {
+		return nil, nil, err
+	}
+	if !slices.Contains(a.Key.Algorithms, row.Name) {
+		return nil, nil, fault.BadField("algorithm",
+			fmt.Sprintf("must be one that the %s key allows: %v", a.Key.Type, a.Key.Algorithms))
+	}
+	o, err := e.adoptingKey(a.Tenant.ID, KeySpec{
+		Name: spec.Name, Context: spec.Context, Description: spec.Description, Algorithm: spec.Algorithm,
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	v := e.newNamedKeyVersion(o, o.Versions+1)
+	v.Wrapped = keys.AdoptedKey{
+		Store: a.Store, URI: a.Key.URI, Extractable: a.Key.Extractable, Local: a.Key.Local,
+	}.Blob()
+	if err := setHSMPublicKey(v, row, a.Key.Public); err != nil {
+		return nil, nil, err
+	}
+	// The state machine repeats this check. Running it here avoids requesting approval for an adoption that must fail.
+	for _, other := range e.store.View().HSMOnlyVersions() {
+		if conflict := v.AdoptionConflict(other.Version); conflict != keys.NoConflict {
+			return nil, nil, fault.New(fault.Conflict, opAdopt, adoptionConflicts[conflict])
+		}
+	}
+	if v.Number > 1 {
+		return command.RotateKey{Version: *v}, v, nil
+	}
+	o.ActiveKey, o.Versions = v.ID, 1
+	return command.CreateKey{Object: *o, Version: *v}, v, nil
+}
+
+// adoptionConflicts explains each conflict. The texts do not name the other key, which may belong to another tenant.
+var adoptionConflicts = map[keys.AdoptionConflict]string{
+	keys.OtherPurpose: "the key pair is already adopted for another purpose, and one key pair must not both sign " +
+		"and decrypt; adopt a different key pair",
+	keys.KnownCompromised: "the key pair is already adopted and marked as compromised; adopt a different key pair",
+	keys.AlreadyActive:    "the key pair is already the active version of this key",
+}
+
+// adoptingKey returns the adopted key that spec describes, or a new record without versions if there is none.
+func (e *Engine) adoptingKey(tenantID string, spec KeySpec) (*keys.Object, error) {
+	if !keys.ValidName(spec.Name) {
+		return nil, errKeyName
+	}
+	o := e.store.View().Tenant(tenantID).Object(spec.Name)
+	switch {
+	case o == nil:
+		// newNamedKey would check an HSM-protected key against the node's own HSM, which does not hold this key.
+		o, err := e.newNamedKey(tenantID, spec)
+		if err == nil {
+			o.Protection, o.Adopted = keys.HSM, true
+		}
+		return o, err
+	case !o.Adopted:
+		return nil, fault.New(fault.Conflict, opAdopt, "a key with this name already exists and is not an adopted "+
+			"key; choose another name")
+	case !specMatchesKey(o, spec):
+		return nil, fault.New(fault.Conflict, opAdopt, fmt.Sprintf("the adopted key with this name has context %s "+
+			"and algorithm %s; use the same values to add a version, or choose another name", o.Context, o.Algorithm))
+	case o.Disabled:
+		return nil, fault.New(fault.KeyState, opAdopt, "the key is disabled; enable it first")
+	}
+	return o, nil
+}

@@ -1,0 +1,46 @@
+package iam
+
+import (
+	"fmt"
+	"slices"
+
+	"cryptoserve/engine/crypto/keyenc"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// HasIndependentApprover reports whether another user of the requester's tenant could approve the requester's requests.
+func HasIndependentApprover(view usecase.View, requester *directory.User) bool {
+	request := &directory.Approval{Tenant: requester.Tenant, Requester: requester.ID}
+	return slices.ContainsFunc(approversOf(view, request), func(u *directory.User) bool {
+		conflict, _ := conflictingApprover(view, request, u)
+		return u.ID != requester.ID && u.PasswordBy != requester.ID && conflict == nil
+	})
+}
+
+// adoptedVersion returns the key version that an approval request would adopt, or nil for any other request.
+func adoptedVersion(a *directory.Approval) *keys.Version {
+	cmd, _ := command.Decode(a.Command) // nil if this node cannot decode it
+	switch c := cmd.(type) {
+	case command.CreateKey:
+		return &c.Version
+	case command.RotateKey:
+		return &c.Version
+	default:
+		return nil
+	}
+}
+
+// adoptionDetails describes an adoption to its approver.
+func adoptionDetails(v *keys.Version) []string {
+	k, _ := keys.ParseAdopted(v.Wrapped)
+	spki, _ := keyenc.MarshalSPKI(v.Algorithm, v.Public) // was parsed from this encoding
+	return []string{
+		fmt.Sprintf("version %d of key %s in context %s, algorithm %s", v.Number, v.Object, v.Context, v.Algorithm),
+		"key store: " + k.Store, "URI: " + k.URI,
+		"SHA-256 fingerprint of the public key: " + keys.Fingerprint(spki),
+		fmt.Sprintf("extractable: %t, generated in this HSM: %t", k.Extractable, k.Local),
+	}
+}
