@@ -21,7 +21,7 @@ import (
 // BackupConfig lists the backup targets. All nodes of a cluster should list the same targets.
 type BackupConfig struct {
 	// Targets lists the backup targets, which should be the same on all nodes. Each has either `directory` or `s3`.
-	// Default: none; `DATA_DIR/backups` after initial setup.
+	// If none is set, initial setup adds one in `DATA_DIR/backups`. Default: none.
 	Targets []BackupTargetConfig `yaml:"targets"`
 }
 

@@ -188,7 +188,7 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 	}
 	for _, t := range list.Targets {
 		if t.Problem != "" {
-			return conflict("backup target %s may contain backups that need this master key but cannot be listed: "+
+			return conflict("cannot list backup target %s to check whether its backups need this master key: "+
 				"%s; repair the target", t.Name, t.Problem)
 		}
 	}

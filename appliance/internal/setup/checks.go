@@ -110,7 +110,7 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	switch {
 	case errors.Is(err, hsm.ErrPIN):
 		k.problem("config.hsm.pin_file",
-			"the HSM rejected the PIN, which used up one login attempt; correct the file before retrying")
+			"the HSM rejected the PIN, which used up one login attempt; correct the PIN file before retrying")
 	case err != nil:
 		k.problem("config.hsm", err.Error())
 	case report.Verdict.Keys == "":

@@ -91,7 +91,7 @@ func (k kind) parse(name algs.Name, spki []byte) ([]byte, error) {
 		return nil, errors.New("is not a DER-encoded SubjectPublicKeyInfo")
 	}
 	if !oid.Equal(k.oid) {
-		return nil, errors.New("is for a different algorithm")
+		return nil, errors.New("does not match the requested algorithm")
 	}
 	switch k.family {
 	case familyEC:
