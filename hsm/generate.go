@@ -59,8 +59,8 @@ func (t *Token) Lacks() []algs.Name {
 	var list []algs.Name
 	for _, k := range keyKindTable {
 		err := t.checkSupported(op, k)
-		if err == nil && k.oaep != nil && t.oaep.Load() != nil {
-			err = t.checkOAEPSupported(context.Background(), op, nil, k)
+		if err == nil && !t.trialPending(k) {
+			err = t.checkTrial(context.Background(), op, nil, k)
 		}
 		if err != nil {
 			list = append(list, k.name)
@@ -70,25 +70,25 @@ func (t *Token) Lacks() []algs.Name {
 }
 
 // Supports returns nil if the HSM can generate and use keys of the algorithm, and otherwise the error that GenerateKey
-// would return. It calls the HSM only the first time it is asked about an RSA-OAEP algorithm.
+// would return. It calls the HSM only the first time it is asked about an algorithm that needs a trial.
 func (t *Token) Supports(name algs.Name) error {
 	const op = "hsm.Supports"
 	k, err := kindOf(op, name)
 	if err != nil {
 		return err
 	}
-	if err := t.checkSupported(op, k); err != nil || k.oaep == nil {
+	if err := t.checkSupported(op, k); err != nil {
 		return err
 	}
 	ctx := context.Background()
-	if t.oaep.Load() != nil {
-		return t.checkOAEPSupported(ctx, op, nil, k)
+	if !t.trialPending(k) {
+		return t.checkTrial(ctx, op, nil, k)
 	}
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return err
 	}
 	defer t.unlockKeygen()
-	return t.do(ctx, op, func(s *session) error { return t.checkOAEPSupported(ctx, op, s, k) })
+	return t.do(ctx, op, func(s *session) error { return t.checkTrial(ctx, op, s, k) })
 }
 
 func (t *Token) generateKind(ctx context.Context, op, tenant string, k *keyKind) (pub crypto.PublicKey, blob []byte, err error) {
@@ -105,7 +105,7 @@ func (t *Token) generateKind(ctx context.Context, op, tenant string, k *keyKind)
 		if err := t.checkSupported(op, k); err != nil {
 			return err
 		}
-		if err := t.checkOAEPSupported(ctx, op, s, k); err != nil {
+		if err := t.checkTrial(ctx, op, s, k); err != nil {
 			return err
 		}
 		pub, blob, err = t.generateAndWrap(ctx, op, s, tenant, k)

@@ -137,7 +137,7 @@ func (t *Token) ImportWrapped(
 		if err := t.checkImportSupported(op, k); err != nil {
 			return err
 		}
-		if err := t.checkOAEPSupported(ctx, op, s, k); err != nil {
+		if err := t.checkTrial(ctx, op, s, k); err != nil {
 			return err
 		}
 		pub, blob, err = t.importKey(ctx, op, s, tenant, k, pairBlob, wrapped)

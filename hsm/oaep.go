@@ -135,41 +135,6 @@ func (t *Token) verifyOAEP(s *session, k *keyKind, pub crypto.PublicKey, h pkcs1
 	return nil
 }
 
-// oaepSupport is the cached result of testing RSA-OAEP.
-type oaepSupport struct{ err error }
-
-// checkOAEPSupported fails if k is an RSA-OAEP key type and the HSM does not support both SHA-256 and labels in OAEP.
-// The mechanism list cannot show this: SoftHSM2 lists CKM_RSA_PKCS_OAEP but supports only SHA-1 without labels. Support
-// is therefore tested once with a 2048-bit key pair, and the result is cached. For that first call, the caller must
-// hold a session and the key generation lock.
-func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k *keyKind) error {
-	if k.oaep != oaepSHA256 {
-		return nil
-	}
-	if t.oaep.Load() == nil {
-		var err error
-		if test := keyKindsByName[algs.RSAOAEP2048]; t.GeneratesResidentKeys() {
-			err = t.tryResident(s, test, false)
-		} else {
-			_, _, err = t.generateAndWrap(ctx, op, s, "", test)
-		}
-		switch classOf(err) {
-		case classNone, classRequest:
-		default:
-			return err
-		}
-		if errors.Is(err, fault.HSMUnavailable) || errors.Is(err, fault.Unavailable) {
-			return err
-		}
-		t.oaep.Store(&oaepSupport{err})
-	}
-	if t.oaep.Load().err != nil {
-		return fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support "+string(k.name)+
-			" keys because it lacks RSA-OAEP with SHA-256 and labels; set protection to \"host\"")
-	}
-	return nil
-}
-
 // causedByInput reports whether err was caused by the caller's input rather than by an HSM failure. If C_DecryptInit or
 // a similar call succeeded and the HSM then rejected the data, the input is at fault.
 //

@@ -41,7 +41,6 @@
   backup: by copying its database directory
   keys: derive-only # accepts unwrap templates but does not enforce them
   public_value_attribute: 0xD5A0DB00 # CKA_NSS_DB
-  unsupported: [AES-256-GCM] # C_Encrypt returns CKR_BUFFER_TOO_SMALL
   omit:
     all: [CKA_COPYABLE, CKA_ALLOWED_MECHANISMS]
   advice: >-
@@ -55,6 +54,8 @@
   makers: [tpm2-software.github.io]
   keys: derive-only
   made: [cs-master-1] # lacks C_GenerateKey
+  # P-521 public keys are not valid DER, and RSA keys that can only decrypt cannot be generated.
+  unsupported: [ECDSA-P521, RSA-OAEP-2048, RSA-OAEP-3072, RSA-OAEP-4096]
   hmac_key_type: 0x2B
   session_keys: false
   escrow: false
@@ -79,6 +80,8 @@
   tried: conformance suite on 1.0.12 in front of SoftHSM 2.6.1
   sources: ["Caml Crush 1.0.12, src/client-lib/modwrap.c"]
   keys: derive-only # unwrap templates break the proxy connection
+  # The proxy cannot forward mechanism parameters that contain pointers.
+  unsupported: [AES-256-GCM, ECDH-P256, ECDH-P384, ECIES-P256-AES256GCM, ECIES-P384-AES256GCM, RSA-OAEP-2048, RSA-OAEP-3072, RSA-OAEP-4096]
   sessions: 1 # add_element_to_list loses results with more than two concurrent calls, including the health check
 
 - name: kryoptic

@@ -42,6 +42,8 @@ type Report struct {
 	// result of the test. Both are set only if LoggedIn is true.
 	Refused []Refusal
 	Verdict Verdict
+	// Capabilities has an entry for each feature. Only ProbeCapabilities sets it, and only for a usable HSM.
+	Capabilities []Capability
 
 	profile *Profile
 }
@@ -75,7 +77,9 @@ type ObjectCount struct {
 // generates, uses and deletes test keys labeled cs-probe. The test keys are session objects where the HSM supports
 // them, and persistent objects otherwise. If the HSM holds no appliance keys yet, the test is repeated with persistent
 // objects.
-func Probe(ctx context.Context, c Config) (Report, error) {
+func Probe(ctx context.Context, c Config) (Report, error) { return probe(ctx, c, false) }
+
+func probe(ctx context.Context, c Config, capabilities bool) (Report, error) {
 	const op = "hsm.Probe"
 	c, err := c.withDefaults()
 	if err != nil {
@@ -91,11 +95,11 @@ func Probe(ctx context.Context, c Config) (Report, error) {
 	if err := initialize(m, op); err != nil {
 		return Report{}, err
 	}
-	r, err := report(m, &c, op)
+	r, err := report(m, &c, op, capabilities)
 	return r, errors.Join(err, toFault(op, finalizeQuietly(m)))
 }
 
-func report(m p11.Module, c *Config, op string) (r Report, err error) {
+func report(m p11.Module, c *Config, op string, capabilities bool) (r Report, err error) {
 	r.Module = c.Module
 	info, err := m.GetInfo()
 	if err != nil {
@@ -117,7 +121,7 @@ func report(m p11.Module, c *Config, op string) (r Report, err error) {
 	if err := r.mechanisms(m, slot); err != nil {
 		return r, toFault(op, err)
 	}
-	return r, r.objects(m, c, op, slot, token)
+	return r, r.objects(m, c, op, slot, token, capabilities)
 }
 
 // sessionCountOf converts a PKCS#11 session count to an int. It returns -1 for an unknown count or an unlimited maximum.
@@ -160,7 +164,8 @@ func (r *Report) mechanisms(m p11.Module, slot uint) error {
 	return nil
 }
 
-func (r *Report) objects(m p11.Module, c *Config, op string, slot uint, token pkcs11.TokenInfo) error {
+func (r *Report) objects(m p11.Module, c *Config, op string, slot uint, token pkcs11.TokenInfo,
+	capabilities bool) error {
 	if c.PIN.Len() == 0 && !c.NoLogin {
 		return nil
 	}
@@ -186,6 +191,16 @@ func (r *Report) objects(m p11.Module, c *Config, op string, slot uint, token pk
 	x := newProber(t, &session{handle: h})
 	r.Verdict = x.run(!slices.ContainsFunc(r.Objects, func(o ObjectCount) bool { return o.Count > 0 }))
 	r.Refused = x.rejections
+	if capabilities && r.Verdict.Keys != "" {
+		list, err := m.GetMechanismList(slot)
+		if err != nil {
+			return toFault(op, err)
+		}
+		mechanisms := x.profile.MechanismSet(list)
+		x.t.mechanisms.Store(&mechanisms)
+		x.permanent = false
+		r.Capabilities = x.capabilities()
+	}
 	return nil
 }
 
@@ -210,7 +225,7 @@ func (r Report) WriteTo(w io.Writer) (int64, error) {
 		}
 	}
 	if len(r.Missing) > 0 {
-		row("missing\t%s: the appliance cannot use this HSM", strings.Join(r.Missing, " "))
+		row("missing\t%s: see the verdict for the consequences", strings.Join(r.Missing, " "))
 	} else {
 		row("missing\tnone: the HSM supports all required mechanisms")
 	}
@@ -218,13 +233,20 @@ func (r Report) WriteTo(w io.Writer) (int64, error) {
 		if len(k.Missing) > 0 {
 			row("%s keys\tnot supported: the HSM lacks %s", k.Algorithm, strings.Join(k.Missing, " "))
 		} else {
-			row("%s keys\tsupported", k.Algorithm)
+			row("%s keys\tmechanisms advertised", k.Algorithm)
 		}
 	}
 	row("")
 	row("mechanism\tkey size\tuse")
 	for _, m := range r.Mechanisms {
 		row("%s\t%d-%d\t%s", m.Name, m.Min, m.Max, strings.Join(m.Flags, " "))
+	}
+	if len(r.Capabilities) > 0 {
+		row("")
+		row("capability\tverified\treason")
+	}
+	for _, c := range r.Capabilities {
+		row("%s\t%s\t%s", c.Feature, c.Result, c.Detail)
 	}
 	if err := tw.Flush(); err != nil {
 		return 0, err
@@ -249,7 +271,8 @@ func (r *Report) writeVerdict(b *strings.Builder) {
 	case KeysFull:
 		say("verdict: full")
 	case KeysDeriveOnly:
-		say("verdict: derive-only: everything works except HSM-protected keys and joining by key transfer")
+		say("verdict: derive-only: no wrapped keys, key import or joining by key transfer; " +
+			"the capability rows show whether resident keys, custodians and migration work")
 	default:
 		say("verdict: not usable: %s", v.Why)
 	}

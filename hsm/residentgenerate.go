@@ -71,7 +71,7 @@ func (t *Token) generateResident(ctx context.Context, op string, k *keyKind) (cr
 	var check []byte
 	started := false
 	err := t.doSearch(ctx, op, func(s *session) error {
-		if err := t.checkOAEPSupported(ctx, op, s, k); err != nil {
+		if err := t.checkTrial(ctx, op, s, k); err != nil {
 			return generationError(op, k, err)
 		}
 		if started { // the first attempt lost its session, possibly after it created the key

@@ -41,7 +41,7 @@ type Token struct {
 
 	stats usageStats // for metrics
 
-	oaep atomic.Pointer[oaepSupport] // nil until RSA-OAEP support is first tested
+	oaep, ecdh atomic.Pointer[trialResult] // nil until support for the algorithm family is first tested
 
 	wake      chan struct{} // signals Run to start recovery
 	closing   chan struct{} // closed by Close

@@ -33,7 +33,7 @@ func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
 	if store != nil {
 		c.AfterLogin = store.Sync
 	}
-	report, err := hsm.Probe(ctx, c)
+	report, err := hsm.ProbeCapabilities(ctx, c)
 	if err != nil {
 		return err
 	}

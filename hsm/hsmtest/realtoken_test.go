@@ -36,6 +36,7 @@ func TestRealToken(t *testing.T) {
 	if !report.Verdict.Known && c.Profile == nil || len(report.Refused) > 0 {
 		t.Fatalf("the profile %s is not right: refused %v", report.Verdict.Profile.Name, report.Refused)
 	}
+	checkMatrixRow(t, os.Getenv("PKCS11_NAME"), "Real module", c)
 	Operations(t, report.Verdict.Keys, func(t *testing.T) hsm.Config {
 		t.Run("Empty", func(t *testing.T) { openRaw(t, c).empty(report.Verdict.Profile.Made) })
 		return c

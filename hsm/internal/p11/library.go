@@ -1,6 +1,7 @@
 package p11
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -12,6 +13,7 @@ import (
 // Library is a Module that is loaded into this process.
 type Library struct {
 	*calls
+	path     string
 	reserved unsafe.Pointer // pReserved argument of C_Initialize, or nil; never freed
 }
 
@@ -45,7 +47,7 @@ func Load(path, parameters string) (*Library, error) {
 	if ctx == nil {
 		return nil, fmt.Errorf("cannot open PKCS#11 module %s: not a PKCS#11 library for this platform", path)
 	}
-	l := &Library{calls: &calls{ctx}}
+	l := &Library{calls: &calls{ctx}, path: resolved}
 	if parameters != "" {
 		l.reserved = cString(parameters)
 	}
@@ -190,6 +192,9 @@ func (l *Library) Encrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.Object
 		return nil, &InitError{err}
 	}
 	ciphertext, err := l.Ctx.Encrypt(s, plaintext)
+	if m.GCM != nil && errors.Is(err, pkcs11.Error(pkcs11.CKR_BUFFER_TOO_SMALL)) {
+		ciphertext, err = l.encryptWithTagRoom(s, list, key, plaintext)
+	}
 	if err == nil && m.GCM != nil {
 		m.GCM.Nonce = gcm.IV()
 	}
