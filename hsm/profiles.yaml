@@ -80,7 +80,7 @@
   tried: conformance suite on 1.0.12 in front of SoftHSM 2.6.1
   sources: ["Caml Crush 1.0.12, src/client-lib/modwrap.c"]
   keys: derive-only # unwrap templates break the proxy connection
-  # The proxy cannot forward mechanism parameters that contain pointers.
+  # AES-GCM parameters break the proxy connection. ECDH and RSA-OAEP are disabled as a precaution.
   unsupported: [AES-256-GCM, ECDH-P256, ECDH-P384, ECIES-P256-AES256GCM, ECIES-P384-AES256GCM, RSA-OAEP-2048, RSA-OAEP-3072, RSA-OAEP-4096]
   sessions: 1 # add_element_to_list loses results with more than two concurrent calls, including the health check
 

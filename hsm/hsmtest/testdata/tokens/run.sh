@@ -35,7 +35,7 @@ for t in ${*:-softhsm nss nss-fips p11-kit caml-crush tpm2}; do
 	tokens=$t
 	[ "$t" != tpm2 ] || sh testdata/tokens/tpm2.sh key "$work/$t" cs-master-1 # it has no C_GenerateKey
 	echo "== $t"
-	(eval "$settings" && PKCS11_NAME=$t PKCS11_PIN=1234 "$work/test" -test.run '^TestReal(Token|Store)$' -test.v) >"$work/said" 2>&1 || failed="$failed $t"
+	(eval "$settings" && PKCS11_NAME=$t PKCS11_PIN=1234 "$work/test" -test.run '^TestReal(Token|Store)$' -test.v ${UPDATE:+-update}) >"$work/said" 2>&1 || failed="$failed $t"
 	tee -a "$work/all" <"$work/said"
 	end
 done
