@@ -7517,6 +7517,7 @@ components:
         - cluster.finalise
         - cluster.master-key-rotate
         - cluster.master-key-retire
+        - cluster.orphan-delete
         - cluster.ca-rotate
         - audit.hold-release
         - backup.restore

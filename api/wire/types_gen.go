@@ -1318,7 +1318,7 @@ type ActPlan struct {
 	// user.disable, user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove,
 	// tenant.disable, tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade,
 	// cluster.transfer, cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
-	// cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
+	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
 	// The target's display name.
@@ -1346,7 +1346,7 @@ type ActRequest struct {
 	// user.disable, user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove,
 	// tenant.disable, tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade,
 	// cluster.transfer, cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
-	// cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
+	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
 	Act string `json:"act"`
 	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT. For
 	// key.adopt, use [TENANT/]STORE/URI.
@@ -2984,7 +2984,7 @@ type Settings struct {
 	Revision uint32 `json:"revision"`
 	// The maximum number of resident key versions, up to 10,000. The default is 64. If omitted from an update, or 0,
 	// the limit is unchanged.
-	ResidentKeyLimit uint32 `json:"resident_key_limit,omitempty"`
+	ResidentKeyLimit uint32 `json:"resident_key_limit,omitzero"`
 }
 
 // Rate is used in Settings.AddressRate.
