@@ -101,7 +101,12 @@ func recoverCommand() *cobra.Command {
 		Short: "Recover the cluster's keys into a new HSM from custodian shares",
 		Long: `Read custodian shares from standard input, exactly as printed, unwrap the keys in the file
 BACKUP and import them into the configured HSM, which must be empty. Then run
-'cryptoserved restore' to rebuild the cluster.
+'cryptoserved restore' to rebuild the cluster, or join a running cluster with --method
+preloaded.
+
+An HSM that cannot wrap keys also receives each HSM-protected key in the backup as a
+persistent object. The command lists every key that it did not recover, and fails if the
+backup contains one of them. It can be repeated, and imports only missing keys.
 
 Terminal input is hidden. If a digit is mistyped, the command identifies it and asks for
 the line again. Nothing is written until enough valid shares are entered. If

@@ -46,6 +46,7 @@ var drills = map[string]drill{
 	"site-loss":           siteLoss,
 	"all-hsms-lost":       allHSMsLost,
 	"upgrade-rollback":    rollBackUpgrade,
+	"migrate-hsm":         func(s *site) *outcome { return migratePilot(s, newLuna) },
 }
 
 // TestDrills runs each drill once.
@@ -61,11 +62,14 @@ func TestDrills(t *testing.T) {
 	for page, run := range drills {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
-			program := ""
-			if page == "upgrade-rollback" {
+			nodes, program := 3, ""
+			switch page {
+			case "upgrade-rollback":
 				program = buildPreviousRelease(t)
+			case "migrate-hsm":
+				nodes = 1 // a pilot
 			}
-			s := newSite(t, 3, program)
+			s := newSite(t, nodes, program)
 			s.encryptSamples("before")
 			o := run(s)
 			s.decryptSamples()

@@ -66,8 +66,9 @@ const stepTimeout = 2 * time.Minute
 type host struct {
 	name      string
 	dir       string
-	api, port string // addresses
-	program   string // empty means the current cryptoserved build
+	api, port string   // addresses
+	program   string   // empty means the current cryptoserved build
+	env       []string // additional environment of cryptoserved, for its PKCS#11 module
 	running   *exec.Cmd
 	out       chan string // its standard output, by line
 	log       bytes.Buffer
@@ -154,7 +155,7 @@ func (s *site) newHost() *host {
 func (s *site) launch(m *host, args ...string) {
 	s.t.Helper()
 	m.running, m.out = exec.Command(cmp.Or(m.program, filepath.Join(bin, "cryptoserved")), args...), make(chan string, 64)
-	m.running.Stderr = &m.log
+	m.running.Stderr, m.running.Env = &m.log, append(os.Environ(), m.env...)
 	out, err := m.running.StdoutPipe()
 	if err != nil {
 		s.t.Fatal(err)
@@ -303,6 +304,7 @@ func (s *site) once(c string) error {
 	if s.target != nil {
 		run.Env = append(run.Env, "CRYPTOSERVE_SERVER=https://"+s.target.api, "CRYPTOSERVE_CA="+filepath.Join(s.hosts[0].dir, "ca.pem"),
 			"CRYPTOSERVE_TOKEN_FILE="+s.session)
+		run.Env = append(run.Env, s.target.env...)
 	}
 	if s.stdin != nil {
 		run.Stdin = strings.NewReader(s.stdin())

@@ -51,6 +51,8 @@ if [ $# = 0 ]; then
 	done
 	PKCS11_PIN=1234 go test -trimpath -vet=off -count=1 -tags realtoken -run '^TestThreeModules$' ../../appliance/test/drills || failed="$failed cluster"
 	end
+	echo "== migration and custodian recovery on NSS"
+	go test -trimpath -vet=off -count=1 -tags realtoken -run 'NSS$' ../../appliance/test/drills || failed="$failed migration"
 fi
 printf '\nhsm probe verdicts and test results:\n'
 sed -n 's/^.*: verdict on /  /p' "$work/all"
