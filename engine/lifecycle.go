@@ -28,7 +28,7 @@ type VersionInfo struct {
 var errNoVersion = fault.New(fault.NotFound, "engine.lifecycle", "key version not found")
 
 func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) VersionInfo {
-	info := VersionInfo{Record: v, Shreddable: true, Usage: e.usage(tenant, v.ID)}
+	info := VersionInfo{Record: e.displayed(v), Shreddable: true, Usage: e.usage(tenant, v.ID)}
 	if v.Object != "" {
 		o := tenant.Object(v.Object)
 		info.Active, info.Shreddable = o != nil && o.ActiveKey == v.ID, !v.Adopted()

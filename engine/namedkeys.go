@@ -237,7 +237,22 @@ func (e *Engine) SetKeyDisabled(ctx context.Context, c *usecase.Call, name strin
 
 // keyInfo returns a named key with its versions. Record is nil if the key was deleted.
 func (e *Engine) keyInfo(tenant usecase.TenantView, name string) KeyInfo {
-	return KeyInfo{Record: tenant.Object(name), Versions: tenant.ObjectVersions(name)}
+	info := KeyInfo{Record: tenant.Object(name)}
+	for _, v := range tenant.ObjectVersions(name) {
+		info.Versions = append(info.Versions, e.displayed(v))
+	}
+	return info
+}
+
+// displayed returns a version as callers see it. A key that was migrated to an HSM that cannot wrap keys has been in
+// host memory, so it is shown as imported. Its record is unchanged, so that rotations still replace it.
+func (e *Engine) displayed(v *keys.Version) *keys.Version {
+	if !e.resident.keepsKeys || len(v.Wrapped) == 0 || v.HSMOnly() {
+		return v
+	}
+	migrated := *v
+	migrated.Imported = true
+	return &migrated
 }
 
 // Keys lists the named keys that the subject may use, sorted by name.

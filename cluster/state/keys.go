@@ -289,6 +289,12 @@ func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directo
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))
 	}
 	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.Tenant, n.Wrapped, n.DestroyAt = tenant, nil, 0 })
+	// A migration stored the key as an HSM object, which another import of the same key may share.
+	if c := first[directory.Cluster](txn, tableCluster, indexID, ""); c != nil && c.Migrated && !m.Destroyed() {
+		if label := keys.ResidentLabel(m.Wrapped); !labelInUse(txn, label) {
+			put(txn, tableKeyDeletions, &keys.Deletion{Label: label})
+		}
+	}
 }
 
 // sameLegacyKey reports whether two records describe the same imported key. It ignores the creation time and the

@@ -83,7 +83,6 @@ func (s *site) expectRecovery(m *host, text string) {
 func migratePilot(s *site, newHSM newHSMFunc) *outcome {
 	pilot, ceremony := s.hosts[0], filepath.Join(s.dir, "ceremony")
 	s.placeholders["DIR"], s.placeholders["TOKEN"] = s.dir, s.appToken()
-	s.addRescuer()
 	s.createHSMKey("ec", "ECDSA-P256")
 	s.createHSMKey("hmac", "HMAC-SHA256")
 	s.mustRun("cryptoserve cluster rotate-master-key && cryptoserve cluster rotate-ca")
@@ -112,7 +111,8 @@ func migratePilot(s *site, newHSM newHSMFunc) *outcome {
 	shares := s.stdin
 	s.stdin, s.target = nil, first // a repeated recover needs no shares
 	s.followRunbook("migrate-hsm", first)
-	s.signInAgain("rescuer") // with the pilot's ca.pem
+	s.mustRun("cryptoserve login --user owner --password-stdin < " + pilot.dir + "/owner.password") // with the pilot's ca.pem
+	s.renewTokens()
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	s.useMigratedKeys()
@@ -171,8 +171,8 @@ func recoverLostHSM(t *testing.T, newHSM newHSMFunc) {
 	s.mustRun("cd DIR && cryptoserve init --file answers.yaml --setup data/setup.json --out-dir setup && cp setup/ca.pem .")
 	s.awaitReady(lost)
 	s.target = lost
-	s.mustRun("cryptoserve login --user alice --password-stdin < DIR/setup/password-alice.txt")
-	s.addRescuer()
+	const login = "cryptoserve login --user alice --password-stdin < DIR/setup/password-alice.txt"
+	s.mustRun(login)
 	s.mustRun("cryptoserve app create demo --grant user-pii --grant payment-data --grant general --output json")
 	s.write(lost, "app.token", field(t, s.output, "access_token"))
 	s.encryptSamples("before")
@@ -201,7 +201,8 @@ func recoverLostHSM(t *testing.T, newHSM newHSMFunc) {
 	}
 	s.launch(fresh, "serve", "--config", fresh.config())
 	s.awaitReady(fresh)
-	s.signInAgain("rescuer")
+	s.mustRun(login)
+	s.renewTokens()
 	s.decryptSamples()
 	if err := s.tryRun("echo message | cryptoserve sign --token-file TOKEN --key releases"); err == nil || !strings.Contains(s.output, "cs-key-") {
 		t.Errorf("signing with the lost key ended with %v:\n%s", err, s.output)

@@ -93,8 +93,14 @@ func (s *site) addRescuer() {
 // signInAgain obtains a new operator session and application tokens, because a restore revokes all existing ones.
 func (s *site) signInAgain(name string) {
 	s.t.Helper()
-	first := s.hosts[0]
 	s.mustRun(fmt.Sprintf("cryptoserve login --user %s --password-stdin < <(printf '%s')", name, password))
+	s.renewTokens()
+}
+
+// renewTokens saves the session of the latest login and obtains new application tokens.
+func (s *site) renewTokens() {
+	s.t.Helper()
+	first := s.hosts[0]
 	credentials, err := os.ReadFile(filepath.Join(s.dir, "credentials.json"))
 	if err != nil {
 		s.t.Fatal(err)

@@ -1,0 +1,26 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/directory"
+)
+
+func TestDestroyingAMigratedLegacyMasterDeletesItsObject(t *testing.T) {
+	for _, migrated := range []bool{false, true} {
+		db, master := worldAtProtocol(t, 4), statetest.NewMaster("ten-a", 9)
+		master.Wrapped = statetest.Fill(40, 0x99)
+		edit(db, func(txn *memdb.Txn) {
+			replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""),
+				func(n *directory.Cluster) { n.Migrated = migrated })
+			put(txn, tableMasters, &master)
+			eraseLegacyMaster(txn, &master, nil, "ten-a")
+		})
+		if got := deleting(db, master.Wrapped); got != migrated {
+			t.Errorf("migrated: %v, deletion scheduled: %v", migrated, got)
+		}
+	}
+}
