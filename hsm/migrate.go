@@ -170,6 +170,9 @@ func (t *Token) ImportGeneration(ctx context.Context, generation uint32, transfe
 			err = verify()
 		}
 		if err == nil { // reconnect so that the keys are read from persistent storage, as in Provision
+			if generation > 1 {
+				t.known.add(generation) // retired generations leave gaps, which a load does not search past
+			}
 			if err = t.tryReopen(all); err == nil {
 				err = verify()
 			}

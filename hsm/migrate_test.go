@@ -81,6 +81,10 @@ func TestMigrate(t *testing.T) {
 		t.Errorf("another master key: %v", err)
 	}
 
+	if err := target.ImportGeneration(ctx, 4, &transfer, recovery); err != nil || !slices.Contains(target.Held(), 4) {
+		t.Errorf("import after retired generations: %v, loaded %v", err, target.Held())
+	}
+
 	var list []WrappedKey
 	var want []fault.Kind
 	add := func(name algs.Name, kind fault.Kind) *WrappedKey {
