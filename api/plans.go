@@ -33,7 +33,7 @@ func (x *exchange) checkPlan() error {
 		!slices.ContainsFunc(x.params, func(p httprouter.Param) bool {
 			return target == p.Value || strings.HasPrefix(target, p.Value+"/")
 		}) {
-		return codec.InvalidField(wire.PlanHeader, "refers to a preview that was created for a different target")
+		return codec.InvalidField(wire.PlanHeader, "refers to a plan for a different target")
 	}
 	return x.server.config.Engine.CheckPlan(x.r.Context(), &x.call, x.route.action, seen[0])
 }

@@ -46,7 +46,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 			if !time.Now().Before(retryAt) { // report on every tick, in case the HSM lost and regained the master key
 				err := errors.Join(n.hsmOps.SaveGenerations(), n.engine.ReportDiskSealed(step, rekeyed))
 				if err != nil {
-					n.log.Warn("failed to record master key generation of data directory; retrying", "error", err)
+					n.log.Warn("failed to record which master key encrypts the data directory; retrying", "error", err)
 					retryAt = time.Now().Add(rekeyRetry)
 				}
 			}

@@ -185,7 +185,7 @@ func (n *node) provisionFirstNode(
 		record.Custodians = fmt.Sprintf("ceremony %s: recovery requires %d of %d shares; ", custodians.ID,
 			custodians.Needed, custodians.Shares)
 		if record.Shares = ceremony.ShareSheets(custodians, shares); shares == nil {
-			record.Custodians += "write the master key check value on each share, and verify that it shows "
+			record.Custodians += "write the master key check value on each share, and verify that each share shows "
 		}
 		record.Custodians += "recovery key " + ceremony.RecoveryFingerprint(custodians)
 	}
@@ -228,7 +228,7 @@ func (n *node) setupNotes() []wire.AnswerNote {
 func (n *node) beginSetup(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	if there, err := host.Exists(dir.Path(datadir.IdentityFile)); err != nil || there {
-		return errors.Join(err, fmt.Errorf("%s already contains a node that failed to start; restart it", dir))
+		return errors.Join(err, fmt.Errorf("%s already contains a node that failed to start; restart the node", dir))
 	}
 	if there, err := host.Exists(dir.Path(datadir.JoinFile)); err != nil || there {
 		return errors.Join(err, fmt.Errorf("this node has an unfinished join; rerun the same 'cryptoserve join' "+

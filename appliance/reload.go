@@ -25,7 +25,7 @@ func (n *node) reload() {
 		n.reloadFailure.Store(&fleet.Problem{
 			Code:   "configuration-not-taken",
 			Detail: "The configuration reload failed. The node is still using the previous settings.",
-			NextStep: "See the node's log for the cause. Correct the file and reload, or restart the node if the " +
+			NextStep: "See the node's log for the cause. Correct the configuration file and reload, or restart the node if the " +
 				"change requires it.",
 		})
 		return

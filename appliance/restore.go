@@ -135,7 +135,7 @@ func (n *node) beginRestore(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	_, err := dir.ReadIdentity()
 	if err == nil {
-		return fmt.Errorf("%s already contains a node; restore into it with 'cryptoserve backup restore', or "+
+		return fmt.Errorf("%s already contains a node; restore into that node with 'cryptoserve backup restore', or "+
 			"choose an empty data directory", dir)
 	}
 	if !errors.Is(err, datadir.ErrUnprovisioned) {

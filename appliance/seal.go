@@ -140,7 +140,7 @@ func (u *unsealing) unseal(ctx context.Context, in *wire.UnsealRequest) error {
 		err = errors.Join(err, n.closeFrom(before))
 		if errors.Is(err, hsm.ErrPIN) {
 			err = fault.Wrap(fault.Forbidden, "unseal",
-				"the HSM rejected the PIN; check it before retrying, because the HSM locks after a few failed "+
+				"the HSM rejected the PIN; check the PIN before retrying, because the HSM locks after a few failed "+
 					"attempts", err)
 		}
 		return errors.Join(exposeError(err, n.cfg.DataDir), n.recordOperation(rbac.UnsealNode, localRecord(), err))

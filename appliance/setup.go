@@ -54,7 +54,7 @@ func (n *node) awaitSetup(ctx context.Context, out io.Writer) (*node, error) {
 	s := &setupServer{cfg: n.cfg, ctx: setupCtx, node: n, done: make(chan struct{})}
 	err := n.serveBootstrap(ctx, out, bootstrapState{
 		state: health.Unprovisioned, setup: s, done: s.done, accepting: &s.accepting,
-		next: "cryptoserve init --out-dir DIR, or cryptoserve join CODE; both prompt for settings unless you add --file",
+		next: "cryptoserve init --out-dir DIR, or cryptoserve join CODE; both commands prompt for settings unless you add --file",
 	})
 	if err != nil {
 		cancel() // a join that is awaiting approval resumes after a restart

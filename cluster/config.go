@@ -92,7 +92,7 @@ func (c Config) validate() error {
 	case c.Dir == "" || c.NodeID == "" || c.ClusterID == "":
 		return errors.New("cluster: directory, node ID and cluster ID are required")
 	case c.StorageKey.Len() != seal.KeyBytes:
-		return fmt.Errorf("cluster: the storage key has %d bytes, not %d", c.StorageKey.Len(), seal.KeyBytes)
+		return fmt.Errorf("cluster: the storage key has %d bytes, expected %d", c.StorageKey.Len(), seal.KeyBytes)
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func (n *Node) replay(s *storage.Store) (last raft.Log, err error) {
 		last.Index, last.Term = l.Index, l.Term
 	}
 	if last.Index == 0 {
-		return last, errors.New("the directory contains no replicated state, because this node never received " +
+		return last, errors.New("the data directory contains no replicated state, because this node never received " +
 			"any; recover from another node or a backup")
 	}
 	return last, nil

@@ -221,11 +221,11 @@ func (n *Node) startSingleNode(ctx context.Context) error {
 	}
 	servers := configuration.Configuration().Servers
 	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == raft.ServerID(n.cfg.NodeID) }) {
-		return fmt.Errorf("node %q is not a member of the cluster in this directory; start it with the node ID "+
+		return fmt.Errorf("node %q is not a member of the cluster in this data directory; start the node with the ID "+
 			"that created the directory", n.cfg.NodeID)
 	}
 	if len(servers) > 1 {
-		return fmt.Errorf("the cluster in this directory has %d nodes; configure a cluster port for this node", len(servers))
+		return fmt.Errorf("the cluster in this data directory has %d nodes; configure a cluster port for this node", len(servers))
 	}
 	for {
 		select {

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-var errReencryptIncomplete = errors.New("data under an older master key remains on disk")
+var errReencryptIncomplete = errors.New("data encrypted under an older master key remains on disk")
 
 // Cover adds an outer layer of encryption to this node's Raft log and snapshots after a master key rotation. It takes
 // the new master key's generation number and the storage key derived from that master key. On every later start,

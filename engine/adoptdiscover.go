@@ -23,7 +23,7 @@ func (e *Engine) storeTenant(c *usecase.Call, user *directory.User, ref string) 
 	t := view.Tenant(c.Tenant()).Record()
 	if t != nil && ref != "" && ref != t.ID && ref != t.Name {
 		if user == nil || !rbac.UserMay(user.Roles, rbac.AdoptKey) {
-			return nil, fault.New(fault.Forbidden, opAdopt, "only an operator can name another tenant")
+			return nil, fault.New(fault.Forbidden, opAdopt, "only an operator can specify another tenant")
 		}
 		t = usecase.FindTenant(view, ref)
 	}

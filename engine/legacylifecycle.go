@@ -137,7 +137,7 @@ func (e *Engine) dropLegacyObjects(ctx context.Context) error {
 			continue
 		}
 		if err := e.hsm.DropLegacy(ctx, m.Number, m.KCV); err != nil {
-			errs = append(errs, fmt.Errorf("failed to delete destroyed master key cs-legacy-%d from the HSM: %w", m.Number, err))
+			errs = append(errs, fmt.Errorf("failed to delete the destroyed master key cs-legacy-%d from the HSM: %w", m.Number, err))
 			continue
 		}
 		e.tasks.droppedLegacy[m.Number] = true

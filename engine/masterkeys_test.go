@@ -520,7 +520,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 	if err := os.WriteFile(file, []byte("no backup"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused("cannot be read")
+	refused("cannot read backup")
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}

@@ -154,7 +154,7 @@ func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, contex
 	}
 	switch p := plans[0]; {
 	case p.context.ClientKeySeconds == 0:
-		return nil, messageKeysDenied("an administrator must enable them by setting client_key_seconds")
+		return nil, messageKeysDenied("an administrator must enable message keys by setting client_key_seconds")
 	case p.strict():
 		return nil, messageKeysDenied("strict consistency requires authorizing every message")
 	case p.budget.Records > 0 || p.budget.Bytes > 0:

@@ -134,7 +134,7 @@ func checkOrphan(reports []HSMKeyReport, label string, foreign bool) error {
 	creator := keys.NoObjects
 	for _, r := range reports {
 		if r.Creating {
-			return fault.New(fault.Conflict, opHSMKey, "node "+r.Node+" is creating a resident key, which may be "+
+			return fault.New(fault.Conflict, opHSMKey, "node "+r.Node+" is creating a resident key, whose label may be "+
 				label+"; retry when it has finished")
 		}
 		for _, o := range r.Orphans {

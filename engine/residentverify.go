@@ -123,7 +123,7 @@ func (e *Engine) UnusableKeysFinding() *fleet.Problem {
 	}
 	return &fleet.Problem{
 		Code:   "hsm-key-unusable",
-		Detail: "Keys are missing from this node's HSM, were replaced or cannot be used: " + list + ".",
+		Detail: "Some keys in this node's HSM are missing, replaced or unusable: " + list + ".",
 		NextStep: "Run 'cryptoserve cluster hsm-keys' to see the key names and causes. Restore the keys with the HSM " +
 			"vendor's tools, or destroy the key versions if they are lost.",
 	}

@@ -183,7 +183,7 @@ func (c Config) withDefaults() (Config, error) {
 		problems = append(problems, errors.New("the number of sessions must be between 0 and 1024"))
 	}
 	if c.UnwrappedKeys < 1 || c.UnwrappedKeys > maxUnwrappedKeys {
-		problems = append(problems, errors.New("the number of unwrapped keys must be between 1 and 65536"))
+		problems = append(problems, errors.New("the limit on unwrapped keys must be between 1 and 65536"))
 	}
 	if c.Wait < 0 || c.ProbeInterval < 0 || c.Limit < 0 {
 		problems = append(problems, errors.New("timeouts and intervals must not be negative"))

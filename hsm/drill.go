@@ -78,7 +78,7 @@ func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 		for err := t.checkOperational(ctx); err != nil; err = t.checkOperational(ctx) {
 			h := t.health.Load()
 			if ctx.Err() != nil || h.pinRejected || h.closed {
-				return outages, fault.Wrap(fault.HSMUnavailable, op, "the HSM did not recover from fault: "+d.name, err)
+				return outages, fault.Wrap(fault.HSMUnavailable, op, "the HSM did not recover from the injected fault: "+d.name, err)
 			}
 			if h.down() {
 				select {

@@ -25,7 +25,7 @@ import (
 //  3. Unwrap the last copy as a persistent, non-extractable object.
 
 // ErrNoEscrow means that the HSM cannot wrap a master key when it generates the key.
-var ErrNoEscrow = errors.New("the HSM cannot wrap a master key at generation")
+var ErrNoEscrow = errors.New("the HSM cannot wrap a master key while generating it")
 
 // Recipient is a public key under which new master and wrapping keys are wrapped at generation: the custodians'
 // recovery key, or another node's cs-receive key.
@@ -227,7 +227,7 @@ func (t *Token) storeWrapped(op string, s *session, k *transportKey, own *Transf
 		return err
 	}
 	if _, differs := own.KeyCheckValues.differs(got); differs {
-		return fault.New(fault.HSMUnavailable, op, "the HSM unwrapped a different key than it wrapped")
+		return fault.New(fault.HSMUnavailable, op, "the key that the HSM unwrapped differs from the key that it wrapped")
 	}
 	return nil
 }

@@ -87,5 +87,5 @@ func emptySlot(m p11.Module, op string) (uint, pkcs11.TokenInfo, error) {
 		}
 	}
 	return 0, pkcs11.TokenInfo{}, fault.New(fault.Conflict, op,
-		"no free PKCS#11 slot; create the token with the vendor utility, or use the utility to erase an existing one")
+		"no free PKCS#11 slot; create the token with the vendor utility, or use the utility to erase an existing token")
 }

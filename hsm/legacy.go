@@ -166,7 +166,7 @@ func (t *Token) createLegacy(ctx context.Context, op string, s *session, n uint3
 		}
 		if derr := t.module.DestroyObject(s.handle, h); derr != nil {
 			err = fault.Wrap(fault.HSMUnavailable, op, "failed to delete "+label+" from the HSM after a failed "+
-				"import; import the same key again, or delete it "+
+				"import; import the same key again, or delete the object "+
 				"with the vendor utility", errors.Join(err, derr))
 		}
 	}()

@@ -333,7 +333,7 @@ func (t *Token) hmacKCV(s *session, key pkcs11.ObjectHandle) ([]byte, error) {
 		return nil, err
 	}
 	if len(mac) != sha256.Size {
-		return nil, fmt.Errorf("the HSM returned an HMAC-SHA256 value of %d bytes", len(mac))
+		return nil, fmt.Errorf("the HSM returned an HMAC-SHA256 value with an unexpected length of %d bytes", len(mac))
 	}
 	return mac[:kcvBytes], nil
 }

@@ -80,8 +80,8 @@ func loginUser(m p11.Module, c *Config, op string, s pkcs11.SessionHandle, info 
 	case err == nil, code == errAlreadyLoggedIn && !c.VerifyPIN:
 		return nil
 	case code == errAlreadyLoggedIn:
-		return fault.Wrap(fault.HSMUnavailable, op, "the PIN cannot be verified because the PKCS#11 module keeps "+
-			"another application's login; stop that application and retry", ErrPINUnverified)
+		return fault.Wrap(fault.HSMUnavailable, op, "the PIN cannot be verified because another application is still logged in "+
+			"to the PKCS#11 token; stop that application and retry", ErrPINUnverified)
 	case code == pkcs11.CKR_USER_TYPE_INVALID:
 		return fault.Wrap(fault.Malformed, op,
 			fmt.Sprintf("the HSM does not support user type 0x%X; correct the user_type setting", c.userType()), err)

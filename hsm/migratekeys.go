@@ -127,7 +127,7 @@ func (w *sourceKeys) unwrap(op string, k *keyKind, blob []byte) (value []byte, e
 		label, wrapped = LabelOf(LabelWrapPrivate, generation), transfer.WrapPrivate
 	}
 	if len(wrapped) == 0 {
-		return nil, fault.New(fault.KeyState, op, "the backup has no custodians' copy of its wrapping key, "+label)
+		return nil, fault.New(fault.KeyState, op, "the backup has no custodian copy of the wrapping key "+label)
 	}
 	if w.decrypted[label] == nil {
 		if w.decrypted[label], err = transfer.decryptKey(op, w.recovery, label, wrapped); err != nil {

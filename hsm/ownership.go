@@ -150,8 +150,8 @@ func (t *Token) rejectForeign(op string, s *session, labels ...string) error {
 			return err
 		}
 		if creator == keys.OtherCluster {
-			detail := "another cluster created " + label + " in this HSM, so it was left untouched; use a separate " +
-				"partition, or delete it with the vendor utility if no cluster or backup needs it"
+			detail := "another cluster created " + label + " in this HSM, so the object was left untouched; use a separate " +
+				"partition, or delete the object with the vendor utility if no cluster or backup needs it"
 			return fault.Wrap(fault.Conflict, op, detail, ErrNotOwner)
 		}
 	}

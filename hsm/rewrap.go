@@ -30,7 +30,7 @@ func (t *Transfer) Rewrap(key *rsa.PrivateKey, to *JoinKeys) (Transfer, error) {
 	}{{LabelMaster, t.Master, &next.Master}, {LabelWrapPrivate, t.WrapPrivate, &next.WrapPrivate}, {LabelWrapSecret, t.WrapSecret, &next.WrapSecret}} {
 		clearKey, err := rsa.DecryptOAEP(importOAEP[from].host.New(), nil, key, k.from, nil)
 		if err != nil {
-			return Transfer{}, fault.Wrap(fault.DecryptFailed, op, "key "+k.label+" is corrupt or was wrapped for a different key", err)
+			return Transfer{}, fault.Wrap(fault.DecryptFailed, op, "key "+k.label+" is corrupt or was wrapped under a different key", err)
 		}
 		*k.to, err = importOAEP[into].encrypt(pub, clearKey, nil)
 		clear(clearKey)

@@ -73,7 +73,7 @@ const (
 )
 
 // ErrStoreStarting means that a Store's first connection attempt has not finished.
-var ErrStoreStarting = errors.New("the node is still connecting to it")
+var ErrStoreStarting = errors.New("the node is still connecting to the key store")
 
 // OpenStore returns a Store that connects in the background and reconnects until it is closed.
 func OpenStore(c StoreConfig) *Store {

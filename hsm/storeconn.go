@@ -185,7 +185,7 @@ func describeStoreFailure(err error) string {
 	case errors.Is(err, ErrPIN) && isFault:
 		return f.Detail
 	case isLost:
-		return fmt.Sprintf("%v; the node restarts it automatically", lost)
+		return fmt.Sprintf("%v; the node restarts the helper process automatically", lost)
 	case hasCode:
 		return "the HSM returned " + row.name
 	case isFault && f.Detail != "":

@@ -206,7 +206,7 @@ func (c *storeConn) describe(ctx context.Context, object pkcs11.ObjectHandle) (*
 // findPublic has crypto11 match a private key with its public key object or certificate.
 func (c *storeConn) findPublic(ctx context.Context, pair *storePair, name p11uri.Object) error {
 	noPublicKey := keyProblem(fault.KeyState, ErrNoPublicKey, "the private key has no public key object or certificate; "+
-		"import either one with the same CKA_ID")
+		"import a public key or certificate with the same CKA_ID")
 	if len(name.ID) == 0 {
 		// Without an ID, crypto11 falls back to any public key of the same type.
 		objects, err := c.find(pkcs11.CKO_PUBLIC_KEY, name.Label, nil)
@@ -251,7 +251,7 @@ func (p *storePair) listAlgorithms() error {
 		if !slices.Contains(storeMechanisms, k.mechanism) || !k.matchesPublicKey(p.public) {
 			continue
 		}
-		err = keyProblem(fault.KeyState, ErrKeyUsage, "the private key has neither CKA_SIGN nor, for RSA, CKA_DECRYPT; "+
+		err = keyProblem(fault.KeyState, ErrKeyUsage, "the private key must have CKA_SIGN set, or CKA_DECRYPT if it is an RSA key; "+
 			"select another key")
 		if p.usages[k.usages[0]] {
 			p.Algorithms = append(p.Algorithms, k.name)

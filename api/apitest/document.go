@@ -273,7 +273,7 @@ func (d *Document) resolve(place []string) ([]string, map[string]any, error) {
 	for i, name := range place {
 		next, ok := object(node)[name]
 		if !ok {
-			return nil, nil, fmt.Errorf("the OpenAPI document has no %s", strings.Join(place[:i+1], " "))
+			return nil, nil, fmt.Errorf("the OpenAPI document has no entry for %s", strings.Join(place[:i+1], " "))
 		}
 		node = next
 	}

@@ -116,7 +116,7 @@ func TestCutStreams(t *testing.T) {
 		want   string
 	}{
 		{"connection broken", func(http.Header) { panic(http.ErrAbortHandler) }, "unexpected EOF"},
-		{"no trailer", func(http.Header) {}, "did not confirm completion"},
+		{"no trailer", func(http.Header) {}, "did not confirm that the stream is complete"},
 		{"another status", func(h http.Header) { h.Set("X-Stream-Status", "failed") }, `status "failed"`},
 	}
 	for _, tt := range tests {

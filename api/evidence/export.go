@@ -146,7 +146,7 @@ func (x *exporter) loadManifest() (err error) {
 	case errors.Is(err, fs.ErrNotExist):
 		files, err := x.dir.files()
 		if err == nil && len(files) > 0 {
-			err = fmt.Errorf("%w: it contains other files; use an empty or new directory", ErrFolder)
+			err = fmt.Errorf("%w: it contains unrelated files; use an empty or new directory", ErrFolder)
 		}
 		x.manifest = &Manifest{From: x.From, To: x.To}
 		return err

@@ -106,7 +106,7 @@ func TestInterruptedExportResumes(t *testing.T) {
 	if _, err := Write(t.Context(), a, dir, Export{}); err == nil || !strings.Contains(err.Error(), "different period") {
 		t.Errorf("another export into the same folder: %v", err)
 	}
-	if _, err := Write(t.Context(), a, filepath.Dir(dir), e); err == nil || !strings.Contains(err.Error(), "other files") {
+	if _, err := Write(t.Context(), a, filepath.Dir(dir), e); err == nil || !strings.Contains(err.Error(), "unrelated files") {
 		t.Errorf("an export into a folder with other files: %v", err)
 	}
 }

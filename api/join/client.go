@@ -95,7 +95,7 @@ func (c *Client) Complete(ctx context.Context, id string, secret Secret, check d
 	return err
 }
 
-var errBadResponse = fault.New(fault.Internal, "join.client", "unexpected join response from the cluster; run the "+
+var errBadResponse = fault.New(fault.Internal, "join.client", "unexpected join response from the cluster; check that this node runs the "+
 	"same version as the cluster")
 
 // call sends the request to each address in turn until it gets a definitive response. The returned duration is the

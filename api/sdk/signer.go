@@ -39,11 +39,11 @@ func (a *App) loadKey(ctx context.Context, name string) (*namedKey, error) {
 	}
 	block, _ := pem.Decode([]byte(known.PEM))
 	if block == nil {
-		return nil, fmt.Errorf("sdk: package crypto does not support %s keys; use Client()", known.Algorithm)
+		return nil, fmt.Errorf("sdk: package crypto does not support %s keys; call the API through Client()", known.Algorithm)
 	}
 	public, err := x509.ParsePKIXPublicKey(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("sdk: package crypto does not support %s keys; use Client()", known.Algorithm)
+		return nil, fmt.Errorf("sdk: package crypto does not support %s keys; call the API through Client()", known.Algorithm)
 	}
 	return &namedKey{app: a, name: name, version: known, public: public}, nil
 }

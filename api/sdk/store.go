@@ -31,7 +31,7 @@ func withFileHint(err error) error {
 		return fmt.Errorf("%w; run 'chmod 600' on it", err)
 	}
 	if _, ok := errors.AsType[*credentials.FormatError](err); ok {
-		return fmt.Errorf("%w; use a different file or remove it", err)
+		return fmt.Errorf("%w; use a different credential file, or remove this one", err)
 	}
 	return err
 }

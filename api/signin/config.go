@@ -220,7 +220,7 @@ func (p *ProviderConfig) setFixedIssuer(issuer string, loopback bool) error {
 	case loopback && isLoopback(p.Issuer):
 		return checkURL(p.Issuer, true)
 	default:
-		return errors.New("the issuer of this preset is fixed and cannot be overridden")
+		return errors.New("this preset has a fixed issuer, which cannot be overridden")
 	}
 }
 
@@ -279,7 +279,7 @@ func (p *ProviderConfig) resolveGitHubServer(loopback bool) (api string, err err
 // allows HTTP on loopback addresses.
 func checkURL(text string, loopback bool) error {
 	if strings.Contains(text, "?") {
-		return errors.New("must not have a query")
+		return errors.New("must not have a query string")
 	}
 	return checkEndpoint(text, loopback)
 }

@@ -71,11 +71,12 @@ type AuditConfig struct {
 	// SegmentBytes is the size of a preallocated log segment, at least 4194304. Default: `67108864` (64 MiB).
 	SegmentBytes int64 `yaml:"segment_bytes"`
 	// Searchable is how long segments stay uncompressed. They are compressed sooner if the disk fills up. 0 disables
-	// compression by age. Default: `0`; `90d` after initial setup.
+	// compression by age. If neither `audit.keep` nor `audit.searchable` is set, initial setup sets this to `90d`.
+	// Default: `0`.
 	Searchable time.Duration `yaml:"searchable"`
 	// Keep is how long audit log segments are retained; 0 keeps all records. The node signs a statement for each
-	// deletion. A period under 24h is for development and requires `hsm.softhsm_dir`. Default: `0`; `400d` after
-	// initial setup.
+	// deletion. A period under 24h is for development and requires `hsm.softhsm_dir`. If neither `audit.keep` nor
+	// `audit.searchable` is set, initial setup sets this to `400d`. Default: `0`.
 	Keep time.Duration `yaml:"keep"`
 	// Witnesses lists external witnesses that cosign the audit log, in addition to the other nodes.
 	Witnesses []WitnessConfig `yaml:"witnesses,omitempty"`
@@ -140,7 +141,7 @@ func (c *FIPSConfig) EffectiveMode() (algs.Mode, error) {
 		return algs.Enabled, fmt.Errorf("environment variable %s: %w", fipsVariable, err)
 	}
 	if c.Mode != "" && mode != file {
-		return algs.Enabled, fmt.Errorf("is %s, but the environment variable %s is %s; make them match or remove one", file, fipsVariable, mode)
+		return algs.Enabled, fmt.Errorf("the configured mode is %s, but the environment variable %s is %s; make them match or remove one", file, fipsVariable, mode)
 	}
 	return mode, nil
 }

@@ -108,8 +108,8 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 // checkNotRoot fails if root would load a PKCS#11 library that another user may have chosen.
 func (c *HSMConfig) checkNotRoot() error {
 	if c.owner != 0 && os.Geteuid() == 0 {
-		return fmt.Errorf("root must not load a PKCS#11 module that another user configured, "+
-			"or create files that user cannot read; run this command as the service account: 'runuser -u \"$(id "+
+		return fmt.Errorf("cannot run as root, because root would load another user's PKCS#11 module "+
+			"and create files that the node cannot read; run this command as the service account: 'runuser -u \"$(id "+
 			"-nu %d)\" -- COMMAND'", c.owner)
 	}
 	return nil
@@ -265,7 +265,7 @@ func checkPINFile(path string) error {
 	}
 	defer pin.Destroy()
 	if pin.Len() < shortest || pin.Len() > longest {
-		return fmt.Errorf("the PIN in %s must have %d to %d characters; fix or move the file",
+		return fmt.Errorf("the PIN in %s must have %d to %d characters; fix or move the PIN file",
 			path, shortest, longest)
 	}
 	return nil

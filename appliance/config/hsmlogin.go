@@ -84,7 +84,7 @@ func (c *HSMConfig) loginProblems() (problems []error) {
 		problems = append(problems, err)
 	}
 	if !c.LogsIn() && (c.PINFile != "" || c.UserType != "") {
-		bad("hsm.login: false cannot be combined with hsm.pin_file or hsm.user_type")
+		bad("hsm.login: must not be false if hsm.pin_file or hsm.user_type is set")
 	}
 	if !c.External() && (c.selectsBySerialOrSlot() || !c.LogsIn() || userType != 0) {
 		bad("hsm.softhsm_dir: cannot be combined with hsm.token_serial, hsm.slot, hsm.login or hsm.user_type")

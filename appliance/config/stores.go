@@ -64,19 +64,19 @@ func storeProblems(stores []StoreConfig) (problems []error) {
 		if token, err := p11uri.ParseToken(c.Token); err != nil {
 			bad("token: %w", err)
 		} else if len(token.Label) > 32 || len(token.Serial) > maxSerialBytes {
-			bad("token: a label has at most 32 characters, and a serial number at most 16")
+			bad("token: the label must have at most 32 characters, and the serial number at most 16")
 		}
 		if _, err := parseUserType(c.UserType); err != nil {
 			bad("user_type: %w", err)
 		}
 		switch {
 		case !c.logsIn() && (c.PINFile != "" || c.UserType != ""):
-			bad("login: false cannot be combined with pin_file or user_type")
+			bad("login: must not be false if pin_file or user_type is set")
 		case c.logsIn() && !filepath.IsAbs(c.PINFile):
 			bad("pin_file: %q is not an absolute path; if the token needs no PIN, set login to false", c.PINFile)
 		}
 		if len(c.Tenants) == 0 {
-			bad("tenants: list the tenants that may use the store")
+			bad("tenants: must list the tenants that may use the store")
 		}
 		for _, tenant := range c.Tenants {
 			if !directory.ValidPlainName(tenant) {

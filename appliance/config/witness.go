@@ -46,7 +46,7 @@ func witnessProblems(witnesses []WitnessConfig) (problems []error) {
 			u.User != nil:
 			bad("url: %q is not a URL such as https://witness.example", c.URL)
 		case strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), witness.AddPath):
-			bad("url: remove the trailing %s; the node appends it", witness.AddPath)
+			bad("url: must not end with %s, because the node appends that path", witness.AddPath)
 		}
 		if c.CAFile != "" && !filepath.IsAbs(c.CAFile) {
 			bad("ca_file: %q is not an absolute path", c.CAFile)

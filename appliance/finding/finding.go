@@ -197,7 +197,7 @@ func CheckExportable(unexportable []uint32) (list []Finding) {
 		next := "Run 'cryptoserve cluster rotate-master-key', back up the new key with the vendor utility, then retire " +
 			"the old generation."
 		if generation == 1 {
-			next = "The attribute cannot be changed, and the cluster always needs generation 1. Set up a new cluster, " +
+			next = "The key cannot be made extractable, and the cluster always needs generation 1. Set up a new cluster, " +
 				"back up its master key with the vendor utility, and re-encrypt your data there."
 		}
 		list = append(list, Finding{"master-key-not-exportable", fmt.Sprintf("Master key generation %d is not "+

@@ -49,7 +49,7 @@ var table = []Metric{
 	{"hsm_up", gauge, nil, "1 if the HSM is available.", func(r *Snapshot, s emitter) { s.flag(!r.HSM.Down) }},
 	{
 		"hsm_operations_total", counter, []string{"op", "result"}, "HSM calls by operation. The result is `ok` or " +
-			"`error`; an invalid request can also cause an error.",
+			"`error`; errors include invalid requests.",
 		func(r *Snapshot, s emitter) {
 			for i := range r.HSMStats.Operations {
 				o := &r.HSMStats.Operations[i]
@@ -66,7 +66,7 @@ var table = []Metric{
 			}
 		},
 	},
-	{"key_stores", gauge, []string{"state"}, "Configured key stores that are `available` or `unavailable`.", func(r *Snapshot, s emitter) {
+	{"key_stores", gauge, []string{"state"}, "Number of configured key stores by state: `available` or `unavailable`.", func(r *Snapshot, s emitter) {
 		s.value(float64(r.Stores-r.StoresUnavailable), "available")
 		s.value(float64(r.StoresUnavailable), "unavailable")
 	}},
@@ -80,7 +80,7 @@ var table = []Metric{
 	{"raft_healthy", gauge, nil, "1 if the node can commit writes.", func(r *Snapshot, s emitter) { s.flag(r.Raft.Healthy) }},
 	{"raft_term", gauge, nil, "Current Raft term. Each election starts a new term.", func(r *Snapshot, s emitter) { s.value(float64(r.Raft.Term)) }},
 	{"raft_applied_index", gauge, nil, "Index of the last Raft log entry that the node has applied.", func(r *Snapshot, s emitter) { s.value(float64(r.Raft.Applied)) }},
-	{"raft_log_write_seconds", gauge, nil, "Slowest recent Raft log write. Above 0.05, check the disk.", func(r *Snapshot, s emitter) {
+	{"raft_log_write_seconds", gauge, nil, "Duration of the slowest recent Raft log write. If it exceeds 0.05 s, check the disk.", func(r *Snapshot, s emitter) {
 		s.value(r.Raft.LogWrite.Seconds())
 	}},
 	{"raft_voters", gauge, nil, "Number of voters in the cluster.", func(r *Snapshot, s emitter) { s.value(float64(r.Cluster.Voters)) }},
@@ -90,7 +90,7 @@ var table = []Metric{
 		func(r *Snapshot, s emitter) { s.value(float64(r.Cluster.FaultTolerance)) },
 	},
 	{
-		"lease_remaining_seconds", gauge, nil, "Time left on the node's lease; at 0 it stops serving. `+Inf` in a " +
+		"lease_remaining_seconds", gauge, nil, "Time left on the node's lease; at 0 the node stops serving. `+Inf` in a " +
 			"single-node cluster.",
 		func(r *Snapshot, s emitter) {
 			if r.Lease == math.MaxInt64 {
@@ -181,7 +181,7 @@ var table = []Metric{
 	}},
 	{
 		"key_budget_used_ratio", gauge, nil,
-		"Highest fraction of its message limit that any active key version has used, updated about once a minute. " +
+		"Highest ratio of messages to the message limit among active key versions, updated about once a minute. " +
 			"Keys rotate automatically at 0.8.",
 		func(r *Snapshot, s emitter) { s.value(r.Records.KeyUsed) },
 	},

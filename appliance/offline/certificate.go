@@ -86,7 +86,7 @@ func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 			cfg.TLS.CertificateFile)
 	}
 	if owner := host.OwnerOf(cfg.DataDir); owner != os.Geteuid() {
-		return fmt.Errorf("files created by this user would be unreadable to the node; rerun as the service "+
+		return fmt.Errorf("the node could not read files created by the current user; rerun as the service "+
 			"account: 'runuser -u \"$(id -nu %d)\" -- COMMAND'", owner)
 	}
 	request, err := pki.ReadRequest(cfg.Dir())

@@ -122,7 +122,7 @@ func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	said := "no typing errors found; specify the ceremony file or a backup to verify the share against it"
+	said := "no typing errors found; specify the ceremony file or a backup to also verify the share"
 	if c != nil {
 		if err := custodian.Verify(c, s); err != nil {
 			return err

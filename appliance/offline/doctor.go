@@ -54,7 +54,7 @@ func Examine(ctx context.Context, path, version string, out io.Writer) error {
 	d := &diagnosis{out: out, version: version}
 	if err := config.Check(path); err != nil {
 		d.fail("configuration", strings.ReplaceAll(err.Error(), "\n", "; "),
-			"Correct the file, then run 'cryptoserved config check "+path+"'.")
+			"Correct the configuration file, then run 'cryptoserved config check "+path+"'.")
 	} else {
 		d.pass("configuration", path)
 	}
@@ -102,7 +102,7 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 			"Start the node, then run 'cryptoserve init', or 'cryptoserve join CODE' to join an existing cluster.")
 		return
 	} else if err != nil {
-		d.fail("node", err.Error(), "Check the file and its permissions.")
+		d.fail("node", err.Error(), "Check the node's identity file and its permissions.")
 		return
 	}
 	ca, err := x509.ParseCertificate(id.CACertificate)

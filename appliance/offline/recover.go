@@ -35,7 +35,7 @@ func Recover(
 		return fmt.Errorf("%w; specify a backup file", err)
 	}
 	if m.Commands > command.LatestVersion() {
-		return fmt.Errorf("the backup requires cluster protocol version %d, but this program supports only version "+
+		return fmt.Errorf("the backup requires cluster protocol version %d, but this binary supports only version "+
 			"%d; use cryptoserved %s or later", m.Commands, command.LatestVersion(), m.Program)
 	}
 	id := &datadir.Identity{}

@@ -93,7 +93,7 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Wai
 // unconfirmedError returns the error for a wait that ended before the given nodes confirmed the entry.
 func unconfirmedError(index uint64, left map[string]peerDeadline, cause error) error {
 	nodes := slices.Sorted(maps.Keys(left))
-	return fmt.Errorf("fence: entry %d is committed, but %s did not confirm it and may honor the revoked "+
+	return fmt.Errorf("fence: entry %d is committed, but %s did not confirm the entry and may honor the revoked "+
 		"permission for a few more seconds; retry to confirm: %w", index, strings.Join(nodes, ", "), cause)
 }
 

@@ -17,7 +17,7 @@ var (
 	ErrInUse = errors.New("in use")
 )
 
-const damageAdvice = "nothing was changed: keep a copy of the directory, check the disk, and restore the whole " +
+const damageAdvice = "nothing was changed: keep a copy of the data directory, check the disk, and restore the whole " +
 	"directory from a copy taken before the damage"
 
 // Damaged returns an ErrDamaged that names the damaged item and the symptom, and advises the operator.

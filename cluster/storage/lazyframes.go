@@ -200,7 +200,7 @@ func (s *LazyFrames) add(at position, leave bool) error {
 	begun, ended := s.size() > 0, s.index.Behind.Number > 0
 	switch {
 	case leave && ended:
-		return errors.New("the frames left on disk are not consecutive")
+		return errors.New("the snapshot frames that stay on disk are not consecutive")
 	case leave && !begun:
 		s.index.First = at
 	case !leave && begun && !ended:

@@ -266,7 +266,7 @@ func (s *logStore) verify(reach, covered uint64) (n int, err error) {
 		return 0, err
 	}
 	if first == 0 && last != 0 {
-		return 0, Damaged("log entry 0", "index 0 is invalid, so another entry's index was altered")
+		return 0, Damaged("log entry 0", "index 0 is never used, so the index of some entry was altered")
 	}
 	var l raft.Log
 	cache := new(entryRun)

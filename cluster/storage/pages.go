@@ -99,7 +99,7 @@ func (c *pageCheck) meta() (root uint64, err error) {
 		case int64(native.Uint32(m[8:])) != c.pageSize || txid%2 != id || native.Uint64(head[:]) != id:
 			return 0, damagedPage(id, "the meta page has the wrong ID, page size or transaction")
 		case id == 1 && txid != newest+1 && newest != txid+1:
-			return 0, damagedPage(id, "its transaction ID is not adjacent to that of page 0")
+			return 0, damagedPage(id, "the transaction IDs of the two meta pages are not consecutive")
 		}
 		if id == 0 || txid > newest {
 			newest, root, c.pages = txid, native.Uint64(m[16:]), native.Uint64(m[40:])
@@ -248,7 +248,7 @@ func (c *pageCheck) elements(id uint64, p []byte, flags uint16, visit visitLeaf)
 	for i := range count {
 		at := pageHeaderBytes + i*elementBytes
 		if end > len(p) || at+elementBytes > len(p) {
-			return 0, damagedPage(id, "its %d elements exceed the page size", count)
+			return 0, damagedPage(id, "the page's %d elements exceed the page size", count)
 		}
 		e := p[at : at+elementBytes]
 		elementFlags, pos, keyLen, valueLen := native.Uint32(e), native.Uint32(e[4:]), native.Uint32(e[8:]), native.Uint32(e[12:])
@@ -265,7 +265,7 @@ func (c *pageCheck) elements(id uint64, p []byte, flags uint16, visit visitLeaf)
 			value = e[8:]
 		}
 		if i > 0 && bytes.Compare(before, key) >= 0 {
-			return 0, damagedPage(id, "its keys are not in order")
+			return 0, damagedPage(id, "the page's keys are not in order")
 		}
 		before = key
 		if err := visit(id, elementFlags, key, value); err != nil {

@@ -273,7 +273,7 @@ func (s *snapshotStore) checkMeta(name string) error {
 	}
 	place := strconv.FormatUint(m.Term, 10) + "-" + strconv.FormatUint(m.Index, 10) + "-"
 	if m.ID != name || !strings.HasPrefix(name, place) || m.Version != SnapshotVersion || m.Size != state.Size() {
-		return damagedSnapshot(name, "its meta.json does not match its name or size")
+		return damagedSnapshot(name, "its meta.json does not match the snapshot's name or size")
 	}
 	return nil
 }
@@ -299,7 +299,7 @@ func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, *SnapshotFile, erro
 	}
 	at := slices.IndexFunc(metas, func(m *raft.SnapshotMeta) bool { return m.ID == id })
 	if at < 0 {
-		return nil, nil, errors.New("its meta.json cannot be read")
+		return nil, nil, errors.New("the snapshot's meta.json cannot be read")
 	}
 	file, err := s.file(id)
 	if err != nil {

@@ -34,7 +34,7 @@ func (t *Transport) Call(ctx context.Context, peer Peer, method string, request 
 	case len(request) > MaxMessageBytes:
 		return nil, fmt.Errorf("%s: %w: %d bytes exceeds the limit of %d", method, ErrTooLarge, len(request), MaxMessageBytes)
 	case method == "" || len(method) > maxMethodBytes:
-		return nil, fmt.Errorf("a method name must be 1 to %d bytes, not %d", maxMethodBytes, len(method))
+		return nil, fmt.Errorf("a method name must be 1 to %d bytes, but this one has %d", maxMethodBytes, len(method))
 	}
 	response, err := t.call(ctx, peer, method, request)
 	if err != nil {

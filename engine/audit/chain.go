@@ -33,7 +33,7 @@ type Line struct {
 // Errors returned by Chain.Next.
 var (
 	ErrInvalidLine = errors.New("the line is not a valid audit record or does not match its hash")
-	ErrBrokenChain = errors.New("the record does not chain to the previous record: one of them was modified")
+	ErrBrokenChain = errors.New("the record does not chain to the previous record: one of the two records was modified")
 )
 
 // Next verifies the next line, which must include its newline. After an error, the chain is unchanged.

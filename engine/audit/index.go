@@ -404,7 +404,7 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 		return nil, root, errors.New("the index is truncated")
 	}
 	if root != trusted && !ecdsa.VerifyASN1(key, root[:], start[signed:signed+signature]) {
-		return nil, root, errors.New("the index is not signed by this node: it was modified or copied from elsewhere")
+		return nil, root, errors.New("the index is not signed by this node: the index was modified or copied from elsewhere")
 	}
 	x, err := decodeIndex(start[head : signed-2])
 	return &indexFile{x, f, int64(signed + signature)}, root, err

@@ -180,7 +180,7 @@ func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
 }
 
 // errLowDiskSpace means that indexing was postponed to leave the remaining disk space for audit records.
-var errLowDiskSpace = errors.New("the disk is nearly full")
+var errLowDiskSpace = errors.New("the audit disk is nearly full")
 
 // write stores an index next to its segment. It does not sync, because an index damaged by a power failure is detected
 // and rebuilt.

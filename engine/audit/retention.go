@@ -70,7 +70,7 @@ type Span struct {
 func (c *RetentionConfig) validate() error {
 	var errs []error
 	if c.Log == nil || c.Key == nil {
-		errs = append(errs, errors.New("a log and a key are required"))
+		errs = append(errs, errors.New("retention requires an audit log and a signing key"))
 	}
 	if c.CompressAfter < 0 || c.Retention < 0 {
 		errs = append(errs, errors.New("retention periods must not be negative"))
@@ -245,7 +245,7 @@ func (k *RetentionWorker) loadStatement(refs []segmentRef) error {
 		s, err := readStatement(path, own)
 		if errors.As(err, new(foreignKeyError)) {
 			aside := path + ".foreign"
-			k.log.Error("audit retention statement is signed by another key; moved aside as evidence",
+			k.log.Error("audit retention statement is signed by another key; moved the statement aside as evidence",
 				"file", aside, "error", err)
 			if err := os.Rename(path, aside); err != nil {
 				return err

@@ -143,7 +143,7 @@ func (s *Statement) sign(key crypto.Signer) ([]byte, error) {
 	b = append(b, statementSignature...)
 	b = hex.AppendEncode(b, signature)
 	if b = append(b, `"}`...); len(b) >= slotBytes {
-		return nil, fmt.Errorf("the statement is too large (%d bytes)", len(b))
+		return nil, fmt.Errorf("the retention statement is too large (%d bytes)", len(b))
 	}
 	return b, nil
 }
@@ -152,7 +152,7 @@ func (s *Statement) sign(key crypto.Signer) ([]byte, error) {
 func parseStatement(b []byte) (*Statement, error) {
 	i := bytes.LastIndex(b, []byte(statementSignature))
 	if i < 0 {
-		return nil, errors.New("the statement has no signature")
+		return nil, errors.New("the retention statement has no signature")
 	}
 	d := json.NewDecoder(bytes.NewReader(append(bytes.Clone(b[:i]), '}')))
 	d.DisallowUnknownFields()
@@ -164,20 +164,20 @@ func parseStatement(b []byte) (*Statement, error) {
 		return nil, fmt.Errorf("not a version 1 audit retention statement; a newer release may have written it")
 	}
 	if max(s.Revision, s.Closed.Sequence, s.firstPos().next) > maxSequence {
-		return nil, errors.New("the statement's revision or sequence number is out of range")
+		return nil, errors.New("the retention statement's revision or sequence number is out of range")
 	}
 	text, ok := bytes.CutSuffix(b[i+len(statementSignature):], []byte(`"}`))
 	signature, err := hex.DecodeString(string(text))
 	if err != nil || !ok {
-		return nil, errors.New("the statement's signature is malformed")
+		return nil, errors.New("the retention statement's signature is malformed")
 	}
 	key, err := x509.ParsePKIXPublicKey(s.Key)
 	if err != nil {
-		return nil, fmt.Errorf("failed to parse the statement's public key: %w", err)
+		return nil, fmt.Errorf("failed to parse the retention statement's public key: %w", err)
 	}
 	sum := sha256.Sum256(b[:i])
 	if key, ok := key.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, sum[:], signature) {
-		return nil, errors.New("the statement was modified: its signature is invalid")
+		return nil, errors.New("the retention statement was modified: its signature is invalid")
 	}
 	return s, nil
 }
@@ -186,7 +186,7 @@ func parseStatement(b []byte) (*Statement, error) {
 type foreignKeyError struct{ fingerprint string }
 
 func (e foreignKeyError) Error() string {
-	return "the statement is signed by a different key, whose SHA-256 fingerprint is " + e.fingerprint
+	return "the retention statement is signed by a different key, whose SHA-256 fingerprint is " + e.fingerprint
 }
 
 // readStatement returns the latest statement in a file, considering only statements signed by the given key. A nil key

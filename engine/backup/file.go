@@ -251,7 +251,7 @@ func (h *trailerReader) explain(err error) error {
 	case h.n > 0 || len(h.trailer) == 0:
 		return err
 	case strings.HasPrefix(string(h.trailer), magic) || strings.HasPrefix(magic, string(h.trailer)):
-		return damaged("the file is truncated within its header")
+		return damaged("the backup file is truncated within its header")
 	}
 	return ErrNotBackup
 }
@@ -260,10 +260,10 @@ func (h *trailerReader) explain(err error) error {
 // have been read to its end.
 func (h *trailerReader) checkTrailer() error {
 	if len(h.trailer) != trailerBytes {
-		return damaged("the file is truncated within its trailer")
+		return damaged("the backup file is truncated within its trailer")
 	}
 	if binary.BigEndian.Uint64(h.trailer) != uint64(h.n) { //nolint:gosec // a length
-		return damaged(fmt.Sprintf("the trailer records %d bytes, but the file has %d: it was truncated or extended",
+		return damaged(fmt.Sprintf("the trailer records %d bytes, but the file has %d: the backup was truncated or extended",
 			binary.BigEndian.Uint64(h.trailer), h.n))
 	}
 	if !bytes.Equal(h.trailer[8:], h.hash.Sum(nil)) {

@@ -168,13 +168,13 @@ func (m *Manifest) validate() error {
 	case m.Format != Format:
 		return fmt.Errorf("format is %d, expected %d", m.Format, Format)
 	case !ValidID(m.ID):
-		return errors.New("the ID does not have the form backup_<time>_<16 hex>")
+		return errors.New("the backup ID does not have the form backup_<time>_<16 hex>")
 	case !wordPattern.MatchString(m.Cluster) || !wordPattern.MatchString(m.Node) || !versionPattern.MatchString(m.Program):
 		return errors.New("the cluster ID, node ID or software version is missing or contains invalid characters")
 	case m.CreatedAt.IsZero() || m.CreatedAt.Location() != time.UTC || !m.CreatedAt.Equal(m.CreatedAt.Truncate(time.Millisecond)):
 		return errors.New("the creation time is missing, not in UTC or not in whole milliseconds")
 	case m.Index == 0 || m.Term == 0 || m.Commands == 0:
-		return errors.New("the index, term or cluster protocol version is 0")
+		return errors.New("the Raft index, Raft term or cluster protocol version is 0")
 	case len(m.StateDigest) != sha256.Size || len(m.MasterKCV) != checkBytes || len(m.KeyCheck) != checkBytes:
 		return errors.New("a digest or check value has the wrong length")
 	case len(m.LaterKCV) != 0 && len(m.LaterKCV) != checkBytes:

@@ -144,7 +144,7 @@ func load(path string) (s state, err error) {
 		return s, err
 	}
 	if s.Version != stateVersion || s.Reference.Before(Unknown) || s.Credit < 0 || s.Credit > maxCredit {
-		return s, errors.New("unsupported version or invalid content")
+		return s, errors.New("the saved clock state has an unsupported version or invalid content")
 	}
 	return s, nil
 }

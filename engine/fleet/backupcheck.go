@@ -308,7 +308,7 @@ func (f *Fleet) readKeys(ctx context.Context, t *BackupTarget, id string) (keys.
 			return nil, err
 		}
 		if m.ID != id {
-			return nil, fmt.Errorf("%w: the file contains a different backup, %s", backup.ErrDamaged, m.ID)
+			return nil, fmt.Errorf("%w: the backup file contains a different backup, %s", backup.ErrDamaged, m.ID)
 		}
 		state, err := f.config.Archive.Read(body)
 		if err != nil {

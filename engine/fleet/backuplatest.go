@@ -90,8 +90,8 @@ func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string
 		}
 		hasCopy := func(o BackupInfo) bool { return o.ID == b.ID && o.Manifest != nil }
 		if b.Manifest == nil && b.ID > id && !slices.ContainsFunc(all, hasCopy) {
-			return nil, "", fault.New(fault.Conflict, opBackup, fmt.Sprintf("%s in target %s may be the latest "+
-				"backup but cannot be read: %s; recover it or specify the backup to restore", b.ID, b.Target, b.Problem))
+			return nil, "", fault.New(fault.Conflict, opBackup, fmt.Sprintf("%s in target %s cannot be read and may be the latest "+
+				"backup: %s; recover that backup or specify the backup to restore", b.ID, b.Target, b.Problem))
 		}
 	}
 	if latest == nil {

@@ -148,7 +148,7 @@ func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.B
 				list[i].Manifest = &m
 			}
 			if want := written[list[i].ID]; err == nil && item.Bytes < want {
-				err = fmt.Errorf("%w: the file was truncated from %d to %d bytes", backup.ErrDamaged, want, item.Bytes)
+				err = fmt.Errorf("%w: the backup file was truncated from %d to %d bytes", backup.ErrDamaged, want, item.Bytes)
 			}
 			if err != nil {
 				list[i].Problem = errorDetail(storageFault(err))

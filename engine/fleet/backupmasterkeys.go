@@ -50,7 +50,7 @@ func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
 	}
 	if f.config.MasterKeys != nil {
 		if check := f.config.MasterKeys.MasterKeys()[m.Generation]; !check.Equal(&m.Check) {
-			return "is missing from the HSM, which has a different key with that label"
+			return "is missing from the HSM, which holds a different key under the same label"
 		}
 	}
 	return ""

@@ -84,7 +84,7 @@ func (f *Fleet) missingBackup() *Problem {
 	return &Problem{
 		Code: "backup-missing", Detail: "The latest backup, from " + formatMillis(result.expected.At) + ", cannot be retrieved.",
 		Reason: trimErrorPrefix(result.problem),
-		NextStep: "Run 'cryptoserve backup list' to see why. Mount the share or repair the target, then run " +
+		NextStep: "Run 'cryptoserve backup list' to see the cause. Mount the share or repair the target, then run " +
 			"'cryptoserve backup create'.",
 	}
 }

@@ -49,7 +49,7 @@ func (f *Fleet) canEscrowForCustodians(ctx context.Context, view usecase.View, g
 	}
 	err := f.escrow().TryEscrow(ctx)
 	if fault.Of(err) == fault.AlgorithmDisallowed {
-		return fault.Wrap(fault.Conflict, opMaster, "the custodians could not recover a new master key: "+
+		return fault.Wrap(fault.Conflict, opMaster, "the custodians would not be able to recover a new master key: "+
 			errorDetail(err)+". To rotate the master key, first migrate to an HSM that supports custodians", err)
 	}
 	if err != nil {

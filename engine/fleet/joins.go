@@ -351,7 +351,7 @@ func matchesFingerprint(j *directory.Join, given string) error {
 		return fault.BadField("fingerprint", "must be the fingerprint displayed by the joining node, or at least "+
 			"its first 16 hex digits")
 	case !strings.HasPrefix(hex.EncodeToString(whole[:]), digits):
-		return fault.Wrap(fault.Forbidden, "engine.join", "the fingerprint does not match the node that requested "+
+		return fault.Wrap(fault.Forbidden, "engine.join", "the fingerprint does not match that of the node that asked "+
 			"to join; deny the request and find out who else has the invitation code", fault.Cause("fingerprint"))
 	default:
 		return nil

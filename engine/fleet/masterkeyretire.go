@@ -149,7 +149,7 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 		return nil
 	}
 	return fault.New(fault.Conflict, opMaster, fmt.Sprintf("master key generation %d may be inherited from "+
-		"another cluster. If that cluster still uses the key in this HSM, it would lose its data. Add --abandon to "+
+		"another cluster. If that cluster still uses the key in this HSM, deleting the key loses its data. Add --abandon to "+
 		"retire the key without deleting it, or --delete-inherited if that cluster no longer exists", m.Generation))
 }
 
@@ -193,15 +193,15 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 		}
 	}
 	if len(list.UnreadableNodes) > 0 {
-		return conflict("backups on other nodes may need this master key but cannot be listed: %s; repair or "+
-			"remove those nodes", strings.Join(list.UnreadableNodes, "; "))
+		return conflict("cannot list the backups on other nodes to check whether they need this master key: "+
+			"%s; repair or remove those nodes", strings.Join(list.UnreadableNodes, "; "))
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
 	readLater, readAll := true, !f.timestampsInOrder(m, list)
 	for _, b := range slices.Backward(list.Backups) { // oldest first
 		if b.Manifest == nil {
-			return conflict("backup %s may need this master key but cannot be read: %s; delete the backup", b.ID, b.Problem)
+			return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, b.Problem)
 		}
 		at := b.Manifest.CreatedAt.UnixMilli()
 		opens := bytes.Equal(b.Manifest.LaterKCV, m.Check.Master)
@@ -217,7 +217,7 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 			// cannot contain any and are not read.
 			var err error
 			if mayHave, err = f.backupNeeds(ctx, b.ID, m.Generation); err != nil {
-				return conflict("backup %s may need this master key but cannot be read: %s; delete the backup", b.ID, errorDetail(err))
+				return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, errorDetail(err))
 			}
 			readLater = mayHave || !own && readLater
 		}

@@ -283,8 +283,8 @@ func (f *Fleet) fetchMasterKey(
 	_, other := store.MasterKeys()[m.Generation]
 	switch h := m.Holder(self); {
 	case other && (m.Pending() || f.heldByPeer(view, m)):
-		return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the HSM has a different key for master key "+
-			"generation %d, which was left untouched; delete it with the vendor utility if no cluster or backup "+
+		return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the HSM already holds a different key for master key "+
+			"generation %d; that key was left untouched; delete it with the vendor utility if no cluster or backup "+
 			"needs it", m.Generation))
 	case other:
 		return nil

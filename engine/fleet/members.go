@@ -36,7 +36,7 @@ func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, for
 		}
 		if id == f.config.NodeID {
 			return nil, nil, fault.New(fault.Conflict, "engine.incident",
-				"this request was sent to the node being contained, so an attacker who controls it can see your "+
+				"this request was sent to the compromised node, so an attacker who controls that node can see your "+
 					"session; send the request to another node")
 		}
 		return incident.Node(view, view.Member(id), now), command.ContainNode{Member: id, At: now, Keep: c.Subject.Session}, nil

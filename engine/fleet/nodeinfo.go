@@ -102,7 +102,7 @@ func (f *Fleet) hsmRedundancy(facts []NodeInfo) (summary string, safe bool) {
 		return fmt.Sprintf("%d HSMs in the cluster can decrypt its backups; if one incident could destroy them all, "+
 			"store an HSM backup off-site", len(hsms)), true
 	case nodes > 1:
-		return fmt.Sprintf("%d nodes share one HSM, and no copy of it is known", nodes) + lost, false
+		return fmt.Sprintf("%d nodes share one HSM, and no copy of that HSM is known", nodes) + lost, false
 	default:
 		return "only this node's HSM is known to be able to decrypt the backups" + lost, false
 	}

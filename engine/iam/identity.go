@@ -59,7 +59,8 @@ func (p *Manager) AccessSigner(ctx context.Context, applicationID string) (crypt
 		return nil, "", usecase.ErrNotAuthenticated
 	}
 	if len(app.SealedKey) == 0 {
-		return nil, "", fault.New(fault.Conflict, "engine.identity", "the application signs its own tokens")
+		return nil, "", fault.New(fault.Conflict, "engine.identity",
+			"the appliance cannot sign tokens for an application that manages its own key")
 	}
 	seed, err := derive.Unseal(ctx, p.hsm, KeyOwner(app), app.SealedKey)
 	if err != nil {

@@ -40,7 +40,7 @@ func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family dire
 		}
 		if len(p.liveFamilies(family.Tenant, family.Application)) >= maxFamilies {
 			return nil, fault.New(fault.Conflict, "engine.tokens",
-				"the application has too many refresh tokens; revoke them or wait for some to expire")
+				"the application has too many refresh tokens; revoke its tokens or wait for some to expire")
 		}
 		return command.CreateRefresh{Family: family}, nil
 	})

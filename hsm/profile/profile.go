@@ -228,7 +228,7 @@ func (p *Profile) validate() error {
 		bad("trust: %q must be 'mark' or 'replace'", p.Trust)
 	}
 	if p.MaxMessage < 0 || p.MaxMessage > 0 && p.MaxMessage < 1024 {
-		bad("max_message: must be at least 1024")
+		bad("max_message: must be at least 1024 bytes")
 	}
 	if p.Sessions < 0 || p.Sessions > MaxSessions {
 		bad("sessions: must be 0 to 1024")

@@ -108,13 +108,13 @@ func (s *Signer) notaryKeys(ctx context.Context) (memory, cosigner ed25519.Priva
 	}
 	seeds, err := derive.Unseal(ctx, s.hsm, of, sealed)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot decrypt %s; if it is removed, the node generates new keys, which must "+
+		return nil, nil, fmt.Errorf("cannot decrypt %s; if you delete this file, the node generates new keys, which must "+
 			"be registered with external witnesses: %w", path, err)
 	}
 	defer seeds.Destroy()
 	b := seeds.Reveal()
 	if len(b) != 2*ed25519.SeedSize {
-		return nil, nil, fmt.Errorf("%s does not contain two keys", path)
+		return nil, nil, fmt.Errorf("%s does not contain the two expected keys", path)
 	}
 	return ed25519.NewKeyFromSeed(b[:ed25519.SeedSize]), ed25519.NewKeyFromSeed(b[ed25519.SeedSize:]), nil
 }
@@ -173,7 +173,7 @@ func (s *Signer) TamperFinding() *fleet.Problem {
 	}
 	t := &fleet.Problem{
 		Code: "audit-log-changed",
-		NextStep: "Check the node's server log for the affected audit log and the evidence. See CryptoServeAuditLogChanged in " +
+		NextStep: "The node's server log names the affected audit log and the evidence. See CryptoServeAuditLogChanged in " +
 			"runbooks/alerts.md.",
 	}
 	switch {

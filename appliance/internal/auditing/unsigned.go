@@ -107,7 +107,7 @@ func (s *Signer) UnsignedFinding() *fleet.Problem { return s.unsigned.Load() }
 func (s *Signer) describeUnsigned(nodes []string) *fleet.Problem {
 	t := &fleet.Problem{
 		Code: "audit-log-unsigned",
-		NextStep: "Check that node's log for audit errors. If there are none, an attacker may have disabled " +
+		NextStep: "Check the affected node's log for audit errors. If there are none, an attacker may have disabled " +
 			"signing. See CryptoServeAuditLogUnsigned in runbooks/alerts.md.",
 	}
 	opened := s.notary.Load()

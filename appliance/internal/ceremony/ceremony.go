@@ -84,7 +84,7 @@ func ReadManifest(path string) (m backup.Manifest, err error) {
 func FromManifest(m *backup.Manifest) (*directory.Custodians, error) {
 	i := slices.IndexFunc(m.Recovery, func(b backup.Blob) bool { return b.Name == fleet.RecoveryBlob })
 	if i < 0 {
-		return nil, fmt.Errorf("%s of cluster %s was created before 'cryptoserved custodians set' and has no keys "+
+		return nil, fmt.Errorf("%s of cluster %s was created before 'cryptoserved custodians set' was run, so it has no keys "+
 			"for custodians; use a later backup or a copy of the HSM", m.ID, m.Cluster)
 	}
 	return custodian.Parse(m.Recovery[i].Data)

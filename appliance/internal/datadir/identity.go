@@ -101,7 +101,7 @@ func (d Dir) readIdentity(name string) (*Identity, error) {
 		return nil, fmt.Errorf("%s is corrupt: %w; restore it from a backup of the data directory", d.Path(name), err)
 	}
 	if id.Format != IdentityFormat || id.ClusterID == "" || id.NodeID == "" {
-		return nil, fmt.Errorf("%s has format %d: it is corrupt or was written by a newer version", d.Path(name), id.Format)
+		return nil, fmt.Errorf("%s has unsupported format %d: the file is corrupt or was written by a newer version", d.Path(name), id.Format)
 	}
 	return &id, nil
 }

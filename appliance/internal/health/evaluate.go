@@ -93,7 +93,7 @@ func Evaluate(
 		r.Reasons = append(r.Reasons, wire.Reason{
 			Code:   "records-put-back",
 			Detail: "This node started from a rolled-back copy of its data. " + outcome,
-			NextStep: "Find out who rolled back its disk, data directory or virtual machine; rolling back two " +
+			NextStep: "Find out who rolled back the node's disk, data directory or virtual machine; rolling back two " +
 				"nodes at once can lose writes. Restart the node to clear this finding.",
 		})
 	}

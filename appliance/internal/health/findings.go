@@ -44,7 +44,7 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 				Code: "audit-sink-gap", Detail: fmt.Sprintf("%d audit records (%d to %d) were deleted before sink "+
 					"%s delivered them.",
 					s.Lost.Records, s.Lost.First, s.Lost.Last, s.Name),
-				NextStep: "If the collector needs them, send them from a copy of the audit log. Restart the node " +
+				NextStep: "If the collector needs these records, send them from a copy of the audit log. Restart the node " +
 					"to clear this finding.",
 			})
 		}

@@ -55,7 +55,7 @@ func (m *Manager) MigrateKeys(ctx context.Context, file io.Reader, c *directory.
 		_, resident := keys.ParseResident(k.Blob)
 		if isAdopted {
 			result.NotInBackup = append(result.NotInBackup, fmt.Sprintf("%s: this adopted key stays in the store %q; "+
-				"unless hsm.stores still reaches it, %s", k.name, adopted.Store, k.consequence))
+				"unless that store is still configured and reachable, %s", k.name, adopted.Store, k.consequence))
 			continue
 		}
 		if !resident && m.token.Profile().Wraps() {

@@ -169,13 +169,13 @@ func (j *attempt) begin() error {
 		return err
 	default:
 		if err := json.Unmarshal(raw, &j.journal); err != nil {
-			return fmt.Errorf("%s is corrupt: %w; delete it and start again with a new invitation code", path, err)
+			return fmt.Errorf("%s is corrupt: %w; delete this file and start again with a new invitation code", path, err)
 		}
 		if j.journal.Code == j.Code {
 			_, _ = fmt.Fprintln(j.Out, "resuming the interrupted join")
 			return nil
 		}
-		j.Log.Warn("abandoning interrupted join because invitation code changed")
+		j.Log.Warn("abandoning interrupted join because the invitation code changed")
 	}
 	var id [8]byte
 	rand.Read(id[:])

@@ -92,7 +92,7 @@ type remoteDirectory struct {
 }
 
 var errRemoteDirectory = fault.New(fault.Conflict, "appliance.backups",
-	"the backup directory belongs to another node and is read-only from this one")
+	"the backup directory belongs to another node and is read-only from this node")
 
 // String describes the target in messages.
 func (d *remoteDirectory) String() string { return "a directory on " + d.member.ID }
@@ -129,7 +129,7 @@ func (f *remoteFile) Read(p []byte) (int, error) {
 		cancel()
 		if err != nil {
 			return 0, fault.Wrap(fault.Unavailable, "appliance.backups",
-				fmt.Sprintf("node %s holds the backup but is unreachable; start it, or copy the file to a target "+
+				fmt.Sprintf("node %s holds the backup but is unreachable; start that node, or copy the backup to a target "+
 					"of this node", f.from.member.ID), err)
 		}
 		if len(f.part) == 0 {

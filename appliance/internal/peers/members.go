@@ -68,7 +68,7 @@ func (l *MemberList) Load() error {
 	}
 	var entries []Member
 	if err := json.Unmarshal(raw, &entries); err != nil {
-		return fmt.Errorf("%s is corrupt: %w; delete it, and the node will learn the members from its peers", l.path, err)
+		return fmt.Errorf("%s is corrupt: %w; delete this file, and the node will learn the members from its peers", l.path, err)
 	}
 	for _, e := range entries {
 		l.known[e.ID] = e

@@ -88,7 +88,7 @@ func TestDamagedMemberList(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, membersFile), []byte("[{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenMemberList(datadir.Dir(dir)); err == nil || !strings.Contains(err.Error(), "delete it") {
+	if _, err := OpenMemberList(datadir.Dir(dir)); err == nil || !strings.Contains(err.Error(), "delete this file") {
 		t.Errorf("got %v", err)
 	}
 	l := &MemberList{view: noView, known: map[string]Member{"node_a": {ID: "node_a", Key: []byte{1}}}}

@@ -166,7 +166,7 @@ func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
 			Code: "configuration-not-taken",
 			Detail: "The installed API certificate cannot be used. The node is serving the previous certificate " +
 				"or one from the cluster CA.",
-			NextStep: "See the node's log for the cause. Correct the file; the node reloads it automatically.",
+			NextStep: "See the node's log for the cause. Correct the certificate file; the node reloads it automatically.",
 		}
 	}
 	current := c.current.Load()
@@ -240,7 +240,7 @@ func parseChain(text []byte, key crypto.Signer, now time.Time) (*tls.Certificate
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("the file contains a malformed certificate: %w", err)
+			return nil, fmt.Errorf("the certificate file contains a malformed certificate: %w", err)
 		}
 		if chain.Leaf == nil && bytes.Equal(c.RawSubjectPublicKeyInfo, public) {
 			chain.Leaf, chain.Certificate = c, slices.Insert(chain.Certificate, 0, c.Raw)
@@ -250,9 +250,9 @@ func parseChain(text []byte, key crypto.Signer, now time.Time) (*tls.Certificate
 	}
 	switch {
 	case len(chain.Certificate) == 0:
-		return nil, errors.New("the file contains no PEM certificate")
+		return nil, errors.New("the certificate file contains no PEM certificate")
 	case chain.Leaf == nil:
-		return nil, errors.New("no certificate in the file matches the key; request one with the output of " +
+		return nil, errors.New("no certificate in the file matches the private key; request a certificate with the output of " +
 			"'cryptoserved certificate request' on this node, or set tls.key_file")
 	}
 	return chain, checkLeaf(chain.Leaf, now)

@@ -116,7 +116,7 @@ func TestExternalCertificateReload(t *testing.T) {
 		if shows("half of the next one", false) != first || r.external.finding(time.Now()) == nil {
 			t.Error("half of the next one was taken, or nobody is told")
 		}
-		if n := strings.Count(r.lines.String(), "matches the key"); n != 1 {
+		if n := strings.Count(r.lines.String(), "matches the private key"); n != 1 {
 			t.Errorf("the log has the cause %d times:\n%s", n, &r.lines)
 		}
 		writeText(t, files.Key, text(next))

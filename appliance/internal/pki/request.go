@@ -56,7 +56,7 @@ func parseRequestFile(path string) (*x509.CertificateRequest, error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, errors.New("the file contains no PEM data")
+		return nil, errors.New("the certificate signing request file contains no PEM data")
 	}
 	return x509.ParseCertificateRequest(block.Bytes)
 }

@@ -130,7 +130,7 @@ func (k *checks) custodians(ctx context.Context, c *config.Config, cfg hsm.Confi
 	case profile.SupportsTransfer():
 		if wanted && (report.Verdict.Keys != hsm.KeysFull || c.HSM.SOPINPath() == "") {
 			k.problem("custodians", "with profile "+profile.Name+", wrapping keys for custodians requires an HSM that "+
-				"'cryptoserved hsm probe' rates as full, and the security officer PIN in hsm.so_pin_file; otherwise "+without)
+				"'cryptoserved hsm probe' rates as 'full', and the security officer PIN in hsm.so_pin_file; otherwise "+without)
 		}
 	case !wanted:
 		k.note("custodians", "%s After setup, %s.", permanentChoice, profile.BackupProcedure())
@@ -180,7 +180,7 @@ func (k *checks) retention(c *config.Config, input map[string]any) {
 		detail := fmt.Sprintf("is only %s ('m' means minutes, not months): write long periods in days, such as 400d",
 			userfile.DurationText(p.period))
 		if p.reject {
-			k.problem(p.name, detail+"; for a test, set it in the configuration file instead")
+			k.problem(p.name, detail+"; for a test, set the short period in the configuration file instead")
 		} else {
 			k.note(p.name, "The period %s.", detail)
 		}

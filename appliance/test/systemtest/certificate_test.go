@@ -160,7 +160,7 @@ func TestCompanyCertificate(t *testing.T) {
 	})
 	other := newTestCA(t)
 	f.write(file("node-1.pem"), string(encodePEM(other.issuer)))
-	if out, err := types(install); err == nil || !strings.Contains(out, "matches the key") {
+	if out, err := types(install); err == nil || !strings.Contains(out, "matches the private key") {
 		t.Errorf("a certificate of another key: %v\n%s", err, out)
 	}
 	follow([]string{status})

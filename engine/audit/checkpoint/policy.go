@@ -37,7 +37,7 @@ type party struct {
 // ParsePolicy parses a policy file (c2sp.org/tlog-policy).
 func ParsePolicy(file []byte) (*Policy, error) {
 	if len(file) > maxPolicyBytes {
-		return nil, fmt.Errorf("the policy has %d bytes, which exceeds the limit of %d", len(file), maxPolicyBytes)
+		return nil, fmt.Errorf("the trust policy has %d bytes, which exceeds the limit of %d", len(file), maxPolicyBytes)
 	}
 	r := policyReader{Policy: Policy{parties: map[string]party{}}, listed: map[string]bool{}, public: map[string]bool{}, member: map[string]string{}}
 	number := 0
@@ -48,7 +48,7 @@ func ParsePolicy(file []byte) (*Policy, error) {
 		}
 	}
 	if r.quorum == "" {
-		return nil, errors.New("the policy has no quorum line; add 'quorum NAME', or 'quorum none' to require no " +
+		return nil, errors.New("the trust policy has no quorum line; add 'quorum NAME', or 'quorum none' to require no " +
 			"witnesses")
 	}
 	return &r.Policy, nil
@@ -65,7 +65,7 @@ type policyReader struct {
 func (r *policyReader) line(line string) error {
 	for _, c := range []byte(line) {
 		if c < ' ' && c != '\t' || c == 0x7f {
-			return fmt.Errorf("unexpected control character 0x%02x; save the file as plain text with LF line endings", c)
+			return fmt.Errorf("unexpected control character 0x%02x; save the trust policy as plain text with LF line endings", c)
 		}
 	}
 	// Only spaces and tabs are separators, so that a policy's meaning does not depend on the parser's Unicode version.

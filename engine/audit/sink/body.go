@@ -46,7 +46,7 @@ func ParseBody(name string) (Body, error) {
 		}
 		names = append(names, bodies[body].name)
 	}
-	return Lines, fmt.Errorf("%q is not one of %q", name, names)
+	return Lines, fmt.Errorf("%q is not supported; use one of %q", name, names)
 }
 
 func addLines(b []byte, e *encoder, records []record) []byte {

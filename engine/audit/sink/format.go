@@ -28,7 +28,7 @@ func ParseFormat(name string) (Format, error) {
 			return Format(f), nil
 		}
 	}
-	return Native, fmt.Errorf("%q is not one of %q", name, formatNames)
+	return Native, fmt.Errorf("%q is not supported; use one of %q", name, formatNames)
 }
 
 // encoder encodes records in a Format. It is not safe for concurrent use.

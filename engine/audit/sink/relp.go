@@ -176,8 +176,8 @@ func readResponses(conn net.Conn, responses chan<- response) error {
 	}
 }
 
-var errFrame = errors.New("the collector sent an invalid RELP frame; check that the port serves RELP and whether " +
-	"it requires TLS")
+var errFrame = errors.New("the collector sent an invalid RELP frame; check that the port serves RELP and that the sink's " +
+	"TLS setting matches the collector's")
 
 // readFrame reads one frame. The collector is untrusted, so the length of every field is limited.
 func readFrame(r *bufio.Reader) (a response, command string, err error) {

@@ -330,7 +330,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 	s.oldest = timeOf(s.batch[0].line)
 	if next := s.sent + 1; next > 1 && run.First > next {
 		if run.AfterGap {
-			s.Logger.Error("audit log has a gap; records in it cannot be forwarded", "first", next, "last", run.First-1)
+			s.Logger.Error("audit log has a gap; the missing records cannot be forwarded", "first", next, "last", run.First-1)
 		} else {
 			s.noteLost(next, run.First-1)
 		}

@@ -172,7 +172,7 @@ func (t *Tree) replay(head tlog.Tree) error {
 	}
 	root, err := tlog.TreeHash(head.N, t)
 	if err == nil && root != head.Hash {
-		err = errors.New("the tree files do not yield the saved root hash")
+		err = errors.New("the Merkle tree files do not match the saved root hash")
 	}
 	return err
 }

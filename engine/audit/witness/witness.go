@@ -200,7 +200,7 @@ func (w *Witness) recognize(name string, signed []byte) (tlog.Tree, error) {
 		return tlog.Tree{}, err
 	}
 	if originHash(c.Origin) != name {
-		return tlog.Tree{}, fmt.Errorf("the file belongs to another log (%q)", c.Origin)
+		return tlog.Tree{}, fmt.Errorf("the stored checkpoint belongs to another log (%q)", c.Origin)
 	}
 	if _, err := w.open(c.Origin, signed); err != nil {
 		return tlog.Tree{}, err

@@ -212,18 +212,18 @@ func checkCost(name algs.Name, c Cost, outputBytes int, from minCost) *fault.Fie
 		}
 		blocks := (outputBytes + hashBytes(name) - 1) / hashBytes(name)
 		if c.Iterations*blocks > work {
-			return &fault.Field{Name: "iterations", Detail: fmt.Sprintf("multiplied by the number of output blocks must be at most %d", work)}
+			return &fault.Field{Name: "iterations", Detail: fmt.Sprintf("is too large: iterations * output blocks must be at most %d", work)}
 		}
 	case argon2id:
 		if c.MemoryKiB*c.Time > maxMemoryTimesKiB {
-			return &fault.Field{Name: "memory_kib", Detail: fmt.Sprintf("multiplied by 'time' must be at most %d", maxMemoryTimesKiB)}
+			return &fault.Field{Name: "memory_kib", Detail: fmt.Sprintf("is too large: memory_kib * time must be at most %d", maxMemoryTimesKiB)}
 		}
 	case scrypt:
 		if bits.OnesCount(uint(c.N)) != 1 {
 			return &fault.Field{Name: "n", Detail: "must be a power of two"}
 		}
 		if 128*int64(c.N)*int64(c.R)*int64(c.P) > maxScryptBytes {
-			return &fault.Field{Name: "n", Detail: fmt.Sprintf("multiplied by 128, r and p must be at most %d", maxScryptBytes)}
+			return &fault.Field{Name: "n", Detail: fmt.Sprintf("is too large: 128 * n * r * p must be at most %d", maxScryptBytes)}
 		}
 	}
 	return nil

@@ -27,7 +27,7 @@ const (
 
 const (
 	errPKCS8          reason = "not a DER-encoded PKCS #8 private key"
-	errOtherAlgorithm reason = "the key is for a different algorithm"
+	errOtherAlgorithm reason = "the key does not match the requested algorithm"
 	errMismatch       reason = "the key's components do not match"
 )
 

@@ -67,7 +67,7 @@ func requiredMembers(op string, name algs.Name, public []byte) (jwkMembers, erro
 		return jwkMembers{}, malformed(op, "format", "is not supported for this algorithm; its public keys are "+
 			"available only in raw form")
 	case k.family == familyHashBased || k.family == familyLattice && k.alg == "":
-		return jwkMembers{}, malformed(op, "format", "cannot be JWK for this algorithm; use raw or PEM")
+		return jwkMembers{}, malformed(op, "format", "must be raw or PEM, because this algorithm has no JWK encoding")
 	}
 	if err := k.check(name, public); err != nil {
 		return jwkMembers{}, malformed(op, "public_key", err.Error())

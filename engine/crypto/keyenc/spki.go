@@ -97,7 +97,7 @@ func (k kind) parse(name algs.Name, spki []byte) ([]byte, error) {
 	case familyEC:
 		var curve asn1.ObjectIdentifier
 		if !algorithm.ReadASN1ObjectIdentifier(&curve) || !curve.Equal(k.curve) {
-			return nil, errors.New("uses a different or unnamed curve")
+			return nil, errors.New("does not use the named curve of the requested algorithm")
 		}
 	case familyRSA:
 		var null cryptobyte.String

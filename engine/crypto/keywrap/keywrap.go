@@ -97,7 +97,7 @@ func Unwrap(private *rsa.PrivateKey, hashName algs.Name, wrapped []byte, most in
 	}
 	if len(key) > most {
 		clear(key)
-		return nil, badKey(errors.New("the key is too long"))
+		return nil, badKey(errors.New("the wrapped key is too long"))
 	}
 	return key, nil
 }

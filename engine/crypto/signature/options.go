@@ -108,7 +108,7 @@ func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (se
 		return settings{}, malformed(op, "hash", "must be SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 or SHA3-512")
 	}
 	if hash.Size() < least {
-		return settings{}, malformed(op, "hash", "is weaker than the curve; use a hash of at least "+strconv.Itoa(8*least)+" bits")
+		return settings{}, malformed(op, "hash", "is too weak for the key's curve; use a hash of at least "+strconv.Itoa(8*least)+" bits")
 	}
 	if len(o.Context) != 0 {
 		return settings{}, malformed(op, "signature_context", "is supported only by ML-DSA, SLH-DSA and Ed25519+ML-DSA-65")
@@ -141,7 +141,7 @@ func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settin
 // checkDigest checks the length of a prehashed message.
 func (s settings) checkDigest(op string, message []byte) error {
 	if s.prehashed && len(message) != s.hash.Size() {
-		return malformed(op, "message", "does not match the digest length of "+string(hashName(s.hash)))
+		return malformed(op, "message", "must have the length of a digest from "+string(hashName(s.hash)))
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error)
 		return reject(err.Error())
 	}
 	if !slices.ContainsFunc(c.oids(), outer.oid.Equal) {
-		return reject("is for a different algorithm")
+		return reject("does not match the requested algorithm")
 	}
 	if private, err = c.fromPKCS8(key, outer.private); err != nil {
 		return reject(err.Error())

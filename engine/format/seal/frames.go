@@ -67,7 +67,7 @@ func NewFrameWriter(w io.Writer, key *Key, associated []byte) (*FrameWriter, err
 // Write encrypts and writes one frame. It must not be called again after the last frame.
 func (f *FrameWriter) Write(plaintext []byte, last bool) error {
 	if n := len(plaintext) + Overhead; n > MaxFrame {
-		return fmt.Errorf("a frame of %d bytes is too long", n)
+		return fmt.Errorf("a frame of %d bytes exceeds the size limit", n)
 	}
 	blob, err := f.key.Seal(make([]byte, frameLengthBytes, frameLengthBytes+len(plaintext)+Overhead), f.data(last), plaintext)
 	if err != nil {

@@ -59,7 +59,7 @@ func Text(data []byte) ([]byte, error) {
 	data = data[mark:]
 	if of != nil {
 		if (of == utf16LE || of == utf16BE) && !validUTF16(data, of) {
-			return nil, &Error{Problem: "the text is truncated or corrupt UTF-16", Hint: "save the file as UTF-8"}
+			return nil, &Error{Problem: "the UTF-16 text is truncated or corrupt", Hint: "save the file as UTF-8"}
 		}
 		var err error
 		if data, err = of.NewDecoder().Bytes(data); err != nil {

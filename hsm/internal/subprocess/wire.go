@@ -43,7 +43,7 @@ func readFrame(r *bufio.Reader) (number uint64, message []byte, err error) {
 	}
 	n := binary.BigEndian.Uint32(head)
 	if n > maxFrame {
-		return 0, nil, fmt.Errorf("%w: a frame of %d bytes", errFrame, n)
+		return 0, nil, fmt.Errorf("%w: invalid frame length of %d bytes", errFrame, n)
 	}
 	number = binary.BigEndian.Uint64(head[4:])
 	_, _ = r.Discard(frameHeaderBytes) // already buffered by Peek
