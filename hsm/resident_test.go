@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/tools/testenv"
 )
 
 // residentFixture is a provisioned derive-only HSM.
@@ -85,6 +86,8 @@ func (r *residentFixture) requireCreator(t *testing.T, label string, want keys.C
 }
 
 func TestResidentKeyFailures(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	r := newResidentFixture(t)
 	peer, err := ecdh.P256().GenerateKey(rand.Reader)
@@ -145,6 +148,8 @@ func TestFullHSMRejectsResidentKey(t *testing.T) {
 }
 
 func TestInvariant14OnlyOwnResidentKeysAreDeleted(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	r := newResidentFixture(t)
 	ctx := t.Context()
