@@ -436,6 +436,18 @@ var extendedExamples = map[string]Command{
 		c.Version, c.Context.Consistency, c.Context.ClientKeySeconds = &version, directory.Strict, 300
 		return c
 	}(),
+	"CreateKey-adopted": CreateKey{
+		Object: keys.Object{
+			Tenant: tenantID, Name: "ca", Context: "user-pii", Purpose: keys.PurposeSign, Algorithm: algs.ECDSAP256,
+			Protection: keys.HSM, Disabled: true, ActiveKey: "key_user-pii_00112233445566aa", Versions: 1,
+			CreatedAt: 1760000000038, Description: "issuing CA", MinimumVersion: 1, RotationDays: 365, Adopted: true,
+		},
+		Version: keys.Version{
+			ID: "key_user-pii_00112233445566aa", Tenant: tenantID, Context: "user-pii", Number: 1, State: keys.Active,
+			Algorithm: algs.ECDSAP256, CreatedAt: 1760000000038, Object: "ca", Public: fill(65, 39),
+			Wrapped: keys.AdoptedKey{Store: "pki", URI: "pkcs11:object=ca", Local: true}.Blob(),
+		},
+	},
 	"CreateKey-rotated": CreateKey{
 		Object: keys.Object{
 			Tenant: tenantID, Name: "invoices", Context: "user-pii", Purpose: keys.PurposeSign, Algorithm: algs.Ed25519,
