@@ -88,10 +88,16 @@ func (t *Token) probeEscrow(s *session) error {
 		return err
 	}
 	err := t.escrowTestKeys(s)
-	if class := classOf(err); err == nil || class == classSession || class == classUnavailable {
+	switch code, row, _ := lookUpCKR(err); {
+	case err == nil, row.class == classSession, row.class == classUnavailable, row.class == classPIN:
 		return err
+	case code == pkcs11.CKR_DEVICE_MEMORY, code == pkcs11.CKR_HOST_MEMORY, code == pkcs11.CKR_SESSION_COUNT:
+		// ErrNoEscrow would lead the operator to set up without custodians, which is permanent.
+		return operatorError("hsm.TryEscrow", "the HSM is full or out of resources, so custodian support could not be "+
+			"tested; free some and retry", err)
+	default:
+		return noEscrowError("a trial run failed: "+err.Error(), err)
 	}
-	return noEscrowError("a trial run failed: "+err.Error(), err)
 }
 
 func (t *Token) escrowTestKeys(s *session) (err error) {

@@ -159,3 +159,34 @@ func rotateWithEscrow(t *testing.T, token *hsm.Token) {
 		t.Errorf("for an existing key: %v", err)
 	}
 }
+
+// A full HSM is a temporary condition, and must not be reported as a lack of support.
+func TestTryEscrowOnFullHSM(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	config := SoftHSM(t)
+	config.Module = Shim(t, config.Module, Returns("C_GenerateKeyPair", pkcs11.CKR_DEVICE_MEMORY, 0, 0))
+	err := openWithoutKeys(t, config).TryEscrow(t.Context())
+	if !errors.Is(err, pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)) || errors.Is(err, hsm.ErrNoEscrow) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestDiscardSetupDeletesOnlyThatAttemptsKeys(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	config := simulatedHSM(t, "luna")
+	config.Cluster = func() hsm.Cluster { return hsm.Cluster{ID: "cluster_1"} }
+	token := openWithoutKeys(t, config)
+	if err := token.Provision(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, cluster := range []string{"", "cluster_2", "cluster_1"} {
+		if err := token.DiscardSetup(t.Context(), cluster); err != nil {
+			t.Fatal(err)
+		}
+		if there, err := token.Provisioned(t.Context()); err != nil || there != (cluster != "cluster_1") {
+			t.Errorf("after discarding the keys of %q: provisioned %v, %v", cluster, there, err)
+		}
+	}
+}
