@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,13 +21,18 @@ import (
 type escrowHSM struct {
 	fakeHSM
 
+	trials   int
 	trialErr error
 	// crash interrupts the next EscrowMasterKey once it has "saved" the copies or "stored" the key.
 	crash string
 }
 
-func (h *escrowHSM) NeedsEscrow() bool               { return true }
-func (h *escrowHSM) TryEscrow(context.Context) error { return h.trialErr }
+func (h *escrowHSM) NeedsEscrow() bool { return true }
+
+func (h *escrowHSM) TryEscrow(context.Context) error {
+	h.trials++
+	return h.trialErr
+}
 
 func (h *escrowHSM) RequestEscrow(ctx context.Context, generation uint32) (directory.MasterRequest, error) {
 	return h.RequestMasterKey(ctx, generation)
@@ -66,13 +72,16 @@ type escrowFixture struct {
 
 	device *escrowHSM
 	first  directory.KeyTransfer
+	facts  []fleet.NodeInfo
 }
 
 func newEscrowFixture(t *testing.T) *escrowFixture {
 	f := &escrowFixture{device: &escrowHSM{}}
 	f.first = f.device.newCopy()
 	f.device.held, f.device.creators = map[uint32]directory.KeyCheckValues{1: f.first.Check}, map[uint32]keys.Creator{}
-	f.clusterFixture = newClusterFixture(t, func(cfg *engine.Config) { cfg.Masters = f.device })
+	f.clusterFixture = newClusterFixture(t, func(cfg *engine.Config) {
+		cfg.Masters, cfg.Facts = f.device, func(context.Context) []fleet.NodeInfo { return f.facts }
+	})
 	if err := f.set(f.ceremony("00000001", directory.CustodianKeys{Generation: 1, Transfer: f.first})); err != nil {
 		t.Fatal(err)
 	}
@@ -192,5 +201,29 @@ func TestEscrowAcceptsOnlyCompleteAuthenticCeremonies(t *testing.T) {
 	}
 	if err := f.set(f.ceremony("00000002", all...)); err != nil || f.store.View().Custodians().ID != "00000002" {
 		t.Errorf("a valid ceremony: %v", err)
+	}
+}
+
+// The generating node waits for a request from every other HSM, so a node that cannot send one must report why.
+func TestEscrowReportsAnHSMThatCannotReceive(t *testing.T) {
+	f := newEscrowFixture(t)
+	f.addMember(2)
+	luna := &fleet.HSMState{Profile: "luna"}
+	f.facts = []fleet.NodeInfo{{ID: "node_1", HSMID: "a", HSM: luna}, {ID: "node_2", HSMID: "b", HSM: luna}}
+	f.device.trialErr = fault.New(fault.AlgorithmDisallowed, "test", "no session keys")
+	f.propose(command.BeginMasterKey{Generation: 2, Maker: "node_2", At: 1})
+	for range 3 {
+		f.engine.ReconcileMasterKeys(t.Context())
+	}
+	if problem := f.engine.MasterKeyProblem(); f.device.trials != 1 || problem != "" {
+		t.Errorf("within the retry delay: %d trial runs, problem %q", f.device.trials, problem)
+	}
+	f.reconcile()
+	if problem := f.engine.MasterKeyProblem(); !strings.Contains(problem, "no session keys") {
+		t.Errorf("the problem does not name the cause: %q", problem)
+	}
+	f.device.trialErr = nil
+	if h := f.reconcile().Holder("node_1"); h == nil || h.Request == nil || f.engine.MasterKeyProblem() != "" {
+		t.Errorf("no request after the HSM was fixed: %s", f.engine.MasterKeyProblem())
 	}
 }

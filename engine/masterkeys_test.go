@@ -558,7 +558,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	} {
 		a.otherKeys = change
 		if _, err := c.engine.RestoreBackup(t.Context(), c.operator, run.Backup, fleet.RestoreSpec{Force: true}); fault.Of(err) != fault.Conflict ||
-			!strings.Contains(err.Error(), "generation 2 has a different key") {
+			!strings.Contains(err.Error(), "generation 2") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -190,16 +190,25 @@ func (f *Fleet) escrowReceivers(
 
 // requestEscrow requests master key generation m before another node generates it, if this node's HSM could not
 // receive it afterward.
-func (f *Fleet) requestEscrow(ctx context.Context, view usecase.View, m *directory.MasterKey) error {
+func (f *Fleet) requestEscrow(
+	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress,
+) error {
 	escrow, self := f.escrow(), f.config.NodeID
-	if escrow == nil || !view.Cluster().Since4() || requestOf(m, self) != nil {
+	if escrow == nil || !view.Cluster().Since4() || requestOf(m, self) != nil || f.withinRetryDelay(s.escrowRejectedAt) {
 		return nil
 	}
 	if receivers, _ := f.escrowReceivers(ctx, view, m); !slices.Contains(receivers, self) {
 		return nil
 	}
-	if fault.Of(escrow.TryEscrow(ctx)) == fault.AlgorithmDisallowed {
-		return nil // the generating node has the same profile, and does not wait for requests either
+	if err := escrow.TryEscrow(ctx); fault.Of(err) == fault.AlgorithmDisallowed {
+		// The generating node has the same profile, so its trial usually fails too, and it continues without requests.
+		// If it is still waiting after the retry delay, the two HSMs have different policies.
+		first := s.escrowRejectedAt.IsZero()
+		if s.escrowRejectedAt = f.now(); first {
+			return nil
+		}
+		return fault.Wrap(fault.Conflict, opMaster, "this node cannot receive the new master key: "+errorDetail(err)+
+			"; give its HSM the same policy as the generating node's HSM, or cancel the rotation", err)
 	}
 	request, err := escrow.RequestEscrow(ctx, m.Generation)
 	if err != nil {

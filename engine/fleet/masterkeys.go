@@ -77,7 +77,9 @@ type generationProgress struct {
 	searchedAt  time.Time // when the HSM was last searched for the missing keys
 	requestedAt time.Time // when a peer's unanswered key request was first seen
 	discarded   bool
-	escrowWorks bool // EscrowStore.TryEscrow has succeeded
+
+	escrowWorks      bool      // EscrowStore.TryEscrow has succeeded on the generating node
+	escrowRejectedAt time.Time // when the HSM of a receiving node last rejected it
 }
 
 // withinRetryDelay reports whether t is less than masterKeyRetryDelay away from now. It uses the absolute difference so
@@ -232,7 +234,7 @@ func (f *Fleet) ensureMasterKey(
 		return nil
 	case !m.Generated():
 		if m.Maker != self && (isActive(view, m.Maker) || !f.replica.Leads()) {
-			return f.requestEscrow(ctx, view, m) // another node generates the key
+			return f.requestEscrow(ctx, view, m, s) // another node generates the key
 		}
 		if generated, err := f.generateMasterKey(ctx, view, m, s); err != nil || !generated {
 			return err
