@@ -2,13 +2,17 @@ package offline
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/record/directory"
@@ -28,10 +32,8 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 // quorum of the current shares from in, and adds the master keys in the given backup to the new ceremony description,
 // wrapped under the new recovery key. Those keys pass through this process's memory, so the host must be offline.
 func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string, in io.Reader, out io.Writer) error {
-	node := config.Default()
-	if _, err := node.Dir().ReadIdentity(); err == nil {
-		return fmt.Errorf("%s contains a node, and the recovery key must never be exposed on a node's host; use "+
-			"another host", node.DataDir)
+	if err := rejectNodeHost(serviceConfigFile, out); err != nil {
+		return err
 	}
 	m, err := ceremony.ReadManifest(backup)
 	if err != nil {
@@ -58,6 +60,28 @@ func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string
 		}
 		return custodian.Rewrap(ctx, previous, key, next)
 	})
+}
+
+// serviceConfigFile is the configuration file of the packaged systemd service.
+const serviceConfigFile = "/etc/cryptoserve/config.yaml"
+
+// rejectNodeHost fails if the default data directory, or the one in configFile, contains a node. It prints a warning
+// for a directory that it cannot read, which an installed package also creates on a host without a node.
+func rejectNodeHost(configFile string, out io.Writer) error {
+	configured, _ := config.Parse(configFile) // after an error, the data directory is the default or the one in the file
+	for _, dir := range slices.Compact([]string{config.Default().DataDir, configured.DataDir}) {
+		switch _, err := os.Stat(filepath.Join(dir, datadir.IdentityFile)); {
+		case err == nil:
+			return fmt.Errorf("%s contains a node, and the recovery key must never be exposed on a node's host; use "+
+				"another host", dir)
+		case errors.Is(err, fs.ErrPermission):
+			if _, err := fmt.Fprintf(out, "WARNING: cannot check whether %s contains a node; do not enter any share "+
+				"on a node's host\n", dir); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // holdCeremony generates a recovery key and its shares, calls complete with their description, and then writes the

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/tools/testenv"
 )
 
@@ -101,5 +102,24 @@ func TestShareEntryStopsOnInterrupt(t *testing.T) {
 	cancel()
 	if err := CheckShare(ctx, "", in, io.Discard); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want %v", err, context.Canceled)
+	}
+}
+
+func TestRejectNodeHost(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "config.yaml")
+	for _, step := range []struct {
+		path, content string
+		rejected      bool
+	}{
+		{file, "version: 1\ndata_dir: " + dir + "\n", false},
+		{filepath.Join(dir, datadir.IdentityFile), "damaged", true},
+	} {
+		if err := os.WriteFile(step.path, []byte(step.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := rejectNodeHost(file, io.Discard); (err != nil) != step.rejected {
+			t.Errorf("after writing %s: %v", step.path, err)
+		}
 	}
 }
