@@ -2,14 +2,16 @@ package systemtest
 
 import (
 	"fmt"
+	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
 	"cryptoserve/engine/backup"
@@ -79,19 +81,15 @@ func TestSetupOnHSMWithoutEscrow(t *testing.T) {
 	d.stop()
 }
 
-// TestCustodiansWithoutTrustedWrapping takes a cluster on simulated Luna HSMs through an interrupted setup, new shares,
-// a second node with its own HSM, and a master key rotation.
+// TestCustodiansWithoutTrustedWrapping takes a cluster on simulated Luna HSMs through setup, new shares, a second node
+// with its own HSM, and a master key rotation.
 func TestCustodiansWithoutTrustedWrapping(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	f := newVendorHost(t, "luna")
 	d, _ := f.serve("unprovisioned")
-	abandoned := f.unconfirmedSetup()
 	f.chooseCustodians("2 of 2")
 	record := f.init()
-	if record.MasterKCV == abandoned.MasterKCV {
-		t.Fatal("setup kept a master key that was not wrapped for the custodians")
-	}
 	d.stop()
 
 	d, _ = f.serve("ready")
@@ -127,19 +125,40 @@ func TestCustodiansWithoutTrustedWrapping(t *testing.T) {
 	}
 }
 
-// unconfirmedSetup provisions the node without custodians and never confirms the result, like a client that crashed.
-func (f *freshHost) unconfirmedSetup() wire.FirstRunRecord {
-	f.t.Helper()
-	access := f.access()
-	c, err := client.New(client.Config{Server: access.Server, CA: []byte(access.Certificate), Token: client.StaticToken(access.Code)})
-	if err != nil {
-		f.t.Fatal(err)
+// The console warns that doing without custodians is permanent. An operator who reconsiders before confirming the setup
+// gets a new master key, which the shares recover.
+func TestCustodiansChosenInBrowser(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	f := newVendorHost(t, "luna")
+	d, _ := f.serve("unprovisioned")
+	access := f.shown()
+	b := newInstaller(t, access)
+	b.open("/console/setup/code", url.Values{"code": {access.Code}}, http.StatusOK)
+	provision := func(custodians string, notes ...string) {
+		answers := url.Values{"owners": {"alice"}, "custodians": {custodians}, "config.fips": {"disabled"}}
+		review := b.open("/console/setup", answers, http.StatusOK, notes...)
+		b.open("/console/setup/make", url.Values{"plan": answersPlan.FindStringSubmatch(review)[1:]}, http.StatusOK)
 	}
-	record, err := c.FirstRun(f.t.Context(), wire.FirstRun{Version: 1, Owners: []string{"alice"}, Custodians: wire.NoCustodians})
-	if err != nil {
-		f.t.Fatal(err)
+	provision(wire.NoCustodians, hsmtest.Vendor{Name: "luna"}.Profile(t).BackupProcedure())
+	provision("2 of 2")
+	var shares []string
+	for i := range 2 {
+		page := b.open(fmt.Sprint("/console/setup/papers/", i+1), nil, http.StatusOK)
+		shares = append(shares, shareDigits.FindStringSubmatch(page)[1]+"\n")
 	}
-	return record
+	record := b.open("/console/setup/papers", url.Values{"kept": {"yes"}}, http.StatusOK)
+	b.accept(regexp.MustCompile(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----`).FindString(record))
+	b.open("/console/setup/record", url.Values{}, http.StatusOK)
+	var files []string
+	waitFor(t, "the first backup", func() bool {
+		files, _ = filepath.Glob(filepath.Join(f.dir, "backups", backup.FileName("*"))) // the pattern is valid
+		return len(files) > 0
+	})
+	d.stop()
+	site := newVendorHost(t, "luna")
+	mustRunOffline(t, shares, "recover", "--config", site.config, files[0])
+	mustRunOffline(t, nil, "restore", "--config", site.config, files[0])
 }
 
 func (f *freshHost) signIn(d *daemon, record *wire.FirstRunRecord) *caller {
