@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"runtime"
 	"sync/atomic"
 	"testing"
 
@@ -232,6 +233,35 @@ func TestChangedPINIsReloaded(t *testing.T) {
 	}
 	file.Store("third-pin")
 	r.waitUp(t)
+}
+
+// Key stores that share a token log in concurrently. The second must wait for the outcome of the first login.
+func TestConcurrentFirstLogins(t *testing.T) {
+	for _, c := range []struct {
+		first, want error
+		logins      int
+	}{{nil, nil, 2}, {pkcs11.Error(pkcs11.CKR_PIN_INCORRECT), ErrPIN, 1}} {
+		config := Config{Module: t.TempDir(), PIN: pin(testPIN)}
+		var logins atomic.Int32
+		second := make(chan error, 1)
+		_ = config.tryPIN("test", 0, func() error {
+			logins.Add(1)
+			if err := config.checkPINAttempt("test", 0); err != nil {
+				t.Errorf("a running login counts as a failed one: %v", err)
+			}
+			go func() {
+				second <- config.tryPIN("test", 0, func() error {
+					logins.Add(1)
+					return nil
+				})
+			}()
+			runtime.Gosched()
+			return c.first
+		})
+		if err := <-second; !errors.Is(err, c.want) || int(logins.Load()) != c.logins {
+			t.Errorf("after %v: got %v and %d logins, want %v and %d", c.first, err, logins.Load(), c.want, c.logins)
+		}
+	}
 }
 
 func TestRejectedPINChangeKind(t *testing.T) {

@@ -1,6 +1,7 @@
 package hsm
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -12,7 +13,6 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
-	"cryptoserve/hsm/internal/subprocess"
 )
 
 // triedPINs records the outcome of this process's login attempts.
@@ -51,6 +51,9 @@ type pinState struct {
 	rejected      bool
 	accepted      bool // at least one login succeeded
 	indeterminate bool // the helper process exited during the last login
+	// trial is held during a login while accepted is false. Key stores that share a token connect concurrently, and
+	// must not each try a wrong PIN.
+	trial *sync.Mutex
 }
 
 func (c *Config) pinState() pinState {
@@ -59,13 +62,21 @@ func (c *Config) pinState() pinState {
 	return triedPINs.pins[c.pinDigest()]
 }
 
-// markPINAccepted records that pin is now valid, clearing any rejection from before the PIN change.
-func (c Config) markPINAccepted(pin secret.Bytes) {
-	c.PIN = pin
+// updatePINState applies f to the state of the configured PIN and returns the result.
+func (c *Config) updatePINState(f func(*pinState)) pinState {
 	digest := c.pinDigest()
 	triedPINs.Lock()
 	defer triedPINs.Unlock()
-	triedPINs.pins[digest] = pinState{accepted: true}
+	s := triedPINs.pins[digest]
+	f(&s)
+	triedPINs.pins[digest] = s
+	return s
+}
+
+// markPINAccepted records that pin is now valid, clearing any rejection from before the PIN change.
+func (c Config) markPINAccepted(pin secret.Bytes) {
+	c.PIN = pin
+	c.updatePINState(func(s *pinState) { *s = pinState{accepted: true} })
 }
 
 // checkPINAttempt returns an error if the HSM has rejected this PIN before, or might have. The caller must then not
@@ -96,27 +107,21 @@ func indeterminateLoginError(op string, cause error) error {
 // If the helper process exits during the login, a PIN that the HSM has never accepted may be wrong. tryPIN then returns
 // ErrPIN, so that a supervisor does not restart the daemon and try the same PIN again.
 func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
+	before := c.updatePINState(func(s *pinState) { s.trial = cmp.Or(s.trial, new(sync.Mutex)) })
+	if !before.accepted {
+		before.trial.Lock()
+		defer before.trial.Unlock()
+	}
 	if err := c.checkPINAttempt(op, countLow); err != nil {
 		return err
 	}
-	digest := c.pinDigest()
-	note := func(f func(*pinState)) {
-		triedPINs.Lock()
-		defer triedPINs.Unlock()
-		s := triedPINs.pins[digest]
-		f(&s)
-		triedPINs.pins[digest] = s
-	}
-	note(func(s *pinState) { s.indeterminate = true })
 	err := login()
-	var lost *subprocess.LostError
-	if !errors.As(err, &lost) {
-		note(func(s *pinState) {
-			s.indeterminate = false
-			s.accepted = s.accepted || err == nil
-			s.rejected = classOf(err) == classPIN
-		})
-	} else if !c.pinState().accepted {
+	after := c.updatePINState(func(s *pinState) {
+		s.indeterminate = helperLost(err)
+		s.accepted = s.accepted || err == nil
+		s.rejected = s.rejected || classOf(err) == classPIN
+	})
+	if helperLost(err) && !after.accepted {
 		return indeterminateLoginError(op, err)
 	}
 	return err
