@@ -45,7 +45,8 @@ func (c *Config) findToken(m p11.Module, op string) (slot uint, info pkcs11.Toke
 		return slot, info, nil
 	case len(matches) > 1:
 		return 0, info, fault.New(fault.Conflict, op, fmt.Sprintf("%d PKCS#11 tokens have %s: %s; select one by its "+
-			"serial number (hsm.token_serial) or slot (hsm.slot)", len(matches), c.selector(), strings.Join(matches, ", ")))
+			"serial number or slot, with hsm.token_serial, hsm.slot or, for a key store, a URI in its token setting",
+			len(matches), c.selector(), strings.Join(matches, ", ")))
 	case skipped != nil: // the token may be in the slot that failed, so this is not ErrNoToken
 		return 0, info, toFault(op, skipped)
 	}

@@ -43,6 +43,7 @@ type StoreState struct {
 type Store struct {
 	config StoreConfig
 	pins   []secret.Bytes // locked copies, the current one last; owned by run
+	label  string         // of the token at the last connection; owned by run
 
 	stop      chan struct{}      // closed by Close
 	kill      context.CancelFunc // kills the helper processes
@@ -186,7 +187,14 @@ func (s *Store) connect() (*storeConn, error) {
 		}
 		c.PIN = s.pins[len(s.pins)-1]
 	}
-	return connectStore(s.processes, &c)
+	if c.TokenLabel == "" && c.TokenSerial == "" {
+		c.TokenLabel = s.label // the PIN must not reach another token that has taken over the slot
+	}
+	conn, err := connectStore(s.processes, &c)
+	if err == nil {
+		s.label = conn.label
+	}
+	return conn, err
 }
 
 // setState publishes a connection, or the cause of an outage. If wait is set, callers wait for the next connection.

@@ -20,6 +20,7 @@ import (
 type storeConn struct {
 	helper *subprocess.Client
 	slot   uint
+	label  string // of the token
 	limit  time.Duration
 
 	// users counts the callers of Store.acquire.
@@ -54,7 +55,8 @@ func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn.slot, conn.session, conn.pool = opened.slot, opened.sessions[0], make(chan struct{}, m.sessions)
+	conn.slot, conn.label = opened.slot, opened.label
+	conn.session, conn.pool = opened.sessions[0], make(chan struct{}, m.sessions)
 	return conn, nil
 }
 

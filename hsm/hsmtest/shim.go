@@ -89,6 +89,12 @@ func DerivesOnHost() Rule { return "k" }
 // FIPS mode.
 func ListedBy(symbol string) Rule { return Rule("s " + symbol) }
 
+// TokenFlags sets and clears flags in CK_TOKEN_INFO.
+func TokenFlags(set, unset uint) Rule { return Rule(fmt.Sprintf("p %x %x", set, unset)) }
+
+// InitializesWith passes parameters to the underlying module's C_Initialize, for callers that cannot.
+func InitializesWith(parameters string) Rule { return Rule("i " + parameters) }
+
 // Shim returns the path of a PKCS#11 module that forwards calls to the given module and applies the rules to them. It
 // requires a C compiler.
 func Shim(tb testing.TB, module string, rules ...Rule) string {

@@ -30,11 +30,12 @@ import (
 
 // openStore opens the token of c as a store. It uses c.PIN unless readPIN is set.
 func openStore(tb testing.TB, c hsm.Config, readPIN func() (secret.Bytes, error)) *hsm.Store {
-	if pin := c.PIN; readPIN == nil {
+	if pin := c.PIN; readPIN == nil && !c.NoLogin {
 		readPIN = func() (secret.Bytes, error) { return secret.Copy(pin.Reveal()), nil }
 	}
 	s := hsm.OpenStore(hsm.StoreConfig{Name: "pki", ReadPIN: readPIN, HSM: hsm.Config{
-		Module: c.Module, Env: c.Env, TokenLabel: c.TokenLabel, Sessions: c.Sessions, Limit: c.Limit,
+		Module: c.Module, Env: c.Env, TokenLabel: c.TokenLabel, Slot: c.Slot, NoLogin: c.NoLogin,
+		Sessions: c.Sessions, Limit: c.Limit,
 	}})
 	tb.Cleanup(s.Close)
 	return s
@@ -346,6 +347,61 @@ func TestStoreNeverRetriesWrongPIN(t *testing.T) {
 	pin.Store(PIN)
 	waitForStore(func() bool { return s.State().Err == nil })
 	findStored(t, s, "ca")
+}
+
+// The PIN is correct, so only the token's flags can prevent the login.
+func TestStoreSkipsRiskyLogin(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	token := SoftHSM(t)
+	for flag, want := range map[uint]error{
+		pkcs11.CKF_USER_PIN_COUNT_LOW: nil, pkcs11.CKF_USER_PIN_FINAL_TRY: hsm.ErrPIN, pkcs11.CKF_USER_PIN_LOCKED: hsm.ErrPIN,
+	} {
+		c := token
+		c.Module = Shim(t, c.Module, TokenFlags(flag, 0))
+		if _, err := openStore(t, c, nil).List(t.Context()); !errors.Is(err, want) {
+			t.Errorf("token flag %#x: got %v, want %v", flag, err, want)
+		}
+	}
+}
+
+func TestStoreWithoutLogin(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c := SoftHSM(t)
+	r := openRaw(t, c)
+	r.foreignPair("ca", "1", curveP256, attr(pkcs11.CKA_PRIVATE, false))
+	c.NoLogin = true
+	if _, err := openStore(t, c, nil).List(t.Context()); !errors.Is(err, fault.Malformed) {
+		t.Errorf("a token that requires a login: got %v, want %v", err, fault.Malformed)
+	}
+	c.Module = Shim(t, c.Module, TokenFlags(0, pkcs11.CKF_LOGIN_REQUIRED), Returns("C_Login", Abort, 0, 0))
+	s := openStore(t, c, nil)
+	if err := signStored(t, s, findStored(t, s, "ca"), algs.ECDSAP256); err != nil {
+		t.Error(err)
+	}
+}
+
+// A store that is selected only by its slot must not send its PIN to another token in that slot.
+func TestStoreRejectsAnotherTokenInItsSlot(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c, inject := faultyStoreToken(t)
+	r := openRaw(t, c)
+	c.TokenLabel, c.Slot = "", &r.slot
+	s := openStore(t, c, nil)
+	key := findStored(t, s, "ca")
+	if err := errors.Join(r.m.CloseSession(r.s), r.m.InitToken(r.slot, []byte(soPIN), "another")); err != nil {
+		t.Fatal(err)
+	}
+	inject("C_FindObjectsInit", pkcs11.CKR_SESSION_HANDLE_INVALID) // makes the store reconnect
+	if err := s.Check(t.Context(), key.URI, algs.ECDSAP256, key.Public); err == nil {
+		t.Fatal("the key survived the initialization of its token")
+	}
+	waitForStore(func() bool { return errors.Is(s.State().Err, hsm.ErrNoToken) || errors.Is(s.State().Err, hsm.ErrPIN) })
+	if err := s.State().Err; !errors.Is(err, hsm.ErrNoToken) {
+		t.Errorf("got %v, want %v", err, hsm.ErrNoToken)
+	}
 }
 
 // BenchmarkStoreSign compares a store's signing rate with the raw rate of a device that takes 20 ms per call. Both use

@@ -16,12 +16,14 @@ const (
 	PIN   = "31415926"
 )
 
+const soPIN = "87654321"
+
 // SoftHSM returns the configuration of a new SoftHSM2 token without keys. Parallel tests may call it.
 func SoftHSM(tb testing.TB) hsm.Config {
 	tb.Helper()
 	module, store := softhsmtest.New(tb)
 	c := hsm.Config{Module: module, Env: store.Env(), TokenLabel: Label, PIN: secret.New([]byte(PIN))}
-	if err := hsm.InitTokenWith(c, secret.New([]byte("87654321"))); err != nil {
+	if err := hsm.InitTokenWith(c, secret.New([]byte(soPIN))); err != nil {
 		tb.Fatal(err)
 	}
 	return c

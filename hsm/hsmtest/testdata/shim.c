@@ -15,6 +15,8 @@
 //	o FILE answer turn                   the call with this number, of whatever function, gets an answer unless FILE exists, and makes it
 //	d DIRECTORY                          a function returns the code in the file DIRECTORY/FUNCTION while that file exists
 //	w microseconds                       every call takes this much longer; calls still run in parallel
+//	p set clear                          flags that are set and cleared in CK_TOKEN_INFO
+//	i PARAMETERS                         pReserved of C_Initialize
 //	s SYMBOL                             what the module behind is listed by, in place of C_GetFunctionList
 //
 // The answers HANG, ABORT and DROP are no CKR codes. shim.go writes such files.
@@ -49,7 +51,7 @@ typedef CK_RV (*function)(word, word, word, word, word, word, word, word);
 
 static struct rule { char kind; word n[5]; } rules[128];
 static int used;
-static char maker[33], once[4096], faults[4096];
+static char maker[33], once[4096], faults[4096], parameters[4096];
 static function real[FUNCTIONS];
 static word calls[FUNCTIONS], all;
 
@@ -191,6 +193,9 @@ static CK_RV call(word f, word *x) {
 	CK_MECHANISM how;
 	CK_RV result = CKR_OK;
 	switch (f) {
+	case N_C_Initialize:
+		if (*parameters) return with(f, (word)&(CK_C_INITIALIZE_ARGS){.flags = CKF_OS_LOCKING_OK, .pReserved = parameters}, 0, 0, 0, 0, 0);
+		break;
 	case N_C_GetAttributeValue: return attributes(x);
 	case N_C_GetMechanismList: return mechanismList(x);
 	case N_C_GetMechanismInfo:
@@ -218,6 +223,10 @@ static CK_RV call(word f, word *x) {
 	if (result == CKR_OK) result = real[f](x[0], x[1], x[2], x[3], x[4], x[5], x[6], x[7]);
 	if (result == CKR_OK && *maker && f == N_C_GetInfo) memcpy(((CK_INFO *)x[0])->manufacturerID, maker, 32);
 	if (result == CKR_OK && *maker && f == N_C_GetTokenInfo) memcpy(((CK_TOKEN_INFO *)x[1])->manufacturerID, maker, 32);
+	EACH(r, 'p') if (result == CKR_OK && f == N_C_GetTokenInfo) {
+		CK_TOKEN_INFO *info = (CK_TOKEN_INFO *)x[1];
+		info->flags = (info->flags | r->n[0]) & ~r->n[1];
+	}
 	return result;
 }
 
@@ -250,6 +259,10 @@ static CK_RV load(void) {
 		}
 		if (*line == 'd') {
 			snprintf(faults, sizeof faults, "%s", line + 2);
+			continue;
+		}
+		if (*line == 'i') {
+			snprintf(parameters, sizeof parameters, "%s", line + 2);
 			continue;
 		}
 		if (*line == 's') {
