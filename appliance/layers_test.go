@@ -299,6 +299,36 @@ func TestLayers(t *testing.T) {
 	}
 }
 
+// TestRequiredLibraries checks that the daemon is built with every library that the requirements name. An entry in
+// go.mod would not show that, because tests and tools also keep a library there.
+func TestRequiredLibraries(t *testing.T) {
+	imports := map[string][]string{}
+	for _, p := range packages(t) {
+		imports[p.ImportPath] = p.Imports
+	}
+	linked := []string{module + "/appliance/cmd/cryptoserved"}
+	for i := 0; i < len(linked); i++ {
+		for _, imported := range imports[linked[i]] {
+			if !slices.Contains(linked, imported) {
+				linked = append(linked, imported)
+			}
+		}
+	}
+	for _, library := range []string{
+		"github.com/miekg/pkcs11",
+		"github.com/ThalesGroup/crypto11", // formerly ThalesIgnite/crypto11
+		"github.com/cloudflare/circl/...",
+		"github.com/hashicorp/raft",
+		"github.com/hashicorp/raft-boltdb/v2",
+		"github.com/golang-jwt/jwt/v5",
+		"github.com/julienschmidt/httprouter",
+	} {
+		if !slices.ContainsFunc(linked, func(imported string) bool { return inFolder(imported, library) }) {
+			t.Errorf("no package of cryptoserved imports the required library %s", library)
+		}
+	}
+}
+
 // TestTopLevelDirectories enforces the layout that the requirements fix. Hidden directories and build output, which
 // .gitignore lists, do not count.
 func TestTopLevelDirectories(t *testing.T) {

@@ -29,8 +29,13 @@ func TestCheckInstalledVersion(t *testing.T) {
 }
 
 func TestCheckExportable(t *testing.T) {
-	if list := CheckExportable([]uint32{1, 3}); len(list) != 2 || list[0].Urgency() != Notice || CheckExportable(nil) != nil {
-		t.Errorf("found %v", list)
+	list := CheckExportable([]uint32{1, 3})
+	if len(list) != 2 || list[0].Urgency() != Notice || CheckExportable(nil) != nil {
+		t.Fatalf("found %v", list)
+	}
+	// Generation 1 cannot be retired, so a rotation does not help.
+	if strings.Contains(list[0].NextStep, "rotate-master-key") || !strings.Contains(list[1].NextStep, "rotate-master-key") {
+		t.Errorf("only a later generation should be rotated: %v", list)
 	}
 }
 
