@@ -15,7 +15,9 @@ func (n *node) reload() {
 	defer n.systemd().Ready("serving")
 	next, err := Load(n.cfg.File())
 	if err == nil {
-		err = next.CheckFiles()
+		files := next
+		files.HSM.Stores = nil // a store's missing module or PIN file fails only that store
+		err = files.CheckFiles()
 	}
 	if err == nil {
 		err = n.applyConfig(&next)
