@@ -12,16 +12,19 @@ import (
 
 // Reinitializing the module pauses all HSM calls, so refreshes that do not find their key are limited: within
 // refreshWindow, there is at most one for each label and maxFailedRefreshes in total. Master keys are exempt from the
-// total, so that missing resident keys cannot stall a master key rotation.
+// total, so that missing resident keys cannot stall a master key rotation. A label that was missing before gets
+// a refresh only if none has failed within refreshWindow, so that lost keys leave room for refreshes that find new keys.
 const (
 	refreshWindow      = time.Minute
 	maxFailedRefreshes = 4
+	maxMissedLabels    = 10_000
 )
 
 // refreshLimit records the recent refreshes that did not find their key.
 type refreshLimit struct {
 	mu     sync.Mutex
 	failed map[string]time.Time // by label
+	missed map[string]bool      // labels for which a refresh ever failed or was denied
 }
 
 // allows reports whether the module may be reinitialized to look for label.
@@ -30,7 +33,23 @@ func (l *refreshLimit) allows(label string, now time.Time) bool {
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.failed, func(_ string, at time.Time) bool { return now.Sub(at) >= refreshWindow })
 	_, tried := l.failed[label]
-	return !tried && (len(l.failed) < maxFailedRefreshes || strings.HasPrefix(label, profile.MasterPrefix))
+	limit := maxFailedRefreshes
+	if l.missed[label] {
+		limit = 1
+	}
+	allowed := !tried && (len(l.failed) < limit || strings.HasPrefix(label, profile.MasterPrefix))
+	if !allowed {
+		l.recordMiss(label)
+	}
+	return allowed
+}
+
+// recordMiss adds label to l.missed. The caller must hold l.mu.
+func (l *refreshLimit) recordMiss(label string) {
+	if l.missed == nil || len(l.missed) >= maxMissedLabels {
+		l.missed = map[string]bool{}
+	}
+	l.missed[label] = true
 }
 
 func (l *refreshLimit) recordFailure(label string, now time.Time) {
@@ -40,6 +59,7 @@ func (l *refreshLimit) recordFailure(label string, now time.Time) {
 		l.failed = map[string]time.Time{}
 	}
 	l.failed[label] = now
+	l.recordMiss(label)
 }
 
 // refresh reinitializes the module and reports whether an object with the given label exists afterward. Call it before

@@ -95,3 +95,26 @@ func TestRefreshLimit(t *testing.T) {
 		t.Error("the limit does not expire")
 	}
 }
+
+// Nodes verify their resident keys every minute. Lost keys must not keep a node from finding their replacements.
+func TestLostKeysLeaveRefreshesForNewKeys(t *testing.T) {
+	var l refreshLimit
+	verifyLostKeys := func(now time.Time) (refreshes int) {
+		for i := range 2 * maxFailedRefreshes {
+			if label := strconv.Itoa(i); l.allows(label, now) {
+				l.recordFailure(label, now)
+				refreshes++
+			}
+		}
+		return refreshes
+	}
+	now := time.Now()
+	verifyLostKeys(now)
+	now = now.Add(refreshWindow)
+	if n := verifyLostKeys(now); n != 1 {
+		t.Errorf("the second verification caused %d refreshes, want 1", n)
+	}
+	if !l.allows("new", now) {
+		t.Error("the refresh for a new key was denied")
+	}
+}
