@@ -24,7 +24,7 @@ const (
 	Verified Result = "yes"
 	// Unsupported means that the test failed, or that the profile or the mechanism list rules the feature out.
 	Unsupported Result = "no"
-	// NotTested means that the probe could not decide.
+	// NotTested means that the probe could not decide, or that the profile disables the algorithm.
 	NotTested Result = "not tested"
 )
 
@@ -129,6 +129,9 @@ func capabilityOf(feature string, err error) Capability {
 
 // tryAlgorithm generates and uses an HSM-protected key, either wrapped or resident, as a node would.
 func (x *prober) tryAlgorithm(name algs.Name) error {
+	if !x.profile.Supports(name) {
+		return untestedError("the profile disables this algorithm")
+	}
 	k := keyKindsByName[name]
 	if err := x.t.checkSupported("hsm.Probe", k); err != nil {
 		return err

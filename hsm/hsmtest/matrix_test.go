@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/hsm"
 	"cryptoserve/tools/testenv"
 )
@@ -27,9 +28,15 @@ func TestSupportMatrix(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
-	t.Run("softhsm", func(t *testing.T) { checkMatrixRow(t, "softhsm", "Real module", SoftHSM(t)) })
+	t.Run("softhsm", func(t *testing.T) {
+		t.Parallel()
+		checkMatrixRow(t, "softhsm", "Real module", SoftHSM(t))
+	})
 	for _, v := range Vendors() {
-		t.Run(v.Name, func(t *testing.T) { checkMatrixRow(t, v.Name, "Simulation", v.Token(t)) })
+		t.Run(v.Name, func(t *testing.T) {
+			t.Parallel()
+			checkMatrixRow(t, v.Name, "Simulation", v.Token(t))
+		})
 	}
 }
 
@@ -48,7 +55,7 @@ func checkMatrixRow(t *testing.T, name, basis string, c hsm.Config) {
 			t.Logf("%s: %s: %s", c.Feature, c.Result, c.Detail)
 		}
 	}
-	want := matrixRow(name, basis, report.Capabilities)
+	want := matrixRow(name, basis, &report)
 
 	matrixMu.Lock()
 	defer matrixMu.Unlock()
@@ -84,13 +91,15 @@ func countObjects(t *testing.T, c hsm.Config) (count int) {
 	return count
 }
 
-func matrixRow(name, basis string, capabilities []hsm.Capability) string {
+func matrixRow(name, basis string, report *hsm.Report) string {
 	results := map[string]string{}
 	storage := "none"
-	var algorithms []string
-	for _, c := range capabilities {
+	var algorithms, disabled []string
+	for _, c := range report.Capabilities {
 		results[c.Feature] = string(c.Result)
 		switch {
+		case c.Result == hsm.NotTested && !report.Profile().Supports(algs.Name(c.Feature)):
+			disabled = append(disabled, c.Feature)
 		case c.Result != hsm.Verified:
 		case c.Feature == hsm.FeatureWrappedKeys || c.Feature == hsm.FeatureResidentKeys:
 			storage = strings.TrimSuffix(c.Feature, " keys")
@@ -100,6 +109,9 @@ func matrixRow(name, basis string, capabilities []hsm.Capability) string {
 	}
 	if len(algorithms) > 0 {
 		storage += ": " + strings.Join(algorithms, ", ")
+	}
+	if len(disabled) > 0 {
+		storage += "; disabled by the profile and not tested: " + strings.Join(disabled, ", ")
 	}
 	return "| " + strings.Join([]string{
 		"`" + name + "`", basis, results[hsm.FeatureDerivation], storage, results[hsm.FeatureKeyTransfer],
