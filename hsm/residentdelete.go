@@ -3,16 +3,12 @@ package hsm
 import (
 	"context"
 	"encoding/binary"
-	"regexp"
 
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 )
-
-// residentLabelPattern matches the results of keys.ResidentLabel.
-var residentLabelPattern = regexp.MustCompile(`^` + keys.ResidentLabelPrefix + `[0-9a-f]{24}$`)
 
 // DropKey deletes the objects of a resident key that this cluster's records name. It is idempotent, including across
 // nodes that share the HSM. It logs and leaves any object that this cluster may not have created; ResidentKeys still
@@ -66,7 +62,7 @@ func isSingleKey(found []residentEntry) bool {
 // dropResident deletes the objects that choose selects from those with the given label.
 func (t *Token) dropResident(ctx context.Context, op, label string,
 	choose func([]residentEntry) ([]residentEntry, error)) error {
-	if !residentLabelPattern.MatchString(label) {
+	if !keys.ValidResidentLabel(label) {
 		return fieldError(op, "label", "the label must be "+keys.ResidentLabelPrefix+" followed by 24 hexadecimal digits")
 	}
 	return t.doSearch(ctx, op, func(s *session) error {
@@ -166,7 +162,7 @@ func (t *Token) ResidentKeys(ctx context.Context) (map[string]keys.Creator, erro
 // addResident adds the object h to creators if it is a resident key.
 func (t *Token) addResident(s *session, h pkcs11.ObjectHandle, creators map[string]keys.Creator) error {
 	label, err := readAttribute(t.module, s, h, pkcs11.CKA_LABEL)
-	if err == nil && residentLabelPattern.Match(label) {
+	if err == nil && keys.ValidResidentLabel(string(label)) {
 		var creator keys.Creator
 		if creator, err = t.creatorOfObject(s, h, string(label)); err == nil {
 			creators[string(label)] = max(creators[string(label)], creator)
