@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
@@ -31,10 +32,16 @@ type Orphan struct {
 	Deleting bool
 }
 
+// listTimeout limits the listing of one HSM. It is shorter than the peer RPC's timeout, so that a node with a slow or
+// large partition still reports its unusable keys and is not shown as unreachable.
+const listTimeout = keyCheckTimeout - time.Second
+
 // LocalHSMKeys lists the resident key objects in this node's HSM and the key versions that the node cannot use.
 func (e *Engine) LocalHSMKeys(ctx context.Context) NodeHSMKeys {
 	out := NodeHSMKeys{Creating: e.resident.creating.Load() > 0}
 	if e.resident.store != nil {
+		ctx, cancel := context.WithTimeout(ctx, listTimeout)
+		defer cancel()
 		var err error
 		out.Objects, err = e.resident.store.ResidentKeys(ctx)
 		out.Problem = describeProblem(err)
