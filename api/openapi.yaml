@@ -6829,7 +6829,7 @@ components:
       type: string
       enum: ["", host, hsm]
       description: >-
-        Where the key is used. With hsm, it never leaves the HSM in plaintext. With host, the default, it is encrypted
+        Where the key is used. With hsm, it is used only inside the HSM. With host, the default, it is encrypted
         at rest and used in the node's memory.
     Key:
       type: object

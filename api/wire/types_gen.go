@@ -674,8 +674,8 @@ type CreateKeyRequest struct {
 	Algorithm string `json:"algorithm"`
 	// The default is the purpose of the algorithm. One of: sign, mac, kem, agree, encrypt.
 	Purpose string `json:"purpose,omitempty"`
-	// Where the key is used. With hsm, it never leaves the HSM in plaintext. With host, the default, it is encrypted at
-	// rest and used in the node's memory. One of: host, hsm.
+	// Where the key is used. With hsm, it is used only inside the HSM. With host, the default, it is encrypted at rest
+	// and used in the node's memory. One of: host, hsm.
 	Protection  string `json:"protection,omitempty"`
 	Description string `json:"description,omitempty"`
 }
@@ -776,8 +776,8 @@ type PublicKeyResponse struct {
 
 // CreateImportRequest is the request body of POST /api/v1/key-imports.
 type CreateImportRequest struct {
-	// Where the key is used. With hsm, it never leaves the HSM in plaintext. With host, the default, it is encrypted at
-	// rest and used in the node's memory. One of: host, hsm.
+	// Where the key is used. With hsm, it is used only inside the HSM. With host, the default, it is encrypted at rest
+	// and used in the node's memory. One of: host, hsm.
 	Protection string `json:"protection,omitempty"`
 }
 

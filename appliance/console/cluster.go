@@ -327,7 +327,7 @@ func masterKeysPage(v *request) (*page, error) {
 		acts = append(acts, "retire-master-key")
 	}
 	p := &page{
-		Title: "Master keys", Lead: "Master keys never leave the HSMs. Every other key is derived from or wrapped " +
+		Title: "Master keys", Lead: "Master keys are stored in the HSMs. Every other key is derived from or wrapped " +
 			"by a master key.",
 		Buttons: v.buttons("", acts...), Sections: []section{{Table: t}},
 	}

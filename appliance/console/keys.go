@@ -134,7 +134,7 @@ var keyOperations = []*operation{
 				{Name: "context", Label: "Context", Kind: textField, Required: true, Help: "The context's grants and policies apply to the key."},
 				{Name: "algorithm", Label: "Algorithm", Kind: selectField, Choices: usable},
 				{Name: "protection", Label: "Protection", Kind: selectField, Choices: []choice{
-					{Value: "host", Label: formatProtection("host") + ": faster"}, {Value: "hsm", Label: formatProtection("hsm") + ": the key never leaves the HSM"},
+					{Value: "host", Label: formatProtection("host") + ": faster"}, {Value: "hsm", Label: formatProtection("hsm") + ": used only inside the HSM"},
 				}},
 				{Name: "description", Label: "Description", Kind: textField},
 			}, nil

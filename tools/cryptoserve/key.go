@@ -126,8 +126,8 @@ func (a *app) keyCreateCommand() *cobra.Command {
 		Use: "create NAME --context CONTEXT --algorithm ALGORITHM", Short: "Create a named key",
 		Long: `Generate a named key for signing, MACs, key encapsulation, key agreement or public-key
 encryption. The private or secret key never leaves the appliance. With --protection hsm,
-it never leaves the HSM. An HSM that cannot wrap keys stores it as a resident key, which
-backups do not contain.`,
+it is used only inside the HSM. An HSM that cannot wrap keys stores it as a resident key,
+which backups do not contain.`,
 		Example: `  cryptoserve key create invoices --context general --algorithm ML-DSA-65
   cryptoserve key create web-tokens --context general --algorithm ECDSA-P256 --protection hsm`,
 		RunE: func(cmd *cobra.Command, args []string) error {
