@@ -99,7 +99,7 @@ func (f *fixture) listen(edit ...func(*api.Config)) {
 func newUnstartedFixture(tb testing.TB, options ...func(*engine.Config)) *fixture {
 	tb.Helper()
 	f := &fixture{seed: sharedSeed(tb), tb: tb, log: new(logBuffer)}
-	options = append(options, func(c *engine.Config) { c.Signed = signedLogs{} })
+	options = append(options, func(c *engine.Config) { c.Signed, c.KeyPeers = signedLogs{}, keyPeers{f} })
 	f.Node = enginetest.Open(tb, f.snapshot, options...)
 	f.vars = maps.Clone(f.ids)
 	certificate, roots := selfSigned(tb)

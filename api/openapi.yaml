@@ -7491,8 +7491,8 @@ components:
         - key.deactivate
         - key.compromise
         - key.destroy
-        - key.adopt
         - legacy.destroy
+        - key.adopt
         - policy.delete
         - application.disable
         - application.delete
