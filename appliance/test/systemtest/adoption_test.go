@@ -78,7 +78,7 @@ func restartWithStores(t *testing.T, d *daemon, stores ...config.StoreConfig) *d
 	if err != nil {
 		t.Fatal(err)
 	}
-	return start(t, d.dir, "dev", "--dir", d.dir)
+	return start(t, d.dir, "dev", "--dir", d.dir, "--listen", strings.TrimPrefix(d.url, "https://"))
 }
 
 // TestAdoptedKeysSignOnEveryNode adopts key pairs that pkcs11-tool created, verifies their signatures with OpenSSL, and
