@@ -13,7 +13,7 @@ const adoptKey = `POST /api/v1/key-adoptions {"name":"ca","context":"user-pii","
 var keyStoreOperations = map[string]operation{
 	"listKeyStores": {request: "GET /api/v1/key-stores"},
 	"discoverKeys":  {request: "GET /api/v1/key-stores/pki/keys"},
-	"adoptKey":      {request: adoptKey, status: 201, extraFields: `"uri":"pkcs11:object=ca"`},
+	"adoptKey":      {request: adoptKey, status: 202, extraFields: `"uri":"pkcs11:object=ca"`},
 }
 
 // keyPeers simulates members that share this node's key stores but do not list their HSM objects.
