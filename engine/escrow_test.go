@@ -93,12 +93,13 @@ func (f *escrowFixture) ceremony(id string, copies ...directory.CustodianKeys) *
 	c := &directory.Custodians{
 		ID: id, MadeAt: 1, Needed: 2, Shares: 2, PublicKey: []byte(id), PrivateKey: []byte{1}, Commitments: [][]byte{{1}, {2}},
 	}
-	for _, k := range copies {
+	c.Keys = append(c.Keys, copies...)
+	for i := range c.Keys {
+		k := &c.Keys[i]
 		var err error
-		if k.Proof, err = derive.CustodianProof(f.t.Context(), sharedHSM, k.Generation, c.ProofInput(&k)...); err != nil {
+		if k.Proof, err = derive.CustodianProof(f.t.Context(), sharedHSM, k.Generation, c.ProofInput(k)...); err != nil {
 			f.t.Fatal(err)
 		}
-		c.Keys = append(c.Keys, k)
 	}
 	return c
 }
@@ -186,6 +187,10 @@ func TestEscrowAcceptsOnlyCompleteAuthenticCeremonies(t *testing.T) {
 	all := f.store.View().Custodians().Keys
 	otherKey, otherCopy := f.ceremony("00000002", all...), f.ceremony("00000002", all...)
 	otherKey.PublicKey, otherCopy.Keys[1].Transfer.Master = []byte("another"), []byte("another")
+	rewrapped := all[1]
+	rewrapped.Transfer.Master = []byte("rewrapped")
+	spliced := f.ceremony("00000002", all[0], rewrapped)
+	spliced.Keys[1] = all[1] // authentic, but wrapped under the previous recovery key
 	for name, c := range map[string]struct {
 		in   *directory.Custodians
 		want fault.Kind
@@ -194,6 +199,7 @@ func TestEscrowAcceptsOnlyCompleteAuthenticCeremonies(t *testing.T) {
 		"an outdated backup":   {f.ceremony("00000002", all[0]), fault.Conflict},
 		"another recovery key": {otherKey, fault.Malformed},
 		"a modified copy":      {otherCopy, fault.Malformed},
+		"a spliced copy":       {spliced, fault.Malformed},
 	} {
 		if err := f.set(c.in); fault.Of(err) != c.want {
 			t.Errorf("%s: %v, want %v", name, err, c.want)

@@ -266,6 +266,32 @@ func (t *Token) ProvisionFor(ctx context.Context, to Recipient) (Transfer, error
 	return copies[0], nil
 }
 
+// SetupLabels returns the labels of the keys that initial setup created under the given cluster ID.
+func (t *Token) SetupLabels(ctx context.Context, cluster string) ([]string, error) {
+	var list []string
+	err := t.do(ctx, "hsm.SetupLabels", func(s *session) error {
+		list = nil
+		for _, label := range labels(t.specs) {
+			found, err := t.findLabel(s, label)
+			if err != nil {
+				return err
+			}
+			for _, h := range found {
+				tag, err := t.module.tagOf(s, h, label)
+				if err != nil {
+					return err
+				}
+				if tag != "" && tag == cluster {
+					list = append(list, label)
+					break
+				}
+			}
+		}
+		return nil
+	})
+	return list, err
+}
+
 // DiscardSetup deletes the keys that an unconfirmed initial setup created under the given cluster ID. It leaves every
 // object whose CKA_ID does not carry that ID.
 func (t *Token) DiscardSetup(ctx context.Context, cluster string) error {

@@ -50,12 +50,15 @@ func Rewrap(ctx context.Context, previous *directory.Custodians, key *rsa.Privat
 		if k.Transfer, err = rewrapTransfer(key, &k.Transfer, public); err != nil {
 			return corruptCopy(k.Generation)
 		}
-		if k.Proof, err = derive.CustodianProof(ctx, hostMaster(master), k.Generation, next.ProofInput(&k)...); err != nil {
-			return err
-		}
 		list = append(list, k)
 	}
-	next.Keys = list
+	next.Keys = list // the proof of generation 1 covers all copies
+	for i := range next.Keys {
+		k := &next.Keys[i]
+		if k.Proof, err = derive.CustodianProof(ctx, hostMaster(master), k.Generation, next.ProofInput(k)...); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

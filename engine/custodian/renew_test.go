@@ -55,6 +55,12 @@ func TestRewrap(t *testing.T) {
 	if err := Rewrap(t.Context(), previous, keys[0], next); err != nil {
 		t.Fatal(err)
 	}
+	for _, k := range next.Keys {
+		want := must(derive.CustodianProof(t.Context(), hostMaster(value(1)), k.Generation, next.ProofInput(&k)...))
+		if !bytes.Equal(k.Proof, want) {
+			t.Errorf("the proof of generation %d does not match the finished ceremony", k.Generation)
+		}
+	}
 	first := next.Wrapped(1)
 	for i, wrapped := range [][]byte{first.Master, first.WrapPrivate, first.WrapSecret, next.Wrapped(2).Master} {
 		if !bytes.Equal(must(decryptKey(keys[1], first, wrapped)), value(byte(i+1))) {

@@ -269,8 +269,8 @@ func (f *Fleet) acceptCustodianCopies(ctx context.Context, in *directory.Custodi
 			return nil, err
 		}
 		if !hmac.Equal(proof, k.Proof) {
-			return nil, fault.New(fault.Malformed, opCustodians, fmt.Sprintf("master key generation %d in the "+
-				"ceremony file failed authentication; the file was modified, so use another copy", m.Generation))
+			return nil, fault.New(fault.Malformed, opCustodians, "the master keys in the ceremony file failed "+
+				"authentication; the file was modified, so use another copy")
 		}
 		list = append(list, k)
 	}

@@ -3,9 +3,12 @@ package hsmops
 import (
 	"context"
 	"fmt"
+	"strings"
+	"sync"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/derive"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/hsm"
 )
@@ -52,14 +55,31 @@ func (k MasterKeys) EscrowMasterKey(
 	}))
 }
 
+// ownAttempts is the set of cluster IDs under which this process began to generate keys during initial setup. It must
+// never be persisted: a file can come from a host snapshot that predates the confirmation of that setup.
+var ownAttempts sync.Map
+
+// discardAttempt deletes the keys of the earlier setup attempt with the given cluster ID if this process generated them.
+// If another process did, they may belong to a cluster that is in use, so it returns fault.Conflict.
+func (m *Manager) discardAttempt(ctx context.Context, cluster string) error {
+	if _, own := ownAttempts.Load(cluster); own {
+		return m.token.DiscardSetup(ctx, cluster)
+	}
+	labels, err := m.token.SetupLabels(ctx, cluster)
+	if err != nil || len(labels) == 0 {
+		return err
+	}
+	return fault.New(fault.Conflict, "hsmops.Provision", fmt.Sprintf("the keys %s come from an earlier setup attempt "+
+		"(%s) and cannot be wrapped for custodians; only if that setup was never confirmed, delete them with the "+
+		"vendor utility and repeat setup; otherwise they protect that cluster's data, so use another partition",
+		strings.Join(labels, ", "), cluster))
+}
+
 // provisionForCustodians generates the cluster's keys in an HSM without trusted wrapping, and stores the custodians'
-// copy in c.Keys.
-//
-// The keys of an earlier, unconfirmed setup attempt cannot be wrapped again, so it replaces them. They have not
-// encrypted any user data.
+// copy in c.Keys. The keys of an earlier setup attempt cannot be wrapped again, so they must be deleted first.
 func (m *Manager) provisionForCustodians(ctx context.Context, c *directory.Custodians) error {
 	if m.identity.KeysOf != "" {
-		if err := m.token.DiscardSetup(ctx, m.identity.KeysOf); err != nil {
+		if err := m.discardAttempt(ctx, m.identity.KeysOf); err != nil {
 			return err
 		}
 	}
@@ -80,10 +100,10 @@ func (m *Manager) provisionForCustodians(ctx context.Context, c *directory.Custo
 	if err != nil {
 		return err
 	}
-	first := directory.CustodianKeys{Generation: 1, Transfer: fromTransfer(&transfer)}
-	if first.Proof, err = derive.CustodianProof(ctx, m.token, 1, c.ProofInput(&first)...); err != nil {
+	c.Keys = []directory.CustodianKeys{{Generation: 1, Transfer: fromTransfer(&transfer)}}
+	first := &c.Keys[0]
+	if first.Proof, err = derive.CustodianProof(ctx, m.token, 1, c.ProofInput(first)...); err != nil {
 		return fmt.Errorf("authenticate the custodians' copy: %w", err)
 	}
-	c.Keys = []directory.CustodianKeys{first}
 	return nil
 }

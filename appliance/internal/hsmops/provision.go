@@ -106,6 +106,7 @@ func (m *Manager) provisionExternal(ctx context.Context, custodians *directory.C
 // recordEmpty records that the HSM with this serial number had no keys, so that a retry can recognize the keys that this
 // setup attempt is about to create.
 func (m *Manager) recordEmpty(serial string) error {
+	ownAttempts.Store(m.identity.ClusterID, true)
 	m.identity.TokenEmpty, m.identity.EmptyToken = true, serial
 	return m.dir.WriteUnfinished(m.identity)
 }

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 )
@@ -91,11 +92,17 @@ func (k *KeyCheckValues) MasterOnly() bool {
 	return bytes.Equal(k.WrapPrivate, absent[:]) && bytes.Equal(k.WrapSecret, absent[:])
 }
 
-// ProofInput returns the values that k.Proof authenticates. For generation 1, they include the recovery key.
+// ProofInput returns the values that k.Proof authenticates. For generation 1, they include the recovery key and every
+// copy in c.Keys, which binds the later generations to that key. That proof is therefore valid only for c as it was
+// issued, and only a node that installs the ceremony verifies it.
 func (c *Custodians) ProofInput(k *CustodianKeys) [][]byte {
 	input := [][]byte{k.Transfer.Master, k.Transfer.WrapPrivate, k.Transfer.WrapSecret}
 	if k.Generation == 1 {
 		input = append(input, c.PublicKey)
+		for i := range c.Keys {
+			generation, t := binary.BigEndian.AppendUint32(nil, c.Keys[i].Generation), &c.Keys[i].Transfer
+			input = append(input, generation, []byte(t.OAEP), t.Master, t.WrapPrivate, t.WrapSecret)
+		}
 	}
 	return input
 }
