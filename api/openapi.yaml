@@ -9336,7 +9336,7 @@ components:
           maximum: 4294967295
           description: >-
             The maximum number of resident key versions, up to 10,000. The default is 64. If omitted from an update, or 0,
-            the limit is unchanged.
+            the limit is unchanged. Raising it above the default also requires the operator role.
     ChangeSettingsRequest:
       type: object
       additionalProperties: false

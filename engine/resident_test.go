@@ -192,3 +192,34 @@ func TestForeignOrphanNeedsConfirmation(t *testing.T) {
 	}
 	n.Check(n.Engine.DeleteOrphanedKey(t.Context(), enginetest.UserCall(residentOwner), enginetest.OrphanLabel, true))
 }
+
+func TestOnlyOperatorsRaiseResidentKeyLimit(t *testing.T) {
+	t.Parallel()
+	const plainOwner = "usr_0000000000000002"
+	n := enginetest.New(t)
+	n.AddUser(directory.User{ID: residentOwner, Name: "both", Roles: []directory.Role{directory.Owner, directory.Operator}})
+	n.AddUser(directory.User{ID: plainOwner, Name: "owner", Roles: []directory.Role{directory.Owner}})
+	var revision uint32
+	for _, step := range []struct {
+		user  string
+		limit uint32
+		want  fault.Kind
+	}{
+		{plainOwner, 1, fault.Unknown},
+		{plainOwner, directory.DefaultResidentKeyLimit, fault.Unknown},
+		{plainOwner, directory.DefaultResidentKeyLimit + 1, fault.Forbidden},
+		{residentOwner, 1000, fault.Unknown},
+		{plainOwner, 1000, fault.Unknown},
+		{plainOwner, 500, fault.Unknown},
+		{plainOwner, 501, fault.Forbidden},
+	} {
+		settings := directory.Settings{Revision: revision, ResidentKeyLimit: step.limit}
+		_, err := n.Engine.ChangeSettings(t.Context(), enginetest.UserCall(step.user), settings, "")
+		if fault.Of(err) != step.want || step.want == fault.Unknown && err != nil {
+			t.Fatalf("%+v: got error %v", step, err)
+		}
+		if err == nil {
+			revision++
+		}
+	}
+}

@@ -25,7 +25,7 @@ func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directo
 	r := c.Begin(rbac.ChangeSettings)
 	r.Resource = c.Tenant()
 	about := usecase.Approvable{Action: directory.ActionChangeSettings, Tenant: c.Tenant(), Resource: c.Tenant(), Reason: reason}
-	return p.base.ChangeWithApproval(ctx, c, &r, rbac.ChangeSettings, about, func(*directory.User) (command.Command, error) {
+	return p.base.ChangeWithApproval(ctx, c, &r, rbac.ChangeSettings, about, func(u *directory.User) (command.Command, error) {
 		if err := s.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, "engine.settings", err.Error())
 		}
@@ -40,7 +40,7 @@ func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directo
 			return nil, err
 		}
 		next := s
-		if err := p.resolveResidentKeyLimit(tenant.Record().EffectiveSettings(), &next); err != nil {
+		if err := p.resolveResidentKeyLimit(u, tenant.Record().EffectiveSettings(), &next); err != nil {
 			return nil, err
 		}
 		next.Revision++
@@ -49,14 +49,19 @@ func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directo
 }
 
 // resolveResidentKeyLimit keeps the stored limit if the request omits the limit or repeats its effective value. Nodes
-// that predate cluster protocol version 4 could not decode a stored limit.
-func (p *Manager) resolveResidentKeyLimit(now, next *directory.Settings) error {
+// that predate cluster protocol version 4 could not decode a stored limit. All tenants share the HSM's capacity, so
+// only an operator may raise the limit above the default.
+func (p *Manager) resolveResidentKeyLimit(caller *directory.User, now, next *directory.Settings) error {
 	switch {
 	case next.ResidentKeyLimit == 0 || next.ResidentKeyLimit == now.MaxResidentKeys():
 		next.ResidentKeyLimit = now.ResidentKeyLimit
 	case !p.store.View().Cluster().Since4():
 		return fault.New(fault.Conflict, "engine.settings", "resident_key_limit requires cluster protocol version 4; "+
 			"upgrade every node and run 'cryptoserve cluster finalise 4'")
+	case next.ResidentKeyLimit > max(now.MaxResidentKeys(), directory.DefaultResidentKeyLimit) &&
+		(caller == nil || !caller.Has(directory.Operator)):
+		return fault.New(fault.Forbidden, "engine.settings", "raising resident_key_limit above the default also "+
+			"requires the operator role, because all tenants share the HSM")
 	}
 	return nil
 }
