@@ -23,6 +23,8 @@ func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target stri
 	r.Resource = target
 	if i := strings.Index(target, "pkcs11:"); i >= 0 {
 		r.Resource = target[:i] // a URI that has not been validated may contain a PIN
+	} else if act := impact.Find(name); act != nil && act.Action == rbac.AdoptKey {
+		r.Resource = "" // so may a URI with a mistyped scheme
 	}
 	_, err := e.base.AuthorizeUser(c, rbac.PlanAction)
 	var p *impact.Plan

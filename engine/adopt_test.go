@@ -67,6 +67,20 @@ func TestAdoptionPlanBindsThePublicKey(t *testing.T) {
 	n.Check(err)
 }
 
+func TestAdoptionPlanDoesNotAuditAPIN(t *testing.T) {
+	n, _ := newAdoptionNode(t)
+	for _, scheme := range []string{"pkcs11:", "PKCS11:", ""} {
+		target := "absent/" + scheme + "object=ca?pin-value=hunter2"
+		if _, err := n.Engine.PlanAct(t.Context(), enginetest.UserCall(adopter), "key.adopt", target); err == nil {
+			t.Errorf("%s was accepted", target)
+		}
+		records := n.Audit.Records()
+		if last := records[len(records)-1]; last.Cause != "key.adopt" || strings.Contains(last.Resource, "hunter2") {
+			t.Errorf("audit record for scheme %q: %+v", scheme, last.Record)
+		}
+	}
+}
+
 func TestAdoptionNeedsAnOperatorAndAnApproval(t *testing.T) {
 	n, _ := newAdoptionNode(t)
 	n.AddUser(directory.User{ID: adoptApprover, Name: "adam", Roles: []directory.Role{directory.Admin}})
