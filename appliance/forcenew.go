@@ -74,7 +74,7 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 		})
 	})
 	if err != nil {
-		return err
+		return errors.Join(err, n.hsmOps.ForgetGenerations())
 	}
 	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\nWrites that had "+
 		"not reached this node are lost. Destroy the data directories of the removed nodes before they start again.\n",

@@ -59,8 +59,12 @@ func (m *Manager) SaveGenerations() error {
 // ForgetGenerations makes the next start scan the HSM for master key generations. Call it if the replicated state
 // cannot be opened, since an earlier release may have added a generation without recording it.
 func (m *Manager) ForgetGenerations() error {
-	if err := os.Remove(m.generationsPath()); !errors.Is(err, fs.ErrNotExist) {
-		return err
+	err := os.Remove(m.generationsPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return nil
+	if err == nil {
+		m.log.Info("discarded cached list of master key generations; the next attempt searches the whole HSM")
+	}
+	return err
 }
