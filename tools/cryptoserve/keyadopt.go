@@ -138,7 +138,7 @@ func (a *app) warnUnusableKeys(list []wire.ExcludedKey) {
 		}
 	}
 	if unusable > 0 {
-		a.warn([]string{fmt.Sprintf("this node cannot use %d key version(s) that the backup does not contain; "+
-			"restore them with the HSM vendor's tools", unusable)})
+		a.warn([]string{fmt.Sprintf("this node could not verify %d key version(s) that the backup does not "+
+			"contain; check the HSM or key store, and restore missing keys with the vendor's tools", unusable)})
 	}
 }
