@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
+	"strings"
 
 	"cryptoserve/appliance/internal/hsmops"
 	"cryptoserve/engine/crypto/algs"
@@ -36,14 +37,29 @@ func (n *node) checkMigration(ctx context.Context, c *directory.Cluster) error {
 	return nil
 }
 
-// adviseRotation tells the operator to replace the master keys after a migration.
-func (n *node) adviseRotation(out io.Writer, source *directory.Cluster) error {
+// reportMigration lists the wrapped keys of a restored cluster that this node's HSM lacks, because 'cryptoserved
+// recover' failed to import them or was run with another backup. After the first migration, it also tells the operator
+// to replace the master keys. The restore is complete at this point, so a failed test is only a warning.
+func (n *node) reportMigration(ctx context.Context, out io.Writer, source *directory.Cluster) error {
 	if !n.migrated(source) {
 		return nil
 	}
-	_, err := fmt.Fprintln(out, "note: the master keys and the migrated keys passed through this host's memory and "+
-		"may still exist in the old HSM\n  After starting the node, run 'cryptoserve cluster rotate-master-key'; see "+
-		"runbooks/migrate-hsm.md in the manual.")
+	var text strings.Builder
+	problems, err := n.hsmOps.UnmigratedKeys(ctx, n.cluster.View())
+	if len(problems) > 0 {
+		fmt.Fprintf(&text, "WARNING: the backup contains keys that were not migrated to this HSM:\n  %s\n"+
+			"  To migrate them, set data_dir to an empty directory, run 'cryptoserved recover' with this backup, "+
+			"and restore again.\n", strings.Join(problems, "\n  "))
+	}
+	if err != nil {
+		fmt.Fprintf(&text, "WARNING: not every migrated key was tested: %v\n", err)
+	}
+	if !source.Migrated {
+		text.WriteString("note: the master keys and the migrated keys passed through this host's memory and may " +
+			"still exist in the old HSM\n  After starting the node, run 'cryptoserve cluster rotate-master-key'; " +
+			"see runbooks/migrate-hsm.md in the manual.\n")
+	}
+	_, err = io.WriteString(out, text.String())
 	return err
 }
 

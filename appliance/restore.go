@@ -73,7 +73,7 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	if err := n.restoreSite(ctx, s); err != nil {
 		return err
 	}
-	if err := n.adviseRotation(out, s.Cluster); err != nil {
+	if err := n.reportMigration(ctx, out, s.Cluster); err != nil {
 		return err
 	}
 	if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {

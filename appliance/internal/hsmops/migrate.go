@@ -43,7 +43,8 @@ func (m *Manager) MigrateKeys(ctx context.Context, file io.Reader, c *directory.
 	recoveryKey RecoveryKeyFunc) (result Migration, err error) {
 	view, err := m.readBackup(ctx, file)
 	if err != nil {
-		return result, err
+		return result, fmt.Errorf("the master keys were recovered, but the records in the backup cannot be read; run "+
+			"the command again with another copy or an older backup: %w", err)
 	}
 	list, err := listBackupKeys(view)
 	if err != nil {
@@ -73,7 +74,7 @@ func (m *Manager) MigrateKeys(ctx context.Context, file io.Reader, c *directory.
 		case errors.Is(err, hsm.ErrKeyMissing):
 			missing = append(missing, k)
 		default:
-			result.fail(k, err)
+			result.Failed = append(result.Failed, k.describeFailure(err))
 		}
 	}
 	if len(missing) > 0 {
@@ -82,12 +83,35 @@ func (m *Manager) MigrateKeys(ctx context.Context, file io.Reader, c *directory.
 	return result, err
 }
 
-func (r *Migration) fail(k backupKey, err error) {
+// UnmigratedKeys tests each wrapped key in a state, and describes those that the HSM cannot use. Call it only if the
+// HSM cannot wrap keys.
+func (m *Manager) UnmigratedKeys(ctx context.Context, view *state.View) (problems []string, err error) {
+	list, err := listBackupKeys(view)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range list {
+		if (&keys.Version{Wrapped: k.Blob}).HSMOnly() {
+			continue
+		}
+		switch err := m.token.CheckKey(ctx, k.Algorithm, k.Blob, k.Public); {
+		case err == nil:
+		case ctx.Err() != nil || fault.Of(err) == fault.HSMUnavailable:
+			return problems, fmt.Errorf("HSM: %w", err)
+		default:
+			problems = append(problems, k.describeFailure(err))
+		}
+	}
+	return problems, nil
+}
+
+// describeFailure names the key, the consequence of losing it and the cause.
+func (k *backupKey) describeFailure(err error) string {
 	cause := err.Error()
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Detail != "" {
 		cause = f.Detail
 	}
-	r.Failed = append(r.Failed, fmt.Sprintf("%s: %s (%s)", k.name, k.consequence, cause))
+	return fmt.Sprintf("%s: %s (%s)", k.name, k.consequence, cause)
 }
 
 func (m *Manager) importKeys(ctx context.Context, list []backupKey, c *directory.Custodians,
@@ -110,7 +134,7 @@ func (m *Manager) importKeys(ctx context.Context, list []backupKey, c *directory
 	}
 	for i, err := range failures {
 		if err != nil {
-			result.fail(list[i], err)
+			result.Failed = append(result.Failed, list[i].describeFailure(err))
 		} else {
 			result.Verified++
 		}

@@ -98,6 +98,10 @@ func migratePilot(s *site, newHSM newHSMFunc) *outcome {
 	s.launch(pilot, "serve", "--config", pilot.config())
 	s.awaitReady(pilot)
 	s.backUp()
+	migrated := s.placeholders["BACKUP"]
+	s.createHSMKey("late", "HMAC-SHA256")
+	s.backUp()
+	s.placeholders["NEWER"], s.placeholders["BACKUP"] = s.placeholders["BACKUP"], migrated
 	s.stop(pilot)
 
 	o := &outcome{began: time.Now(), symptom: "a planned outage"}
@@ -110,6 +114,11 @@ func migratePilot(s *site, newHSM newHSMFunc) *outcome {
 	s.expectRecovery(first, allKeys)
 	shares := s.stdin
 	s.stdin, s.target = nil, first // a repeated recover needs no shares
+	s.mustRun("cryptoserved restore --config " + first.config() + " NEWER")
+	if !strings.Contains(s.output, "key late version 1") || strings.Contains(s.output, "key hmac") {
+		s.t.Errorf("restore must name only the key that recover has not seen:\n%s", s.output)
+	}
+	s.must(os.RemoveAll(filepath.Join(first.dir, "data")))
 	s.followRunbook("migrate-hsm", first)
 	s.mustRun("cryptoserve login --user owner --password-stdin < " + pilot.dir + "/owner.password") // with the pilot's ca.pem
 	s.renewTokens()
