@@ -97,7 +97,7 @@ func (w *world) restoreWith(b *backup, hsm hsmCopy) (restored bool) {
 	p := w.launch(n, "", "restore", "--config", n.config, b.file)
 	if len(missing) == 0 {
 		w.succeed(p)
-		w.replaceSite(n, b, b.listed.missingFrom(hsm.keys))
+		w.replaceSite(n, b, p.output(), b.listed.missingFrom(hsm.keys))
 		return true
 	}
 	if w.wait(p) != nil {
@@ -113,10 +113,11 @@ func (w *world) restoreWith(b *backup, hsm hsmCopy) (restored bool) {
 
 // replaceSite switches to a restored node and resets the model to the backup. It abandons the unused generations that
 // the HSM lacks.
-func (w *world) replaceSite(n *node, b *backup, lost []uint32) {
+func (w *world) replaceSite(n *node, b *backup, report string, lost []uint32) {
 	w.halt(syscall.SIGKILL, w.running()...)
 	w.members, w.site = []*node{n}, w.site+1
 	w.model, w.custodians = b.model.clone(), b.shares
+	w.markLostKeys(n, report)
 	w.backups = w.backups[:slices.Index(w.backups, b)+1]
 	clear(w.sessions)
 	clear(w.appTokens)
@@ -152,8 +153,9 @@ func recoverWithCustodians(w *world) {
 		shares += w.read(dir, fmt.Sprintf("share-%d.txt", (first+i)%5+1))
 	}
 	w.succeed(w.launch(n, shares, "recover", "--config", n.config, b.file))
-	w.succeed(w.launch(n, "", "restore", "--config", n.config, b.file))
-	w.replaceSite(n, b, nil)
+	p := w.launch(n, "", "restore", "--config", n.config, b.file)
+	w.succeed(p)
+	w.replaceSite(n, b, p.output(), nil)
 }
 
 // setCustodians wraps the master keys for the custodians.

@@ -4,6 +4,7 @@ package lifecycletest
 
 import (
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -29,6 +30,7 @@ type node struct {
 	faultDir    string // see hsmtest.FaultsIn
 	clockFile   string // see testdata/clock.go
 	clockOffset atomic.Int64
+	store       *softhsm.Store // holds the key pairs to adopt
 
 	http   *http.Client
 	client *client.Client
@@ -46,7 +48,7 @@ func (w *world) newNode() *node {
 	w.must(os.MkdirAll(n.dir, 0o700))
 	w.must(os.Mkdir(n.faultDir, 0o700))
 	w.setClock(n, 0)
-	w.writeConfig(n, len(w.hosts) == 0)
+	w.writeConfig(n, len(w.hosts) == 0 && !w.initialCustodians)
 	w.hosts = append(w.hosts, n)
 
 	// Clients share the clock of the node, or they would reject its certificate during a clock jump.
@@ -62,8 +64,8 @@ func (w *world) newNode() *node {
 	return n
 }
 
-// writeConfig writes the configuration file. For the first node, "cryptoserved dev" adds the paths of the HSM.
-func (w *world) writeConfig(n *node, first bool) {
+// writeConfig writes the configuration file. For a node that "cryptoserved dev" creates, it adds the paths of the HSM.
+func (w *world) writeConfig(n *node, dev bool) {
 	library, err := softhsm.Library()
 	w.must(err)
 	profile := "softhsm2"
@@ -82,8 +84,10 @@ hsm:
   profile: %s
   probe_interval: 200ms
   wait: 20s
-`, n.dir, n.api, w.backupDir(), hsmtest.Shim(w.t, library, hsmtest.FaultsIn(n.faultDir)), profile)
-	if !first {
+  stores: [%s]
+`, n.dir, n.api, w.backupDir(), hsmtest.Shim(w.t, library, hsmtest.FaultsIn(n.faultDir)), profile,
+		w.storeConfig(n, library))
+	if !dev {
 		config += fmt.Sprintf("  softhsm_dir: %q\n  pin_file: %q\n  so_pin_file: %q\n",
 			filepath.Join(n.dir, hsmDir), filepath.Join(n.dir, pinFile), filepath.Join(n.dir, soPINFile))
 	}
@@ -97,11 +101,39 @@ hsm:
 func (w *world) bootstrap() string {
 	n := w.newNode()
 	w.members = []*node{n}
+	if w.initialCustodians {
+		return w.bootstrapWithCustodians(n)
+	}
 	n.server = w.launch(n, "", "dev", "--dir", n.dir, "--listen", n.api, "--config", n.config)
 	w.awaitLine(n.server, "ready")
 	n.config = filepath.Join(n.dir, "config.yaml")
 	w.roots.AppendCertsFromPEM([]byte(w.read(n.dir, "ca.pem")))
 	return strings.TrimSpace(w.read(n.dir, "owner.token"))
+}
+
+// bootstrapWithCustodians runs the initial setup through the API.
+func (w *world) bootstrapWithCustodians(n *node) string {
+	dir, err := ceremony()
+	w.must(err)
+	w.start(n)
+	w.awaitLine(n.server, "unprovisioned")
+	var access struct{ Server, Certificate, Code string }
+	w.must(json.Unmarshal([]byte(w.read(n.dir, "setup.json")), &access))
+	setup, err := client.New(client.Config{
+		Server: access.Server, CA: []byte(access.Certificate), Token: client.StaticToken(access.Code), Timeout: *patience,
+	})
+	w.must(err)
+	answers := wire.FirstRun{Version: 1, Owners: []string{"first"}, Custodians: w.read(dir, "ceremony.pem")}
+	record, err := setup.FirstRun(w.ctx, answers)
+	w.must(err)
+	w.must(setup.ConfirmRecord(w.ctx, record))
+	w.roots.AppendCertsFromPEM([]byte(record.CA))
+	w.custodians = true
+	w.awaitLine(n.server, "ready")
+	w.awaitReady(n)
+	session, err := n.client.Login(w.ctx, wire.LoginRequest{Username: "first", Password: record.Owners[0].Password})
+	w.must(err)
+	return session.Token
 }
 
 func (w *world) read(path ...string) string {
@@ -118,6 +150,7 @@ func (w *world) running() []*node {
 func (w *world) start(n *node) {
 	if n.server == nil {
 		w.note("start %s", n.name)
+		w.must(errOf(softhsm.Open(n.store.Dir()))) // repairs the token file
 		n.server = w.launch(n, "", "serve", "--config", n.config)
 	}
 }

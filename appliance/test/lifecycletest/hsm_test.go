@@ -3,6 +3,7 @@
 package lifecycletest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -83,29 +84,46 @@ func (w *world) repairHSM(n *node) {
 // softHSMInUse serializes the use of SoftHSM2 in the test process, which can open one store at a time.
 var softHSMInUse sync.Mutex
 
-// deleteHSMObject deletes an object without the knowledge of the node, as a vendor utility would.
-func (w *world) deleteHSMObject(n *node, label string) {
-	w.note("delete %s from the HSM of %s", label, n.name)
+// withSoftHSM calls f with a logged-in session on the token of a SoftHSM2 configuration file.
+func withSoftHSM(conf, pin string, f func(*pkcs11.Ctx, pkcs11.SessionHandle) error) (err error) {
 	softHSMInUse.Lock()
 	defer softHSMInUse.Unlock()
 	library, err := softhsm.Library()
-	w.must(err)
-	w.must(os.Setenv(softhsm.ConfEnv, filepath.Join(n.dir, hsmDir, "softhsm2.conf")))
+	if err != nil {
+		return err
+	}
 	module := pkcs11.New(library)
 	defer module.Destroy()
-	w.must(module.Initialize())
-	defer func() { w.must(module.Finalize()) }()
-	slots, err := module.GetSlotList(true)
-	w.must(err)
-	session, err := module.OpenSession(slots[0], pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
-	w.must(err)
-	w.must(module.Login(session, pkcs11.CKU_USER, w.read(n.dir, pinFile)))
-	w.must(module.FindObjectsInit(session, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_LABEL, label)}))
-	objects, _, err := module.FindObjects(session, 2)
-	w.must(err)
-	w.must(module.FindObjectsFinal(session))
-	if len(objects) != 1 {
-		w.t.Fatalf("the HSM of %s has %d objects with the label %s, want 1", n.name, len(objects), label)
+	if err := errors.Join(os.Setenv(softhsm.ConfEnv, conf), module.Initialize()); err != nil {
+		return err
 	}
-	w.must(module.DestroyObject(session, objects[0]))
+	defer func() { err = errors.Join(err, module.Finalize()) }()
+	slots, err := module.GetSlotList(true)
+	if err != nil {
+		return err
+	}
+	session, err := module.OpenSession(slots[0], pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
+	if err != nil {
+		return err
+	}
+	if err := module.Login(session, pkcs11.CKU_USER, pin); err != nil {
+		return err
+	}
+	return f(module, session)
+}
+
+// deleteHSMObject deletes an object without the knowledge of the node, as a vendor utility would.
+func (w *world) deleteHSMObject(n *node, label string) {
+	w.note("delete %s from the HSM of %s", label, n.name)
+	conf := filepath.Join(n.dir, hsmDir, "softhsm2.conf")
+	w.must(withSoftHSM(conf, w.read(n.dir, pinFile), func(module *pkcs11.Ctx, session pkcs11.SessionHandle) error {
+		w.must(module.FindObjectsInit(session, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_LABEL, label)}))
+		objects, _, err := module.FindObjects(session, 2)
+		w.must(err)
+		w.must(module.FindObjectsFinal(session))
+		if len(objects) != 1 {
+			return fmt.Errorf("the HSM of %s has %d objects with the label %s, want 1", n.name, len(objects), label)
+		}
+		return module.DestroyObject(session, objects[0])
+	}))
 }

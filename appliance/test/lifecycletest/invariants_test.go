@@ -23,6 +23,8 @@ func (w *world) checkInvariants() {
 	}
 	w.awaitRound()
 	w.checkKeyStates()
+	w.checkResidentKeys()
+	w.checkAdoptedKeys()
 	for _, n := range w.running() {
 		w.eventually(n.name+" decrypts", func() error {
 			if err := w.checkSamples(n); err != nil {
@@ -86,6 +88,8 @@ func (w *world) checkKeyStates() {
 			w.t.Fatalf("key version %v is lost, want %s", want, want.state)
 		case got != nil && got.state != want.state:
 			w.t.Fatalf("key version %v is %s, want %s", want, got.state, want.state)
+		case got != nil:
+			want.active = got.active
 		}
 	}
 	w.adoptVersions(actual)
@@ -154,14 +158,16 @@ func (w *world) observe() *model {
 			id := contextID{tenant, found.Name}
 			actual.contexts = append(actual.contexts, &keyContext{id, found.Status == "disabled"})
 			var versions []wire.Version
-			w.admin(tenant, "list versions", func(c *client.Client) error {
-				own, err := c.ContextVersions(w.ctx, id.name)
-				named, namedErr := c.KeyVersions(w.ctx, id.namedKey())
-				versions = append(own, named...)
-				return cmp.Or(err, ignore(namedErr, "not-found"))
+			w.admin(tenant, "list versions", func(c *client.Client) (err error) {
+				versions, err = c.ContextVersions(w.ctx, id.name)
+				for _, key := range []string{id.namedKey(), id.residentKey(), id.adoptedKey()} {
+					named, namedErr := c.KeyVersions(w.ctx, key)
+					versions, err = append(versions, named...), cmp.Or(err, ignore(namedErr, "not-found"))
+				}
+				return err
 			})
 			for _, v := range versions {
-				seen := &version{id: v.KeyID, context: id, key: v.Key, state: stateOf(v)}
+				seen := &version{id: v.KeyID, context: id, key: v.Key, state: stateOf(v), active: v.Active && v.State == "active"}
 				actual.versions = append(actual.versions, seen)
 			}
 		}

@@ -52,6 +52,11 @@ func rotateNamedKey(w *world) {
 	if w.deriveOnly {
 		key.Algorithm, key.Protection = "HPKE-MLKEM768X25519-SHA256-AES256GCM", "host"
 	}
+	w.createOrRotate(c, key)
+	w.encryptWithKey(c, key.Name)
+}
+
+func (w *world) createOrRotate(c *keyContext, key wire.CreateKeyRequest) {
 	w.admin(c.tenant, "rotate "+key.Name, func(api *client.Client) error {
 		_, err := api.RotateKey(w.ctx, key.Name)
 		if hasCode(err, "not-found") {
@@ -59,8 +64,11 @@ func rotateNamedKey(w *world) {
 		}
 		return retryConflict(err)
 	})
+}
+
+func (w *world) encryptWithKey(c *keyContext, key string) {
 	w.storeSample(c, func(api *client.Client, plaintext []byte) (string, []byte, error) {
-		response, err := api.EncryptWithKey(w.ctx, wire.KeyEncryptRequest{Key: key.Name, Plaintext: plaintext})
+		response, err := api.EncryptWithKey(w.ctx, wire.KeyEncryptRequest{Key: key, Plaintext: plaintext})
 		return response.KeyID, response.Ciphertext, err
 	})
 }
@@ -180,7 +188,7 @@ func (w *world) scheduleDestruction(v *version, days int) {
 		}
 		return errOf(c.DestroyVersion(w.ctx, v.id, wire.DestroyRequest{Reason: "test", WaitDays: &days}))
 	})
-	v.state = scheduled
+	v.state, v.active = scheduled, false
 }
 
 func (w *world) cancelDestruction(v *version) {

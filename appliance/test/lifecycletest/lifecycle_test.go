@@ -33,14 +33,16 @@ type scenario struct {
 	nodes       int
 	clusterPort bool
 	deriveOnly  bool
-	seed        int // the fixed seed
+	// initialCustodians chooses custodians during setup. A derive-only HSM cannot add them later.
+	initialCustodians bool
+	seed              int // the fixed seed
 }
 
 var scenarios = []scenario{
 	{name: "three-full", nodes: 3, clusterPort: true, seed: 1},
 	{name: "three-derive-only", nodes: 3, clusterPort: true, deriveOnly: true, seed: 2},
 	{name: "one-full", nodes: 1, clusterPort: true, seed: 3},
-	{name: "one-derive-only", nodes: 1, clusterPort: true, deriveOnly: true, seed: 4},
+	{name: "one-derive-only", nodes: 1, clusterPort: true, deriveOnly: true, initialCustodians: true, seed: 4},
 	{name: "standalone-full", nodes: 1, seed: 5},
 	{name: "standalone-derive-only", nodes: 1, deriveOnly: true, seed: 6},
 }

@@ -20,8 +20,10 @@ type contextID struct{ tenant, name string }
 
 func (id contextID) String() string { return id.tenant + "/" + id.name }
 
-// namedKey returns the name of the one named key that a context may have.
-func (id contextID) namedKey() string { return id.name + "-key" }
+// The names of the named keys that a context may have.
+func (id contextID) namedKey() string    { return id.name + "-key" }
+func (id contextID) residentKey() string { return id.name + "-resident" }
+func (id contextID) adoptedKey() string  { return id.name + "-adopted" }
 
 type keyContext struct {
 	contextID
@@ -42,6 +44,12 @@ type version struct {
 	key        string // the named key; empty for the context's own key
 	state      versionState
 	generation uint32 // of the master key under which it was created
+	active     bool   // as last observed
+
+	// For a resident key:
+	object string // the name of its SoftHSM2 object file
+	site   int    // the value of world.site when it was created
+	lost   bool   // the HSM of the restored site lacks the object
 }
 
 func (v *version) String() string { return v.id + " of " + v.context.String() }
@@ -89,7 +97,7 @@ func (m *model) versionsIn(state versionState) []*version {
 // decrypts reports whether the data of a version must decrypt. If not, it must be rejected.
 func (m *model) decrypts(v *version) bool {
 	c := m.context(v.context)
-	return v.state == live && c != nil && !c.disabled
+	return v.state == live && !v.lost && c != nil && !c.disabled
 }
 
 // masterKeysOf returns the activated, unretired generations that satisfy keep.

@@ -26,6 +26,9 @@ var operations = []*operation{
 	{name: "cancel destruction", weight: 1, run: cancelDestruction},
 	{name: "destroy version", weight: 2, run: destroyVersion},
 	{name: "delete context", weight: 2, run: deleteContext},
+	{name: "rotate resident key", weight: 3, run: rotateResidentKey, only: residentKeys},
+	{name: "destroy resident key", weight: 1, run: destroyResidentKey, only: residentKeys},
+	{name: "adopt key", weight: storeKeys / 2, run: adoptKey, needsAllNodes: true},
 
 	{name: "rotate cluster master key", weight: 2, run: rotateClusterMasterKey},
 	{name: "rotate tenant master key", weight: 2, run: rotateTenantMasterKey},
@@ -37,7 +40,7 @@ var operations = []*operation{
 	{name: "restore in place", weight: 3, run: restoreInPlace},
 	{name: "restore site", weight: 2, run: restoreSite},
 	{name: "set custodians", weight: 1, run: setCustodians, only: fullProfile},
-	{name: "custodian recovery", weight: 1, run: recoverWithCustodians, only: fullProfile},
+	{name: "custodian recovery", weight: 1, run: recoverWithCustodians, only: recoverable},
 
 	{name: "join", weight: 1, run: replaceNode, needsAllNodes: true, only: threeNodes},
 	{name: "stop", weight: 1, run: stopNodes, needsAllNodes: true},
@@ -50,7 +53,11 @@ var operations = []*operation{
 }
 
 func fullProfile(s scenario) bool { return !s.deriveOnly }
+func recoverable(s scenario) bool { return !s.deriveOnly || s.initialCustodians }
 func threeNodes(s scenario) bool  { return s.nodes == 3 }
+
+// residentKeys excludes clusters, whose nodes have separate HSMs in this test.
+func residentKeys(s scenario) bool { return s.deriveOnly && s.nodes == 1 }
 
 // supported returns the operations of a scenario.
 func supported(s scenario) []*operation {

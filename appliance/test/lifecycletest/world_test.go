@@ -73,14 +73,14 @@ func (w *world) setUp() {
 		user := wire.CreateUserRequest{Name: username, Password: password, Roles: []string{"owner", "operator"}}
 		return ignore(errOf(c.CreateUser(w.ctx, user)), "conflict")
 	})
-	// The first owner has no password and cannot log in after a restore. With one operator, dual control is off.
-	w.operator("give up the operator role", func(c *client.Client) error {
+	// With one operator and one owner, dual control is off and adopting a key needs no approval.
+	w.operator("give up the operator and owner roles", func(c *client.Client) error {
 		users, err := c.Users(w.ctx)
 		if err != nil {
 			return err
 		}
 		first := find(users, func(u wire.User) bool { return u.Name != username })
-		return errOf(c.SetUserRoles(w.ctx, first.ID, wire.RolesRequest{Roles: []string{"owner"}}))
+		return errOf(c.SetUserRoles(w.ctx, first.ID, wire.RolesRequest{Roles: []string{"auditor"}}))
 	})
 	clear(w.sessions)
 	w.operator("create a tenant", func(c *client.Client) error {
