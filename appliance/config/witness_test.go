@@ -25,7 +25,7 @@ func TestWitnessConfig(t *testing.T) {
 		"a key of a log":  {WitnessConfig{Key: log, URL: url}, "witnesses[1].key"},
 		"twice":           {good, "duplicate key"},
 		"no scheme":       {WitnessConfig{URL: "witness.example:8444"}, "witnesses[1].url"},
-		"the whole path":  {WitnessConfig{URL: url + "/add-checkpoint"}, "trailing /add-checkpoint"},
+		"the whole path":  {WitnessConfig{URL: url + "/add-checkpoint"}, "/add-checkpoint"},
 		"a relative file": {WitnessConfig{URL: url, CAFile: "ca.pem"}, "absolute"},
 	} {
 		err := errors.Join(witnessProblems([]WitnessConfig{good, c.witness})...)
