@@ -54,7 +54,7 @@ func TestActionPlans(t *testing.T) {
 		t.Fatal(err)
 	}
 	version := w.store.View().Tenant(w.tenant).Context("user-pii").ActiveKey
-	const used = "protected 3 messages"
+	const used = "protect 3 messages"
 	says := map[string]struct{ target, says string }{
 		"context.rotate": {"user-pii", "1 application (" + w.app.Name + ")"}, "context.disable": {"user-pii", "just now"}, "context.delete": {"user-pii", "must be destroyed first"},
 		"context.minimum-version": {"user-pii", "cannot decrypt"}, "key.rotate": {"seal", "new key version"}, "key.disable": {"seal", "1 application"},

@@ -1313,7 +1313,7 @@ type IncidentItem struct {
 type ActPlan struct {
 	// The operation name. It matches the audit action, unless that action covers several operations. One of:
 	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
-	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, key.adopt, legacy.destroy,
+	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, key.adopt,
 	// policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all,
 	// user.disable, user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove,
 	// tenant.disable, tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade,
@@ -1341,7 +1341,7 @@ type ActPlan struct {
 type ActRequest struct {
 	// The operation name. It matches the audit action, unless that action covers several operations. One of:
 	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
-	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, key.adopt, legacy.destroy,
+	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, key.adopt,
 	// policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all,
 	// user.disable, user.delete, user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove,
 	// tenant.disable, tenant.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade,
@@ -2983,7 +2983,7 @@ type Settings struct {
 	// The revision number of the settings. An update must send the current revision.
 	Revision uint32 `json:"revision"`
 	// The maximum number of resident key versions, up to 10,000. The default is 64. If omitted from an update, or 0,
-	// the limit is unchanged.
+	// the limit is unchanged. Raising it above the default also requires the operator role.
 	ResidentKeyLimit uint32 `json:"resident_key_limit,omitzero"`
 }
 
