@@ -111,11 +111,20 @@ var specialTriggers = map[string]map[int]trigger{
 	"beginPasskeySignIn": {403: asApplication, 409: asUserWithoutPasskey},
 	"signInWithPasskey":  {401: replaceInBody("<.state>", "unknown"), 403: fromAnotherSite},
 
+	"adoptKey": {404: unknownContext, 201: func(s *statusTest, _ *http.Request) { // no other user can approve
+		for _, u := range s.tenant().Users() {
+			if u.ID != alice {
+				roles := []directory.Role{directory.Developer}
+				s.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: u.ID, Roles: roles})
+			}
+		}
+	}},
 	"createKey":           {404: unknownContext},
 	"createApplication":   {404: unknownContext},
 	"registerApplication": {404: unknownContext},
 	"planAct":             {404: unknownContext},
 	"keyUsage":            {404: withQuery("context=unknown")},
+	"listKeyStores":       {404: withQuery("tenant=unknown")},
 	"auditFile":           {404: withQuery("node=node_9&path=checkpoint")},
 	"containPerson":       {404: replaceInBody(bob, "user_9")},
 	"containApplication":  {409: replaceInBody("}", `,"plan":"outdated"}`)},
