@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/record/command"
@@ -85,5 +87,28 @@ func TestBackupFindingsOfANode(t *testing.T) {
 	want("degraded", "backup-failed", "keys-not-backed-up")
 	if left, err := os.ReadDir(share); err != nil || len(left) != 0 {
 		t.Errorf("the mount point holds %v: %v", left, err)
+	}
+}
+
+// An unavailable key store is a finding that does not name the store, and the node stays operational.
+func TestUnavailableKeyStoreFinding(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	missing := filepath.Join(t.TempDir(), "missing")
+	n := newDevNode(t, func(c *Config) {
+		c.HSM.Stores = []config.StoreConfig{
+			{Name: "acme-pki", Module: missing, Token: "pki", PINFile: missing, Tenants: []string{"default"}},
+		}
+	})
+	health := n.health()
+	i := slices.IndexFunc(health.Reasons, func(r wire.Reason) bool { return r.Code == "key-store-unavailable" })
+	if i < 0 || health.State != "operational" || n.ready() != nil {
+		t.Fatalf("%+v; readiness: %v", health, n.ready())
+	}
+	if r := health.Reasons[i]; r.Urgency != string(finding.Ticket) || strings.Contains(r.Detail+r.NextStep, "acme") {
+		t.Errorf("finding: %+v", r)
+	}
+	if list := finding.CheckStores(0); len(list) != 0 {
+		t.Errorf("findings without an unavailable store: %v", list)
 	}
 }

@@ -26,6 +26,7 @@ type residentCluster struct {
 	t      *testing.T
 	hsm    *hsm.Token
 	second *engine.Engine
+	faults string // directory for hsmtest.FaultsIn
 	// onPeerCall, if set, runs before each call to the second node and can fail it.
 	onPeerCall func() error
 }
@@ -49,7 +50,10 @@ func newResidentCluster(t *testing.T) *residentCluster {
 	testenv.Slow(t)
 	t.Parallel()
 	vendors := hsmtest.Vendors()
-	config := vendors[slices.IndexFunc(vendors, func(v hsmtest.Vendor) bool { return v.Name == "luna" })].Token(t)
+	luna := vendors[slices.IndexFunc(vendors, func(v hsmtest.Vendor) bool { return v.Name == "luna" })]
+	faults := t.TempDir()
+	luna.Rules = append(luna.Rules, hsmtest.FaultsIn(faults))
+	config := luna.Token(t)
 	config.Cluster = func() hsm.Cluster { return hsm.Cluster{ID: enginetest.ClusterID} }
 	token, err := hsm.Open(t.Context(), config)
 	if err != nil {
@@ -59,7 +63,7 @@ func newResidentCluster(t *testing.T) *residentCluster {
 	if err := token.Provision(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	c := &residentCluster{t: t, hsm: token}
+	c := &residentCluster{t: t, hsm: token, faults: faults}
 	var second engine.Config
 	c.Node = enginetest.New(t, func(config *engine.Config) {
 		config.Vault, config.Resident, config.KeepsKeys, config.KeyPeers = token, token, true, c
