@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math/big"
 	"os"
 	"path/filepath"
 	"slices"
@@ -213,6 +214,22 @@ func TestAdoptedKeyDecrypts(t *testing.T) {
 	}
 	if _, err := decrypt("other", ""); !errors.Is(err, fault.DecryptFailed) {
 		t.Errorf("another label: %v", err)
+	}
+
+	// A newer version that the store has lost does not block the older one.
+	first, next := stores.spki, spec
+	lost := &rsa.PublicKey{N: new(big.Int).Add(stores.key.N, big.NewInt(2)), E: stores.key.E}
+	stores.spki, err = x509.MarshalPKIXPublicKey(lost)
+	n.Check(err)
+	next.Label = "inbox-2"
+	_, err = adoptAs(t, n, next)
+	n.Check(err)
+	stores.spki = first
+	if got, err := decrypt("label", ""); err != nil || got.KeyID != encrypted.KeyID {
+		t.Errorf("after losing the newer version: got %+v, %v", got, err)
+	}
+	if _, err := decrypt("other", ""); !errors.Is(err, fault.KeyState) {
+		t.Errorf("a ciphertext that may belong to the lost version: %v", err)
 	}
 
 	spec.Name, spec.Algorithm = "signer", string(algs.RSAPSS2048)

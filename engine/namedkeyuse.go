@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -86,7 +87,8 @@ const maxCandidateVersions = 16
 
 // processWithKey runs an operation that decrypts or verifies existing data with a named key. If keyID is set, it calls
 // the work function with that version. Otherwise it tries the usable versions, newest first, until the function returns
-// true. If no version matches, it returns noMatchErr, which may be nil.
+// true. If no version matches, it returns noMatchErr, which may be nil. If a version could not be tried because its HSM
+// object is unusable, it returns that error instead, because the data may belong to that version.
 func (e *Engine) processWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name, keyID string,
 	purpose keys.Purpose,
@@ -120,8 +122,13 @@ func (e *Engine) processWithKey(
 		if keyID != "" {
 			r.KeyID = keyID
 		}
+		var unusable error // the first version that is missing from its HSM or was replaced there
 		for _, v := range candidates {
 			done, err := work(ctx, v, row, warnings)
+			if errors.Is(err, fault.KeyState) {
+				unusable = cmp.Or(unusable, err)
+				continue
+			}
 			if err != nil {
 				return err
 			}
@@ -144,7 +151,7 @@ func (e *Engine) processWithKey(
 		if err := e.recheckProcess(c, action, p, nil, row, r); err != nil {
 			return err
 		}
-		return errNoVersionMatched
+		return cmp.Or[error](unusable, errNoVersionMatched)
 	})
 	if errors.Is(err, errNoVersionMatched) {
 		err = noMatchErr
