@@ -134,7 +134,8 @@ func (e *Engine) checkOnEveryMember(ctx context.Context, v *keys.Version) error 
 			problems, causes = append(problems, "node "+r.name+" is unreachable"), append(causes, r.err)
 		case r.response.Problem != "":
 			problems = append(problems, fmt.Sprintf("node %s cannot use it (%s)", r.name, r.response.Problem))
-			kind, fix = fault.Conflict, "connect all nodes to the same HSM partition or HA group"
+			kind, fix = fault.Conflict, "check that the HSM supports the algorithm and, if only some nodes failed, "+
+				"that all nodes use the same HSM partition or HA group"
 		}
 	}
 	if len(problems) == 0 {

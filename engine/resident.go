@@ -113,7 +113,8 @@ func (e *Engine) mayCreateResident(tenantID string) error {
 	tenant := view.Tenant(tenantID)
 	if limit := tenant.Record().EffectiveSettings().MaxResidentKeys(); keys.CountResident(tenant.Versions()) >= int(limit) {
 		return fault.New(fault.Conflict, opHSMKey, fmt.Sprintf("the tenant has reached its limit of %d resident key "+
-			"versions; destroy unused versions, or raise resident_key_limit in the tenant's settings", limit))
+			"versions; raise resident_key_limit in the tenant's settings, or destroy unused versions, which count "+
+			"until their waiting period has passed", limit))
 	}
 	return nil
 }

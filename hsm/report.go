@@ -225,7 +225,7 @@ func (r Report) WriteTo(w io.Writer) (int64, error) {
 		}
 	}
 	if len(r.Missing) > 0 {
-		row("missing\t%s: see the verdict for the consequences", strings.Join(r.Missing, " "))
+		row("missing\t%s: the HSM does not list these mechanisms", strings.Join(r.Missing, " "))
 	} else {
 		row("missing\tnone: the HSM supports all required mechanisms")
 	}

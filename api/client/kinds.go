@@ -26,7 +26,7 @@ var (
 		"operation"}
 	ErrConflict = &Kind{"conflict", "reload the current state before retrying"}
 	ErrKeyState = &Kind{"key-state", "check the key with 'cryptoserve key versions --context NAME', " +
-		"and ask an administrator to resume or rotate it"}
+		"or ask an administrator to check it"}
 	ErrAlgorithmDisallowed = &Kind{"algorithm-disallowed", "omit the algorithm to use the context's default, or " +
 		"choose one that its policy allows"}
 	ErrAlgorithmNotApproved = &Kind{"algorithm-not-approved", "choose a FIPS-approved algorithm: 'cryptoserve algorithms' lists them"}
@@ -37,7 +37,7 @@ var (
 	ErrRateLimited     = &Kind{"rate-limited", "wait for Error.RetryAfter and retry, or ask an administrator to raise the limit"}
 	ErrNotLeader       = &Kind{"not-leader", "retry in a few seconds"}
 	ErrHSMUnavailable  = &Kind{"hsm-unavailable", "retry; if the error persists, ask an operator to check " +
-		"the node's HSM"}
+		"the node's HSM or key store"}
 	ErrAuditUnavailable = &Kind{"audit-unavailable", "retry; if the error persists, ask an operator to check " +
 		"the node's audit disk"}
 	ErrLedgerUnavailable = &Kind{"ledger-unavailable", "the write was not confirmed in time; check whether it " +

@@ -42,5 +42,7 @@ func adoptionDetails(v *keys.Version) []string {
 		"key store: " + k.Store, "URI: " + k.URI,
 		"SHA-256 fingerprint of the public key: " + keys.Fingerprint(spki),
 		fmt.Sprintf("extractable: %t, generated in this HSM: %t", k.Extractable, k.Local),
+		fmt.Sprintf("every application with a grant for context %s can use the key; the encrypt permission allows "+
+			"signing", v.Context),
 	}
 }

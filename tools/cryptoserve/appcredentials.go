@@ -173,9 +173,10 @@ either --proof or --private-key. The private key is used only locally.`,
 	flags.StringVar(&req.Team, "team", "", "`name` of the owning team")
 	flags.StringVar(&req.Environment, "environment", "", "`name` of the deployment environment, such as production")
 	flags.StringVar(&req.Description, "description", "", "description `text`")
-	flags.StringSliceVar(&grants, "grant", nil, "grant encryption and decryption in the context with this `name` "+
+	flags.StringSliceVar(&grants, "grant", nil, "grant encryption, signing and decryption in the context with this "+
+		"`name` (repeatable)")
+	flags.StringSliceVar(&encrypts, "encrypt", nil, "grant encryption and signing in the context with this `name` "+
 		"(repeatable)")
-	flags.StringSliceVar(&encrypts, "encrypt", nil, "grant only encryption in the context with this `name` (repeatable)")
 	flags.StringSliceVar(&decrypts, "decrypt", nil, "grant only decryption in the context with this `name` (repeatable)")
 	key.register(cmd)
 	to.register(cmd)

@@ -93,17 +93,16 @@ var problemHints = map[string]string{
 	"decrypt-failed": "use the same --context and --aad as for encryption, and check that the ciphertext " +
 		"is complete; an administrator can check for a suspended or destroyed key version with " +
 		"'cryptoserve key versions'",
-	"context-mismatch": "set --context to the context that was used for encryption",
-	"not-found":        "check the spelling of the names",
-	"too-large":        "split the data into smaller parts",
-	"rate-limited":     "wait, then retry",
-	"conflict":         "check the current state before you retry",
-	"key-state": "an administrator can check the key state with 'cryptoserve key versions', then " +
-		"resume, enable or rotate the key",
+	"context-mismatch":     "set --context to the context that was used for encryption",
+	"not-found":            "check the spelling of the names",
+	"too-large":            "split the data into smaller parts",
+	"rate-limited":         "wait, then retry",
+	"conflict":             "check the current state before you retry",
+	"key-state":            "an administrator can check the key state with 'cryptoserve key versions'",
 	"algorithm-disallowed": "choose another algorithm or context ('cryptoserve algorithms' lists the algorithms), or ask an administrator",
 	"algorithm-not-approved": "choose an algorithm that 'cryptoserve algorithms' lists as allowed in the PROTECT " +
 		"or PROCESS column",
-	"hsm-unavailable": "the node cannot use its HSM; run 'cryptoserve status'",
+	"hsm-unavailable": "run 'cryptoserve status', or 'cryptoserve key stores' if the error names a key store",
 	"audit-unavailable": "the node cannot write its audit log, often because the disk is full; run " +
 		"'cryptoserve status'",
 	"ledger-unavailable": "the cluster cannot commit writes, and this change may or may not have been " +

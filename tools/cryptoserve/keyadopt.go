@@ -84,6 +84,9 @@ appliance never deletes it.`,
 			if (req.URI == "") == (req.Label == "") {
 				return commandUsageError(cmd, "specify either --uri or --label")
 			}
+			if req.URI != "" && !strings.HasPrefix(req.URI, "pkcs11:") {
+				return commandUsageError(cmd, "--uri must start with pkcs11:; to select a key pair by label, use --label")
+			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -102,7 +105,7 @@ appliance never deletes it.`,
 	flags.StringVar(&req.Reason, "reason", "", "`text` stating the reason, for the approver")
 	flags.StringVar(&req.Tenant, "tenant", "", storeTenantFlagUsage)
 	markRequired(cmd, "context", "store", "algorithm")
-	return a.requireConfirmation("key.adopt", false, func(*client.Client, context.Context, []string) (string, error) {
+	return a.requireConfirmation("key.adopt", true, func(*client.Client, context.Context, []string) (string, error) {
 		return client.AdoptionTarget(req), nil
 	}, cmd)
 }

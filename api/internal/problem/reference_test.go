@@ -105,7 +105,7 @@ var referenceText = map[string]struct{ meaning, remedy string }{
 	},
 	"key-state": {
 		"The key or key version cannot be used in its current state, for example because it is disabled or suspended.",
-		"Check the state with `cryptoserve key versions`, then enable, resume or rotate the key.",
+		"Check the state with `cryptoserve key versions`, then follow the advice in the error.",
 	},
 	"length-required": {
 		"A range decryption has no `Content-Length`.",
@@ -144,7 +144,7 @@ var referenceText = map[string]struct{ meaning, remedy string }{
 		"Retry after the election. Send a restore to the leader.",
 	},
 	"hsm-unavailable": {
-		"The node cannot use its HSM.",
+		"The node cannot use its HSM or a key store.",
 		"Retry on another node. Operators: run `cryptoserve status` and see [failed HSM](../runbooks/failed-hsm.md).",
 	},
 	"audit-unavailable": {

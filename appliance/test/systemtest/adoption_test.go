@@ -144,7 +144,7 @@ func TestAdoptedKeysSignOnEveryNode(t *testing.T) {
 	}
 	cli("key stores", "pki", "locked")
 	cli("key discover --store pki", "object=issuing-ca", "object=code-signing")
-	cli("key adopt ca --context user-pii --store pki --label issuing-ca --algorithm ECDSA-P256")
+	cli("key adopt ca --yes --context user-pii --store pki --label issuing-ca --algorithm ECDSA-P256")
 	cli("key show ca", "pki", "object=issuing-ca")
 	postCreated[wire.Key](owner, adoptionsPath, adoption("code", "pkcs11:id=%02", "RSA-PKCS1-2048"))
 
@@ -162,7 +162,7 @@ func TestAdoptedKeysSignOnEveryNode(t *testing.T) {
 		requireSigns(d, "ca", "01")
 		requireSigns(d, "code", "02")
 	}
-	cli("key adopt ca --context user-pii --store pki --label issuing-ca-2 --algorithm ECDSA-P256")
+	cli("key adopt ca --yes --context user-pii --store pki --label issuing-ca-2 --algorithm ECDSA-P256")
 	requireSigns(nodes[1], "ca", "03")
 
 	requireRejected(adoption("decrypt", "pkcs11:id=%02", "RSA-OAEP-2048"))

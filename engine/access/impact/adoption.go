@@ -34,7 +34,7 @@ func planAdoption(f *Facts, target string) (*Plan, error) {
 	}
 	p := newPlan(cmp.Or(a.Key.Label, a.Key.URI),
 		effect("Applications of tenant %s can use the %s key %s in key store %s, if they have a grant for the "+
-			"chosen context.", a.Tenant.Name, a.Key.Type, a.Key.URI, a.Store),
+			"chosen context. The encrypt permission allows signing.", a.Tenant.Name, a.Key.Type, a.Key.URI, a.Store),
 		effect("The SHA-256 fingerprint of the public key is %s.", keys.Fingerprint(a.Key.Public)),
 		effect("Backups do not contain the private key, and key custodians cannot recover it."))
 	if a.Key.Extractable {
