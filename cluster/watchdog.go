@@ -14,9 +14,9 @@ import (
 type watchdog struct {
 	timeout  time.Duration
 	isLeader func() bool
-	// localDiskSlow reports whether a stalled commit is caused by this node's disk. If the followers are the cause
-	// instead, the watchdog waits longer, because restarting this node would not help: it could not respond until it
-	// had replayed its log, so the next leader would be unable to commit either.
+	// localDiskSlow reports whether a stalled commit is caused by this node's disk. If it is not, the followers are
+	// slow and the watchdog waits longer. Restarting this node would not help in that case: while it replays its log,
+	// a new leader would depend on the same slow followers for a quorum.
 	localDiskSlow func() bool
 	// onTrip is called when the watchdog decides that the leader is stuck. It may be nil.
 	onTrip func()

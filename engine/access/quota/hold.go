@@ -48,7 +48,8 @@ func nowNanos() int64 { return time.Now().UnixNano() }
 // Working marks the hold as active because the node is working on its request.
 func (h *Hold) Working() { h.waitingSince.Store(0) }
 
-// Waiting marks the hold as waiting for the client to send or receive data. Report progress with Transferred.
+// Waiting records that the request is waiting for the client to send or receive data. Call Transferred as data moves;
+// otherwise the client counts as idle and the pool may reclaim the resource.
 func (h *Hold) Waiting() {
 	now := nowNanos()
 	h.activeUntil.Store(now)
