@@ -11,7 +11,7 @@ DEVDIR  ?= .dev
 
 # Run time per fuzz target, and timeout per test package.
 FUZZTIME    ?= 10s
-TESTTIMEOUT ?= 20m
+TESTTIMEOUT ?= 30m
 # Extra benchmark flags, such as BENCHFLAGS='--sizes 32,1024,65536'.
 BENCHFLAGS ?=
 

@@ -32,10 +32,10 @@ const (
 
 // ActionAdoptKey is the adoption of a key pair. It is not a tenant setting: it always needs AdoptionApprovers
 // approvals, unless an operator adopts a key for their own tenant and no other user could approve.
-const (
-	ActionAdoptKey    ApprovalAction = "key.adopt"
-	AdoptionApprovers                = 1
-)
+const ActionAdoptKey ApprovalAction = "key.adopt"
+
+// AdoptionApprovers is the number of users other than the requester who must approve an adoption.
+const AdoptionApprovers = 1
 
 // ApprovalActions lists the operations for which a tenant's settings can require approval.
 var ApprovalActions = []ApprovalAction{ActionDestroyKey, ActionDeleteTenant, ActionChangeSettings}
