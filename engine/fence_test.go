@@ -484,7 +484,9 @@ func TestOneNodeReadsNoClock(t *testing.T) {
 		l.Store = c.Ledger
 		c.Ledger = l
 	})
-	for method, run := range w.localUseCases(t) {
+	useCases := w.localUseCases(t)
+	delete(useCases, "HSMKeys") // waits for a barrier on purpose, so that a new key is never listed as an orphan
+	for method, run := range useCases {
 		if _, err := run(); err != nil {
 			t.Errorf("%s: %v", method, err)
 		}

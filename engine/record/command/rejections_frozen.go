@@ -666,6 +666,15 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the tenant has reached its limit of resident key versions; destroy unused versions, or raise " +
 			"resident_key_limit in the tenant's settings",
 	},
+	{
+		"a key cannot have both adopted and other versions",
+		"a key cannot have both adopted and other versions; choose another key name",
+	},
+	{
+		"the key pair is already adopted: for another purpose, as a compromised version, or as this key's active version",
+		"the key pair is already adopted for another purpose, is marked as compromised, or is already this key's " +
+			"active version; adopt a different key pair",
+	},
 	{"the label is not that of a resident key", "the label must be cs-key- followed by 24 hexadecimal digits"},
 	{
 		"the HSM object belongs to a key of this cluster",
