@@ -124,8 +124,9 @@ func (e *Engine) findAdoption(
 	return &impact.Adoption{Tenant: t, Store: store, Key: key, NeedsApproval: needsApproval}, nil
 }
 
-// checkAdoptionPlan verifies that the plan digest that the caller confirmed, if any, describes the key pair that is
-// about to be adopted. CheckPlan is not enough: it looks up the digest's target, which may differ from the request.
+// checkAdoptionPlan verifies that the caller confirmed a plan for the key pair being adopted. The seen argument is the
+// digest of that plan; if it is empty, the check is skipped. CheckPlan is not enough, because it checks the key pair
+// named in the digest, and the request could name a different one.
 func checkAdoptionPlan(a *impact.Adoption, seen string) error {
 	if seen == "" {
 		return nil

@@ -247,7 +247,7 @@ func (w *auditWatch) cosigner() (*checkpoint.Cosigner, error) {
 	}
 	if w.name != "" && w.name != c.Name() {
 		return nil, &hintError{
-			err:  fmt.Errorf("the witness in %s is named %q", w.dir, c.Name()),
+			err:  fmt.Errorf("--name does not match the witness in %s, which is named %q", w.dir, c.Name()),
 			hint: "omit --name, or use another --dir for a witness with a different name",
 		}
 	}

@@ -40,9 +40,10 @@ The command waits for the new key to become active, for at most the time set by 
 The rotation continues even if the command exits. Check progress with
 'cryptoserve cluster master-key', or cancel with 'cryptoserve cluster cancel-rotation'.
 
-Each master key has a generation number. The rotation skips numbers that another cluster
-has used in the same HSM. A cluster that was restored from a backup also does not adopt
-existing HSM keys that have no cluster ID. To use such keys, pass their number with
+Each master key has a generation number. The rotation uses the next number that no
+cluster has used in the HSM. If you already created a key for that number with the HSM
+vendor's utility, it becomes the new master key. After a restore from a backup, such a key
+might belong to the original cluster, so it is used only if you pass its number with
 --generation.`,
 		Example: "  cryptoserve cluster rotate-master-key --rotate-keys\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -140,7 +140,7 @@ func (o *Object) Validate() error {
 	case o.Purpose != PurposeOf(row):
 		return fmt.Errorf("key %s has purpose %s, but %s is for %s; omit the purpose or choose another algorithm", o.Name, o.Purpose, o.Algorithm, PurposeOf(row))
 	case o.Protection != Host && o.Protection != HSM:
-		return fmt.Errorf("key %s has an unknown protection; use host or hsm", o.Name)
+		return fmt.Errorf(`key %s has an invalid protection level; use "host" or "hsm"`, o.Name)
 	case row.Class == algs.ClassAEAD && o.Protection != HSM:
 		return fmt.Errorf("key %s is a symmetric encryption key, which must be HSM-protected; choose protection "+
 			"hsm, or encrypt with a context instead", o.Name)
