@@ -131,8 +131,8 @@ func findRecovered(
 	case 1:
 		return u, i, nil
 	default:
-		return nil, nil, fault.New(fault.Conflict, "engine.recovery", "the name matches more than one recovered "+
-			"user; specify it as 'NAME in TENANT'")
+		return nil, nil, fault.New(fault.Conflict, "engine.recovery", "more than one user with this name was "+
+			"added by an access recovery; specify the user as 'NAME in TENANT'")
 	}
 }
 
