@@ -133,7 +133,9 @@ func (s *Server) createBackup(x *exchange, in *wire.CreateBackupRequest) error {
 	}
 	x.setCreated(backupsPath + "/" + run.Backup)
 	resp := wireBackupRun(run)
-	resp.ExcludedKeys = wireExcludedKeys(s.config.Engine.ExcludedKeys())
+	if excluded := wireExcludedKeys(s.config.Engine.ExcludedKeys()); len(excluded) > 0 {
+		resp.ExcludedKeys = &excluded
+	}
 	if words, safe := s.config.Engine.HSMRedundancy(x.r.Context()); !safe {
 		resp.Warning = words
 	}

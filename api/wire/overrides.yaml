@@ -158,7 +158,8 @@ fields:
   Minute: {answered: uint64, refused: uint64, within_us: int64, token_within_us: int64}
   Backup: {bytes: int64}
   BackupManifest: {index: uint64, term: uint64, records: uint64, command_version: uint32}
-  BackupRun: {took_ms: int64, bytes: int64, index: uint64}
+  # excluded_keys is a pointer so that BackupRun stays comparable, as released.
+  BackupRun: {took_ms: int64, bytes: int64, index: uint64, excluded_keys: "*[]ExcludedKey"}
   BackupSchedule: {
     every_minutes: uint32, keep: uint32, days: uint32, weeks: uint32, months: uint32, rehearse_minutes: uint32,
     revision: uint32,

@@ -2534,7 +2534,7 @@ type BackupRun struct {
 	// A warning, for example that no other known HSM holds the keys needed to decrypt the backup.
 	Warning string `json:"warning,omitempty"`
 	// The keys that the new backup does not contain. Only the response to creating a backup lists them.
-	ExcludedKeys []ExcludedKey `json:"excluded_keys,omitempty"`
+	ExcludedKeys *[]ExcludedKey `json:"excluded_keys,omitempty"`
 }
 
 // ExcludedKey is used in BackupRun.ExcludedKeys.

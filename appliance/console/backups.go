@@ -107,7 +107,7 @@ var backupOperations = []*operation{
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			run, err := v.api.CreateBackup(v.ctx, wire.CreateBackupRequest{Target: f.text("target")})
-			return outcome{sections: excludedKeySections(run.ExcludedKeys)}, err
+			return outcome{sections: excludedKeySections(run.Excluded())}, err
 		},
 	},
 	{

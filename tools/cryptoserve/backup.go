@@ -64,13 +64,13 @@ these keys.`,
 			if run.Warning != "" {
 				a.warn([]string{run.Warning})
 			}
-			if n := len(run.ExcludedKeys); n > 0 {
+			if n := len(run.Excluded()); n > 0 {
 				a.warn([]string{fmt.Sprintf("the backup does not contain %d resident or adopted key version(s); "+
 					"back them up with the HSM vendor's tools", n)})
 			}
 			return a.print(run, table{
 				{"backup", run.Backup}, {"target", run.Target}, {"bytes", run.Bytes}, {"log index", run.Index}, {"duration", fmt.Sprintf("%d ms", run.TookMS)},
-			}.addExcludedKeys(run.ExcludedKeys))
+			}.addExcludedKeys(run.Excluded()))
 		},
 	}
 	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of a configured backup target (default: the only "+
