@@ -3,6 +3,8 @@ package api_test
 import (
 	"context"
 	"errors"
+	"strings"
+	"testing"
 
 	"cryptoserve/engine"
 )
@@ -14,6 +16,14 @@ var keyStoreOperations = map[string]operation{
 	"listKeyStores": {request: "GET /api/v1/key-stores"},
 	"discoverKeys":  {request: "GET /api/v1/key-stores/pki/keys"},
 	"adoptKey":      {request: adoptKey, status: 202, extraFields: `"uri":"pkcs11:object=ca"`},
+}
+
+// Many applications use a 20-byte hash as a key's ID, which makes the URI longer than the default string limit.
+func TestAdoptKeyWithLongURI(t *testing.T) {
+	t.Parallel()
+	f, uri := newFixture(t), "pkcs11:id="+strings.Repeat("%AB", 20)+";object=ca"
+	f.mustRun(`POST /api/v1/plan {"act":"key.adopt","target":"pki/`+uri+`"}`,
+		strings.Replace(adoptKey, `"label":"ca"`, `"uri":"`+uri+`"`, 1))
 }
 
 // keyPeers simulates members that share this node's key stores but do not list their HSM objects.

@@ -68,6 +68,9 @@ var maxLengths = map[string]int{
 	"public_key":          8 << 10,
 	"peer_public_key_pem": 8 << 10,
 	"fingerprint":         128,
+	"uri":                 2 << 10, // a PKCS#11 URI, which may hold a long percent-encoded ID
+	"label":               256,     // of an HSM object
+	"target":              4 << 10, // the target of a plan may contain a PKCS#11 URI
 	"after":               4 << 10, // an audit log cursor holds a position for each node
 }
 
