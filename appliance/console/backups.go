@@ -74,7 +74,13 @@ func backupReportSections(r *wire.BackupReport) []section {
 	if r.ProblemsFound > 0 {
 		verdict = alert{Level: "bad", Lines: append([]string{plural(r.ProblemsFound, "problem") + " found."}, r.Problems...)}
 	}
-	parts := []section{{Alerts: []alert{verdict}, Facts: []fact{
+	alerts := []alert{verdict}
+	if slices.ContainsFunc(r.ExcludedKeys, func(k wire.ExcludedKey) bool { return k.Problem != "" }) {
+		alerts = append(alerts, alert{Level: "warn", Lines: []string{
+			"This node cannot use some of the keys that the backup does not contain. They are listed below.",
+		}})
+	}
+	parts := []section{{Alerts: alerts, Facts: []fact{
 		{"Backup", mono(r.Backup)}, {"Created", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)}, {"HSMs that can decrypt the backup", text(r.Tokens)},
 	}}}
 	if r.Before != "" {

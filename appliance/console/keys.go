@@ -41,8 +41,12 @@ func keyPage(v *request) (*page, error) {
 	if k.Status != "active" {
 		change = "enable-key"
 	}
+	operations := []string{"rotate-key", "key-rotation", "key-minimum", change}
+	if slices.ContainsFunc(k.Versions, func(v wire.KeyVersion) bool { return v.Storage == "adopted" }) {
+		operations = []string{"key-minimum", change} // an adopted key is rotated by adopting another key pair
+	}
 	p := &page{
-		Title: k.Name, Parent: &link{Text: "Named keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, "rotate-key", "key-rotation", "key-minimum", change),
+		Title: k.Name, Parent: &link{Text: "Named keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, operations...),
 		Sections: []section{{Facts: []fact{
 			{"Status", stateCell(k.Status)}, {"Context", linkCell(k.Context, "contexts", k.Context)}, {"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
 			{"Protection", text(formatProtection(k.Protection))}, {"FIPS-approved algorithm", text(k.FIPS.ApprovedAlgorithm)}, {"Created", timeCell(k.CreatedAt)},

@@ -86,7 +86,7 @@ var adoptKeyOperation = &operation{
 		return []field{
 			{
 				Name: "name", Label: "Name", Kind: textField, Required: true,
-				Help: "Enter the name of an adopted key to add this key pair as its next version.",
+				Help: "Enter a new name, or the name of an adopted key to add this key pair as its next version.",
 			},
 			{
 				Name: "context", Label: "Context", Kind: textField, Required: true,
@@ -136,7 +136,7 @@ func excludedKeySections(list []wire.ExcludedKey) []section {
 		state := text("not tested")
 		switch {
 		case k.Problem != "":
-			state = cell{Text: k.State + ": " + k.Problem, State: "bad"}
+			state = cell{Text: k.State, State: "bad", Note: k.Problem}
 		case k.State != "":
 			state = cell{Text: k.State, State: "good"}
 		}

@@ -80,7 +80,7 @@ func legacyKeysURL(string) string { return pageURL("old-keys") }
 var legacyKeyOperations = []*operation{
 	{
 		name: "destroy-legacy", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy the imported master key {}", planName: "legacy.destroy", returnURL: legacyKeysURL,
-		command: "cryptoserve legacy destroy {} --reason TEXT", notice: "The master key is scheduled for destruction.",
+		command: "cryptoserve legacy destroy {} --reason TEXT", notice: "The imported master key is scheduled for destruction.",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, number string, f formValues) (outcome, error) {
 			n, err := strconv.ParseUint(number, 10, 32)
