@@ -85,4 +85,4 @@ def test_decorated_model() -> None:
 
     user = getattr(User, "model_validate", User.parse_obj)({"name": "Alice", "email": "alice@example.com"})
     assert user.phone is None and user.email != unseal(user.email, "user-pii") == "alice@example.com"
-    assert User.__name__ == "User" and User.__doc__ == "Somebody."
+    assert User.__name__ == "User" and User.__doc__ == "A model with fields encrypted by the decorator."
