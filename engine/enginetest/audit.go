@@ -125,13 +125,22 @@ func (a *AuditLog) configure(c *engine.Config) {
 		}
 	}
 	c.Extents = func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent {
+		a.awaitDurable(ctx)
 		extent, err := a.log.Extent(ctx, from, to)
 		return []auditquery.NodeExtent{
 			{Node: NodeID, Extent: extent, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
 		}
 	}
 	c.Lines = func(ctx context.Context, node string, q audit.LinesQuery) ([]byte, bool, error) {
+		a.awaitDurable(ctx)
 		lines, err := a.log.Lines(ctx, q)
 		return lines, node == NodeID, err
 	}
+}
+
+// awaitDurable waits until every record is durable. The log syncs in the background, and Lines and Extent cover only
+// durable records, so their results would otherwise depend on timing.
+func (a *AuditLog) awaitDurable(ctx context.Context) {
+	// A query past the end of the log waits for the sync. The caller's own query reports any error.
+	_, _ = a.log.Lines(ctx, audit.LinesQuery{After: a.log.Status().Sequence})
 }
