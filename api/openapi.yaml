@@ -6995,11 +6995,11 @@ components:
         context: { $ref: "#/components/schemas/ContextName" }
         algorithm: { type: string, maxLength: 64 }
         store: { type: string, maxLength: 64 }
-        uri: { type: string, description: "A PKCS#11 URI (RFC 7512) with only the attributes object, id and type." }
-        label: { type: string, description: The label of the key pair. }
+        uri: { type: string, maxLength: 2048, description: "A PKCS#11 URI (RFC 7512) with only the attributes object, id and type." }
+        label: { type: string, maxLength: 256, description: The label of the key pair. }
         description: { type: string, maxLength: 256 }
         reason: { type: string, maxLength: 512, description: The reason that the approver sees. }
-        tenant: { type: string, description: The name or ID of the tenant. The default is the caller's tenant. }
+        tenant: { type: string, maxLength: 128, description: The name or ID of the tenant. The default is the caller's tenant. }
     AdoptedKey:
       type: object
       description: The location of an adopted key pair, which the appliance did not generate.
