@@ -325,13 +325,25 @@ func (m *merger) mergeContext(r *directory.Context) *directory.Context {
 	if m.transitVersionsRetired(r.Tenant, r.Name, "") {
 		next.ActiveKey, next.MinimumVersion, next.Algorithm, next.Format = now.ActiveKey, now.MinimumVersion, now.Algorithm, now.Format
 	}
+	minimum := m.noteMinimum(r.Tenant, "context", r.Name, next.MinimumVersion, now.MinimumVersion)
 	same := *next
 	if same.Revision = r.Revision; !slices.Equal(encodedRecord(&same), encodedRecord(r)) {
-		m.notePreserved(r.Tenant, "context %s of tenant %s keeps its current status, algorithm policy and minimum version where they are stricter", r.Name, r.Tenant)
+		m.notePreserved(r.Tenant, "context %s of tenant %s keeps its current status"+minimum+" and algorithm policy where they are stricter", r.Name, r.Tenant)
 		next.Revision = max(r.Revision, now.Revision) + 1
 	}
 	next.Versions = max(r.Versions, now.Versions) // newer versions keep their numbers
 	return next
+}
+
+// noteMinimum reports a minimum version that the restore lowers. Otherwise, it returns the text that adds the minimum
+// version to a list of preserved settings.
+func (m *merger) noteMinimum(tenant, kind, name string, restored, current uint32) string {
+	if restored >= current {
+		return ", minimum version"
+	}
+	m.notePreserved(tenant, kind+" %s of tenant %s gets minimum version %d, not its current %d, which is above every "+
+		"version in the backup; rotate it and raise the minimum again", name, tenant, restored, current)
+	return ""
 }
 
 // transitVersionsRetired reports whether a transit key's minimum version was raised above every version in the backup.
@@ -361,8 +373,9 @@ func (m *merger) mergeNamedKey(r *keys.Object) *keys.Object {
 		next.ActiveKey, next.MinimumVersion = now.ActiveKey, now.MinimumVersion
 	}
 	next.RotationDays = directory.StricterBound(r.RotationDays, now.RotationDays)
+	minimum := m.noteMinimum(r.Tenant, "key", r.Name, next.MinimumVersion, now.MinimumVersion)
 	if next != *r {
-		m.notePreserved(r.Tenant, "key %s of tenant %s keeps its current status, minimum version and rotation settings where they are stricter", r.Name, r.Tenant)
+		m.notePreserved(r.Tenant, "key %s of tenant %s keeps its current status"+minimum+" and rotation settings where they are stricter", r.Name, r.Tenant)
 	}
 	next.Versions = max(r.Versions, now.Versions)
 	return &next

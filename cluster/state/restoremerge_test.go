@@ -146,3 +146,18 @@ func TestRestoreOfWhatARestoreDropped(t *testing.T) {
 		t.Errorf("%+v", u)
 	}
 }
+
+// TestRestoreReportsALoweredMinimumVersion covers a minimum version that is above every version in the backup.
+func TestRestoreReportsALoweredMinimumVersion(t *testing.T) {
+	after, kept := restoredAfter(t, nil, []command.Command{
+		command.RotateContext{Version: statetest.NewVersion("ten-a", statetest.Orchard, 3, statetest.OrchardKey(9, 9))},
+		command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 3},
+	})
+	if got := after.Tenant("ten-a").Context(statetest.Orchard).MinimumVersion; got != 2 {
+		t.Errorf("minimum version = %d, want 2", got)
+	}
+	report := strings.Join(kept, "\n")
+	if !strings.Contains(report, "minimum version 2, not its current 3") || strings.Contains(report, "status, minimum version") {
+		t.Errorf("report = %q", kept)
+	}
+}
