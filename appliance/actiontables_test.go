@@ -150,6 +150,8 @@ var auditGroups = []auditGroup{
 	},
 	{"secret reads", "secret.read", "1", "`resource` is the store and path, `key_id` the version; size"},
 	{"secrets and their stores (`secret.shred` is automatic)", "secret.* secret-store.*", "2", "as for reads"},
+	{"KMIP key use", "kmip.get kmip.encrypt kmip.decrypt", "1", "`resource` is the store and object ID; algorithm, sizes"},
+	{"KMIP writes", "kmip.*", "2", "as for key use; `key_id` is the public key of a new key pair"},
 	{"tenants, settings (`tenant.purge` is automatic)", "tenant.* settings.*", "2", "tenant"},
 	{"client keys", "client-key.*", "2", "application; `key_id` is the client key"},
 	{"applications and their tokens", "application.* token.*", "2", "application, and the ID of an opaque token"},

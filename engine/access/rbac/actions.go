@@ -386,3 +386,18 @@ var (
 	CreateSecretStore       = define("secret-store.create", owner|appliance, mutating, NoConfirm, EventCreate)
 	DeleteSecretStore       = define("secret-store.delete", owner, mutating, ConfirmName, EventDelete)
 )
+
+// KMIP objects, as applications use them. Using a key on the appliance requires the same grant as fetching it.
+var (
+	KMIPGet      = define("kmip.get", appReadSecret, 0, NoConfirm, EventRead)
+	KMIPDescribe = define("kmip.describe", appReadSecret, 0, NoConfirm, EventRead)
+	KMIPLocate   = define("kmip.locate", appReadSecret, 0, NoConfirm, EventRead)
+	KMIPEncrypt  = define("kmip.encrypt", appReadSecret, 0, NoConfirm, EventUse)
+	KMIPDecrypt  = define("kmip.decrypt", appReadSecret, 0, NoConfirm, EventUse)
+	KMIPCreate   = define("kmip.create", appWriteSecret, mutating, NoConfirm, EventCreate)
+	KMIPRegister = define("kmip.register", appWriteSecret, mutating, NoConfirm, EventCreate)
+	KMIPUpdate   = define("kmip.update", appWriteSecret, mutating, NoConfirm, EventUpdate)
+	KMIPActivate = define("kmip.activate", appWriteSecret, mutating, NoConfirm, EventActivate)
+	KMIPRevoke   = define("kmip.revoke", appWriteSecret, mutating, NoConfirm, EventDeactivate)
+	KMIPDestroy  = define("kmip.destroy", appWriteSecret, mutating, NoConfirm, EventDelete)
+)
