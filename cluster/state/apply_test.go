@@ -153,6 +153,8 @@ func oneOfEachType() []command.Command {
 		command.RenewOpaqueToken{}, command.RevokeOpaqueToken{}, command.PurgeOpaqueTokens{},
 		command.DeleteSecretStore{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
 		command.ShredSecrets{},
+		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.MarkKMIPObjectRead{},
+		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{},
 		command.CreateIssuer{}, command.SetIssuerKeys{}, command.DeleteIssuer{}, command.CreateBinding{}, command.DeleteBinding{},
 	}, statetest.MembershipCommands(), []command.Command{command.DropJoinInvitation{}})
 }

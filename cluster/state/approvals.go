@@ -37,6 +37,10 @@ func ApprovalActionOf(c command.Command) (act directory.ApprovalAction, tenant s
 		if !c.Cancel {
 			return directory.ActionDestroyKey, c.Secret.Tenant
 		}
+	case command.DestroyKMIPObject:
+		return directory.ActionDestroyKey, c.Secret.Tenant
+	case command.DestroyKMIPObjects:
+		return directory.ActionDestroyKey, c.Tenant
 	case command.DestroyLegacy:
 		return directory.ActionDestroyKey, c.Tenant
 	case command.ScheduleTenantDeletion:
@@ -65,6 +69,12 @@ func withStartTime(c command.Command, at int64) command.Command {
 		c.At = at
 		return c
 	case command.ScheduleSecretDestruction:
+		c.At = at
+		return c
+	case command.DestroyKMIPObject:
+		c.At = at
+		return c
+	case command.DestroyKMIPObjects:
 		c.At = at
 		return c
 	case command.DestroyLegacy:

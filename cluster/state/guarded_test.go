@@ -145,6 +145,8 @@ func TestChangesPermissions(t *testing.T) {
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
 		command.CreateSecretStore{}, command.PutSecret{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
 		command.ScheduleSecretDestruction{}, command.ShredSecrets{},
+		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.MarkKMIPObjectRead{},
+		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{},
 		command.CancelRotation{}, command.LoseMasterKey{}, command.IssueCredential{},
 		command.CreateOpaqueToken{}, command.RenewOpaqueToken{}, command.PurgeOpaqueTokens{},
 		command.SetStandby{},

@@ -19,10 +19,10 @@ func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.O
 		!credentialValid(txn, app, &g.Credential) {
 		return rejection(fault.Unauthenticated, "the application's credential is no longer valid")
 	}
-	if !mayWrite(app, g.Target) {
+	inside, err := g.Inner()
+	if !mayWrite(app, g.Target) || !mayWriteObjects(app, inside) {
 		return rejection(fault.Forbidden, "the application's grants do not allow the write")
 	}
-	inside, err := g.Inner()
 	if err != nil || actingUser(inside) != "" {
 		return rejection(fault.Malformed, "the guarded command is not valid")
 	}

@@ -101,7 +101,7 @@ func recordExists(txn *memdb.Txn, name string, record any) bool {
 // creator.
 func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
 	tenant, creator, counted := ownerOf(record)
-	if !counted {
+	if !counted || adjustObjectCounts(txn, record, by) {
 		return
 	}
 	addToCounts(txn, table, tenant, creator, by)

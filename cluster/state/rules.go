@@ -170,6 +170,13 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(setSecretDeleted, noEffects),
 		ruleFor(scheduleSecretDestruction, noEffects),
 		ruleFor(shredSecrets, removesKeys),
+		// KMIP objects are read under the read lease, and no authorization decision about them is cached.
+		ruleFor(createKMIPObjects, noEffects),
+		ruleFor(updateKMIPObject, revokesPermissions),
+		ruleFor(markKMIPObjectRead, noEffects),
+		ruleFor(destroyKMIPObject, revokesPermissions),
+		ruleFor(destroyKMIPObjects, revokesPermissions),
+		ruleFor(recoverKMIPObject, noEffects),
 		ruleFor(resealKeys, changesPermissions|removesKeys), // cached decisions contain the old encrypted key
 	} {
 		rules[r.commandType] = r

@@ -12,6 +12,13 @@ import (
 // other nodes.
 func TestRevokesPermissions(t *testing.T) {
 	for _, c := range oneOfEachType() {
+		switch c.(type) {
+		case command.UpdateKMIPObject, command.DestroyKMIPObject, command.DestroyKMIPObjects:
+			if !RevokesPermissions(c) {
+				t.Errorf("%T does not wait for the revocation fence", c)
+			}
+			continue // no decision about an object is cached
+		}
 		if RevokesPermissions(c) && !ChangesPermissions(c) {
 			t.Errorf("%T takes a right and changes none", c)
 		}

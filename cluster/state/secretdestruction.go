@@ -35,7 +35,7 @@ func nextSecretDue(txn *memdb.Txn, tenant string, at int64) *directory.SecretVer
 func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestruction) command.Outcome {
 	s, whole := secretOf(txn, c.Secret), len(c.Versions) == 0
 	switch {
-	case s == nil:
+	case s == nil || s.Object != nil:
 		return secretNotFound
 	case !validWait(c.At, c.Wait) || !validReason(txn, c.Reason):
 		return secretInvalid
@@ -83,7 +83,11 @@ func shredSecrets(txn *memdb.Txn, c command.ShredSecrets) command.Outcome {
 			break
 		}
 		drop(txn, tableSecretVersions, v)
-		trimRemovedSecret(txn, v.SecretRef)
+		if v.KMIP {
+			buryKMIPObject(txn, secretOf(txn, v.SecretRef))
+		} else {
+			trimRemovedSecret(txn, v.SecretRef)
+		}
 	}
 	return accepted
 }

@@ -14,6 +14,7 @@ import (
 
 var (
 	secretStoreNotFound = rejection(fault.NotFound, "the secret store does not exist")
+	secretStoreKind     = rejection(fault.Conflict, "the secret store is of another kind")
 	secretNotFound      = rejection(fault.NotFound, "the secret does not exist")
 	secretInvalid       = rejection(fault.Malformed, "the secret is not valid")
 	secretChanged       = rejection(fault.Conflict, "the secret was changed concurrently")
@@ -36,7 +37,7 @@ func createSecretStore(txn *memdb.Txn, c command.CreateSecretStore) command.Outc
 	switch {
 	case first[directory.Tenant](txn, tableTenants, indexID, s.Tenant) == nil:
 		return tenantNotFound
-	case !validKey(s.ID) || directory.CheckSecretStoreName(s.Name) != nil:
+	case !validKey(s.ID) || directory.CheckSecretStoreName(s.Name) != nil || s.PrunedThrough != 0:
 		return rejection(fault.Malformed, "the secret store is not valid")
 	case secretStoreOf(txn, s.Tenant, s.Name) != nil:
 		return rejection(fault.Conflict, "a secret store with this name already exists")
@@ -68,9 +69,11 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 func secretForWrite(
 	txn *memdb.Txn, r directory.SecretRef, by string, at int64,
 ) (old, next *directory.Secret, out command.Outcome) {
-	switch {
-	case secretStoreOf(txn, r.Tenant, r.Store) == nil:
+	switch store := secretStoreOf(txn, r.Tenant, r.Store); {
+	case store == nil:
 		return nil, nil, secretStoreNotFound
+	case store.KMIP:
+		return nil, nil, secretStoreKind
 	case directory.CheckSecretPath(r.Store, r.Path) != nil || !validKey(by) || at <= 0:
 		return nil, nil, secretInvalid
 	}
@@ -92,6 +95,11 @@ func storeSecret(txn *memdb.Txn, old, next *directory.Secret) {
 	put(txn, tableSecrets, next)
 }
 
+func validNewSecretVersion(v *directory.SecretVersion) bool {
+	return v.Number > 0 && v.Size >= 0 && v.Size <= directory.MaxSecretBytes && len(v.Sealed) > v.Size &&
+		v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == ""
+}
+
 func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
 	v := c.Version
 	old, next, out := secretForWrite(txn, v.SecretRef, v.CreatedBy, v.CreatedAt)
@@ -99,8 +107,7 @@ func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
 	switch {
 	case out.Refused != 0:
 		return out
-	case v.Number == 0 || v.Size < 0 || v.Size > directory.MaxSecretBytes || len(v.Sealed) <= v.Size,
-		v.DeletedAt != 0 || v.DestroyAt != 0 || v.Reason != "":
+	case !validNewSecretVersion(&v) || v.KMIP:
 		return secretInvalid
 	case v.Number != next.Versions+1 || c.Replaces != next.Current() || next.RequireCAS && !c.Checked,
 		!mayProtect(txn, v.Tenant, generation):
@@ -148,7 +155,7 @@ func setSecretMetadata(txn *memdb.Txn, c command.SetSecretMetadata) command.Outc
 func setSecretDeleted(txn *memdb.Txn, c command.SetSecretDeleted) command.Outcome {
 	s := secretOf(txn, c.Secret)
 	switch {
-	case s == nil || s.Removed:
+	case s == nil || s.Removed || s.Object != nil:
 		return secretNotFound
 	case c.At <= 0:
 		return secretInvalid

@@ -73,7 +73,7 @@ const (
 	indexLabel = "label"
 	// indexIssuer finds a trusted issuer by identifier and audience, and workload bindings by their issuer.
 	indexIssuer = "issuer"
-	// indexDestruction finds the secret versions that are scheduled for destruction.
+	// indexDestruction finds the secret versions that are scheduled for destruction, and erased KMIP objects.
 	indexDestruction = "destruction"
 )
 
@@ -190,8 +190,9 @@ var tables = []table{
 		}),
 	newTable(38, tableSecretStores, restoreFromBackup,
 		func(r *directory.SecretStore) []string { return []string{r.Tenant, r.Name} }, nil),
-	newTable(39, tableSecrets, restoreFromBackup,
-		func(r *directory.Secret) []string { return []string{r.Tenant, r.Store, r.Path} }, nil),
+	withObjectNameIndex(newTable(39, tableSecrets, restoreFromBackup,
+		func(r *directory.Secret) []string { return []string{r.Tenant, r.Store, r.Path} },
+		secondaryIndexes[directory.Secret]{indexDestruction: {optional: true, of: tombstoneKey}})),
 	newTable(40, tableSecretVersions, restoreFromBackup,
 		func(r *directory.SecretVersion) []string {
 			return []string{r.Tenant, r.Store, r.Path, numberKey(r.Number)}

@@ -171,6 +171,12 @@ type TenantSecrets interface {
 	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
 	// NextSecretDestruction returns the version with the earliest scheduled destruction.
 	NextSecretDestruction() *directory.SecretVersion
+	// KMIPObject searches all stores for an identifier. If the store is known, use Secret.
+	KMIPObject(id string) *directory.Secret
+	// KMIPObjectsNamed iterates over the objects of a store that have a name and are not destroyed.
+	KMIPObjectsNamed(store, name string) iter.Seq[*directory.Secret]
+	// KMIPObjectCount returns the number of a store's objects that have not been erased.
+	KMIPObjectCount(store string) int
 }
 
 // TenantLists iterates over a tenant's records in name order, or in ID order for record types whose names are not

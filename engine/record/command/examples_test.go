@@ -358,6 +358,32 @@ var examples = [len(kinds)]Command{
 		Secret: secretRef, Versions: []uint32{1}, Newest: 2, At: 1760000000097, Wait: 86400000, Cancel: true, Reason: "leaked",
 	},
 	125: ShredSecrets{Tenant: tenantID, At: 1760000000098},
+	126: CreateKMIPObjects{Objects: []NewKMIPObject{{Version: fullSecretVersion, Object: fullKMIPObject}}},
+	127: UpdateKMIPObject{Secret: secretRef, Object: fullKMIPObject, At: 1760000000120},
+	128: DestroyKMIPObject{Secret: secretRef, Revision: 2, At: 1760000000121, Wait: 86400000, Reason: "retired"},
+	129: RecoverKMIPObject{Secret: secretRef, At: 1760000000122},
+	130: DestroyKMIPObjects{
+		Tenant: tenantID, Store: "secret", CreatedThrough: 1760000000123, At: 1760000000124, Wait: 86400000, Reason: "retired",
+	},
+	131: MarkKMIPObjectRead{Secret: secretRef},
+}
+
+var fullSecretVersion = directory.SecretVersion{
+	SecretRef: secretRef, Number: 1, Sealed: []byte{1, 2, 3}, Size: 1, CreatedAt: 1760000000092,
+	CreatedBy: applicationID, DeletedAt: 1760000000093, DestroyAt: 1760000000094, Reason: "leaked", KMIP: true,
+}
+
+var fullKMIPObject = directory.Object{
+	ObjectMaterial: directory.ObjectMaterial{
+		Type: directory.ObjectSymmetricKey, Algorithm: directory.ObjectAES, Length: 256, Format: 1, Subtype: 1,
+		Digest: fill(32, 120), Generated: true,
+	},
+	Revision: 2, State: directory.ObjectCompromised, ActivationAt: 1, DeactivationAt: 2, ProcessStartAt: 3, ProtectStopAt: 4,
+	CompromisedAt: 5, CompromiseOccurredAt: 6, RevocationCode: 2, RevocationMessage: "leaked", DestroyedAt: 7, Erased: true,
+	UsageMask: 12, Sensitive: true, AlwaysSensitive: true, NotExtractable: true, NeverExtractable: true, Fresh: true,
+	Names:      []directory.ObjectName{{Index: 1, Value: "disk", Type: 1, Shared: true}},
+	Links:      []directory.ObjectLink{{Index: 1, ID: "other", Type: 0x102}},
+	Attributes: []directory.ObjectAttribute{{Index: 1, Name: "x-host", Value: []byte{1}}},
 }
 
 var secretRef = directory.SecretRef{Tenant: tenantID, Store: "secret", Path: "shop/db"}
@@ -372,6 +398,12 @@ var fullPatterns = directory.PatternGrants{
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
+	"CreateSecretStore-kmip": func() Command {
+		c := example[CreateSecretStore]()
+		c.Store.KMIP, c.Store.PrunedThrough = true, 1760000000089
+		return c
+	}(),
+	"PutSecret-kmip": PutSecret{Version: fullSecretVersion, Replaces: 1, Checked: true},
 	"RequestJoin-standby": func() Command {
 		c := example[RequestJoin]()
 		c.Join.InvitedBy, c.Join.Standby, c.Join.Transfer = userID, true, new(fullTransfer)

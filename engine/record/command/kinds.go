@@ -138,6 +138,12 @@ var kinds = [...]kind{
 	123: kindOf[SetSecretDeleted](4),
 	124: kindOf[ScheduleSecretDestruction](4),
 	125: kindOf[ShredSecrets](4),
+	126: kindOf[CreateKMIPObjects](4),
+	127: kindOf[UpdateKMIPObject](4),
+	128: kindOf[DestroyKMIPObject](4),
+	129: kindOf[RecoverKMIPObject](4),
+	130: kindOf[DestroyKMIPObjects](4),
+	131: kindOf[MarkKMIPObjectRead](4),
 }
 
 // kind describes one command type.

@@ -779,6 +779,20 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the %s has reached its secret quota of %s %s; destroy unused versions, which count until they are erased, " +
 			"or delete an unused store, which frees its paths",
 	},
+	{"the secret store is of another kind", "a store holds either secrets or KMIP objects; use a store of the other kind"},
+	{"the KMIP object does not exist", "KMIP object not found"},
+	{"the KMIP object is not valid", "the KMIP object exceeds a limit, or the write changes its material or reverts its state"},
+	{"the KMIP object was changed concurrently", "the KMIP object was changed concurrently; read it again and retry"},
+	{"the KMIP object is already destroyed", "the KMIP object is already destroyed"},
+	{
+		"the KMIP object is not scheduled for erasure",
+		"the KMIP object is not destroyed, or its waiting period is over, so it cannot be recovered",
+	},
+	{"a KMIP object with this name already exists", "another KMIP object in the store has this name; choose another name"},
+	{
+		"the %s has reached its KMIP quota of %d %s",
+		"the %s has reached its KMIP quota of %s %s; destroy unused objects, which count until they are erased",
+	},
 	{"the binding does not exist", "binding not found; see 'cryptoserve app bindings'"},
 	{"the binding is not valid", "the binding needs a new ID, a subject and at most 16 claims"},
 	{"the binding already exists", "the application already has this binding; see 'cryptoserve app bindings'"},

@@ -34,9 +34,11 @@ var fields = []struct {
 	{directory.RevokedToken{}, "Token", "Tenant Application"},
 	{directory.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt"},
 	{directory.WorkloadBinding{}, "", "ID Tenant CreatedBy CreatedAt"},
-	{directory.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy"},
+	{directory.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy PrunedThrough"},
 	{directory.Secret{}, "Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough"},
-	{directory.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy"},
+	{directory.Object{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
+		"AlwaysSensitive NeverExtractable Names.Index Names.Type Names.Shared"},
+	{directory.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP"},
 	{directory.Policy{}, "", "Tenant Name CreatedAt UpdatedAt"},
 	{directory.Approval{}, "Command", "ID Tenant Act Revision CreatedAt DecidedAt Decisions.At Decisions.Reason"},
 	{directory.AuditHold{}, "Reason", "ID Tenant Name At"},
@@ -66,6 +68,8 @@ func fill(v reflect.Value, path, vary string, n int) (paths []string) {
 		number = n
 	}
 	switch kind := v.Kind(); {
+	case v.Type() == reflect.TypeFor[*directory.Object]():
+		return nil // a KMIP object has its own entry in fields
 	case kind == reflect.Struct:
 		for i := range v.NumField() {
 			paths = append(paths, fill(v.Field(i), strings.TrimPrefix(path+"."+v.Type().Field(i).Name, "."), vary, n)...)
@@ -103,7 +107,11 @@ func TestEveryFieldIsClassified(t *testing.T) {
 	for _, c := range fields {
 		sample := func(vary string, n int) (any, []string) {
 			v := reflect.New(reflect.TypeOf(c.record))
-			return v.Interface(), fill(v.Elem(), "", vary, n)
+			paths := fill(v.Elem(), "", vary, n)
+			if o, ok := v.Interface().(*directory.Object); ok {
+				return &directory.Secret{Object: o}, paths
+			}
+			return v.Interface(), paths
 		}
 		base, paths := sample("", 1)
 		for _, path := range paths {

@@ -12,8 +12,13 @@ import (
 func describeSecrets(record any) *object {
 	switch r := record.(type) {
 	case *directory.SecretStore:
-		return newObject("secret-store", r.Tenant, r.ID, r.Name)
+		o := newObject("secret-store", r.Tenant, r.ID, r.Name)
+		o.mark("kmip", r.KMIP)
+		return o
 	case *directory.Secret:
+		if r.Object != nil {
+			return describeKMIPObject(r)
+		}
 		o := newObject("secret", r.Tenant, redact.Text(r.Name()), "")
 		o.mark("removed", r.Removed)
 		o.mark("require_cas", r.RequireCAS)

@@ -30,6 +30,10 @@ type SecretStore struct {
 	ID        string `cbor:"3,keyasint"`
 	CreatedAt int64  `cbor:"4,keyasint"`
 	CreatedBy string `cbor:"5,keyasint"`
+	// KMIP means that the store holds KMIP objects instead of key-value secrets.
+	KMIP bool `cbor:"6,keyasint,omitempty"`
+	// PrunedThrough is the latest creation time of an erased KMIP object whose tombstone was dropped.
+	PrunedThrough int64 `cbor:"7,keyasint,omitempty"`
 }
 
 // SecretRef identifies a secret.
@@ -59,6 +63,8 @@ type Secret struct {
 	// Versions at that time: applications no longer see the versions up to it.
 	Removed        bool   `cbor:"10,keyasint,omitempty"`
 	RemovedThrough uint32 `cbor:"11,keyasint,omitempty"`
+	// Object is set if and only if the store is a KMIP store. Labels, RequireCAS and Removed are then unused.
+	Object *Object `cbor:"12,keyasint,omitempty"`
 }
 
 // Current returns the number of the newest version, or 0 if the secret is nil or has no versions.
@@ -84,6 +90,8 @@ type SecretVersion struct {
 	DestroyAt int64 `cbor:"10,keyasint,omitempty"`
 	// Reason is the reason that a user gave for the destruction.
 	Reason string `cbor:"11,keyasint,omitempty"`
+	// KMIP means that the value is the material of a KMIP object. The state machine assigns it.
+	KMIP bool `cbor:"12,keyasint,omitempty"`
 }
 
 var secretStoreName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$`)

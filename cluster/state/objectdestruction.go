@@ -1,0 +1,108 @@
+package state
+
+import (
+	"fmt"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+func destroyKMIPObject(txn *memdb.Txn, c command.DestroyKMIPObject) command.Outcome {
+	s := kmipObjectOf(txn, c.Secret)
+	switch {
+	case s == nil:
+		return kmipObjectNotFound
+	case !validObjectDestruction(txn, c.At, c.Wait, c.Reason):
+		return kmipObjectInvalid
+	case c.Revision != 0 && c.Revision != s.Object.Revision:
+		return kmipObjectChanged
+	case s.Object.Destroyed():
+		return rejection(fault.KeyState, "the KMIP object is already destroyed")
+	}
+	scheduleErasure(txn, s, c.At, c.Wait, c.Reason)
+	return accepted
+}
+
+func destroyKMIPObjects(txn *memdb.Txn, c command.DestroyKMIPObjects) command.Outcome {
+	if !validObjectDestruction(txn, c.At, c.Wait, c.Reason) {
+		return kmipObjectInvalid
+	}
+	var live []*directory.Secret
+	for s := range scan[directory.Secret](txn, tableSecrets, indexID, directory.Span{}, c.Tenant, c.Store) {
+		if s.Object != nil && !s.Object.Destroyed() && s.CreatedAt <= c.CreatedThrough {
+			if live = append(live, s); len(live) == command.MaxDestroyedObjects {
+				break
+			}
+		}
+	}
+	if len(live) == 0 {
+		return kmipObjectNotFound
+	}
+	for _, s := range live {
+		scheduleErasure(txn, s, c.At, c.Wait, c.Reason)
+	}
+	return accepted
+}
+
+func validObjectDestruction(txn *memdb.Txn, at, wait int64, reason string) bool {
+	return at > 0 && validWait(at, wait) && validReason(txn, reason)
+}
+
+// scheduleErasure destroys a live object. The destruction changes no quota count.
+func scheduleErasure(txn *memdb.Txn, s *directory.Secret, at, wait int64, reason string) {
+	next, v := withObject(s, s.Object, at), *secretVersionOf(txn, s.SecretRef, 1)
+	next.Object.DestroyedAt, v.DestroyAt, v.Reason = at, at+wait, reason
+	insert(txn, tableSecrets, next)
+	insert(txn, tableSecretVersions, &v)
+}
+
+// recoverKMIPObject checks no quota, because a destroyed object counts until it is erased.
+func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outcome {
+	s := kmipObjectOf(txn, c.Secret)
+	switch {
+	case s == nil:
+		return kmipObjectNotFound
+	case c.At <= 0:
+		return kmipObjectInvalid
+	case !s.Object.Destroyed() || s.Object.Erased:
+		return rejection(fault.Conflict, "the KMIP object is not scheduled for erasure")
+	}
+	next := withObject(s, s.Object, c.At)
+	next.Object.DestroyedAt = 0
+	next.Object.Names = freeNames(s, func(name directory.ObjectName) bool { return nameTaken(txn, s, name) })
+	storeSecret(txn, s, next)
+	v := secretVersionOf(txn, s.SecretRef, 1)
+	return replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DestroyAt, n.Reason = 0, "" })
+}
+
+// tombstoneKey is the index key that orders a tenant's erased KMIP objects by the time of their destruction.
+func tombstoneKey(s *directory.Secret) []string {
+	if s.Object == nil || !s.Object.Erased {
+		return []string{""}
+	}
+	return []string{s.Tenant, fmt.Sprintf("%019d", s.Object.DestroyedAt)}
+}
+
+// erasedObject returns what remains of a destroyed object. It keeps a restore from bringing the material back.
+func erasedObject(s *directory.Secret) *directory.Secret {
+	return withObject(s, s.Object.Tombstone(), s.UpdatedAt)
+}
+
+// buryKMIPObject replaces an object whose material was just erased with a tombstone. Over the limit, it drops the
+// tenant's own oldest tombstones, so tombstones never block a write or displace those of another tenant.
+func buryKMIPObject(txn *memdb.Txn, s *directory.Secret) {
+	storeSecret(txn, s, erasedObject(s))
+	for range 2 { // one more than was added, because a restore can exceed the limit
+		oldest := first[directory.Secret](txn, tableSecrets, indexDestruction+"_prefix", s.Tenant)
+		if oldest == nil || !tooManyTombstones(txn, s.Tenant) {
+			return
+		}
+		drop(txn, tableSecrets, oldest)
+		replace(txn, tableSecretStores, secretStoreOf(txn, oldest.Tenant, oldest.Store), func(n *directory.SecretStore) {
+			n.PrunedThrough = max(n.PrunedThrough, oldest.CreatedAt)
+		})
+	}
+}

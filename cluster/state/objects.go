@@ -1,0 +1,156 @@
+package state
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+var (
+	kmipObjectNotFound = rejection(fault.NotFound, "the KMIP object does not exist")
+	kmipObjectInvalid  = rejection(fault.Malformed, "the KMIP object is not valid")
+	kmipObjectChanged  = rejection(fault.Conflict, "the KMIP object was changed concurrently")
+)
+
+// kmipObjectOf returns the secret of a KMIP object, even if it is a tombstone, or nil.
+func kmipObjectOf(txn *memdb.Txn, r directory.SecretRef) *directory.Secret {
+	if s := secretOf(txn, r); s != nil && s.Object != nil {
+		return s
+	}
+	return nil
+}
+
+// withObject returns a copy of a secret that holds the next revision of its object.
+func withObject(s *directory.Secret, o *directory.Object, at int64) *directory.Secret {
+	next, object := *s, *o
+	object.Revision = s.Object.Revision + 1
+	next.Object, next.UpdatedAt = &object, at
+	return &next
+}
+
+func createKMIPObjects(txn *memdb.Txn, c command.CreateKMIPObjects) command.Outcome {
+	if len(c.Objects) == 0 || len(c.Objects) > 2 {
+		return kmipObjectInvalid
+	}
+	if a, b := &c.Objects[0], &c.Objects[len(c.Objects)-1]; a != b &&
+		(a.Version.Tenant != b.Version.Tenant || a.Version.Store != b.Version.Store || a.Version.Path == b.Version.Path ||
+			!keyPair(a.Object.Type, b.Object.Type)) {
+		return kmipObjectInvalid
+	}
+	var (
+		records []*directory.Secret
+		bytes   int
+	)
+	for _, n := range c.Objects {
+		v, o := n.Version, n.Object
+		o.Revision = 1
+		s := &directory.Secret{
+			SecretRef: v.SecretRef, Versions: 1, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, UpdatedAt: v.CreatedAt, Object: &o,
+		}
+		if out := checkNewKMIPObject(txn, s, &v); out.Refused != 0 {
+			return out
+		}
+		records, bytes = append(records, s), bytes+objectBytes(s)+v.Size
+	}
+	if out := checkObjectQuota(txn, records[0].SecretRef, len(records), bytes); out.Refused != 0 {
+		return out
+	}
+	for i, s := range records {
+		v := c.Objects[i].Version
+		v.KMIP = true
+		put(txn, tableSecrets, s)
+		put(txn, tableSecretVersions, &v)
+	}
+	return accepted
+}
+
+func checkNewKMIPObject(txn *memdb.Txn, s *directory.Secret, v *directory.SecretVersion) command.Outcome {
+	store := secretStoreOf(txn, s.Tenant, s.Store)
+	generation, _ := keys.SealedUnder(v.Sealed)
+	switch {
+	case store == nil:
+		return secretStoreNotFound
+	case !store.KMIP:
+		return secretStoreKind
+	case directory.CheckSecretPath(s.Store, s.Path) != nil || !validKey(s.CreatedBy) || s.CreatedAt <= 0,
+		v.Number != 1 || !validNewSecretVersion(v), s.Object.Check() != nil || s.Object.Destroyed() || s.Object.Erased:
+		return kmipObjectInvalid
+	case secretOf(txn, s.SecretRef) != nil || !mayProtect(txn, s.Tenant, generation):
+		return kmipObjectChanged
+	}
+	return checkObjectNames(txn, s)
+}
+
+func updateKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) command.Outcome {
+	s, o := kmipObjectOf(txn, c.Secret), &c.Object
+	switch {
+	case s == nil:
+		return kmipObjectNotFound
+	case o.Revision != s.Object.Revision:
+		return kmipObjectChanged
+	case c.At <= 0 || o.Check() != nil || o.State < s.Object.State || !reflect.DeepEqual(o.ObjectMaterial, s.Object.ObjectMaterial),
+		o.DestroyedAt != s.Object.DestroyedAt || o.Erased != s.Object.Erased,
+		o.Destroyed() && o.State != directory.ObjectCompromised:
+		return kmipObjectInvalid
+	case o.Erased:
+		o = o.Tombstone()
+	case o.Destroyed():
+		o = withRevocationOf(s.Object, o)
+	}
+	next := withObject(s, o, c.At)
+	next.Object.Fresh = o.Fresh && s.Object.Fresh // MarkKMIPObjectRead keeps the revision
+	if out := checkObjectNames(txn, next); out.Refused != 0 {
+		return out
+	}
+	if out := checkObjectQuota(txn, s.SecretRef, 0, objectBytes(next)-objectBytes(s)); out.Refused != 0 {
+		return out
+	}
+	storeSecret(txn, s, next)
+	return accepted
+}
+
+// withRevocationOf returns a copy of o with the state of another revision, and with the dates and reason of that state.
+func withRevocationOf(o, other *directory.Object) *directory.Object {
+	next := *o
+	next.State, next.ActivationAt, next.DeactivationAt = other.State, other.ActivationAt, other.DeactivationAt
+	next.CompromisedAt, next.CompromiseOccurredAt = other.CompromisedAt, other.CompromiseOccurredAt
+	next.RevocationCode, next.RevocationMessage = other.RevocationCode, other.RevocationMessage
+	return &next
+}
+
+func markKMIPObjectRead(txn *memdb.Txn, c command.MarkKMIPObjectRead) command.Outcome {
+	s := kmipObjectOf(txn, c.Secret)
+	if s == nil {
+		return kmipObjectNotFound
+	}
+	o := *s.Object
+	o.Fresh = false
+	return replace(txn, tableSecrets, s, func(n *directory.Secret) { n.Object = &o })
+}
+
+// mayWriteObjects reports whether an application's grants cover all KMIP objects that a command writes. The target of a
+// guarded command names only one.
+func mayWriteObjects(app *directory.Application, c command.Command) bool {
+	denied := func(r directory.SecretRef) bool {
+		_, write := app.SecretAccess(r.Store, r.Path)
+		return !write || r.Tenant != app.Tenant
+	}
+	switch c := c.(type) {
+	case command.CreateKMIPObjects:
+		return !slices.ContainsFunc(c.Objects, func(n command.NewKMIPObject) bool { return denied(n.Version.SecretRef) })
+	case command.UpdateKMIPObject:
+		return !denied(c.Secret)
+	case command.DestroyKMIPObject:
+		return !denied(c.Secret)
+	case command.DestroyKMIPObjects, command.RecoverKMIPObject:
+		return false
+	default:
+		return true
+	}
+}

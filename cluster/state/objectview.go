@@ -1,0 +1,27 @@
+package state
+
+import (
+	"iter"
+
+	"cryptoserve/engine/record/directory"
+)
+
+// KMIPObject returns the KMIP object with the given identifier from any store, even if it is a tombstone, or nil.
+func (t *TenantView) KMIPObject(id string) *directory.Secret {
+	for store := range t.SecretStoresIn(directory.Span{}) {
+		if s := kmipObjectOf(t.view.txn, t.secretRef(store.Name, id)); s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// KMIPObjectsNamed iterates over the objects of a store that have the given name and are not destroyed.
+func (t *TenantView) KMIPObjectsNamed(store, name string) iter.Seq[*directory.Secret] {
+	return kmipObjectsNamed(t.view.txn, t.id, store, name)
+}
+
+// KMIPObjectCount returns the number of a store's objects that have not been erased.
+func (t *TenantView) KMIPObjectCount(store string) int {
+	return countRecords(t.view.txn, countKMIPObjects, t.id, store)
+}

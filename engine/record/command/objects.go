@@ -1,0 +1,66 @@
+package command
+
+import (
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
+)
+
+// CauseNameTaken is the Outcome.Cause of a write that gives a KMIP object the name of another one.
+const CauseNameTaken fault.Cause = "name_taken"
+
+// CreateKMIPObjects adds one KMIP object, or both objects of a key pair, to a KMIP store.
+type CreateKMIPObjects struct {
+	Objects []NewKMIPObject `cbor:"1,keyasint"`
+}
+
+// NewKMIPObject is an object together with its material, which is version 1 of a secret that does not exist yet.
+type NewKMIPObject struct {
+	Version directory.SecretVersion `cbor:"1,keyasint"`
+	Object  directory.Object        `cbor:"2,keyasint"`
+}
+
+// UpdateKMIPObject replaces an object's metadata. It is a conflict unless Object.Revision is the current revision. It
+// cannot change the description of the material or return to an earlier state. Of a destroyed object, it can only
+// record a compromise.
+type UpdateKMIPObject struct {
+	Secret directory.SecretRef `cbor:"1,keyasint"`
+	Object directory.Object    `cbor:"2,keyasint"`
+	At     int64               `cbor:"3,keyasint"`
+}
+
+// DestroyKMIPObject makes an object's material unreadable, frees its names and schedules its erasure for At+Wait. If
+// Revision is not 0, it must be the current revision.
+type DestroyKMIPObject struct {
+	Secret   directory.SecretRef `cbor:"1,keyasint"`
+	Revision uint64              `cbor:"2,keyasint,omitempty"`
+	At       int64               `cbor:"3,keyasint"`
+	Wait     int64               `cbor:"4,keyasint,omitempty"`
+	Reason   string              `cbor:"5,keyasint,omitempty"`
+}
+
+// RecoverKMIPObject returns a destroyed object that is not yet erased to its previous state. If another object has
+// taken one of its names, the recovered object gets the name "NAME (ID)" instead.
+type RecoverKMIPObject struct {
+	Secret directory.SecretRef `cbor:"1,keyasint"`
+	At     int64               `cbor:"2,keyasint"`
+}
+
+// MaxDestroyedObjects is the number of objects that one DestroyKMIPObjects command destroys. It bounds the time for
+// which the command delays other writes.
+const MaxDestroyedObjects = 10_000
+
+// DestroyKMIPObjects is like DestroyKMIPObject for up to MaxDestroyedObjects of a store's live objects. It spares those
+// created after CreatedThrough, so that an approval never covers an object that is newer than the request.
+type DestroyKMIPObjects struct {
+	Tenant         string `cbor:"1,keyasint"`
+	Store          string `cbor:"2,keyasint"`
+	CreatedThrough int64  `cbor:"3,keyasint"`
+	At             int64  `cbor:"4,keyasint"`
+	Wait           int64  `cbor:"5,keyasint,omitempty"`
+	Reason         string `cbor:"6,keyasint,omitempty"`
+}
+
+// MarkKMIPObjectRead clears Object.Fresh. It keeps the revision, so that a read never makes a write fail.
+type MarkKMIPObjectRead struct {
+	Secret directory.SecretRef `cbor:"1,keyasint"`
+}
