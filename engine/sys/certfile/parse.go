@@ -102,6 +102,9 @@ type parser struct {
 	File
 	password Password
 	public   bool
+	// wantRequests makes the parser collect signing requests, which it otherwise skips or rejects.
+	wantRequests bool
+	requests     []*x509.CertificateRequest
 }
 
 // boundary matches a PEM boundary anywhere in a line, so that files joined without a line break are read in full.
@@ -142,7 +145,7 @@ func (p *parser) parse(data []byte) error {
 		label := string(text[mark[4]:mark[5]])
 		var err error
 		switch {
-		case !readLabel.MatchString(label):
+		case !readLabel.MatchString(label) && (!p.wantRequests || !strings.HasSuffix(label, "REQUEST")):
 		case !begins(mark):
 			err = fmt.Errorf("%w: its BEGIN line is missing or damaged; copy the file again", ErrMalformed)
 		case i+1 == len(marks) || begins(marks[i+1]):
@@ -224,6 +227,8 @@ func (p *parser) parseDER(der []byte) error {
 			return fmt.Errorf("%w as PKCS#7: %w; %s", ErrMalformed, err, advice(err))
 		}
 		certificates = signed.Certificates
+	case p.wantRequests:
+		return p.parseRequest(der)
 	default:
 		if certificates, err = x509.ParseCertificates(bytes.Clone(der)); err != nil {
 			if _, notRequest := x509.ParseCertificateRequest(der); notRequest == nil {
