@@ -150,6 +150,7 @@ var auditGroups = []auditGroup{
 	},
 	{"secret reads", "secret.read", "1", "`resource` is the store and path, `key_id` the version; size"},
 	{"secrets and their stores (`secret.shred` is automatic)", "secret.* secret-store.*", "2", "as for reads"},
+	{"KMIP client enrollment", "kmip-client.*", "2", "application"},
 	{"KMIP key use", "kmip.get kmip.encrypt kmip.decrypt", "1", "`resource` is the store and object ID; algorithm, sizes"},
 	{"KMIP writes", "kmip.*", "2", "as for key use; `key_id` is the public key of a new key pair"},
 	{"tenants, settings (`tenant.purge` is automatic)", "tenant.* settings.*", "2", "tenant"},

@@ -118,6 +118,8 @@ type Config struct {
 	Witnesses []string
 	// NewAuthority is passed to fleet.Config.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
+	// ClientCA is required to issue certificates to KMIP clients.
+	ClientCA iam.ClientCA
 	// FIPS controls the use of non-approved algorithms. The zero value allows all of them.
 	FIPS algs.Mode
 	// ValidatedOnly restricts new protection to approved services; see algs.Policy.
@@ -225,7 +227,7 @@ func New(c Config) (*Engine, error) {
 	fips := algs.Policy{Mode: c.FIPS, ValidatedOnly: c.ValidatedOnly, Enforced: fips140.Enforced()}
 	e := &Engine{
 		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now,
-		Manager: iam.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
+		Manager: iam.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword, c.ClientCA),
 		hsm:     hsm, fips: fips, plans: plans, policyCache: cache,
 		stores:         newStoreSet(c.Stores),
 		minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),

@@ -351,6 +351,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"RenewOwnToken", // a write, or reads like LookUpOwnToken
 		"CreateSecretStore", "DeleteSecretStore", "WriteSecret", "PatchSecret", "SetSecretMetadata", "DeleteSecretVersions",
 		"UndeleteSecretVersions", "DestroySecret", "CancelSecretDestruction",
+		"EnrollKMIPClient", "RenewKMIPClient",
 		"ConfirmClock", "CancelLegacyDestruction", "DeleteOrphanedKey",
 		"SyncClock", // reads no records
 		"Seal",      // stops nodes and returns only which ones

@@ -53,6 +53,7 @@ var Kinds = []Kind{
 	{"backup-unscheduled", Notice},
 	{"backup-on-host", Notice},
 	{"certificate-ends", Ticket},
+	{"kmip-certificate-expiring", Ticket},
 	{"clock-untrusted", Ticket},
 	{"key-store-unavailable", Ticket},
 	{"directory-unavailable", Ticket},

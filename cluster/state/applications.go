@@ -21,7 +21,11 @@ func applicationOf(txn *memdb.Txn, tenant, id string) *directory.Application {
 }
 
 func createApplication(txn *memdb.Txn, c command.CreateApplication) command.Outcome {
-	a := c.Application
+	return addApplication(txn, c.Application, false)
+}
+
+// addApplication adds an application. See command.EnrollKMIPClient for the meaning of unproved.
+func addApplication(txn *memdb.Txn, a directory.Application, unproved bool) command.Outcome {
 	switch {
 	case !validKey(a.ID) || !validKey(a.Name):
 		return rejection(fault.Malformed, "the application has no valid id or name")
@@ -37,7 +41,9 @@ func createApplication(txn *memdb.Txn, c command.CreateApplication) command.Outc
 		return rejection(fault.Conflict, "the user has an application with this name in this environment already")
 	case len(a.PublicKey) != 0 && len(a.PublicKey) != 32, len(a.Certificate) != 0 && len(a.Certificate) != 32:
 		return rejection(fault.Malformed, "the application's key or certificate is not valid")
-	case certificateInUse(txn, a.Certificate, &a):
+	case !validKMIPCertificate(txn, a.KMIPCertificate, a.Certificate):
+		return invalidKMIPClient
+	case certificateInUse(txn, a.Certificate, &a, unproved):
 		return rejection(fault.Conflict, "another application has this certificate's key")
 	}
 	if out := checkGrants(txn, a.Tenant, a.Grants); out.Refused != 0 {
@@ -49,13 +55,14 @@ func createApplication(txn *memdb.Txn, c command.CreateApplication) command.Outc
 	if out := checkQuota(txn, tableApplications, a.Tenant, a.CreatedBy); out.Refused != 0 {
 		return out
 	}
+	clientKeys := a.ClientKeys
 	a.ClientKeys, a.ClientKeysAdded = nil, 0
-	for _, k := range c.Application.ClientKeys {
+	for _, k := range clientKeys {
 		if out := appendClientKey(txn, &a, k); out.Refused != 0 {
 			return out
 		}
 	}
-	reclaimCertificate(txn, &a)
+	reclaimCertificate(txn, &a, unproved)
 	put(txn, tableApplications, &a)
 	return accepted
 }
@@ -130,11 +137,14 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 		return rejection(fault.Malformed, "the application's key or certificate is not valid")
 	case len(c.PublicKey) == 0 && len(c.Certificate) == 0:
 		return rejection(fault.Malformed, "the application would have neither a key nor a certificate")
-	case certificateInUse(txn, c.Certificate, a):
+	case !validKMIPCertificate(txn, c.KMIPCertificate, c.Certificate), c.Unproved && c.KMIPCertificate == nil:
+		return invalidKMIPClient
+	case certificateInUse(txn, c.Certificate, a, c.Unproved):
 		return rejection(fault.Conflict, "another application has this certificate's key")
 	}
 	next := *a
 	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = c.KeyID, c.PublicKey, c.SealedKey, c.Certificate
+	next.KMIPCertificate = c.KMIPCertificate
 	if c.NotBefore > 0 && since4(txn) {
 		next.NotBefore = c.NotBefore
 	}
@@ -146,7 +156,7 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 			return out
 		}
 	}
-	reclaimCertificate(txn, &next)
+	reclaimCertificate(txn, &next, c.Unproved)
 	put(txn, tableApplications, &next)
 	revokeFamilies(txn, a.ID)
 	if !c.KeepClientKeys || next.RequiresOwnKey() {
@@ -158,25 +168,25 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 // certificateInUse reports whether a certificate's public key is already registered to an application other than the
 // given one. A registration in another tenant counts only if that application proved possession of the private key.
 // Certificates are public, so an attacker could otherwise register a victim's certificate first and receive the data
-// that the victim encrypts.
-func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Application) bool {
+// that the victim encrypts. If the new registration is unproved, every other one counts.
+func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Application, unproved bool) bool {
 	if len(certificate) == 0 {
 		return false
 	}
 	other := first[directory.Application](txn, tableApplications, indexCertificate, string(certificate))
-	return other != nil && other.ID != a.ID && (other.Tenant == a.Tenant || other.Proved || !since3(txn))
+	return other != nil && other.ID != a.ID && (other.Tenant == a.Tenant || other.Proved || unproved || !since3(txn))
 }
 
 // reclaimCertificate removes the given application's certificate from any other application. If the cluster has more
 // than one tenant, it also sets a.Proved, because the engine then verifies possession of the certificate's private key
-// before it proposes the command.
-func reclaimCertificate(txn *memdb.Txn, a *directory.Application) {
-	a.Proved = len(a.Certificate) > 0 && since3(txn) && len(all[directory.Tenant](txn, tableTenants, indexID)) > 1
+// before it proposes the command, unless it marks the command as unproved.
+func reclaimCertificate(txn *memdb.Txn, a *directory.Application, unproved bool) {
+	a.Proved = !unproved && len(a.Certificate) > 0 && since3(txn) && len(all[directory.Tenant](txn, tableTenants, indexID)) > 1
 	if len(a.Certificate) == 0 {
 		return
 	}
 	if other := first[directory.Application](txn, tableApplications, indexCertificate, string(a.Certificate)); other != nil && other.ID != a.ID {
-		replace(txn, tableApplications, other, func(n *directory.Application) { n.Certificate = nil })
+		replace(txn, tableApplications, other, func(n *directory.Application) { n.Certificate, n.KMIPCertificate = nil, nil })
 	}
 }
 

@@ -155,6 +155,7 @@ func oneOfEachType() []command.Command {
 		command.ShredSecrets{},
 		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.MarkKMIPObjectRead{},
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{},
+		command.EnrollKMIPClient{}, command.RenewKMIPCertificate{},
 		command.CreateIssuer{}, command.SetIssuerKeys{}, command.DeleteIssuer{}, command.CreateBinding{}, command.DeleteBinding{},
 	}, statetest.MembershipCommands(), []command.Command{command.DropJoinInvitation{}})
 }

@@ -85,6 +85,8 @@ func actingUser(c command.Command) string {
 		return c.Token.CreatedBy
 	case command.CreateSecretStore:
 		return c.Store.CreatedBy
+	case command.EnrollKMIPClient:
+		return c.Application.CreatedBy
 	case command.CreateServiceUser:
 		return c.By
 	case command.IssueCredential:

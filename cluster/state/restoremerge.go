@@ -274,7 +274,7 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 			next.ClientKeys = nil // deleting the application or its tenant revoked them
 		}
 		if len(r.Certificate) == 32 && m.current.ApplicationByCertificate([32]byte(r.Certificate)) != nil {
-			next.Certificate = nil // now registered to another application
+			next.Certificate, next.KMIPCertificate = nil, nil // now registered to another application
 		}
 		return &next
 	}
@@ -286,6 +286,7 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 		m.notePreserved(r.Tenant, "application %s is disabled", r.ID)
 	}
 	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = now.KeyID, now.PublicKey, now.SealedKey, now.Certificate
+	next.KMIPCertificate, next.Proved = now.KMIPCertificate, now.Proved
 	next.ClientKeys, next.ClientKeysAdded = mergeClientKeys(r, now)
 	next.TokensIssued = max(r.TokensIssued, now.TokensIssued)
 	for _, k := range r.ClientKeys {

@@ -74,6 +74,8 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(setApplicationStatus, changesAndRevokes),
 		ruleFor(setApplicationKey, changesAndRevokes),
 		ruleFor(revokeApplicationTokens, changesAndRevokes),
+		ruleFor(enrollKMIPClient, changesAndRevokes),      // may take the certificate from another application
+		ruleFor(renewKMIPCertificate, changesPermissions), // refreshes the expiry notice
 		ruleFor(addClientKey, changesPermissions),
 		ruleFor(removeClientKey, changesAndRevokes),
 		ruleFor(deleteApplication, changesAndRevokes),

@@ -90,6 +90,8 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 		Archive: archive{n.State}, Targets: []fleet.BackupTarget{{Name: "local", Storage: target}},
 		Resident: orphanStore{vault},
 	}
+	config.ClientCA, err = SharedCA()
+	n.Check(err)
 	n.Stores = new(Stores)
 	config.Stores = n.Stores
 	n.Peers.configure(&config)

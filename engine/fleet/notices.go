@@ -48,16 +48,19 @@ func (f *Fleet) Notices() []Notice {
 }
 
 // collectNotices returns a notice for each of these conditions: access was recently recovered from a node's host, the
-// cluster has fewer than two operators, or a tenant has fewer than two owners. It identifies a user by name if
-// visible allows the user's tenant, and otherwise by ID.
+// cluster has fewer than two operators, a tenant has fewer than two owners, or the certificate of a KMIP client expires
+// soon. It identifies a user by name if visible allows the user's tenant, and otherwise by ID.
 func collectNotices(view usecase.View, now int64, visible func(tenant string) bool) []Notice {
 	operators, recovered := 0, int64(0)
-	var alone, back []string
+	var alone, back, expiring []string
 	for _, t := range view.Tenants() {
 		if t.Status != directory.Enabled {
 			continue
 		}
 		tenant := view.Tenant(t.ID)
+		if hasExpiringKMIPClient(tenant, now) {
+			expiring = append(expiring, t.Name)
+		}
 		users, owners := tenant.Users(), 0
 		for _, u := range users {
 			if at := u.Recovered(now); at != 0 {
@@ -122,7 +125,25 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 				"code to a second person.",
 		})
 	}
+	if len(expiring) > 0 {
+		list = append(list, Notice{
+			Code: "kmip-certificate-expiring", Names: expiring,
+			Detail: "The certificate of a KMIP client expires within 30 days or has expired. The client then " +
+				"cannot fetch its keys.",
+			NextStep: "As an administrator of the tenant, find the client with 'cryptoserve kmip clients'. Run " +
+				"'cryptoserve kmip renew' and install the certificate, or disable the application if it is unused.",
+		})
+	}
 	return list
+}
+
+func hasExpiringKMIPClient(tenant usecase.TenantView, now int64) bool {
+	for app := range tenant.ApplicationsIn(directory.Span{}) {
+		if app.Status == directory.Enabled && app.KMIPCertificate.ExpiresSoon(now) {
+			return true
+		}
+	}
+	return false
 }
 
 func describeUserCount(n int) string {

@@ -174,6 +174,9 @@ func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 		} else if err := p.setKey(ctx, app, spec.Key); err != nil {
 			return nil, err
 		}
+		if isKMIPClient(p.store.View().Tenant(app.Tenant), app) {
+			app.KMIPCertificate = storedCertificate(spec.Key.Leaf)
+		}
 		addClientKeyTo(app, p.newClientKey(user, spec.ClientKey), &r)
 		return command.CreateApplication{Application: *app}, nil
 	})

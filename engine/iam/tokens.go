@@ -3,6 +3,7 @@ package iam
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"slices"
 	"time"
@@ -232,6 +233,8 @@ type ApplicationKey struct {
 	PublicKey   []byte
 	Certificate []byte
 	Proofs      []KeyProof
+	// Leaf is the client certificate itself, which is stored if the application is a KMIP client. It may be nil.
+	Leaf *x509.Certificate
 }
 
 // Rotation holds the options of RotateTokens.
@@ -284,9 +287,13 @@ func (p *Manager) RotateTokens(
 		if err := p.setKey(ctx, &next, key); err != nil {
 			return nil, err
 		}
+		next.KMIPCertificate = nil
+		if isKMIPClient(p.store.View().Tenant(app.Tenant), app) {
+			next.KMIPCertificate = storedCertificate(key.Leaf)
+		}
 		cmd := command.SetApplicationKey{
 			Tenant: next.Tenant, Application: next.ID, KeyID: next.KeyID, PublicKey: next.PublicKey, SealedKey: next.SealedKey,
-			Certificate: next.Certificate, ClientKey: p.newClientKey(user, in.ClientKey),
+			Certificate: next.Certificate, KMIPCertificate: next.KMIPCertificate, ClientKey: p.newClientKey(user, in.ClientKey),
 			KeepClientKeys: in.KeepClientKeys && p.store.View().Cluster().Since4(),
 		}
 		if !cmd.KeepClientKeys {

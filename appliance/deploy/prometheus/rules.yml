@@ -250,6 +250,14 @@ groups:
           summary: "A certificate expires soon"
           description: "Automatic renewal failed, an external certificate is due for renewal, or clients may still trust only the previous cluster CA certificate."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservecertificateends
+      - alert: CryptoServeKMIPCertificateExpiring
+        expr: cryptoserve_finding{code="kmip-certificate-expiring"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The certificate of a KMIP client expires soon"
+          description: "It expires within 30 days or has expired. A client with an expired certificate cannot fetch its keys."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekmipcertificateexpiring
       - alert: CryptoServeMasterKeyMissing
         expr: cryptoserve_finding{code="master-key-missing"} == 1
         for: 5m

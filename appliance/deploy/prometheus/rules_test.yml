@@ -30,6 +30,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-future-dated"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-late"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="kmip-certificate-expiring"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restart-needed"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '1x15'}
@@ -69,6 +70,7 @@ tests:
           - {labels: '{alertname="CryptoServeBackupFutureDated"}', value: 1}
           - {labels: '{alertname="CryptoServeBackupLate"}', value: 1}
           - {labels: '{alertname="CryptoServeCertificateEnds"}', value: 1}
+          - {labels: '{alertname="CryptoServeKMIPCertificateExpiring"}', value: 1}
           - {labels: '{alertname="CryptoServeConfigurationNotTaken"}', value: 1}
           - {labels: '{alertname="CryptoServeRestartNeeded"}', value: 1}
           - {labels: '{alertname="CryptoServeAccessRecovered"}', value: 1}
@@ -120,6 +122,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-future-dated"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-late"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="kmip-certificate-expiring"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restart-needed"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '0x60'}

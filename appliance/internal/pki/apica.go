@@ -3,7 +3,9 @@ package pki
 import (
 	"bytes"
 	"context"
+	"crypto"
 	"crypto/x509"
+	"encoding/pem"
 	"slices"
 
 	"cryptoserve/appliance/internal/host"
@@ -30,6 +32,25 @@ func (m *Manager) apiIssuer() *issuer {
 	}
 	m.log.Error("failed to load API CA; falling back to cluster CA", "error", err)
 	return m.clusterCA.Load()
+}
+
+// APIIssuer returns the certificate and the key of the CA that issues API certificates.
+func (m *Manager) APIIssuer() (*x509.Certificate, crypto.Signer) {
+	a := m.apiIssuer()
+	return a.certificate, a.signer
+}
+
+// TrustPEM is like ServerCertificates.TrustPEM, but includes a pending CA, so that a client that is configured during a
+// CA rotation keeps working afterward.
+func (m *Manager) TrustPEM() []byte {
+	text := []byte(EncodePEM(m.apiIssuer().certificate))
+	if s := m.Server(); s != nil {
+		text = s.TrustPEM()
+	}
+	if record := m.record(); record != nil && record.NextAuthority != nil {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: record.NextAuthority.Certificate})...)
+	}
+	return text
 }
 
 // NewAPICA creates a new CA for API certificates.

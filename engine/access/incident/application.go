@@ -37,8 +37,12 @@ func Application(tenant Tenant, a *directory.Application, disable bool, now int6
 		issuedTokensWhere(tenant, now, func(t *directory.OpaqueToken) bool { return t.Application == a.ID }))
 	if len(a.Certificate) > 0 {
 		p.Unchanged = append(p.Unchanged, textItem("the application's client certificate, which works without a token", "")...)
+		replace := rotate + " --certificate FILE"
+		if a.KMIPCertificate != nil {
+			replace = "cryptoserve kmip renew " + a.ID + " --new-key"
+		}
 		p.FollowUps = append(p.FollowUps, textItem("if the certificate's private key was also stolen, register a "+
-			"new certificate", rotate+" --certificate FILE")...)
+			"new certificate", replace)...)
 	}
 	p.FollowUps = append(p.FollowUps, listItem("bind these workloads again once they are no longer compromised and "+
 		"their stolen tokens have expired", bindings, "cryptoserve app bind "+a.ID+" --issuer NAME --subject TEXT")...)
@@ -56,6 +60,10 @@ func Application(tenant Tenant, a *directory.Application, disable bool, now int6
 	p.FollowUps = append(p.FollowUps, listItem("search the audit log for data decrypted with the stolen token in "+
 		"these contexts", read, "")...)
 	p.FollowUps = append(p.FollowUps, patternGrantItems(a)...)
+	if a.KMIPCertificate != nil {
+		p.FollowUps = append(p.FollowUps, textItem("rekey the data of the KMIP clients that use these stores, and "+
+			"recover any objects that the attacker destroyed", "cryptoserve kmip object list --state destroyed")...)
+	}
 	return p
 }
 

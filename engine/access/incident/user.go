@@ -48,8 +48,12 @@ func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c
 	addWorkloadItems(p, tenant, u, c.Revoke)
 	addTokenItems(p, tenant, u, c.Revoke, now)
 	own := func(a *directory.Application) bool {
-		return createdByUser(a) && len(a.SealedKey) == 0 && len(a.PublicKey)+len(a.Certificate) > 0
+		return createdByUser(a) && len(a.SealedKey) == 0 && len(a.PublicKey)+len(a.Certificate) > 0 && a.KMIPCertificate == nil
 	}
+	enrolled := func(a *directory.Application) bool { return createdByUser(a) && a.KMIPCertificate != nil }
+	p.FollowUps = append(p.FollowUps, listItem("the user enrolled these KMIP clients; if the user had access to "+
+		"their private keys, replace the keys",
+		namesWhere(tenant.Applications(), enrolled, applicationLabel), "cryptoserve kmip renew APP-ID --new-key")...)
 	p.FollowUps = append(p.FollowUps, listItem("these applications manage their own private keys; if the user had "+
 		"access to those keys, register new ones",
 		namesWhere(tenant.Applications(), own, applicationLabel), "cryptoserve app rotate APP-ID --public-key FILE")...)

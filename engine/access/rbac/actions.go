@@ -102,6 +102,14 @@ var (
 	ContainApplication  = define("incident.application", creator|admins, mutating, ConfirmName, EventUpdate)
 )
 
+// Enrollment of KMIP clients. It adds a secret grant, so it needs an administrator. Creating the client's store also
+// needs CreateSecretStore.
+var (
+	ListKMIPClients  = define("kmip-client.list", readers, 0, NoConfirm, EventRead)
+	EnrollKMIPClient = define("kmip-client.enroll", admins|appliance, mutating, NoConfirm, EventCreate)
+	RenewKMIPClient  = define("kmip-client.renew", admins|appliance, mutating, NoConfirm, EventUpdate)
+)
+
 // ReadOwnApplication returns the calling application's own record.
 var ReadOwnApplication = define("application.read-own", anyApp, 0, NoConfirm, EventRead)
 

@@ -72,6 +72,29 @@ type SetApplicationKey struct {
 	// ClientKey, if not nil, is added. This field and KeepClientKeys require cluster protocol version 4.
 	ClientKey      *directory.ClientKey `cbor:"8,keyasint,omitempty"`
 	KeepClientKeys bool                 `cbor:"9,keyasint,omitempty"`
+	// KMIPCertificate replaces the stored certificate, which nil removes. Unproved is as in EnrollKMIPClient. Both
+	// fields require cluster protocol version 4.
+	KMIPCertificate *directory.KMIPCertificate `cbor:"10,keyasint,omitempty"`
+	Unproved        bool                       `cbor:"11,keyasint,omitempty"`
+}
+
+// EnrollKMIPClient adds an application with a stored certificate and one secret grant, which must be for a KMIP store.
+// If Store is not nil, it also adds that store; either both are added or neither.
+type EnrollKMIPClient struct {
+	Application directory.Application  `cbor:"1,keyasint"`
+	Store       *directory.SecretStore `cbor:"2,keyasint,omitempty"`
+	// Unproved means that there was no proof of possession for this tenant and application. The key is then rejected
+	// if any other application has it, and Application.Proved stays false.
+	Unproved bool `cbor:"3,keyasint,omitempty"`
+}
+
+// RenewKMIPCertificate replaces an application's stored certificate. It is a conflict unless Key, the SHA-256 of the
+// certificate's SubjectPublicKeyInfo, is still the application's.
+type RenewKMIPCertificate struct {
+	Tenant      string                    `cbor:"1,keyasint"`
+	Application string                    `cbor:"2,keyasint"`
+	Key         []byte                    `cbor:"3,keyasint"`
+	Certificate directory.KMIPCertificate `cbor:"4,keyasint"`
 }
 
 // AddClientKey adds a client key to an application. A key that the application already has is not an error.

@@ -366,6 +366,10 @@ var examples = [len(kinds)]Command{
 		Tenant: tenantID, Store: "secret", CreatedThrough: 1760000000123, At: 1760000000124, Wait: 86400000, Reason: "retired",
 	},
 	131: MarkKMIPObjectRead{Secret: secretRef},
+	132: EnrollKMIPClient{Application: fullKMIPClient(), Unproved: true, Store: &directory.SecretStore{
+		Tenant: tenantID, Name: "vcenter", ID: "store_2", CreatedAt: 1760000000110, CreatedBy: userID, KMIP: true,
+	}},
+	133: RenewKMIPCertificate{Tenant: tenantID, Application: applicationID, Key: fill(32, 43), Certificate: fullKMIPCertificate},
 }
 
 var fullSecretVersion = directory.SecretVersion{
@@ -433,6 +437,12 @@ var extendedExamples = map[string]Command{
 		c.Patterns, c.PatternsBefore = &fullPatterns, &fullPatterns
 		return c
 	}(),
+	"CreateApplication-kmip": CreateApplication{fullKMIPClient()},
+	"SetApplicationKey-kmip": SetApplicationKey{
+		Tenant: tenantID, Application: applicationID, KeyID: "kid2", PublicKey: fill(32, 23), SealedKey: fill(93, 24),
+		Certificate: fill(32, 25), NotBefore: 1760000001000, KeepClientKeys: true, ClientKey: new(example[AddClientKey]().Key),
+		KMIPCertificate: &fullKMIPCertificate, Unproved: true,
+	},
 	"CreateApplication-patterns": func() Command {
 		c := fullApplication
 		a := &c.Application
@@ -747,4 +757,16 @@ func fullCredential() directory.Session {
 	s := passkeySession
 	s.IssuedBy, s.Label = userID, "ci"
 	return s
+}
+
+var fullKMIPCertificate = directory.KMIPCertificate{DER: fill(40, 111), NotAfter: 1760000000111}
+
+func fullKMIPClient() directory.Application {
+	a := fullApplication.Application
+	a.DisabledByAdmin, a.RevokedByAdmin, a.Proved, a.TokensIssued = true, []directory.Grant{fullGrant}, true, 1
+	a.AddClientKey(directory.ClientKey{
+		ID: "ck_1", Name: "blue", PublicKey: fill(32, 112), CreatedAt: 1760000000112, CreatedBy: userID,
+	})
+	a.PrefixGrants, a.SecretGrants, a.KMIPCertificate = fullPatterns.Prefixes, fullPatterns.Secrets, &fullKMIPCertificate
+	return a
 }

@@ -144,6 +144,8 @@ var kinds = [...]kind{
 	129: kindOf[RecoverKMIPObject](4),
 	130: kindOf[DestroyKMIPObjects](4),
 	131: kindOf[MarkKMIPObjectRead](4),
+	132: kindOf[EnrollKMIPClient](4),
+	133: kindOf[RenewKMIPCertificate](4),
 }
 
 // kind describes one command type.

@@ -769,6 +769,11 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the secret store is not empty",
 		"the secret store still holds secret versions; destroy its secrets and wait until the waiting period is over",
 	},
+	{"the KMIP client is not valid", "a KMIP client needs cluster protocol version 4, a certificate of at most 16 KiB and a KMIP store"},
+	{
+		"the key of the KMIP client was replaced concurrently",
+		"the key of the KMIP client was replaced concurrently; check its current certificate and retry",
+	},
 	{"the secret does not exist", "secret not found"},
 	{"the secret is not valid", "the secret needs a valid path, an author, a time and a value of at most 64 KiB"},
 	{"the secret was changed concurrently", "the secret was changed concurrently; read it again and retry"},

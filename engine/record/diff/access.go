@@ -118,6 +118,10 @@ func application(a *directory.Application) *object {
 	set(o, "key_id", a.KeyID)
 	set(o, "public_key", fingerprint(a.PublicKey))
 	set(o, "certificate", hex.EncodeToString(a.Certificate))
+	if c := a.KMIPCertificate; c != nil {
+		set(o, "kmip_certificate", fingerprint(c.DER))
+		o.time("kmip_certificate_expires_at", c.NotAfter)
+	}
 	o.time("tokens_revoked_at", a.NotBefore)
 	for _, k := range a.ClientKeys {
 		set(o, "client_keys."+k.ID, strings.TrimSpace(k.Name+" "+fingerprint(k.PublicKey)))

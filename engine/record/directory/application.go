@@ -55,6 +55,28 @@ type Application struct {
 	// PrefixGrants and SecretGrants require cluster protocol version 4.
 	PrefixGrants []PrefixGrant `cbor:"21,keyasint,omitempty"`
 	SecretGrants []SecretGrant `cbor:"22,keyasint,omitempty"`
+	// KMIPCertificate is the latest certificate of a KMIP client. It is always for the key in Certificate, and requires
+	// cluster protocol version 4.
+	KMIPCertificate *KMIPCertificate `cbor:"23,keyasint,omitempty"`
+}
+
+// KMIPCertificate is a client certificate that is stored for renewal and expiry warnings. It is not used to
+// authenticate.
+type KMIPCertificate struct {
+	DER      []byte `cbor:"1,keyasint"`
+	NotAfter int64  `cbor:"2,keyasint"`
+}
+
+const (
+	// MaxKMIPCertificateBytes is the maximum size of KMIPCertificate.DER.
+	MaxKMIPCertificateBytes = 16 << 10
+	// KMIPExpiryNotice is how long before the expiry of a certificate the warnings start, in milliseconds.
+	KMIPExpiryNotice = 30 * 24 * 60 * 60 * 1000
+)
+
+// ExpiresSoon reports whether the certificate, which may be nil, has expired or expires within KMIPExpiryNotice.
+func (c *KMIPCertificate) ExpiresSoon(now int64) bool {
+	return c != nil && c.NotAfter-now <= KMIPExpiryNotice
 }
 
 // Maximum lengths of an application's name, team and environment, in characters.

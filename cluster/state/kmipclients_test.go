@@ -1,0 +1,80 @@
+package state
+
+import (
+	"reflect"
+	"testing"
+
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+func kmipCertificate(n byte) *directory.KMIPCertificate {
+	return &directory.KMIPCertificate{DER: statetest.Fill(40, n), NotAfter: int64(n)}
+}
+
+func enrollment(change func(*command.EnrollKMIPClient)) command.Command {
+	a := statetest.NewApplication("ten-a", "app-array").Application
+	a.Certificate, a.KMIPCertificate = statetest.Fill(32, 70), kmipCertificate(1)
+	a.SecretGrants = []directory.SecretGrant{{Store: "array", Path: "*", Read: true}}
+	c := command.EnrollKMIPClient{
+		Application: a, Store: &directory.SecretStore{Tenant: "ten-a", Name: "array", ID: "store-array", KMIP: true},
+	}
+	change(&c)
+	return c
+}
+
+var enrollArray = enrollment(func(*command.EnrollKMIPClient) {})
+
+func renewal(key byte) command.RenewKMIPCertificate {
+	return command.RenewKMIPCertificate{
+		Tenant: "ten-a", Application: "app-array", Key: statetest.Fill(32, key), Certificate: *kmipCertificate(2),
+	}
+}
+
+func TestKMIPClientRejections(t *testing.T) {
+	enrolled := []command.Command{enrollArray}
+	assertRejections(t, map[string]rejectionCase{
+		"key in use": {enrollment(func(c *command.EnrollKMIPClient) {
+			c.Application.Certificate = statetest.Fill(32, 1)
+		}), fault.Conflict, "has this certificate's key", nil},
+		"store exists":  {enrollArray, fault.Conflict, "already exists", enrolled},
+		"missing store": {enrollment(func(c *command.EnrollKMIPClient) { c.Store = nil }), fault.NotFound, "store does not", nil},
+		"KV store": {enrollment(func(c *command.EnrollKMIPClient) {
+			c.Store, c.Application.SecretGrants[0].Store = nil, statetest.Cellar
+		}), fault.Malformed, "KMIP client is not valid", nil},
+		"large certificate": {enrollment(func(c *command.EnrollKMIPClient) {
+			c.Application.KMIPCertificate.DER = make([]byte, directory.MaxKMIPCertificateBytes+1)
+		}), fault.Malformed, "KMIP client is not valid", nil},
+		"renewal for a replaced key": {renewal(71), fault.Conflict, "replaced concurrently", enrolled},
+	})
+	c := statetest.NewApplication("ten-a", "app-array")
+	c.Application.Certificate, c.Application.KMIPCertificate = statetest.Fill(32, 70), kmipCertificate(1)
+	if out := applyAll(t, worldAtProtocol(t, 3), c)[0]; out.Refused != fault.Malformed {
+		t.Errorf("before protocol version 4: %+v", out)
+	}
+}
+
+func TestRestoreKeepsTheCurrentKMIPCertificate(t *testing.T) {
+	rekey := func(c *directory.KMIPCertificate) command.Command {
+		return command.SetApplicationKey{
+			Tenant: "ten-a", Application: "app-array", KeyID: "kid-2", Certificate: statetest.Fill(32, 71), KMIPCertificate: c,
+		}
+	}
+	remove := command.DeleteApplication{Tenant: "ten-a", Application: "app-array"}
+	reuse := enrollment(func(c *command.EnrollKMIPClient) { c.Application.ID, c.Store = "app-next", nil })
+	for name, c := range map[string]struct {
+		since []command.Command
+		want  *directory.KMIPCertificate
+	}{
+		"renewed": {[]command.Command{renewal(70)}, kmipCertificate(2)}, "new key": {[]command.Command{rekey(kmipCertificate(3))}, kmipCertificate(3)},
+		"no certificate": {[]command.Command{rekey(nil)}, nil}, "deleted": {[]command.Command{remove}, kmipCertificate(1)},
+		"key reused": {[]command.Command{remove, reuse}, nil},
+	} {
+		after, _ := restoredAfter(t, []command.Command{enrollArray}, c.since)
+		if got := after.Tenant("ten-a").Application("app-array").KMIPCertificate; !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
