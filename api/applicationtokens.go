@@ -2,10 +2,7 @@ package api
 
 import (
 	"bytes"
-	"crypto/ecdsa"
 	"crypto/ed25519"
-	"crypto/fips140"
-	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
@@ -19,6 +16,7 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/sys/certfile"
 )
@@ -41,7 +39,7 @@ func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
 			return key, codec.InvalidField("client_certificate", problem)
 		}
 		hash := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
-		key.Certificate = hash[:]
+		key.Certificate, key.Leaf = hash[:], certificate
 	}
 	var problem string
 	if key.Proofs, problem = parseKeyProofs(in.Proof); problem != "" {
@@ -61,19 +59,10 @@ func parseKeyProofs(text string) (proofs []iam.KeyProof, problem string) {
 		if err != nil {
 			return nil, "is not a valid certificate request"
 		}
-		if a := request.SignatureAlgorithm; fips140.Enforced() && (a == x509.SHA1WithRSA || a == x509.ECDSAWithSHA1) {
-			return nil, "is signed with SHA-1, which GODEBUG=fips140=only forbids; use SHA-256"
+		if problem = iam.RequestProblem(request, algs.Disabled); problem != "" {
+			return nil, problem
 		}
-		if request.CheckSignature() != nil {
-			return nil, "has a signature that does not match its public key"
-		}
-		proof := iam.KeyProof{
-			Key: sha256.Sum256(request.RawSubjectPublicKeyInfo), Application: request.Subject.CommonName,
-		}
-		if len(request.Subject.Organization) == 1 {
-			proof.Tenant = request.Subject.Organization[0]
-		}
-		proofs = append(proofs, proof)
+		proofs = append(proofs, iam.ProofOf(request))
 	}
 	return proofs, ""
 }
@@ -114,15 +103,8 @@ func parseClientCertificate(text string) (certificate *x509.Certificate, problem
 		return nil, "must be a single PEM certificate or chain"
 	}
 	certificate = chain.Leaf()
-	const leastRSA = 2048
-	switch key := certificate.PublicKey.(type) {
-	case *rsa.PublicKey:
-		if key.N.BitLen() < leastRSA {
-			return nil, "has an RSA key shorter than 2048 bits"
-		}
-	case *ecdsa.PublicKey, ed25519.PublicKey:
-	default:
-		return nil, "has an unsupported key type; use RSA, ECDSA or Ed25519"
+	if problem = iam.ClientKeyProblem(certificate.PublicKey); problem != "" {
+		return nil, problem
 	}
 	if time.Now().After(certificate.NotAfter) {
 		return nil, "has expired"

@@ -62,6 +62,8 @@ tags:
     description: Manage named keys, key versions and key imports.
   - name: secrets
     description: Manage secret stores and the metadata of stored secrets. These operations never return a value.
+  - name: kmip
+    description: Enroll KMIP clients and manage their objects.
   - name: tenants
     description: Manage tenants.
   - name: applications
@@ -3269,6 +3271,117 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Tenant" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/clients:
+    get:
+      operationId: listKMIPClients
+      summary: Lists KMIP clients
+      description: >-
+        A KMIP client is an application that was enrolled for KMIP or has a grant for a KMIP store. To revoke its
+        access, disable or delete the application; its objects are kept.
+      tags: [kmip]
+      x-roles: [viewer, developer, admin, owner, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/Limit" }
+        - { $ref: "#/components/parameters/After" }
+        - { $ref: "#/components/parameters/Prefix" }
+      responses:
+        "200":
+          description: The clients, sorted by ID.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPClientsResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    post:
+      operationId: enrollKMIPClient
+      summary: Enrolls a KMIP client
+      description: >-
+        Creates an application, its KMIP store and its grant in one write, and signs its certificate signing request
+        with the API CA or registers its existing certificate. Creating the store requires the owner role; an
+        administrator can enroll a client into an existing store.
+      tags: [kmip]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/EnrollKMIPClientRequest" }
+      responses:
+        "201":
+          description: The client and its connection settings. Location is the URL of its application.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+            Location: { $ref: "#/components/headers/Location" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPEnrollment" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/clients/{application}/renew:
+    post:
+      operationId: renewKMIPClient
+      summary: Renews the certificate of a KMIP client
+      description: >-
+        Without csr and client_certificate, reissues the certificate for the same key and subject. While the key is
+        unchanged, the previous certificate stays valid until it expires. A different key immediately revokes the
+        previous key and the application's other credentials.
+      tags: [kmip]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/Application" }
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/RenewKMIPClientRequest" }
+      responses:
+        "200":
+          description: The client and its connection settings.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPEnrollment" }
         "400": { $ref: "#/components/responses/Malformed" }
         "401": { $ref: "#/components/responses/Unauthenticated" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -10467,6 +10580,95 @@ components:
         public_key: { $ref: "#/components/schemas/OwnPublicKey" }
         client_certificate: { $ref: "#/components/schemas/ClientCertificate" }
         proof: { $ref: "#/components/schemas/KeyProof" }
+    SigningRequest:
+      type: string
+      maxLength: 16384
+      description: >-
+        A certificate signing request (PKCS#10, RFC 2986) in PEM or base64, for an RSA key of 2048 to 8192 bits or a
+        P-256, P-384, P-521 or Ed25519 key. The certificate keeps the subject if it has a common name. Requested
+        extensions are ignored: the certificate has no alternative names and is valid only for client authentication.
+    ValidityDays:
+      type: integer
+      minimum: 0
+      maximum: 36500
+      description: The validity of the issued certificate, limited to that of the CA. 0 selects the default of 730.
+    EnrollKMIPClientRequest:
+      type: object
+      additionalProperties: false
+      description: Either csr or client_certificate is required.
+      required: [name]
+      properties:
+        name: { type: string, minLength: 1, maxLength: 256, description: No other application of the tenant may have it. }
+        team: { type: string, maxLength: 64 }
+        environment: { type: string, maxLength: 32 }
+        description: { type: string, maxLength: 1024 }
+        store:
+          type: string
+          maxLength: 64
+          description: >-
+            An existing KMIP store, whose objects the client shares. By default, a store named after the client is
+            created, and it is a conflict if that store exists.
+        read_only: { type: boolean, description: Whether the client may only read and use objects. Requires store. }
+        csr: { $ref: "#/components/schemas/SigningRequest" }
+        validity_days: { $ref: "#/components/schemas/ValidityDays" }
+        client_certificate: { $ref: "#/components/schemas/ClientCertificate" }
+        proof: { $ref: "#/components/schemas/KeyProof" }
+    RenewKMIPClientRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        csr: { $ref: "#/components/schemas/SigningRequest" }
+        validity_days: { $ref: "#/components/schemas/ValidityDays" }
+        client_certificate: { $ref: "#/components/schemas/ClientCertificate" }
+        proof: { $ref: "#/components/schemas/KeyProof" }
+    KMIPStoreAccess:
+      type: object
+      additionalProperties: false
+      description: A client's permissions in a KMIP store.
+      required: [name, read, write]
+      properties:
+        name: { type: string }
+        read: { type: boolean }
+        write: { type: boolean }
+    KMIPClient:
+      type: object
+      additionalProperties: false
+      description: An application that uses KMIP. The certificate fields are absent if no certificate is stored.
+      required: [id, name, status, stores]
+      properties:
+        id: { $ref: "#/components/schemas/ApplicationID" }
+        name: { type: string }
+        status: { type: string, description: The status of the application. }
+        stores: { type: array, items: { $ref: "#/components/schemas/KMIPStoreAccess" } }
+        certificate: { type: string, description: The latest certificate in PEM. }
+        certificate_key: { type: string, description: The SHA-256 of the certificate's SubjectPublicKeyInfo in hex. }
+        subject: { type: string }
+        expires_at: { type: string, format: date-time }
+        certificate_state:
+          type: string
+          x-extensible-enum: [valid, expiring, expired]
+          description: A certificate is expiring during its last 30 days.
+    KMIPClientsResponse:
+      type: object
+      additionalProperties: false
+      required: [clients]
+      properties:
+        clients: { type: array, items: { $ref: "#/components/schemas/KMIPClient" } }
+        next: { $ref: "#/components/schemas/Next" }
+    KMIPEnrollment:
+      type: object
+      additionalProperties: false
+      description: A KMIP client and the settings with which it connects.
+      required: [client, ca_certificates, servers]
+      properties:
+        client: { $ref: "#/components/schemas/KMIPClient" }
+        ca_certificates: { type: string, description: The PEM certificates that the client must trust. }
+        servers:
+          type: array
+          items: { type: string }
+          description: >-
+            The host and KMIP port of each node, assuming that all nodes use the port of the responding node. Empty if
+            KMIP is disabled on that node.
     RotateTokensRequest:
       type: object
       additionalProperties: false

@@ -149,6 +149,8 @@ type Config struct {
 	LogFiles func(ctx context.Context, node, path string) ([]byte, error)
 	// Vault enables the Vault-compatible API under /v1/. It may be nil.
 	Vault *VaultConfig
+	// KMIPAddress returns the host and port of this node's KMIP listener, or "" if it is disabled. It may be nil.
+	KMIPAddress func() string
 	// Now returns the current time and should be the engine's clock. It determines whether a record is reported as
 	// expired. If nil, time.Now is used.
 	Now func() time.Time

@@ -900,6 +900,64 @@ func (c *Client) RestoreTenant(ctx context.Context, tenant string) (wire.Tenant,
 	})
 }
 
+// KMIPClients lists KMIP clients.
+//
+// A KMIP client is an application that was enrolled for KMIP or has a grant for a KMIP store. To revoke its access,
+// disable or delete the application; its objects are kept.
+//
+// It calls GET /api/v1/kmip/clients. AllKMIPClients reads the list page by page.
+func (c *Client) KMIPClients(ctx context.Context) ([]wire.KMIPClient, error) {
+	resp, err := call[wire.KMIPClientsResponse](ctx, c, operation{
+		method:        http.MethodGet,
+		endpoint:      apiPath("kmip/clients"),
+		authenticated: true,
+		repeatable:    true,
+	})
+	return resp.Clients, err
+}
+
+// AllKMIPClients lists KMIP clients.
+//
+// It calls GET /api/v1/kmip/clients for each page, as the caller iterates.
+func (c *Client) AllKMIPClients(ctx context.Context, p *Page) iter.Seq2[wire.KMIPClient, error] {
+	return paginate(ctx, c, apiPath("kmip/clients"), p, func(r *wire.KMIPClientsResponse) ([]wire.KMIPClient, string) {
+		return r.Clients, r.Next
+	})
+}
+
+// EnrollKMIPClient enrolls a KMIP client.
+//
+// Creates an application, its KMIP store and its grant in one write, and signs its certificate signing request with
+// the API CA or registers its existing certificate. Creating the store requires the owner role; an administrator
+// can enroll a client into an existing store.
+//
+// It calls POST /api/v1/kmip/clients. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) EnrollKMIPClient(ctx context.Context, req wire.EnrollKMIPClientRequest) (wire.KMIPEnrollment, error) {
+	return call[wire.KMIPEnrollment](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("kmip/clients"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
+// RenewKMIPClient renews the certificate of a KMIP client.
+//
+// Without csr and client_certificate, reissues the certificate for the same key and subject. While the key is
+// unchanged, the previous certificate stays valid until it expires. A different key immediately revokes the
+// previous key and the application's other credentials.
+//
+// It calls POST /api/v1/kmip/clients/{application}/renew. It is not retried if the outcome of an attempt is
+// unknown.
+func (c *Client) RenewKMIPClient(ctx context.Context, id string, req wire.RenewKMIPClientRequest) (wire.KMIPEnrollment, error) {
+	return call[wire.KMIPEnrollment](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("kmip/clients", id, "renew"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // Applications lists the tenant's applications.
 //
 // It calls GET /api/v1/applications. AllApplications reads the list page by page.

@@ -2132,6 +2132,100 @@ type ApplicationKey struct {
 	Proof string `json:"proof,omitempty"`
 }
 
+// EnrollKMIPClientRequest is the request body of POST /api/v1/kmip/clients.
+//
+// Either csr or client_certificate is required.
+type EnrollKMIPClientRequest struct {
+	// No other application of the tenant may have it.
+	Name        string `json:"name"`
+	Team        string `json:"team,omitempty"`
+	Environment string `json:"environment,omitempty"`
+	Description string `json:"description,omitempty"`
+	// An existing KMIP store, whose objects the client shares. By default, a store named after the client is created,
+	// and it is a conflict if that store exists.
+	Store string `json:"store,omitempty"`
+	// Whether the client may only read and use objects. Requires store.
+	ReadOnly bool `json:"read_only,omitempty"`
+	// A certificate signing request (PKCS#10, RFC 2986) in PEM or base64, for an RSA key of 2048 to 8192 bits or a
+	// P-256, P-384, P-521 or Ed25519 key. The certificate keeps the subject if it has a common name. Requested
+	// extensions are ignored: the certificate has no alternative names and is valid only for client authentication.
+	CSR string `json:"csr,omitempty"`
+	// The validity of the issued certificate, limited to that of the CA. 0 selects the default of 730.
+	ValidityDays int `json:"validity_days,omitempty"`
+	// A PEM client certificate. If the node requests client certificates, the application can authenticate with any
+	// valid certificate for the same key.
+	ClientCertificate string `json:"client_certificate,omitempty"`
+	// Proof of possession of the private key, as one PEM certificate request (PKCS#10, RFC 2986) per key. The subject's
+	// O must be the tenant's name or ID and its CN the application's name or ID, truncated to 64 characters. Create it
+	// with openssl req -new -key key.pem -subj "/O=TENANT/CN=NAME". Required if the appliance has more than one tenant.
+	Proof string `json:"proof,omitempty"`
+}
+
+// RenewKMIPClientRequest is the request body of POST /api/v1/kmip/clients/{application}/renew.
+type RenewKMIPClientRequest struct {
+	// A certificate signing request (PKCS#10, RFC 2986) in PEM or base64, for an RSA key of 2048 to 8192 bits or a
+	// P-256, P-384, P-521 or Ed25519 key. The certificate keeps the subject if it has a common name. Requested
+	// extensions are ignored: the certificate has no alternative names and is valid only for client authentication.
+	CSR string `json:"csr,omitempty"`
+	// The validity of the issued certificate, limited to that of the CA. 0 selects the default of 730.
+	ValidityDays int `json:"validity_days,omitempty"`
+	// A PEM client certificate. If the node requests client certificates, the application can authenticate with any
+	// valid certificate for the same key.
+	ClientCertificate string `json:"client_certificate,omitempty"`
+	// Proof of possession of the private key, as one PEM certificate request (PKCS#10, RFC 2986) per key. The subject's
+	// O must be the tenant's name or ID and its CN the application's name or ID, truncated to 64 characters. Create it
+	// with openssl req -new -key key.pem -subj "/O=TENANT/CN=NAME". Required if the appliance has more than one tenant.
+	Proof string `json:"proof,omitempty"`
+}
+
+// KMIPStoreAccess is used in KMIPClient.Stores.
+//
+// A client's permissions in a KMIP store.
+type KMIPStoreAccess struct {
+	Name  string `json:"name"`
+	Read  bool   `json:"read"`
+	Write bool   `json:"write"`
+}
+
+// KMIPClient is used in KMIPClientsResponse.Clients.
+//
+// An application that uses KMIP. The certificate fields are absent if no certificate is stored.
+type KMIPClient struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// The status of the application.
+	Status string            `json:"status"`
+	Stores []KMIPStoreAccess `json:"stores"`
+	// The latest certificate in PEM.
+	Certificate string `json:"certificate,omitempty"`
+	// The SHA-256 of the certificate's SubjectPublicKeyInfo in hex.
+	CertificateKey string `json:"certificate_key,omitempty"`
+	Subject        string `json:"subject,omitempty"`
+	// An RFC 3339 time.
+	ExpiresAt string `json:"expires_at,omitempty"`
+	// A certificate is expiring during its last 30 days. One of: valid, expiring, expired.
+	CertificateState string `json:"certificate_state,omitempty"`
+}
+
+// KMIPClientsResponse is the response of GET /api/v1/kmip/clients.
+type KMIPClientsResponse struct {
+	Clients []KMIPClient `json:"clients"`
+	More
+}
+
+// KMIPEnrollment is the response of POST /api/v1/kmip/clients and the response of POST
+// /api/v1/kmip/clients/{application}/renew.
+//
+// A KMIP client and the settings with which it connects.
+type KMIPEnrollment struct {
+	Client KMIPClient `json:"client"`
+	// The PEM certificates that the client must trust.
+	CACertificates string `json:"ca_certificates"`
+	// The host and KMIP port of each node, assuming that all nodes use the port of the responding node. Empty if KMIP
+	// is disabled on that node.
+	Servers []string `json:"servers"`
+}
+
 // RotateTokensRequest is the request body of POST /api/v1/applications/{application}/tokens/rotate.
 type RotateTokensRequest struct {
 	ApplicationKey

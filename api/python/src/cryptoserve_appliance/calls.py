@@ -504,6 +504,31 @@ def restore_tenant(tenant: str) -> Request[wire.Tenant]:
     return Request("POST", f"/api/v1/tenants/{one(tenant)}/restore", {})
 
 
+def list_kmip_clients(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    prefix: Optional[str] = None,
+) -> Request[wire.KMIPClientsResponse]:
+    """Lists KMIP clients."""
+    return Request(
+        "GET",
+        "/api/v1/kmip/clients",
+        query={"limit": limit, "after": after, "prefix": prefix},
+        repeatable=True,
+    )
+
+
+def enroll_kmip_client(body: wire.EnrollKMIPClientRequest) -> Request[wire.KMIPEnrollment]:
+    """Enrolls a KMIP client."""
+    return Request("POST", "/api/v1/kmip/clients", body)
+
+
+def renew_kmip_client(application: str, body: wire.RenewKMIPClientRequest) -> Request[wire.KMIPEnrollment]:
+    """Renews the certificate of a KMIP client."""
+    return Request("POST", f"/api/v1/kmip/clients/{one(application)}/renew", body)
+
+
 def list_applications(
     *,
     limit: Optional[int] = None,

@@ -1306,6 +1306,55 @@ class ApplicationKey(TypedDict):
     proof: NotRequired[str]
 
 
+class EnrollKMIPClientRequest(TypedDict):
+    name: str
+    team: NotRequired[str]
+    environment: NotRequired[str]
+    description: NotRequired[str]
+    store: NotRequired[str]
+    read_only: NotRequired[bool]
+    csr: NotRequired[str]
+    validity_days: NotRequired[int]
+    client_certificate: NotRequired[str]
+    proof: NotRequired[str]
+
+
+class RenewKMIPClientRequest(TypedDict):
+    csr: NotRequired[str]
+    validity_days: NotRequired[int]
+    client_certificate: NotRequired[str]
+    proof: NotRequired[str]
+
+
+class KMIPStoreAccess(TypedDict):
+    name: str
+    read: bool
+    write: bool
+
+
+class KMIPClient(TypedDict):
+    id: str
+    name: str
+    status: str
+    stores: list[KMIPStoreAccess]
+    certificate: NotRequired[str]
+    certificate_key: NotRequired[str]
+    subject: NotRequired[str]
+    expires_at: NotRequired[str]
+    certificate_state: NotRequired[str]
+
+
+class KMIPClientsResponse(TypedDict):
+    clients: list[KMIPClient]
+    next: NotRequired[str]
+
+
+class KMIPEnrollment(TypedDict):
+    client: KMIPClient
+    ca_certificates: str
+    servers: list[str]
+
+
 class RotateTokensRequest(TypedDict):
     public_key: NotRequired[str]
     client_certificate: NotRequired[str]
