@@ -43,6 +43,11 @@ func (v *request) remedies(code string) []link {
 		return v.buttons("", "contain-recovery")
 	case "certificate-ends":
 		return page("Certificates", "certificates")
+	case "kmip-certificate-expiring":
+		if !v.can(rbac.ListKMIPClients) {
+			return nil
+		}
+		return []link{{Text: "KMIP clients", URL: kmipClientsURL("")}}
 	case "master-key-missing", "master-key-rotation-stalled":
 		return page("Master keys", "master-keys")
 	case "hsm-key-unusable":

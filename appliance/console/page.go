@@ -1,7 +1,9 @@
 package console
 
 import (
+	"encoding/base64"
 	"fmt"
+	"html/template"
 	"net/url"
 	"strconv"
 	"strings"
@@ -68,8 +70,13 @@ type table struct {
 // filter is a search box for server-side filtering by name prefix.
 type filter struct{ Label, Value string }
 
-// code is a block of text with a copy button.
-type code struct{ Label, Text string }
+// code is a block of text with a copy button. If File is set, it can also be downloaded under that name.
+type code struct{ Label, Text, File string }
+
+// DownloadURL returns the text as a data URL, so that the node need not keep a one-time secret for a second request.
+func (c *code) DownloadURL() template.URL {
+	return template.URL("data:application/octet-stream;base64," + base64.StdEncoding.EncodeToString([]byte(c.Text))) // #nosec G203 -- base64
+}
 
 // link points to a page or an operation.
 type link struct {

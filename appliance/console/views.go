@@ -45,6 +45,7 @@ func views() []view {
 		{path: "inventory", group: "Keys", name: "Inventory", permission: rbac.ReadInventory, show: inventoryPage},
 		{path: "policies", group: "Keys", name: "Policies", permission: rbac.ListPolicies, show: policiesPage},
 		{path: "applications", group: "Access", name: "Applications", permission: rbac.ListApplications, show: applicationsPage},
+		{path: "kmip-clients", group: "Access", name: "KMIP clients", permission: rbac.ListKMIPClients, show: kmipClientsPage},
 		{path: "issuers", group: "Access", name: "Trusted issuers", permission: rbac.ListIssuers, show: issuersPage},
 		{path: "users", group: "Access", name: "Users", permission: rbac.ListUsers, show: usersPage},
 		{path: "roles", group: "Access", name: "Roles", permission: rbac.ListRoles, show: rolesPage},

@@ -319,6 +319,11 @@ type ownKeyOption struct{ public, certificate, private, proof, password string }
 func (o *ownKeyOption) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.public, "public-key", "", "PEM `file` with the Ed25519 public key that verifies the "+
 		"application's self-signed tokens")
+	o.registerCertificate(cmd)
+}
+
+// registerCertificate registers the flags that apply to a client certificate.
+func (o *ownKeyOption) registerCertificate(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.certificate, "certificate", "", "`file` with the application's client certificate")
 	cmd.Flags().StringVar(&o.password, "pkcs12-password-file", "", "`file` with the password of a PKCS#12 "+
 		"certificate or private key")

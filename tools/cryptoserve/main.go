@@ -143,7 +143,8 @@ func (a *app) root() *cobra.Command {
 		}},
 		{"Hashing, key derivation and randomness", []*cobra.Command{a.hashCommand(), a.kdfCommand(), a.passwordCommand(), a.randomCommand()}},
 		{"Key management and diagnostics", []*cobra.Command{
-			a.contextCommand(), a.keyCommand(), a.secretCommand(), a.importLegacyCommand(), a.legacyCommand(), a.vaultCommand(),
+			a.contextCommand(), a.keyCommand(), a.secretCommand(), a.kmipCommand(),
+			a.importLegacyCommand(), a.legacyCommand(), a.vaultCommand(),
 			a.algorithmsCommand(), a.fipsCommand(), a.statusCommand(),
 			a.inventoryCommand(), a.doctorCommand(), a.supportCommand(),
 			a.versionCommand(),
