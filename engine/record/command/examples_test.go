@@ -368,6 +368,7 @@ var examples = [len(kinds)]Command{
 	131: MarkKMIPObjectRead{Secret: secretRef},
 	132: EnrollKMIPClient{Application: fullKMIPClient(), Unproved: true, Store: &directory.SecretStore{
 		Tenant: tenantID, Name: "vcenter", ID: "store_2", CreatedAt: 1760000000110, CreatedBy: userID, KMIP: true,
+		PrunedThrough: 1760000000113,
 	}},
 	133: RenewKMIPCertificate{Tenant: tenantID, Application: applicationID, Key: fill(32, 43), Certificate: fullKMIPCertificate},
 }
