@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"time"
@@ -115,13 +116,15 @@ func (x *exchange) finish() {
 var errStandby = fault.New(fault.StaleReplica, "api.standby",
 	"this node is a standby and serves no requests; use a node of the primary site")
 
+func (s *Server) isStandby() bool { return s.config.Standby != nil && s.config.Standby() }
+
 // run authenticates and handles the request, but does not write the buffered response. It converts a panic to an error
 // of kind Internal.
 func (x *exchange) run() (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			x.reusable = false
-			err = x.server.handlePanic(x, v)
+			err = x.server.logPanic(x.call.RequestID, x.route.path, v)
 		}
 	}()
 	if !x.hasCredential() {
@@ -136,7 +139,7 @@ func (x *exchange) run() (err error) {
 	if err := x.checkHeaderSize(); err != nil {
 		return err
 	}
-	if standby := x.server.config.Standby; standby != nil && x.route.audited() && standby() {
+	if x.route.audited() && x.server.isStandby() {
 		return errStandby
 	}
 	if x.route.access != accessPublic {
@@ -206,17 +209,24 @@ func (x *exchange) releaseAnonymousSlot() {
 	}
 }
 
-// authenticate returns the request's subject. An unknown credential is looked up a second time, because another node
-// may have just created it.
+// authenticate returns the request's subject.
 func (x *exchange) authenticate() (*rbac.Subject, error) {
-	subject, err := x.verifyCredential()
+	return x.server.authenticate(x.r.Context(), &x.call, x.verifyCredential)
+}
+
+// authenticate returns the subject that verify finds. An unknown credential is looked up a second time, because another
+// node may have just created it.
+func (s *Server) authenticate(
+	ctx context.Context, call *usecase.Call, verify func() (*rbac.Subject, error),
+) (*rbac.Subject, error) {
+	subject, err := verify()
 	if !auth.IsUnknownCredential(err) {
 		return subject, err
 	}
-	if err := x.server.config.Engine.RetryCredential(x.r.Context(), &x.call, err); err != nil {
+	if err := s.config.Engine.RetryCredential(ctx, call, err); err != nil {
 		return nil, err
 	}
-	return x.verifyCredential()
+	return verify()
 }
 
 // verifyCredential authenticates the request against this node's current state.
@@ -387,15 +397,21 @@ func (x *exchange) log() {
 	log := x.server.config.Log.With("request_id", x.call.RequestID, "method", x.r.Method, "route", x.route.path,
 		"status", x.status, "duration_us", took.Microseconds())
 	switch {
-	case x.problemCode == fault.Internal.Code():
-		log.Error("request failed", "code", x.problemCode, "error", x.err)
-	case x.problemCode != "" && x.status >= http.StatusInternalServerError:
-		// During an HSM or disk outage every request fails, so log at most one line per second. The audit log has the
-		// individual requests.
-		x.server.rejectionLog.Do(func() { log.Warn("request rejected", "code", x.problemCode, "error", x.err) })
+	case x.problemCode == fault.Internal.Code(), x.problemCode != "" && x.status >= http.StatusInternalServerError:
+		x.server.logServerError(log, x.problemCode, x.err)
 	case slow:
 		x.server.slowLog.Do(func() { log.Warn("slow request") })
 	}
+}
+
+func (s *Server) logServerError(log *slog.Logger, code string, err error) {
+	if code == fault.Internal.Code() {
+		log.Error("request failed", "code", code, "error", err)
+		return
+	}
+	// During an HSM or disk outage every request fails, so log at most one line per second. The audit log has the
+	// individual requests.
+	s.rejectionLog.Do(func() { log.Warn("request rejected", "code", code, "error", err) })
 }
 
 // recycle zeroizes the secrets of the exchange and returns it to the pool.

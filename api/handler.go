@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -10,7 +11,9 @@ import (
 	"cryptoserve/api/internal/conn"
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/vault"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/usecase"
 )
 
 // handler processes one request, which is held in the exchange.
@@ -112,16 +115,21 @@ func (x *exchange) newObjectWriter(size int) codec.ObjectWriter {
 	return append(codec.Grow(x.out, codec.Base64.EncodedLen(size)+responseOverhead), '{')
 }
 
+// auditRejection audits a failed call, unless the engine has already done so, and returns the error for the client.
+func (s *Server) auditRejection(ctx context.Context, call *usecase.Call, action rbac.Action, resource string, err error) error {
+	if call.Receipt.Sequence != 0 || call.AuditCoalesced || fault.Of(err) == fault.AuditUnavailable {
+		return err
+	}
+	// Write the record even if the client has disconnected.
+	return cmp.Or(s.config.Engine.Reject(context.WithoutCancel(ctx), call, action, resource, err), err)
+}
+
 // respondError sets the response to err's problem document. It first writes an audit record, unless the engine has
 // already done so.
 func (x *exchange) respondError(err error) {
 	s := x.server
-	if x.route.audited() && x.call.Receipt.Sequence == 0 && !x.call.AuditCoalesced && fault.Of(err) != fault.AuditUnavailable {
-		// Write the record even if the client has disconnected.
-		ctx := context.WithoutCancel(x.r.Context())
-		if resp := s.config.Engine.Reject(ctx, &x.call, x.route.action, x.resource(), err); resp != nil {
-			err = resp
-		}
+	if x.route.audited() {
+		err = s.auditRejection(x.r.Context(), &x.call, x.route.action, x.resource(), err)
 	}
 	p := problem.Of(err)
 	p.RequestID = x.call.RequestID

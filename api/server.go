@@ -430,14 +430,14 @@ func (s *Server) connState(c net.Conn, state http.ConnState) {
 	}
 }
 
-// handlePanic logs a handler's panic and returns the error to respond with. The panic value is logged only for runtime
+// logPanic logs a handler's panic and returns the error to respond with. The panic value is logged only for runtime
 // errors, because other values may contain secrets.
-func (s *Server) handlePanic(x *exchange, v any) error {
+func (s *Server) logPanic(requestID, route string, v any) error {
 	what := fmt.Sprintf("%T", v)
 	if e, ok := v.(runtime.Error); ok {
 		what = e.Error()
 	}
 	s.config.Log.Error("panic in request handler",
-		"request_id", x.call.RequestID, "route", x.route.path, "panic", what, "stack", string(debug.Stack()))
+		"request_id", requestID, "route", route, "panic", what, "stack", string(debug.Stack()))
 	return fault.New(fault.Internal, "api.serve", "")
 }

@@ -60,7 +60,7 @@ func newVaultRoute(l Limits, v *vault.Route) route {
 func (s *Server) vaultStatus() vault.Status {
 	return vault.Status{
 		Initialized: true, Sealed: s.config.Ready() != nil || s.draining.Load(),
-		Standby: s.config.Standby != nil && s.config.Standby(), Cluster: s.config.State().Cluster,
+		Standby: s.isStandby(), Cluster: s.config.State().Cluster,
 	}
 }
 
