@@ -90,6 +90,26 @@ func (c *Conn) AddBusy(n int) {
 	}
 }
 
+// Move charges the connection to a caller in another pool. If that fails, the connection counts against no pool, and
+// must be closed soon.
+func (c *Conn) Move(to *quota.Pool, caller *quota.Caller) error {
+	return c.recharge(func() error {
+		defer c.Hold.Idle()
+		return to.Acquire(&c.Hold, caller, 1)
+	})
+}
+
+// recharge releases the connection's quota and calls acquire, unless the connection is closed or evicted.
+func (c *Conn) recharge(acquire func() error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.Hold.Acquired() || c.Hold.Err() != nil {
+		return net.ErrClosed
+	}
+	c.Hold.Release()
+	return acquire()
+}
+
 func (c *Conn) Read(b []byte) (int, error) {
 	c.started.Do(c.start)
 	if p := &c.preamble; p.err != nil {

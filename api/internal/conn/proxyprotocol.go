@@ -132,13 +132,7 @@ func (c *Conn) chargeClient() error {
 	if c.preamble.source == nil {
 		return nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.Hold.Acquired() || c.Hold.Err() != nil { // closed or evicted
-		return net.ErrClosed
-	}
-	c.Hold.Release()
-	return c.listener.charge(&c.Hold, c.preamble.source)
+	return c.recharge(func() error { return c.listener.charge(&c.Hold, c.preamble.source) })
 }
 
 // RemoteAddr returns the client's address. The first call waits for the first bytes of the connection. net/http makes

@@ -11,6 +11,16 @@ var fairShares = Shares{Network: 50, Subject: 50, Creator: 80, Tenant: 80}
 // Connections limits open API connections, including idle ones and those in a TLS handshake.
 func Connections() Resource { return Resource{Name: "connections", Capacity: 4096, Preemptive: true} }
 
+// KMIPHandshakes limits connections to the KMIP port whose client is not authenticated yet.
+func KMIPHandshakes() Resource {
+	return Resource{Name: "KMIP handshakes", Capacity: 2048, Shares: Shares{Network: 50}, Preemptive: true}
+}
+
+// KMIPConnections limits the open connections of authenticated KMIP clients.
+func KMIPConnections() Resource {
+	return Resource{Name: "KMIP connections", Capacity: 4096, Shares: Shares{Subject: 50}, Preemptive: true}
+}
+
 // RequestMemory limits the memory held by requests. Each request is charged RequestBytes, plus the part of its body
 // received so far, plus the part of its response that the client has not yet read.
 func RequestMemory() Resource {
