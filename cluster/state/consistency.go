@@ -121,11 +121,9 @@ func (c *consistencyChecker) checkRecord(record any) {
 	case *directory.SecretStore:
 		c.requireTenant(r.Tenant, "secret store "+r.Name)
 	case *directory.Secret:
-		if secretStoreOf(c.view.txn, r.Tenant, r.Store) == nil {
-			c.problem("secret %s belongs to a store that does not exist", r.Name())
-		}
+		c.checkSecret(r)
 	case *directory.SecretVersion:
-		if s := secretOf(c.view.txn, r.SecretRef); s == nil || r.Number > s.Versions {
+		if s := secretOf(c.view.txn, r.SecretRef); s == nil || r.Number > s.Versions || r.KMIP != (s.Object != nil) {
 			c.problem("version %d of secret %s is unknown to its secret", r.Number, r.Name())
 		}
 	case *directory.User:
@@ -159,6 +157,21 @@ func (c *consistencyChecker) checkRecord(record any) {
 		if c.view.Tenant(r.Tenant).Version(r.Key) == nil && !isLegacyUsage(c.view.txn, r) {
 			c.problem("a usage record refers to key version %s, which does not exist", r.Key)
 		}
+	}
+}
+
+func (c *consistencyChecker) checkSecret(s *directory.Secret) {
+	store, v := secretStoreOf(c.view.txn, s.Tenant, s.Store), secretVersionOf(c.view.txn, s.SecretRef, 1)
+	switch o := s.Object; {
+	case store == nil:
+		c.problem("secret %s belongs to a store that does not exist", s.Name())
+	case store.KMIP != (o != nil):
+		c.problem("secret %s belongs to a store of another kind", s.Name())
+	case o == nil:
+	case o.Check() != nil || o.Erased != (v == nil) || v != nil && o.Destroyed() != (v.DestroyAt != 0):
+		c.problem("KMIP object %s is invalid or does not match its material", s.Name())
+	case checkObjectNames(c.view.txn, s).Refused != 0:
+		c.problem("KMIP object %s has the name of another object", s.Name())
 	}
 }
 

@@ -19,9 +19,10 @@ import (
 func TestTenantViewIsolates(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	db := world(t)
+	db := worldWithObject(t)
 	of := ownedBy(t, db)
 	given := argumentsFrom(t, of["ten-a"])
+	of["ten-a"][someObjects{}] = true
 	v := NewView(db, 0)
 	views := map[string]*TenantView{}
 	for _, id := range []string{"ten-a", "ten-b", "ten-z", "ten", "ten-a\x00", ""} {
@@ -64,7 +65,7 @@ func TestVersionsByOwner(t *testing.T) {
 // TestTenantViewAfterDeletion checks that no record of a deleted tenant is visible, even through the empty tenant ID.
 func TestTenantViewAfterDeletion(t *testing.T) {
 	testenv.Sequential(t)
-	db := world(t)
+	db := worldWithObject(t)
 	given := argumentsFrom(t, ownedBy(t, db)["ten-a"])
 	mustApply(t, db, deletion(10, 0), command.DeleteTenant{Tenant: "ten-a", At: 10})
 	for _, id := range []string{"ten-a", ""} {
@@ -75,6 +76,17 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 			})
 		}
 	}
+}
+
+// someObjects stands for a count of KMIP objects other than 0.
+type someObjects struct{}
+
+// worldWithObject gives only ten-a a KMIP object. Its name is its identifier, so that argumentsFrom finds the name.
+func worldWithObject(t *testing.T) *memdb.MemDB {
+	t.Helper()
+	db := world(t)
+	mustApply(t, db, createShed, createObject("disk", "disk"))
+	return db
 }
 
 // ownedBy groups the records by the ID in their Tenant field.
@@ -175,6 +187,11 @@ func recordsIn(t testing.TB, v reflect.Value) []any {
 			found = append(found, recordsIn(t, v.Index(i))...)
 		}
 		return found
+	case reflect.Int:
+		if v.IsZero() {
+			return nil
+		}
+		return []any{someObjects{}}
 	case reflect.Func: // an iterator
 		var found []any
 		for record := range v.Seq() {

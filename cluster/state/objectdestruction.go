@@ -48,7 +48,7 @@ func destroyKMIPObjects(txn *memdb.Txn, c command.DestroyKMIPObjects) command.Ou
 }
 
 func validObjectDestruction(txn *memdb.Txn, at, wait int64, reason string) bool {
-	return at > 0 && validWait(at, wait) && validReason(txn, reason)
+	return validWait(at, wait) && validReason(txn, reason)
 }
 
 // scheduleErasure destroys a live object. The destruction changes no quota count.

@@ -23,5 +23,8 @@ func (t *TenantView) KMIPObjectsNamed(store, name string) iter.Seq[*directory.Se
 
 // KMIPObjectCount returns the number of a store's objects that have not been erased.
 func (t *TenantView) KMIPObjectCount(store string) int {
+	if t.SecretStore(store) == nil { // an empty name would select the total of the tenant
+		return 0
+	}
 	return countRecords(t.view.txn, countKMIPObjects, t.id, store)
 }

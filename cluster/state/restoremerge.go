@@ -264,7 +264,7 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 	now := m.current.Tenant(r.Tenant).Application(r.ID)
 	if now == nil {
 		next.SecretGrants = slices.DeleteFunc(slices.Clone(r.SecretGrants), func(g directory.SecretGrant) bool {
-			return secretStoreDeleted(m.backup, m.current, r.Tenant, g.Store)
+			return m.backupStoreOmitted(r.Tenant, g.Store)
 		})
 		if m.deletedSinceBackup(r.Tenant, r.CreatedAt) && r.Status == directory.Enabled {
 			next.Status, next.DisabledByAdmin = directory.Disabled, m.current.Cluster().Since3()

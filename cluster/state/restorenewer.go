@@ -19,7 +19,7 @@ import (
 //     active in the backup becomes active again.
 //   - A tenant that the backup lacks is kept if it has keys or a secret store.
 //
-// Stored secrets and enabled policies are also kept.
+// Stored secrets, KMIP objects and enabled policies are also kept.
 func (m *merger) mergeNewer(record any) any {
 	tenant := tenantOf(record)
 	if master, ok := record.(*keys.LegacyMaster); ok && tenant == "" {
@@ -42,9 +42,17 @@ func (m *merger) mergeNewer(record any) any {
 	case *keys.LegacyMaster:
 		m.notePreserved("", "imported master key %d is newer than the backup and is kept", r.Number)
 		return m.renumbered(r)
-	case *directory.SecretStore, *directory.Secret:
+	case *directory.SecretStore:
+		return r
+	case *directory.Secret:
+		if r.Object != nil {
+			return m.mergeObjectSecret(r.SecretRef)
+		}
 		return r
 	case *directory.SecretVersion:
+		if r.KMIP {
+			return m.mergeObjectVersion(r.SecretRef)
+		}
 		return m.mergeNewerSecretVersion(r)
 	case *keys.LegacyKey, *keys.Usage:
 		return m.renumbered(r)
@@ -214,8 +222,14 @@ func describeRecord(record any) (tenant, kind, name string) {
 	case *directory.SecretStore:
 		return r.Tenant, "secret store", r.Name
 	case *directory.Secret:
+		if r.Object != nil {
+			return r.Tenant, "KMIP object", r.Name()
+		}
 		return r.Tenant, "secret", r.Name()
 	case *directory.SecretVersion:
+		if r.KMIP {
+			return r.Tenant, "material of KMIP object", r.Name()
+		}
 		return r.Tenant, "secret version", fmt.Sprintf("%s v%d", r.Name(), r.Number)
 	case *directory.Approval:
 		return r.Tenant, "approval request", r.ID

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -16,6 +18,24 @@ func secretStoreDeleted(of, in *View, tenant, name string) bool {
 		first[deletedRecord](in.txn, tableDeleted, indexID, tenant, s.ID) != nil
 }
 
+// storeKindDiffers reports whether a name belongs to a KMIP store in one state and to a key-value store in the other.
+// The current store then wins. The other cannot be renamed, because its values are encrypted under its name.
+func (m *merger) storeKindDiffers(tenant, name string) bool {
+	then, now := secretStoreOf(m.backup.txn, tenant, name), secretStoreOf(m.current.txn, tenant, name)
+	return then != nil && now != nil && then.KMIP != now.KMIP
+}
+
+// backupStoreOmitted reports whether the restore omits a store of the backup, with its contents and the grants for it.
+func (m *merger) backupStoreOmitted(tenant, name string) bool {
+	return secretStoreDeleted(m.backup, m.current, tenant, name) || m.storeKindDiffers(tenant, name)
+}
+
+// restoresObjects reports whether the restored store with the given name is a KMIP store.
+func (m *merger) restoresObjects(r directory.SecretRef) bool {
+	store := cmp.Or(secretStoreOf(m.current.txn, r.Tenant, r.Store), secretStoreOf(m.backup.txn, r.Tenant, r.Store))
+	return store != nil && store.KMIP
+}
+
 // secretVersionErased reports whether a version of one state was erased in the other, which must lack it.
 func secretVersionErased(of, in *View, v *directory.SecretVersion) bool {
 	s := secretOf(in.txn, v.SecretRef)
@@ -26,6 +46,13 @@ func secretVersionErased(of, in *View, v *directory.SecretVersion) bool {
 // mergeSecretStore, mergeSecret and mergeSecretVersion return the restored form of a backed-up record, or nil.
 func (m *merger) mergeSecretStore(r *directory.SecretStore) any {
 	if now := secretStoreOf(m.current.txn, r.Tenant, r.Name); now != nil {
+		if m.storeKindDiffers(r.Tenant, r.Name) && !secretStoreDeleted(m.backup, m.current, r.Tenant, r.Name) {
+			m.notePreserved(r.Tenant, "secret store %s of tenant %s is not restored, because a store of another kind has its "+
+				"name; delete that store and restore again", r.Name, r.Tenant)
+		}
+		if now.ID == r.ID && now.PrunedThrough < r.PrunedThrough {
+			return r
+		}
 		return now
 	}
 	if secretStoreDeleted(m.backup, m.current, r.Tenant, r.Name) {
@@ -36,7 +63,10 @@ func (m *merger) mergeSecretStore(r *directory.SecretStore) any {
 }
 
 func (m *merger) mergeSecret(r *directory.Secret) any {
-	now, deleted := secretOf(m.current.txn, r.SecretRef), secretStoreDeleted(m.backup, m.current, r.Tenant, r.Store)
+	if m.restoresObjects(r.SecretRef) {
+		return m.mergeObjectSecret(r.SecretRef)
+	}
+	now, deleted := secretOf(m.current.txn, r.SecretRef), m.backupStoreOmitted(r.Tenant, r.Store)
 	switch {
 	case now == nil && deleted:
 		return nil
@@ -51,8 +81,14 @@ func (m *merger) mergeSecret(r *directory.Secret) any {
 }
 
 func (m *merger) mergeSecretVersion(r *directory.SecretVersion) any {
-	if now := secretVersionOf(m.current.txn, r.SecretRef, r.Number); now != nil {
-		if now.CreatedAt != r.CreatedAt && !secretStoreDeleted(m.backup, m.current, r.Tenant, r.Store) {
+	now := secretVersionOf(m.current.txn, r.SecretRef, r.Number)
+	switch {
+	case now == nil && m.storeKindDiffers(r.Tenant, r.Store):
+		return nil
+	case m.restoresObjects(r.SecretRef):
+		return m.mergeObjectVersion(r.SecretRef)
+	case now != nil:
+		if now.CreatedAt != r.CreatedAt && !m.backupStoreOmitted(r.Tenant, r.Store) {
 			m.notePreserved(r.Tenant, "version %d of secret %s keeps its current value; the backup has another "+
 				"value under this number", r.Number, r.Name())
 		}

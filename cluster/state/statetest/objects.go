@@ -1,0 +1,31 @@
+package statetest
+
+import (
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+// Shed is the name of the KMIP store of NewKMIPStore.
+const Shed = "shed"
+
+// NewKMIPStore returns a tenant's KMIP store Shed.
+func NewKMIPStore(tenant, id string) command.CreateSecretStore {
+	c := NewSecretStore(tenant, id)
+	c.Store.Name, c.Store.KMIP = Shed, true
+	return c
+}
+
+// NewKMIPObject returns the creation of an active AES key in Shed.
+func NewKMIPObject(tenant, id string, names ...string) command.CreateKMIPObjects {
+	n := command.NewKMIPObject{Version: NewSecret(tenant, id, 1).Version, Object: directory.Object{
+		ObjectMaterial: directory.ObjectMaterial{
+			Type: directory.ObjectSymmetricKey, Algorithm: directory.ObjectAES, Length: 256, Format: 1, Digest: Fill(32, 2),
+		},
+		State: directory.ObjectActive, ActivationAt: 20, Fresh: true,
+	}}
+	n.Version.Store = Shed
+	for _, name := range names {
+		n.Object.Names = append(n.Object.Names, directory.ObjectName{Value: name})
+	}
+	return command.CreateKMIPObjects{Objects: []command.NewKMIPObject{n}}
+}
