@@ -90,12 +90,17 @@ func (c *Conn) AddBusy(n int) {
 	}
 }
 
-// Move charges the connection to a caller in another pool. If that fails, the connection counts against no pool, and
-// must be closed soon.
+// Move charges the connection to a caller in another pool. If that fails, the connection returns to the listener's
+// pool, or is closed if that is now full.
 func (c *Conn) Move(to *quota.Pool, caller *quota.Caller) error {
+	client := c.RemoteAddr()
 	return c.recharge(func() error {
-		defer c.Hold.Idle()
-		return to.Acquire(&c.Hold, caller, 1)
+		err := to.Acquire(&c.Hold, caller, 1)
+		if err != nil && c.listener.charge(&c.Hold, client) != nil {
+			c.evict()
+		}
+		c.Hold.Idle()
+		return err
 	})
 }
 

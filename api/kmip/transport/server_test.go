@@ -164,6 +164,19 @@ func TestFloods(t *testing.T) {
 	})
 }
 
+func TestClientOverItsLimit(t *testing.T) {
+	run(t, func(c *Config) { c.Connections = quota.NewPool(quota.KMIPConnections().WithCapacity(2)) }, func(f *fixture) {
+		f.onServe = func([]byte) { time.Sleep(time.Second) }
+		busy := f.connect("db").send(textMessage("running"))
+		second := f.connect("db")
+		if held := f.config.Handshakes.Held(); held != 1 {
+			f.t.Errorf("the rejected connection counts as %d handshakes", held)
+		}
+		second.send(textMessage("hello")).want("quota exceeded").wantClosed()
+		busy.want("running").wantClosed()
+	})
+}
+
 // TestPowerFailure connects 500 clients from one address with one certificate, before any of them starts its handshake.
 func TestPowerFailure(t *testing.T) {
 	testenv.Slow(t)
