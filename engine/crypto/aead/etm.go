@@ -1,7 +1,6 @@
 package aead
 
 import (
-	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
@@ -72,39 +71,13 @@ func boundMAC(key, associated []byte) hash.Hash {
 }
 
 func encryptCBC(dst, key, iv, plaintext []byte) ([]byte, error) {
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		return nil, err
-	}
-	start, pad := len(dst), blockBytes-len(plaintext)%blockBytes
-	dst = append(dst, plaintext...)
-	for range pad {
-		dst = append(dst, byte(pad))
-	}
-	cipher.NewCBCEncrypter(block, iv).CryptBlocks(dst[start:], dst[start:])
-	return dst, nil
+	return appendCBC(dst, key, iv, plaintext, PadPKCS5)
 }
 
 // decryptCBC decrypts and removes the padding. To avoid a padding oracle, it must be called only on authenticated
 // ciphertext.
 func decryptCBC(dst, key, iv, ciphertext []byte) ([]byte, error) {
-	if len(ciphertext) == 0 || len(ciphertext)%blockBytes != 0 {
-		return nil, ErrOpen
-	}
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		return nil, err
-	}
-	start := len(dst)
-	dst = append(dst, ciphertext...)
-	plaintext := dst[start:]
-	cipher.NewCBCDecrypter(block, iv).CryptBlocks(plaintext, plaintext)
-	pad := int(plaintext[len(plaintext)-1])
-	if pad < 1 || pad > blockBytes || bytes.Count(plaintext[len(plaintext)-pad:], []byte{byte(pad)}) != pad {
-		clear(plaintext)
-		return nil, ErrOpen
-	}
-	return dst[:len(dst)-pad], nil
+	return appendCBCPlaintext(dst, key, iv, ciphertext, PadPKCS5)
 }
 
 // cryptCTR encrypts or decrypts with AES-CTR. For a 12-byte nonce, the initial counter block is nonce || uint32(0). A
