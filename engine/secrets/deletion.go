@@ -69,7 +69,7 @@ var errNeedsApproval = fault.New(fault.Forbidden, op, "this tenant requires appr
 func (s *Service) DestroySecret(ctx context.Context, c *usecase.Call, ref Ref, d Destruction) (*directory.Approval, error) {
 	if isApplication(c) {
 		return nil, s.change(ctx, c, rbac.DestroySecret, ref, func(tenant usecase.TenantView) (command.Command, error) {
-			if tenant.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) > 0 {
+			if NeedsApproval(tenant) {
 				return nil, errNeedsApproval
 			}
 			return s.destruction(c, tenant, ref, Destruction{Versions: d.Versions, All: d.All})

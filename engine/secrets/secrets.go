@@ -143,7 +143,7 @@ func (s *Service) change(
 		return s.base.ChangeAsApplication(ctx, c, &r, usecase.ApplicationWrite{
 			Action: action, Target: ref.target(),
 			Build: func(_ *directory.Application, tenant usecase.TenantView) (command.Command, error) {
-				if err := s.charge(c, ref); err != nil {
+				if err := Charge(s.base, c, ref.Store); err != nil {
 					return nil, err
 				}
 				return build(tenant)
@@ -156,13 +156,4 @@ func (s *Service) change(
 	return s.base.Change(ctx, c, &r, action, func() (command.Command, error) {
 		return build(s.base.Store.View().Tenant(c.Tenant()))
 	})
-}
-
-// limitKey is the name under which a store counts as a context for rate limits and decryption budgets. No context name
-// contains a slash.
-func (ref Ref) limitKey() string { return ref.Store + "/" }
-
-// charge counts an application's request against the store's rate limit.
-func (s *Service) charge(c *usecase.Call, ref Ref) error {
-	return s.base.ChargeContext(c, ref.limitKey(), 1)
 }

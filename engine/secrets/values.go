@@ -7,7 +7,6 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -46,7 +45,7 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 	if err != nil {
 		return Value{}, err
 	}
-	if err := s.charge(c, ref); err != nil {
+	if err := Charge(s.base, c, ref.Store); err != nil {
 		return Value{}, err
 	}
 	value, stored, err := ref.findVersion(tenant, number)
@@ -54,11 +53,10 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 	if err != nil {
 		return value, err
 	}
-	budget := usecase.BudgetOf(tenant.Record(), directory.Grant{})
-	if err := s.base.SpendBudget(c, ref.limitKey(), budget, 1, stored.Size); err != nil {
+	if err := SpendBudget(s.base, c, tenant, ref.Store, stored.Size); err != nil {
 		return Value{}, err
 	}
-	data, err := s.decrypt(ctx, stored)
+	data, err := s.config.Decrypt(ctx, stored)
 	if err != nil {
 		return Value{}, err
 	}
@@ -112,10 +110,6 @@ func (ref Ref) findVersion(tenant usecase.TenantView, number uint32) (Value, *di
 	return value, stored, nil
 }
 
-func (s *Service) decrypt(ctx context.Context, v *directory.SecretVersion) (secret.Bytes, error) {
-	return derive.Unseal(ctx, s.config.HSM(v.Tenant), derive.SecretOwner(v), v.Sealed)
-}
-
 // WriteSecret stores data as the next version of a secret, and creates the secret if necessary. If cas is not nil, it
 // must be the number of the current version, or 0 if there is none.
 func (s *Service) WriteSecret(ctx context.Context, c *usecase.Call, ref Ref, data []byte, cas *uint32) (Value, error) {
@@ -133,7 +127,7 @@ func (s *Service) PatchSecret(
 		if err != nil {
 			return secret.Bytes{}, err
 		}
-		old, err := s.decrypt(ctx, stored)
+		old, err := s.config.Decrypt(ctx, stored)
 		if err != nil {
 			return secret.Bytes{}, err
 		}
@@ -151,7 +145,7 @@ func (s *Service) write(
 	var written Value
 	build := func(app *directory.Application, tenant usecase.TenantView) (command.Command, error) {
 		if written.Number == 0 { // a retry is not charged again
-			if err := s.charge(c, ref); err != nil {
+			if err := Charge(s.base, c, ref.Store); err != nil {
 				return nil, err
 			}
 		}
@@ -168,9 +162,9 @@ func (s *Service) write(
 			return nil, errTooLarge
 		}
 		v := directory.SecretVersion{
-			SecretRef: ref.in(c), Number: record.Versions + 1, Size: data.Len(), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: app.ID,
+			SecretRef: ref.in(c), Number: record.Versions + 1, CreatedAt: s.base.Now().UnixMilli(), CreatedBy: app.ID,
 		}
-		if v.Sealed, err = derive.Seal(ctx, s.config.HSM(v.Tenant), derive.SecretOwner(&v), data.Reveal()); err != nil {
+		if err := s.config.Encrypt(ctx, &v, data.Reveal()); err != nil {
 			return nil, err
 		}
 		written, r.KeyID, r.In = Value{Version: versionOf(v.Number, &v), Labels: record.Labels}, auditVersion(v.Number), v.Size

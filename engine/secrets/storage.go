@@ -1,0 +1,43 @@
+package secrets
+
+import (
+	"context"
+
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secret"
+	"cryptoserve/engine/usecase"
+)
+
+// This file has the steps that package objects shares, because a KMIP object is a stored secret too.
+
+// Encrypt makes data the value of a version whose identifying fields are already set.
+func (c Config) Encrypt(ctx context.Context, v *directory.SecretVersion, data []byte) (err error) {
+	v.Size = len(data)
+	v.Sealed, err = derive.Seal(ctx, c.HSM(v.Tenant), derive.SecretOwner(v), data)
+	return err
+}
+
+// Decrypt returns the value of a version.
+func (c Config) Decrypt(ctx context.Context, v *directory.SecretVersion) (secret.Bytes, error) {
+	return derive.Unseal(ctx, c.HSM(v.Tenant), derive.SecretOwner(v), v.Sealed)
+}
+
+// limitKey is the name under which a store counts as a context for rate limits and decryption budgets. No context name
+// contains a slash.
+func limitKey(store string) string { return store + "/" }
+
+// Charge counts an application's request against a store's rate limit.
+func Charge(base *usecase.Base, c *usecase.Call, store string) error {
+	return base.ChargeContext(c, limitKey(store), 1)
+}
+
+// SpendBudget counts one value of the given size against an application's decryption budget in a store.
+func SpendBudget(base *usecase.Base, c *usecase.Call, tenant usecase.TenantView, store string, size int) error {
+	return base.SpendBudget(c, limitKey(store), usecase.BudgetOf(tenant.Record(), directory.Grant{}), 1, size)
+}
+
+// NeedsApproval reports whether the tenant's destructions are under dual control. Applications cannot request those.
+func NeedsApproval(tenant usecase.TenantView) bool {
+	return tenant.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) > 0
+}
