@@ -125,6 +125,10 @@ var layers = []layer{
 	{path: "engine/secrets", only: append([]string{
 		"engine/access/rbac", "engine/audit", "engine/derive", "engine/record/command", "engine/usecase",
 	}, values...)},
+	{path: "engine/objects", only: append([]string{
+		"engine/access/quota", "engine/access/rbac", "engine/audit", "engine/crypto/aead", "engine/crypto/signature",
+		"engine/record/command", "engine/secrets", "engine/usecase",
+	}, values...)},
 	{path: "engine/iam", never: slices.Concat(device, network, []string{"api/...", "engine/fleet"})},
 	{path: "engine/fleet", never: slices.Concat(device, network, []string{"api/...", "engine/iam"})},
 	{path: "engine", never: slices.Concat(device, network, []string{"api/..."})},

@@ -22,6 +22,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/inventory"
+	"cryptoserve/engine/objects"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/secrets"
@@ -152,6 +153,9 @@ type Config struct {
 
 const defaultHSMCalls = 6
 
+// objectService lets Engine embed a second type that is named Service.
+type objectService = objects.Service
+
 // Engine implements the use cases. It is safe for concurrent use.
 type Engine struct {
 	*usecase.Admission
@@ -159,6 +163,7 @@ type Engine struct {
 	*fleet.Fleet
 	*auditquery.Queries
 	*secrets.Service
+	*objectService
 
 	base     *usecase.Base
 	store    usecase.Store
@@ -244,7 +249,12 @@ func New(c Config) (*Engine, error) {
 	e.Queries = auditquery.New(base, auditquery.Config{
 		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,
 	})
-	e.Service = secrets.New(base, secrets.Config{HSM: e.secretsHSM, DestroyWait: e.destroyWait})
+	storage := secrets.Config{HSM: e.secretsHSM, DestroyWait: e.destroyWait}
+	e.Service = secrets.New(base, storage)
+	e.objectService = objects.New(base, objects.Config{
+		Config: storage, Random: hsm.Random, CheckFIPS: e.checkFIPS,
+		SlowWork: func(ctx context.Context) (func(), error) { return acquireSlot(ctx, e.slowQueue) },
+	})
 	e.resident.store, e.resident.peers, e.resident.keepsKeys = c.Resident, c.KeyPeers, c.KeepsKeys
 	e.tasks.retryAt, e.tasks.droppedLegacy = map[string]time.Time{}, map[uint32]bool{}
 	e.updateCoarseNow()

@@ -30,6 +30,8 @@ func (e *Engine) checkFIPS(row algs.Row, use algs.Use) error {
 		fix = "encrypt the data in parts of at most 8 MiB, without streaming"
 	case row.Name == algs.KeyWrap.Name:
 		fix = "import the key with protection hsm"
+	case row.Name == algs.SuppliedNonce.Name || row.Name == algs.UnusualGCM.Name:
+		fix = "let the server generate the IV, and use a 16-byte tag"
 	case row.Approval == algs.Approved:
 		fix = "use an algorithm that 'cryptoserve algorithms' lists as running in the module"
 	}

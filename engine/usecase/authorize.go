@@ -107,6 +107,25 @@ func (b *Base) AuthorizeApplication(c *Call, action rbac.Action, t directory.Tar
 	return app, tenant, nil
 }
 
+// AwaitApplication returns the calling application under a new read lease. If this node has none, as during a long
+// leader election, it waits for a Raft log barrier instead of failing immediately. The caller must check the grants.
+func (b *Base) AwaitApplication(ctx context.Context, c *Call) (*directory.Application, TenantView, error) {
+	if c.Subject == nil {
+		return nil, nil, ErrNotAuthenticated
+	}
+	if c.lease = b.Store.Lease(); b.leaseExpired(c.lease) {
+		ctx, cancel := context.WithTimeout(ctx, barrierOnceTimeout)
+		defer cancel()
+		if err := b.barrier(ctx, c); err != nil {
+			return nil, nil, err
+		}
+	}
+	view := b.Store.View()
+	tenant := view.Tenant(c.Subject.Tenant)
+	app, err := CurrentApplication(view, tenant, c.Subject)
+	return app, tenant, err
+}
+
 func deniedOnTarget(s *rbac.Subject, action rbac.Action, t directory.Target) error {
 	if t.Store == "" {
 		return PermissionDenied(s, action, "in context "+strconv.Quote(redact.Name(t.Context)))

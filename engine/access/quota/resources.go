@@ -55,7 +55,7 @@ func HSMWork() Resource {
 	return Resource{Name: "HSM queue slots", Capacity: 1024, Shares: fairShares}
 }
 
-// SlowWork limits queued and running CPU-intensive signatures.
+// SlowWork limits queued and running CPU-intensive signatures, and the generation of RSA keys for KMIP clients.
 func SlowWork() Resource {
 	return Resource{Name: "slow signature queue slots", Capacity: 256, Shares: fairShares}
 }

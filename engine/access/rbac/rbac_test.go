@@ -239,6 +239,7 @@ func TestEveryWriteIsClassified(t *testing.T) {
 	for _, a := range slices.Concat(withTrait(signIn), []Action{
 		EndSession, DecideDevice, Logout, BeginSignIn, BeginPasskeyLogin, CreateDevice, IssueToken, RefreshToken, TokenLogin, RenewToken,
 		CreateImport, DropImport, CreateBackup, RehearseBackup, MergeUsage, UpdateMember, MoveMasterKey, Request,
+		KMIPEncrypt, KMIPDecrypt,
 	}) {
 		others[a] = true
 	}

@@ -26,6 +26,13 @@ var (
 // SP 800-38D does not approve. Decrypting its ciphertexts is ordinary AEAD decryption.
 var Convergent = Row{Name: "convergent encryption", Approval: ApprovedProcess, Runs: RunsLibrary}
 
+// SuppliedNonce describes AES-GCM for a KMIP client that chooses the nonce of an encryption, and UnusualGCM any use of
+// a nonce other than 96 bits or a tag below 128 bits. The module approves neither.
+var (
+	SuppliedNonce = Row{Name: "AES-GCM encryption with an IV from the client", Approval: NotApproved, Runs: RunsLibrary}
+	UnusualGCM    = Row{Name: "AES-GCM without a 12-byte IV and a 16-byte tag", Approval: NotApproved, Runs: RunsLibrary}
+)
+
 // Services lists the rows that are not part of the algorithm table.
 func Services() []Row { return []Row{Streams, KeyWrap, SecretSharing, MasterDerivation} }
 

@@ -1,0 +1,97 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/usecase"
+)
+
+// MaxLocated is the maximum number of identifiers that LocateObjects returns.
+const MaxLocated = 100_000
+
+// Query selects objects. An object must meet every condition that is set.
+type Query struct {
+	// Name and ID are looked up in an index. Without either, the query scans the client's stores.
+	Name, ID string
+	Match    func(Object) bool
+	// Offset is the number of results to skip, and Max the number to return; 0 means MaxLocated.
+	Offset, Max int
+}
+
+// LocateObjects searches the stores that the client may read for objects that are not destroyed. It returns their
+// identifiers, newest first, and the number of matches before Offset and Max are applied.
+func (s *Service) LocateObjects(ctx context.Context, c *usecase.Call, q Query) (ids []string, total int, err error) {
+	r := c.Begin(rbac.KMIPLocate)
+	found, err := s.locate(ctx, c, &r, q)
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, 0, err
+	}
+	slices.SortFunc(found, func(a, b *directory.Secret) int {
+		if a.CreatedAt != b.CreatedAt {
+			return cmp.Compare(b.CreatedAt, a.CreatedAt)
+		}
+		return strings.Compare(b.Path, a.Path)
+	})
+	page := found[min(q.Offset, len(found)):]
+	for _, record := range page[:min(cmp.Or(q.Max, MaxLocated), MaxLocated, len(page))] {
+		ids = append(ids, record.Path)
+	}
+	return ids, len(found), nil
+}
+
+func (s *Service) locate(ctx context.Context, c *usecase.Call, r *audit.Record, q Query) (found []*directory.Secret, err error) {
+	cl, err := s.currentClient(ctx, c, rbac.KMIPLocate)
+	if err != nil {
+		return nil, err
+	}
+	stores, err := cl.stores()
+	if err != nil {
+		return nil, err
+	}
+	r.Resource = strings.Join(stores, " ")
+	if q.Offset < 0 || q.Max < 0 {
+		return nil, malformed("the offset and the maximum number of items must not be negative")
+	}
+	now := s.now()
+	for _, store := range stores {
+		if err := secrets.Charge(s.base, c, store); err != nil {
+			return nil, err
+		}
+		for record := range q.candidates(cl, store) {
+			if q.matches(record, now) {
+				found = append(found, record)
+			}
+		}
+	}
+	if len(found) == 1 {
+		r.Resource = found[0].Name()
+	}
+	_, err = s.client(ctx, c, rbac.KMIPLocate) // a scan may outlast the read lease
+	return found, err
+}
+
+// candidates returns a superset of a store's matches. An element may be nil.
+func (q Query) candidates(tenant usecase.TenantView, store string) iter.Seq[*directory.Secret] {
+	switch {
+	case q.ID != "":
+		return slices.Values([]*directory.Secret{tenant.Secret(store, q.ID)})
+	case q.Name != "":
+		return tenant.KMIPObjectsNamed(store, q.Name)
+	default:
+		return tenant.SecretsIn(store, directory.Span{})
+	}
+}
+
+func (q Query) matches(record *directory.Secret, now int64) bool {
+	return record != nil && record.Object != nil && !record.Object.Destroyed() &&
+		(q.Name == "" || slices.ContainsFunc(record.Object.Names, func(n directory.ObjectName) bool { return n.Value == q.Name })) &&
+		(q.Match == nil || q.Match(describe(record, now)))
+}

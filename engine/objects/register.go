@@ -1,0 +1,81 @@
+package objects
+
+import (
+	"cmp"
+	"crypto/x509"
+	"fmt"
+
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/directory"
+)
+
+// certificateX509 is the KMIP certificate type of an X.509 certificate.
+const certificateX509 = 1
+
+// checkRegistered checks that a client's material is what the object claims it to be, and fills in a missing length.
+func (s *Service) checkRegistered(o *newObject) error {
+	if o.material.Len() == 0 && o.Type != directory.ObjectTemplate {
+		return malformed("the object has no value; send its material")
+	}
+	switch o.Type {
+	case directory.ObjectSymmetricKey:
+		return s.checkRegisteredSymmetric(o)
+	case directory.ObjectPublicKey, directory.ObjectPrivateKey:
+		return s.checkRegisteredAsymmetric(o)
+	case directory.ObjectCertificate:
+		if _, err := x509.ParseCertificate(o.material.Reveal()); err != nil && o.Subtype == certificateX509 {
+			return malformed("the certificate cannot be parsed; send one X.509 certificate in DER encoding")
+		}
+		return nil
+	case directory.ObjectTemplate:
+		o.ActivationAt, o.DeactivationAt = 0, 0 // a template has no state, and its material holds the dates for other objects
+		return nil
+	case directory.ObjectSecretData, directory.ObjectOpaque:
+		return nil
+	default:
+		return detailed(ErrUnsupported, "this object type is not supported; register the value as secret data or an opaque object")
+	}
+}
+
+var errNoAlgorithm = malformed("the key has no cryptographic algorithm; specify one")
+
+func (s *Service) checkRegisteredSymmetric(o *newObject) error {
+	if o.Algorithm == 0 {
+		return errNoAlgorithm
+	}
+	o.Length = cmp.Or(o.Length, uint32(8*o.material.Len())) // #nosec G115 -- at most MaxSecretBytes
+	size, err := symmetricBytes(o.Algorithm, o.Length)
+	if err != nil {
+		return err
+	}
+	if size != o.material.Len() {
+		return malformed(fmt.Sprintf("a key with a length of %d bits must have %d bytes of material, not %d", o.Length, size, o.material.Len()))
+	}
+	return s.checkSymmetric(o)
+}
+
+// checkRegisteredAsymmetric verifies RSA and elliptic curve keys in the DER formats. Other keys are stored as they are.
+func (s *Service) checkRegisteredAsymmetric(o *newObject) error {
+	wantRSA := o.Algorithm == directory.ObjectRSA
+	switch {
+	case o.Algorithm == 0:
+		return errNoAlgorithm
+	case (wantRSA || isEC(o.Algorithm)) && o.Format >= formatPKCS1 && o.Format <= formatECPrivateKey:
+		length, isRSA := measureKey(parseKey(o.Type, o.material.Reveal()))
+		if length == 0 || length > maxRSABits || isRSA != wantRSA {
+			return malformed("the material is not a valid " + o.Algorithm.String() + " " + o.Type.String() +
+				"; send an unencrypted DER encoding of an RSA key of up to 8192 bits or of a key on a NIST prime curve")
+		}
+		if o.Length = cmp.Or(o.Length, uint32(length)); int(o.Length) != length { // #nosec G115 -- at most maxRSABits
+			return malformed(fmt.Sprintf("the key has %d bits, but its cryptographic length is %d; correct the length", length, o.Length))
+		}
+	}
+	approved := wantRSA && o.Length >= minRSABits || isEC(o.Algorithm) && o.Length >= minECBits
+	return s.checkFIPS(algorithmName(&o.ObjectMaterial), approved, algs.Protect)
+}
+
+// The shortest keys that SP 800-131A allows.
+const (
+	minRSABits = 2048
+	minECBits  = 224
+)
