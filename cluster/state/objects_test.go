@@ -326,6 +326,16 @@ func TestKMIPClientIsEnrolledAgainAfterARestore(t *testing.T) {
 	}
 }
 
+func TestRestoreNeverMakesAKMIPObjectExportable(t *testing.T) {
+	here, there := objectWorld(t), objectWorld(t)
+	mustApply(t, here, updateObject("a", 1, func(o *directory.Object) { o.Sensitive, o.NotExtractable = true, true }))
+	mustApply(t, there, updateObject("a", 1, unchangedObject), updateObject("a", 2, unchangedObject))
+	o := restoreConsistently(t, takeBackup(t, there), NewView(here, 60)).Tenant("ten-a").KMIPObject("a").Object
+	if !o.Sensitive || !o.NotExtractable {
+		t.Errorf("restored %+v", o)
+	}
+}
+
 func TestRestoreOmitsAStoreOfAnotherKind(t *testing.T) {
 	there, here := objectWorld(t), secretWorld(t, 0)
 	mustApply(t, there, setPatterns(directory.PatternGrants{Secrets: []directory.SecretGrant{{Store: statetest.Shed, Path: "*", Read: true}}}))

@@ -8,7 +8,7 @@ import (
 )
 
 // As with secrets, a restore keeps the KMIP objects of both states. Where both have an object, the higher revision
-// applies, but a revocation or a destruction in the current state is never undone.
+// applies, but a revocation, a destruction or an export restriction in the current state is never undone.
 
 // restoredObject holds the restored records of a KMIP object. The version is nil for a tombstone, and both are nil if
 // the object is omitted.
@@ -94,8 +94,10 @@ func (m *merger) mergeObject(r directory.SecretRef) restoredObject {
 	}
 	old, object := then.secret.Object, now.secret.Object
 	if old.Revision > object.Revision && !old.Erased && !object.Destroyed() { // the current state has lost writes
-		now.secret, old = then.secret, object
-		if object = now.secret.Object; object.Destroyed() {
+		old, now.secret = object, withObject(then.secret, old, then.secret.UpdatedAt)
+		object = now.secret.Object
+		object.Sensitive, object.NotExtractable = object.Sensitive || old.Sensitive, object.NotExtractable || old.NotExtractable
+		if object.Destroyed() {
 			now.version = m.scheduledVersion(now.version, then.version.DestroyAt)
 			now.warning = destroyedBeforeBackup
 		}
