@@ -252,6 +252,9 @@ var layers = []layer{
 		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/upstream", "engine/redact", "engine/sys/userfile", "engine/sys/yamlfile", "appliance/cmd/cmdutil",
 		"engine/sys/certfile",
 	}},
+	{path: "tools/cryptoserve-kms", only: []string{
+		"api/client", "api/credentials", "api/sdk", "api/wire", "appliance/cmd/cmdutil", "engine/sys/...",
+	}},
 	{path: "tools/apigen", alone: true},
 	{path: "tools/bench", only: []string{"api/client", "api/sdk", "api/wire"}},
 	{path: "tools/abuse", std: true},
