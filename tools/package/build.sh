@@ -47,7 +47,7 @@ work=$(mktemp -d) incoming=
 trap 'rm -rf "$work" ${incoming:+"$incoming"}' EXIT
 mkdir -p "$out"
 incoming=$(mktemp -d -p "$out" .incoming.XXXXXX)
-stage=$work/stage repository=$work/repository
+stage=$work/stage kms=$work/kms repository=$work/repository
 mkdir -p "$stage/usr" "$repository"
 share=$stage/usr/share
 put() { install -D -m 644 "$1" "$2"; }
@@ -56,6 +56,7 @@ echo "package: cryptoserve $version"
 export GOFIPS140=${FIPS140:-v1.0.0}
 CGO_ENABLED=1 "$GO" build -ldflags "-s -w -X cryptoserve/appliance.Version=$version" -o "$stage/usr/bin/cryptoserved" ./appliance/cmd/cryptoserved
 CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$stage/usr/bin/cryptoserve" ./tools/cryptoserve
+CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$kms/usr/bin/cryptoserve-kms" ./tools/cryptoserve-kms
 
 # Man pages and shell completion.
 mkdir -p "$share/man/man1" "$share/man/man8"
@@ -79,18 +80,31 @@ done
 put appliance/deploy/prometheus/rules.yml "$share/cryptoserve/prometheus/rules.yml"
 put appliance/deploy/grafana/cryptoserve.json "$share/cryptoserve/grafana/cryptoserve.json"
 
-# SBOMs and licenses.
-doc=$share/doc/cryptoserve
-mkdir -p "$doc"
-for program in cryptoserve cryptoserved; do
-	tool cyclonedx-gomod bin -licenses -std -json -noserial -notimestamp -version "$version" -output "$doc/$program.cdx.json" "$stage/usr/bin/$program"
-done 2> >(grep -v 'module download failed.*cryptoserve@\|license' >&2) # our module is not published; copyright.sh collects the licenses
-tools/package/copyright.sh >"$doc/copyright"
-gzip -9nc CHANGELOG.md >"$doc/changelog.gz"
-(cd appliance/docs && find . -name '*.md' -o -name '*.yaml' | xargs -I{} install -D -m 644 {} "$doc/manual/{}")
-tools/package/changelog.sh cryptoserve "$version" | gzip -9n >"$doc/changelog.Debian.gz"
+# Writes a package's SBOMs, licenses and changelogs: document PACKAGE STAGE GO-PACKAGE...
+document() {
+	local doc=$2/usr/share/doc/$1 program
+	mkdir -p "$doc"
+	for program in "$2"/usr/bin/*; do
+		tool cyclonedx-gomod bin -licenses -std -json -noserial -notimestamp -version "$version" -output "$doc/${program##*/}.cdx.json" "$program"
+	done 2> >(grep -v 'module download failed.*cryptoserve@\|license' >&2) # our module is not published; copyright.sh collects the licenses
+	tools/package/copyright.sh "${@:3}" >"$doc/copyright"
+	gzip -9nc CHANGELOG.md >"$doc/changelog.gz"
+	tools/package/changelog.sh "$1" "$version" | gzip -9n >"$doc/changelog.Debian.gz"
+}
+document cryptoserve "$stage" ./appliance/cmd/cryptoserved ./tools/cryptoserve
+(cd appliance/docs && find . -name '*.md' -o -name '*.yaml' | xargs -I{} install -D -m 644 {} "$share/doc/cryptoserve/manual/{}")
 
-find "$stage" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+# The Kubernetes KMS plugin is a package of its own, for control plane hosts.
+mkdir -p "$kms/usr/share/man/man8"
+"$kms/usr/bin/cryptoserve-kms" man "$kms/usr/share/man/man8"
+gzip -9n "$kms"/usr/share/man/man8/*
+put tools/package/kms/cryptoserve-kms.service "$kms/usr/lib/systemd/system/cryptoserve-kms.service"
+put tools/package/kms/sysusers.conf "$kms/usr/lib/sysusers.d/cryptoserve-kms.conf"
+put tools/package/kms/encryption-configuration.yaml "$kms/usr/share/cryptoserve-kms/encryption-configuration.yaml"
+put appliance/docs/operate/kubernetes-kms.md "$kms/usr/share/doc/cryptoserve-kms/kubernetes-kms.md"
+document cryptoserve-kms "$kms" ./tools/cryptoserve-kms
+
+find "$stage" "$kms" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 export STAGE=$stage VERSION=$version
 ARCH=$("$GO" env GOARCH)
 GLIBC=$(objdump -T "$stage/usr/bin/cryptoserved" | grep -o 'GLIBC_[0-9.]*' | sort -Vu | tail -n 1)
@@ -98,6 +112,7 @@ GLIBC=${GLIBC#GLIBC_}
 export ARCH GLIBC
 for kind in deb rpm; do
 	tool nfpm package --config tools/package/cryptoserve.yaml --packager "$kind" --target "$repository"
+	STAGE=$kms tool nfpm package --config tools/package/cryptoserve-kms.yaml --packager "$kind" --target "$repository"
 done
 tools/package/repository.sh "$version" "$repository"
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the licenses of both binaries and of every linked module, each text once: tools/package/copyright.sh
+# Prints the licenses of programs and of every linked module, each text once: tools/package/copyright.sh GO-PACKAGE...
 set -euo pipefail
 GO=${GO:-go}
 
@@ -34,7 +34,7 @@ while IFS=$'\t' read -r module top folder; do
 		exit 1
 	fi
 done < <("$GO" list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}{{"\t"}}{{.Dir}}{{"\t"}}{{$.Dir}}{{end}}{{end}}' \
-	./appliance/cmd/cryptoserved ./tools/cryptoserve | sort -u)
+	"$@" | sort -u)
 
 cat <<'EOF'
 CryptoServe Appliance

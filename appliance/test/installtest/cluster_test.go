@@ -119,7 +119,7 @@ func (c *cluster) buildNewerPackage() (path string) {
 	build := exec.Command("sh", "-ec", `dpkg-deb --raw-extract "$1" tree
 mv cryptoserved tree/usr/bin/cryptoserved
 sed -i 's/^Version: .*/Version: '$2'-1/' tree/DEBIAN/control
-dpkg-deb --build -Zgzip -z1 tree newer.deb`, "sh", built(c.t, "amd64.deb")[0], newerVersion)
+dpkg-deb --build -Zgzip -z1 tree newer.deb`, "sh", filepath.Join(*packages, "cryptoserve_"+version(c.t)+"-1_amd64.deb"), newerVersion)
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
 		c.t.Fatalf("%v\n%s", err, out)

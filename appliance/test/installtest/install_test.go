@@ -45,7 +45,7 @@ func built(t *testing.T, suffix string) []string {
 // noninteractive keeps the tools of Debian from asking questions.
 const noninteractive = "export DEBIAN_FRONTEND=noninteractive\n"
 
-// TestLintian holds the packages against Debian's rules. Each exception is in tools/package/files/lintian-overrides, with its reason.
+// TestLintian holds the packages against Debian's rules. Each exception is in a lintian-overrides file of tools/package, with its reason.
 func TestLintian(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -84,8 +84,8 @@ TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
 		}
 	}
 	files := built(t, "")
-	if len(files) != 3 {
-		t.Fatalf("want two debs and an rpm, got %v", files)
+	if len(files) != 5 {
+		t.Fatalf("want three debs and two rpms, got %v", files)
 	}
 	for _, file := range append(files, filepath.Join(*packages, "Packages")) {
 		first, err := os.ReadFile(file)
@@ -116,6 +116,7 @@ runuser -u ci -- bash /home/ci/job`, "hello from CI")
 	m.run(begin + firstRun)
 	m.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed")
 	m.sandbox()
+	m.kmsPlugin()
 	m.requireOutput("dpkg-query --show --showformat '${Depends} ${Breaks}' cryptoserve",
 		"libc6 (>= "+m.minimum("glibc")+")", "systemd (<< "+m.minimum("systemd")+")")
 

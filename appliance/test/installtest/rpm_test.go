@@ -11,7 +11,7 @@ import (
 func TestRPM(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("r1", "10.78.3.1")
-	m.run(noninteractive + "apt-get install --yes rpm dnf gpg-agent; cp /srv/cryptoserve/cryptoserve-*.rpm /root/new.rpm")
+	m.run(noninteractive + "apt-get install --yes rpm dnf gpg-agent; cp /srv/cryptoserve/cryptoserve-[0-9]*.rpm /root/new.rpm")
 	// dnf verifies the index and reads the dependencies, but cannot install them on Debian.
 	query := strings.Replace(manual(t, "With dnf"), "dnf install", "dnf --assumeyes --releasever 9 repoquery --requires", 1)
 	m.requireOutput("mkdir -p /etc/yum.repos.d\n"+query, "glibc >= "+m.minimum("glibc"), "systemd >= "+m.minimum("systemd"))
@@ -29,4 +29,8 @@ if grep -vxFf /root/rpm /root/deb; then echo are only in the deb; exit 1; fi`)
 	if out, err := m.try("pgrep cryptoserved"); err == nil {
 		t.Errorf("the node runs without its package: %s", out)
 	}
+
+	const plugin = " /srv/cryptoserve/cryptoserve-kms-*.rpm"
+	m.requireOutput("rpmkeys --checksig"+plugin+"; "+act+"--install"+plugin, "signatures OK", "nothing was started")
+	m.run("id cryptoserve-kms; cryptoserve-kms --version; systemctl cat cryptoserve-kms; " + act + "--erase cryptoserve-kms")
 }
