@@ -22,7 +22,7 @@ BUILD := build -trimpath -buildvcs=false
 # The frozen Go Cryptographic Module that the binaries use: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python openapi chaos lifecycle drills sinks enterprise samba workload clients clients-short e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python openapi chaos lifecycle drills sinks enterprise samba kubernetes workload clients clients-short clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -38,9 +38,9 @@ netdeps:
 opensc:
 	@tools/package/deps.sh pkcs11-tool:opensc || true
 
-build: ## Build bin/cryptoserved and bin/cryptoserve
+build: ## Build cryptoserved, cryptoserve and cryptoserve-kms in bin
 	GOFIPS140=$(FIPS140) CGO_ENABLED=1 $(GO) $(BUILD) -ldflags '-X cryptoserve/appliance.Version=$(VERSION)' -o bin/cryptoserved ./appliance/cmd/cryptoserved
-	GOFIPS140=$(FIPS140) CGO_ENABLED=0 $(GO) $(BUILD) -ldflags '-X main.version=$(VERSION)' -o bin/cryptoserve ./tools/cryptoserve
+	GOFIPS140=$(FIPS140) CGO_ENABLED=0 $(GO) $(BUILD) -ldflags '-X main.version=$(VERSION)' -o bin/ ./tools/cryptoserve ./tools/cryptoserve-kms
 
 PACKAGES ?= dist
 
@@ -54,7 +54,7 @@ image: deb ## Build an OCI image of a test node; needs root
 
 PREFIX ?= /usr/local
 
-install: build ## Install both binaries in PREFIX/bin (/usr/local)
+install: build ## Install cryptoserved and cryptoserve in PREFIX/bin (/usr/local)
 	install -d $(DESTDIR)$(PREFIX)/bin
 	install -m 755 bin/cryptoserved bin/cryptoserve $(DESTDIR)$(PREFIX)/bin
 
@@ -162,11 +162,17 @@ samba: ## Test Active Directory login against a Samba domain controller, which i
 	@tools/unpack.sh '$(SERVERS)-samba' samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
 	TEST_SERVERS='$(SERVERS)-samba' $(TEST) -count=1 -v -tags samba -run '^TestSamba$$' ./api/signin/ldap
 
-workload: deps ## Test workload identity against kube-apiserver, which it installs with micromamba
+kubernetes:
 	micromamba create --quiet --yes --prefix "$(CURDIR)/.cache/kubernetes" --override-channels --channel conda-forge \
 		kubernetes-server=1.34 etcd
-	PATH="$(CURDIR)/.cache/kubernetes/bin:$$PATH" $(TEST) -count=1 -v -tags kubernetes -run '^TestKubernetes' \
-		./appliance/test/systemtest
+
+KUBERNETESTEST = PATH="$(CURDIR)/.cache/kubernetes/bin:$$PATH" $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags kubernetes
+
+workload: deps kubernetes ## Test workload identity against kube-apiserver, which it installs with micromamba
+	$(KUBERNETESTEST) -run '^TestKubernetes' ./appliance/test/systemtest
+
+clients-kms: deps kubernetes ## Test the KMS plugin with kube-apiserver, which it installs with micromamba
+	$(KUBERNETESTEST) -run '^TestKMSPlugin$$' ./appliance/test/systemtest
 
 CLIENTS    := $(CURDIR)/.cache/clients
 CLIENTTEST := $(GO) -C tools/clients test -trimpath -count=1 -v -timeout $(TESTTIMEOUT)
@@ -175,7 +181,7 @@ clients-short: deps build ## Test the Vault-compatible API with hvac and third-p
 	@tools/package/deps.sh curl jq /usr/lib/python3/dist-packages/hvac:python3-hvac
 	$(CLIENTTEST) -run '^TestLibrary' . -args -programs '$(abspath bin)'
 
-clients: deps build ## Test the Vault-compatible API with all clients of the manual, which it installs; needs root and micromamba
+clients: deps build clients-kms ## Test the Vault-compatible API with all clients of the manual, which it installs; needs root and micromamba
 	@tools/package/deps.sh curl jq npm openssl ansible-playbook:ansible /usr/lib/python3/dist-packages/hvac:python3-hvac
 	@tools/unpack.sh '$(SERVERS)' mariadb-server-core mariadb-client-core mariadb-plugin-hashicorp-key-management
 	micromamba create --quiet --yes --prefix '$(CLIENTS)/conda' --override-channels --channel conda-forge \

@@ -1,4 +1,4 @@
-// Package programs builds the daemon and the CLI for tests, and reserves ports for them.
+// Package programs builds the product's binaries for tests, and reserves ports for them.
 package programs
 
 import (
@@ -18,6 +18,7 @@ import (
 const (
 	Daemon = "cryptoserve/appliance/cmd/cryptoserved"
 	CLI    = "cryptoserve/tools/cryptoserve"
+	KMS    = "cryptoserve/tools/cryptoserve-kms"
 )
 
 // built maps a package and its build flags to the binary that this process has built.

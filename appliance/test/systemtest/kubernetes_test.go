@@ -34,26 +34,46 @@ type kubernetes struct {
 	t           *testing.T
 	url, caFile string
 	adminToken  string
+
+	etcdURL, etcdDir string
+	etcd, apiserver  *serverProcess
+	args             []string // of kube-apiserver
 }
 
-// runUntilCleanup starts a server. The returned function fails the test if that server has exited.
-func runUntilCleanup(t *testing.T, program string, args ...string) (requireRunning func()) {
+// serverProcess is a running server other than a node.
+type serverProcess struct {
+	t      *testing.T
+	cmd    *exec.Cmd
+	output *lockedBuffer
+	exited chan struct{}
+}
+
+// runUntilCleanup starts a server.
+func runUntilCleanup(t *testing.T, program string, args ...string) *serverProcess {
 	t.Helper()
 	cmd, output := exec.Command(program, args...), new(lockedBuffer) // #nosec G204 -- fixed programs
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v; run this test with 'make workload'", err)
+		t.Fatalf("%v; run this test with 'make workload' or 'make clients-kms'", err)
 	}
-	exited := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(exited) }()
-	t.Cleanup(func() { _ = cmd.Process.Kill(); <-exited })
-	return func() {
-		select {
-		case <-exited:
-			t.Fatalf("%s exited:\n%s", program, output)
-		default:
-		}
+	p := &serverProcess{t: t, cmd: cmd, output: output, exited: make(chan struct{})}
+	go func() { _ = cmd.Wait(); close(p.exited) }()
+	t.Cleanup(p.kill)
+	return p
+}
+
+func (p *serverProcess) kill() {
+	_ = p.cmd.Process.Kill()
+	<-p.exited
+}
+
+func (p *serverProcess) requireRunning() {
+	p.t.Helper()
+	select {
+	case <-p.exited:
+		p.t.Fatalf("%s exited:\n%s", p.cmd.Path, p.output)
+	default:
 	}
 }
 
@@ -85,6 +105,7 @@ func startKubernetes(t *testing.T) *kubernetes {
 	etcdURL, peerURL := "http://127.0.0.1:"+ports[0], "http://127.0.0.1:"+ports[1]
 	k := &kubernetes{
 		t: t, url: "https://127.0.0.1:" + ports[2], caFile: filepath.Join(dir, "apiserver.crt"), adminToken: rand.Text(),
+		etcdURL: etcdURL, etcdDir: filepath.Join(dir, "etcd"),
 	}
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -93,22 +114,18 @@ func startKubernetes(t *testing.T) *kubernetes {
 	keyFile := writeTestFile(t, filepath.Join(dir, "signing.key"),
 		pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))
 	users := writeTestFile(t, filepath.Join(dir, "users.csv"), []byte(k.adminToken+",admin,1,system:masters\n"))
-	etcd := runUntilCleanup(t, "etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcdURL,
+	k.etcd = runUntilCleanup(t, "etcd", "--data-dir", k.etcdDir, "--listen-client-urls", etcdURL,
 		"--advertise-client-urls", etcdURL, "--listen-peer-urls", peerURL, "--initial-advertise-peer-urls", peerURL,
 		"--initial-cluster", "default="+peerURL)
-	apiserver := runUntilCleanup(t, "kube-apiserver", "--etcd-servers", etcdURL, "--cert-dir", dir,
+	k.args = []string{
+		"--etcd-servers", etcdURL, "--cert-dir", dir,
 		"--bind-address", "127.0.0.1", "--secure-port", ports[2], "--advertise-address", "127.0.0.1",
 		"--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "10.0.0.0/24",
 		"--token-auth-file", users, "--authorization-mode", "RBAC",
-		"--service-account-issuer", k.url, "--service-account-jwks-uri", k.url+"/openid/v1/jwks",
-		"--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile)
-
-	k.retry(func() error {
-		etcd()
-		apiserver()
-		_, err := k.request(k.adminToken, http.MethodGet, "/readyz", "")
-		return err
-	})
+		"--service-account-issuer", k.url, "--service-account-jwks-uri", k.url + "/openid/v1/jwks",
+		"--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile,
+	}
+	k.restart()
 	k.create("/api/v1/namespaces", `{"metadata":{"name":"shop"}}`)
 	k.create("/api/v1/namespaces/shop/serviceaccounts", `{"metadata":{"name":"api"}}`)
 	k.create("/api/v1/namespaces/shop/serviceaccounts", `{"metadata":{"name":"other"}}`)
@@ -116,6 +133,21 @@ func startKubernetes(t *testing.T) *kubernetes {
 		`"roleRef":{"kind":"ClusterRole","name":"system:service-account-issuer-discovery"},`+
 		`"subjects":[{"kind":"Group","name":"system:unauthenticated"}]}`)
 	return k
+}
+
+// restart replaces kube-apiserver, if it runs, with a new process and waits until that is ready.
+func (k *kubernetes) restart() {
+	k.t.Helper()
+	if k.apiserver != nil {
+		k.apiserver.kill()
+	}
+	k.apiserver = runUntilCleanup(k.t, "kube-apiserver", k.args...)
+	k.retry(func() error {
+		k.etcd.requireRunning()
+		k.apiserver.requireRunning()
+		_, err := k.request(k.adminToken, http.MethodGet, "/readyz", "")
+		return err
+	})
 }
 
 // retry calls attempt until it succeeds.
