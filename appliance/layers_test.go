@@ -151,6 +151,7 @@ var layers = []layer{
 	{path: "api/internal/conn", only: []string{"api/spool", "engine/access/quota", "engine/fault", "engine/redact"}},
 	{path: "api/vault", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/kmip/transport", only: []string{"api/internal/conn", "engine/access/quota", "engine/fault"}},
+	{path: "api/kmip", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/bootstrap", only: []string{"api/internal/...", "api/vault", "api/wire", "engine/access/quota", "engine/fault"}},
 	{path: "api", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/join", never: append([]string{"cluster/...", "engine/record/command"}, device...)},

@@ -1,0 +1,107 @@
+package kmip
+
+import (
+	"crypto/ecdsa"
+	"crypto/rsa"
+	"crypto/x509"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/ovh/kmip-go"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/objects"
+	"cryptoserve/engine/record/directory"
+)
+
+// keyFormats lists the key format types of each object type that has a Key Block.
+var keyFormats = map[directory.ObjectType][]kmip.KeyFormatType{
+	directory.ObjectSymmetricKey: {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque, kmip.KeyFormatTypeTransparentSymmetricKey},
+	directory.ObjectSecretData:   {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque},
+	directory.ObjectPublicKey:    {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque, kmip.KeyFormatTypePKCS_1, kmip.KeyFormatTypeX_509},
+	directory.ObjectPrivateKey: {
+		kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque, kmip.KeyFormatTypePKCS_1, kmip.KeyFormatTypePKCS_8,
+		kmip.KeyFormatTypeECPrivateKey,
+	},
+}
+
+// maxConvertedSize fits an RSA-8192 private key. Parsing a much larger one takes too long.
+const maxConvertedSize = 5 << 10
+
+var errNoConversion = errors.New("no conversion")
+
+func errFormat(format kmip.KeyFormatType, supported []kmip.KeyFormatType) error {
+	names := make([]string, len(supported))
+	for i, f := range supported {
+		names[i] = enumName(f)
+	}
+	return failure(fault.Malformed, kmip.ResultReasonKeyFormatTypeNotSupported,
+		"the Key Format Type %s is not supported for this object; use %s", enumName(format), strings.Join(names, " or "))
+}
+
+// convert returns the material of a key in the given format.
+func (r *request) convert(o objects.Object, material []byte, format kmip.KeyFormatType) ([]byte, error) {
+	stored := kmip.KeyFormatType(o.Format)
+	switch {
+	case format == stored:
+		return material, nil
+	case o.Type == directory.ObjectSymmetricKey || o.Type == directory.ObjectSecretData:
+		if !slices.Contains(keyFormats[o.Type], format) {
+			return nil, errFormat(format, keyFormats[o.Type])
+		}
+		return material, nil // the same bytes in every format
+	}
+	key, err := parseKey(o.Type, stored, material)
+	if err == nil {
+		material, err = marshalKey(o.Type, format, key)
+	}
+	if err != nil {
+		return nil, errFormat(format, []kmip.KeyFormatType{stored})
+	}
+	return r.secret(material), nil
+}
+
+func parseKey(t directory.ObjectType, format kmip.KeyFormatType, der []byte) (any, error) {
+	switch {
+	case len(der) > maxConvertedSize:
+		return nil, errNoConversion
+	case format == kmip.KeyFormatTypePKCS_1 && t == directory.ObjectPublicKey:
+		return x509.ParsePKCS1PublicKey(der)
+	case format == kmip.KeyFormatTypePKCS_1:
+		return x509.ParsePKCS1PrivateKey(der)
+	case format == kmip.KeyFormatTypeX_509:
+		return x509.ParsePKIXPublicKey(der)
+	case format == kmip.KeyFormatTypePKCS_8:
+		return x509.ParsePKCS8PrivateKey(der)
+	case format == kmip.KeyFormatTypeECPrivateKey:
+		return x509.ParseECPrivateKey(der)
+	default:
+		return nil, errNoConversion
+	}
+}
+
+func marshalKey(t directory.ObjectType, format kmip.KeyFormatType, key any) ([]byte, error) {
+	switch k := key.(type) {
+	case *rsa.PublicKey:
+		if format == kmip.KeyFormatTypePKCS_1 {
+			return x509.MarshalPKCS1PublicKey(k), nil
+		}
+	case *rsa.PrivateKey:
+		if format == kmip.KeyFormatTypePKCS_1 {
+			return x509.MarshalPKCS1PrivateKey(k), nil
+		}
+	case *ecdsa.PrivateKey:
+		if format == kmip.KeyFormatTypeECPrivateKey {
+			return x509.MarshalECPrivateKey(k)
+		}
+	}
+	switch {
+	case format == kmip.KeyFormatTypeX_509 && t == directory.ObjectPublicKey:
+		return x509.MarshalPKIXPublicKey(key)
+	case format == kmip.KeyFormatTypePKCS_8 && t == directory.ObjectPrivateKey:
+		return x509.MarshalPKCS8PrivateKey(key)
+	default:
+		return nil, errNoConversion
+	}
+}
