@@ -56,6 +56,7 @@ var maxLengths = map[string]int{
 	"access_token":        auth.MaxTokenBytes,
 	"token":               auth.MaxTokenBytes,
 	"client_certificate":  16 << 10,
+	"csr":                 16 << 10,
 	"proof":               32 << 10,
 	"expression":          directory.ExpressionMax,
 	"message":             directory.MessageMax,
