@@ -33,20 +33,28 @@ func renewal(key byte) command.RenewKMIPCertificate {
 	}
 }
 
+// afterVersion4 returns the commands that finalize protocol version 4, followed by the given ones.
+func afterVersion4(t *testing.T, commands ...command.Command) (list []command.Command) {
+	for _, m := range NewView(world(t), 0).ActiveMembers() {
+		list = append(list, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 4})
+	}
+	return append(append(list, command.FinaliseVersion{Version: 4}), commands...)
+}
+
 func TestKMIPClientRejections(t *testing.T) {
-	enrolled := []command.Command{enrollArray}
+	empty, enrolled := afterVersion4(t), afterVersion4(t, enrollArray)
 	assertRejections(t, map[string]rejectionCase{
 		"key in use": {enrollment(func(c *command.EnrollKMIPClient) {
 			c.Application.Certificate = statetest.Fill(32, 1)
-		}), fault.Conflict, "has this certificate's key", nil},
+		}), fault.Conflict, "has this certificate's key", empty},
 		"store exists":  {enrollArray, fault.Conflict, "already exists", enrolled},
-		"missing store": {enrollment(func(c *command.EnrollKMIPClient) { c.Store = nil }), fault.NotFound, "store does not", nil},
+		"missing store": {enrollment(func(c *command.EnrollKMIPClient) { c.Store = nil }), fault.NotFound, "store does not", empty},
 		"KV store": {enrollment(func(c *command.EnrollKMIPClient) {
 			c.Store, c.Application.SecretGrants[0].Store = nil, statetest.Cellar
-		}), fault.Malformed, "KMIP client is not valid", nil},
+		}), fault.Malformed, "KMIP client is not valid", empty},
 		"large certificate": {enrollment(func(c *command.EnrollKMIPClient) {
 			c.Application.KMIPCertificate.DER = make([]byte, directory.MaxKMIPCertificateBytes+1)
-		}), fault.Malformed, "KMIP client is not valid", nil},
+		}), fault.Malformed, "KMIP client is not valid", empty},
 		"renewal for a replaced key": {renewal(71), fault.Conflict, "replaced concurrently", enrolled},
 	})
 	c := statetest.NewApplication("ten-a", "app-array")
@@ -72,7 +80,7 @@ func TestRestoreKeepsTheCurrentKMIPCertificate(t *testing.T) {
 		"no certificate": {[]command.Command{rekey(nil)}, nil}, "deleted": {[]command.Command{remove}, kmipCertificate(1)},
 		"key reused": {[]command.Command{remove, reuse}, nil},
 	} {
-		after, _ := restoredAfter(t, []command.Command{enrollArray}, c.since)
+		after, _ := restoredAfter(t, afterVersion4(t, enrollArray), c.since)
 		if got := after.Tenant("ten-a").Application("app-array").KMIPCertificate; !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
