@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
@@ -57,6 +58,24 @@ func TestKVValuesRoundTrip(t *testing.T) {
 	f.do("GET", "secret/data/large", "").want(200).is("data.data.a", padding)
 	f.putSecret("large", `{"ab":"`+padding+`"}`).want(413, "split it")
 	f.do("PATCH", "secret/data/large", `{"data":{"b":1}}`).want(413, "split it")
+}
+
+func TestKMIPStoresAreNotMounts(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.AddKMIPObject("secret", "id-1", enginetest.KMIPKey())
+	f.AddUser(directory.User{ID: "ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+	f.loginForSecrets("client", "*", true, true)
+	f.do("GET", "secret/data/id-1", "").want(404)
+	f.putSecret("id-1", `{}`).want(400, "KMIP store")
+	for _, f.token = range []string{f.token, enginetest.SessionToken("ann")} {
+		if mount := f.do("GET", "sys/mounts", "").want(200).get("data.secret/"); mount != nil {
+			t.Errorf("the store is mounted as %v", mount)
+		}
+		f.do("GET", "sys/internal/ui/mounts/secret/id-1", "").want(400, "KMIP store")
+		f.do("GET", "secret/metadata/id-1", "").want(404)
+		f.do("LIST", "secret/metadata/", "").want(404)
+	}
 }
 
 func TestKVCheckAndSet(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
 
@@ -53,7 +54,9 @@ func (a *Adapter) mounts(r *Request) (map[string]any, error) {
 	}
 	all := map[string]any{}
 	for _, store := range stores {
-		all[store.Record.Name+"/"] = describeMount(mountKV)
+		if !store.Record.KMIP {
+			all[store.Record.Name+"/"] = describeMount(mountKV)
+		}
 	}
 	for _, name := range a.TransitMounts { // hides a store of the same name, as in Match
 		all[name+"/"] = describeMount(mountTransit)
@@ -69,7 +72,11 @@ func (a *Adapter) lookUpMount(r *Request) (m map[string]any, name, rest string, 
 		_, err = a.mounts(r) // the engine verifies the token and audits the request
 		return describeMount(mountTransit), name, rest, err
 	}
-	if _, err = a.Engine.SecretStore(r.Context(), r.Call, name); errors.Is(err, fault.NotFound) {
+	store, err := a.Engine.SecretStore(r.Context(), r.Call, name)
+	if err == nil && store.Record.KMIP { // the engine shows KMIP stores to users
+		err = secrets.ErrKMIPStore
+	}
+	if errors.Is(err, fault.NotFound) {
 		err = WithStatus(http.StatusBadRequest, err) // clients take status 404 to mean KV version 1
 	}
 	return describeMount(mountKV), name, rest, err

@@ -35,10 +35,22 @@ func (p *Manager) checkPatternGrants(s *rbac.Subject, user *directory.User, next
 	if err := cmp.Or(CheckPrefixGrants(next.Prefixes), CheckSecretGrants(next.Secrets)); err != nil {
 		return err
 	}
+	tenant := p.store.View().Tenant(s.Tenant)
 	for _, g := range next.Secrets {
-		if p.store.View().Tenant(s.Tenant).SecretStore(g.Store) == nil {
+		if tenant.SecretStore(g.Store) == nil {
 			return fault.New(fault.NotFound, "engine.application", "secret store not found: "+g.Store+
 				"; an owner can create it with 'cryptoserve secret store create'")
+		}
+	}
+	return CheckKMIPGrants(next.Secrets, func(store string) bool { return tenant.SecretStore(store).KMIP })
+}
+
+// CheckKMIPGrants returns an error for the first grant that covers only part of a KMIP store.
+func CheckKMIPGrants(grants []directory.SecretGrant, isKMIPStore func(name string) bool) error {
+	for i, g := range grants {
+		if g.Path != "*" && isKMIPStore(g.Store) {
+			return fault.BadField(fmt.Sprintf("secret_grants[%d].path", i),
+				"must be an asterisk, because a grant for a KMIP store covers all of its objects; grant "+g.Store+"/*")
 		}
 	}
 	return nil

@@ -11,22 +11,36 @@ import (
 )
 
 // Store describes a secret store. The totals are zero for an application, whose grants may not cover all paths.
-// Versions and Bytes include the versions that await destruction.
+// Versions and Bytes include the versions that await destruction. A KMIP store has only Objects, the number of its
+// objects that are not erased.
 type Store struct {
-	Record                   *directory.SecretStore
-	Secrets, Versions, Bytes int
+	Record                            *directory.SecretStore
+	Secrets, Versions, Bytes, Objects int
 }
 
+// ErrKMIPStore is returned for a request for secrets that names a KMIP store.
+var ErrKMIPStore = fault.New(fault.NotFound, op, "this is a KMIP store, whose objects are served only through KMIP; "+
+	"manage them with 'cryptoserve kmip object'")
+
+// findStore returns a store of secrets. Every use case on secrets calls it, so that none reaches a KMIP object.
 func findStore(tenant usecase.TenantView, name string) (*directory.SecretStore, error) {
-	if record := tenant.SecretStore(name); record != nil {
+	switch record := tenant.SecretStore(name); {
+	case record == nil:
+		return nil, ErrNoStore
+	case record.KMIP:
+		return nil, ErrKMIPStore
+	default:
 		return record, nil
 	}
-	return nil, ErrNoStore
 }
 
 func (a access) describeStore(record *directory.SecretStore) Store {
 	store := Store{Record: record}
 	if a.app != nil {
+		return store
+	}
+	if record.KMIP {
+		store.Objects = a.KMIPObjectCount(record.Name)
 		return store
 	}
 	for s := range a.SecretsIn(record.Name, directory.Span{}) {
@@ -41,9 +55,12 @@ func (a access) describeStore(record *directory.SecretStore) Store {
 	return store
 }
 
-// SecretStore describes a store. An application needs a grant in it.
+// SecretStore describes a store. An application needs a grant in it, and does not see KMIP stores.
 func (s *Service) SecretStore(ctx context.Context, c *usecase.Call, name string) (Store, error) {
 	return read(ctx, s, c, rbac.ListSecretStores, Ref{Store: name}, func(a access) (Store, error) {
+		if record := a.SecretStore(name); record != nil && a.app == nil {
+			return a.describeStore(record), nil
+		}
 		record, err := findStore(a, name)
 		if err != nil {
 			return Store{}, err
@@ -52,7 +69,8 @@ func (s *Service) SecretStore(ctx context.Context, c *usecase.Call, name string)
 	})
 }
 
-// ListSecretStores lists the tenant's stores by name. An application sees those in which it has a grant, if any.
+// ListSecretStores lists the tenant's stores by name. An application sees those in which it has a grant, except
+// KMIP stores.
 func (s *Service) ListSecretStores(ctx context.Context, c *usecase.Call, span usecase.Range) (usecase.List[Store], error) {
 	err := s.base.BarrierOnce(ctx, c)
 	r := c.Begin(rbac.ListSecretStores)
@@ -65,7 +83,7 @@ func (s *Service) ListSecretStores(ctx context.Context, c *usecase.Call, span us
 	}
 	subject := c.Subject
 	return usecase.MapList(usecase.ListOf(a.SecretStoresIn(span), func(record *directory.SecretStore) string {
-		if a.app != nil && !rbac.ApplicationMayList(subject, a.app, record.Name, "") {
+		if a.app != nil && (record.KMIP || !rbac.ApplicationMayList(subject, a.app, record.Name, "")) {
 			return ""
 		}
 		return record.Name
@@ -109,11 +127,17 @@ func (s *Service) CreateSecretStore(ctx context.Context, c *usecase.Call, name s
 	return Store{Record: &record}, nil
 }
 
+var errStoreHasObjects = fault.New(fault.Conflict, op, "the store still holds KMIP objects; destroy them with "+
+	"'cryptoserve kmip object destroy-all' and wait until they are erased")
+
 // DeleteSecretStore deletes a store in which every version has been erased, and revokes the grants in it.
 func (s *Service) DeleteSecretStore(ctx context.Context, c *usecase.Call, name string) error {
 	return s.change(ctx, c, rbac.DeleteSecretStore, Ref{Store: name}, func(tenant usecase.TenantView) (command.Command, error) {
-		if _, err := findStore(tenant, name); err != nil {
-			return nil, err
+		if tenant.SecretStore(name) == nil {
+			return nil, ErrNoStore
+		}
+		if tenant.KMIPObjectCount(name) > 0 {
+			return nil, errStoreHasObjects
 		}
 		return command.DeleteSecretStore{Tenant: c.Tenant(), Name: name, At: s.base.Now().UnixMilli()}, nil
 	})
