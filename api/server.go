@@ -151,6 +151,8 @@ type Config struct {
 	Vault *VaultConfig
 	// KMIPAddress returns the host and port of this node's KMIP listener, or "" if it is disabled. It may be nil.
 	KMIPAddress func() string
+	// KMIP enables ServeKMIP. It may be nil.
+	KMIP *KMIPConfig
 	// Now returns the current time and should be the engine's clock. It determines whether a record is reported as
 	// expired. If nil, time.Now is used.
 	Now func() time.Time
@@ -184,6 +186,7 @@ type Server struct {
 
 	vault       *vault.Adapter // nil if disabled
 	vaultRoutes []route        // indexed like vault.Routes()
+	kmip        *kmipPort      // nil if disabled
 
 	// Resource quotas.
 	connections, memory, streams, spoolQuota *quota.Pool
@@ -268,6 +271,9 @@ func New(c Config) (*Server, error) {
 	s.router = s.newRouter()
 	if c.Vault != nil {
 		s.enableVault()
+	}
+	if c.KMIP != nil {
+		s.kmip = newKMIPPort(s)
 	}
 	if c.Pages != nil {
 		if s.pages, err = c.Pages(http.HandlerFunc(s.dispatch)); err != nil {
@@ -360,13 +366,14 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return http.ErrServerClosed
 	}
 	defer close(s.stopped)
+	kmipDrained := s.shutdownKMIP(ctx)
 	s.waitForIdle(ctx)
 	if err := s.http.Shutdown(ctx); err != nil {
 		err = errors.Join(fmt.Errorf("requests were still running: %w", err), s.http.Close())
 		s.waitForStreams()
-		return err
+		return errors.Join(err, kmipDrained())
 	}
-	return nil
+	return kmipDrained()
 }
 
 // waitForStreams gives aborted streams a short time to notice the closed connection and write their final audit records.

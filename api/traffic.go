@@ -187,8 +187,12 @@ type Held struct {
 // Held returns the usage of the server's limited resources.
 func (s *Server) Held() []Held {
 	of := func(name string, p *quota.Pool) Held { return Held{name, p.Held(), p.Capacity} }
-	return []Held{
+	list := []Held{
 		of("connections", s.connections), of("request_memory_bytes", s.memory), of("streams", s.streams),
 		of("spool_bytes", s.spoolQuota),
 	}
+	if s.kmip != nil {
+		list = append(list, of("kmip_connections", s.kmip.connections), of("kmip_handshakes", s.kmip.handshakes))
+	}
+	return list
 }

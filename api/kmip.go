@@ -1,0 +1,212 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"cryptoserve/api/internal/problem"
+	"cryptoserve/api/kmip"
+	"cryptoserve/api/kmip/transport"
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/engine/usecase"
+)
+
+// KMIPConfig configures the KMIP port.
+type KMIPConfig struct {
+	TLS     *tls.Config // see KMIPTLSConfig
+	Version string      // of the node, which Query reports
+}
+
+// KMIPTLSConfig returns the TLS settings of the KMIP port: TLS 1.2 or 1.3, with a mandatory client certificate.
+func KMIPTLSConfig(getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)) *tls.Config {
+	return transport.TLSConfig(getCertificate)
+}
+
+// otherOperation is the name under which unknown operations and rejected messages are counted.
+const otherOperation = "other"
+
+// kmipPort connects the KMIP transport to the KMIP handler. It admits each batch item like an API request.
+type kmipPort struct {
+	server                  *Server
+	transport               *transport.Server
+	handler                 *kmip.Handler
+	handshakes, connections *quota.Pool
+	stats                   map[string]*routeStats // by operation
+}
+
+func newKMIPPort(s *Server) *kmipPort {
+	c := &s.config
+	p := &kmipPort{
+		server: s, handler: kmip.New(kmip.Config{Engine: c.Engine, Now: c.Now, Version: c.KMIP.Version}),
+		handshakes: quota.NewPool(quota.KMIPHandshakes()), connections: quota.NewPool(quota.KMIPConnections()),
+		stats: map[string]*routeStats{otherOperation: newRouteStats()},
+	}
+	for _, operation := range kmip.Operations() {
+		p.stats[operation] = newRouteStats()
+	}
+	p.transport = transport.New(transport.Config{
+		Handler: p, TLS: c.KMIP.TLS, Handshakes: p.handshakes, Connections: p.connections, Memory: s.memory,
+		ProxyProtocol: c.ProxyProtocol, Log: c.Log,
+	})
+	return p
+}
+
+// ServeKMIP accepts KMIP connections on l and closes l before returning. It returns nil after Shutdown is called.
+func (s *Server) ServeKMIP(l net.Listener) error {
+	if s.kmip == nil {
+		return errors.Join(errors.New("api: Config.KMIP is not set"), l.Close())
+	}
+	return s.kmip.transport.Serve(l)
+}
+
+// shutdownKMIP starts to drain the KMIP port, and returns a function that waits for the result.
+func (s *Server) shutdownKMIP(ctx context.Context) (wait func() error) {
+	if s.kmip == nil {
+		return func() error { return nil }
+	}
+	result := make(chan error, 1)
+	go func() { result <- s.kmip.transport.Shutdown(ctx) }()
+	return func() error { return <-result }
+}
+
+// KMIPTraffic holds the statistics of the KMIP port since the server started.
+type KMIPTraffic struct {
+	Operations  []Traffic         // of batch items; Operation is the KMIP name or "other"
+	Connections map[string]uint64 // connection attempts by outcome
+}
+
+// KMIPTraffic returns the statistics of the KMIP port, which are empty if it is disabled.
+func (s *Server) KMIPTraffic() (t KMIPTraffic) {
+	if s.kmip == nil {
+		return t
+	}
+	for operation, stats := range s.kmip.stats {
+		t.Operations = append(t.Operations, stats.snapshot("", operation))
+	}
+	t.Connections = s.kmip.transport.Attempts()
+	return t
+}
+
+func (p *kmipPort) Ready() error { return p.server.config.Ready() }
+
+func (p *kmipPort) Authenticate(ctx context.Context, c *transport.Client) (quota.Caller, error) {
+	call := usecase.Call{Source: c.Address}
+	err := p.authenticate(ctx, &call, c.Certificate)
+	return call.Caller(), err
+}
+
+// Serve verifies the certificate before the request is decoded. Run verifies it again for each batch item.
+func (p *kmipPort) Serve(ctx context.Context, c *transport.Client, request, out []byte) (response []byte, keepOpen bool) {
+	if _, err := p.Authenticate(ctx, c); err != nil {
+		return p.Reject(ctx, c, request, out, err)
+	}
+	m := &kmipMessage{port: p, client: c}
+	defer func() {
+		if v := recover(); v != nil {
+			err := p.server.logPanic(p.server.requestIDs.Next(), "KMIP", v)
+			response, _ = p.Reject(ctx, c, request, out, err)
+		}
+	}()
+	response = p.handler.Serve(ctx, m, request, out)
+	return response, !m.last
+}
+
+func (p *kmipPort) Reject(ctx context.Context, c *transport.Client, request, out []byte, cause error) ([]byte, bool) {
+	m := &kmipMessage{port: p, client: c}
+	err := m.Run(ctx, otherOperation, rbac.Request, func(context.Context, *usecase.Call) error { return cause })
+	return kmip.AppendError(out, request, err), !m.last
+}
+
+// authenticate sets the subject of a call. Its errors tell the client only what it can read from its own certificate.
+func (p *kmipPort) authenticate(ctx context.Context, call *usecase.Call, certificate *x509.Certificate) (err error) {
+	s := p.server
+	call.Subject, err = s.authenticate(ctx, call, func() (*rbac.Subject, error) { return s.config.Auth.Certificate(certificate) })
+	if fault.Of(err) != fault.Unauthenticated {
+		return err
+	}
+	detail := "the client certificate is not enrolled, or its application is disabled; see 'cryptoserve kmip clients'"
+	switch now := s.config.Now(); {
+	case now.After(certificate.NotAfter):
+		detail = "the client certificate expired at " + certificate.NotAfter.UTC().Format(time.RFC3339) +
+			"; get a new one with 'cryptoserve kmip renew'"
+	case now.Before(certificate.NotBefore):
+		detail = "the client certificate is not valid before " + certificate.NotBefore.UTC().Format(time.RFC3339) +
+			"; check the node's clock"
+	case !certfile.AllowsUsage(certificate, x509.ExtKeyUsageClientAuth):
+		detail = "the certificate does not allow client authentication; get one with 'cryptoserve kmip enroll'"
+	}
+	return fault.Wrap(fault.Unauthenticated, "kmip.authenticate", detail, err)
+}
+
+// kmipMessage runs the batch items of one message. It implements kmip.Runner.
+type kmipMessage struct {
+	port   *kmipPort
+	client *transport.Client
+	last   bool // the connection closes after the response
+}
+
+// Run admits, executes, audits and counts one batch item.
+func (m *kmipMessage) Run(
+	ctx context.Context, operation string, action rbac.Action, do func(context.Context, *usecase.Call) error,
+) error {
+	s, stats := m.port.server, m.port.stats[operation]
+	if stats == nil {
+		operation, stats = otherOperation, m.port.stats[otherOperation]
+	}
+	action = cmp.Or(action, rbac.Request)
+	call := &usecase.Call{Start: time.Now(), RequestID: s.requestIDs.Next(), Source: m.client.Address}
+	err := m.execute(ctx, call, operation, action, do)
+	if err == nil {
+		stats.latency.Observe(time.Since(call.Start))
+		return nil
+	}
+	resource := "KMIP " + operation
+	if certificate := m.client.Certificate; call.Subject == nil {
+		fingerprint := sha256.Sum256(certificate.Raw)
+		resource = fmt.Sprintf("KMIP certificate %.64q sha256:%x", certificate.Subject.CommonName, fingerprint[:8])
+	}
+	err = s.auditRejection(ctx, call, action, resource, err)
+	code := problem.Of(err).Code
+	stats.recordRejection(code)
+	if problem.IsServerError(code) {
+		s.logServerError(s.config.Log.With("request_id", call.RequestID, "kmip_operation", operation), code, err)
+	}
+	// Closing makes the client reconnect, and thereby try another node or present a renewed certificate.
+	m.last = m.last || call.Subject == nil || fault.Of(err).Retryable() && m.port.Ready() != nil
+	return err
+}
+
+// execute does not call Engine.CatchUp, because the use cases of KMIP objects wait for the Raft log only if they must.
+func (m *kmipMessage) execute(
+	ctx context.Context, call *usecase.Call, operation string, action rbac.Action,
+	do func(context.Context, *usecase.Call) error,
+) (err error) {
+	s := m.port.server
+	defer func() {
+		if v := recover(); v != nil {
+			err = s.logPanic(call.RequestID, "KMIP "+operation, v)
+		}
+	}()
+	if s.isStandby() {
+		return errStandby
+	}
+	if err := m.port.authenticate(ctx, call, m.client.Certificate); err != nil {
+		return err
+	}
+	if err := s.config.Engine.Admit(call, action); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.config.Limits.KeyTimeout)
+	defer cancel()
+	return do(ctx, call)
+}
