@@ -48,6 +48,7 @@ type ServerCertificates struct {
 	mu      sync.Mutex // serializes issuance
 	node    atomic.Pointer[tls.Certificate]
 	standby atomic.Pointer[tls.Certificate]
+	rsa     rsaCertificate
 }
 
 // setNames reissues the certificates for new names. On failure the previous certificates stay in use.
