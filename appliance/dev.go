@@ -45,6 +45,8 @@ type DevConfig struct {
 	Config string
 	// Vault enables the Vault-compatible API, and writes a token for it (see writeDevVaultToken).
 	Vault bool
+	// KMIP is the host:port of the KMIP port. If it is empty, the configuration file's value applies.
+	KMIP string
 }
 
 // devContexts returns the default contexts for a new development cluster. The contexts used in the examples are pinned
@@ -134,7 +136,16 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 				return fmt.Errorf("%s: %w", devVaultTokenFile, err)
 			}
 		}
-		n.printReady(out, address)
+		if n.kmipAddress == "" {
+			n.printReady(out, address)
+			return nil
+		}
+		if err := n.writeDevKMIPClient(ctx); needsOwner(err) {
+			n.log.Warn(devKMIPCertificateFile+" not written", "error", err)
+		} else if err != nil {
+			return fmt.Errorf("%s: %w", devKMIPCertificateFile, err)
+		}
+		n.printReady(out, address+"\nkmip "+n.kmipAddress) // one write; scripts expect the ready line first
 		return nil
 	})
 }
@@ -169,6 +180,7 @@ func (d DevConfig) override(c *Config) {
 	c.Override("audit.durability", &c.Audit.Durability, d.Audit)
 	c.Override("cluster.listen", &c.Cluster.Listen, d.Cluster)
 	c.Override("cluster.name", &c.Cluster.Name, d.Name)
+	c.Override("kmip.listen", &c.KMIP.Listen, d.KMIP)
 	if d.Vault {
 		enableDevVault(&c.Vault)
 	}
@@ -199,6 +211,7 @@ func (d DevConfig) initialConfig() (Config, error) {
 		c.Keys.DestroyMinimum = cmp.Or(c.Keys.DestroyMinimum, new(time.Duration)) // no waiting period
 	}
 	c.Cluster.Listen, c.Cluster.Name = cmp.Or(d.Cluster, c.Cluster.Listen), cmp.Or(d.Name, c.Cluster.Name)
+	c.KMIP.Listen = cmp.Or(d.KMIP, c.KMIP.Listen)
 	if len(c.Backup.Targets) == 0 {
 		c.Backup = devBackups(dir)
 	}

@@ -59,7 +59,7 @@ func (n *node) readMetrics(server *api.Server) *metrics.Snapshot {
 	r := &metrics.Snapshot{
 		Version: Version, State: state.State, Findings: n.findings(&state), HSM: n.hsm.Status(), HSMStats: n.hsm.Work(),
 		Audit: n.audit.Status(), Sinks: n.sinks.Status(), Raft: n.cluster.Status(), Lease: n.cluster.LeaseLeft(),
-		Traffic: server.Traffic(), SignIns: server.SignIns(), Quotas: server.Held(),
+		Traffic: server.Traffic(), SignIns: server.SignIns(), Quotas: server.Held(), KMIP: server.KMIPTraffic(),
 		Cluster: metrics.Cluster{FaultTolerance: -1},
 	}
 	r.Stores, r.StoresUnavailable = n.countStores()

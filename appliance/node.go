@@ -72,6 +72,7 @@ type node struct {
 	passkeys      *passkey.RelyingParty // nil unless sign_in.base_url has a DNS name
 	retention     *auditing.Retention
 	listener      *apiListener // sockets left open after setup or unsealing; may be nil
+	kmipAddress   string       // host:port of the open KMIP port for local clients; empty if it is disabled
 	closers       []io.Closer
 
 	// These signals stop or interrupt the serve method.

@@ -25,6 +25,11 @@ const stopTimeout = 10 * time.Second
 // serve handles requests until ctx is canceled or a component fails, then drains in-flight requests. It calls the
 // "ready" callback once the node can serve. Before returning, it waits up to stopTimeout for its goroutines to stop.
 func (n *node) serve(ctx context.Context, ready func(address string) error) error {
+	kmipListeners, err := n.listenKMIP(ctx)
+	if err != nil {
+		return err
+	}
+	defer closeListeners(kmipListeners)
 	server, err := n.newAPIServer()
 	if err != nil {
 		return err
@@ -80,10 +85,13 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.peers.WatchPreviousCluster(background) })
 	loops.Go(func() { n.signer.Watch(background, n.auditLogs, n.engine.HasLease) })
 	loops.Go(func() { n.peers.ShareBudgets(background) })
-	served := make(chan error, len(listeners))
+	served := make(chan error, len(listeners)+len(kmipListeners))
 	var serving sync.WaitGroup
 	for _, l := range listeners {
 		serving.Go(func() { served <- server.Serve(l) })
+	}
+	for _, l := range kmipListeners {
+		serving.Go(func() { served <- server.ServeKMIP(l) })
 	}
 
 	stopLocal := n.serveLocal()
@@ -200,6 +208,7 @@ func (n *node) newAPIServer() (*api.Server, error) {
 		TLS: tlsConfig, ProxyProtocol: proxyProtocol,
 		Rules: n.cfg.SignIn.Rules(), BaseURL: n.cfg.SignIn.BaseURL, Passkeys: n.passkeys,
 		SpoolDir: n.cfg.Dir().Path("spool"),
+		KMIP:     n.kmipConfig(), KMIPAddress: func() string { return n.kmipAddress },
 		Limits: api.Limits{
 			Connections: n.cfg.Limits.Connections, Streams: n.cfg.Limits.Streams,
 			RequestMemory: n.cfg.Limits.RequestMemoryBytes,

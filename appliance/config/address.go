@@ -42,14 +42,17 @@ func (c *Config) CertificateNames() []string {
 	if len(names) == 0 {
 		names = []string{localhost}
 	}
-	name, _, err := net.SplitHostPort(c.Listen)
-	name, _, _ = strings.Cut(name, "%") // a certificate cannot name an IPv6 zone
-	switch {
-	case err != nil, unspecified(name):
-	case name == localhost && len(c.Names) == 0:
-		names = append(names, "127.0.0.1", "::1")
-	case !slices.Contains(names, name):
-		names = append(names, name)
+	for _, address := range []string{c.Listen, c.KMIP.Listen} {
+		name, _, _ := strings.Cut(hostOf(address), "%") // a certificate cannot name an IPv6 zone
+		bound := []string{name}
+		if name == localhost && len(c.Names) == 0 {
+			bound = []string{"127.0.0.1", "::1"}
+		}
+		for _, name := range bound {
+			if !unspecified(name) && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
 	}
 	return names
 }
@@ -76,7 +79,16 @@ func (c *Config) ClientAddress() string {
 // BoundAddress returns the host:port at which clients on this host reach the API's open listeners. The API certificate
 // is valid for the host part.
 func (c *Config) BoundAddress(listeners []net.Listener) string {
-	name, _, _ := net.SplitHostPort(c.Listen) // already validated by Listen
+	return c.boundAddress(c.Listen, listeners)
+}
+
+// BoundKMIPAddress is like BoundAddress, for the KMIP port.
+func (c *Config) BoundKMIPAddress(listeners []net.Listener) string {
+	return c.boundAddress(c.KMIP.Listen, listeners)
+}
+
+func (c *Config) boundAddress(configured string, listeners []net.Listener) string {
+	name := hostOf(configured) // already validated by Listen
 	if addr, err := netip.ParseAddr(name); name == "" || err == nil && addr.IsUnspecified() {
 		name = c.CertificateNames()[0]
 	}
@@ -151,6 +163,7 @@ func (c *Config) portProblems() (problems []error) {
 	var used []socket
 	for _, s := range [][2]string{
 		{"listen", c.Listen}, {"cluster.listen", c.Cluster.Listen}, {"metrics.listen", c.Metrics.Listen},
+		{"kmip.listen", c.KMIP.Listen},
 	} {
 		name, service, err := net.SplitHostPort(s[1])
 		if err != nil {

@@ -63,6 +63,8 @@ type Config struct {
 	WorkloadIdentity WorkloadIdentityConfig `yaml:"workload_identity,omitempty"`
 	// Vault configures the Vault-compatible API. See docs/develop/vault.md.
 	Vault VaultConfig `yaml:"vault,omitempty"`
+	// KMIP configures the KMIP port. See docs/operate/kmip.md.
+	KMIP KMIPConfig `yaml:"kmip,omitempty"`
 	// ShutdownTimeout limits how long a stopping node waits for in-flight requests.
 	ShutdownTimeout time.Duration `yaml:"shutdown_timeout"`
 

@@ -25,6 +25,10 @@ func (c *Config) Warnings(ctx context.Context) []*Problem {
 		list = append(list, errors.New("listen: is a loopback address, so other hosts cannot connect to the names in "+
 			"'names' without a local proxy; listen on 0.0.0.0 or on an address of this host"))
 	}
+	if isLocal(hostOf(c.KMIP.Listen)) && !isLocal(hostOf(c.Listen)) {
+		list = append(list, errors.New("kmip.listen: is a loopback address, so KMIP clients on other hosts cannot "+
+			"connect; listen on 0.0.0.0 or on an address of this host"))
+	}
 	return append(Problems(c.locate(list...)), c.AddressWarnings(ctx)...)
 }
 
@@ -41,6 +45,7 @@ func (c *Config) addressWarnings(ctx context.Context, lookup lookupFunc) (list [
 	const unreachable = "so other hosts cannot connect; correct /etc/hosts, or listen on 0.0.0.0 and set "
 	for _, a := range []struct{ key, address, effect string }{
 		{"listen", c.Listen, unreachable + "names"},
+		{"kmip.listen", c.KMIP.Listen, unreachable + "names"},
 		{"cluster.listen", c.Cluster.Listen, unreachable + "cluster.advertise"},
 		{"cluster.advertise", c.Cluster.Advertise, "so check that the other nodes resolve it to this host's network " +
 			"address, and correct /etc/hosts"},

@@ -93,6 +93,7 @@ func (c *Config) valueProblems() error {
 	problems = append(problems, c.SignIn.problems()...)
 	problems = append(problems, c.WorkloadIdentity.problems()...)
 	problems = append(problems, c.Vault.problems()...)
+	problems = append(problems, c.KMIP.problems()...)
 	notNegative("shutdown_timeout", c.ShutdownTimeout)
 	return errors.Join(problems...)
 }

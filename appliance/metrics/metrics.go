@@ -42,6 +42,7 @@ type Snapshot struct {
 	Lease        time.Duration
 	Cluster      Cluster
 	Traffic      []api.Traffic
+	KMIP         api.KMIPTraffic
 	SignIns      []api.SignIns
 	Quotas       []api.Held
 	Certificates []Certificate

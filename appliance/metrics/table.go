@@ -151,6 +151,9 @@ var table = []Metric{
 			for i := range r.Traffic {
 				sum += r.Traffic[i].Refused[code] + r.Traffic[i].FailedItems[code]
 			}
+			for i := range r.KMIP.Operations {
+				sum += r.KMIP.Operations[i].Refused[code]
+			}
 			s.value(float64(sum), code)
 		}
 	}},
@@ -186,6 +189,36 @@ var table = []Metric{
 				}
 			}
 			s.histogram(&sum)
+		},
+	},
+	{
+		"kmip_operations_total", counter, []string{"op", "code"}, "KMIP batch items by operation; `other` includes " +
+			"rejected messages. The code is `ok` or an error code. Absent if KMIP is disabled.",
+		func(r *Snapshot, s emitter) {
+			for i := range r.KMIP.Operations {
+				t := &r.KMIP.Operations[i]
+				s.value(float64(t.Answered), t.Operation, "ok")
+				for code, n := range t.Refused {
+					s.value(float64(n), t.Operation, code)
+				}
+			}
+		},
+	},
+	{
+		"kmip_operation_duration_seconds", histogram, []string{"op"}, "Latency of successful KMIP batch items.",
+		func(r *Snapshot, s emitter) {
+			for i := range r.KMIP.Operations {
+				s.histogram(&r.KMIP.Operations[i].Took, r.KMIP.Operations[i].Operation)
+			}
+		},
+	},
+	{
+		"kmip_connections_total", counter, []string{"result"}, "KMIP connection attempts. The result is `ok`, or the " +
+			"reason for the rejection: `handshake`, `certificate`, `limit` or `not-ready`.",
+		func(r *Snapshot, s emitter) {
+			for result, n := range r.KMIP.Connections {
+				s.value(float64(n), result)
+			}
 		},
 	},
 	{

@@ -135,7 +135,7 @@ func devCommand() *cobra.Command {
 		Long: `Run a node for development and testing. The first start creates a SoftHSM2 token,
 DIR/config.yaml, and a cluster with an application, an owner and the contexts default,
 user-pii, payment-data and general. Later starts reuse DIR and apply your edits to
-config.yaml. --listen, --audit and --vault apply only to the current run.
+config.yaml. --listen, --audit, --vault and --kmip apply only to the current run.
 
 Each start writes these files to DIR before printing "ready https://ADDR":
 
@@ -149,6 +149,9 @@ The generated password of the user "owner" is in DIR/owner.password.
 
 --vault enables the Vault-compatible API with the mounts transit and secret, and writes
 DIR/vault.token. That token does not expire and may manage and use every key and secret.
+
+--kmip serves KMIP at ADDR, and prints "kmip ADDR" after the ready line. Clients trust
+DIR/ca.pem and authenticate with DIR/kmip-client.pem and DIR/kmip-client.key.
 
 --cluster allows other nodes to join. With --join, the first start joins an existing
 cluster: the node prints a fingerprint and waits for approval (see
@@ -195,6 +198,7 @@ production.`,
 		"on the first start, use the existing SoftHSM2 token in DIR/token, with the PINs in DIR/token.pin and "+
 			"DIR/token.so-pin")
 	c.Flags().BoolVar(&d.Vault, "vault", false, "enable the Vault-compatible API and write DIR/vault.token")
+	c.Flags().StringVar(&d.KMIP, "kmip", "", "serve KMIP at `ADDR` (host:port) and write a client certificate to DIR")
 	c.Flags().StringVar(&level, "log-level", "warn", "log level: debug, info, warn or error")
 	return c
 }

@@ -143,6 +143,9 @@ func (v *Validator) checkAddresses(ctx context.Context, found *checks, c *config
 	if c.Metrics.Listen != "" {
 		try("config.metrics.listen", c.Metrics.Listen)
 	}
+	if c.KMIP.Listen != "" {
+		try("config.kmip.listen", c.KMIP.Listen)
+	}
 	if c.Cluster.Listen == "" {
 		found.note("config.cluster", "No cluster port is configured, so no other node can join. Set "+
 			"cluster.listen in the configuration file to add nodes later.")

@@ -38,7 +38,7 @@ func TestMetrics(t *testing.T) {
 	if err := os.WriteFile(file, []byte(token+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d := serve(t, dir, "log:\n", "metrics:\n  listen: 127.0.0.1:0\n  token_file: "+file+"\nlog:\n",
+	d := serve(t, dir, "log:\n", "metrics:\n  listen: 127.0.0.1:0\n  token_file: "+file+"\nkmip:\n  listen: 127.0.0.1:0\nlog:\n",
 		"audit:\n", "audit:\n  sinks: [{name: agent, kind: file, path: "+file+".records}]\n")
 	app := d.as("app.token")
 	sealed := app.encrypt("user-pii", "hello")
