@@ -352,6 +352,9 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"CreateSecretStore", "DeleteSecretStore", "WriteSecret", "PatchSecret", "SetSecretMetadata", "DeleteSecretVersions",
 		"UndeleteSecretVersions", "DestroySecret", "CancelSecretDestruction",
 		"EnrollKMIPClient", "RenewKMIPClient",
+		"CreateObject", "CreateObjectPair", "RegisterObject", "UpdateObject", "ActivateObject", "RevokeObject", "DestroyObject",
+		// These replace an expired lease with a barrier; package objects has their tests for invariant 4.
+		"GetObject", "DescribeObject", "LocateObjects", "EncryptWithObject", "DecryptWithObject",
 		"ConfirmClock", "CancelLegacyDestruction", "DeleteOrphanedKey",
 		"SyncClock", // reads no records
 		"Seal",      // stops nodes and returns only which ones

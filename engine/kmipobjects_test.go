@@ -1,0 +1,42 @@
+package engine_test
+
+import (
+	"testing"
+
+	"cryptoserve/engine/iam"
+	"cryptoserve/engine/objects"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+func TestKMIPWritesRecordValues(t *testing.T) {
+	t.Parallel()
+	defer expectValues(t, "kmip.create")
+	defer expectValues(t, "kmip.register")
+	defer expectValues(t, "kmip.update")
+	defer expectValues(t, "kmip.activate")
+	defer expectValues(t, "kmip.revoke")
+	defer expectValues(t, "kmip.destroy")
+	w := newFixture(t)
+	ctx, e := t.Context(), w.engine
+	w.check(errorOf(w.store.Propose(ctx, command.CreateSecretStore{Store: directory.SecretStore{
+		Tenant: w.tenant, Name: "array", ID: "store_array", CreatedAt: 1, CreatedBy: "setup", KMIP: true,
+	}})))
+	app, err := e.CreateApplication(ctx, w.appliance(w.tenant), iam.ApplicationSpec{
+		Name: "array", SecretGrants: []directory.SecretGrant{{Store: "array", Path: "*", Read: true, Write: true}},
+	})
+	w.check(err)
+	call := func() *usecase.Call { return callOf(subject(app)) }
+	draft := directory.Object{ObjectMaterial: directory.ObjectMaterial{
+		Type: directory.ObjectSymmetricKey, Algorithm: directory.ObjectAES, Length: 128,
+	}}
+	material := []byte("sixteen byte key")
+	w.check(errorOf(e.CreateObject(ctx, call(), draft)))
+	key, err := e.RegisterObject(ctx, call(), draft, material)
+	w.check(err)
+	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *directory.Object) error { o.ProtectStopAt = 1; return nil })))
+	w.check(e.ActivateObject(ctx, call(), key.ID))
+	w.check(e.RevokeObject(ctx, call(), key.ID, objects.Revocation{Code: 1}))
+	w.check(e.DestroyObject(ctx, call(), key.ID))
+}

@@ -1,0 +1,224 @@
+package objects_test
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/fips140"
+	"crypto/rsa"
+	"crypto/x509"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/objects"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
+)
+
+var plaintext = []byte("thirteen byte")
+
+func TestGCM(t *testing.T) {
+	f := newFixture(t)
+	id := f.key(active)
+	block, err := aes.NewCipher(f.material(id))
+	f.Check(err)
+	for _, c := range []struct{ iv, tag int }{{0, 16}, {0, 12}, {12, 16}, {12, 13}, {16, 16}} {
+		p, aad := objects.Cipher{Mode: objects.ModeGCM, TagBytes: c.tag}, []byte("header")
+		out, err := f.encrypt(id, p, objects.Message{Data: plaintext, IV: bytes.Repeat([]byte{7}, c.iv), AAD: aad})
+		f.Check(err)
+		reference, err := cipher.NewGCMWithNonceSize(block, max(c.iv, 12))
+		f.Check(err)
+		joined := slices.Concat(out.Data, out.Tag)
+		if want := reference.Seal(nil, out.IV, plaintext, aad)[:len(plaintext)+c.tag]; !bytes.Equal(joined, want) {
+			t.Errorf("%+v: got %x, want %x", c, joined, want)
+		}
+		out.AAD = aad
+		for _, in := range []objects.Message{out, {Data: joined, IV: out.IV, AAD: aad}} {
+			if got, err := f.decrypt(id, p, in); err != nil || !bytes.Equal(got.Data, plaintext) {
+				t.Errorf("%+v: %q, %v", c, got.Data, err)
+			}
+		}
+	}
+	f.fails(errorOf(f.encrypt(id, objects.Cipher{Mode: objects.ModeGCM, TagBytes: 4}, objects.Message{})), fault.Malformed)
+	f.fails(errorOf(f.decrypt(id, objects.Cipher{Mode: objects.ModeGCM, TagBytes: -1}, objects.Message{IV: make([]byte, 12)})), fault.Malformed)
+	f.fails(errorOf(f.decrypt(id, gcm, objects.Message{Data: make([]byte, 32)})), fault.Malformed)
+}
+
+func TestCBC(t *testing.T) {
+	f := newFixture(t)
+	id := f.key(active)
+	block, err := aes.NewCipher(f.material(id))
+	f.Check(err)
+	for _, c := range []struct {
+		padding      objects.Padding
+		data, padded string
+	}{
+		{objects.PadPKCS5, "thirteen byte", "thirteen byte\x03\x03\x03"},
+		{objects.PadPKCS5, "", strings.Repeat("\x10", 16)},
+		{objects.PadX923, "thirteen byte", "thirteen byte\x00\x00\x03"},
+		{objects.PadNone, "exactly 16 bytes", "exactly 16 bytes"},
+	} {
+		p := objects.Cipher{Mode: objects.ModeCBC, Padding: c.padding}
+		out, err := f.encrypt(id, p, objects.Message{Data: []byte(c.data)})
+		f.Check(err)
+		padded := make([]byte, len(out.Data))
+		cipher.NewCBCDecrypter(block, out.IV).CryptBlocks(padded, out.Data)
+		if got, err := f.decrypt(id, p, out); err != nil || string(got.Data) != c.data || string(padded) != c.padded {
+			t.Errorf("%q was padded to %q and decrypted to %q, %v", c.data, padded, got.Data, err)
+		}
+	}
+	pkcs5 := objects.Cipher{Mode: objects.ModeCBC, Padding: objects.PadPKCS5}
+	f.fails(errorOf(f.encrypt(id, cbc, objects.Message{Data: plaintext})), fault.Malformed)
+	f.fails(errorOf(f.encrypt(id, pkcs5, objects.Message{IV: make([]byte, 8)})), fault.Malformed)
+	f.fails(errorOf(f.encrypt(id, pkcs5, objects.Message{AAD: []byte("ignored")})), fault.Malformed)
+	f.fails(errorOf(f.encrypt(id, objects.Cipher{}, objects.Message{})), objects.ErrUnsupported)
+	des, err := f.create(symmetric(directory.Object3DES, 168), active)
+	f.Check(err)
+	f.fails(errorOf(f.encrypt(des.ID, pkcs5, objects.Message{})), objects.ErrUnsupported)
+}
+
+// rsaPair registers the shared RSA key for encryption and returns the identifiers.
+func (f *fixture) rsaPair() (private, public string) {
+	key, err := sharedRSA()
+	f.Check(err)
+	usable := func(o *directory.Object) { o.UsageMask = 0x4 | 0x8 }
+	first, err := f.register(asymmetric(directory.ObjectPrivateKey, directory.ObjectRSA, 0), x509.MarshalPKCS1PrivateKey(key), active, usable)
+	f.Check(err)
+	second, err := f.register(
+		asymmetric(directory.ObjectPublicKey, directory.ObjectRSA, 0), x509.MarshalPKCS1PublicKey(&key.PublicKey), active, usable)
+	f.Check(err)
+	return first.ID, second.ID
+}
+
+var oaep = objects.Cipher{Mode: objects.ModeOAEP, Hash: crypto.SHA256}
+
+func TestOAEP(t *testing.T) {
+	f := newFixture(t)
+	private, public := f.rsaPair()
+	p := objects.Cipher{Mode: objects.ModeOAEP, Hash: crypto.SHA256, MaskHash: crypto.SHA1, Label: []byte("label")}
+	out, err := f.encrypt(public, p, objects.Message{Data: plaintext})
+	f.Check(err)
+	key, _ := sharedRSA()
+	direct, err := key.Decrypt(nil, out.Data, &rsa.OAEPOptions{Hash: p.Hash, MGFHash: p.MaskHash, Label: p.Label})
+	f.Check(err)
+	if got, err := f.decrypt(private, p, out); err != nil || !bytes.Equal(got.Data, plaintext) || !bytes.Equal(direct, plaintext) {
+		t.Errorf("%q, %v", got.Data, err)
+	}
+	f.fails(errorOf(f.encrypt(public, oaep, objects.Message{Data: make([]byte, 200)})), fault.Malformed)
+	f.fails(errorOf(f.encrypt(public, objects.Cipher{Mode: objects.ModeOAEP}, out)), objects.ErrUnsupported)
+	f.fails(errorOf(f.encrypt(private, oaep, out)), objects.ErrUnsupported)
+	f.fails(errorOf(f.decrypt(public, oaep, out)), objects.ErrUnsupported)
+}
+
+func TestInvariant09OneErrorForObjects(t *testing.T) {
+	f := newFixture(t)
+	id := f.key(active)
+	private, _ := f.rsaPair()
+	sealed, err := f.encrypt(id, gcm, objects.Message{Data: plaintext})
+	f.Check(err)
+	pkcs5 := objects.Cipher{Mode: objects.ModeCBC, Padding: objects.PadPKCS5}
+	errs := []error{
+		errorOf(f.decrypt(id, gcm, objects.Message{Data: sealed.Data, IV: sealed.IV, Tag: sealed.Tag, AAD: []byte("other")})),
+		errorOf(f.decrypt(id, gcm, objects.Message{Data: sealed.Data, IV: sealed.IV, Tag: sealed.Tag[:12]})),
+		errorOf(f.decrypt(id, gcm, objects.Message{Data: sealed.Data, IV: sealed.IV})),
+		errorOf(f.decrypt(id, pkcs5, objects.Message{Data: plaintext, IV: make([]byte, 16)})),
+		errorOf(f.decrypt(private, oaep, objects.Message{Data: make([]byte, 256)})),
+	}
+	for _, badPadding := range []string{"thirteen byte\x02\x03\x03", "thirteen byte\x00\x00\x00", strings.Repeat("\x11", 16)} {
+		out, err := f.encrypt(id, cbc, objects.Message{Data: []byte(badPadding)})
+		f.Check(err)
+		errs = append(errs, errorOf(f.decrypt(id, pkcs5, out)))
+	}
+	for i, err := range errs {
+		if fault.Of(err) != fault.DecryptFailed || err.Error() != errs[0].Error() {
+			t.Errorf("failure %d: %v", i, err)
+		}
+	}
+}
+
+func TestStateAndUsageOfKeys(t *testing.T) {
+	f := newFixture(t)
+	allows := func(id string, encrypt, decrypt error) {
+		t.Helper()
+		f.fails(materialUses[1].run(f, id), encrypt)
+		f.fails(materialUses[2].run(f, id), decrypt)
+	}
+	id := f.key()
+	allows(id, objects.ErrState, objects.ErrState)
+	f.Check(f.activate(id))
+	allows(id, nil, nil)
+	for _, compromised := range []bool{false, true} {
+		f.Check(f.revoke(id, compromised))
+		allows(id, objects.ErrState, nil)
+	}
+	f.Check(f.destroy(id))
+	allows(id, objects.ErrDestroyed, objects.ErrDestroyed)
+
+	allows(f.key(active, func(o *directory.Object) { o.UsageMask = 0x4 }), nil, objects.ErrUsage)
+	allows(f.key(active, func(o *directory.Object) { o.UsageMask = 0x8 }), objects.ErrUsage, nil)
+	id = f.key(active, func(o *directory.Object) { o.ProcessStartAt, o.ProtectStopAt = f.now()+hour, f.now()+hour })
+	allows(id, nil, objects.ErrUsage)
+	f.Clock.Advance(time.Hour)
+	allows(id, objects.ErrUsage, nil)
+}
+
+// checkFIPSGating runs approved and non-approved requests on a node that must reject the latter.
+func checkFIPSGating(f *fixture) {
+	id := f.key(active)
+	private, public := f.rsaPair()
+	for _, c := range []struct {
+		encrypts, decrypts string
+		p                  objects.Cipher
+	}{{id, id, gcm}, {id, id, objects.Cipher{Mode: objects.ModeCBC, Padding: objects.PadPKCS5}}, {public, private, oaep}} {
+		out, err := f.encrypt(c.encrypts, c.p, objects.Message{Data: plaintext})
+		f.Check(err)
+		f.Check(errorOf(f.decrypt(c.decrypts, c.p, out)))
+	}
+	f.Check(errorOf(f.create(symmetric(directory.ObjectHMACSHA256, 256))))
+	_, _, err := f.Engine.CreateObjectPair(f.t.Context(), f.call(), draft(0, directory.ObjectEC, 256), draft(0, directory.ObjectEC, 256))
+	f.Check(err)
+	for _, err := range []error{
+		errorOf(f.create(symmetric(directory.Object3DES, 168))),
+		errorOf(f.register(symmetric(directory.Object3DES, 168), make([]byte, 24))),
+		errorOf(f.register(symmetric(directory.ObjectHMACSHA256, 64), make([]byte, 8))),
+		errorOf(f.register(draft(directory.ObjectPublicKey, directory.ObjectRSA, 1024), []byte{1})),
+		errorOf(f.encrypt(id, gcm, objects.Message{IV: make([]byte, 12)})),
+		errorOf(f.encrypt(id, objects.Cipher{Mode: objects.ModeGCM, TagBytes: 12}, objects.Message{})),
+		errorOf(f.decrypt(id, gcm, objects.Message{IV: make([]byte, 16), Tag: make([]byte, 16)})),
+		errorOf(f.encrypt(public, objects.Cipher{Mode: objects.ModeOAEP, Hash: crypto.SHA256, MaskHash: crypto.SHA1}, objects.Message{})),
+		errorOf(f.decrypt(private, objects.Cipher{Mode: objects.ModeOAEP, Hash: crypto.SHA1}, objects.Message{})),
+	} {
+		f.fails(err, fault.AlgorithmNotApproved)
+	}
+}
+
+func TestFIPSMode(t *testing.T) {
+	f := newFixture(t)
+	old, err := f.create(symmetric(directory.Object3DES, 168))
+	f.Check(err)
+	f = f.otherNode(func(c *engine.Config) { c.FIPS, c.ValidatedOnly = algs.Enabled, true })
+	checkFIPSGating(f)
+	f.material(old.ID) // an array must still be able to unlock its drives
+}
+
+func TestFIPSOnly(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	if fips140.Enforced() {
+		checkFIPSGating(newFixture(t))
+		return
+	}
+	cmd := exec.Command(os.Args[0], "-test.run=^TestFIPSOnly$", "-test.v")
+	cmd.Env = append(os.Environ(), "GODEBUG=fips140=only")
+	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: TestFIPSOnly")) {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
