@@ -65,7 +65,7 @@ func getAttributes(ctx context.Context, r *request, p *payloads.GetAttributesReq
 	}
 	response := &payloads.GetAttributesResponsePayload{UniqueIdentifier: o.ID}
 	for _, name := range names {
-		if a, known := attributeNamed(name, r.version); known && (!a.byName || seen[name]) {
+		if a, known := attributeNamed(name, r.version); known && (seen[name] || !a.onlyByName(r.version)) {
 			for _, in := range a.instances(o) {
 				response.Attribute = append(response.Attribute, a.wire(in))
 			}

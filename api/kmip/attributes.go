@@ -110,7 +110,16 @@ var attributes = []attribute{
 		})
 	}},
 	{name: kmip.AttributeNameObjectGroup, access: deletable, multiple: true},
-	{name: kmip.AttributeNameFresh, since: 1, get: func(o objects.Object) any { return when(cryptographic(o), o.Fresh) }},
+	{
+		name: kmip.AttributeNameFresh, since: 1, access: initial,
+		get: func(o objects.Object) any { return when(cryptographic(o), o.Fresh) },
+		set: typed(func(_ *directory.Object, fresh bool) error {
+			if !fresh {
+				return invalidField("a new object is always fresh; omit the attribute Fresh")
+			}
+			return nil
+		}),
+	},
 	{name: kmip.AttributeNameLink, access: deletable, multiple: true, byName: true},
 	{name: kmip.AttributeNameApplicationSpecificInformation, access: deletable, multiple: true},
 	{name: kmip.AttributeNameContactInformation, access: deletable},
@@ -149,6 +158,12 @@ var attributes = []attribute{
 		set: assign(func(o *directory.Object, extractable bool) { o.NotExtractable = !extractable }),
 	},
 	{name: kmip.AttributeNameNeverExtractable, since: 4, byName: true, get: func(o objects.Object) any { return o.NeverExtractable }},
+}
+
+// onlyByName reports whether GetAttributes returns the attribute only on request. PyKMIP also fails on the Digest of
+// KMIP 1.0, which has no Key Format Type.
+func (a *attribute) onlyByName(version kmip.ProtocolVersion) bool {
+	return a.byName || a.name == kmip.AttributeNameDigest && version == kmip.V1_0
 }
 
 // customPrefix starts the name of a client's custom attribute.
