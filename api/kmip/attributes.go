@@ -262,5 +262,5 @@ func assign[V any](set func(*directory.Object, V)) func(*directory.Object, any) 
 }
 
 // TTLV integers are signed, and the fields of the record are not.
-func signed(n uint32) int32         { return int32(n) }  //nolint:gosec // same bits
-func unsigned[N ~int32](n N) uint32 { return uint32(n) } //nolint:gosec // same bits
+func signed(n uint32) int32         { return int32(n) }  // #nosec G115 -- same bits
+func unsigned[N ~int32](n N) uint32 { return uint32(n) } // #nosec G115 -- same bits

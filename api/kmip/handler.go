@@ -54,7 +54,7 @@ func (h *Handler) Serve(ctx context.Context, run Runner, request, out []byte) []
 	batch := kmip.RequestMessage{
 		Header: kmip.RequestHeader{
 			ProtocolVersion: m.version, BatchErrorContinuationOption: m.continuation,
-			BatchCount: int32(len(m.items)), //nolint:gosec // at most MaxBatchItems
+			BatchCount: int32(len(m.items)), // #nosec G115 -- at most MaxBatchItems
 		},
 		BatchItem: make([]kmip.RequestBatchItem, len(m.items)),
 	}

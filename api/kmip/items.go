@@ -82,8 +82,8 @@ func (it item) zero() bool {
 }
 
 func appendHeader(out []byte, tag int, kind ttlv.Type, length int) []byte {
-	out = binary.BigEndian.AppendUint32(out, uint32(tag)<<8|uint32(kind)) //nolint:gosec // tags have 24 bits
-	return binary.BigEndian.AppendUint32(out, uint32(length))             //nolint:gosec // bounded by the message limits
+	out = binary.BigEndian.AppendUint32(out, uint32(tag)<<8|uint32(kind)) // #nosec G115 -- tags have 24 bits
+	return binary.BigEndian.AppendUint32(out, uint32(length))             // #nosec G115 -- bounded by the message limits
 }
 
 func appendItem[V string | []byte](out []byte, tag int, kind ttlv.Type, value V) []byte {
@@ -93,7 +93,7 @@ func appendItem[V string | []byte](out []byte, tag int, kind ttlv.Type, value V)
 }
 
 func appendNumber[N ~uint32 | ~int32 | int](out []byte, tag int, kind ttlv.Type, n N) []byte {
-	return binary.BigEndian.AppendUint64(appendHeader(out, tag, kind, 4), uint64(n)<<32)
+	return binary.BigEndian.AppendUint64(appendHeader(out, tag, kind, 4), uint64(n)<<32) // #nosec G115 -- same bits
 }
 
 // appendStructure appends a structure with the fields that add appends.

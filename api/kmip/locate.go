@@ -51,7 +51,7 @@ func locate(ctx context.Context, r *request, p *payloads.LocateRequestPayload) (
 	}
 	response := &payloads.LocateResponsePayload{UniqueIdentifier: ids}
 	if p.MaximumItems > 0 || total > len(ids) { // only paging needs the total, and some clients cannot decode it
-		response.LocatedItems = new(int32(total)) //nolint:gosec // bounded by the object quota
+		response.LocatedItems = new(int32(total)) // #nosec G115 -- bounded by the object quota
 	}
 	return response, nil
 }

@@ -57,8 +57,8 @@ func parseMessage(request []byte) (*message, error) {
 	version := header.field(kmip.TagProtocolVersion)
 	m := &message{
 		version: kmip.ProtocolVersion{
-			ProtocolVersionMajor: int32(version.field(kmip.TagProtocolVersionMajor).number()), //nolint:gosec // signed in TTLV
-			ProtocolVersionMinor: int32(version.field(kmip.TagProtocolVersionMinor).number()), //nolint:gosec // signed in TTLV
+			ProtocolVersionMajor: int32(version.field(kmip.TagProtocolVersionMajor).number()), // #nosec G115 -- signed in TTLV
+			ProtocolVersionMinor: int32(version.field(kmip.TagProtocolVersionMinor).number()), // #nosec G115 -- signed in TTLV
 		},
 		continuation: kmip.BatchErrorContinuationOption(header.field(kmip.TagBatchErrorContinuationOption).number()),
 		responseSize: MaxResponseSize,
@@ -160,7 +160,7 @@ func (m *message) appendResponse(out []byte, now time.Time) []byte {
 				return appendNumber(out, kmip.TagProtocolVersionMinor, ttlv.TypeInteger, m.version.ProtocolVersionMinor)
 			})
 			out = appendHeader(out, kmip.TagTimeStamp, ttlv.TypeDateTime, 8)
-			out = binary.BigEndian.AppendUint64(out, uint64(now.Unix())) //nolint:gosec // signed in TTLV
+			out = binary.BigEndian.AppendUint64(out, uint64(now.Unix())) // #nosec G115 -- signed in TTLV
 			if len(m.correlation) > 0 {
 				out = appendItem(out, kmip.TagClientCorrelationValue, ttlv.TypeTextString, m.correlation)
 			}

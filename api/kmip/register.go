@@ -96,7 +96,7 @@ func differ[V ~uint32](a, b V) bool { return a != 0 && b != 0 && a != b }
 
 // describeCertificate sets the attributes that the server derives from a certificate. It does not validate it.
 func describeCertificate(o *directory.Object, der []byte) {
-	store(o, kmip.AttributeNameCertificateLength, instance{value: int32(len(der))}) //nolint:gosec // bounded by the request size
+	store(o, kmip.AttributeNameCertificateLength, instance{value: int32(len(der))}) // #nosec G115 -- bounded by the request size
 	c, err := x509.ParseCertificate(der)
 	if err != nil {
 		return
