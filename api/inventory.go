@@ -25,7 +25,7 @@ func wireInventoryKey(k *inventory.Key, module algs.Module) wire.InventoryKey {
 		Algorithm: string(row.Name), Protection: k.Protection.String(), State: k.State.String(), Active: k.Protects,
 		ApprovedAlgorithm: unknown, RunsIn: k.Runs().String(), QuantumSafe: unknown, Usage: "not-tracked",
 	}
-	if row.Runs != algs.RunsUnknown {
+	if row.Runs != algs.RunsUnknown || row.SecurityBits != 0 {
 		out.Class, out.SecurityBits, out.ApprovedAlgorithm = row.Class.String(), int(row.SecurityBits), row.Approval.String()
 		if out.QuantumSafe = "no"; row.QuantumSafe {
 			out.QuantumSafe = "yes"
@@ -70,8 +70,8 @@ func wireFIPSCheck(r *engine.FIPSReport) wire.FIPSCheck {
 	for _, t := range r.Tenants {
 		out.Tenants = append(out.Tenants, wire.FIPSTenant{
 			Tenant: t.Tenant, Users: t.Counts[inventory.KindUser], Contexts: t.Counts[inventory.KindContext],
-			Keys: t.Counts[inventory.KindKey] + t.Counts[inventory.KindLegacy], Policies: t.Counts[inventory.KindPolicy],
-			Applications: t.Counts[inventory.KindApplication],
+			Keys:     t.Counts[inventory.KindKey] + t.Counts[inventory.KindLegacy] + t.Counts[inventory.KindKMIP],
+			Policies: t.Counts[inventory.KindPolicy], Applications: t.Counts[inventory.KindApplication],
 		})
 	}
 	if len(r.Issues)+len(r.Tenants) > 0 {

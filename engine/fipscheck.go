@@ -234,7 +234,7 @@ func (e *Engine) BlockedByFIPS() map[string]int {
 		view := e.store.View()
 		for _, t := range view.Tenants() {
 			if t.Status == directory.Enabled {
-				checker := inventory.Checker{Tenant: inventory.Tenant{TenantView: view.Tenant(t.ID)}, Policy: e.fips}
+				checker := inventory.Checker{Tenant: inventory.Tenant{TenantView: view.Tenant(t.ID), Now: now.UnixMilli()}, Policy: e.fips}
 				countByKind(checker.Stored(), s.blocked)
 			}
 		}

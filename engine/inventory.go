@@ -49,5 +49,7 @@ func (e *Engine) inventoryFor(user *directory.User, after string) (lists []useca
 
 func (e *Engine) tenantInventory(view usecase.View, id string) inventory.Tenant {
 	tenant := view.Tenant(id)
-	return inventory.Tenant{TenantView: tenant, UsageOf: func(key string) keys.Usage { return e.usage(tenant, key) }}
+	return inventory.Tenant{
+		TenantView: tenant, UsageOf: func(key string) keys.Usage { return e.usage(tenant, key) }, Now: e.now().UnixMilli(),
+	}
 }

@@ -20,8 +20,12 @@ func inventoryPage(v *request) (*page, error) {
 		if k.LastUsedAt != "" {
 			used = timeCell(k.LastUsedAt)
 		}
+		name := text(k.Name)
+		if k.Count > 0 {
+			name.Note = countCell(k.Count).Text + " in this group"
+		}
 		return []cell{
-			text(k.Kind), text(k.Name), version, text(cmp.Or(k.Algorithm, "per ciphertext")), text(k.Protection),
+			text(k.Kind), name, version, text(cmp.Or(k.Algorithm, "per ciphertext")), text(k.Protection),
 			text(k.ApprovedAlgorithm), text(k.QuantumSafe), used,
 		}
 	})

@@ -37,6 +37,10 @@ func (c *Checker) Stored() []Issue {
 	// Versions are listed newest first, and the fix for the newest unreadable version covers the older ones.
 	var covered Key
 	for _, k := range c.Keys("") {
+		if k.Kind == KindKMIP {
+			list = append(list, c.kmipKey(&k)...)
+			continue
+		}
 		row := k.Algorithm
 		if row.Name == "" || k.Kind == covered.Kind && k.Name == covered.Name && k.Kind != KindLegacy {
 			continue

@@ -22,6 +22,7 @@ const (
 	KindKey         = "key"    // a named key
 	KindLegacy      = "legacy" // imported from upstream CryptoServe
 	KindApplication = "application"
+	KindKMIP        = "kmip" // a group of keys in a KMIP store
 	KindAppliance   = "appliance"
 	KindUser        = "user"
 	KindPolicy      = "policy"
@@ -38,7 +39,7 @@ const (
 	External  = "external" // the appliance has only the public key
 )
 
-// Key is one key version, or a group of keys that were imported from upstream CryptoServe.
+// Key is one key version, or a group of KMIP keys or of keys that were imported from upstream CryptoServe.
 type Key struct {
 	ID      string // unique in a tenant's inventory
 	Kind    string
@@ -75,6 +76,8 @@ type Tenant struct {
 	usecase.TenantView
 	// UsageOf returns the recorded uses of a key.
 	UsageOf func(keyID string) keys.Usage
+	// Now, in Unix milliseconds, determines the states of KMIP keys.
+	Now int64
 }
 
 // Keys lists the tenant's keys in the order of their cursors, starting after the given cursor. It omits destroyed keys.
@@ -96,8 +99,9 @@ func (t Tenant) Keys(after string) usecase.List[Key] {
 			}
 			return true
 		}
+		// The KMIP keys sort after every application ID, under a prefix that earlier versions accept as a cursor.
 		_ = section("1/", t.contextKeys) && section("2/", t.namedKeys) && section("3/", t.legacyKeys) &&
-			section("4/", t.applicationKeys)
+			section("4/", t.applicationKeys) && section("4/~", t.kmipKeys)
 	}
 }
 

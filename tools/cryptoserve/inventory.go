@@ -59,7 +59,9 @@ func inventoryView(list []wire.InventoryKey) table {
 	for i := range list {
 		k := &list[i]
 		name, version := k.Name, "-"
-		if k.Count > 0 {
+		if k.Count > 0 && k.Context == "" {
+			name = fmt.Sprintf("%s (%d)", k.Name, k.Count)
+		} else if k.Count > 0 {
 			name = fmt.Sprintf("%s (%d in %s)", k.Name, k.Count, k.Context)
 		}
 		if k.Version > 0 {

@@ -1,0 +1,99 @@
+package inventory
+
+import (
+	"fmt"
+
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+var kmipStates = map[directory.ObjectState]keys.State{
+	directory.ObjectPreActive: keys.PreActivation, directory.ObjectActive: keys.Active,
+	directory.ObjectDeactivated: keys.Deactivated, directory.ObjectCompromised: keys.Compromised,
+}
+
+// kmipKeys lists the symmetric and private keys of each KMIP store, grouped by algorithm, state and origin.
+func (t Tenant) kmipKeys(from directory.Span) usecase.List[Key] {
+	type group struct {
+		algorithm directory.ObjectAlgorithm
+		bits      uint32
+		state     directory.ObjectState
+		generated bool
+	}
+	return func(yield func(string, Key) bool) {
+		for store := range t.SecretStoresIn(from) {
+			if !store.KMIP {
+				continue
+			}
+			counts := map[group]int{}
+			for record := range t.SecretsIn(store.Name, directory.Span{}) {
+				if o := record.Object; !o.Destroyed() && (o.Type == directory.ObjectSymmetricKey || o.Type == directory.ObjectPrivateKey) {
+					counts[group{o.Algorithm, o.Length, o.StateAt(t.Now), o.Generated}]++
+				}
+			}
+			found := map[string]Key{}
+			for g, n := range counts {
+				k := Key{
+					Kind: KindKMIP, Name: store.Name, Count: n, Algorithm: kmipRow(g.algorithm, g.bits), Protection: keys.Host,
+					Origin: Imported, State: kmipStates[g.state], Protects: g.state == directory.ObjectActive, Processes: true,
+				}
+				if g.generated {
+					k.Origin = Generated
+				}
+				id := fmt.Sprintf("%s/%s/%s", k.Algorithm.Name, k.State, k.Origin)
+				k.ID = "kmip/" + store.Name + "/" + id
+				found[store.Name+cursorSeparator+id] = k
+			}
+			for cursor, k := range sorted(found) {
+				if !yield(cursor, k) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// kmipRow describes the algorithm of a KMIP key, with the strengths of SP 800-57 part 1, table 2. Only the client knows
+// the mode of operation and the implementation. SecurityBits is 0 for an algorithm that is not rated here.
+func kmipRow(algorithm directory.ObjectAlgorithm, length uint32) algs.Row {
+	row := algs.Row{Name: algs.Name(fmt.Sprintf("%s-%d", algorithm, length))}
+	bits := uint16(min(length, 1<<15)) // #nosec G115 -- bounded
+	switch algorithm {
+	case directory.ObjectDES:
+		row.SecurityBits = 56
+		return row
+	case directory.Object3DES:
+		if row.SecurityBits = 80; bits >= 168 {
+			row.SecurityBits = 112
+		}
+		return row
+	case directory.ObjectAES, directory.ObjectHMACSHA224, directory.ObjectHMACSHA256, directory.ObjectHMACSHA384, directory.ObjectHMACSHA512:
+		row.SecurityBits, row.QuantumSafe = min(bits, 256), bits >= 192
+	case directory.ObjectEC, directory.ObjectECDSA, directory.ObjectECDH:
+		row.SecurityBits = min(bits/2, 256)
+	case directory.ObjectRSA:
+		for _, size := range []struct{ modulus, strength uint16 }{{1024, 80}, {2048, 112}, {3072, 128}, {4096, 152}} {
+			if bits >= size.modulus {
+				row.SecurityBits = size.strength
+			}
+		}
+	default:
+	}
+	if row.SecurityBits >= 112 {
+		row.Approval = algs.Approved
+	}
+	return row
+}
+
+// kmipKey reports a group of KMIP keys that are in service and have an algorithm that the FIPS mode rejects.
+func (c *Checker) kmipKey(k *Key) []Issue {
+	if k.State != keys.Active && k.State != keys.PreActivation || k.Algorithm.SecurityBits == 0 || c.Policy.Mode.Allows(k.Algorithm, algs.Protect) {
+		return nil
+	}
+	return []Issue{{
+		KindKMIP, k.Name, fmt.Sprintf("clients cannot create or register keys like its %d %s %s key(s)", k.Count, k.State, k.Algorithm.Name),
+		"configure the client to use AES, or RSA with at least 2048 bits, rekey it, and have it revoke the old keys",
+	}}
+}
