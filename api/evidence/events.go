@@ -26,9 +26,12 @@ var eventTables = []eventTable{
 	{"changes-people", "User changes", "roles, invitations and credentials", []string{"user.", "invitation.", "passkey.", "access.", "credential."}, true},
 	{
 		"changes-applications", "Application changes", "grants, credentials and workload identities",
-		[]string{"application.", "token.", "client-key.", "issuer.", "binding."}, true,
+		[]string{"application.", "token.", "client-key.", "kmip-client.", "issuer.", "binding."}, true,
 	},
-	{"changes-keys", "Key changes", "keys, contexts and stored secrets", []string{"context.", "key.", "legacy.", "transit.", "secret.", "secret-store."}, true},
+	{
+		"changes-keys", "Key changes", "keys, contexts, stored secrets and KMIP objects",
+		[]string{"context.", "key.", "legacy.", "transit.", "secret.", "secret-store.", "kmip.", "kmip-object."}, true,
+	},
 	{
 		"changes-appliance", "Appliance changes", "nodes, tenants, policies, settings, backups and incident response",
 		[]string{"cluster.", "node.", "tenant.", "policy.", "settings.", "backup.", "incident.", "change."}, true,

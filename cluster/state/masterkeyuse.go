@@ -40,11 +40,18 @@ func (b *Backup) KeysUnder(generation uint32) (names []string) {
 				add("%d imported keys in context %s", kind.Keys, kind.Context)
 			}
 		}
-		secrets := 0
+		secrets, objects := 0, 0
 		for s := range t.SecretVersionsIn("") {
-			if under(s.Sealed, nil) {
+			switch {
+			case !under(s.Sealed, nil):
+			case s.KMIP:
+				objects++
+			default:
 				secrets++
 			}
+		}
+		if objects > 0 {
+			add("%d KMIP objects", objects)
 		}
 		if secrets > 0 {
 			add("%d secret versions", secrets)

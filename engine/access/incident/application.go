@@ -59,24 +59,34 @@ func Application(tenant Tenant, a *directory.Application, disable bool, now int6
 		"(their use is not audited)", messageKeyContexts, "")...)
 	p.FollowUps = append(p.FollowUps, listItem("search the audit log for data decrypted with the stolen token in "+
 		"these contexts", read, "")...)
-	p.FollowUps = append(p.FollowUps, patternGrantItems(a)...)
-	if a.KMIPCertificate != nil {
-		p.FollowUps = append(p.FollowUps, textItem("rekey the data of the KMIP clients that use these stores, and "+
-			"recover any objects that the attacker destroyed", "cryptoserve kmip object list --state destroyed")...)
-	}
+	p.FollowUps = append(p.FollowUps, patternGrantItems(tenant, a)...)
 	return p
 }
 
 // patternGrantItems lists what an attacker could have read or changed through prefix grants and secret grants.
-func patternGrantItems(a *directory.Application) []Item {
-	prefix, path := (*directory.PrefixGrant).Pattern, (*directory.SecretGrant).Pattern
+func patternGrantItems(tenant Tenant, a *directory.Application) []Item {
+	prefix := (*directory.PrefixGrant).Pattern
+	var read, written, kmipRead, kmipWritten []string
+	for _, g := range a.SecretGrants {
+		name, reads, writes := g.Pattern(), &read, &written
+		if store := tenant.SecretStore(g.Store); store != nil && store.KMIP {
+			name, reads, writes = g.Store, &kmipRead, &kmipWritten
+		}
+		if g.Read {
+			*reads = append(*reads, name)
+		}
+		if g.Write {
+			*writes = append(*writes, name)
+		}
+	}
 	return slices.Concat(
 		listItem("search the audit log for keys created, rotated, configured or deleted under these prefixes",
 			namesWhere(pointers(a.PrefixGrants), func(g *directory.PrefixGrant) bool { return g.Manage }, prefix), ""),
-		listItem("search the audit log for secrets read at these paths, and replace them",
-			namesWhere(pointers(a.SecretGrants), func(g *directory.SecretGrant) bool { return g.Read }, path), ""),
-		listItem("search the audit log for secrets written or deleted at these paths",
-			namesWhere(pointers(a.SecretGrants), func(g *directory.SecretGrant) bool { return g.Write }, path), ""),
+		listItem("search the audit log for secrets read at these paths, and replace them", read, ""),
+		listItem("search the audit log for secrets written or deleted at these paths", written, ""),
+		listItem("search the audit log for objects read from these KMIP stores, and rekey the systems that use them", kmipRead, ""),
+		listItem("recover objects that the attacker destroyed in these KMIP stores before they are erased, and search "+
+			"the audit log for other changes", kmipWritten, "cryptoserve kmip object list --state destroyed --store STORE"),
 	)
 }
 

@@ -65,6 +65,7 @@ type Tenant interface {
 	Invitations() []*directory.Invitation
 	ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval]
 	Versions() []*keys.Version
+	SecretStore(name string) *directory.SecretStore
 	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
 	IssuersIn(s directory.Span) iter.Seq[*directory.WorkloadIssuer]
 	IssuerBindings(issuer string) []*directory.WorkloadBinding

@@ -175,12 +175,21 @@ func adminFollowUps(tenant Tenant) []Item {
 	id := func(v *keys.Version) string { return v.ID }
 	due := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
 	imported := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
-	secrets := namesWhere(slices.Collect(tenant.SecretVersionsIn("")),
-		func(v *directory.SecretVersion) bool { return v.DestroyAt != 0 }, (*directory.SecretVersion).ID)
+	var secrets, objects []string
+	for v := range tenant.SecretVersionsIn("") {
+		switch {
+		case v.DestroyAt == 0:
+		case !v.KMIP:
+			secrets = append(secrets, v.ID())
+		case v.Reason != "": // only users give a reason
+			objects = append(objects, v.Path)
+		}
+	}
 	return slices.Concat(
 		listItem("cancel the scheduled destruction of these key versions if this user requested it", due, "cryptoserve key cancel-destroy VERSION"),
 		listItem("cancel the scheduled destruction of these secret versions if this user requested it", secrets,
 			"cryptoserve secret cancel-destroy STORE/PATH"),
+		listItem("recover these KMIP objects if this user destroyed them", objects, "cryptoserve kmip object recover ID"),
 		listItem("rotate these imported keys if this user imported them", imported, "cryptoserve key rotate KEY"),
 		textItem("review the audit log for the user's recent changes to users, roles, grants and policies", ""),
 	)

@@ -10,7 +10,7 @@ const (
 	// NeedSealedKey is a stored key that nodes decrypt in memory for use. It is re-encrypted after a master key
 	// rotation.
 	NeedSealedKey = "sealed-key"
-	// NeedSecret is a version of a stored secret. It is re-encrypted after a master key rotation.
+	// NeedSecret is a version of a stored secret, or a KMIP object. It is re-encrypted after a master key rotation.
 	NeedSecret = "secret"
 	// NeedImport is the key pair of a pending import.
 	NeedImport = "import"
@@ -43,7 +43,7 @@ func (n Need) Remedy() string {
 	case NeedSealedKey:
 		return "automatically within minutes, when the key is re-encrypted under the newest master key"
 	case NeedSecret:
-		return "automatically within minutes, when the secret is re-encrypted under the newest master key"
+		return "automatically within minutes, when the secret or KMIP object is re-encrypted under the newest master key"
 	case NeedDisk:
 		return "automatically within minutes, when the node re-encrypts its disk under the newest master key"
 	case NeedImport:
