@@ -3024,6 +3024,210 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/objects:
+    get:
+      operationId: listKMIPObjects
+      summary: Lists KMIP objects
+      description: >-
+        The prefix selects objects that have a name which starts with it. Destroyed objects are listed until they are
+        erased.
+      tags: [kmip]
+      x-roles: [viewer, developer, admin, owner, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/Limit" }
+        - { $ref: "#/components/parameters/After" }
+        - { $ref: "#/components/parameters/Prefix" }
+        - name: store
+          in: query
+          description: Returns only the objects in this KMIP store.
+          schema: { type: string }
+        - name: state
+          in: query
+          description: Returns only the objects in this state. The value destroyed includes destroyed-compromised.
+          schema: { type: string, enum: [pre-active, active, deactivated, compromised, destroyed, destroyed-compromised] }
+      responses:
+        "200":
+          description: The objects without their links and attributes, sorted by store and ID.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPObjectsResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/objects/{object}:
+    get:
+      operationId: readKMIPObject
+      summary: Returns the attributes of a KMIP object
+      tags: [kmip]
+      x-roles: [viewer, developer, admin, owner, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/KMIPObject" }
+      responses:
+        "200":
+          description: The object.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPObject" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/objects/{object}/destroy:
+    post:
+      operationId: destroyKMIPObject
+      summary: Destroys a KMIP object in any state
+      description: >-
+        The object is unavailable immediately and is erased after the waiting period. The waiting period and approval
+        rule for key destruction apply.
+      tags: [kmip]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/KMIPObject" }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/DestroyKMIPObjectRequest" }
+      responses:
+        "200":
+          description: The destroyed object.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPObject" }
+        "202":
+          description: The operation is pending approval. Nothing has changed.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Approval" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/objects/{object}/recover:
+    post:
+      operationId: recoverKMIPObject
+      summary: Recovers a destroyed KMIP object that has not been erased
+      description: >-
+        The object returns to its previous state. If another object has taken one of its names, its ID is appended to
+        that name.
+      tags: [kmip]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/KMIPObject" }
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Empty" }
+      responses:
+        "200":
+          description: The recovered object.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPObject" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/stores/{store}/destroy-objects:
+    post:
+      operationId: destroyKMIPObjects
+      summary: Destroys the objects in a KMIP store
+      description: >-
+        One request destroys at most 10,000 objects; repeat it while objects remain. The waiting period and approval rule
+        for key destruction apply. An approval does not cover objects that are created after the request.
+      tags: [kmip]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/SecretStore" }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/DestroyKMIPObjectRequest" }
+      responses:
+        "200":
+          description: The objects are destroyed.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/DestroyedKMIPObjects" }
+        "202":
+          description: The operation is pending approval. Nothing has changed.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Approval" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/tenants:
     get:
       operationId: listTenants
@@ -8130,6 +8334,12 @@ components:
       required: true
       description: The name of the secret store.
       schema: { type: string, minLength: 1 }
+    KMIPObject:
+      name: object
+      in: path
+      required: true
+      description: The unique identifier of the KMIP object.
+      schema: { type: string, minLength: 1 }
     BackupID:
       name: backup
       in: path
@@ -9631,7 +9841,7 @@ components:
       additionalProperties: false
       required: [kind, name, problem, fix]
       properties:
-        kind: { type: string, x-extensible-enum: [user, context, key, legacy, policy, application, node, connection] }
+        kind: { type: string, x-extensible-enum: [user, context, key, legacy, kmip, policy, application, node, connection] }
         name: { type: string }
         problem: { type: string }
         fix: { type: string }
@@ -9657,11 +9867,11 @@ components:
     InventoryKey:
       type: object
       additionalProperties: false
-      description: A key version, or a group of keys that were imported from upstream CryptoServe.
+      description: A key version, or a group of KMIP keys or of keys that were imported from upstream CryptoServe.
       required: [id, kind, name, protection, origin, state, active, approved_algorithm, runs_in, validated_module, quantum_safe, usage]
       properties:
         id: { type: string, description: Unique in the inventory. }
-        kind: { type: string, x-extensible-enum: [context, key, legacy, application, appliance] }
+        kind: { type: string, x-extensible-enum: [context, key, legacy, application, kmip, appliance] }
         name: { type: string }
         context: { type: string }
         version: { type: integer, format: uint32, minimum: 0 }
@@ -10071,6 +10281,8 @@ components:
         - secret.delete
         - secret.destroy
         - secret-store.delete
+        - kmip-object.destroy
+        - kmip-object.destroy-all
         - cluster.remove
         - node.seal
         - cluster.seal
@@ -10323,9 +10535,14 @@ components:
       type: object
       additionalProperties: false
       description: A named collection of stored secrets. The counts are 0 in a response to an application.
-      required: [name, secrets, versions, bytes, created_by, created_at]
+      required: [name, kind, secrets, versions, bytes, created_by, created_at]
       properties:
         name: { type: string }
+        kind:
+          type: string
+          description: A KMIP store holds KMIP objects instead of secrets. Only users see it here.
+          x-extensible-enum: [kv, kmip]
+        objects: { type: integer, description: The number of KMIP objects that have not been erased. }
         secrets: { type: integer }
         versions: { type: integer, description: The number of versions that have not been erased. }
         bytes: { type: integer, description: The total size of those versions. }
@@ -10429,6 +10646,69 @@ components:
           description: >-
             Overrides the tenant's waiting period, but cannot be less than the minimum in the node's configuration. Only
             users may set it.
+    KMIPObject:
+      type: object
+      additionalProperties: false
+      description: >-
+        An object that a KMIP client created or registered, without its material. Clients choose the names, links,
+        attributes and revocation message, so treat them as untrusted text.
+      required: [id, store, type, state, names]
+      properties:
+        id: { type: string, description: The KMIP unique identifier. }
+        store: { type: string }
+        type: { type: string, x-extensible-enum: [symmetric-key, public-key, private-key, secret-data, certificate, opaque, template] }
+        state: { type: string, x-extensible-enum: [pre-active, active, deactivated, compromised, destroyed, destroyed-compromised] }
+        names: { type: array, items: { type: string } }
+        algorithm: { type: string }
+        bits: { type: integer, format: uint32, minimum: 0, description: The cryptographic length. }
+        usage: { type: array, items: { type: string }, description: "The cryptographic usage mask, such as encrypt and decrypt." }
+        origin: { type: string, x-extensible-enum: [generated, registered] }
+        created_by: { type: string, description: The ID of the client's application. }
+        created_at: { type: string, format: date-time }
+        updated_at: { type: string, format: date-time }
+        activation_at: { type: string, format: date-time }
+        deactivation_at: { type: string, format: date-time }
+        compromised_at: { type: string, format: date-time }
+        revocation_message: { type: string }
+        destroyed_at: { type: string, format: date-time }
+        destruction_reason: { type: string, description: Absent if a client destroyed the object. }
+        erase_at: { type: string, format: date-time, description: A destroyed object can be recovered until this time. }
+        erased: { type: boolean, description: The material and most attributes were erased permanently. }
+        links: { type: array, items: { type: string }, description: The IDs of linked objects. }
+        attributes: { type: array, items: { $ref: "#/components/schemas/KMIPAttribute" } }
+    KMIPAttribute:
+      type: object
+      additionalProperties: false
+      description: An attribute of a KMIP object that has no field of its own.
+      required: [name, value]
+      properties:
+        name: { type: string }
+        value: { type: string, description: The value as text for display. Only the size of a byte string is shown. }
+    KMIPObjectsResponse:
+      type: object
+      additionalProperties: false
+      required: [objects]
+      properties:
+        objects: { type: array, items: { $ref: "#/components/schemas/KMIPObject" } }
+        next: { $ref: "#/components/schemas/Next" }
+    DestroyedKMIPObjects:
+      type: object
+      additionalProperties: false
+      required: [destroyed, remaining]
+      properties:
+        destroyed: { type: integer, minimum: 0 }
+        remaining: { type: integer, minimum: 0, description: The number of objects that another request would have to destroy. }
+    DestroyKMIPObjectRequest:
+      type: object
+      additionalProperties: false
+      required: [reason]
+      properties:
+        reason: { type: string, minLength: 1, maxLength: 512 }
+        wait_days:
+          type: integer
+          minimum: 0
+          maximum: 366
+          description: Overrides the tenant's waiting period, but cannot be less than the minimum in the node's configuration.
     Issuer:
       type: object
       additionalProperties: false

@@ -143,10 +143,14 @@ func (s *Server) cancelSecretDestruction(x *exchange, in *wire.SecretVersionsReq
 }
 
 func wireSecretStore(s secrets.Store) wire.SecretStore {
-	return wire.SecretStore{
-		Name: s.Record.Name, Secrets: s.Secrets, Versions: s.Versions, Bytes: s.Bytes, CreatedBy: s.Record.CreatedBy,
-		CreatedAt: formatUnixMilli(s.Record.CreatedAt),
+	out := wire.SecretStore{
+		Name: s.Record.Name, Kind: wire.StoreKindKV, Secrets: s.Secrets, Versions: s.Versions, Bytes: s.Bytes, Objects: s.Objects,
+		CreatedBy: s.Record.CreatedBy, CreatedAt: formatUnixMilli(s.Record.CreatedAt),
 	}
+	if s.Record.KMIP {
+		out.Kind = wire.StoreKindKMIP
+	}
+	return out
 }
 
 func wireSecretMetadata(m secrets.Metadata) wire.SecretMetadata {

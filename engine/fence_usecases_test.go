@@ -235,6 +235,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 		l, err := e.DiscoverKeys(ctx, call(), "", enginetest.StoreName)
 		return len(l), err
 	})
+	w.addKMIPUserUseCases(t, all, call)
 	list("KMIPClients", func() (int, error) { l, err := listAll(e.KMIPClients)(ctx, call()); return len(l), err })
 	list("Applications", func() (int, error) { l, err := listAll(e.Applications)(ctx, call()); return len(l), err })
 	list("Tenants", func() (int, error) { l, err := listAll(e.Tenants)(ctx, call()); return len(l), err })

@@ -799,6 +799,63 @@ func (c *Client) CancelSecretDestruction(ctx context.Context, store string, req 
 	return err
 }
 
+// KMIPObject returns the attributes of a KMIP object.
+//
+// It calls GET /api/v1/kmip/objects/{object}.
+func (c *Client) KMIPObject(ctx context.Context, id string) (wire.KMIPObject, error) {
+	return call[wire.KMIPObject](ctx, c, operation{
+		method:        http.MethodGet,
+		endpoint:      apiPath("kmip/objects", id),
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// DestroyKMIPObject destroys a KMIP object in any state.
+//
+// The object is unavailable immediately and is erased after the waiting period. The waiting period and approval
+// rule for key destruction apply.
+//
+// It calls POST /api/v1/kmip/objects/{object}/destroy. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) DestroyKMIPObject(ctx context.Context, id string, req wire.DestroyKMIPObjectRequest) (Changed[wire.KMIPObject], error) {
+	return callApprovable[wire.KMIPObject](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("kmip/objects", id, "destroy"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
+// RecoverKMIPObject recovers a destroyed KMIP object that has not been erased.
+//
+// The object returns to its previous state. If another object has taken one of its names, its ID is appended to
+// that name.
+//
+// It calls POST /api/v1/kmip/objects/{object}/recover. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) RecoverKMIPObject(ctx context.Context, id string) (wire.KMIPObject, error) {
+	return call[wire.KMIPObject](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("kmip/objects", id, "recover"),
+		authenticated: true,
+	})
+}
+
+// DestroyKMIPObjects destroys the objects in a KMIP store.
+//
+// One request destroys at most 10,000 objects; repeat it while objects remain. The waiting period and approval rule
+// for key destruction apply. An approval does not cover objects that are created after the request.
+//
+// It calls POST /api/v1/kmip/stores/{store}/destroy-objects. It is not retried if the outcome of an attempt is
+// unknown.
+func (c *Client) DestroyKMIPObjects(ctx context.Context, store string, req wire.DestroyKMIPObjectRequest) (Changed[wire.DestroyedKMIPObjects], error) {
+	return callApprovable[wire.DestroyedKMIPObjects](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("kmip/stores", store, "destroy-objects"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // Tenants lists all tenants.
 //
 // It calls GET /api/v1/tenants. AllTenants reads the list page by page.

@@ -11,7 +11,7 @@ skip: [
   auditAttestation,
   auditFile, auditLogs, auditLines, publicKey, keyUsage, cancelLegacyDestruction, destroyLegacyImport,
   beginPasskeySignIn, approve, reject, readBackup, state, listKeyStores, discoverKeys, macBatch,
-  readSecretMetadata,
+  readSecretMetadata, listKMIPObjects,
   checkFIPS,
   # For browsers and probes.
   beginSignIn, finishSignIn, live, ready, openapi, openapiJSON,
@@ -28,6 +28,7 @@ repeatable: [
 pathArguments: {
   context: name, key: name, policy: name, version: keyID, import: importID, hold: ref, application: id, approval: id,
   backup: id, invitation: id, join: id, member: id, passkey: id, session: id, user: id, issuer: name, binding: id,
+  object: id,
 }
 
 # name       the name of the method

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 )
 
 // pageSize is how many items the iterator methods, such as AllKeyUsage, request at a time.
@@ -35,7 +36,11 @@ func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, 
 			if p.Limit > 0 {
 				size = min(size, left)
 			}
-			answer, err := get[R](ctx, c, endpoint{from.path + p.query(size), from.err})
+			path, filters, filtered := strings.Cut(from.path, "?")
+			if path += p.query(size); filtered {
+				path += "&" + filters
+			}
+			answer, err := get[R](ctx, c, endpoint{path, from.err})
 			if p.After == "" && p.Prefix == "" && p.Limit == 0 && pagingUnsupported(err) {
 				answer, err = get[R](ctx, c, from)
 			}

@@ -93,6 +93,9 @@ fields:
   ChangeSecretMetadataRequest: {require_cas: "*bool omitzero name=RequireCAS"}
   SecretMetadata: {require_cas: name=RequireCAS}
   SecretEntry: {current_version: omitzero, removed: omitzero}
+  SecretStore: {objects: omitzero}
+  KMIPObject: {bits: omitzero, erased: omitzero}
+  DestroyKMIPObjectRequest: {wait_days: "*int"}
   DestroySecretRequest: {all: omitzero, wait_days: "*int"}
   Context: {
     version: uint32, rotate_after: uint64, minimum_version: uint32 omitzero, client_key_seconds: omitzero,

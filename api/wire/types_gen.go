@@ -1187,7 +1187,7 @@ type FIPSCheck struct {
 
 // FIPSIssue is used in FIPSCheck.Issues.
 type FIPSIssue struct {
-	// One of: user, context, key, legacy, policy, application, node, connection.
+	// One of: user, context, key, legacy, kmip, policy, application, node, connection.
 	Kind    string `json:"kind"`
 	Name    string `json:"name"`
 	Problem string `json:"problem"`
@@ -1214,11 +1214,11 @@ type InventoryResponse struct {
 
 // InventoryKey is used in InventoryResponse.Keys.
 //
-// A key version, or a group of keys that were imported from upstream CryptoServe.
+// A key version, or a group of KMIP keys or of keys that were imported from upstream CryptoServe.
 type InventoryKey struct {
 	// Unique in the inventory.
 	ID string `json:"id"`
-	// One of: context, key, legacy, application, appliance.
+	// One of: context, key, legacy, application, kmip, appliance.
 	Kind    string `json:"kind"`
 	Name    string `json:"name"`
 	Context string `json:"context,omitempty"`
@@ -1583,10 +1583,10 @@ type ActPlan struct {
 	// policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all,
 	// client-key.remove, token.delete, issuer.delete, binding.delete, user.disable, user.delete, user.sessions-end,
 	// user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete, secret.delete,
-	// secret.destroy, secret-store.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade,
-	// cluster.transfer, cluster.switchover, cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate,
-	// cluster.master-key-retire, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
-	// settings.change.
+	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
+	// cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.switchover, cluster.confirm-clock,
+	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.orphan-delete, cluster.ca-rotate,
+	// audit.hold-release, backup.restore, settings.change.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
 	// The target's display name.
@@ -1613,10 +1613,10 @@ type ActRequest struct {
 	// policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all,
 	// client-key.remove, token.delete, issuer.delete, binding.delete, user.disable, user.delete, user.sessions-end,
 	// user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete, secret.delete,
-	// secret.destroy, secret-store.delete, cluster.remove, node.seal, cluster.seal, cluster.shutdown, node.upgrade,
-	// cluster.transfer, cluster.switchover, cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate,
-	// cluster.master-key-retire, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
-	// settings.change.
+	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
+	// cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.switchover, cluster.confirm-clock,
+	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.orphan-delete, cluster.ca-rotate,
+	// audit.hold-release, backup.restore, settings.change.
 	Act string `json:"act"`
 	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT,
 	// APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use
@@ -1831,8 +1831,12 @@ type RecoveryIncident struct {
 //
 // A named collection of stored secrets. The counts are 0 in a response to an application.
 type SecretStore struct {
-	Name    string `json:"name"`
-	Secrets int    `json:"secrets"`
+	Name string `json:"name"`
+	// A KMIP store holds KMIP objects instead of secrets. Only users see it here. One of: kv, kmip.
+	Kind string `json:"kind"`
+	// The number of KMIP objects that have not been erased.
+	Objects int `json:"objects,omitzero"`
+	Secrets int `json:"secrets"`
 	// The number of versions that have not been erased.
 	Versions int `json:"versions"`
 	// The total size of those versions.
@@ -1951,6 +1955,82 @@ type DestroySecretRequest struct {
 	Reason string `json:"reason,omitempty"`
 	// Overrides the tenant's waiting period, but cannot be less than the minimum in the node's configuration. Only
 	// users may set it.
+	WaitDays *int `json:"wait_days,omitempty"`
+}
+
+// KMIPObject is the response of GET /api/v1/kmip/objects/{object}, and is used by other operations.
+//
+// An object that a KMIP client created or registered, without its material. Clients choose the names, links,
+// attributes and revocation message, so treat them as untrusted text.
+type KMIPObject struct {
+	// The KMIP unique identifier.
+	ID    string `json:"id"`
+	Store string `json:"store"`
+	// One of: symmetric-key, public-key, private-key, secret-data, certificate, opaque, template.
+	Type string `json:"type"`
+	// One of: pre-active, active, deactivated, compromised, destroyed, destroyed-compromised.
+	State     string   `json:"state"`
+	Names     []string `json:"names"`
+	Algorithm string   `json:"algorithm,omitempty"`
+	// The cryptographic length.
+	Bits uint32 `json:"bits,omitzero"`
+	// The cryptographic usage mask, such as encrypt and decrypt.
+	Usage []string `json:"usage,omitempty"`
+	// One of: generated, registered.
+	Origin string `json:"origin,omitempty"`
+	// The ID of the client's application.
+	CreatedBy string `json:"created_by,omitempty"`
+	// An RFC 3339 time.
+	CreatedAt string `json:"created_at,omitempty"`
+	// An RFC 3339 time.
+	UpdatedAt string `json:"updated_at,omitempty"`
+	// An RFC 3339 time.
+	ActivationAt string `json:"activation_at,omitempty"`
+	// An RFC 3339 time.
+	DeactivationAt string `json:"deactivation_at,omitempty"`
+	// An RFC 3339 time.
+	CompromisedAt     string `json:"compromised_at,omitempty"`
+	RevocationMessage string `json:"revocation_message,omitempty"`
+	// An RFC 3339 time.
+	DestroyedAt string `json:"destroyed_at,omitempty"`
+	// Absent if a client destroyed the object.
+	DestructionReason string `json:"destruction_reason,omitempty"`
+	// A destroyed object can be recovered until this time. An RFC 3339 time.
+	EraseAt string `json:"erase_at,omitempty"`
+	// The material and most attributes were erased permanently.
+	Erased bool `json:"erased,omitzero"`
+	// The IDs of linked objects.
+	Links      []string        `json:"links,omitempty"`
+	Attributes []KMIPAttribute `json:"attributes,omitempty"`
+}
+
+// KMIPAttribute is used in KMIPObject.Attributes.
+//
+// An attribute of a KMIP object that has no field of its own.
+type KMIPAttribute struct {
+	Name string `json:"name"`
+	// The value as text for display. Only the size of a byte string is shown.
+	Value string `json:"value"`
+}
+
+// KMIPObjectsResponse is the response of GET /api/v1/kmip/objects.
+type KMIPObjectsResponse struct {
+	Objects []KMIPObject `json:"objects"`
+	More
+}
+
+// DestroyedKMIPObjects is the response of POST /api/v1/kmip/stores/{store}/destroy-objects.
+type DestroyedKMIPObjects struct {
+	Destroyed int `json:"destroyed"`
+	// The number of objects that another request would have to destroy.
+	Remaining int `json:"remaining"`
+}
+
+// DestroyKMIPObjectRequest is the request body of POST /api/v1/kmip/objects/{object}/destroy and the request body
+// of POST /api/v1/kmip/stores/{store}/destroy-objects.
+type DestroyKMIPObjectRequest struct {
+	Reason string `json:"reason"`
+	// Overrides the tenant's waiting period, but cannot be less than the minimum in the node's configuration.
 	WaitDays *int `json:"wait_days,omitempty"`
 }
 

@@ -13,16 +13,22 @@ import (
 )
 
 func secretStoresPage(v *request) (*page, error) {
-	t := &table{Columns: []string{"Name", "Secrets", "Versions", "Size", "Created"}, Empty: "No secret stores."}
+	t := &table{Columns: []string{"Name", "Kind", "Items", "Versions", "Size", "Created"}, Empty: "No secret stores."}
 	err := fillTable(v, t, v.api.AllSecretStores, func(s *wire.SecretStore) []cell {
+		if s.Kind == wire.StoreKindKMIP {
+			return []cell{
+				{Text: s.Name, URL: kmipStoreURL(s.Name)}, text("KMIP"), countCell(s.Objects), text("–"), text("–"), timeCell(s.CreatedAt),
+			}
+		}
 		return []cell{
-			linkCell(s.Name, "secret-stores", s.Name), countCell(s.Secrets), countCell(s.Versions),
+			linkCell(s.Name, "secret-stores", s.Name), text("KV"), countCell(s.Secrets), countCell(s.Versions),
 			sizeCell(int64(s.Bytes)), timeCell(s.CreatedAt),
 		}
 	})
 	return &page{
 		Title: "Secret stores", Buttons: v.buttons("", "create-secret-store"), Sections: []section{{Table: t}},
-		Lead: "Applications read and write secrets through the Vault-compatible API. The console never shows a value.",
+		Lead: "Applications use KV stores through the Vault-compatible API, and KMIP stores through KMIP. The console " +
+			"never shows a value.",
 	}, err
 }
 

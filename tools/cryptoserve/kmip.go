@@ -17,7 +17,7 @@ import (
 
 func (a *app) kmipCommand() *cobra.Command {
 	return groupCommand("kmip", "Enroll KMIP clients and manage their objects", []*cobra.Command{
-		a.kmipEnrollCommand(), a.kmipRenewCommand(), a.kmipClientsCommand(),
+		a.kmipEnrollCommand(), a.kmipRenewCommand(), a.kmipClientsCommand(), a.kmipObjectCommand(),
 	})
 }
 

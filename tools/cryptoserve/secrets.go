@@ -25,10 +25,16 @@ func (a *app) secretStoreCommand() *cobra.Command {
 	return groupCommand("store", "Manage secret stores", []*cobra.Command{
 		configureList(a, &cobra.Command{
 			Use: "list", Short: "List secret stores",
-			Long:    `List the tenant's secret stores, sorted by name.`,
+			Long: `List the tenant's secret stores, sorted by name. To see the objects in a store of kind
+kmip, run 'cryptoserve kmip object list --store NAME'.`,
 			Example: "  cryptoserve secret store list",
-		}, false, (*client.Client).AllSecretStores, []any{"NAME", "SECRETS", "VERSIONS", "BYTES", "CREATED"},
-			func(s wire.SecretStore) []any { return []any{s.Name, s.Secrets, s.Versions, s.Bytes, s.CreatedAt} }),
+		}, false, (*client.Client).AllSecretStores, []any{"NAME", "KIND", "ITEMS", "VERSIONS", "BYTES", "CREATED"},
+			func(s wire.SecretStore) []any {
+				if s.Kind == wire.StoreKindKMIP {
+					return []any{s.Name, s.Kind, s.Objects, "-", "-", s.CreatedAt}
+				}
+				return []any{s.Name, s.Kind, s.Secrets, s.Versions, s.Bytes, s.CreatedAt}
+			}),
 		{
 			Use: "create NAME", Short: "Create a secret store",
 			Long: `Create a secret store, which Vault clients see as a KV version 2 mount. This requires the
@@ -38,8 +44,9 @@ owner role. Unlike keys, secrets are returned in plaintext to applications with 
 		},
 		a.requireConfirmation("secret-store.delete", true, targetFromArg, &cobra.Command{
 			Use: "delete NAME", Short: "Delete an empty secret store",
-			Long: `Delete a secret store and revoke the grants for it. First destroy its secrets with
-'cryptoserve secret destroy' and wait until they are erased.
+			Long: `Delete a secret store and revoke the grants for it. First destroy its contents with
+'cryptoserve secret destroy' or 'cryptoserve kmip object destroy-all', and wait until they
+are erased.
 
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 			Example: "  cryptoserve secret store delete secret",

@@ -16,14 +16,14 @@ var accessOperations = []Operation{
 			effect("Every node immediately denies all requests from the application until it is enabled again. It "+
 				"has access to %s.",
 				countAndList(f.contextsOf(a), "context", "contexts")),
-		}, slices.Concat(f.messageKeyEffects(f.contextsOf(a)...), secretGrantEffects(a))...)
+		}, slices.Concat(f.messageKeyEffects(f.contextsOf(a)...), f.secretGrantEffects(a))...)
 	})},
 	{Action: rbac.DeleteApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return slices.Concat([]Effect{
 			effect("The application's tokens and grants are revoked immediately on every node. It has access to "+
 				"%s. Data that it encrypted is not affected.",
 				countAndList(f.contextsOf(a), "context", "contexts")),
-		}, f.messageKeyEffects(f.contextsOf(a)...), f.lastDecrypterEffects(a, &directory.Application{}), secretGrantEffects(a))
+		}, f.messageKeyEffects(f.contextsOf(a)...), f.lastDecrypterEffects(a, &directory.Application{}), f.secretGrantEffects(a))
 	})},
 	{Name: "application.revoke-grant", Action: rbac.ChangeApplication, plan: planRevokeGrant},
 	{Action: rbac.RotateTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
@@ -70,22 +70,23 @@ var accessOperations = []Operation{
 	{Action: rbac.ContainUser},
 
 	{Action: rbac.DisableTenant, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
-		return []Effect{
+		return append([]Effect{
 			effect("All of the tenant's users and applications immediately lose access on every node until the " +
 				"tenant is enabled again. Nothing is deleted."), tenantContentsEffect(t),
-		}
+		}, storedEffects(t, "This includes access to %s.")...)
 	})},
 	{Action: rbac.DeleteTenant, approvalRule: directory.ActionDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
 		protected := uint64(0)
 		for _, v := range t.Versions() {
 			protected += f.usage(t, v.ID).Protected
 		}
-		return append([]Effect{
+		return slices.Concat([]Effect{
 			effect("All of the tenant's users and applications immediately lose access on every node."), tenantContentsEffect(t),
 			volatileEffect("lost", "After the waiting period (30 days by default), all of the tenant's keys are "+
 				"destroyed and the data they protect (%s) becomes unrecoverable. You can cancel the deletion "+
 				"until then.", plural(protected, "message", "messages")),
-		}, hsmOnlyEffects(t.Versions()...)...)
+		}, storedEffects(t, "This also erases %s. Data that clients encrypted with them becomes unrecoverable."),
+			hsmOnlyEffects(t.Versions()...))
 	})},
 }
 

@@ -64,7 +64,12 @@ type Tenant interface {
 	Sessions(user string) []*directory.Session
 	Policy(name string) *directory.Policy
 	SecretStore(name string) *directory.SecretStore
+	SecretStoresIn(s directory.Span) iter.Seq[*directory.SecretStore]
 	Secret(store, path string) *directory.Secret
+	SecretsIn(store string, s directory.Span) iter.Seq[*directory.Secret]
+	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
+	KMIPObject(id string) *directory.Secret
+	KMIPObjectCount(store string) int
 	SecretVersions(store, path string) []*directory.SecretVersion
 	IssuerNamed(name string) *directory.WorkloadIssuer
 	Binding(id string) *directory.WorkloadBinding

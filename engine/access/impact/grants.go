@@ -12,17 +12,20 @@ func (f *Facts) contextsOf(a *directory.Application) []string {
 	return a.GrantedContexts(f.Tenant.ContextsIn(directory.Span{}))
 }
 
-// secretGrantEffects names the secrets to which an application loses access.
-func secretGrantEffects(a *directory.Application) []Effect {
+// secretGrantEffects names the secrets and KMIP stores to which an application loses access.
+func (f *Facts) secretGrantEffects(a *directory.Application) []Effect {
 	var paths []string
 	for _, g := range a.SecretGrants {
-		paths = append(paths, g.Pattern())
+		if !f.isKMIPStore(g.Store) {
+			paths = append(paths, g.Pattern())
+		}
 	}
+	effects := f.kmipGrantEffects(a, a.SecretGrants)
 	if len(paths) == 0 {
-		return nil
+		return effects
 	}
-	return []Effect{effect("It loses access to %s. Secrets that it has already read remain known to it.",
-		countAndList(paths, "secret path", "secret paths"))}
+	return append(effects, effect("It loses access to %s. Secrets that it has already read remain known to it.",
+		countAndList(paths, "secret path", "secret paths")))
 }
 
 func mayDecrypt(a *directory.Application, context string) bool {
@@ -77,6 +80,8 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 	case len(after.SecretGrants) < len(a.SecretGrants):
 		effects = []Effect{effect("Every node immediately denies the application's requests for these secrets, unless " +
 			"another grant allows them. Secrets that it has already read remain known to it.")}
+		lost := slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g directory.SecretGrant) bool { return g.Pattern() != name })
+		effects = append(effects, f.kmipGrantEffects(a, lost)...)
 	default:
 		return nil, notFound("grant")
 	}

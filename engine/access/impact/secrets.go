@@ -26,6 +26,8 @@ var secretOperations = []Operation{
 	{Action: rbac.DeleteSecretStore, plan: planDeleteSecretStore},
 }
 
+var errKMIPStore = fault.New(fault.NotFound, op, "this is a KMIP store; manage its objects with 'cryptoserve kmip object'")
+
 var errSecretTarget = fault.BadField("target", "must be STORE/PATH@VERSIONS, where VERSIONS is latest, all, or "+
 	"numbers separated by commas")
 
@@ -40,6 +42,9 @@ func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, stri
 		name, selector := target[:at], target[at+1:]
 		store, path, _ := strings.Cut(name, "/")
 		secret := f.Tenant.Secret(store, path)
+		if f.isKMIPStore(store) {
+			return nil, errKMIPStore
+		}
 		if secret == nil {
 			return nil, notFound("secret")
 		}
@@ -112,8 +117,35 @@ func planDeleteSecretStore(f *Facts, name string) (*Plan, error) {
 	granted := f.secretApplications(func(a *directory.Application) bool {
 		return slices.ContainsFunc(a.SecretGrants, func(g directory.SecretGrant) bool { return g.Store == name })
 	})
+	contents := "secret version"
+	if f.isKMIPStore(name) {
+		contents = "KMIP object"
+	}
 	return newPlan(name,
-		effect("The store can be deleted only after every secret version in it has been destroyed and erased."),
+		effect("The store can be deleted only after every %s in it has been destroyed and erased.", contents),
 		effect("The grants for the store are revoked, which affects %s.", granted),
 	), nil
+}
+
+// storedEffects formats the number of a tenant's secrets and KMIP objects that are not erased. It returns nil if there
+// are none.
+func storedEffects(t Tenant, format string) []Effect {
+	secrets, objects := 0, 0
+	for store := range t.SecretStoresIn(directory.Span{}) {
+		if store.KMIP {
+			objects += t.KMIPObjectCount(store.Name)
+			continue
+		}
+		path := ""
+		for v := range t.SecretVersionsIn(store.Name) { // sorted by path
+			if v.Path != path {
+				secrets, path = secrets+1, v.Path
+			}
+		}
+	}
+	if secrets+objects == 0 {
+		return nil
+	}
+	return []Effect{volatileEffect("stored", format,
+		plural(secrets, "stored secret", "stored secrets")+" and "+plural(objects, "KMIP object", "KMIP objects"))}
 }

@@ -3,7 +3,7 @@
 // confirmation. This package neither modifies state nor checks permissions. Confirmation levels come from the action
 // table in package rbac.
 //
-// The operations are defined in keys.go, access.go, secrets.go and cluster.go.
+// The operations are defined in keys.go, access.go, secrets.go, kmip.go and cluster.go.
 package impact
 
 import (
@@ -33,7 +33,7 @@ func (a *Operation) HasPlan() bool { return a.plan != nil }
 
 // All lists the operations, grouped by area.
 var All = func() []Operation {
-	all := slices.Concat(keyOperations, accessOperations, secretOperations, clusterOperations)
+	all := slices.Concat(keyOperations, accessOperations, secretOperations, kmipOperations, clusterOperations)
 	for i := range all {
 		a := &all[i]
 		a.Name, a.Level = cmp.Or(a.Name, string(a.Action)), a.Action.Confirmation()

@@ -409,3 +409,11 @@ var (
 	KMIPRevoke   = define("kmip.revoke", appWriteSecret, mutating, NoConfirm, EventDeactivate)
 	KMIPDestroy  = define("kmip.destroy", appWriteSecret, mutating, NoConfirm, EventDelete)
 )
+
+// KMIP objects, as users manage them. No role allows reading their material.
+var (
+	ListKMIPObjects   = define("kmip-object.list", readers, 0, NoConfirm, EventRead)
+	ReadKMIPObject    = define("kmip-object.read", readers, 0, NoConfirm, EventRead)
+	DestroyKMIPObject = define("kmip-object.destroy", admins, mutating, ConfirmApproval, EventDelete)
+	RecoverKMIPObject = define("kmip-object.recover", admins, mutating, NoConfirm, EventUpdate)
+)

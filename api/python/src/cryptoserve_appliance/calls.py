@@ -464,6 +464,49 @@ def cancel_secret_destruction(store: str, body: wire.SecretVersionsRequest) -> R
     return Request("POST", f"/api/v1/secret-stores/{one(store)}/cancel-destroy", body)
 
 
+def list_kmip_objects(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    prefix: Optional[str] = None,
+    store: Optional[str] = None,
+    state: Optional[str] = None,
+) -> Request[wire.KMIPObjectsResponse]:
+    """Lists KMIP objects."""
+    return Request(
+        "GET",
+        "/api/v1/kmip/objects",
+        query={"limit": limit, "after": after, "prefix": prefix, "store": store, "state": state},
+        repeatable=True,
+    )
+
+
+def read_kmip_object(object: str) -> Request[wire.KMIPObject]:
+    """Returns the attributes of a KMIP object."""
+    return Request("GET", f"/api/v1/kmip/objects/{one(object)}", repeatable=True)
+
+
+def destroy_kmip_object(
+    object: str,
+    body: wire.DestroyKMIPObjectRequest,
+) -> Request[Union[wire.KMIPObject, wire.Approval]]:
+    """Destroys a KMIP object in any state."""
+    return Request("POST", f"/api/v1/kmip/objects/{one(object)}/destroy", body)
+
+
+def recover_kmip_object(object: str) -> Request[wire.KMIPObject]:
+    """Recovers a destroyed KMIP object that has not been erased."""
+    return Request("POST", f"/api/v1/kmip/objects/{one(object)}/recover", {})
+
+
+def destroy_kmip_objects(
+    store: str,
+    body: wire.DestroyKMIPObjectRequest,
+) -> Request[Union[wire.DestroyedKMIPObjects, wire.Approval]]:
+    """Destroys the objects in a KMIP store."""
+    return Request("POST", f"/api/v1/kmip/stores/{one(store)}/destroy-objects", body)
+
+
 def list_tenants(
     *,
     limit: Optional[int] = None,

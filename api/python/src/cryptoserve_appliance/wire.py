@@ -1115,6 +1115,8 @@ class GrantBudget(TypedDict):
 
 class SecretStore(TypedDict):
     name: str
+    kind: str
+    objects: NotRequired[int]
     secrets: int
     versions: int
     bytes: int
@@ -1187,6 +1189,51 @@ class DestroySecretRequest(TypedDict):
     versions: NotRequired[list[int]]
     all: NotRequired[bool]
     reason: NotRequired[str]
+    wait_days: NotRequired[int]
+
+
+class KMIPObject(TypedDict):
+    id: str
+    store: str
+    type: str
+    state: str
+    names: list[str]
+    algorithm: NotRequired[str]
+    bits: NotRequired[int]
+    usage: NotRequired[list[str]]
+    origin: NotRequired[str]
+    created_by: NotRequired[str]
+    created_at: NotRequired[str]
+    updated_at: NotRequired[str]
+    activation_at: NotRequired[str]
+    deactivation_at: NotRequired[str]
+    compromised_at: NotRequired[str]
+    revocation_message: NotRequired[str]
+    destroyed_at: NotRequired[str]
+    destruction_reason: NotRequired[str]
+    erase_at: NotRequired[str]
+    erased: NotRequired[bool]
+    links: NotRequired[list[str]]
+    attributes: NotRequired[list[KMIPAttribute]]
+
+
+class KMIPAttribute(TypedDict):
+    name: str
+    value: str
+
+
+class KMIPObjectsResponse(TypedDict):
+    objects: list[KMIPObject]
+    next: NotRequired[str]
+
+
+class DestroyedKMIPObjects(TypedDict):
+    destroyed: int
+    remaining: int
+
+
+class DestroyKMIPObjectRequest(TypedDict):
+    reason: str
     wait_days: NotRequired[int]
 
 

@@ -1,0 +1,160 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+func kmipObjectsPage(v *request) (*page, error) {
+	selected := client.KMIPObjectFilter{Store: v.query("store"), State: v.query("state")}
+	p := &page{Title: "KMIP objects", Lead: "Keys and other objects of KMIP clients. The console never shows key material."}
+	stores, states := []choice{{Label: "All"}}, []choice{{Label: "All"}}
+	for s, err := range v.api.AllSecretStores(v.ctx, nil) {
+		if err != nil {
+			return nil, err
+		}
+		if s.Kind != wire.StoreKindKMIP {
+			continue
+		}
+		stores = append(stores, choice{Value: s.Name, Label: s.Name, Selected: s.Name == selected.Store})
+		switch {
+		case s.Name != selected.Store:
+		case s.Objects == 0:
+			p.Buttons = v.buttons(s.Name, "delete-secret-store")
+		default:
+			p.Buttons = v.buttons(s.Name, "destroy-kmip-objects")
+		}
+	}
+	for _, state := range []string{"pre-active", "active", "deactivated", "compromised", "destroyed"} {
+		states = append(states, choice{Value: state, Label: state, Selected: state == selected.State})
+	}
+	t := &table{Columns: []string{"Object", "Store", "Type", "State", "Created", "Erased at"}, Empty: "No KMIP objects."}
+	list := func(ctx context.Context, p *client.Page) iter.Seq2[wire.KMIPObject, error] {
+		return v.api.AllKMIPObjects(ctx, selected, p)
+	}
+	err := fillTable(v, t, list, func(o *wire.KMIPObject) []cell {
+		return []cell{
+			{Text: o.ID, URL: kmipObjectURL(o.ID), Note: clientText(o.Names...)}, {Text: o.Store, URL: kmipStoreURL(o.Store)},
+			{Text: o.Type, Note: o.AlgorithmAndBits()}, kmipStateCell(o), timeCell(o.CreatedAt), timeCell(o.EraseAt),
+		}
+	})
+	if t.NextURL != "" {
+		t.NextURL += "&" + url.Values{"store": {selected.Store}, "state": {selected.State}}.Encode()
+	}
+	p.Sections = []section{{Form: &formSpec{Get: true, Button: "Filter", Secondary: true, Fields: []field{
+		{Name: "store", Label: "Store", Kind: selectField, Choices: stores},
+		{Name: "state", Label: "State", Kind: selectField, Choices: states},
+		{Name: "find", Label: "Name prefix", Kind: textField, Value: v.query("find")},
+	}}}, {Table: t}}
+	return p, err
+}
+
+// clientText joins text that a client chose. It removes invisible characters, which could reorder the text around them.
+func clientText(texts ...string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsGraphic(r) {
+			return r
+		}
+		return -1
+	}, strings.Join(texts, ", "))
+}
+
+func kmipStateCell(o *wire.KMIPObject) cell {
+	if o.DestroyedAt != "" {
+		return cell{Text: o.State, State: "bad"}
+	}
+	return stateCell(o.State)
+}
+
+func kmipObjectPage(v *request) (*page, error) {
+	o, err := v.api.KMIPObject(v.ctx, v.pathValue("id"))
+	if err != nil {
+		return nil, err
+	}
+	date := func(at string) cell {
+		if at == "" {
+			return cell{}
+		}
+		return timeCell(at)
+	}
+	facts := []fact{
+		{"Names", text(cmp.Or(clientText(o.Names...), "none"))}, {"Store", cell{Text: o.Store, URL: kmipStoreURL(o.Store)}},
+		{"Type", text(o.Type)}, {"State", kmipStateCell(&o)}, {"Algorithm", text(o.AlgorithmAndBits())},
+		{"Usage", listCell(o.Usage, "")}, {"Origin", text(o.Origin)}, {"Created", date(o.CreatedAt)}, {"Created by", mono(o.CreatedBy)},
+		{"Updated", date(o.UpdatedAt)}, {"Activation", date(o.ActivationAt)}, {"Deactivation", date(o.DeactivationAt)},
+		{"Compromised", date(o.CompromisedAt)}, {"Revocation message", text(clientText(o.RevocationMessage))},
+		{"Destroyed", date(o.DestroyedAt)}, {"Reason", text(o.DestructionReason)}, {"Erased at", date(o.EraseAt)},
+		{"Linked objects", mono(clientText(o.Links...))},
+	}
+	p := &page{
+		Title: o.ID, Parent: &link{Text: "KMIP objects", URL: pageURL("kmip-objects")},
+		Sections: []section{{Facts: slices.DeleteFunc(facts, func(f fact) bool { return f.Value.Text == "" })}},
+	}
+	if len(o.Attributes) > 0 {
+		t := &table{Columns: []string{"Name", "Value"}}
+		for _, a := range o.Attributes {
+			t.Rows = append(t.Rows, []cell{text(clientText(a.Name)), text(clientText(a.Value))})
+		}
+		p.Sections = append(p.Sections, section{Title: "Other attributes", Table: t})
+	}
+	switch {
+	case o.Erased:
+		p.Lead = "This object was erased and cannot be recovered."
+	case o.DestroyedAt != "":
+		p.Buttons = v.buttons(o.ID, "recover-kmip-object")
+	default:
+		p.Buttons = v.buttons(o.ID, "destroy-kmip-object")
+	}
+	return p, nil
+}
+
+func kmipObjectURL(id string) string { return pageURL("kmip-objects", id) }
+
+func kmipStoreURL(store string) string {
+	return pageURL("kmip-objects") + "?store=" + url.QueryEscape(store)
+}
+
+var kmipObjectOperations = []*operation{
+	{
+		name: "destroy-kmip-object", permission: rbac.DestroyKMIPObject, label: "Destroy", title: "Destroy KMIP object {}",
+		planName: "kmip-object.destroy", returnURL: kmipObjectURL, command: "cryptoserve kmip object destroy {} --reason TEXT",
+		notice: "The object was destroyed. You can recover it until the waiting period ends.",
+		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			changed, err := v.api.DestroyKMIPObject(v.ctx, id, wire.DestroyKMIPObjectRequest{Reason: f.text("reason")})
+			return outcome{approval: changed.Approval}, err
+		},
+	},
+	{
+		name: "destroy-kmip-objects", permission: rbac.DestroyKMIPObject, label: "Destroy all objects in store",
+		title: "Destroy all objects in {}", planName: "kmip-object.destroy-all", returnURL: kmipStoreURL,
+		command: "cryptoserve kmip object destroy-all {} --reason TEXT",
+		notice:  "The objects were destroyed. You can recover them until the waiting period ends.",
+		fields:  func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		run: func(v *request, store string, f formValues) (outcome, error) {
+			for {
+				changed, err := v.api.DestroyKMIPObjects(v.ctx, store, wire.DestroyKMIPObjectRequest{Reason: f.text("reason")})
+				if err != nil || changed.Result.Remaining == 0 {
+					return outcome{approval: changed.Approval}, err
+				}
+			}
+		},
+	},
+	{
+		name: "recover-kmip-object", permission: rbac.RecoverKMIPObject, label: "Recover", title: "Recover KMIP object {}",
+		returnURL: kmipObjectURL, command: "cryptoserve kmip object recover {}", notice: "The object was recovered.",
+		run: func(v *request, id string, _ formValues) (outcome, error) {
+			_, err := v.api.RecoverKMIPObject(v.ctx, id)
+			return outcome{}, err
+		},
+	},
+}

@@ -1,0 +1,87 @@
+package impact
+
+import (
+	"slices"
+	"strconv"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/directory"
+)
+
+var kmipOperations = []Operation{
+	{Action: rbac.DestroyKMIPObject, approvalRule: directory.ActionDestroyKey, plan: planDestroyKMIPObject},
+	{Name: "kmip-object.destroy-all", Action: rbac.DestroyKMIPObject, approvalRule: directory.ActionDestroyKey, plan: planDestroyKMIPObjects},
+}
+
+func (f *Facts) kmipErasureEffect(what string) Effect {
+	return effect("Every node immediately stops returning %s. You can recover an object until it is erased after %s. "+
+		"Data that was encrypted with an erased key is unrecoverable.", what,
+		formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay()))
+}
+
+func (f *Facts) kmipReadersEffect(store string) Effect {
+	return effect("Store %s can be read by %s.", store,
+		f.secretApplications(func(a *directory.Application) bool { return readsStore(a, store) }))
+}
+
+const kmipCacheWarning = "A client that has cached a key may not fail until its next restart."
+
+func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
+	if !f.isKMIPStore(store) {
+		return nil, notFound("KMIP store")
+	}
+	live, active := 0, 0
+	for record := range f.Tenant.SecretsIn(store, directory.Span{}) {
+		if !record.Object.Destroyed() {
+			live++
+		}
+		if record.Object.StateAt(f.Now.UnixMilli()) == directory.ObjectActive {
+			active++
+		}
+	}
+	return newPlan(store, f.kmipErasureEffect("the objects in the store"),
+		volatileEffect("objects", "This destroys %s (%s active). "+kmipCacheWarning, plural(live, "object", "objects"), groupDigits(active)),
+		f.kmipReadersEffect(store)), nil
+}
+
+func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
+	record := f.Tenant.KMIPObject(id)
+	if record == nil {
+		return nil, notFound("KMIP object")
+	}
+	var names []string
+	for _, name := range record.Object.Names {
+		names = append(names, strconv.Quote(name.Value)) // a client chose it
+	}
+	state := record.Object.StateAt(f.Now.UnixMilli())
+	p := newPlan(id, f.kmipErasureEffect("the object"),
+		effect("The object has the type %s, the state %s and %s.", record.Object.Type, state, countAndList(names, "name", "names")),
+		f.kmipReadersEffect(record.Store))
+	if state == directory.ObjectActive {
+		p.Effects = append(p.Effects, effect("No client has revoked the object, so it may still be in use. "+kmipCacheWarning))
+	}
+	return p, nil
+}
+
+func readsStore(a *directory.Application, store string) bool {
+	return slices.ContainsFunc(a.SecretGrants, func(g directory.SecretGrant) bool { return g.Store == store && g.Read })
+}
+
+func (f *Facts) isKMIPStore(name string) bool {
+	store := f.Tenant.SecretStore(name)
+	return store != nil && store.KMIP
+}
+
+// kmipGrantEffects describes what happens to the objects in the KMIP stores among the grants that an application loses.
+func (f *Facts) kmipGrantEffects(a *directory.Application, lost []directory.SecretGrant) (effects []Effect) {
+	for _, g := range lost {
+		if !f.isKMIPStore(g.Store) {
+			continue
+		}
+		readers := f.secretApplications(func(other *directory.Application) bool { return other.ID != a.ID && readsStore(other, g.Store) })
+		effects = append(effects, volatileEffect(g.Store+" "+readers, "It loses access to KMIP store %s, which keeps its %s. "+
+			"The store can then be read by %s. To give a new client access, enroll it in this store.",
+			g.Store, plural(f.Tenant.KMIPObjectCount(g.Store), "object", "objects"), readers))
+	}
+	return effects
+}

@@ -1,0 +1,37 @@
+package engine_test
+
+import (
+	"testing"
+
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/objects"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// addKMIPUserUseCases adds the operations with which users read KMIP objects.
+func (w *fixture) addKMIPUserUseCases(t *testing.T, all map[string]func() (any, error), call func() *usecase.Call) {
+	t.Helper()
+	for _, c := range []command.Command{
+		command.CreateSecretStore{Store: directory.SecretStore{
+			Tenant: w.tenant, Name: "tapes", ID: "store_tapes", CreatedAt: 1, CreatedBy: "setup", KMIP: true,
+		}},
+		command.CreateKMIPObjects{Objects: []command.NewKMIPObject{{Object: enginetest.KMIPKey(), Version: directory.SecretVersion{
+			SecretRef: directory.SecretRef{Tenant: w.tenant, Store: "tapes", Path: "id"}, Number: 1, Sealed: []byte{0}, CreatedAt: 1, CreatedBy: "app",
+		}}}},
+	} {
+		w.check(errorOf(w.store.Propose(t.Context(), c)))
+	}
+	all["KMIPObject"] = func() (any, error) {
+		out, err := w.engine.KMIPObject(t.Context(), call(), "id")
+		if err == nil && out.Digest != nil {
+			t.Error("a user sees the digest of the material")
+		}
+		return orNil(out.ID == "", out), err
+	}
+	all["ListKMIPObjects"] = func() (any, error) {
+		out, err := w.engine.ListKMIPObjects(t.Context(), call(), objects.Filter{}, usecase.Range{})
+		return orNil(out == nil, out), err
+	}
+}

@@ -1,0 +1,157 @@
+package objects
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// Details describes an object to a user. It has neither the material nor its digest.
+type Details struct {
+	Object
+	// EraseAt and Reason are set while a destroyed object can be recovered. The reason is empty if a client destroyed it.
+	EraseAt int64
+	Reason  string
+}
+
+func detailsOf(tenant usecase.TenantView, record *directory.Secret, now int64) Details {
+	d := Details{Object: describe(record, now)}
+	metadata := *record.Object
+	metadata.Digest, d.Object.Object = nil, &metadata
+	if metadata.Destroyed() {
+		if v := tenant.SecretVersion(record.Store, record.Path, materialVersion); v != nil {
+			d.EraseAt, d.Reason = v.DestroyAt, v.Reason
+		}
+	}
+	return d
+}
+
+var (
+	errUnknownObject = fault.New(fault.NotFound, op, "KMIP object not found; find its ID with 'cryptoserve kmip object list'")
+	errUnknownStore  = fault.New(fault.NotFound, op, "KMIP store not found; see 'cryptoserve secret store list'")
+	errErased        = fault.New(fault.Conflict, op, "the object was erased when its waiting period ended and cannot be recovered")
+	errNotDestroyed  = fault.New(fault.Conflict, op, "the object is not destroyed, so there is nothing to recover")
+)
+
+// Filter selects objects. An empty field selects all.
+type Filter struct {
+	Store string
+	// State is the name of a state. "destroyed" includes "destroyed-compromised".
+	State string
+}
+
+// states returns the states that the filter selects.
+func (f Filter) states() ([]directory.ObjectState, error) {
+	var selected []directory.ObjectState
+	var names []string
+	for state := directory.ObjectPreActive; state <= directory.ObjectDestroyedCompromised; state++ {
+		name := state.String()
+		if names = append(names, name); f.State == "" || f.State == name ||
+			state == directory.ObjectDestroyedCompromised && f.State == directory.ObjectDestroyed.String() {
+			selected = append(selected, state)
+		}
+	}
+	if len(selected) == 0 {
+		return nil, fault.BadField("state", "must be one of "+strings.Join(names, ", "))
+	}
+	return selected, nil
+}
+
+// ListKMIPObjects lists the objects that are not erased, by store and ID. The prefix applies to their names.
+func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, r usecase.Range) (usecase.List[Details], error) {
+	return usecase.Read(s.base, c, rbac.ListKMIPObjects, f.Store, func() (usecase.List[Details], error) {
+		tenant, now := s.base.Store.View().Tenant(c.Tenant()), s.now()
+		states, err := f.states()
+		if err != nil {
+			return nil, err
+		}
+		if f.Store != "" && !isKMIPStore(tenant, f.Store) {
+			return nil, errUnknownStore
+		}
+		afterStore, afterID, ok := strings.Cut(r.After, "/")
+		if !ok && r.After != "" {
+			return nil, usecase.ErrCursor
+		}
+		hasPrefix := func(name directory.ObjectName) bool { return strings.HasPrefix(name.Value, r.Prefix) }
+		return func(yield func(string, Details) bool) {
+			for store := range tenant.SecretStoresIn(directory.Span{}) {
+				if !store.KMIP || store.Name < afterStore || f.Store != "" && store.Name != f.Store {
+					continue
+				}
+				var span directory.Span
+				if store.Name == afterStore {
+					span.After = afterID
+				}
+				for record := range tenant.SecretsIn(store.Name, span) {
+					o := record.Object
+					if o.Erased || !slices.Contains(states, o.StateAt(now)) || r.Prefix != "" && !slices.ContainsFunc(o.Names, hasPrefix) {
+						continue
+					}
+					if !yield(record.Name(), detailsOf(tenant, record, now)) {
+						return
+					}
+				}
+			}
+		}, nil
+	})
+}
+
+func isKMIPStore(tenant usecase.TenantView, name string) bool {
+	store := tenant.SecretStore(name)
+	return store != nil && store.KMIP
+}
+
+// findForUser looks up an object in all of the tenant's stores.
+func (s *Service) findForUser(c *usecase.Call, id string) (Details, error) {
+	tenant := s.base.Store.View().Tenant(c.Tenant())
+	record := tenant.KMIPObject(id)
+	if record == nil {
+		return Details{}, errUnknownObject
+	}
+	return detailsOf(tenant, record, s.now()), nil
+}
+
+// auditedName returns STORE/ID, as in the audit records of clients, or only the ID if there is no such object.
+func (s *Service) auditedName(c *usecase.Call, id string) string {
+	if record := s.base.Store.View().Tenant(c.Tenant()).KMIPObject(id); record != nil {
+		return record.Name()
+	}
+	return id
+}
+
+func (d Details) ref(c *usecase.Call) directory.SecretRef {
+	return directory.SecretRef{Tenant: c.Tenant(), Store: d.Store, Path: d.ID}
+}
+
+// KMIPObject describes an object, even an erased one.
+func (s *Service) KMIPObject(_ context.Context, c *usecase.Call, id string) (Details, error) {
+	return usecase.Read(s.base, c, rbac.ReadKMIPObject, s.auditedName(c, id), func() (Details, error) { return s.findForUser(c, id) })
+}
+
+// RecoverKMIPObject returns a destroyed object to its previous state, unless it has been erased.
+func (s *Service) RecoverKMIPObject(ctx context.Context, c *usecase.Call, id string) (Details, error) {
+	r := c.Begin(rbac.RecoverKMIPObject)
+	r.Resource = s.auditedName(c, id)
+	err := s.base.Change(ctx, c, &r, rbac.RecoverKMIPObject, func() (command.Command, error) {
+		d, err := s.findForUser(c, id)
+		switch {
+		case err != nil:
+			return nil, err
+		case d.Erased:
+			return nil, errErased
+		case !d.Destroyed():
+			return nil, errNotDestroyed
+		}
+		return command.RecoverKMIPObject{Secret: d.ref(c), At: s.now()}, nil
+	})
+	if err != nil {
+		return Details{}, err
+	}
+	return s.findForUser(c, id)
+}

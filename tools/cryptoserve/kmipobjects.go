@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"iter"
+
+	"github.com/spf13/cobra"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+func (a *app) kmipObjectCommand() *cobra.Command {
+	return groupCommand("object", "Inspect, recover and destroy the objects of KMIP clients", []*cobra.Command{
+		a.kmipObjectListCommand(),
+		{
+			Use: "show ID", Short: "Show the attributes of a KMIP object",
+			Long:    `Show the attributes of a KMIP object. Key material is never shown.`,
+			Example: "  cryptoserve kmip object show " + exampleKMIPObject,
+			RunE:    printResultOfArg(a, (*client.Client).KMIPObject, kmipObjectView),
+		},
+		{
+			Use: "recover ID", Short: "Recover a destroyed KMIP object",
+			Long: `Return a destroyed object to its previous state. This is possible until the object is
+erased at the end of its waiting period. If another object has taken one of its names, the
+recovered object is named 'NAME (ID)' instead.`,
+			Example: "  cryptoserve kmip object list --state destroyed\n  cryptoserve kmip object recover " + exampleKMIPObject,
+			RunE:    printResultOfArg(a, (*client.Client).RecoverKMIPObject, kmipObjectView),
+		},
+		a.kmipObjectDestroyCommand(), a.kmipObjectDestroyAllCommand(),
+	})
+}
+
+const exampleKMIPObject = "0b9f6c1e-5d0a-4c7e-9a53-2f1d8e7b6a40"
+
+func (a *app) kmipObjectListCommand() *cobra.Command {
+	var filter client.KMIPObjectFilter
+	cmd := configureList(a, &cobra.Command{
+		Use: "list", Short: "List KMIP objects",
+		Long: `List the objects that KMIP clients have created or registered, sorted by store and ID.
+A destroyed object is listed, and can be recovered, until the time in ERASE AT.`,
+		Example: "  cryptoserve kmip object list --store vcenter --state active",
+	}, true, func(c *client.Client, ctx context.Context, p *client.Page) iter.Seq2[wire.KMIPObject, error] {
+		return c.AllKMIPObjects(ctx, filter, p)
+	}, []any{"ID", "STORE", "TYPE", "ALGORITHM", "STATE", "CREATED", "ERASE AT", "NAMES"}, func(o wire.KMIPObject) []any {
+		return []any{o.ID, o.Store, o.Type, o.AlgorithmAndBits(), o.State, o.CreatedAt, o.EraseAt, o.Names}
+	})
+	cmd.Flags().StringVar(&filter.Store, "store", "", "list only the objects in the store with this `name`")
+	cmd.Flags().StringVar(&filter.State, "state", "", "only this `state`: pre-active, active, deactivated,\ncompromised or destroyed")
+	return cmd
+}
+
+func kmipObjectView(o wire.KMIPObject) table {
+	view := table{{"id", o.ID}, {"store", o.Store}}.addAll("name", o.Names)
+	view = append(view, []any{"type", o.Type}, []any{"state", o.State}).addIfSet("algorithm", o.AlgorithmAndBits()).
+		addIfSet("usage", cellText(o.Usage)).addIfSet("origin", o.Origin).addIfSet("created", o.CreatedAt).
+		addIfSet("created by", o.CreatedBy).addIfSet("updated", o.UpdatedAt).addIfSet("activation", o.ActivationAt).
+		addIfSet("deactivation", o.DeactivationAt).addIfSet("compromised", o.CompromisedAt).
+		addIfSet("revocation message", o.RevocationMessage).addIfSet("destroyed", o.DestroyedAt).
+		addIfSet("reason", o.DestructionReason).addIfSet("erase at", o.EraseAt).addAll("link", o.Links)
+	if o.Erased {
+		view = append(view, []any{"erased", true})
+	}
+	for _, attribute := range o.Attributes {
+		view = append(view, []any{"attribute", attribute.Name + "=" + attribute.Value})
+	}
+	return view
+}
+
+// bindKMIPDestruction adds the flags of a destruction to cmd. The returned function builds the request from them.
+func bindKMIPDestruction(cmd *cobra.Command) func() wire.DestroyKMIPObjectRequest {
+	reason := cmd.Flags().String("reason", "", "`text` stating the reason (required)")
+	days := cmd.Flags().Int("wait-days", 0, "waiting period in `days` (default: from the tenant's settings)")
+	markRequired(cmd, "reason")
+	return func() wire.DestroyKMIPObjectRequest {
+		req := wire.DestroyKMIPObjectRequest{Reason: *reason}
+		if cmd.Flags().Changed("wait-days") {
+			req.WaitDays = days
+		}
+		return req
+	}
+}
+
+func (a *app) kmipObjectDestroyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "destroy ID --reason TEXT", Short: "Destroy a KMIP object",
+		Long: `Destroy an object in any state. It is unavailable immediately and is erased after a
+waiting period. Until then, you can restore it with 'cryptoserve kmip object recover'.
+
+The command asks for confirmation on a terminal and requires --yes otherwise.`,
+		Example: "  cryptoserve kmip object destroy " + exampleKMIPObject + " --reason retired",
+	}
+	request := bindKMIPDestruction(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DestroyKMIPObject, args[0], request()), kmipObjectView)
+	}
+	return a.requireConfirmation("kmip-object.destroy", true, targetFromArg, cmd)
+}
+
+func (a *app) kmipObjectDestroyAllCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "destroy-all STORE --reason TEXT", Short: "Destroy all objects in a KMIP store",
+		Long: `Destroy all objects in a store, for example after its client was retired. They are
+unavailable immediately and are erased after a waiting period. Until then, you can restore
+each with 'cryptoserve kmip object recover'. Under dual control, one approval covers at
+most 10,000 objects.
+
+The command asks for confirmation on a terminal and requires --yes otherwise.`,
+		Example: "  cryptoserve kmip object destroy-all old-array --reason decommissioned",
+	}
+	request := bindKMIPDestruction(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		destroy := func(c *client.Client, ctx context.Context) (client.Changed[wire.DestroyedKMIPObjects], error) {
+			for total := 0; ; {
+				changed, err := c.DestroyKMIPObjects(ctx, args[0], request())
+				if total += changed.Result.Destroyed; err != nil || changed.Result.Remaining == 0 {
+					changed.Result.Destroyed = total
+					return changed, err
+				}
+			}
+		}
+		return callWithApproval(cmd.Context(), a, destroy, func(d wire.DestroyedKMIPObjects) table { return table{{"destroyed", d.Destroyed}} })
+	}
+	return a.requireConfirmation("kmip-object.destroy-all", true, targetFromArg, cmd)
+}
