@@ -125,7 +125,9 @@ func (p *planner) checkPatternGrants(path string, a *Application) {
 		p.checkReference(item(path+".secret_grants", i)+".store", "secret store", g.Store, exists)
 		secrets = append(secrets, directory.SecretGrant(g))
 	}
-	for _, err := range []error{iam.CheckPrefixGrants(prefixes), iam.CheckSecretGrants(secrets)} {
+	for _, err := range []error{
+		iam.CheckPrefixGrants(prefixes), iam.CheckSecretGrants(secrets), iam.CheckKMIPGrants(secrets, p.state.isKMIPStore),
+	} {
 		if invalid, ok := errors.AsType[*fault.Error](err); ok {
 			p.reject(path+"."+invalid.Fields[0].Name, "%s", invalid.Fields[0].Detail)
 		}

@@ -2,6 +2,8 @@ package manifest
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -18,6 +20,10 @@ func secretStoreOf(s wire.SecretStore) SecretStore { return SecretStore{Name: s.
 func (p *planner) planSecretStores() {
 	for i, store := range p.SecretStores {
 		path := item("secret_stores", i)
+		if p.state.isKMIPStore(store.Name) {
+			p.reject(path+".name", "%q is a KMIP store, which a manifest cannot declare; remove this entry or choose "+
+				"another name", store.Name)
+		}
 		if _, exists := p.state.secretStores[store.Name]; !p.declare(path, "secret store", store.Name) || exists {
 			continue
 		}
@@ -34,4 +40,20 @@ func (p *planner) planSecretStores() {
 			},
 		})
 	}
+}
+
+func (s *state) isKMIPStore(name string) bool { return s.secretStores[name].Kind == wire.StoreKindKMIP }
+
+// dropKMIP removes the KMIP stores and their clients from s, and returns their numbers. If a manifest created them in
+// another tenant, they would have no certificate and would prevent an enrollment under the same name.
+func (s *state) dropKMIP() (stores, clients int) {
+	for name, named := range s.applications {
+		s.applications[name] = slices.DeleteFunc(named, func(a wire.Application) bool {
+			return slices.ContainsFunc(a.SecretGrants, func(g wire.SecretGrant) bool { return s.isKMIPStore(g.Store) })
+		})
+		clients += len(named) - len(s.applications[name])
+	}
+	all := len(s.secretStores)
+	maps.DeleteFunc(s.secretStores, func(name string, _ wire.SecretStore) bool { return s.isKMIPStore(name) })
+	return all - len(s.secretStores), clients
 }

@@ -163,6 +163,10 @@ func Export(ctx context.Context, c *client.Client) (m *Manifest, warnings []stri
 		warnings = append(warnings, fmt.Sprintf("%d transit key(s) were not exported, because only the "+
 			"Vault-compatible API and 'cryptoserve vault import' create them", n))
 	}
+	if stores, clients := s.dropKMIP(); stores > 0 {
+		warnings = append(warnings, fmt.Sprintf("%d KMIP store(s) and %d application(s) with a grant for one were not "+
+			"exported, because only 'cryptoserve kmip enroll' creates them", stores, clients))
+	}
 	m = &Manifest{
 		Version: Version, Contexts: exportAll(s.contexts, contextOf), Keys: exportAll(s.keys, keyOf),
 		Policies: exportAll(s.policies, policyOf), Issuers: []Issuer{}, Applications: []Application{},
