@@ -8,6 +8,7 @@ import (
 	"crypto/fips140"
 	"crypto/rsa"
 	"crypto/x509"
+	"errors"
 	"os"
 	"os/exec"
 	"slices"
@@ -112,7 +113,10 @@ func TestOAEP(t *testing.T) {
 	if got, err := f.decrypt(private, p, out); err != nil || !bytes.Equal(got.Data, plaintext) || !bytes.Equal(direct, plaintext) {
 		t.Errorf("%q, %v", got.Data, err)
 	}
-	f.fails(errorOf(f.encrypt(public, oaep, objects.Message{Data: make([]byte, 200)})), fault.Malformed)
+	_, err = f.encrypt(public, oaep, objects.Message{Data: make([]byte, 200)})
+	if fault.Of(err) != fault.Malformed || errors.Is(err, objects.ErrUnsupported) {
+		t.Errorf("with too much data: %v", err)
+	}
 	f.fails(errorOf(f.encrypt(public, objects.Cipher{Mode: objects.ModeOAEP}, out)), objects.ErrUnsupported)
 	f.fails(errorOf(f.encrypt(private, oaep, out)), objects.ErrUnsupported)
 	f.fails(errorOf(f.decrypt(public, oaep, out)), objects.ErrUnsupported)
