@@ -42,18 +42,13 @@ func (b *Backup) restoreDeletions(txn *memdb.Txn) {
 // tenant or context has since been reused, the merge treats the new record like any other record that is newer than the
 // backup.
 func (m *merger) replayDeletions(b *Backup) {
-	// Before protocol version 4, a deletion left no record, so it has to be inferred. If the current state lists the
-	// backup run that created this backup, the cluster once had all of the backup's keys, so any key that is missing
-	// now was deleted. Otherwise a missing key may be a lost write, which the restore must bring back.
-	descends := m.sameLineage && slices.ContainsFunc(m.current.BackupRuns(), func(r *directory.BackupRun) bool {
-		return r.Succeeded() && !r.Restore && !r.Rehearse && r.Index == b.Index && r.Digest == b.Digest
-	})
+	// Before protocol version 4, a deletion left no record, so it has to be inferred from m.descends.
 	var tenants []*directory.Tenant
 	var versions []*keys.Version // deleted key versions, marked as destroyed
 	for _, t := range b.view.Tenants() {
 		then, now := b.view.Tenant(t.ID), m.current.Tenant(t.ID)
 		if now.Record() == nil && (m.deletion(t.ID, "") != nil ||
-			descends && len(then.Versions()) > 0 && !m.droppedByRestore(t.CreatedAt)) {
+			m.descends && len(then.Versions()) > 0 && !m.droppedByRestore(t.CreatedAt)) {
 			tenants = append(tenants, t)
 			continue
 		}
@@ -63,7 +58,7 @@ func (m *merger) replayDeletions(b *Backup) {
 			}
 			if d := m.deletion(t.ID, v.ID); d != nil {
 				versions = append(versions, v.Destroy(d.At))
-			} else if descends && !m.droppedByRestore(v.CreatedAt) {
+			} else if m.descends && !m.droppedByRestore(v.CreatedAt) {
 				versions = append(versions, v.Destroy(max(m.at, v.CreatedAt)))
 			}
 		}

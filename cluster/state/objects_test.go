@@ -301,31 +301,6 @@ func TestRestoreOfKMIPObjects(t *testing.T) {
 	}
 }
 
-// A restore drops an application that is newer than the backup, so its client must be able to join its store again.
-func TestKMIPClientIsEnrolledAgainAfterARestore(t *testing.T) {
-	db := secretWorld(t, 0)
-	backup := takeBackup(t, db)
-	enroll := func(store *directory.SecretStore) command.Command {
-		return enrollment(func(c *command.EnrollKMIPClient) {
-			c.Store, c.Application.SecretGrants[0].Store = store, statetest.Shed
-		})
-	}
-	mustApply(t, db, enroll(&createShed.Store), createObject("a", "disk"))
-	restored := New()
-	edit(restored, func(txn *memdb.Txn) {
-		if err := restoreConsistently(t, backup, NewView(db, 60)).EncodeItems(func(item []byte) error {
-			_, err := DecodeItems(txn, item)
-			return err
-		}); err != nil {
-			t.Fatal(err)
-		}
-	})
-	mustApply(t, restored, enroll(nil))
-	if got := describeShed(NewView(restored, 0)); got != "a active disk" {
-		t.Errorf("the store has %q", got)
-	}
-}
-
 func TestRestoreNeverMakesAKMIPObjectExportable(t *testing.T) {
 	here, there := objectWorld(t), objectWorld(t)
 	mustApply(t, here, updateObject("a", 1, func(o *directory.Object) { o.Sensitive, o.NotExtractable = true, true }))

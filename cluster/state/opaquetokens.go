@@ -159,7 +159,7 @@ func (m *merger) restoreTokens(restored *memdb.Txn) {
 			continue
 		}
 		deleted := m.current.Application(app.ID) == nil && (m.sameLineage || m.superseded) &&
-			!m.droppedByRestore(app.CreatedAt)
+			!m.applicationDroppedByRestore(m.backup.Application(t.Application))
 		if !deleted {
 			put(restored, tableTokens, t)
 		}

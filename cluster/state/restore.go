@@ -31,7 +31,7 @@ const (
 //
 //   - For each safeguard, such as a status, permission, limit, approval rule or policy, the stricter of the two
 //     states applies; see merger.
-//   - Keys created since the backup are kept; see merger.mergeNewer. Other newer records are dropped.
+//   - Keys and KMIP clients created since the backup are kept; see merger.mergeNewer. Other newer records are dropped.
 //   - A key version destroyed in the current state stays destroyed, and its salt or key material in the backup is
 //     discarded.
 //   - A key version whose context or tenant has been deleted also stays destroyed; see merger.replayDeletions.
@@ -181,7 +181,7 @@ func (b *Backup) Losses(current *View) (names []string, count int) {
 					what = "is kept but modified"
 				}
 			} else if then := findByPrimaryKey(m.backup.txn, t, record); bytes.Equal(encodedRecord(record), encodedRecord(then)) ||
-				isSecretRecord(record) && m.merge(then) == record {
+				m.keepsSecretRecord(record, then) {
 				continue
 			}
 			if count++; count <= maxPreservedListed {

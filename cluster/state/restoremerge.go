@@ -19,6 +19,10 @@ type merger struct {
 	// sameLineage is set if the current state belongs to the backup's cluster or was restored from this backup. In that
 	// case, a record that only the backup has was deleted after the backup.
 	sameLineage bool
+	// descends is set if the current state lists the backup run that created this backup. The cluster then once had all
+	// of the backup's keys, so a key that is missing now was deleted. Otherwise, a missing key may be a lost write,
+	// which the restore must bring back.
+	descends bool
 	// superseded is set if the current state was restored from a later backup than this one.
 	superseded bool
 	at         int64
@@ -43,6 +47,9 @@ func newMerger(s *Backup, current *View, at int64) *merger {
 	m.names = s.names
 	m.sameLineage = m.sameLineage || slices.ContainsFunc(current.BackupRuns(), func(r *directory.BackupRun) bool {
 		return r.Restore && r.Succeeded() && r.Index == s.Index && r.Digest == s.Digest
+	})
+	m.descends = m.sameLineage && slices.ContainsFunc(current.BackupRuns(), func(r *directory.BackupRun) bool {
+		return r.Succeeded() && !r.Restore && !r.Rehearse && r.Index == s.Index && r.Digest == s.Digest
 	})
 	m.superseded = slices.ContainsFunc(current.BackupRuns(), func(r *directory.BackupRun) bool {
 		return r.Restore && r.Succeeded() && r.Index > s.Index
@@ -266,11 +273,12 @@ func (m *merger) mergeApplication(r *directory.Application) *directory.Applicati
 		next.SecretGrants = slices.DeleteFunc(slices.Clone(r.SecretGrants), func(g directory.SecretGrant) bool {
 			return m.backupStoreOmitted(r.Tenant, g.Store)
 		})
-		if m.deletedSinceBackup(r.Tenant, r.CreatedAt) && r.Status == directory.Enabled {
+		dropped := m.applicationDroppedByRestore(r)
+		if m.sameLineage && m.current.Tenant(r.Tenant).Record() != nil && !dropped && r.Status == directory.Enabled {
 			next.Status, next.DisabledByAdmin = directory.Disabled, m.current.Cluster().Since3()
 			m.notePreserved(r.Tenant, "application %s was deleted after the backup and is restored as disabled", r.ID)
 		}
-		if (m.sameLineage || m.superseded) && !m.droppedByRestore(r.CreatedAt) {
+		if (m.sameLineage || m.superseded) && !dropped {
 			next.ClientKeys = nil // deleting the application or its tenant revoked them
 		}
 		if len(r.Certificate) == 32 && m.current.ApplicationByCertificate([32]byte(r.Certificate)) != nil {

@@ -19,7 +19,7 @@ import (
 //     active in the backup becomes active again.
 //   - A tenant that the backup lacks is kept if it has keys or a secret store.
 //
-// Stored secrets, KMIP objects and enabled policies are also kept.
+// Stored secrets, KMIP objects, KMIP clients and enabled policies are also kept.
 func (m *merger) mergeNewer(record any) any {
 	tenant := tenantOf(record)
 	if master, ok := record.(*keys.LegacyMaster); ok && tenant == "" {
@@ -42,6 +42,8 @@ func (m *merger) mergeNewer(record any) any {
 	case *keys.LegacyMaster:
 		m.notePreserved("", "imported master key %d is newer than the backup and is kept", r.Number)
 		return m.renumbered(r)
+	case *directory.Application:
+		return m.mergeNewerKMIPClient(r)
 	case *directory.SecretStore:
 		return r
 	case *directory.Secret:

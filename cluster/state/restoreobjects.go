@@ -85,9 +85,7 @@ func (m *merger) mergeObject(r directory.SecretRef) restoredObject {
 	case now.secret == nil:
 		return m.mergeLostObject(then)
 	case then.secret == nil:
-		// Only a backup that is ahead of the current state can have pruned the tombstone of a current object.
-		if pruned := m.prunedThrough(m.backup, r); secretStoreDeleted(m.current, m.backup, r.Tenant, r.Store) ||
-			pruned > m.prunedThrough(m.current, r) && now.secret.CreatedAt <= pruned {
+		if m.erasedWithoutTombstone(now.secret) {
 			return m.destroyAgain(now, destroyedBeforeBackup)
 		}
 		return now
@@ -103,10 +101,11 @@ func (m *merger) mergeObject(r directory.SecretRef) restoredObject {
 		}
 	}
 	if old.State > object.State {
-		if object = withRevocationOf(object, old); object.Erased {
-			object = object.Tombstone()
+		if !old.Erased && !object.Erased { // a tombstone has no dates
+			object = withRevocationOf(object, old)
 		}
 		now.secret = withObject(now.secret, object, now.secret.UpdatedAt)
+		now.secret.Object.State = old.State
 	}
 	if then.secret.Object.Erased {
 		return m.destroyAgain(now, destroyedBeforeBackup)
@@ -116,13 +115,23 @@ func (m *merger) mergeObject(r directory.SecretRef) restoredObject {
 
 const destroyedBeforeBackup = "was destroyed before the backup and is scheduled for erasure"
 
+// erasedWithoutTombstone reports whether the backup's state has erased a current object that it lacks, or may have.
+// Only a backup that is ahead of the current state can have.
+func (m *merger) erasedWithoutTombstone(s *directory.Secret) bool {
+	if secretStoreDeleted(m.current, m.backup, s.Tenant, s.Store) {
+		return !m.newerThanStoreDeletion(s.SecretRef, s.CreatedAt)
+	}
+	pruned := m.prunedThrough(m.backup, s.SecretRef)
+	return pruned > m.prunedThrough(m.current, s.SecretRef) && s.CreatedAt <= pruned
+}
+
 // mergeLostObject returns the restored form of an object that only the backup has.
 func (m *merger) mergeLostObject(o restoredObject) restoredObject {
 	pruned := o.secret.CreatedAt <= m.prunedThrough(m.current, o.secret.SecretRef)
-	if o.version == nil {
-		if pruned {
-			return restoredObject{}
-		}
+	switch {
+	case pruned && (o.version == nil || m.descends): // otherwise, the object may be a lost write
+		return restoredObject{}
+	case o.version == nil:
 		return o
 	}
 	if generation, _ := keys.SealedUnder(o.version.Sealed); generationRetired(m.current.txn, generation) {
@@ -141,7 +150,7 @@ func (m *merger) mergeLostObject(o restoredObject) restoredObject {
 // prunedThrough returns SecretStore.PrunedThrough in one of the states, or 0 unless both have the same store.
 func (m *merger) prunedThrough(in *View, r directory.SecretRef) int64 {
 	then, now := secretStoreOf(m.backup.txn, r.Tenant, r.Store), secretStoreOf(m.current.txn, r.Tenant, r.Store)
-	if then == nil || now == nil || then.ID != now.ID {
+	if then == nil || now == nil || !slices.Contains(storeIDs(now), then.ID) && !slices.Contains(storeIDs(then), now.ID) {
 		return 0
 	}
 	return secretStoreOf(in.txn, r.Tenant, r.Store).PrunedThrough

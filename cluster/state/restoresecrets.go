@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -16,6 +17,16 @@ func secretStoreDeleted(of, in *View, tenant, name string) bool {
 	s, other := secretStoreOf(of.txn, tenant, name), secretStoreOf(in.txn, tenant, name)
 	return s != nil && (other == nil || other.ID != s.ID) &&
 		first[deletedRecord](in.txn, tableDeleted, indexID, tenant, s.ID) != nil
+}
+
+// newerThanStoreDeletion reports whether a current record was created after the backup's state deleted its store. That
+// deletion cannot have erased the record: the cluster was rebuilt from an older backup and has kept using the store.
+func (m *merger) newerThanStoreDeletion(r directory.SecretRef, createdAt int64) bool {
+	if !secretStoreDeleted(m.current, m.backup, r.Tenant, r.Store) {
+		return false
+	}
+	id := secretStoreOf(m.current.txn, r.Tenant, r.Store).ID
+	return createdAt > first[deletedRecord](m.backup.txn, tableDeleted, indexID, r.Tenant, id).At
 }
 
 // storeKindDiffers reports whether a name belongs to a KMIP store in one state and to a key-value store in the other.
@@ -50,10 +61,14 @@ func (m *merger) mergeSecretStore(r *directory.SecretStore) any {
 			m.notePreserved(r.Tenant, "secret store %s of tenant %s is not restored, because a store of another kind has its "+
 				"name; delete that store and restore again", r.Name, r.Tenant)
 		}
-		if now.ID == r.ID && now.PrunedThrough < r.PrunedThrough {
-			return r
+		if m.backupStoreOmitted(r.Tenant, r.Name) {
+			return now
 		}
-		return now
+		next := *now
+		next.PrunedThrough = max(r.PrunedThrough, now.PrunedThrough)
+		added := slices.DeleteFunc(storeIDs(r), func(id string) bool { return slices.Contains(storeIDs(now), id) })
+		next.MergedIDs = slices.Concat(now.MergedIDs, added)
+		return &next
 	}
 	if secretStoreDeleted(m.backup, m.current, r.Tenant, r.Name) {
 		m.notePreserved(r.Tenant, "secret store %s of tenant %s remains deleted", r.Name, r.Tenant)
@@ -112,7 +127,7 @@ func (m *merger) mergeSecretVersion(r *directory.SecretVersion) any {
 // that the version was destroyed, the current state comes from an older backup and may have used the number again, so
 // the version gets a new waiting period instead of being erased.
 func (m *merger) mergeNewerSecretVersion(v *directory.SecretVersion) *directory.SecretVersion {
-	if !secretVersionErased(m.current, m.backup, v) {
+	if !secretVersionErased(m.current, m.backup, v) || m.newerThanStoreDeletion(v.SecretRef, v.CreatedAt) {
 		m.notePreserved(v.Tenant, "version %d of secret %s is newer than the backup and is kept", v.Number, v.Name())
 		return v
 	}
@@ -123,10 +138,14 @@ func (m *merger) mergeNewerSecretVersion(v *directory.SecretVersion) *directory.
 	return &next
 }
 
-func isSecretRecord(record any) bool {
-	switch record.(type) {
-	case *directory.SecretStore, *directory.Secret, *directory.SecretVersion:
+// keepsSecretRecord reports whether a current record is a store, secret or version that survives the merge with its
+// form in the backup. The restore only adds to a store.
+func (m *merger) keepsSecretRecord(now, then any) bool {
+	switch now.(type) {
+	case *directory.SecretStore:
 		return true
+	case *directory.Secret, *directory.SecretVersion:
+		return m.merge(then) == now
 	default:
 		return false
 	}

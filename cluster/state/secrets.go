@@ -24,6 +24,9 @@ func secretStoreOf(txn *memdb.Txn, tenant, name string) *directory.SecretStore {
 	return first[directory.SecretStore](txn, tableSecretStores, indexID, tenant, name)
 }
 
+// storeIDs returns every ID under which a backup may hold the contents of a store.
+func storeIDs(s *directory.SecretStore) []string { return append([]string{s.ID}, s.MergedIDs...) }
+
 func secretOf(txn *memdb.Txn, r directory.SecretRef) *directory.Secret {
 	return first[directory.Secret](txn, tableSecrets, indexID, r.Tenant, r.Store, r.Path)
 }
@@ -37,7 +40,7 @@ func createSecretStore(txn *memdb.Txn, c command.CreateSecretStore) command.Outc
 	switch {
 	case first[directory.Tenant](txn, tableTenants, indexID, s.Tenant) == nil:
 		return tenantNotFound
-	case !validKey(s.ID) || directory.CheckSecretStoreName(s.Name) != nil || s.PrunedThrough != 0:
+	case !validKey(s.ID) || directory.CheckSecretStoreName(s.Name) != nil || s.PrunedThrough != 0 || len(s.MergedIDs) > 0:
 		return rejection(fault.Malformed, "the secret store is not valid")
 	case secretStoreOf(txn, s.Tenant, s.Name) != nil:
 		return rejection(fault.Conflict, "a secret store with this name already exists")
@@ -60,7 +63,9 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 	dropAll(txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name)
 	drop(txn, tableSecretStores, s)
 	dropSecretGrants(txn, s.Tenant, s.Name)
-	markDeleted(txn, s.Tenant, s.ID, c.At)
+	for _, id := range storeIDs(s) {
+		markDeleted(txn, s.Tenant, id, c.At)
+	}
 	return accepted
 }
 

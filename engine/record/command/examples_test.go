@@ -368,7 +368,7 @@ var examples = [len(kinds)]Command{
 	131: MarkKMIPObjectRead{Secret: secretRef},
 	132: EnrollKMIPClient{Application: fullKMIPClient(), Unproved: true, Store: &directory.SecretStore{
 		Tenant: tenantID, Name: "vcenter", ID: "store_2", CreatedAt: 1760000000110, CreatedBy: userID, KMIP: true,
-		PrunedThrough: 1760000000113,
+		PrunedThrough: 1760000000113, MergedIDs: []string{"store_3"},
 	}},
 	133: RenewKMIPCertificate{Tenant: tenantID, Application: applicationID, Key: fill(32, 43), Certificate: fullKMIPCertificate},
 }
@@ -405,7 +405,7 @@ var fullPatterns = directory.PatternGrants{
 var extendedExamples = map[string]Command{
 	"CreateSecretStore-kmip": func() Command {
 		c := example[CreateSecretStore]()
-		c.Store.KMIP, c.Store.PrunedThrough = true, 1760000000089
+		c.Store.KMIP, c.Store.PrunedThrough, c.Store.MergedIDs = true, 1760000000089, []string{"store_3"}
 		return c
 	}(),
 	"PutSecret-kmip": PutSecret{Version: fullSecretVersion, Replaces: 1, Checked: true},

@@ -34,6 +34,8 @@ type SecretStore struct {
 	KMIP bool `cbor:"6,keyasint,omitempty"`
 	// PrunedThrough is the latest creation time of an erased KMIP object whose tombstone was dropped.
 	PrunedThrough int64 `cbor:"7,keyasint,omitempty"`
+	// MergedIDs are the IDs of other stores with this name whose contents a restore added to this one.
+	MergedIDs []string `cbor:"8,keyasint,omitempty"`
 }
 
 // SecretRef identifies a secret.
