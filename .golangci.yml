@@ -3,8 +3,8 @@ version: "2"
 
 run:
   timeout: 15m
-  # Suites with their own make target: compat, e2e and e2e-install, enterprise, lifecycle, test-tokens, sinks, witnesses.
-  build-tags: [compat, e2e, enterprise, kubernetes, lifecycle, realtoken, rsyslog, samba, witnesses]
+  # Suites with their own make target: clients, compat, e2e and e2e-install, enterprise, lifecycle, test-tokens, sinks, witnesses.
+  build-tags: [clients, compat, e2e, enterprise, kubernetes, lifecycle, realtoken, rsyslog, samba, witnesses]
 
 linters:
   default: none

@@ -22,7 +22,7 @@ BUILD := build -trimpath -buildvcs=false
 # The frozen Go Cryptographic Module that the binaries use: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python openapi chaos lifecycle drills sinks enterprise samba kubernetes workload clients clients-short clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python openapi chaos lifecycle drills sinks enterprise samba kubernetes workload clients clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -176,12 +176,20 @@ clients-kms: deps kubernetes ## Test the KMS plugin with kube-apiserver, which i
 
 CLIENTS    := $(CURDIR)/.cache/clients
 CLIENTTEST := $(GO) -C tools/clients test -trimpath -count=1 -v -timeout $(TESTTIMEOUT)
+KMIPTEST   := $(INMEMORY) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags clients ./appliance/test/systemtest
 
-clients-short: deps build ## Test the Vault-compatible API with hvac and third-party Go libraries
-	@tools/package/deps.sh curl jq /usr/lib/python3/dist-packages/hvac:python3-hvac
+clients-short: deps build ## Test the Vault-compatible API with hvac and third-party Go libraries, and KMIP with PyKMIP
+	@tools/package/deps.sh curl jq /usr/lib/python3/dist-packages/{hvac:python3-hvac,kmip:python3-pykmip}
 	$(CLIENTTEST) -run '^TestLibrary' . -args -programs '$(abspath bin)'
+	$(KMIPTEST) -run '^TestPyKMIP$$'
 
-clients: deps build clients-kms ## Test the Vault-compatible API with all clients of the manual, which it installs; needs root and micromamba
+clients-kmip: deps ## Test KMIP with PyKMIP and libmongocrypt, which it installs, and with the OASIS test cases
+	@tools/package/deps.sh /usr/lib/python3/dist-packages/{bson:python3-bson,kmip:python3-pykmip} \
+		"/usr/lib/$$(gcc -print-multiarch)/libmongocrypt.so.0:libmongocrypt0"
+	$(KMIPTEST) -run '^Test(PyKMIP|Libmongocrypt)'
+	$(INMEMORY) $(TEST) -count=1 -v -run '^TestOASIS$$' ./api/kmip
+
+clients: deps build clients-kmip clients-kms ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
 	@tools/package/deps.sh curl jq npm openssl ansible-playbook:ansible /usr/lib/python3/dist-packages/hvac:python3-hvac
 	@tools/unpack.sh '$(SERVERS)' mariadb-server-core mariadb-client-core mariadb-plugin-hashicorp-key-management
 	micromamba create --quiet --yes --prefix '$(CLIENTS)/conda' --override-channels --channel conda-forge \
@@ -229,6 +237,9 @@ bench-short: bin/bench ## Smoke-test the benchmark
 
 bench-transit: bin/bench ## Compare transit with the native API, and with the Vault binary VAULT if set
 	bin/bench --dir .cache --only transit --vault '$(VAULT)' $(BENCHFLAGS)
+
+bench-kmip: bin/bench ## Compare KMIP Get with the native API, and measure Locate and 500 simultaneous clients
+	bin/bench --dir .cache --only kmip $(BENCHFLAGS)
 
 bench-cluster: deps netdeps ## Measure failover time, revocation latency, and follower and standby overhead; needs root
 	GO='$(GO)' tools/benchmarks.sh cluster

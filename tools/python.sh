@@ -21,6 +21,10 @@ $python generate.py --check
 black --quiet --check .
 flake8
 mypy --cache-dir "$dir/mypy"
+# The scripts that drive third-party clients follow the same style.
+scripts=(../../tools/clients/testdata/*.py ../../appliance/test/systemtest/testdata/*.py)
+black --quiet --check --config pyproject.toml "${scripts[@]}"
+flake8 "${scripts[@]}"
 
 # Build from a copy, to keep build artifacts out of the work tree.
 work=$(mktemp -d)

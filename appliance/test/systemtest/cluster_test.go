@@ -3,6 +3,7 @@ package systemtest
 import (
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,11 +52,11 @@ func memberArgs(t *testing.T, dir string) []string {
 }
 
 // joinNode starts a node with an invitation, approves its fingerprint, and waits until it is ready.
-func joinNode(t *testing.T, owner *caller, name string) *daemon {
+func joinNode(t *testing.T, owner *caller, name string, flags ...string) *daemon {
 	t.Helper()
 	invited := postCreated[wire.InvitedMember](owner, "/api/v1/cluster/invitations", wire.InviteMemberRequest{})
 	dir := filepath.Join(t.TempDir(), name)
-	d, lines := launch(t, append(memberArgs(t, dir), "--join", invited.Code)...)
+	d, lines := launch(t, slices.Concat(memberArgs(t, dir), flags, []string{"--join", invited.Code})...)
 	d.dir = dir
 	request, fingerprint := awaitLine(t, lines, "join "), awaitLine(t, lines, "fingerprint ")
 	approval := wire.ApproveJoinRequest{Fingerprint: fingerprint}
