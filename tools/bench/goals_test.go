@@ -36,6 +36,8 @@ var goals = []goal{
 	{"sign, ML-DSA-65", "sign/host/ML-DSA-65", "of-library-and-hash", 1.3, 2, true},
 	{"transit encrypt: time", "transit/single/transit", "cost-of-native", 1.1, 1.5, true},
 	{"  batch of 100", "transit/batch/transit", "cost-of-native", 1.1, 1.5, true},
+	{"KMIP Get: throughput", "kmip/get", "of-native", 0.7, 0.4, false},
+	{"KMIP Locate by name: p99 latency", "kmip/locate", "p99-ms", 10, 50, true},
 	{"restart time", "start/relaxed", "second-s", 2, 10, true},
 	{"idle memory", "start/relaxed", "idle-MB", 50, 100, true},
 	{"memory for 64 x 1 MiB", "large/memory/strict/64-at-once", "peak-MB", 250, 300, true},

@@ -37,7 +37,7 @@ const (
 // load is an operation that a benchmark repeats: either a request to a server, or a function that runs in this process.
 type load struct {
 	server  *server
-	request []byte             // the raw HTTP request, including the body
+	request []byte             // the raw KMIP message, or HTTP request with its body
 	check   func([]byte) error // validates the first response on each connection
 
 	work func() error // used instead of request if server is nil
@@ -202,6 +202,7 @@ type conn struct {
 	body []byte // buffer for the response body, reused across requests
 
 	allowChunks bool
+	speaksKMIP  bool
 }
 
 func dial(ctx context.Context, s *server) (*conn, error) {
@@ -211,7 +212,7 @@ func dial(ctx context.Context, s *server) (*conn, error) {
 		return nil, fmt.Errorf("connect to %s: %w", s.name, err)
 	}
 	conn := newConn(c)
-	conn.allowChunks = s.sendsChunks
+	conn.allowChunks, conn.speaksKMIP = s.sendsChunks, s.speaksKMIP
 	return conn, nil
 }
 
@@ -225,6 +226,9 @@ func (c *conn) do(request []byte) ([]byte, error) {
 	}
 	if _, err := c.Write(request); err != nil {
 		return nil, err
+	}
+	if c.speaksKMIP {
+		return c.readKMIP()
 	}
 	status, length, err := c.head()
 	if err != nil {

@@ -28,6 +28,7 @@ type options struct {
 	beside, vault       string
 	sizeList, partList  string
 	connections, rounds int
+	objects             int
 	slice, settle       time.Duration
 	bareOnly, short     bool
 	streamBytes         int64
@@ -46,10 +47,15 @@ const (
 	partSDK     = "sdk"
 	partSign    = "sign"
 	partFormat4 = "format4"
-	partTransit = "transit" // runs only if selected
+	partTransit = "transit"
+	partKMIP    = "kmip"
 )
 
-var parts = []string{partSingle, partLarge, partStream, partBatch, partSDK, partSign, partFormat4}
+var (
+	parts = []string{partSingle, partLarge, partStream, partBatch, partSDK, partSign, partFormat4}
+	// optionalParts run only if selected.
+	optionalParts = []string{partTransit, partKMIP}
+)
 
 func (o *options) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.daemon, "daemon", "bin/cryptoserved", "`path` to the cryptoserved binary to measure")
@@ -62,14 +68,15 @@ func (o *options) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.sizeList, "sizes", "32", "comma-separated plaintext sizes in `bytes` for single requests, "+
 		"such as 32,1024,65536")
 	flags.IntVar(&o.connections, "connections", 16, "number of concurrent keep-alive connections")
+	flags.IntVar(&o.objects, "objects", 100_000, "number of objects that the kmip group creates")
 	flags.IntVar(&o.rounds, "rounds", 7, "number of measurement rounds per benchmark")
 	flags.DurationVar(&o.slice, "slice", 2*time.Second, "how long each server is measured in one round")
 	flags.DurationVar(&o.settle, "settle", 5*time.Second, "how long to wait after a daemon starts before "+
 		"measuring its idle memory")
 	flags.BoolVar(&o.bareOnly, "bare-only", false, "measure only the baseline server (single requests and "+
 		"streams), not the daemon")
-	flags.BoolVar(&o.short, "short", false, "run a quick smoke test that overrides --rounds, --slice, --settle "+
-		"and --stream-bytes; missing results fail the run, but slow results do not")
+	flags.BoolVar(&o.short, "short", false, "run a quick smoke test that overrides --rounds, --slice, --settle, "+
+		"--objects and --stream-bytes; missing results fail the run, but slow results do not")
 	flags.StringVar(&o.partList, "only", strings.Join(parts, ","), "comma-separated benchmark `groups` to run")
 	flags.Int64Var(&o.streamBytes, "stream-bytes", 1<<30, "plaintext size of each stream in `bytes`")
 	flags.StringVar(&o.source, "source", ".", "root `directory` of the Go module, used to run the package benchmarks")
@@ -88,17 +95,17 @@ func (o *options) check() error {
 	o.only = map[string]bool{}
 	for part := range strings.SplitSeq(o.partList, ",") {
 		part = strings.TrimSpace(part)
-		if !slices.Contains(parts, part) && part != partTransit {
-			return fmt.Errorf("--only: %q must be one of %s, %s", part, strings.Join(parts, ", "), partTransit)
+		if all := slices.Concat(parts, optionalParts); !slices.Contains(all, part) {
+			return fmt.Errorf("--only: %q must be one of %s", part, strings.Join(all, ", "))
 		}
 		o.only[part] = !o.bareOnly || part == partSingle || part == partStream
 	}
 	if o.short {
-		o.rounds, o.slice, o.settle, o.streamBytes = 2, 200*time.Millisecond, 0, 64<<20
+		o.rounds, o.slice, o.settle, o.streamBytes, o.objects = 2, 200*time.Millisecond, 0, 64<<20, 500
 	}
-	if o.connections < 1 || o.rounds < 1 || o.slice <= 0 || o.settle < 0 || o.streamBytes < 1 {
-		return errors.New("--connections, --rounds, --slice and --stream-bytes must be positive, and --settle " +
-			"must not be negative")
+	if o.connections < 1 || o.rounds < 1 || o.slice <= 0 || o.settle < 0 || o.streamBytes < 1 || o.objects < 1 {
+		return errors.New("--connections, --rounds, --slice, --objects and --stream-bytes must be positive, and " +
+			"--settle must not be negative")
 	}
 	return nil
 }
@@ -228,7 +235,7 @@ func BenchmarkSideBySide(b *testing.B) {
 		measure func(*testing.B)
 	}{
 		{partSingle, s.single}, {partLarge, s.large}, {partStream, s.streams}, {partBatch, s.batches},
-		{partSDK, s.coalescing}, {partSign, s.signatures}, {partTransit, s.transit},
+		{partSDK, s.coalescing}, {partSign, s.signatures}, {partTransit, s.transit}, {partKMIP, s.kmip},
 	} {
 		if s.only[part.name] {
 			b.Run(part.name, part.measure)

@@ -40,6 +40,7 @@ type server struct {
 	log     *tail
 
 	sendsChunks bool // responses without a Content-Length header are chunked
+	speaksKMIP  bool // the address is a KMIP port
 }
 
 // start runs a server binary and waits until it prints `ready https://ADDR`. By then, the server must have written
