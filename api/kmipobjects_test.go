@@ -46,7 +46,7 @@ func withKMIPObjects(f *fixture) {
 	f.vars["client"] = app.ID
 }
 
-func newKMIPFixture(t *testing.T) *fixture {
+func newKMIPObjectFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := newFixture(t)
 	withKMIPObjects(f)
@@ -74,7 +74,7 @@ func (f *fixture) eraseKMIPObjects() {
 
 func TestKMIPObjectFilters(t *testing.T) {
 	t.Parallel()
-	f := newKMIPFixture(t)
+	f := newKMIPObjectFixture(t)
 	withSecrets(f)
 	expect := func(query, want string) {
 		t.Helper()
@@ -110,7 +110,7 @@ func TestKMIPObjectFilters(t *testing.T) {
 
 func TestRetiringAKMIPStore(t *testing.T) {
 	t.Parallel()
-	f := newKMIPFixture(t)
+	f := newKMIPObjectFixture(t)
 	const store = "/api/v1/secret-stores/array"
 	f.expectResponse(recoverKMIPKey, 409, "not destroyed")
 	f.expectResponse("POST "+kmipObjects+`/id-1/destroy {"reason":""}`, 400, "reason")
@@ -135,7 +135,7 @@ func TestRetiringAKMIPStore(t *testing.T) {
 
 func TestKMIPDestructionUnderDualControl(t *testing.T) {
 	t.Parallel()
-	f := newKMIPFixture(t)
+	f := newKMIPObjectFixture(t)
 	f.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: directory.Settings{
 		Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}},
 		Revision:  f.State.View().Tenant(enginetest.TenantID).Record().EffectiveSettings().Revision + 1,
@@ -154,7 +154,7 @@ func TestKMIPDestructionUnderDualControl(t *testing.T) {
 
 func TestSecretRoutesRejectKMIPStores(t *testing.T) {
 	t.Parallel()
-	f := newKMIPFixture(t)
+	f := newKMIPObjectFixture(t)
 	const store = "/api/v1/secret-stores/array"
 	for _, request := range []string{
 		"GET " + store + "/secrets", "GET " + store + "/metadata?path=id-1", "POST " + store + `/metadata {"path":"id-1"}`,
@@ -170,7 +170,7 @@ func TestSecretRoutesRejectKMIPStores(t *testing.T) {
 
 func TestPlansAccountForKMIPObjects(t *testing.T) {
 	t.Parallel()
-	f := newKMIPFixture(t)
+	f := newKMIPObjectFixture(t)
 	withSecrets(f)
 	for _, c := range []struct{ act, target, says string }{
 		{"kmip-object.destroy", "id-1", `2 names (\"main\", \"pool-a\")`},
@@ -195,7 +195,7 @@ func TestPlansAccountForKMIPObjects(t *testing.T) {
 
 func TestInventoryCountsKMIPKeys(t *testing.T) {
 	t.Parallel()
-	f := newKMIPFixture(t)
+	f := newKMIPObjectFixture(t)
 	f.AddKMIPObject("array", "id-3", enginetest.KMIPKey())
 	var got []string
 	for after := ""; ; {

@@ -47,7 +47,7 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 			Application{}, []any{wire.Application{}, wire.CreateApplicationRequest{}, wire.ChangeApplicationRequest{}},
 			credential + "tenant_id previous_grants previous_prefix_grants previous_secret_grants client_key", // client_key is an item of client_keys
 		},
-		{SecretStore{}, []any{wire.SecretStore{}, wire.CreateSecretStoreRequest{}}, "secrets versions bytes"},
+		{SecretStore{}, []any{wire.SecretStore{}, wire.CreateSecretStoreRequest{}}, "secrets versions bytes kind objects"},
 		{wire.NewClientKey{}, []any{wire.ClientKey{}}, ""},
 		{Binding{}, []any{wire.Binding{}, wire.CreateBindingRequest{}}, "application audience"}, // of the parent and issuer
 		{Settings{}, []any{wire.ChangeSettingsRequest{}}, "reason"},
