@@ -136,7 +136,8 @@ func (a *appliance) configure(more string) {
 
 func (a *appliance) interceptWith(f interceptor) { a.intercept.Store(&f) }
 
-// seal makes the appliance respond like a sealed node. The long Retry-After spares the test the client's retries.
+// seal makes the appliance respond like a sealed node whose certificate is in a file. The long Retry-After prevents
+// retries.
 func (a *appliance) seal() {
 	a.interceptWith(func(w http.ResponseWriter, _ *http.Request) bool {
 		w.Header().Set("Content-Type", client.ProblemType)

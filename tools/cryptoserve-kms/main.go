@@ -155,6 +155,8 @@ func exitCode(err error) int {
 		case http.StatusConflict:
 			return exitConflict
 		}
+	case hasTemporaryCertificate(err):
+		return exitNotReady
 	case errors.As(err, &certificate): // retrying cannot fix it
 	case errors.As(err, &connect), errors.Is(err, context.DeadlineExceeded):
 		return exitNotReady

@@ -3,6 +3,15 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"io"
+	"log"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
@@ -11,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 	kmsapi "k8s.io/kms/apis/v2"
 
+	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
 )
 
@@ -54,6 +64,23 @@ func TestCommandLine(t *testing.T) {
 	expect(exitDenied, "decrypt grants", "check")
 	a.seal()
 	expect(exitNotReady, "sealed", "check")
+	ca := write("ca.pem", must(credentials.LoadApp(a.path("credential.json"))).CA)
+	expect(exitNotReady, "sealed", "check", "--ca", ca, "--server", untrustedServer(t, wire.TemporaryCertificateName))
+	expect(exitError, "set ca", "check", "--ca", ca, "--server", untrustedServer(t, "other"))
+}
+
+// untrustedServer returns the URL of a server with a self-signed certificate.
+func untrustedServer(t *testing.T, name string) string {
+	t.Helper()
+	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}}
+	der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
+	server := httptest.NewUnstartedServer(nil)
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 func TestServeCommand(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"cryptoserve/api/client"
 )
 
 // How long the result of a check is reused. These bound the plugin's audit records, however often Status is called.
@@ -83,9 +85,12 @@ func (m *monitor) checkIf(ctx context.Context, due func() bool) (keyID string, e
 		return m.canary.keyID, err
 	}
 	ttl := healthyTTL
-	if isRejection(err) {
+	switch {
+	case isRejection(err):
 		m.canary, ttl = encrypted{}, rejectedTTL
-	} else if err != nil {
+	case errors.Is(err, client.ErrRateLimited):
+		ttl = rejectedTTL
+	case err != nil:
 		ttl = outageTTL
 	}
 	switch {

@@ -102,6 +102,7 @@ func (p *plugin) fail(err error, attrs ...any) error {
 		p.monitor.suspect.Store(true)
 		code = codes.PermissionDenied
 	case errors.Is(err, client.ErrRateLimited):
+		p.monitor.suspect.Store(true)
 		code = codes.ResourceExhausted
 	case errors.Is(err, errPlaintextSize), errors.Is(err, errWrongKeyID), errors.Is(err, client.ErrMalformed):
 		code = codes.InvalidArgument

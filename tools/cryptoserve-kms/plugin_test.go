@@ -149,6 +149,19 @@ func TestStatusRequiresDecryption(t *testing.T) {
 	p.requireStatus("no-reads")
 }
 
+func TestStatusReportsExhaustedBudget(t *testing.T) {
+	t.Parallel()
+	a := newAppliance(t, 1)
+	a.grant(wire.Grant{Encrypt: true, Decrypt: true, Budget: &wire.GrantBudget{Records: 2, Seconds: 3600}})
+	p := a.startPlugin()
+	s := p.encrypt()
+	p.requireDecrypts(s)
+	if _, err := p.Decrypt(t.Context(), s.request()); status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("Decrypt: %v", err)
+	}
+	p.requireStatus("decryption budget")
+}
+
 func TestOutage(t *testing.T) {
 	t.Parallel()
 	a := newAppliance(t, 1)
