@@ -228,6 +228,12 @@ func TestRenewKMIPClient(t *testing.T) {
 	wantNotice(false)
 	w.Check(errorOf(w.Engine.SetApplicationStatus(ctx, enginetest.UserCall("admin"), id, directory.Enabled)))
 
+	plan, err := w.Engine.ContainApplication(ctx, enginetest.UserCall("admin"), id, false, "")
+	w.Check(err)
+	if !strings.Contains(fmt.Sprint(plan.FollowUps), "kmip renew "+id+" --new-key") {
+		t.Errorf("incident plan: %v", plan.FollowUps)
+	}
+
 	// Connections are bound to the key ID, so it must not change.
 	same := w.renew(id, iam.KMIPCredential{}).Certificate
 	if app := w.owner(first.Certificate); app == nil || app.KeyID != first.Application.KeyID ||
