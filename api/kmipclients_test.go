@@ -3,10 +3,13 @@ package api_test
 import (
 	"encoding/json"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cryptoserve/api"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/record/command"
 )
 
 const enrollDB = `POST /api/v1/kmip/clients {"name":"db","csr":<proof>}`
@@ -34,13 +37,22 @@ var kmipClientOperations = map[string]operation{
 
 func TestKMIPServers(t *testing.T) {
 	t.Parallel()
-	for listen, want := range map[string]string{"": "", "[::]:5696": "127.0.0.1:5696", "192.0.2.7:15696": "192.0.2.7:15696"} {
-		f := newFixture(t, func(c *api.Config) { c.KMIPAddress = func() string { return listen } })
-		withSigningRequest(f)
+	var listen atomic.Value
+	f := newFixture(t, func(c *api.Config) { c.KMIPAddress = func() string { return listen.Load().(string) } })
+	withSigningRequest(f)
+	check := func(address, want string) {
+		t.Helper()
+		defer f.State.Rollback(f.State.Snapshot())
+		listen.Store(address)
 		var out wire.KMIPEnrollment
 		f.Check(json.Unmarshal(f.run(enrollDB).body, &out))
-		if got := strings.Join(out.Servers, " "); got != want {
-			t.Errorf("listening on %q: got %q, want %q", listen, got, want)
+		if got := strings.Join(out.Servers, " "); got != want || out.Client.ID == "" {
+			t.Errorf("listening on %q: got %q for client %q, want %q", address, got, out.Client.ID, want)
 		}
 	}
+	check("", "")
+	check("[::]:5696", "192.0.2.1:5696 192.0.2.2:5696 192.0.2.3:5696")
+	f.Apply(command.RemoveMember{ID: "node_2", At: enginetest.Start}, command.RemoveMember{ID: "node_3", At: enginetest.Start})
+	check("[::]:5696", "127.0.0.1:5696")
+	check("192.0.2.7:15696", "192.0.2.7:15696")
 }

@@ -139,7 +139,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 		authenticate := op.setUp(f)
 		method, path, good := f.parse(op.request)
 		if op.extraFields != "" {
-			good = good[:len(good)-1] + "," + op.extraFields + "}"
+			good = good[:len(good)-1] + "," + f.expand(op.extraFields) + "}"
 		}
 		do := func(body string) response {
 			f.Clock.Advance(time.Second / 10) // anonymous rejections are recorded at this rate

@@ -125,6 +125,7 @@ var specialTriggers = map[string]map[int]trigger{
 	"createKey":           {404: unknownContext},
 	"createApplication":   {404: unknownContext},
 	"registerApplication": {404: unknownContext},
+	"enrollKMIPClient":    {404: replaceInBody(`"team"`, `"store":"unknown","team"`)},
 	"planAct":             {404: unknownContext},
 	"keyUsage":            {404: withQuery("context=unknown")},
 	"listKeyStores":       {404: withQuery("tenant=unknown")},
