@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/directory"
@@ -16,6 +17,10 @@ import (
 
 // MaxLocated is the maximum number of identifiers that LocateObjects returns.
 const MaxLocated = 100_000
+
+// longScan is the number of objects after which a search continues as slow work, so that concurrent searches of a large
+// store cannot take all of the node's CPU time and memory.
+const longScan = 4096
 
 // Query selects objects. An object must meet every condition that is set.
 type Query struct {
@@ -34,12 +39,6 @@ func (s *Service) LocateObjects(ctx context.Context, c *usecase.Call, q Query) (
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, 0, err
 	}
-	slices.SortFunc(found, func(a, b *directory.Secret) int {
-		if a.CreatedAt != b.CreatedAt {
-			return cmp.Compare(b.CreatedAt, a.CreatedAt)
-		}
-		return strings.Compare(b.Path, a.Path)
-	})
 	page := found[min(q.Offset, len(found)):]
 	for _, record := range page[:min(cmp.Or(q.Max, MaxLocated), MaxLocated, len(page))] {
 		ids = append(ids, record.Path)
@@ -60,22 +59,38 @@ func (s *Service) locate(ctx context.Context, c *usecase.Call, r *audit.Record, 
 	if q.Offset < 0 || q.Max < 0 {
 		return nil, malformed("the offset and the maximum number of items must not be negative")
 	}
-	now := s.now()
+	now, scanned, endTurn := s.now(), 0, func() {}
+	defer func() { endTurn() }()
 	for _, store := range stores {
 		if err := secrets.Charge(s.base, c, store); err != nil {
 			return nil, err
 		}
 		for record := range q.candidates(cl, store) {
+			if scanned++; scanned == longScan {
+				end, err := s.config.SlowWork(quota.WithCaller(ctx, c.Caller()))
+				if err != nil {
+					return nil, err
+				}
+				endTurn = end
+			}
 			if q.matches(record, now) {
 				found = append(found, record)
 			}
 		}
 	}
+	slices.SortFunc(found, newestFirst)
 	if len(found) == 1 {
 		r.Resource = found[0].Name()
 	}
 	_, err = s.client(ctx, c, rbac.KMIPLocate) // a scan may outlast the read lease
 	return found, err
+}
+
+func newestFirst(a, b *directory.Secret) int {
+	if a.CreatedAt != b.CreatedAt {
+		return cmp.Compare(b.CreatedAt, a.CreatedAt)
+	}
+	return strings.Compare(b.Path, a.Path)
 }
 
 // candidates returns a superset of a store's matches. An element may be nil.
