@@ -26,9 +26,6 @@ var keyFormats = map[directory.ObjectType][]kmip.KeyFormatType{
 	},
 }
 
-// maxConvertedSize fits an RSA-8192 private key. Parsing a much larger one takes too long.
-const maxConvertedSize = 5 << 10
-
 var errNoConversion = errors.New("no conversion")
 
 func errFormat(format kmip.KeyFormatType, supported []kmip.KeyFormatType) error {
@@ -52,35 +49,14 @@ func (r *request) convert(o objects.Object, material []byte, format kmip.KeyForm
 		}
 		return material, nil // the same bytes in every format
 	}
-	key, err := parseKey(o.Type, stored, material)
-	if err == nil {
-		material, err = marshalKey(o.Type, format, key)
-	}
+	material, err := marshalKey(o.Type, format, objects.ParseKey(o.Type, material))
 	if err != nil {
 		return nil, errFormat(format, []kmip.KeyFormatType{stored})
 	}
 	return r.secret(material), nil
 }
 
-func parseKey(t directory.ObjectType, format kmip.KeyFormatType, der []byte) (any, error) {
-	switch {
-	case len(der) > maxConvertedSize:
-		return nil, errNoConversion
-	case format == kmip.KeyFormatTypePKCS_1 && t == directory.ObjectPublicKey:
-		return x509.ParsePKCS1PublicKey(der)
-	case format == kmip.KeyFormatTypePKCS_1:
-		return x509.ParsePKCS1PrivateKey(der)
-	case format == kmip.KeyFormatTypeX_509:
-		return x509.ParsePKIXPublicKey(der)
-	case format == kmip.KeyFormatTypePKCS_8:
-		return x509.ParsePKCS8PrivateKey(der)
-	case format == kmip.KeyFormatTypeECPrivateKey:
-		return x509.ParseECPrivateKey(der)
-	default:
-		return nil, errNoConversion
-	}
-}
-
+// marshalKey fails if the key is nil or has no encoding in the format.
 func marshalKey(t directory.ObjectType, format kmip.KeyFormatType, key any) ([]byte, error) {
 	switch k := key.(type) {
 	case *rsa.PublicKey:

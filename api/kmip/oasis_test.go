@@ -23,8 +23,8 @@ import (
 // TestOASIS runs the mandatory test cases of the profiles Symmetric Key Lifecycle (SKLC), Symmetric Key Foundry for
 // FIPS 140 (SKFF) and Storage Array with Self-Encrypting Drives (SASED). It reads them from the library's module.
 //
-// No case is excluded, but the module lacks the SASED cases of KMIP 1.1 and all cases of KMIP 1.2. The cases of a
-// neighboring version run in their place.
+// No case is excluded, but the module lacks these cases for KMIP 1.2, and those of SASED for KMIP 1.1. The cases of a
+// neighboring version run in their place. Further cases cover opaque objects, key pairs and message extensions.
 func TestOASIS(t *testing.T) {
 	const all = `^(SKLC|SKFF|SASED)[-_]M[-_]`
 	root, node := oasisDirectory(t), enginetest.New(t)
@@ -39,6 +39,8 @@ func TestOASIS(t *testing.T) {
 		{"1.4", "v1.4", all, kmip.V1_4, 18},
 		{"1.0 as 1.1", "v1.0", `^SASED_M_`, kmip.V1_1, 3},
 		{"1.3 as 1.2", "v1.3", all, kmip.V1_2, 18},
+		{"opaque objects", "v1.4", `^OMOS-`, kmip.V1_4, 2},
+		{"other", "v1.2", `^TC_(ECC_1|131|82|71|72)_`, kmip.V1_2, 5},
 	} {
 		t.Run(suite.name, func(t *testing.T) {
 			c := addClient(t, node, "suite-"+strconv.Itoa(i), suite.version) // SASED-M-3 continues SASED-M-2
@@ -127,7 +129,8 @@ func (c *oasisCase) load(text string, message any) []byte {
 
 // compare returns the first difference between two items, apart from values that the server chooses: identifiers,
 // timestamps, generated keys, their digests and their generator, error messages, and the vendor. It also accepts more
-// entries than expected in the lists of operations, object types and attribute names.
+// entries than expected in the lists of operations, object types and attribute names. See "Permitted Test Case
+// Variations" in the KMIP profiles.
 func (c *oasisCase) compare(got, want ttlv.Value) error {
 	if got.Tag != want.Tag || reflect.TypeOf(got.Value) != reflect.TypeOf(want.Value) {
 		return fmt.Errorf("got %s (%T), want %s (%T)", ttlv.TagString(got.Tag), got.Value, ttlv.TagString(want.Tag), want.Value)

@@ -74,9 +74,9 @@ const (
 	maxRSABits  = 8192
 )
 
-// parseKey parses a DER-encoded public or private key, and returns nil if that fails. It tries each encoding, because
+// ParseKey parses a DER-encoded public or private key, and returns nil if that fails. It tries each encoding, because
 // clients often confuse the key format types.
-func parseKey(t directory.ObjectType, der []byte) any {
+func ParseKey(t directory.ObjectType, der []byte) any {
 	parsers := []func([]byte) (any, error){x509.ParsePKIXPublicKey, parser(x509.ParsePKCS1PublicKey)}
 	if t == directory.ObjectPrivateKey {
 		parsers = []func([]byte) (any, error){

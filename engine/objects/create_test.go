@@ -130,6 +130,7 @@ func TestRegister(t *testing.T) {
 		"private key":      {asymmetric(directory.ObjectPrivateKey, directory.ObjectRSA, 2048), private, nil},
 		"public key":       {asymmetric(directory.ObjectPublicKey, directory.ObjectRSA, 0), public, nil},
 		"not a public key": {asymmetric(directory.ObjectPublicKey, directory.ObjectRSA, 2048), private, fault.Malformed},
+		"truncated key":    {asymmetric(directory.ObjectPublicKey, directory.ObjectRSA, 2048), public[:100], fault.Malformed},
 		"wrong key length": {asymmetric(directory.ObjectPublicKey, directory.ObjectRSA, 3072), public, fault.Malformed},
 		"wrong algorithm":  {asymmetric(directory.ObjectPublicKey, directory.ObjectEC, 0), public, fault.Malformed},
 	} {

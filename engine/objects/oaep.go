@@ -34,7 +34,7 @@ func (s *Service) oaepOptions(key *rsa.PublicKey, p Cipher, u algs.Use) (*rsa.OA
 }
 
 func (s *Service) encryptOAEP(o Object, material []byte, p Cipher, plaintext []byte) ([]byte, error) {
-	key, ok := parseKey(o.Type, material).(*rsa.PublicKey)
+	key, ok := ParseKey(o.Type, material).(*rsa.PublicKey)
 	if !ok || o.Type != directory.ObjectPublicKey {
 		return nil, detailed(ErrUnsupported, "RSA-OAEP encryption requires a public key in PKCS #1 or X.509 format")
 	}
@@ -53,7 +53,7 @@ func (s *Service) encryptOAEP(o Object, material []byte, p Cipher, plaintext []b
 }
 
 func (s *Service) decryptOAEP(o Object, material []byte, p Cipher, ciphertext []byte) ([]byte, error) {
-	key, ok := parseKey(o.Type, material).(*rsa.PrivateKey)
+	key, ok := ParseKey(o.Type, material).(*rsa.PrivateKey)
 	if !ok {
 		return nil, detailed(ErrUnsupported, "RSA-OAEP decryption requires a private key in PKCS #1 or PKCS #8 format")
 	}

@@ -3,6 +3,7 @@ package objects
 import (
 	"cmp"
 	"crypto/x509"
+	"encoding/asn1"
 	"fmt"
 
 	"cryptoserve/engine/crypto/algs"
@@ -61,10 +62,13 @@ func (s *Service) checkRegisteredAsymmetric(o *newObject) error {
 	case o.Algorithm == 0:
 		return errNoAlgorithm
 	case (wantRSA || isEC(o.Algorithm)) && o.Format >= formatPKCS1 && o.Format <= formatECPrivateKey:
-		length, isRSA := measureKey(parseKey(o.Type, o.material.Reveal()))
+		length, isRSA := measureKey(ParseKey(o.Type, o.material.Reveal()))
+		if length == 0 && o.Length != 0 && isForeignKey(o.material.Reveal()) {
+			return s.checkFIPS("a key that is encrypted or has unknown parameters", false, algs.Protect)
+		}
 		if length == 0 || length > maxRSABits || isRSA != wantRSA {
 			return malformed("the material is not a valid " + o.Algorithm.String() + " " + o.Type.String() +
-				"; send an unencrypted DER encoding of an RSA key of up to 8192 bits or of a key on a NIST prime curve")
+				"; send its DER encoding and its cryptographic length")
 		}
 		if o.Length = cmp.Or(o.Length, uint32(length)); int(o.Length) != length { // #nosec G115 -- at most maxRSABits
 			return malformed(fmt.Sprintf("the key has %d bits, but its cryptographic length is %d; correct the length", length, o.Length))
@@ -72,6 +76,15 @@ func (s *Service) checkRegisteredAsymmetric(o *newObject) error {
 	}
 	approved := wantRSA && o.Length >= minRSABits || isEC(o.Algorithm) && o.Length >= minECBits
 	return s.checkFIPS(algorithmName(&o.ObjectMaterial), approved, algs.Protect)
+}
+
+// isForeignKey reports whether der is well-formed, but not a key that the node can parse. Examples are an encrypted
+// PKCS #8 key and a key on the curve secp256k1.
+func isForeignKey(der []byte) bool {
+	var fields []asn1.RawValue
+	rest, err := asn1.Unmarshal(der, &fields)
+	return err == nil && len(rest) == 0 && len(fields) > 1 &&
+		ParseKey(directory.ObjectPublicKey, der) == nil && ParseKey(directory.ObjectPrivateKey, der) == nil
 }
 
 // The shortest keys that SP 800-131A allows.
