@@ -107,10 +107,12 @@ func (p *kmipPort) Authenticate(ctx context.Context, c *transport.Client) (quota
 
 // Serve verifies the certificate before the request is decoded. Run verifies it again for each batch item.
 func (p *kmipPort) Serve(ctx context.Context, c *transport.Client, request, out []byte) (response []byte, keepOpen bool) {
-	if _, err := p.Authenticate(ctx, c); err != nil {
+	caller, err := p.Authenticate(ctx, c)
+	if err != nil {
 		return p.Reject(ctx, c, request, out, err)
 	}
-	m := &kmipMessage{port: p, client: c}
+	m := &kmipMessage{port: p, client: c, caller: caller}
+	defer m.memory.Release()
 	defer func() {
 		if v := recover(); v != nil {
 			err := p.server.logPanic(p.server.requestIDs.Next(), "KMIP", v)
@@ -152,7 +154,17 @@ func (p *kmipPort) authenticate(ctx context.Context, call *usecase.Call, certifi
 type kmipMessage struct {
 	port   *kmipPort
 	client *transport.Client
-	last   bool // the connection closes after the response
+	caller quota.Caller
+	memory quota.Hold // for the response, until the transport takes it over
+	last   bool       // the connection closes after the response
+}
+
+// Reserve counts a response against the client's request memory while it is built.
+func (m *kmipMessage) Reserve(bytes int) error {
+	if m.memory.Acquired() {
+		return m.memory.Resize(int64(bytes))
+	}
+	return m.port.server.memory.Acquire(&m.memory, &m.caller, int64(bytes))
 }
 
 // Run admits, executes, audits and counts one batch item.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/payloads"
@@ -33,6 +34,9 @@ type client struct {
 	version kmip.ProtocolVersion
 	ran     []string // the operation of each call to Run
 	reject  error    // if set, Run returns it
+
+	itemTime time.Duration // by which Run advances the clock
+	memory   int           // the most that Reserve grants
 }
 
 func newClient(tb testing.TB, version kmip.ProtocolVersion) *client {
@@ -48,7 +52,7 @@ func addClient(tb testing.TB, n *enginetest.Node, name string, version kmip.Prot
 	})
 	n.Check(err)
 	return &client{
-		Node: n, tb: tb, version: version,
+		Node: n, tb: tb, version: version, memory: 64 << 20,
 		handler: adapter.New(adapter.Config{Engine: n.Engine, Now: n.Clock.Now, Version: "1.0"}),
 		subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID},
 	}
@@ -69,7 +73,16 @@ func (c *client) Run(ctx context.Context, operation string, _ rbac.Action, do fu
 	if fault.Of(err) == fault.Internal {
 		c.tb.Errorf("%s: %v", operation, err)
 	}
+	c.Clock.Advance(c.itemTime)
 	return err
+}
+
+// Reserve implements Runner.
+func (c *client) Reserve(bytes int) error {
+	if bytes > c.memory {
+		return fault.New(fault.RateLimited, "test", "out of memory")
+	}
+	return nil
 }
 
 // lastTags holds the highest tag of each minor version.

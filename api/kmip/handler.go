@@ -8,6 +8,7 @@ import (
 	"github.com/ovh/kmip-go/kmipserver"
 
 	"cryptoserve/engine"
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
@@ -25,6 +26,8 @@ type Runner interface {
 	// Run admits one batch item, calls do with a new call, and records the outcome. It recovers a panic in do, and returns
 	// the error for the client. operation is one of Operations, or empty for an unsupported operation or a rejected message.
 	Run(ctx context.Context, operation string, action rbac.Action, do func(context.Context, *usecase.Call) error) error
+	// Reserve sets the amount of memory that counts against the client's quota until Serve returns.
+	Reserve(bytes int) error
 }
 
 // Handler serves KMIP messages. It is safe for concurrent use.
@@ -51,6 +54,7 @@ func (h *Handler) Serve(ctx context.Context, run Runner, request, out []byte) []
 		m.fail(run.Run(ctx, "", rbac.Request, func(context.Context, *usecase.Call) error { return err }))
 		return m.appendResponse(out, h.config.Now())
 	}
+	m.started = h.config.Now()
 	batch := kmip.RequestMessage{
 		Header: kmip.RequestHeader{
 			ProtocolVersion: m.version, BatchErrorContinuationOption: m.continuation,
@@ -91,6 +95,15 @@ type task struct {
 
 func (t *task) Operation() kmip.Operation { return t.operation.code }
 
+// reserve charges the client for the results so far, which the response will copy, and for extra bytes. Without it, short
+// requests on many connections could exhaust the node's memory before the transport sees their responses.
+func (t *task) reserve(extra int) error {
+	if bytes := 2*t.message.size() + extra; bytes > quota.RequestBytes {
+		return t.runner.Reserve(bytes)
+	}
+	return nil
+}
+
 // serveItem runs one batch item and stores its result in the item.
 func (h *Handler) serveItem(ctx context.Context, t *task) (*task, error) {
 	var requestID string
@@ -109,10 +122,17 @@ func (h *Handler) serveItem(ctx context.Context, t *task) (*task, error) {
 }
 
 func (h *Handler) execute(ctx context.Context, call *usecase.Call, t *task) error {
-	r := &request{config: &h.config, engine: h.config.Engine, call: call, version: t.message.version, item: t.item}
+	r := &request{task: t, config: &h.config, engine: h.config.Engine, call: call, version: t.message.version}
 	defer r.zeroize()
 	if t.item.critical {
 		return unsupported("message extensions are not supported; omit the extension or its Criticality Indicator")
+	}
+	if h.config.Now().Sub(t.message.started) > maxBatchTime {
+		return failure(fault.TooLarge, kmip.ResultReasonGeneralFailure,
+			"the operation was not run because the batch took more than %.0f seconds; send smaller batches", maxBatchTime.Seconds())
+	}
+	if err := t.reserve(0); err != nil {
+		return err
 	}
 	// Do not write if the client could not learn the result.
 	if t.message.size()+t.operation.responseSize > t.message.responseSize {
@@ -136,11 +156,12 @@ func (m *message) errTooLarge() error {
 
 // request is the context of one operation.
 type request struct {
+	*task
+
 	config  *Config
 	engine  *engine.Engine
 	call    *usecase.Call
 	version kmip.ProtocolVersion
-	item    *batchItem
 	secrets [][]byte
 }
 

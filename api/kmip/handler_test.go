@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/payloads"
@@ -32,7 +33,6 @@ func TestRejectedMessages(t *testing.T) {
 		"longer than 256": {func(m *kmip.RequestMessage) {
 			m.Header.ClientCorrelationValue = strings.Repeat("x", 257)
 		}, kmip.ResultReasonInvalidMessage},
-		"asynchronous": {func(m *kmip.RequestMessage) { m.Header.AsynchronousIndicator = new(true) }, kmip.ResultReasonFeatureNotSupported},
 		"Undo": {func(m *kmip.RequestMessage) {
 			m.Header.BatchErrorContinuationOption = kmip.BatchErrorContinuationOptionUndo
 		}, kmip.ResultReasonFeatureNotSupported},
@@ -50,7 +50,7 @@ func TestRejectedMessages(t *testing.T) {
 			}
 		}
 	}
-	if len(c.ran) != 6 || len(c.locate()) != 0 {
+	if len(c.ran) != 5 || len(c.locate()) != 0 {
 		t.Errorf("the runner saw %q, or an object was created", c.ran)
 	}
 }
@@ -83,7 +83,7 @@ func TestRejectedItems(t *testing.T) {
 func TestHeader(t *testing.T) {
 	c := newClient(t, kmip.V1_4)
 	m := c.message(&payloads.DiscoverVersionsRequestPayload{ProtocolVersion: []kmip.ProtocolVersion{kmip.V2_0, kmip.V1_1, kmip.V1_3}})
-	m.Header.ClientCorrelationValue = "trace"
+	m.Header.ClientCorrelationValue, m.Header.AsynchronousIndicator = "trace", new(true)
 	m.Header.Authentication = &kmip.Authentication{Credential: kmip.Credential{
 		CredentialType:  0x80000000, // the library cannot decode it
 		CredentialValue: kmip.CredentialValue{UserPassword: &kmip.CredentialValueUserPassword{Username: "root", Password: "x"}},
@@ -128,6 +128,34 @@ func TestMaximumResponseSize(t *testing.T) {
 			t.Error("an object was created although the client cannot learn its ID")
 		}
 	}
+}
+
+func TestBatchTimeout(t *testing.T) {
+	c := newClient(t, kmip.V1_4)
+	c.itemTime = 40 * time.Second
+	results := c.send(c.message(createAES(), createAES(), createAES()))
+	c.Check(errors.Join(results[0].Err(), results[1].Err()))
+	checkFailure(t, results[2], kmip.OperationCreate, kmip.ResultReasonGeneralFailure, "smaller batches")
+	if ids := c.locate(); len(ids) != 2 {
+		t.Errorf("the batch created %d objects", len(ids))
+	}
+}
+
+func TestResponseMemory(t *testing.T) {
+	c := newClient(t, kmip.V1_4)
+	large := &payloads.GetRequestPayload{UniqueIdentifier: c.register(password(strings.Repeat("x", 60_000)))}
+	c.memory = 200_000
+	results := c.send(c.message(large, large, createAES()))
+	c.Check(errors.Join(results[0].Err(), results[1].Err()))
+	checkFailure(t, results[2], kmip.OperationCreate, kmip.ResultReasonGeneralFailure, "out of memory")
+
+	c.memory = 0 // small responses need no reservation
+	if ids := c.locate(); len(ids) != 1 {
+		t.Errorf("located %d objects", len(ids))
+	}
+	c.succeeds(slices.Repeat([]kmip.OperationPayload{createAES()}, 100)...)
+	c.succeeds(slices.Repeat([]kmip.OperationPayload{createAES()}, 100)...)
+	c.fails(&payloads.LocateRequestPayload{}, kmip.ResultReasonGeneralFailure, "out of memory")
 }
 
 func TestFaults(t *testing.T) {

@@ -15,7 +15,11 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-const maxCriteria = 32
+const (
+	maxCriteria = 32
+	// locatedSize is the memory used per result: the list of identifiers, its encoding as it grows, and the response.
+	locatedSize = 4 * idSize
+)
 
 // criterion reports whether an object matches one attribute of a Locate request.
 type criterion func(objects.Object) bool
@@ -43,6 +47,9 @@ func locate(ctx context.Context, r *request, p *payloads.LocateRequestPayload) (
 	}
 	ids, total, err := r.engine.LocateObjects(ctx, r.call, q)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.reserve(len(ids) * locatedSize); err != nil {
 		return nil, err
 	}
 	kmipserver.ClearIdPlaceholder(ctx)

@@ -14,7 +14,8 @@ const (
 	MaxBatchItems   = 256
 	MaxResponseSize = 8 << 20
 
-	maxEchoSize = 256 // of a batch item ID or a correlation value
+	maxEchoSize  = 256         // of a batch item ID or a correlation value
+	maxBatchTime = time.Minute // after which no further item of a batch starts
 )
 
 // versions lists the supported protocol versions in order of preference.
@@ -28,12 +29,13 @@ func atLeast(version, first kmip.ProtocolVersion) bool {
 }
 
 // message is a request message whose payloads are still encoded. Credentials in its header are never decoded, because
-// the certificate identifies the client.
+// the certificate identifies the client. The Asynchronous Indicator is ignored: it only permits an asynchronous response.
 type message struct {
 	version      kmip.ProtocolVersion
 	correlation  []byte
 	continuation kmip.BatchErrorContinuationOption
 	responseSize int // limit
+	started      time.Time
 	items        []batchItem
 }
 
@@ -108,8 +110,6 @@ func parseMessage(request []byte) (*message, error) {
 		err = invalidMessage("the Batch Count is %d, but the message has %d batch items", declared, count)
 	case longEcho:
 		err = invalidMessage("a Unique Batch Item ID or Client Correlation Value is longer than %d bytes", maxEchoSize)
-	case !header.field(kmip.TagAsynchronousIndicator).zero():
-		err = unsupported("asynchronous operations are not supported; omit the Asynchronous Indicator")
 	case m.continuation != kmip.BatchErrorContinuationOptionStop && m.continuation != kmip.BatchErrorContinuationOptionContinue:
 		err = unsupported("the Batch Error Continuation Option %s is not supported; use Stop or Continue",
 			enumName(m.continuation))
