@@ -68,6 +68,12 @@ func TestRejectedItems(t *testing.T) {
 	c.fails(kmip.NewUnknownPayload(kmip.OperationGet, id, id, wrapping), kmip.ResultReasonInvalidMessage, "UniqueIdentifier")
 	c.fails(createAES(attr("Größe", "x")), kmip.ResultReasonInvalidField, `"Gr??e"`)
 
+	for objectType := range ttlv.Enum(11) { // the object is missing or has another type
+		fields := []ttlv.Value{{Tag: kmip.TagObjectType, Value: objectType}, structure(kmip.TagTemplateAttribute), id}
+		c.fails(kmip.NewUnknownPayload(kmip.OperationRegister, fields[:2]...), kmip.ResultReasonInvalidMessage, "malformed")
+		c.fails(kmip.NewUnknownPayload(kmip.OperationRegister, fields...), kmip.ResultReasonInvalidMessage, "malformed")
+	}
+
 	wrapped := password("secret")
 	wrapped.KeyBlock.KeyWrappingData = &kmip.KeyWrappingData{WrappingMethod: kmip.WrappingMethodEncrypt}
 	c.fails(registration(wrapped), kmip.ResultReasonFeatureNotSupported, "wrapping")
@@ -191,7 +197,7 @@ func FuzzServe(f *testing.F) {
 	custom := attr("x-a", structure(0, ttlv.Value{Tag: 0x540001, Value: int64(1)}))
 	// Each seed creates the object on which it operates, because identifiers are random.
 	for _, batch := range [][]kmip.OperationPayload{
-		{&payloads.DiscoverVersionsRequestPayload{}, &payloads.QueryRequestPayload{QueryFunction: []kmip.QueryFunction{1, 2, 3}}},
+		{&payloads.DiscoverVersionsRequestPayload{}, &payloads.QueryRequestPayload{QueryFunction: []kmip.QueryFunction{1, 2, 3, 8, 11}}},
 		{
 			createAES(attr("Cryptographic Parameters", gcm)), &payloads.ActivateRequestPayload{},
 			&payloads.EncryptRequestPayload{Data: []byte("x")}, &payloads.GetRequestPayload{},
