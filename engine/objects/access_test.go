@@ -171,6 +171,7 @@ type follower struct {
 	expired   bool
 	barriers  int
 	onBarrier func() error
+	onPropose func() error
 }
 
 func (l *follower) install(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l }
@@ -182,6 +183,36 @@ func (l *follower) Barrier(context.Context) error {
 		return l.onBarrier()
 	}
 	return nil
+}
+
+func (l *follower) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+	if l.onPropose != nil {
+		return command.Outcome{}, l.onPropose()
+	}
+	return l.Store.Propose(ctx, c)
+}
+
+func TestFirstGetWithoutALeader(t *testing.T) {
+	f := newFixture(t)
+	id := f.key()
+	var l follower
+	node := f.otherNode(l.install)
+	l.onBarrier = func() error { return errors.New("no leader") }
+	l.onPropose = func() error { l.expired = true; return l.onBarrier() } // the lease expires while the write waits
+	if node.material(id); !l.expired {
+		t.Error("the first Get did not try to clear the Fresh attribute")
+	}
+}
+
+func TestFailedGetLeavesAnObjectFresh(t *testing.T) {
+	f := newFixture(t)
+	id := f.key()
+	f.Audit.OnAppend(func(*audit.Record) error { return errors.New("the disk is full") })
+	f.fails(errorOf(f.get(id)), fault.AuditUnavailable)
+	f.Audit.OnAppend(func(*audit.Record) error { return nil })
+	if !f.describe(id).Fresh {
+		t.Error("a key that no client received is not fresh")
+	}
 }
 
 func TestLaggingNodeFindsANewObject(t *testing.T) {

@@ -31,18 +31,18 @@ func (s *Service) GetObject(ctx context.Context, c *usecase.Call, id string) (Ob
 	var material secret.Bytes
 	o, err := s.useMaterial(ctx, c, &r, id, use{
 		action: rbac.KMIPGet, check: checkExtractable, spends: func(stored int) int { return stored },
-		run: func(o Object, m []byte) error {
+		run: func(_ Object, m []byte) error {
 			material.Destroy() // of an earlier attempt
 			material, r.Out = secret.Copy(m), len(m)
-			if o.Fresh {
-				s.markServed(ctx, c, o)
-			}
 			return nil
 		},
 	})
 	if err != nil {
 		material.Destroy()
 		return Object{}, secret.Bytes{}, err
+	}
+	if o.Fresh { // last, because the read lease may expire while the write waits for a leader
+		s.markServed(ctx, c, o)
 	}
 	return o, material, nil
 }
