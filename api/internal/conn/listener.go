@@ -111,6 +111,7 @@ func (c *Conn) recharge(acquire func() error) error {
 	if !c.Hold.Acquired() || c.Hold.Err() != nil {
 		return net.ErrClosed
 	}
+	c.Hold.Working() // keeps the old pool's list of idle holds from reading the hold while another pool updates it
 	c.Hold.Release()
 	return acquire()
 }
