@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -82,6 +83,15 @@ func (f *kmipFixture) locate(c *tls.Conn, want string) {
 	}
 }
 
+// wantClosed checks that the server ends the connection. It sends nothing, because a late request would cause a TCP reset.
+func (f *kmipFixture) wantClosed(c *tls.Conn) {
+	f.tb.Helper()
+	f.Check(c.SetReadDeadline(time.Now().Add(time.Minute)))
+	if rest, err := io.ReadAll(c); err != nil || len(rest) > 0 {
+		f.tb.Fatalf("got %q, %v; want a closed connection", rest, err)
+	}
+}
+
 func TestKMIPAuthentication(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -110,7 +120,7 @@ func TestKMIPAuthentication(t *testing.T) {
 			if r := f.Audit.Last(t); r.Cause != c.cause || !strings.Contains(r.Resource, c.who) || r.Source != "127.0.0.1" {
 				t.Errorf("audit record: %+v", r.Record)
 			}
-			f.locate(conn, "EOF")
+			f.wantClosed(conn)
 		})
 	}
 }
@@ -131,7 +141,7 @@ func TestKMIPAdmission(t *testing.T) {
 	c := f.dial()
 	f.changeSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 1, Burst: 1} })
 	f.locate(c, "<nil>")
-	f.locate(c, "too many requests") // the engine's clock stands still
+	f.locate(c, "too many requests from this subject; retry later") // the engine's clock does not advance
 	traffic := f.server.KMIPTraffic()
 	got := traffic.Operations[slices.IndexFunc(traffic.Operations, func(t api.Traffic) bool { return t.Operation == "Locate" })]
 	if got.Answered != 5 || got.Refused["rate-limited"] != 1 || traffic.Connections["ok"] != 5 {
@@ -140,7 +150,7 @@ func TestKMIPAdmission(t *testing.T) {
 
 	f.standby.Store(true)
 	f.locate(c, "is a standby")
-	f.locate(c, "EOF")
+	f.wantClosed(c)
 	c.Close()
 	if _, err := tls.Dial("tcp", f.port, f.settings); err == nil {
 		t.Error("a standby completed a handshake")

@@ -122,8 +122,7 @@ func (b *Base) denyRateLimited(c *Call, action rbac.Action, what string, retry t
 // RateLimitError returns a fault.RateLimited error. The first argument is a plural noun phrase that names the limited
 // operations.
 func RateLimitError(what string, retry time.Duration) error {
-	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+"; retry after the delay in the Retry-After header",
-		causeLimited)
+	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+"; retry later", causeLimited)
 	if retry == limit.Never {
 		denial.Detail = "this single request exceeds the limit on " + what + "; send a smaller request"
 		retry = math.MaxInt32 * time.Second
