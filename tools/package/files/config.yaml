@@ -8,4 +8,9 @@ listen: 127.0.0.1:8443
 # names and the host part of the listen address.
 #names: [node-1.example.com]
 
+# The address for KMIP clients, such as hypervisors and storage arrays. KMIP is disabled by default; see operate/kmip.md
+# in the manual.
+#kmip:
+#  listen: 0.0.0.0:5696
+
 # 'cryptoserve init' and 'cryptoserve join' prompt for the other settings. A setting in this file takes precedence.
