@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/objects"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
 
-// addKMIPUserUseCases adds the operations with which users read KMIP objects.
+// addKMIPUserUseCases creates a KMIP client with one object, and adds the operations with which users read KMIP objects.
 func (w *fixture) addKMIPUserUseCases(t *testing.T, all map[string]func() (any, error), call func() *usecase.Call) {
 	t.Helper()
 	for _, c := range []command.Command{
@@ -23,6 +24,9 @@ func (w *fixture) addKMIPUserUseCases(t *testing.T, all map[string]func() (any, 
 	} {
 		w.check(errorOf(w.store.Propose(t.Context(), c)))
 	}
+	w.check(errorOf(w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
+		Name: "tapes", SecretGrants: []directory.SecretGrant{{Store: "tapes", Path: "*", Read: true}},
+	})))
 	all["KMIPObject"] = func() (any, error) {
 		out, err := w.engine.KMIPObject(t.Context(), call(), "id")
 		if err == nil && out.Digest != nil {
