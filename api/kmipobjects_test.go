@@ -218,5 +218,5 @@ func TestInventoryCountsKMIPKeys(t *testing.T) {
 	weak := enginetest.KMIPKey()
 	weak.Algorithm, weak.Length = directory.Object3DES, 168
 	f.AddKMIPObject("array", "id-4", weak)
-	f.expectResponse("GET /api/v1/system/fips/check", 200, "1 active 3DES-168 key(s)")
+	f.expectResponse("GET /api/v1/system/fips/check", 200, "3DES-168 keys fails; the store has 1 in state active")
 }

@@ -30,20 +30,20 @@ func kmipObjectsPage(v *request) (*page, error) {
 		case s.Name != selected.Store:
 		case s.Objects == 0:
 			p.Buttons = v.buttons(s.Name, "delete-secret-store")
-		default:
+		case selected.State == "" && v.query("find") == "": // otherwise it would destroy more than the page lists
 			p.Buttons = v.buttons(s.Name, "destroy-kmip-objects")
 		}
 	}
 	for _, state := range []string{"pre-active", "active", "deactivated", "compromised", "destroyed"} {
 		states = append(states, choice{Value: state, Label: state, Selected: state == selected.State})
 	}
-	t := &table{Columns: []string{"Object", "Store", "Type", "State", "Created", "Erased at"}, Empty: "No KMIP objects."}
+	t := &table{Columns: []string{"Object", "Store", "Type", "State", "Created", "Recoverable until"}, Empty: "No KMIP objects."}
 	list := func(ctx context.Context, p *client.Page) iter.Seq2[wire.KMIPObject, error] {
 		return v.api.AllKMIPObjects(ctx, selected, p)
 	}
 	err := fillTable(v, t, list, func(o *wire.KMIPObject) []cell {
 		return []cell{
-			{Text: o.ID, URL: kmipObjectURL(o.ID), Note: clientText(o.Names...)}, {Text: o.Store, URL: kmipStoreURL(o.Store)},
+			{Text: o.ID, URL: kmipObjectURL(o.ID), Note: shortNames(o.Names)}, {Text: o.Store, URL: kmipStoreURL(o.Store)},
 			{Text: o.Type, Note: o.AlgorithmAndBits()}, kmipStateCell(o), timeCell(o.CreatedAt), timeCell(o.EraseAt),
 		}
 	})
@@ -66,6 +66,16 @@ func clientText(texts ...string) string {
 		}
 		return -1
 	}, strings.Join(texts, ", "))
+}
+
+// shortNames returns an object's names for a table row, in which long ones would push the other columns out of view.
+func shortNames(names []string) string {
+	const limit = 48
+	all := []rune(clientText(names...))
+	if len(all) > limit {
+		return string(all[:limit]) + "…"
+	}
+	return string(all)
 }
 
 func kmipStateCell(o *wire.KMIPObject) cell {
@@ -92,7 +102,7 @@ func kmipObjectPage(v *request) (*page, error) {
 		{"Usage", listCell(o.Usage, "")}, {"Origin", text(o.Origin)}, {"Created", date(o.CreatedAt)}, {"Created by", mono(o.CreatedBy)},
 		{"Updated", date(o.UpdatedAt)}, {"Activation", date(o.ActivationAt)}, {"Deactivation", date(o.DeactivationAt)},
 		{"Compromised", date(o.CompromisedAt)}, {"Revocation message", text(clientText(o.RevocationMessage))},
-		{"Destroyed", date(o.DestroyedAt)}, {"Reason", text(o.DestructionReason)}, {"Erased at", date(o.EraseAt)},
+		{"Destroyed", date(o.DestroyedAt)}, {"Reason", text(o.DestructionReason)}, {"Recoverable until", date(o.EraseAt)},
 		{"Linked objects", mono(clientText(o.Links...))},
 	}
 	p := &page{

@@ -93,7 +93,7 @@ func (c *Checker) kmipKey(k *Key) []Issue {
 		return nil
 	}
 	return []Issue{{
-		KindKMIP, k.Name, fmt.Sprintf("clients cannot create or register keys like its %d %s %s key(s)", k.Count, k.State, k.Algorithm.Name),
+		KindKMIP, k.Name, fmt.Sprintf("creating or registering %s keys fails; the store has %d in state %s", k.Algorithm.Name, k.Count, k.State),
 		"configure the client to use AES, or RSA with at least 2048 bits, rekey it, and have it revoke the old keys",
 	}}
 }

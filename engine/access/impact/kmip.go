@@ -24,7 +24,7 @@ func (f *Facts) kmipReadersEffect(store string) Effect {
 		f.secretApplications(func(a *directory.Application) bool { return readsStore(a, store) }))
 }
 
-const kmipCacheWarning = "A client that has cached a key may not fail until its next restart."
+const kmipCacheWarning = "A client that has cached a key may keep working until its next restart."
 
 func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 	if !f.isKMIPStore(store) {
