@@ -17,7 +17,7 @@ import (
 const (
 	kmipObjects    = "/api/v1/kmip/objects"
 	destroyKMIPKey = "POST " + kmipObjects + `/id-1/destroy {"reason":"retired","wait_days":30}`
-	recoverKMIPKey = "POST " + kmipObjects + "/id-1/recover"
+	recoverKMIPKey = "POST " + kmipObjects + "/id-1/recover {}"
 	destroyArray   = `POST /api/v1/kmip/stores/array/destroy-objects {"reason":"retired","wait_days":30}`
 )
 

@@ -129,6 +129,7 @@ var specialTriggers = map[string]map[int]trigger{
 	"planAct":             {404: unknownContext},
 	"keyUsage":            {404: withQuery("context=unknown")},
 	"listKeyStores":       {404: withQuery("tenant=unknown")},
+	"listKMIPObjects":     {404: withQuery("store=unknown")},
 	"auditFile":           {404: withQuery("node=node_9&path=checkpoint")},
 	"containPerson":       {404: replaceInBody(bob, "user_9")},
 	"mac":                 {404: replaceInBody(`"output_bytes"`, `"version":9,"output_bytes"`)},
