@@ -207,6 +207,7 @@ func (s *session) exchange() (keepOpen bool) {
 func (s *session) awaitMessage() (io.Reader, error) {
 	if s.denial == nil {
 		s.readWithin(idleTimeout)
+		_ = s.raw.SetWriteDeadline(time.Now().Add(idleTimeout)) // a read replies to a TLS 1.3 KeyUpdate
 	} else {
 		s.readWithin(messageTimeout)
 	}
