@@ -263,6 +263,9 @@ func TestBadKeysOfApplications(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	p224, err := ecdsa.GenerateKey(elliptic.P224(), rand.Reader)
+	f.Check(err)
+	large := &rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(1), 16383, 1), E: 65537}
 	good := spki(ed25519.PublicKey(f.app.PublicKey))
 	expired := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(-time.Hour)}
 	valid := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
@@ -276,6 +279,10 @@ func TestBadKeysOfApplications(t *testing.T) {
 	}
 	certificate := certify(valid, ec.Public(), ec)
 	for name, c := range map[string]struct{ field, text, says string }{
+		// Released versions accept these keys. Only KMIP enrollment rejects them.
+		"P-224":     {"client_certificate", certify(valid, p224.Public(), p224), ""},
+		"RSA-16384": {"client_certificate", certify(valid, large, ec), ""},
+
 		"key in PEM":             {"public_key", good, ""},
 		"key with a line more":   {"public_key", good + "\n", ""},
 		"two keys":               {"public_key", good + good, "Ed25519"},

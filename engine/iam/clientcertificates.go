@@ -41,22 +41,15 @@ const (
 	minClientRSA, maxClientRSA = 2048, 8192
 )
 
-// ClientKeyProblem returns why a TLS client cannot authenticate with a public key, or "" if it can. The text completes
-// a sentence about a certificate or signing request.
+// ClientKeyProblem returns why no application may register a certificate for a public key, or "" if one may. The text
+// completes a sentence about a certificate or signing request.
 func ClientKeyProblem(public crypto.PublicKey) string {
 	switch key := public.(type) {
 	case *rsa.PublicKey:
 		if key.N.BitLen() < minClientRSA {
 			return "has an RSA key shorter than 2048 bits"
 		}
-		if key.N.BitLen() > maxClientRSA {
-			return "has an RSA key longer than 8192 bits"
-		}
-	case *ecdsa.PublicKey:
-		if key.Curve == elliptic.P224() {
-			return "has a P-224 key; use P-256, P-384 or P-521"
-		}
-	case ed25519.PublicKey:
+	case *ecdsa.PublicKey, ed25519.PublicKey:
 	default:
 		return "has an unsupported key type; use RSA, ECDSA or Ed25519"
 	}
@@ -93,15 +86,25 @@ func ProofOf(request *x509.CertificateRequest) KeyProof {
 	return proof
 }
 
-// checkClientKey is ClientKeyProblem with the additional rules of FIPS mode (FIPS 186-5 sections 5.1 and 5.4).
+// checkClientKey is ClientKeyProblem with the additional rules for KMIP clients: those of crypto/tls, and those of FIPS
+// mode (FIPS 186-5 sections 5.1 and 5.4). The application routes cannot have them, for compatibility.
 func (p *Manager) checkClientKey(field string, public crypto.PublicKey) error {
 	if problem := ClientKeyProblem(public); problem != "" {
 		return fault.BadField(field, problem)
 	}
-	key, ok := public.(*rsa.PublicKey)
-	if ok && (p.fips == algs.Enabled || fips140.Enforced()) && (key.E <= 1<<16 || key.N.BitLen()%2 != 0) {
-		return fault.BadField(field, "has an RSA key that FIPS mode forbids; use 2048, 3072 or 4096 bits and the "+
-			"public exponent 65537")
+	switch key := public.(type) {
+	case *ecdsa.PublicKey:
+		if key.Curve == elliptic.P224() {
+			return fault.BadField(field, "has a P-224 key; use P-256, P-384 or P-521")
+		}
+	case *rsa.PublicKey:
+		if key.N.BitLen() > maxClientRSA {
+			return fault.BadField(field, "has an RSA key longer than 8192 bits")
+		}
+		if (p.fips == algs.Enabled || fips140.Enforced()) && (key.E <= 1<<16 || key.N.BitLen()%2 != 0) {
+			return fault.BadField(field, "has an RSA key that FIPS mode forbids; use 2048, 3072 or 4096 bits and the "+
+				"public exponent 65537")
+		}
 	}
 	return nil
 }
