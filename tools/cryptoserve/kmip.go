@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/x509"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -70,6 +72,7 @@ Its objects are kept.`,
 
 func (a *app) kmipRenewCommand() *cobra.Command {
 	var o kmipCredentialOption
+	var yes bool
 	cmd := &cobra.Command{
 		Use: "renew CLIENT", Short: "Renew the certificate of a KMIP client",
 		Long: `Issue a new certificate for the client's current key. The previous certificate stays valid
@@ -78,7 +81,8 @@ replaces existing files only if they contain nothing but certificates.
 
 With --new-key, or with --csr or --certificate for a different key, the previous key is
 revoked immediately, along with any other credentials of the application. The client keeps
-its objects. To change keys without an outage, enroll a second client with --store instead.`,
+its objects. To change keys without an outage, enroll a second client with --store instead.
+A key change asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: `  cryptoserve kmip renew mongo-1
   cryptoserve kmip renew mongo-1 --new-key --out-dir new`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -95,6 +99,11 @@ its objects. To change keys without an outage, enroll a second client with --sto
 			if err != nil {
 				return err
 			}
+			if !yes && o.replacesKey(target.CertificateKey) {
+				if err := a.confirmKeyChange(cmd, target.Name); err != nil {
+					return err
+				}
+			}
 			return o.issue(cmd.Context(), a, target.Name, true, func(
 				c *client.Client, ctx context.Context, k wire.RenewKMIPClientRequest,
 			) (wire.KMIPEnrollment, error) {
@@ -107,8 +116,22 @@ its objects. To change keys without an outage, enroll a second client with --sto
 		},
 	}
 	cmd.Flags().BoolVar(&o.newKey, "new-key", false, "generate a new private key and revoke the current one")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	o.register(cmd)
 	return cmd
+}
+
+// confirmKeyChange asks before a renewal revokes a client's key. The node has no plan for that, because only the
+// request determines whether the key changes.
+func (a *app) confirmKeyChange(cmd *cobra.Command, name string) error {
+	if !isTerminal(a.stdin) {
+		return commandUsageError(cmd, "this revokes the client's current key, so --yes is required without a terminal")
+	}
+	operationPlanText(a.stderr, &wire.ActPlan{Effects: []string{
+		"The current key and the application's other credentials are revoked immediately on every node.",
+		"The client keeps its objects, but cannot fetch them until it has the new certificate.",
+	}})
+	return a.promptForWord(cmd.Context(), name)
 }
 
 func (a *app) kmipClientsCommand() *cobra.Command {
@@ -181,6 +204,22 @@ func (o *kmipCredentialOption) read(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("failed to read the signing request from %s: %w", o.csr, err)
 	}
 	return nil
+}
+
+// replacesKey reports whether the selected credential is for a key other than current (wire.Application.CertificateKey).
+func (o *kmipCredentialOption) replacesKey(current string) bool {
+	differs := func(spki []byte) bool {
+		hash := sha256.Sum256(spki)
+		return hex.EncodeToString(hash[:]) != current
+	}
+	switch {
+	case o.request != nil:
+		return differs(o.request.RawSubjectPublicKeyInfo)
+	case o.ownKey.ClientCertificate != "":
+		certificates, err := certfile.PublicCertificates([]byte(o.ownKey.ClientCertificate))
+		return err != nil || differs(certificates[0].RawSubjectPublicKeyInfo)
+	}
+	return o.newKey
 }
 
 // issue sends a request for the named client with the selected credential, then saves and prints the result.
