@@ -118,7 +118,7 @@ func TestRetiringAKMIPStore(t *testing.T) {
 	f.expectResponse(destroyKMIPKey, 409, "already destroyed")
 	f.AddKMIPObject("array", "id-3", enginetest.KMIPKey("main"))
 	f.expectResponse(recoverKMIPKey, 200, `"state":"active"`, `"main (id-1)"`)
-	if r := f.Audit.Last(t); r.Resource != "array/id-1" {
+	if r := f.Audit.Last(t); r.Resource != "id-1" {
 		t.Errorf("the audited resource is %q", r.Resource)
 	}
 	f.expectResponse(destroyArray, 200, `"destroyed":3`, `"remaining":0`)

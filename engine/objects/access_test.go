@@ -122,7 +122,7 @@ func TestAuditRecords(t *testing.T) {
 		t.Helper()
 		var got []audit.Record
 		for _, r := range f.Audit.Records() {
-			if r.Action == string(action) && r.Resource == "db/"+id && r.Result != audit.Started {
+			if r.Action == string(action) && r.Resource == id && r.Result != audit.Started {
 				got = append(got, r.Record)
 			}
 		}

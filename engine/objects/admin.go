@@ -117,27 +117,19 @@ func (s *Service) findForUser(c *usecase.Call, id string) (Details, error) {
 	return detailsOf(tenant, record, s.now()), nil
 }
 
-// auditedName returns STORE/ID, as in the audit records of clients, or only the ID if there is no such object.
-func (s *Service) auditedName(c *usecase.Call, id string) string {
-	if record := s.base.Store.View().Tenant(c.Tenant()).KMIPObject(id); record != nil {
-		return record.Name()
-	}
-	return id
-}
-
 func (d Details) ref(c *usecase.Call) directory.SecretRef {
 	return directory.SecretRef{Tenant: c.Tenant(), Store: d.Store, Path: d.ID}
 }
 
 // KMIPObject describes an object, even an erased one.
 func (s *Service) KMIPObject(_ context.Context, c *usecase.Call, id string) (Details, error) {
-	return usecase.Read(s.base, c, rbac.ReadKMIPObject, s.auditedName(c, id), func() (Details, error) { return s.findForUser(c, id) })
+	return usecase.Read(s.base, c, rbac.ReadKMIPObject, id, func() (Details, error) { return s.findForUser(c, id) })
 }
 
 // RecoverKMIPObject returns a destroyed object to its previous state, unless it has been erased.
 func (s *Service) RecoverKMIPObject(ctx context.Context, c *usecase.Call, id string) (Details, error) {
 	r := c.Begin(rbac.RecoverKMIPObject)
-	r.Resource = s.auditedName(c, id)
+	r.Resource = id
 	err := s.base.Change(ctx, c, &r, rbac.RecoverKMIPObject, func() (command.Command, error) {
 		d, err := s.findForUser(c, id)
 		switch {

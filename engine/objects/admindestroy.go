@@ -49,8 +49,11 @@ func (s *Service) destroyForUser(
 // DestroyKMIPObject destroys an object on behalf of a user, or returns a request for approval. Unlike a client, a user
 // may destroy an active object, because a retired client can no longer revoke it.
 func (s *Service) DestroyKMIPObject(ctx context.Context, c *usecase.Call, id string, d Destruction) (Details, *directory.Approval, error) {
-	name := s.auditedName(c, id)
-	approval, err := s.destroyForUser(ctx, c, name, "KMIP object "+name, d, func(_ usecase.TenantView, at, wait int64) (command.Command, error) {
+	name := id
+	if record := s.base.Store.View().Tenant(c.Tenant()).KMIPObject(id); record != nil {
+		name = record.Name() // approvers also see the store
+	}
+	approval, err := s.destroyForUser(ctx, c, id, "KMIP object "+name, d, func(_ usecase.TenantView, at, wait int64) (command.Command, error) {
 		o, err := s.findForUser(c, id)
 		if err != nil {
 			return nil, err

@@ -68,7 +68,7 @@ func (cl client) writableStore() (string, error) {
 	return names[0], nil
 }
 
-// find returns the record of an object, even a destroyed one, and names the object in the audit record. An object for
+// find returns the record of an object, even a destroyed one, and adds its algorithm to the audit record. An object for
 // which the client has no grant is not found.
 func (cl client) find(r *audit.Record, id string) (*directory.Secret, error) {
 	for _, g := range cl.app.SecretGrants {
@@ -79,7 +79,7 @@ func (cl client) find(r *audit.Record, id string) (*directory.Secret, error) {
 		if record == nil || record.Object == nil || record.Path != id {
 			continue
 		}
-		r.Resource, r.Algorithm = record.Name(), algorithmName(&record.Object.ObjectMaterial)
+		r.Algorithm = algorithmName(&record.Object.ObjectMaterial)
 		if !cl.may(g.Store, id) {
 			return nil, usecase.PermissionDenied(cl.subject, cl.action, "on object "+strconv.Quote(id))
 		}

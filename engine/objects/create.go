@@ -114,7 +114,7 @@ func (s *Service) create(
 		return created, s.base.Finish(c, &r, err)
 	}
 	ref := directory.SecretRef{Tenant: c.Tenant(), Store: store, Path: list[0].id}
-	if r.Resource, r.In = ref.Name(), list[0].material.Len(); len(list) > 1 {
+	if r.Resource, r.In = ref.Path, list[0].material.Len(); len(list) > 1 {
 		r.KeyID = list[1].id
 	}
 	err = s.commit(ctx, c, &r, action, ref, func(usecase.TenantView) (command.Command, error) {

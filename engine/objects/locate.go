@@ -80,7 +80,7 @@ func (s *Service) locate(ctx context.Context, c *usecase.Call, r *audit.Record, 
 	}
 	slices.SortFunc(found, newestFirst)
 	if len(found) == 1 {
-		r.Resource = found[0].Name()
+		r.Resource = found[0].Path
 	}
 	_, err = s.client(ctx, c, rbac.KMIPLocate) // a scan may outlast the read lease
 	return found, err
