@@ -110,6 +110,9 @@ func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*clien
 	return client.New(config)
 }
 
+// errSealedMeanwhile means that a node was sealed while a command waited for it to serve requests.
+var errSealedMeanwhile = &hintError{err: fmt.Errorf("%w: it was sealed", errNotReady), hint: "run 'cryptoserve unseal'"}
+
 // awaitUnsealed waits until a node is serving requests. It reads the node's address and certificate from setup.json,
 // which the node rewrites once it has started. Until the file is rewritten, it uses the "known" parameter, if not nil.
 // This fallback is needed when setup.json was copied from another host, because the copy is never updated.
@@ -119,10 +122,12 @@ func (a *app) awaitUnsealed(ctx context.Context, setup string, known *wire.Setup
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	var why error = &hintError{err: fmt.Errorf("%w: startup has not finished", errNotReady), hint: "check the node's log"}
-	for {
+	for wasOpen := false; ; {
 		open := known
 		if access, err := readSetup(ctx, setup); err == nil && access.Code == "" {
-			open = &access
+			open, wasOpen = &access, true
+		} else if err == nil && wasOpen && access.State == wire.StateSealed {
+			return errSealedMeanwhile
 		}
 		if open != nil {
 			err := a.checkServing(ctx, open)

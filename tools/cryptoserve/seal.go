@@ -82,11 +82,19 @@ few consecutive incorrect PINs.`,
 			if err != nil {
 				return err
 			}
-			switch {
-			case access.Code == "":
-				a.note("this node is not sealed")
-				return a.awaitUnsealed(cmd.Context(), setup, nil)
-			case access.State != wire.StateSealed:
+			if access.Code == "" {
+				// A node that is being sealed rewrites the file only after it has restarted.
+				if err = a.awaitUnsealed(cmd.Context(), setup, nil); err == nil {
+					a.note("this node is not sealed")
+				}
+				if !errors.Is(err, errSealedMeanwhile) {
+					return err
+				}
+				if access, err = readSetup(cmd.Context(), setup); err != nil {
+					return err
+				}
+			}
+			if access.State != wire.StateSealed {
 				return &hintError{err: errors.New("cannot unseal a node that has not been set up"), hint: "run 'cryptoserve init'"}
 			}
 			var req wire.UnsealRequest
