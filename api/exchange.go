@@ -116,7 +116,22 @@ func (x *exchange) finish() {
 var errStandby = fault.New(fault.StaleReplica, "api.standby",
 	"this node is a standby and serves no requests; use a node of the primary site")
 
+var errSealed = fault.New(fault.Unavailable, "api.sealed", "this node is sealed; use another node")
+
 func (s *Server) isStandby() bool { return s.config.Standby != nil && s.config.Standby() }
+
+// checkServing returns an error if the node must not start an audited request.
+func (s *Server) checkServing() error {
+	select {
+	case <-s.config.Sealing:
+		return errSealed
+	default:
+	}
+	if s.isStandby() {
+		return errStandby
+	}
+	return nil
+}
 
 // run authenticates and handles the request, but does not write the buffered response. It converts a panic to an error
 // of kind Internal.
@@ -139,8 +154,8 @@ func (x *exchange) run() (err error) {
 	if err := x.checkHeaderSize(); err != nil {
 		return err
 	}
-	if x.route.audited() && x.server.isStandby() {
-		return errStandby
+	if err := x.server.checkServing(); err != nil && x.route.audited() {
+		return err
 	}
 	if x.route.access != accessPublic {
 		if x.call.Subject, err = x.authenticate(); err != nil {

@@ -209,8 +209,8 @@ func (m *kmipMessage) execute(
 			err = s.logPanic(call.RequestID, "KMIP "+operation, v)
 		}
 	}()
-	if s.isStandby() {
-		return errStandby
+	if err := s.checkServing(); err != nil {
+		return err
 	}
 	if err := m.port.authenticate(ctx, call, m.client.Certificate); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -31,12 +32,14 @@ type kmipFixture struct {
 	settings *tls.Config
 	port     string
 	standby  atomic.Bool
+	sealing  chan struct{}
 }
 
 func newKMIPFixture(t *testing.T) *kmipFixture {
-	f := new(kmipFixture)
+	f := &kmipFixture{sealing: make(chan struct{})}
 	f.fixture = newFixture(t, func(c *api.Config) {
 		c.KMIP, c.Standby = &api.KMIPConfig{TLS: api.KMIPTLSConfig(c.TLS.GetCertificate)}, f.standby.Load
+		c.Sealing = f.sealing
 		c.Ready = func() error {
 			if f.standby.Load() {
 				return fault.New(fault.Unavailable, "test", "standby")
@@ -161,5 +164,21 @@ func TestKMIPAdmission(t *testing.T) {
 		if h.Held != 0 {
 			t.Errorf("%d of %s held after the shutdown", h.Held, h.Resource)
 		}
+	}
+}
+
+// TestSealRejectsRequestsOnOpenConnections covers the time between a seal and the end of the shutdown.
+func TestSealRejectsRequestsOnOpenConnections(t *testing.T) {
+	t.Parallel()
+	const encrypt = postCrypto + `encrypt {"plaintext":"cA==","context":"user-pii"}`
+	f := newKMIPFixture(t)
+	c := f.dial()
+	f.locate(c, "<nil>")
+	f.mustRun(encrypt)
+
+	close(f.sealing)
+	f.locate(c, "is sealed")
+	if a := f.run(encrypt); a.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("encrypt: %s: %s", a.Status, a.body)
 	}
 }
