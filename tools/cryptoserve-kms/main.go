@@ -45,6 +45,7 @@ const rootHelp = `Encrypt Kubernetes secrets at rest with a key in a CryptoServe
 Settings come from flags, then from the configuration file, then from CRYPTOSERVE_SERVER,
 CRYPTOSERVE_CA and CRYPTOSERVE_TOKEN_FILE. The credential file provides the servers and
 the CA, unless they are set as above.
+The file's CA is used only if the file lists one of the servers. Otherwise, set the CA.
 
 Exit codes:
 

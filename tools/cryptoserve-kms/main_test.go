@@ -66,7 +66,10 @@ func TestCommandLine(t *testing.T) {
 	expect(exitNotReady, "sealed", "check")
 	ca := write("ca.pem", must(credentials.LoadApp(a.path("credential.json"))).CA)
 	expect(exitNotReady, "sealed", "check", "--ca", ca, "--server", untrustedServer(t, wire.TemporaryCertificateName))
-	expect(exitError, "set ca", "check", "--ca", ca, "--server", untrustedServer(t, "other"))
+	unlisted := untrustedServer(t, "other")
+	expect(exitError, "set ca", "check", "--ca", ca, "--server", unlisted)
+	expect(exitError, "system roots", "check", "--server", unlisted)
+	expect(exitOK, "only if the file lists one of the servers", "--help")
 }
 
 // untrustedServer returns the URL of a server with a self-signed certificate.
