@@ -2,6 +2,7 @@ package state
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 
 	"cryptoserve/cluster/state/statetest"
@@ -83,6 +84,28 @@ func TestRestoreKeepsTheCurrentKMIPCertificate(t *testing.T) {
 		after, _ := restoredAfter(t, afterVersion4(t, enrollArray), c.since)
 		if got := after.Tenant("ten-a").Application("app-array").KMIPCertificate; !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestRestoreReportsThatAnApplicationKeepsItsKey(t *testing.T) {
+	rekey := command.SetApplicationKey{
+		Tenant: "ten-a", Application: "app-array", KeyID: "kid-2", Certificate: statetest.Fill(32, 71), KMIPCertificate: kmipCertificate(3),
+	}
+	for _, c := range []struct {
+		since command.Command
+		team  string // in the backup; the current one is empty
+		want  string
+	}{
+		{rekey, "", "keeps its current key and settings"},
+		{renewal(70), "", "keeps its current key and settings"},
+		{rekey, "storage", "reverts to its state in the backup, but keeps its current key and certificate"},
+	} {
+		db, earlier := world(t), world(t)
+		mustApply(t, db, afterVersion4(t, enrollArray, c.since)...)
+		mustApply(t, earlier, afterVersion4(t, enrollment(func(e *command.EnrollKMIPClient) { e.Application.Team = c.team }))...)
+		if lost, _ := takeBackup(t, earlier).Losses(NewView(db, 60)); len(lost) != 1 || !strings.HasSuffix(lost[0], c.want) {
+			t.Errorf("%T: got %q, want %q", c.since, lost, c.want)
 		}
 	}
 }

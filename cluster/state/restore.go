@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"reflect"
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -170,7 +171,7 @@ func (b *Backup) Losses(current *View) (names []string, count int) {
 			continue
 		}
 		for record := range allRecords(current.txn, t.name) {
-			what := "reverts to its state in the backup"
+			what := revertsToBackup
 			if m.backupLacks(t, record) {
 				switch after := m.mergeNewer(record); after {
 				case record:
@@ -183,6 +184,8 @@ func (b *Backup) Losses(current *View) (names []string, count int) {
 			} else if then := findByPrimaryKey(m.backup.txn, t, record); bytes.Equal(encodedRecord(record), encodedRecord(then)) ||
 				m.keepsSecretRecord(record, then) {
 				continue
+			} else if app, ok := record.(*directory.Application); ok {
+				what = m.describeApplicationRestore(app, then)
 			}
 			if count++; count <= maxPreservedListed {
 				tenant, kind, name := describeRecord(record)
@@ -194,6 +197,24 @@ func (b *Backup) Losses(current *View) (names []string, count int) {
 		}
 	}
 	return names, count
+}
+
+const revertsToBackup = "reverts to its state in the backup"
+
+// describeApplicationRestore describes what a restore does to an application that differs from its record in the
+// backup. A restore never brings back a replaced key or certificate.
+func (m *merger) describeApplicationRestore(now *directory.Application, inBackup any) string {
+	then, ok := inBackup.(*directory.Application)
+	if !ok || then.KeyID == now.KeyID && bytes.Equal(then.Certificate, now.Certificate) &&
+		reflect.DeepEqual(then.KMIPCertificate, now.KMIPCertificate) {
+		return revertsToBackup
+	}
+	after := *m.mergeApplication(then)
+	after.NotBefore = now.NotBefore // a restore revokes the access tokens of every application
+	if bytes.Equal(encodedRecord(&after), encodedRecord(now)) {
+		return "keeps its current key and settings"
+	}
+	return revertsToBackup + ", but keeps its current key and certificate"
 }
 
 // idOf returns the parts of a record's primary key.
