@@ -96,7 +96,11 @@ func (s *Server) getCluster(x *exchange) error {
 	}
 	for _, n := range status.Notices {
 		if len(n.Names) > 0 {
-			n.Detail += " " + strings.Join(n.Names, ", ") + "."
+			kind := "tenants"
+			if n.Code == "access-recovered" {
+				kind = "users"
+			}
+			n.Detail += " Affected " + kind + ": " + strings.Join(n.Names, ", ") + "."
 		}
 		resp.Notices = append(resp.Notices, wire.Reason{Code: n.Code, Detail: n.Detail, NextStep: n.NextStep})
 	}

@@ -56,3 +56,13 @@ func TestKMIPServers(t *testing.T) {
 	check("[::]:5696", "127.0.0.1:5696")
 	check("192.0.2.7:15696", "192.0.2.7:15696")
 }
+
+func TestKMIPExpiryNoticeLabelsTheTenants(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	withSigningRequest(f)
+	f.run(`POST /api/v1/kmip/clients {"name":"db","csr":<proof>,"validity_days":10}`)
+	if body := string(f.run("GET /api/v1/cluster").body); !strings.Contains(body, "its keys. Affected tenants: ") {
+		t.Errorf("the notice does not label the tenants: %s", body)
+	}
+}
