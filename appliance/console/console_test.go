@@ -1,7 +1,11 @@
 package console
 
 import (
+	"io"
 	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,6 +46,43 @@ func TestApprovalDetailsSpellDurations(t *testing.T) {
 	} {
 		if got := approvalDetails(&wire.Approval{Details: []string{detail}}); len(got) != 1 || got[0] != want {
 			t.Errorf("%q: got %q, want %q", detail, got, want)
+		}
+	}
+}
+
+// rejectingAPI rejects the field read_only in every request.
+type rejectingAPI struct{}
+
+func (rejectingAPI) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{
+		StatusCode: http.StatusBadRequest, Header: http.Header{"Content-Type": {client.ProblemType}},
+		Body: io.NopCloser(strings.NewReader(`{"errors":[{"field":"read_only","detail":"cannot be combined with csr"}]}`)),
+	}, nil
+}
+
+func TestFormErrorsUseLabels(t *testing.T) {
+	api, err := client.New(client.Config{Server: "https://localhost", Transport: rejectingAPI{}, Token: client.StaticToken("t")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const name = "enroll-kmip-client"
+	fields, _ := operationsByName[name].fields(nil, "")
+	for input, want := range map[string]string{
+		"csr=PRIVATE+KEY":     "Certificate signing request must not contain a private key.",
+		"validity_days=x":     "Validity in days must be a whole number between 1 and 36500.",
+		"validity_days=36501": "Validity in days must be a whole number between 1 and 36500.",
+		"csr=x":               "Read-only access to the existing store: cannot be combined with “Certificate signing request”.",
+	} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", http.NoBody)
+		r.SetPathValue("act", name)
+		r.PostForm, _ = url.ParseQuery(input)
+		r.PostForm.Set("plan", digest(fields)+"."+digest([]string(nil)))
+		p, err := runOperation(&request{r: r, ctx: t.Context(), api: api})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Contains(p.Alert.Lines, want) {
+			t.Errorf("%s: got %q, want %q", input, p.Alert.Lines, want)
 		}
 	}
 }

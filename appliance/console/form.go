@@ -1,8 +1,10 @@
 package console
 
 import (
+	"fmt"
 	"math"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,14 +93,17 @@ func (f formValues) names(name string) []string {
 }
 
 // number parses a field as an integer between 0 and math.MaxInt32. An empty field is 0.
-func (f formValues) number(name string) (int, error) {
+func (f formValues) number(name string) (int, error) { return f.numberBetween(name, 0, math.MaxInt32) }
+
+// numberBetween parses a field as an integer between low and high. An empty field is 0.
+func (f formValues) numberBetween(name string, low, high int) (int, error) {
 	s := f.text(name)
 	if s == "" {
 		return 0, nil
 	}
 	n, err := strconv.Atoi(s)
-	if err != nil || n < 0 || n > math.MaxInt32 {
-		return 0, &fieldError{name, "must be a whole number between 0 and 2147483647"}
+	if err != nil || n < low || n > high {
+		return 0, &fieldError{name, fmt.Sprintf("must be a whole number between %d and %d", low, high)}
 	}
 	return n, nil
 }
@@ -107,6 +112,29 @@ func (f formValues) number(name string) (int, error) {
 type fieldError struct{ field, detail string }
 
 func (e *fieldError) Error() string { return e.field + " " + e.detail }
+
+// labelOf returns the label of the named field, or the name if the form has no such field.
+func labelOf(fields []field, name string) string {
+	for _, f := range fields {
+		if f.Name == name && f.Label != "" {
+			return f.Label
+		}
+	}
+	return name
+}
+
+// apiFieldName matches the API field names that cannot be mistaken for ordinary words.
+var apiFieldName = regexp.MustCompile(`\b(csr|[a-z]+(_[a-z]+)+)\b`)
+
+// withLabels replaces the names of form fields in the detail of an API error with their quoted labels.
+func withLabels(fields []field, detail string) string {
+	return apiFieldName.ReplaceAllStringFunc(detail, func(name string) string {
+		if label := labelOf(fields, name); label != name {
+			return "“" + label + "”"
+		}
+		return name
+	})
+}
 
 // withSubmitted returns a copy of the fields, filled in with the submitted values. Password fields are left empty.
 func withSubmitted(fields []field, f formValues) []field {

@@ -157,6 +157,9 @@ func kmipCredentialFields(withoutRequest string) []field {
 	}
 }
 
+// maxValidityDays is the API's limit for validity_days.
+const maxValidityDays = 36500
+
 // kmipCredential reads the fields of kmipCredentialFields. If generate is set, it also returns a new private key in PEM.
 func kmipCredential(f formValues, generate bool) (k wire.RenewKMIPClientRequest, key []byte, err error) {
 	for _, name := range []string{"csr", "client_certificate", "proof"} {
@@ -169,7 +172,7 @@ func kmipCredential(f formValues, generate bool) (k wire.RenewKMIPClientRequest,
 		return k, nil, err
 	}
 	k = wire.RenewKMIPClientRequest{CSR: f.text("csr"), ClientCertificate: f.text("client_certificate"), Proof: f.text("proof")}
-	if k.ValidityDays, err = f.number("validity_days"); err != nil {
+	if k.ValidityDays, err = f.numberBetween("validity_days", 1, maxValidityDays); err != nil {
 		return k, nil, err
 	}
 	keyType, commonName := cmp.Or(f.text("key_type"), certfile.KeyTypes()[0]), f.text("common_name")

@@ -228,7 +228,14 @@ func runOperation(v *request) (*page, error) {
 	v.permission = a.permission
 	target := v.pathValue("target")
 	submitted := formValues{v.r.PostForm}
-	if why, err := a.checkSubmission(v, target, submitted); why != nil || err != nil {
+	var fields []field
+	if a.fields != nil {
+		var err error
+		if fields, err = a.fields(v, target); err != nil {
+			return nil, err
+		}
+	}
+	if why, err := a.checkSubmission(v, target, fields, submitted); why != nil || err != nil {
 		if err != nil {
 			return nil, err
 		}
@@ -239,7 +246,7 @@ func runOperation(v *request) (*page, error) {
 	}
 	out, err := a.run(v, target, submitted)
 	if err != nil {
-		if why := v.formAlert(err); why != nil {
+		if why := v.formAlert(err, fields...); why != nil {
 			return a.page(v, target, &submitted, why)
 		}
 		return nil, err
@@ -278,14 +285,7 @@ var changedPlanAlert = &alert{
 
 // checkSubmission returns an alert if the operation must not run yet. That is the case if its effects have changed
 // since the page was rendered, or if the user did not type the target's name when required.
-func (a *operation) checkSubmission(v *request, target string, submitted formValues) (*alert, error) {
-	var current []field
-	var err error
-	if a.fields != nil {
-		if current, err = a.fields(v, target); err != nil {
-			return nil, err
-		}
-	}
+func (a *operation) checkSubmission(v *request, target string, current []field, submitted formValues) (*alert, error) {
 	before, seen, _ := strings.Cut(submitted.Get("plan"), ".")
 	if before != digest(current) || seen == "" {
 		return staleFormAlert, nil
@@ -308,18 +308,24 @@ func (a *operation) checkSubmission(v *request, target string, submitted formVal
 }
 
 // formAlert converts an error to an alert to show above the form, so that the user can correct and resubmit the form.
-// It returns nil if resubmitting would not help, because the user must sign in or the node has failed.
-func (v *request) formAlert(err error) *alert {
+// It returns nil if resubmitting would not help, because the user must sign in or the node has failed. The alert
+// refers to the given fields by their labels.
+func (v *request) formAlert(err error, fields ...field) *alert {
 	var answer *fieldError
 	if errors.As(err, &answer) {
-		return &alert{Level: "bad", Lines: []string{sentence(answer.Error())}}
+		return &alert{Level: "bad", Lines: []string{sentence(labelOf(fields, answer.field) + " " + answer.detail)}}
 	}
 	var apiErr *client.Error
 	if errors.As(err, &apiErr) && apiErr.ActPlan != nil {
 		return changedPlanAlert
 	}
 	if apiErr != nil && apiErr.Status != http.StatusUnauthorized {
-		return &alert{Level: "bad", Lines: v.errorLines(apiErr)}
+		labeled := *apiErr
+		labeled.Fields = nil
+		for _, f := range apiErr.Fields {
+			labeled.Fields = append(labeled.Fields, wire.ProblemField{Field: labelOf(fields, f.Field), Detail: withLabels(fields, f.Detail)})
+		}
+		return &alert{Level: "bad", Lines: v.errorLines(&labeled)}
 	}
 	return nil
 }
