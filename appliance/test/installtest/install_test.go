@@ -117,6 +117,7 @@ runuser -u ci -- bash /home/ci/job`, "hello from CI")
 	m.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed")
 	m.sandbox()
 	m.kmsPlugin()
+	m.kmip()
 	m.requireOutput("dpkg-query --show --showformat '${Depends} ${Breaks}' cryptoserve",
 		"libc6 (>= "+m.minimum("glibc")+")", "systemd (<< "+m.minimum("systemd")+")")
 
