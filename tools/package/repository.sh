@@ -14,6 +14,7 @@ work=$(mktemp -d)
 trap 'gpgconf --kill all; rm -rf "$work"' EXIT
 
 keys() { "${gpg[@]}" --list-secret-keys --with-colons | awk -F: '$1 == "sec" { main = 1 } $1 == "fpr" && main { print $10; main = 0 }'; }
+# shellcheck disable=SC2174 # only the directory that holds the keys must be private
 mkdir -p -m 700 "$GNUPGHOME"
 if [ -z "$(keys)" ]; then
 	echo "repository: generating a signing key in $GNUPGHOME"
