@@ -5,7 +5,7 @@ SHELL       := bash
 .DEFAULT_GOAL := help
 
 GO      ?= go
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
+VERSION ?= $(shell tools/package/version.sh)
 LISTEN  ?= 127.0.0.1:8443
 DEVDIR  ?= .dev
 

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/release"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/hsm"
 )
@@ -18,8 +19,8 @@ import (
 // ErrPIN means that the HSM rejected the PIN. Restarting with the same PIN would use up another login attempt.
 var ErrPIN = hsm.ErrPIN
 
-// Version is the version of this build, set by the linker.
-var Version = "development"
+// Version is the version of this build. The Makefile overrides it with the linker to identify the commit.
+var Version = release.Version
 
 // init truncates Version to the maximum length in a cluster member record. The cluster would reject a longer version
 // string, which would lock the node out.

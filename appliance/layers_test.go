@@ -51,6 +51,7 @@ var layers = []layer{
 	{path: "engine/sys/atomicfile", alone: true, std: true},
 	{path: "engine/sys/filelock", alone: true, std: true},
 	{path: "appliance/cmd/cmdutil", alone: true},
+	{path: "appliance/release", alone: true, std: true},
 
 	// Data types and algorithms.
 	{path: "engine/crypto/algs"},
@@ -251,10 +252,10 @@ var layers = []layer{
 		"engine/format/joincode", "engine/format/transitbackup", "api/cbom", "api/grantspec",
 		"tools/manifest",
 		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/upstream", "engine/redact", "engine/sys/userfile", "engine/sys/yamlfile", "appliance/cmd/cmdutil",
-		"engine/sys/certfile",
+		"engine/sys/certfile", "appliance/release",
 	}},
 	{path: "tools/cryptoserve-kms", only: []string{
-		"api/client", "api/credentials", "api/sdk", "api/wire", "appliance/cmd/cmdutil", "engine/sys/...",
+		"api/client", "api/credentials", "api/sdk", "api/wire", "appliance/cmd/cmdutil", "appliance/release", "engine/sys/...",
 	}},
 	{path: "tools/apigen", alone: true},
 	{path: "tools/bench", only: []string{"api/client", "api/sdk", "api/wire"}},

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cryptoserve/appliance/release"
 )
 
 // failBuild runs the package build up to its first compilation, which fails, and returns its output.
@@ -24,13 +26,51 @@ func failBuild(t *testing.T, version, dir string) string {
 	return string(out)
 }
 
+// packageVersion returns the version that the package build derives from its argument.
+func packageVersion(t *testing.T, version string) string {
+	t.Helper()
+	out := failBuild(t, version, t.TempDir())
+	found := regexp.MustCompile(`(?m)^package: cryptoserve (.*)$`).FindStringSubmatch(out)
+	if found == nil {
+		t.Fatalf("%s: the build reported no version:\n%s", version, out)
+	}
+	return found[1]
+}
+
+func checkSortsBefore(t *testing.T, older, newer string) {
+	t.Helper()
+	if err := exec.Command("dpkg", "--compare-versions", older+"-1", "lt", newer+"-1").Run(); err != nil {
+		t.Errorf("dpkg does not sort %s before %s: %v", older, newer, err)
+	}
+}
+
+func TestPackageUpgradesUnnumberedReleases(t *testing.T) {
+	out, err := exec.Command("../tools/package/version.sh").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	current := packageVersion(t, strings.TrimSpace(string(out)))
+	if number := strings.Replace(release.Version, "-", "~", 1); !strings.HasPrefix(current, number) {
+		t.Errorf("the package version %s does not start with %s", current, number)
+	}
+	// The packages of 1.1.0 and 1.2.0. There was none of 1.0.0.
+	checkSortsBefore(t, "0~20261224201042.fc1e0feb", current)
+	checkSortsBefore(t, "0~20261226175329.a78d2a43", current)
+}
+
 func TestPackageVersionsSortByAge(t *testing.T) {
-	reported := regexp.MustCompile(`(?m)^package: cryptoserve (.*)$`)
 	previous := "0~0"
 	for _, tt := range []struct{ described, want string }{
 		{"0a1b2c3", "0~20231114221320.0a1b2c3"},
 		{"0a1b2c3-dirty", "0~20231114221320.0a1b2c3.dirty"},
 		{"release/next_1", "0~20231114221320.release.next.1"},
+		{"1.3.0-dev", "1.3.0~dev"},
+		{"1.3.0-dev.20270102030405.gfa1b2c3", "1.3.0~dev.20270102030405.gfa1b2c3"},
+		{"1.3.0-dev.20270102030405.gfa1b2c3-dirty", "1.3.0~dev.20270102030405.gfa1b2c3+0.dirty"},
+		{"1.3.0-dev.20270102030406.g0123456", "1.3.0~dev.20270102030406.g0123456"},
+		{"1.3.0-rc1", "1.3.0~rc1"},
+		{"1.3.0", "1.3.0"},
+		{"1.3.0-dirty", "1.3.0+0.dirty"},
 		{"v1.3.9", "1.3.9"},
 		{"v1.4.0-alpha.1", "1.4.0~alpha.1"},
 		{"v1.4.0-beta-2", "1.4.0~beta.2"},
@@ -46,13 +86,10 @@ func TestPackageVersionsSortByAge(t *testing.T) {
 		{"v1.4.0-12-g0a1b2c3-dirty", "1.4.0+12.g0a1b2c3.dirty"},
 		{"v1.4.1+build-5", "1.4.1+build.5"},
 	} {
-		out := failBuild(t, tt.described, t.TempDir())
-		if found := reported.FindStringSubmatch(out); found == nil || found[1] != tt.want {
-			t.Errorf("%s: want version %s, got:\n%s", tt.described, tt.want, out)
+		if got := packageVersion(t, tt.described); got != tt.want {
+			t.Errorf("%s: got version %s, want %s", tt.described, got, tt.want)
 		}
-		if err := exec.Command("dpkg", "--compare-versions", previous+"-1", "lt", tt.want+"-1").Run(); err != nil {
-			t.Errorf("dpkg does not sort %s before %s: %v", previous, tt.want, err)
-		}
+		checkSortsBefore(t, previous, tt.want)
 		previous = tt.want
 	}
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Generates wire.py and calls.py from openapi.yaml: python3 api/python/generate.py [--check]"""
+"""Generates wire.py, calls.py and the version in pyproject.toml: python3 api/python/generate.py [--check]"""
 
 import keyword
 import re
@@ -12,6 +12,10 @@ import yaml
 HERE = Path(__file__).resolve().parent
 DOCUMENT = HERE.parent / "openapi.yaml"
 PACKAGE = HERE / "src" / "cryptoserve_appliance"
+WIRE = PACKAGE / "wire.py"
+CALLS = PACKAGE / "calls.py"
+PROJECT = HERE / "pyproject.toml"
+RELEASE = HERE.parents[1] / "appliance" / "release" / "release.go"
 
 # Read-only POST operations. Refresh is excluded, because the server may treat a repeat as token theft.
 REPEATABLE = {"planAct", "replayPolicy"}
@@ -145,6 +149,12 @@ def call(document, types, path, method, operation):
     return f'{head}\n    """{operation["summary"].rstrip(".")}."""\n{listed("    return Request", parts, "")}\n'
 
 
+def project():
+    """Returns pyproject.toml with the version of the source tree, in the form of PEP 440."""
+    version = re.search(r'(?m)^const Version = "(.+)"$', RELEASE.read_text())[1].replace("-dev", ".dev0")
+    return re.sub(r"(?m)^version = .*$", f'version = "{version}"', PROJECT.read_text())
+
+
 def main():
     """Writes both files. With --check, fails if they are out of date."""
     document = yaml.safe_load(DOCUMENT.read_text())
@@ -156,7 +166,7 @@ def main():
         if operation["operationId"] not in FOR_BROWSERS
     ]
     files = {
-        "wire.py": ABOUT.format("Request and response types.")
+        WIRE: ABOUT.format("Request and response types.")
         + textwrap.dedent(
             """\
             from __future__ import annotations
@@ -170,7 +180,7 @@ def main():
             """
         )
         + "\n\n".join(types.classes),
-        "calls.py": ABOUT.format("Request builders for all API operations.")
+        CALLS: ABOUT.format("Request builders for all API operations.")
         + textwrap.dedent(
             """\
             from __future__ import annotations
@@ -184,15 +194,14 @@ def main():
             """
         )
         + "\n\n".join(functions),
+        PROJECT: project(),
     }
-    stale = (
-        [name for name, text in files.items() if (PACKAGE / name).read_text() != text] if "--check" in sys.argv else []
-    )
+    stale = [path.name for path, text in files.items() if path.read_text() != text] if "--check" in sys.argv else []
     if stale:
         sys.exit(f"out of date: {', '.join(stale)}; run: python3 api/python/generate.py")
     if "--check" not in sys.argv:
-        for name, text in files.items():
-            (PACKAGE / name).write_text(text)
+        for path, text in files.items():
+            path.write_text(text)
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ func TestManifestAcceptsEveryBuildVersion(t *testing.T) {
 	for _, version := range []string{
 		"0~20261223162445.0a1b2c3", "0~20261223162445.0a1b2c3.dirty", "1.4.0~rc1", "1.4.0~rc1+12.g0a1b2c3", "1:1.4.0-1",
 		"v1.4.0-rc1-12-g0a1b2c3-dirty", "release/1.4", "1.4.0^post1", "_local", "development",
+		"1.3.0-dev", "1.3.0-dev.20270102030405.g0a1b2c3-dirty", "1.3.0~dev.20270102030405.g0a1b2c3+0.dirty",
 	} {
 		m := testManifest()
 		m.Program = version

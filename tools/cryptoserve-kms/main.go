@@ -18,10 +18,11 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/appliance/cmd/cmdutil"
+	"cryptoserve/appliance/release"
 )
 
-// version is set by the linker; see the Makefile.
-var version = "devel"
+// version is the version of this build. The Makefile overrides it with the linker to identify the commit.
+var version = release.Version
 
 // Exit codes, as in the cryptoserve CLI.
 const (

@@ -22,6 +22,7 @@ import (
 
 	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/release"
 )
 
 func TestCommandLine(t *testing.T) {
@@ -39,7 +40,7 @@ func TestCommandLine(t *testing.T) {
 			t.Errorf("%v: exit code %d, want %d and %q:\n%s", args, got, code, text, &out)
 		}
 	}
-	expect(exitOK, "cryptoserve-kms devel (go", "--version")
+	expect(exitOK, "cryptoserve-kms "+release.Version+" (go", "--version")
 	expect(exitOK, "ok key_kubernetes_", "check")
 	expect(exitUsage, "a command is required")
 	expect(exitUsage, "unknown command", "start")

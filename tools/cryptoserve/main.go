@@ -16,10 +16,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/appliance/cmd/cmdutil"
+	"cryptoserve/appliance/release"
 )
 
-// version is set by the linker; see the Makefile.
-var version = "devel"
+// version is the version of this build. The Makefile overrides it with the linker to identify the commit.
+var version = release.Version
 
 func main() {
 	ctx, stop := cmdutil.SignalContext()

@@ -19,10 +19,11 @@ fi
 export MAINTAINER
 umask 022
 
-# Convert the output of git describe to a version that dpkg and rpm sort by age. In ascending order:
-# 0~20261223162445.0a1b2c3 (no tag), 1.4.0~rc1, 1.4.0~rc1+3.g0a1b2c3, 1.4.0, 1.4.0+0.dirty, 1.4.0+12.g0a1b2c3.
+# Convert the output of version.sh or git describe to a version that dpkg and rpm sort by age. In ascending order:
+# 0~20261223162445.0a1b2c3 (no number), 1.4.0~dev.20270102030405.g0a1b2c3, 1.4.0~rc1, 1.4.0~rc1+3.g0a1b2c3, 1.4.0,
+# 1.4.0+0.dirty, 1.4.0+12.g0a1b2c3.
 case $version in
-v[0-9]*)
+v[0-9]* | [0-9]*.[0-9]*.[0-9]*)
 	version=$(sed -E 's/-dirty$/+0.dirty/
 		s/-([0-9]+)-(g[0-9a-f]+)(\+0)?(\.dirty)?$/+\1.\2\4/
 		s/^([0-9.]*[0-9])(-|[._]?(alpha|beta|pre|rc))/\1~\3/I

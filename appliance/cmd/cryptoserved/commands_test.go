@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/appliance"
 	"cryptoserve/appliance/cmd/cmdtest"
+	"cryptoserve/appliance/release"
 )
 
 func TestCLIReference(t *testing.T) {
@@ -25,7 +25,7 @@ func TestVersion(t *testing.T) {
 		if err := root.Execute(); err != nil {
 			t.Fatalf("%s: %v", arg, err)
 		}
-		if want := "cryptoserved " + appliance.Version + "\n"; out.String() != want {
+		if want := "cryptoserved " + release.Version + "\n"; out.String() != want {
 			t.Errorf("%s printed %q, want %q", arg, out.String(), want)
 		}
 	}

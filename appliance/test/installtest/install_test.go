@@ -32,6 +32,9 @@ func version(t *testing.T) string {
 	return string(found[1])
 }
 
+// unnumberedVersion is the package version of 1.2.0, the last release that was built without a version number.
+const unnumberedVersion = "0~20261226175329.a78d2a43"
+
 // built returns the packages of the latest build whose names end in suffix. The directory may also hold earlier builds.
 func built(t *testing.T, suffix string) []string {
 	t.Helper()
@@ -50,8 +53,10 @@ func TestLintian(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	files := built(t, ".deb")
-	// initial-upload-closes-no-bugs is about uploads to Debian.
-	args := []string{"--allow-root", "--fail-on", "error,warning", "--suppress-tags", "initial-upload-closes-no-bugs"}
+	// The first tag is about uploads to Debian. The second is about CDs, whose limit of 80 characters the keyring
+	// package of a development build exceeds.
+	const irrelevant = "initial-upload-closes-no-bugs,package-has-long-file-name"
+	args := []string{"--allow-root", "--fail-on", "error,warning", "--suppress-tags", irrelevant}
 	if out, err := exec.Command("lintian", append(args, files...)...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
