@@ -61,7 +61,7 @@ func TestFaults(t *testing.T) {
 	before := m.run(process)
 	const older = noninteractive + "apt-get install --yes --allow-downgrades /tmp/older.deb"
 	m.run(`dpkg-deb --raw-extract /srv/cryptoserve/cryptoserve_*_amd64.deb /tmp/older
-sed -i 's/^Version: .*/Version: 0~1-1/' /tmp/older/DEBIAN/control
+sed -i 's/^Version: .*/Version: ` + unnumberedVersion + `-1/' /tmp/older/DEBIAN/control
 dpkg-deb --build -Znone /tmp/older /tmp/older.deb`)
 	ends(older, "postinst", "systemd-tmpfiles")
 	m.requireOutput(older, "still running the previous version")
@@ -71,7 +71,8 @@ dpkg-deb --build -Znone /tmp/older /tmp/older.deb`)
 	opens()
 	m.run("systemctl restart cryptoserve")
 	opens()
-	m.requireOutput("apt-get install --yes cryptoserve", "still running the previous version")
+	m.requireOutput("apt-get install --yes cryptoserve", "still running the previous version",
+		"("+version(t)+"-1) over ("+unnumberedVersion+"-1)")
 
 	for name, f := range map[string]struct{ breaks, says, mends string }{
 		"a file of another user": {

@@ -20,6 +20,13 @@ func TestRPM(t *testing.T) {
 	m.run(`dpkg-deb --fsys-tarfile /srv/cryptoserve/cryptoserve_*.deb | tar -t | sed -n 's|^\./||; /[^/]$/p' | grep -v lintian >/root/deb
 rpm --query --package --list /root/new.rpm | sed 's|^/||' >/root/rpm
 if grep -vxFf /root/rpm /root/deb; then echo are only in the deb; exit 1; fi`)
+	// Each version must sort before the next: 1.2.0, this build, and the development builds and release of a later number.
+	m.run(`set -- ` + unnumberedVersion + ` "$(rpm --query --package --queryformat '%{VERSION}' /root/new.rpm)" \
+	99.0.0~dev.20270102030405.gfa1b2c3 99.0.0~dev.20270102030406.g0123456 99.0.0
+while [ $# -gt 1 ]; do
+	[ "$(rpm --eval "%{lua:print(rpm.vercmp('$1', '$2'))}")" = -1 ] || { echo "rpm does not sort $1 before $2"; exit 1; }
+	shift
+done`)
 	const act = "rpm --force-debian --nodeps "
 	m.run(act + "--install /root/new.rpm")
 	m.run("systemctl start cryptoserve; systemctl status cryptoserve | grep unprovisioned")
