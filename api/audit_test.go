@@ -173,7 +173,7 @@ func TestCachedLogFileIsNotOverwritten(t *testing.T) {
 	}
 }
 
-// TestAuditLinesForReleasedClients checks that the Go client of the second release gets no line that it cannot parse.
+// TestAuditLinesForReleasedClients checks that the Go client of release 1.1.0 gets no line that it cannot parse.
 func TestAuditLinesForReleasedClients(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

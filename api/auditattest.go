@@ -20,7 +20,7 @@ func (s *Server) getAuditAttestation(x *exchange) error {
 	return x.respond(wire.AuditAttestation{Statement: string(text), Record: string(record)})
 }
 
-// parsesOnlyVersion3 reports whether a request for audit lines comes from the Go client of the second release, whose
+// parsesOnlyVersion3 reports whether a request for audit lines comes from the Go client of release 1.1.0, whose
 // exports fail on any record field that it does not know. Later Go clients list the media type of the response in
 // their Accept header. The Python SDK sends the same header as the released client, but does not parse the lines.
 func parsesOnlyVersion3(r *http.Request) bool {
