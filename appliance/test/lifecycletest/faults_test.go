@@ -39,7 +39,7 @@ func shutDownCluster(w *world) {
 		if slices.ContainsFunc(w.members, func(n *node) bool { return n.server.exited() }) {
 			return nil // the response was lost
 		}
-		return w.withSession(operatorTenant, func(c *client.Client) (err error) {
+		return w.withSession(w.entryNode(), operatorTenant, func(c *client.Client) (err error) {
 			stopping, err = c.ShutdownCluster(w.ctx)
 			return err
 		})

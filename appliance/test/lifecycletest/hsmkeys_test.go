@@ -166,6 +166,7 @@ func (w *world) checkAdoptedKeys() {
 		}
 		for _, v := range w.model.versions {
 			if v.key == v.context.adoptedKey() && w.model.context(v.context) != nil {
+				w.awaitApplied(n, v.context.tenant)
 				w.eventually(n.name+" signs with "+v.String(), func() error { return w.checkSignature(n, v) })
 			}
 		}

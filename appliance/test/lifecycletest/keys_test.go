@@ -129,14 +129,14 @@ func (w *world) encrypt(c *keyContext) {
 		response, err := api.Encrypt(w.ctx, wire.EncryptRequest{Context: c.name, Plaintext: plaintext})
 		return response.KeyID, response.Ciphertext, err
 	})
-	running := w.running()
-	w.writeSecret(running[w.entry%len(running)], c.tenant)
+	w.writeSecret(w.entryNode(), c.tenant)
 }
 
 type encrypter func(api *client.Client, plaintext []byte) (keyID string, ciphertext []byte, err error)
 
 func (w *world) storeSample(c *keyContext, encrypt encrypter) {
 	n, plaintext := pick(w, w.running()), []byte(w.uniqueName("message"))
+	w.awaitApplied(n, c.tenant)
 	w.eventually("encrypt in "+c.String(), func() error {
 		keyID, ciphertext, err := encrypt(w.application(n, c.tenant), plaintext)
 		if err == nil {

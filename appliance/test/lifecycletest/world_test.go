@@ -209,7 +209,7 @@ func (w *world) eventually(what string, attempt func() error) {
 func (w *world) admin(tenant, what string, call func(*client.Client) error) {
 	w.t.Helper()
 	w.eventually(what, func() error {
-		err := w.withSession(tenant, call)
+		err := w.withSession(w.entryNode(), tenant, call)
 		if err != nil && !errors.Is(err, errPending) {
 			w.entry++
 		}
@@ -222,10 +222,24 @@ func (w *world) operator(what string, call func(*client.Client) error) {
 	w.admin(operatorTenant, what, call)
 }
 
-// withSession makes one attempt, and logs in first if a restore or a clock jump has invalidated the session.
-func (w *world) withSession(tenant string, call func(*client.Client) error) error {
+// entryNode returns the node that receives administrative requests.
+func (w *world) entryNode() *node {
 	running := w.running()
-	c := running[w.entry%len(running)].client
+	return running[w.entry%len(running)]
+}
+
+// awaitApplied waits until a node has applied every acknowledged write, by reading records on it. Until then the node
+// may encrypt and sign with the previous key version, because a rotation does not wait for other nodes.
+func (w *world) awaitApplied(n *node, tenant string) {
+	w.t.Helper()
+	w.eventually(n.name+" has applied all writes", func() error {
+		return w.withSession(n, tenant, func(c *client.Client) error { return errOf(c.Contexts(w.ctx)) })
+	})
+}
+
+// withSession makes one attempt, and logs in first if a restore or a clock jump has invalidated the session.
+func (w *world) withSession(n *node, tenant string, call func(*client.Client) error) error {
+	c := n.client
 	if w.sessions[tenant] == "" {
 		session, err := c.Login(w.ctx, wire.LoginRequest{Tenant: tenant, Username: username, Password: password})
 		if err != nil {

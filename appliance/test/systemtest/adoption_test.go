@@ -163,8 +163,7 @@ func TestAdoptedKeysSignOnEveryNode(t *testing.T) {
 		requireSigns(d, "code", "02")
 	}
 	cli("key adopt ca --yes --context user-pii --store pki --label issuing-ca-2 --algorithm ECDSA-P256")
-	// Another node signs with the previous version until it applies the write. A read waits for that.
-	requestOK[wire.Key](nodes[1].retrying(ownerToken), http.MethodGet, "/api/v1/keys/ca", nil)
+	awaitApplied(ownerToken, nodes...)
 	requireSigns(nodes[1], "ca", "03")
 
 	requireRejected(adoption("decrypt", "pkcs11:id=%02", "RSA-OAEP-2048"))

@@ -42,6 +42,16 @@ func TestThreeNodeCluster(t *testing.T) {
 	}
 }
 
+// awaitApplied waits until the nodes have applied every acknowledged write, by reading records on each. Call it before
+// an operation that would also succeed on the previous state, such as signing on one node after a rotation on another.
+// Do not call it after a revocation or before a decryption: there the product must wait, and tests check that it does.
+func awaitApplied(token string, nodes ...*daemon) {
+	for _, n := range nodes {
+		n.t.Helper()
+		requestOK[wire.ContextsResponse](n.retrying(token), http.MethodGet, "/api/v1/contexts", nil)
+	}
+}
+
 // memberArgs returns the arguments for a cluster member that is named after its directory.
 func memberArgs(t *testing.T, dir string) []string {
 	t.Helper()
