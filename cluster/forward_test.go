@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"math"
@@ -10,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/statetest"
@@ -45,17 +48,30 @@ func TestForwards(t *testing.T) {
 	}
 	once := command.Once{ID: [16]byte{1}, Command: statetest.Encoded(statetest.LeaseOne), After: leader.View().Applied()}
 	good := forwardedEntry(t, follower, once)
-	if r := ask(leader, good); r.Code != resultOK || r.Outcome.Total != 1 {
-		t.Fatalf("%+v", r)
+	first := ask(leader, good)
+	if first.Code != resultOK || first.Outcome.Total != 1 {
+		t.Fatalf("%+v", first)
+	}
+	// logged searches the entries, because the log also grows by ticks, whose number depends on the elapsed time.
+	logged := func(data []byte, after uint64) bool {
+		for index := after + 1; index <= leader.raft.LastIndex(); index++ {
+			var entry raft.Log
+			if leader.storage.Logs().GetLog(index, &entry) == nil && entry.Type == raft.LogCommand && bytes.Equal(entry.Data, data) {
+				return true
+			}
+		}
+		return false
+	}
+	if !logged(good, first.Index-1) {
+		t.Fatal("the accepted proposal is not in the log")
 	}
 	t.Run("replayed", func(t *testing.T) {
-		end := leader.raft.LastIndex()
 		r := ask(leader, good)
 		if r.Code != resultOK || r.Outcome.Total != 1 || leasedMessages(leader) != 1 {
 			t.Fatalf("%+v", r)
 		}
-		if now := leader.raft.LastIndex(); now > end+5 { // allow for ticks
-			t.Fatalf("the log went from %d to %d", end, now)
+		if logged(good, first.Index) {
+			t.Fatal("the proposal is in the log twice")
 		}
 	})
 	t.Run("in the name of others", func(t *testing.T) {
@@ -92,11 +108,10 @@ func TestForwards(t *testing.T) {
 			"a later type":   mustSeal(t, follower, mustMarshal(t, map[int]any{1: 1, 2: 60000, 3: []byte{0xa0}})),
 			"of version two": forwardedEntry(t, follower, command.Once{ID: [16]byte{9}, Command: statetest.Encoded(command.RecordBackup{})}),
 		} {
-			end := leader.View().Applied()
 			if r := ask(leader, data); r.Code != resultRejected || r.Detail == "" {
 				t.Errorf("%s: %+v", name, r)
 			}
-			if leader.fsm.failure() != nil || leader.View().Applied() > end+3 {
+			if leader.fsm.failure() != nil || logged(data, first.Index) {
 				t.Errorf("%s: it reached the log", name)
 			}
 		}

@@ -550,12 +550,8 @@ func TestClose(t *testing.T) {
 	}()
 	<-running
 	streams := Streams[string](b.Transport)
-	began := time.Now()
-	if err := b.Close(); err != nil {
+	if err := b.Close(); err != nil { // fails if only closeTimeout ended the wait
 		t.Error(err)
-	}
-	if took := time.Since(began); took >= closeTimeout {
-		t.Errorf("only its limit ended Close, after %v", took)
 	}
 	if err := <-result; !errors.Is(err, ErrInterrupted) {
 		t.Errorf("the call under way: %v", err)

@@ -509,7 +509,7 @@ func TestHSMUnavailable(t *testing.T) {
 			a.warnings.mu.Lock()
 			clear(a.warnings.last)
 			a.warnings.mu.Unlock()
-			before := strings.Count(a.log.String(), msgOwnCertificateUnusable)
+			before, began := strings.Count(a.log.String(), msgOwnCertificateUnusable), time.Now()
 			for range 3 {
 				if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrRefused) {
 					t.Errorf("a call from the node without token: %v", err)
@@ -518,8 +518,9 @@ func TestHSMUnavailable(t *testing.T) {
 					t.Errorf("a call to the node without token: %v", err)
 				}
 			}
-			if n := strings.Count(a.log.String(), msgOwnCertificateUnusable) - before; n != 1 {
-				t.Errorf("%d lines in the log, want 1:\n%s", n, a.log)
+			n := strings.Count(a.log.String(), msgOwnCertificateUnusable) - before
+			if most := 1 + int(time.Since(began)/logInterval); n < 1 || n > most {
+				t.Errorf("%d lines in the log, want 1 to %d:\n%s", n, most, a.log)
 			}
 		})
 	}
@@ -545,8 +546,8 @@ func TestUnknown(t *testing.T) {
 			if id != "node_b" {
 				t.Errorf("asked for %s", id)
 			}
-			asked.Add(1)
 			w.add("node_b", cert.Leaf)
+			asked.Add(1) // last, because the test continues as soon as it sees the count
 		}
 	})
 	foreign := newAuthority(t).issue(t, testCluster, "node_b", b.key, time.Now())

@@ -53,10 +53,11 @@ func TestCallerSendsOnce(t *testing.T) {
 }
 
 func TestResponseOutcome(t *testing.T) {
+	ended := make(chan struct{})
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/slow":
-			time.Sleep(300 * time.Millisecond)
+			<-ended
 		case "/denied":
 			w.WriteHeader(http.StatusForbidden)
 			_, _ = w.Write([]byte(`{"code":"forbidden"}`))
@@ -70,6 +71,7 @@ func TestResponseOutcome(t *testing.T) {
 		}
 	}))
 	defer s.Close()
+	defer close(ended)
 	gone, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -78,8 +80,6 @@ func TestResponseOutcome(t *testing.T) {
 	if err := gone.Close(); err != nil {
 		t.Fatal(err)
 	}
-	c := NewCaller(nil, 100*time.Millisecond)
-	defer c.Close()
 	tests := map[string]Result{
 		s.URL + "/made":   {Outcome: OK, Detail: "200"},
 		s.URL + "/denied": {Outcome: Refused, Detail: "403 forbidden"},
@@ -88,6 +88,12 @@ func TestResponseOutcome(t *testing.T) {
 		nowhere:           {Outcome: Refused, Detail: "no connection"},
 	}
 	for url, want := range tests {
+		timeout := time.Minute // only the request that gets no response may time out
+		if strings.HasSuffix(url, "/slow") {
+			timeout = time.Second
+		}
+		c := NewCaller(nil, timeout)
+		defer c.Close()
 		if got := c.Do(t.Context(), http.MethodPost, url, "me", struct{}{}).Result(); got != want {
 			t.Errorf("%s: %+v, want %+v", strings.TrimPrefix(url, s.URL), got, want)
 		}
