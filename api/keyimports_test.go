@@ -34,11 +34,8 @@ const (
 )
 
 var importOperations = map[string]operation{
-	"createImport": {
-		prepare: func(f *fixture) { f.GenerateImportKey() }, request: createImport, status: 201,
-		random: []string{"oaep_hash"}, slow: true,
-	},
-	"listImports": {prepare: (*fixture).storeImport, request: "GET " + importsPath},
+	"createImport": {request: createImport, status: 201, random: []string{"oaep_hash"}, slow: true},
+	"listImports":  {prepare: (*fixture).storeImport, request: "GET " + importsPath},
 	"dropImport": {
 		prepare: (*fixture).storeImport, request: "DELETE " + importsPath + "/import_0123456789abcdef",
 		then: []string{"GET " + importsPath},
@@ -104,7 +101,6 @@ func (f *fixture) storeLegacyImport() {
 
 // wrap starts an import and sets <wrapped> to a key that is wrapped for it.
 func (f *fixture) wrap(key []byte) {
-	f.GenerateImportKey()
 	f.mustRun(createImport)
 	block, _ := pem.Decode([]byte(f.vars[".public_key"]))
 	public, err := x509.ParsePKIXPublicKey(block.Bytes)
@@ -150,7 +146,7 @@ func (f *fixture) wrapLegacyKeys() {
 func TestImportDefaultsToHostProtection(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	// Each request generates an RSA-4096 key, which has no upper bound on a busy host.
+	// Each request generates an RSA-3072 key, which has no upper bound on a busy host.
 	f := newFixture(t, func(c *api.Config) { c.Limits.KeyTimeout, c.Limits.WriteTimeout = time.Hour, time.Hour })
 	for _, body := range []string{"", "{}"} {
 		got := decodeResponse[wire.ImportResponse](t, f.do(t, "POST", importsPath, body), http.StatusCreated)

@@ -227,7 +227,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	list("Invitations", func() (int, error) { l, err := listAll(e.Invitations)(ctx, call()); return len(l), err })
 	list("Policies", func() (int, error) { l, err := listAll(e.Policies)(ctx, call()); return len(l), err })
 	list("DefaultPolicies", func() (int, error) { l, err := e.DefaultPolicies(ctx, call()); return len(l), err })
-	_, err = e.CreateImport(ctx, call(), keys.Host)
+	_, err = e.CreateImport(ctx, call(), keys.HSM)
 	must(err)
 	list("Imports", func() (int, error) { l, err := listAll(e.Imports)(ctx, call()); return len(l), err })
 	list("Stores", func() (int, error) { l, err := e.Stores(ctx, call(), ""); return len(l), err })

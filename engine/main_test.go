@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +28,7 @@ import (
 	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
+	"cryptoserve/softhsm/softhsmtest"
 )
 
 // sharedHSM is a SoftHSM2 token that the tests of this package share. A test must not call t.Parallel if it changes
@@ -58,7 +58,7 @@ func runWithHSM(m *testing.M) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := store.Use(); err != nil {
+	if err := errors.Join(store.Use(), softhsmtest.PreloadRSAKeys(dir)); err != nil {
 		return 0, err
 	}
 	pin := secret.Copy([]byte("123456"))
@@ -101,24 +101,9 @@ type spyHSM struct {
 	importPairs atomic.Int64
 }
 
-// importPair is the HSM key pair that wraps imported keys. All imports share it because generating one takes seconds.
-var importPair struct {
-	sync.Mutex
-	public, blob []byte
-	hash         algs.Name
-}
-
 func (v *spyHSM) ImportPair(ctx context.Context, _ string) (public, blob []byte, hash algs.Name, err error) {
 	v.importPairs.Add(1)
-	p := &importPair
-	p.Lock()
-	defer p.Unlock()
-	if p.public == nil {
-		if p.public, p.blob, p.hash, err = v.Token.ImportPair(ctx, ""); err != nil {
-			return nil, nil, "", err
-		}
-	}
-	return bytes.Clone(p.public), bytes.Clone(p.blob), p.hash, nil
+	return v.Token.ImportPair(ctx, "")
 }
 
 func (v *spyHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {

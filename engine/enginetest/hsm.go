@@ -1,7 +1,6 @@
 package enginetest
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,16 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
+	"cryptoserve/softhsm/softhsmtest"
 )
 
 // Main runs the tests of a package that uses enginetest, and then removes the SoftHSM2 token. Call it from TestMain.
 func Main(m *testing.M) {
-	code := m.Run()
+	code := softhsmtest.RunWithRSAKeys(m)
 	if err := closeHSM(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
@@ -30,14 +29,9 @@ func Main(m *testing.M) {
 // Close removes the SoftHSM2 token. It is for packages whose TestMain cannot call Main.
 func Close() error { return closeHSM() }
 
-// softHSM is a SoftHSM2 token that reuses one RSA wrapping key pair for all key imports, because generating a pair
-// takes seconds.
+// softHSM is a SoftHSM2 token that tests can call from a testing/synctest bubble.
 type softHSM struct {
 	*hsm.Token
-
-	mu           sync.Mutex
-	public, blob []byte
-	hash         algs.Name
 
 	work chan func() // see ExpandWith
 }
@@ -54,25 +48,6 @@ func (h *softHSM) ExpandWith(_ context.Context, generation uint32, info []byte, 
 	done.Lock()
 	defer done.Unlock()
 	return key, err
-}
-
-func (h *softHSM) ImportPair(ctx context.Context, _ string) (public, blob []byte, hash algs.Name, err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.public == nil {
-		h.public, h.blob, h.hash, err = h.Token.ImportPair(ctx, "")
-	}
-	return bytes.Clone(h.public), bytes.Clone(h.blob), h.hash, err
-}
-
-// GenerateImportKey generates the wrapping key pair for key imports in advance, so that the time it takes does not
-// count against a request's timeout.
-func (n *Node) GenerateImportKey() {
-	n.tb.Helper()
-	h, err := sharedHSM()
-	n.Check(err)
-	_, _, _, err = h.ImportPair(n.tb.Context(), "")
-	n.Check(err)
 }
 
 var closeHSM = func() error { return nil }
@@ -95,7 +70,7 @@ var sharedHSM = sync.OnceValues(func() (*softHSM, error) {
 	ctx := context.Background()
 	config := hsm.Config{
 		Module: library, TokenLabel: "enginetest", PIN: secret.Copy([]byte("123456")), Env: store.Env(),
-		Wait: 5 * time.Minute, // parallel tests queue behind RSA key generation, whose duration is random
+		Wait: 5 * time.Minute, // parallel tests queue behind RSA-2048 key generation, whose duration is random
 	}
 	if err := hsm.InitTokenWith(config, secret.Copy([]byte("12345678"))); err != nil {
 		return nil, err

@@ -11,7 +11,11 @@ func TestSoftHSM(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t) // TestConcurrentOperations covers the concurrent part
 	t.Parallel()
-	Conformance(t, freshSoftHSM)
+	Conformance(t, func(t *testing.T) hsm.Config {
+		c := SoftHSM(t)
+		c.Env = append(c.Env, "LD_PRELOAD=") // the suite tests key generation, so it undoes PreloadRSAKeys
+		return c
+	})
 }
 
 // TestConcurrentOperations runs the concurrent part of the conformance suite under the race detector, both through the

@@ -84,6 +84,9 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 		if op.ID == "seal" || op.ID == "upgradeNode" { // these default to the node under test
 			body = []byte(`{"node":"` + missing["member"] + `"}`)
 		}
+		if op.ID == "createImport" { // the default, host protection, generates an RSA key that PreloadRSAKeys cannot supply
+			body = []byte(`{"protection":"hsm"}`)
+		}
 		for i := range walkers {
 			w := &walkers[i]
 			if op.ID == "shutdownCluster" && w.may(&op) {
@@ -91,9 +94,6 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 			}
 			if op.ID == "logout" && w.may(&op) {
 				continue // it would revoke the walker's session; see TestSessionsEnd
-			}
-			if op.ID == "createImport" && w.may(&op) && len(w.roles) > 1 {
-				continue // each call generates an RSA key pair, so test only single roles
 			}
 			combinations++
 			status, absent := call(t, client, d, w, op.Method, filled(op.Path, missing), body)
@@ -314,7 +314,7 @@ func createResources(t *testing.T, c *caller) map[string]string {
 	app := postCreated[wire.IssuedApplication](c, "/api/v1/applications", wire.CreateApplicationRequest{Name: name})
 	user := postCreated[wire.User](c, "/api/v1/users", wire.CreateUserRequest{Name: name, Roles: []string{"viewer"}})
 	invitation := postCreated[wire.InvitationResponse](c, "/api/v1/invitations", wire.CreateInvitationRequest{Roles: []string{"viewer"}})
-	pair := postCreated[wire.ImportResponse](c, "/api/v1/key-imports", wire.CreateImportRequest{Protection: "host"})
+	pair := postCreated[wire.ImportResponse](c, "/api/v1/key-imports", wire.CreateImportRequest{Protection: "hsm"})
 	postCreated[wire.Issuer](c, "/api/v1/issuers", wire.CreateIssuerRequest{
 		Name: name, Issuer: "https://k8s.example.org", Audience: name,
 		JWKS: `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`,

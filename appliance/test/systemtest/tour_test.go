@@ -38,8 +38,7 @@ func TestClusterTour(t *testing.T) {
 	defer cancel()
 	dir := filepath.Join(t.TempDir(), "nodes")
 	c := exec.CommandContext(ctx, "../../../tools/cluster.sh", dir)
-	c.Env = append(os.Environ(), "CRYPTOSERVE_BIN="+bin, fmt.Sprintf("CLUSTER_PORT=%d", freePorts(t)), "CLUSTER_EXEC=tools/cluster-tour.sh "+dir,
-		"LD_PRELOAD=") // these tokens make their RSA pairs themselves
+	c.Env = append(os.Environ(), "CRYPTOSERVE_BIN="+bin, fmt.Sprintf("CLUSTER_PORT=%d", freePorts(t)), "CLUSTER_EXEC=tools/cluster-tour.sh "+dir)
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	// The script stops its nodes on SIGTERM; SIGKILL would leave them running.
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGTERM) }

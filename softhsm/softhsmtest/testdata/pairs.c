@@ -1,5 +1,5 @@
-/* Has libcrypto make pairs of RSA-4096 at once, for tests: finding two primes takes it a second or more. They are taken from a list instead,
- * numbers a little below 2^2048, so that no two pairs in a test are likely to be the same. Everybody can factor such a modulus.
+/* Makes libcrypto generate RSA-3072 and RSA-4096 key pairs instantly, for tests: finding two primes can take seconds. The
+ * primes come from lists instead, long enough that two pairs in a test are unlikely to be the same. Anyone can factor such a modulus.
  *
  * For LD_PRELOAD: SoftHSM2 calls the function below in place of that of libcrypto, which still makes the pairs of other sizes.
  */
@@ -9,7 +9,7 @@
 #include <sys/random.h>
 
 /* Each 2^2048 - n is prime. */
-static const unsigned long below[] = {
+static const unsigned long below2048[] = {
 	1557, 2543, 7437, 8507, 9443, 9509, 11339, 11837, 12459, 12855, 13407, 14505, 15155, 16773, 18819, 19575, 21359, 22349,
 	24935, 26445, 26489, 26505, 26673, 30989, 32075, 33329, 36107, 38817, 39179, 40287, 40407, 40433, 41615, 43055, 43179, 44933,
 	47609, 49535, 53627, 56183, 56903, 57267, 58827, 59375, 62985, 63915, 66195, 66797, 67229, 68993, 72113, 73025, 73913, 75405,
@@ -19,7 +19,15 @@ static const unsigned long below[] = {
 	309267, 314105, 314967, 317019, 317213, 318263, 318269, 318383, 319305, 319775, 319859,
 };
 
-enum { COUNT = sizeof below / sizeof *below };
+/* Each 2^1536 - n is prime. */
+static const unsigned long below1536[] = {
+	3453, 4977, 7769, 8333, 9923, 10859, 11429, 11795, 11843, 11877, 16359, 16595, 19547, 20327, 21639, 22319, 22683,
+	26127, 28269, 30219, 30287, 31457, 34085, 34757, 35355, 36405, 39149, 40697, 41109, 41849, 42789, 42935, 43329, 43677,
+	44879, 45317, 45939, 47033, 47075, 48593, 49329, 51735, 53375, 53753, 53987, 54413, 54665, 55197, 55269, 55773, 56489,
+	57203, 57207, 58403, 58427, 58677, 60695, 62055, 63525, 66147, 66687, 67205, 67233, 67577,
+};
+
+#define COUNT(list) (sizeof list / sizeof *list)
 
 typedef struct bignum BIGNUM;
 typedef struct rsa RSA;
@@ -30,10 +38,10 @@ static void *crypto;
 
 static BIGNUM *number(void) { return CALL(BIGNUM *, "BN_new", (void)); }
 
-static BIGNUM *prime(unsigned long n)
+static BIGNUM *prime(int bits, unsigned long n)
 {
 	BIGNUM *p = number();
-	CALL(int, "BN_set_bit", (BIGNUM *, int), p, 2048);
+	CALL(int, "BN_set_bit", (BIGNUM *, int), p, bits);
 	CALL(int, "BN_sub_word", (BIGNUM *, unsigned long), p, n);
 	return p;
 }
@@ -50,14 +58,16 @@ int RSA_generate_key_ex(RSA *rsa, int bits, BIGNUM *e, void *callback)
 	unsigned char chance[2];
 	if (!crypto && !(crypto = dlopen("libcrypto.so.3", RTLD_LAZY | RTLD_NOLOAD)))
 		return 0;
-	if (bits != 4096) {
+	if (bits != 3072 && bits != 4096) {
 		int (*real)(RSA *, int, BIGNUM *, void *) = dlsym(crypto, "RSA_generate_key_ex");
 		return real && real != RSA_generate_key_ex ? real(rsa, bits, e, callback) : 0;
 	}
 	if (getrandom(chance, sizeof chance, 0) != sizeof chance)
 		return 0;
-	size_t i = chance[0] % COUNT, j = (i + 1 + chance[1] % (COUNT - 1)) % COUNT;
-	BIGNUM *p = prime(below[i]), *q = prime(below[j]), *p1 = less_one(p), *q1 = less_one(q);
+	const unsigned long *below = bits == 4096 ? below2048 : below1536;
+	size_t count = bits == 4096 ? COUNT(below2048) : COUNT(below1536);
+	size_t i = chance[0] % count, j = (i + 1 + chance[1] % (count - 1)) % count;
+	BIGNUM *p = prime(bits / 2, below[i]), *q = prime(bits / 2, below[j]), *p1 = less_one(p), *q1 = less_one(q);
 	BIGNUM *n = number(), *phi = number(), *d = number(), *dp = number(), *dq = number(), *qinv = number();
 	void *ctx = CALL(void *, "BN_CTX_new", (void));
 

@@ -1,0 +1,10 @@
+package hsmops
+
+import (
+	"os"
+	"testing"
+
+	"cryptoserve/softhsm/softhsmtest"
+)
+
+func TestMain(m *testing.M) { os.Exit(softhsmtest.RunWithRSAKeys(m)) }

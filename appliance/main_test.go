@@ -1,0 +1,10 @@
+package appliance
+
+import (
+	"os"
+	"testing"
+
+	"cryptoserve/softhsm/softhsmtest"
+)
+
+func TestMain(m *testing.M) { os.Exit(softhsmtest.RunWithRSAKeys(m)) }

@@ -1,0 +1,12 @@
+//go:build !realtoken
+
+package hsmtest
+
+import (
+	"os"
+	"testing"
+
+	"cryptoserve/softhsm/softhsmtest"
+)
+
+func TestMain(m *testing.M) { os.Exit(softhsmtest.RunWithRSAKeys(m)) }
