@@ -26,6 +26,7 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/tools/testkeys"
 )
 
 const (
@@ -259,10 +260,7 @@ func TestBadKeysOfApplications(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	weak, err := rsa.GenerateKey(rand.Reader, 1024)
-	if err != nil {
-		t.Fatal(err)
-	}
+	weak := testkeys.RSA(1024, 0)
 	p224, err := ecdsa.GenerateKey(elliptic.P224(), rand.Reader)
 	f.Check(err)
 	large := &rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(1), 16383, 1), E: 65537}

@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -15,6 +14,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/iam"
+	"cryptoserve/tools/testkeys"
 )
 
 // opensslCSR was generated from an Ed25519 key by OpenSSL 3.0: openssl req -new -key key.pem -subj
@@ -34,10 +34,7 @@ func TestProofs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	rsaKey := testkeys.RSA(2048, 0)
 	var all string
 	var want []iam.KeyProof
 	names := &x509.CertificateRequest{Subject: pkix.Name{Organization: []string{"default"}, CommonName: "billing"}}

@@ -264,6 +264,7 @@ var layers = []layer{
 
 	// Test helpers and end-to-end tests.
 	{path: "tools/testenv", tests: true},
+	{path: "tools/testkeys", tests: true},
 	{path: "tools/compat", tests: true},
 	{path: "tools/compat/cmd/release-data", tests: true},
 	{path: "tools/compat/cmd/compat", tests: true},

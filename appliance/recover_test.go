@@ -8,11 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/engine/backup"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/softhsm"
 	"cryptoserve/tools/testenv"
 )
@@ -41,10 +40,7 @@ func writeTestFile(t *testing.T, path, text string) {
 func TestCustodianRecovery(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	held, secrets, err := custodian.New(2, 2, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	held, secrets := enginetest.Ceremony(t)
 	old := newDevNode(t)
 	if _, err := old.setCustodians(t.Context(), held); err != nil {
 		t.Fatal(err)

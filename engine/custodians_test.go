@@ -4,11 +4,10 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
@@ -32,10 +31,7 @@ func TestSetCustodians(t *testing.T) {
 	defer expectValues(t, "cluster.custodians")
 	defer expectValues(t, "cluster.create")
 	c := newClusterFixture(t)
-	first, _, err := custodian.New(2, 3, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	first, _ := enginetest.Ceremony(t)
 	second := *first
 	second.ID = "00000002"
 	for _, in := range []*directory.Custodians{first, &second} {
@@ -58,7 +54,7 @@ func TestSetCustodians(t *testing.T) {
 	}
 
 	w := newFixture(t, func(cfg *engine.Config) { cfg.Keys = deriveOnly{} })
-	_, err = w.engine.SetCustodians(t.Context(), w.appliance(""), first)
+	_, err := w.engine.SetCustodians(t.Context(), w.appliance(""), first)
 	if fault.Of(err) != fault.AlgorithmDisallowed || !strings.Contains(err.Error(), "vendor's tool") {
 		t.Errorf("a derive-only token: %v", err)
 	}

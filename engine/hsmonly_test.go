@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
@@ -30,6 +29,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // failHSM makes a PKCS#11 function return code until the returned function is called.
@@ -192,8 +192,7 @@ func TestAdoptedKeyDecrypts(t *testing.T) {
 	stores, ctx := new(rsaStores), t.Context()
 	n, app := newAdoptionNode(t, func(c *engine.Config) { c.Stores = stores })
 	var err error
-	stores.key, err = rsa.GenerateKey(rand.Reader, 2048)
-	n.Check(err)
+	stores.key = testkeys.RSA(2048, 0)
 	stores.spki, err = x509.MarshalPKIXPublicKey(stores.key.Public())
 	n.Check(err)
 	spec := adoptSpec("inbox")

@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testkeys"
 )
 
 // fakeKeyTransfer hands out keys as a token does: wrapped with RSA-OAEP for the joiner. The transfer between real tokens is tested where they
@@ -58,14 +59,8 @@ func (g *fakeKeyTransfer) TransferKeys(_ context.Context, joinKey []byte, hash a
 	}, nil
 }
 
-// joinRSA is a join key that the tests share because it is slow to generate.
-var joinRSA = sync.OnceValue(func() *rsa.PrivateKey {
-	key, err := rsa.GenerateKey(rand.Reader, 4096)
-	if err != nil {
-		panic(err)
-	}
-	return key
-})
+// joinRSA is the join key of every joining node.
+var joinRSA = sync.OnceValue(func() *rsa.PrivateKey { return testkeys.RSA(4096, 1) })
 
 func spki(t testing.TB, public any) []byte {
 	t.Helper()
@@ -215,10 +210,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	small, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	small := testkeys.RSA(2048, 0)
 	for name, test := range map[string]struct {
 		change func(j *joiner)
 		kind   fault.Kind

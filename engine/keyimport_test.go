@@ -3,8 +3,6 @@ package engine_test
 import (
 	"bytes"
 	"crypto/hmac"
-	"crypto/rand"
-	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -17,20 +15,35 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/signature"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // importKey imports a key as a caller would, and returns the error.
 func (w *fixture) importKey(spec engine.KeySpec, key []byte, public string) error {
 	w.t.Helper()
-	pair, err := w.engine.CreateImport(w.t.Context(), w.owner(), spec.Protection)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	_, err = w.engine.ImportKey(w.t.Context(), w.owner(), spec, engine.ImportRequest{Import: pair.ID, Wrapped: wrapFor(w.t, pair, key), Public: public})
+	pair := w.pendingImport(spec.Protection)
+	_, err := w.engine.ImportKey(w.t.Context(), w.owner(), spec, engine.ImportRequest{Import: pair.ID, Wrapped: wrapFor(w.t, pair, key), Public: public})
 	return err
+}
+
+// pendingImport returns an import to wrap a key for. With host protection, it has a fixed RSA key, because CreateImport
+// would generate one on each call.
+func (w *fixture) pendingImport(p keys.Protection) *keys.Import {
+	w.t.Helper()
+	if p == keys.HSM {
+		pair, err := w.engine.CreateImport(w.t.Context(), w.owner(), p)
+		w.check(err)
+		return pair
+	}
+	create, _ := enginetest.HostImport(w.t, sharedHSM, w.tenant, w.now())
+	if w.store.View().Tenant(w.tenant).Import(create.Import.ID) == nil { // a rejected key leaves the import pending
+		w.propose(create)
+	}
+	return &create.Import
 }
 
 // A signature from another system can have any key ID or none, so the request selects the key.
@@ -97,10 +110,7 @@ func TestImportMACKeys(t *testing.T) {
 // restrictedKey is an RSA key as openssl genpkey -algorithm RSA-PSS -pkeyopt rsa_pss_keygen_md:sha384 makes it, with its public half.
 func restrictedKey(t *testing.T) (private []byte, public string) {
 	t.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := testkeys.RSA(2048, 0)
 	encode := func(v any) []byte {
 		b, err := asn1.Marshal(v)
 		if err != nil {

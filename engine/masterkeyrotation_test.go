@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
@@ -194,9 +194,8 @@ func TestRotationNamesTheMissingSOPIN(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	r := newRotationFixture(t)
-	ceremony, _, err := custodian.New(2, 3, time.Now())
-	r.must(err)
-	_, err = r.engine.SetCustodians(t.Context(), r.appliance(""), ceremony)
+	ceremony, _ := enginetest.Ceremony(t)
+	_, err := r.engine.SetCustodians(t.Context(), r.appliance(""), ceremony)
 	r.must(err)
 	r.hsm.pinErr = fault.New(fault.Unavailable, "test", "hsm.so_pin_file is not configured")
 	wantError(t, r.begin(fleet.RotationSpec{}), fault.Conflict, "so_pin_file")

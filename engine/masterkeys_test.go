@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/derive"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
@@ -126,10 +126,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 
 	transitKeysWork := c.useTransitKeys()
 
-	ceremony, _, err := custodian.New(2, 3, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	ceremony, _ := enginetest.Ceremony(t)
 	custodians, err := c.engine.SetCustodians(t.Context(), c.appliance(""), ceremony)
 	if err != nil {
 		t.Fatal(err)

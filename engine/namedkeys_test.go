@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"bytes"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
@@ -22,6 +21,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 func keyName(name algs.Name, p keys.Protection) string {
@@ -362,10 +362,7 @@ func TestImport(t *testing.T) {
 	testenv.Sequential(t)
 	w := newFixture(t)
 	ctx := t.Context()
-	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	rsaKey := testkeys.RSA(2048, 0)
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(rsaKey)
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"bytes"
 	"crypto/rand"
+	"crypto/x509"
 	"sync"
 
 	"cryptoserve/engine"
@@ -14,6 +15,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testkeys"
 )
 
 // knownVersion is a transit key version whose material a test knows.
@@ -35,9 +37,14 @@ func (w *fixture) knownPair(name algs.Name) knownVersion {
 		return v.(knownVersion)
 	}
 	v := knownSecret(1)
-	var err error
-	v.public, v.key, err = signature.Generate(name)
-	w.check(err)
+	if name == algs.RSA2048 {
+		key := testkeys.RSA(2048, 0)
+		v.public, v.key = x509.MarshalPKCS1PublicKey(&key.PublicKey), x509.MarshalPKCS1PrivateKey(key)
+	} else {
+		var err error
+		v.public, v.key, err = signature.Generate(name)
+		w.check(err)
+	}
 	first, _ := knownPairs.LoadOrStore(name, v) // a parallel test may already be using another pair
 	return first.(knownVersion)
 }

@@ -8,7 +8,6 @@ import (
 	"crypto/hkdf"
 	"crypto/hmac"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
@@ -29,6 +28,7 @@ import (
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 func TestImportPair(t *testing.T) {
@@ -81,15 +81,6 @@ func newEC(tb testing.TB, c elliptic.Curve) *ecdsa.PrivateKey {
 	return key
 }
 
-func newRSA(tb testing.TB, bits int) *rsa.PrivateKey {
-	tb.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, bits)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return key
-}
-
 func TestImportPairsOfKeys(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -108,7 +99,7 @@ func TestImportPairsOfKeys(t *testing.T) {
 			if k.curve != nil {
 				private = newEC(t, k.curve.elliptic)
 			} else {
-				private = newRSA(t, k.bits)
+				private = testkeys.RSA(k.bits, 0)
 			}
 			want, err := x509.MarshalPKIXPublicKey(private.Public())
 			if err != nil {
@@ -139,7 +130,7 @@ func TestImportPairsOfKeys(t *testing.T) {
 			}
 		}
 	}
-	if _, _, err := r.ImportWrapped(t.Context(), "", p.blob, algs.RSAOAEP2048, p.wrap(t, pkcs8(t, newRSA(t, 2048))), nil); !errors.Is(err, fault.AlgorithmDisallowed) {
+	if _, _, err := r.ImportWrapped(t.Context(), "", p.blob, algs.RSAOAEP2048, p.wrap(t, pkcs8(t, testkeys.RSA(2048, 0))), nil); !errors.Is(err, fault.AlgorithmDisallowed) {
 		t.Errorf("RSA-OAEP: %v", err)
 	}
 	if _, _, err := r.ImportWrapped(t.Context(), "", p.blob, algs.Ed25519, make([]byte, 300), nil); !errors.Is(err, fault.AlgorithmDisallowed) {
@@ -153,17 +144,7 @@ func TestImportRefuses(t *testing.T) {
 	testenv.Sequential(t)
 	r := newToken(t)
 	p := r.newReceiver(t)
-	ec, rsaKey := pkcs8(t, newEC(t, elliptic.P256())), pkcs8(t, newRSA(t, 2048))
-	weak := newRSA(t, 2048)
-	weak.E = 3
-	for weak.D = nil; weak.D == nil; {
-		q := newRSA(t, 2048)
-		phi := new(big.Int).Mul(new(big.Int).Sub(q.Primes[0], big.NewInt(1)), new(big.Int).Sub(q.Primes[1], big.NewInt(1)))
-		if d := new(big.Int).ModInverse(big.NewInt(3), phi); d != nil {
-			weak = &rsa.PrivateKey{PublicKey: rsa.PublicKey{N: q.N, E: 3}, D: d, Primes: q.Primes}
-			weak.Precompute()
-		}
-	}
+	ec, rsaKey := pkcs8(t, newEC(t, elliptic.P256())), pkcs8(t, testkeys.RSA(2048, 0))
 	good := p.wrap(t, ec)
 	cases := map[string]struct {
 		name    algs.Name
@@ -186,8 +167,8 @@ func TestImportRefuses(t *testing.T) {
 		"EC for RSA":                       {algs.RSAPSS2048, good},
 		"RSA for EC":                       {algs.ECDSAP256, p.wrap(t, rsaKey)},
 		"RSA of another size":              {algs.RSAPSS3072, p.wrap(t, rsaKey)},
-		"RSA of a longer size":             {algs.RSAPKCS12048, p.wrap(t, pkcs8(t, newRSA(t, 3072)))},
-		"RSA with exponent 3":              {algs.RSAPSS2048, p.wrap(t, pkcs8(t, weak))},
+		"RSA of a longer size":             {algs.RSAPKCS12048, p.wrap(t, pkcs8(t, testkeys.RSA(3072, 0)))},
+		"RSA with exponent 3":              {algs.RSAPSS2048, p.wrap(t, pkcs8(t, testkeys.RSAExponent3()))},
 		"a pair for AES":                   {algs.AES256GCM, good},
 		"a secret for EC":                  {algs.ECDSAP256, p.wrap(t, make([]byte, 32))},
 		"nonsense of the length of an EC":  {algs.ECDSAP256, p.wrap(t, make([]byte, len(ec)))},
@@ -251,7 +232,7 @@ func TestImportOfDamagedKeys(t *testing.T) {
 	p := r.newReceiver(t)
 	random := mrand.New(mrand.NewPCG(1, 2))
 	for name, der := range map[algs.Name][]byte{
-		algs.ECDSAP256: pkcs8(t, newEC(t, elliptic.P256())), algs.RSAPSS2048: pkcs8(t, newRSA(t, 2048)),
+		algs.ECDSAP256: pkcs8(t, newEC(t, elliptic.P256())), algs.RSAPSS2048: pkcs8(t, testkeys.RSA(2048, 0)),
 	} {
 		for range 150 {
 			bad := bytes.Clone(der)

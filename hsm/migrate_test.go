@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/hkdf"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
 	"errors"
@@ -19,15 +18,13 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // custodianCopy returns a recovery key and one generation wrapped under it. All three keys have the given value.
 func custodianCopy(t *testing.T, value []byte) (*rsa.PrivateKey, Transfer) {
 	t.Helper()
-	recovery, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	recovery := testkeys.RSA(2048, 0)
 	wrapped, err := importOAEP[0].encrypt(&recovery.PublicKey, value, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -2,27 +2,21 @@ package hsm
 
 import (
 	"bytes"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
 	"testing"
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // TestRewrap rewraps the keys of a transfer under a different RSA key and OAEP hash.
 func TestRewrap(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	from, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
-	to, err := rsa.GenerateKey(rand.Reader, joinKeyBits)
-	if err != nil {
-		t.Fatal(err)
-	}
+	from := testkeys.RSA(2048, 0)
+	to := testkeys.RSA(joinKeyBits, 0)
 	public, err := x509.MarshalPKIXPublicKey(&to.PublicKey)
 	if err != nil {
 		t.Fatal(err)

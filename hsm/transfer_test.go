@@ -32,6 +32,7 @@ import (
 	"cryptoserve/softhsm"
 	"cryptoserve/softhsm/softhsmtest"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // childVariable is the environment variable that makes the test binary run one of the functions in children instead of
@@ -72,16 +73,8 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	pairs, err := os.MkdirTemp("", "pairs")
-	if err == nil {
-		err = softhsmtest.PreloadRSAKeys(pairs)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	for _, dir := range []string{transferTemplate.dir, provisionedTemplate.dir, pairs} {
+	code := softhsmtest.RunWithRSAKeys(m)
+	for _, dir := range []string{transferTemplate.dir, provisionedTemplate.dir} {
 		if dir != "" {
 			_ = os.RemoveAll(dir)
 		}
@@ -438,10 +431,7 @@ func TestTransferRefusesJoinKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	short, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	short := testkeys.RSA(2048, 0)
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/rsa"
 	"encoding/base64"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // ed25519Members is the public key of RFC 8037 appendix A.2.
@@ -62,7 +62,7 @@ func TestWorkloadAlgorithms(t *testing.T) {
 	}
 	verifier := newWorkloadVerifier(&WorkloadConfig{FIPS: algs.Enabled}, time.Now)
 	for names, key := range map[string]crypto.Signer{
-		"RS256 RS384 RS512 PS256 PS384 PS512": generated(rsa.GenerateKey(rand.Reader, 2048)),
+		"RS256 RS384 RS512 PS256 PS384 PS512": testkeys.RSA(2048, 0),
 		"ES256":                               generated(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)),
 		"ES384":                               generated(ecdsa.GenerateKey(elliptic.P384(), rand.Reader)),
 		"ES512":                               generated(ecdsa.GenerateKey(elliptic.P521(), rand.Reader)),

@@ -3,7 +3,6 @@ package client_test
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/json"
@@ -17,6 +16,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testkeys"
 )
 
 // connect returns a client for a fake node, so that the examples are self-contained.
@@ -153,11 +153,7 @@ func ExampleClient_EncryptBatch() {
 func wrap(public *rsa.PublicKey, key []byte) []byte { return make([]byte, public.Size()+len(key)+8) }
 
 func ExampleClient_ImportKey() {
-	pair, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	pair := testkeys.RSA(2048, 0)
 	spki, err := x509.MarshalPKIXPublicKey(pair.Public())
 	if err != nil {
 		fmt.Println(err)

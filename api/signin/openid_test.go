@@ -4,7 +4,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/rsa"
 	"reflect"
 	"slices"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"cryptoserve/api/signin/signintest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // TestSignIn runs the full flow through a browser with each ID token signature algorithm.
@@ -60,10 +60,7 @@ func TestSignInAfterKeyRotation(t *testing.T) {
 // TestForgedIDTokens changes one thing at a time in an otherwise good ID token.
 func TestForgedIDTokens(t *testing.T) {
 	n, p := newOIDCNode(t, nil)
-	otherRSA, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	otherRSA := testkeys.RSA(2048, 1)
 	otherEC, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)

@@ -35,6 +35,7 @@ import (
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }
@@ -107,8 +108,7 @@ func TestRecoveryOfWrappedKeysResumes(t *testing.T) {
 
 	wrapping := bytes.Repeat([]byte{7}, 32)
 	file := pilotBackup(t, device.Token(), wrapping, "good", "resident", "corrupt")
-	recovery, err := rsa.GenerateKey(rand.Reader, 2048)
-	must(err)
+	recovery := testkeys.RSA(2048, 0)
 	escrowed, err := rsa.EncryptOAEP(sha256.New(), rand.Reader, &recovery.PublicKey, wrapping, nil)
 	must(err)
 	custodians := &directory.Custodians{Keys: []directory.CustodianKeys{

@@ -5,6 +5,7 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -20,17 +21,28 @@ type ceremony struct {
 	shares []Share
 }
 
-func cachedCeremony(needed, shares int) func() ceremony {
-	return sync.OnceValue(func() ceremony {
-		c, list, err := New(needed, shares, time.UnixMilli(1760000000000))
-		if err != nil {
-			panic(err)
-		}
-		return ceremony{c, list}
-	})
-}
+var threeOfFive = sync.OnceValue(func() ceremony {
+	c, list, err := New(3, 5, time.UnixMilli(1760000000000))
+	if err != nil {
+		panic(err)
+	}
+	return ceremony{c, list}
+})
 
-var threeOfFive, twoOfTwo = cachedCeremony(3, 5), cachedCeremony(2, 2)
+// otherCeremony returns the ceremony of enginetest.Ceremony without its shares, to avoid generating a second RSA-4096
+// key. It reads the file, because enginetest imports this package.
+func otherCeremony(t *testing.T) *directory.Custodians {
+	t.Helper()
+	text, err := os.ReadFile("../enginetest/testdata/ceremony.pem")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := Decode(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
 
 // enterShare types the digits of a share.
 func enterShare(t *testing.T, digits string) (*Share, error) {
@@ -78,7 +90,8 @@ func TestEnoughSharesOpenTheKey(t *testing.T) {
 
 func TestSharesThatDoNotOpenTheKey(t *testing.T) {
 	testenv.Slow(t)
-	c, other := threeOfFive(), twoOfTwo()
+	c, other := threeOfFive(), otherCeremony(t)
+	foreign := Share{Ceremony: other.ID, Number: 1, Needed: int(other.Needed)}
 	changed := c.shares[2]
 	changed.value[0] ^= 1
 	renumbered := c.shares[2]
@@ -86,7 +99,7 @@ func TestSharesThatDoNotOpenTheKey(t *testing.T) {
 	for want, shares := range map[string][]Share{
 		"got 2, but ceremony " + c.ID + " requires 3": c.shares[:2],
 		"distinct shares: got 2":                      {c.shares[0], c.shares[1], c.shares[0]},
-		"share 1 belongs to ceremony " + other.ID + ", but ceremony " + c.ID + " (created 2025-10-09)": {c.shares[0], c.shares[1], other.shares[0]},
+		"share 1 belongs to ceremony " + other.ID + ", but ceremony " + c.ID + " (created 2025-10-09)": {c.shares[0], c.shares[1], foreign},
 		"share 3 failed verification": {c.shares[0], c.shares[1], changed},
 		"share 4 failed verification": {c.shares[0], c.shares[1], renumbered},
 		"distinct shares: got 0":      nil,
@@ -162,7 +175,7 @@ func TestDescriptionOfACeremonyIsChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other := *twoOfTwo().Custodians
+	other := *otherCeremony(t)
 	other.ID = threeOfFive().ID
 	foreign, err := Encode(&other)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // A migrated cluster has a first generation with wrapping keys and a later one without. Rewrap keeps all of these keys,
@@ -26,13 +27,7 @@ func TestRewrap(t *testing.T) {
 		}
 		return b
 	}
-	var keys [2]*rsa.PrivateKey
-	for i := range keys {
-		var err error
-		if keys[i], err = rsa.GenerateKey(rand.Reader, 2048); err != nil {
-			t.Fatal(err)
-		}
-	}
+	keys := [2]*rsa.PrivateKey{testkeys.RSA(2048, 0), testkeys.RSA(2048, 1)}
 	value := func(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }
 	wrap := func(b byte) []byte {
 		return must(rsa.EncryptOAEP(sha256.New(), rand.Reader, &keys[0].PublicKey, value(b), nil))

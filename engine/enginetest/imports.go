@@ -1,10 +1,7 @@
 package enginetest
 
 import (
-	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,15 +10,14 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testkeys"
 )
 
 // HostImportID is the ID of the import that HostImport returns.
 const HostImportID = "import_00000000000000aa"
 
-var importKey = sync.OnceValues(func() (*rsa.PrivateKey, error) { return rsa.GenerateKey(rand.Reader, 2048) })
-
 // HostImport returns a pending import with host protection, and a function that wraps keys for it. Unlike
-// Engine.CreateImport, it reuses one small RSA key.
+// Engine.CreateImport, it uses a fixed RSA key.
 func HostImport(tb testing.TB, h derive.HSM, tenant string, now time.Time) (command.CreateImport, func(key []byte) []byte) {
 	tb.Helper()
 	check := func(err error) {
@@ -29,12 +25,12 @@ func HostImport(tb testing.TB, h derive.HSM, tenant string, now time.Time) (comm
 			tb.Fatal(err)
 		}
 	}
-	private, err := importKey()
-	check(err)
+	private := testkeys.RSA(2048, 1)
 	i := keys.Import{
 		ID: HostImportID, Tenant: tenant, Protection: keys.Host, Hash: algs.SHA256, CreatedAt: now.UnixMilli(),
 		ExpiresAt: now.Add(time.Hour).UnixMilli(),
 	}
+	var err error
 	i.Public, err = x509.MarshalPKIXPublicKey(private.Public())
 	check(err)
 	owner := derive.Owner{Tenant: tenant, KeyID: i.ID, Version: 1, Algorithm: "RSA"}

@@ -22,6 +22,7 @@ import (
 	"cryptoserve/engine/objects"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 var plaintext = []byte("thirteen byte")
@@ -86,10 +87,9 @@ func TestCBC(t *testing.T) {
 	f.fails(errorOf(f.encrypt(des.ID, pkcs5, objects.Message{})), objects.ErrUnsupported)
 }
 
-// rsaPair registers the shared RSA key for encryption and returns the identifiers.
+// rsaPair registers a fixed RSA key for encryption and returns the identifiers.
 func (f *fixture) rsaPair() (private, public string) {
-	key, err := sharedRSA()
-	f.Check(err)
+	key := testkeys.RSA(2048, 0)
 	usable := func(o *directory.Object) { o.UsageMask = 0x4 | 0x8 }
 	first, err := f.register(asymmetric(directory.ObjectPrivateKey, directory.ObjectRSA, 0), x509.MarshalPKCS1PrivateKey(key), active, usable)
 	f.Check(err)
@@ -107,7 +107,7 @@ func TestOAEP(t *testing.T) {
 	p := objects.Cipher{Mode: objects.ModeOAEP, Hash: crypto.SHA256, MaskHash: crypto.SHA1, Label: []byte("label")}
 	out, err := f.encrypt(public, p, objects.Message{Data: plaintext})
 	f.Check(err)
-	key, _ := sharedRSA()
+	key := testkeys.RSA(2048, 0)
 	direct, err := key.Decrypt(nil, out.Data, &rsa.OAEPOptions{Hash: p.Hash, MGFHash: p.MaskHash, Label: p.Label})
 	f.Check(err)
 	if got, err := f.decrypt(private, p, out); err != nil || !bytes.Equal(got.Data, plaintext) || !bytes.Equal(direct, plaintext) {

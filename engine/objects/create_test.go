@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/objects"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testkeys"
 )
 
 var uuid = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
@@ -100,8 +101,7 @@ func TestCreatePair(t *testing.T) {
 
 func TestRegister(t *testing.T) {
 	f := newFixture(t)
-	key, err := sharedRSA()
-	f.Check(err)
+	key := testkeys.RSA(2048, 0)
 	template := &x509.Certificate{}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	f.Check(err)

@@ -3,10 +3,7 @@ package objects_test
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
-	"crypto/rsa"
 	"errors"
-	"sync"
 	"testing"
 	"time"
 
@@ -24,8 +21,6 @@ import (
 func TestMain(m *testing.M) { enginetest.Main(m) }
 
 const hour = int64(time.Hour / time.Millisecond)
-
-var sharedRSA = sync.OnceValues(func() (*rsa.PrivateKey, error) { return rsa.GenerateKey(rand.Reader, 2048) })
 
 // spyHSM counts key derivations.
 type spyHSM struct {

@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/miekg/pkcs11"
@@ -20,9 +18,10 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
-var recoveryKey = sync.OnceValues(func() (*rsa.PrivateKey, error) { return rsa.GenerateKey(rand.Reader, 4096) })
+func recoveryKey() *rsa.PrivateKey { return testkeys.RSA(4096, 0) }
 
 func simulatedHSM(t *testing.T, name string) hsm.Config {
 	t.Helper()
@@ -91,10 +90,7 @@ func TestEscrow(t *testing.T) {
 
 func custodians(t *testing.T) hsm.Recipient {
 	t.Helper()
-	key, err := recoveryKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := recoveryKey()
 	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +101,7 @@ func custodians(t *testing.T) hsm.Recipient {
 // requireCopy checks that the recovery key decrypts the master key that the HSM uses.
 func requireCopy(t *testing.T, token *hsm.Token, generation uint32, got *hsm.Transfer) {
 	t.Helper()
-	key, _ := recoveryKey() // custodians has checked the error
+	key := recoveryKey()
 	hash := sha256.New()
 	if got.OAEPHash == hsm.SHA1 {
 		hash = sha1.New()

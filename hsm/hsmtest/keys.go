@@ -25,6 +25,7 @@ import (
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm"
+	"cryptoserve/tools/testkeys"
 )
 
 // keySelection selects the algorithms that a suite tests.
@@ -248,8 +249,8 @@ func (i importer) imports(t *testing.T, keys keySelection) {
 		algs.ECDSAP256:    func() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) },
 		algs.ECDSAP521:    func() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P521(), rand.Reader) },
 		algs.ECDHP384:     func() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P384(), rand.Reader) },
-		algs.RSAPSS2048:   func() (crypto.Signer, error) { return rsa.GenerateKey(rand.Reader, 2048) },
-		algs.RSAPKCS14096: func() (crypto.Signer, error) { return rsa.GenerateKey(rand.Reader, 4096) },
+		algs.RSAPSS2048:   func() (crypto.Signer, error) { return testkeys.RSA(2048, 0), nil },
+		algs.RSAPKCS14096: func() (crypto.Signer, error) { return testkeys.RSA(4096, 0), nil },
 	} {
 		if err := token.Supports(name); err != nil {
 			t.Logf("%s: %v", name, err)

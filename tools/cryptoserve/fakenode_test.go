@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"crypto/hkdf"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
@@ -23,6 +22,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/crypto/keywrap"
+	"cryptoserve/tools/testkeys"
 )
 
 const goodToken = "eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJkZW1vIn0.Z29vZA"
@@ -389,12 +389,9 @@ func batch(w http.ResponseWriter, act string, body []byte) {
 	writeResponse(w, 200, "application/json", out)
 }
 
-// importPair returns the import key pair. It is generated lazily because every CLI run starts this test binary.
+// importPair returns the import key pair. It is parsed lazily because every CLI run starts this test binary.
 var importPair = sync.OnceValues(func() (*rsa.PrivateKey, string) {
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		panic(err)
-	}
+	key := testkeys.RSA(2048, 0)
 	spki, err := x509.MarshalPKIXPublicKey(key.Public())
 	if err != nil {
 		panic(err)

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"encoding/json"
 	"maps"
@@ -18,6 +17,8 @@ import (
 
 	jose "github.com/go-jose/go-jose/v4"
 	"github.com/zitadel/oidc/v3/pkg/op"
+
+	"cryptoserve/tools/testkeys"
 )
 
 const (
@@ -102,16 +103,15 @@ func (p *Provider) AllowRedirect(callback string) {
 }
 
 // SetKey generates a new signing key and key ID for RS256, RS384, RS512, PS256, PS512, ES256, ES384, ES512 or EdDSA.
+// The RSA algorithms get a new key ID only: they all use testkeys.RSA(2048, 0).
 func (p *Provider) SetKey(tb testing.TB, alg jose.SignatureAlgorithm) {
 	tb.Helper()
 	k := signingKey{id: random()[:8], algorithm: alg}
 	var err error
 	switch alg {
 	case jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS512:
-		var private *rsa.PrivateKey
-		if private, err = rsa.GenerateKey(rand.Reader, 2048); err == nil {
-			k.private, k.public = private, &private.PublicKey
-		}
+		private := testkeys.RSA(2048, 0)
+		k.private, k.public = private, &private.PublicKey
 	case jose.ES256, jose.ES384, jose.ES512:
 		curve := map[jose.SignatureAlgorithm]elliptic.Curve{jose.ES256: elliptic.P256(), jose.ES384: elliptic.P384(), jose.ES512: elliptic.P521()}[alg]
 		var private *ecdsa.PrivateKey

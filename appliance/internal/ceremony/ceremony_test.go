@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/backup"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -21,10 +21,7 @@ import (
 // TestCustodiansOfBackups reads the custodian data from backups, including backups that have none.
 func TestCustodiansOfBackups(t *testing.T) {
 	testenv.Slow(t)
-	c, _, err := custodian.New(2, 2, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	c, _ := enginetest.Ceremony(t)
 	c.Keys = []directory.CustodianKeys{{Generation: 1, Transfer: directory.KeyTransfer{Check: directory.KeyCheckValues{Master: []byte{1, 2, 3, 4, 5, 6, 7, 8}}}}}
 	data, err := command.Marshal(c)
 	if err != nil {

@@ -2,8 +2,6 @@ package hsmops
 
 import (
 	"bytes"
-	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"log/slog"
 	"os"
@@ -19,6 +17,7 @@ import (
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // After a restart, the unfinished identity file may come from a snapshot of a host whose setup was confirmed later.
@@ -37,8 +36,7 @@ func TestSetupRetryDeletesOnlyKeysOfThisProcess(t *testing.T) {
 	dir := t.TempDir()
 	cfg := config.HSMConfig{Module: luna.Module, TokenLabel: luna.TokenLabel, PINFile: filepath.Join(dir, "pin")}
 	must(os.WriteFile(cfg.PINFile, luna.PIN.Reveal(), 0o600))
-	key, err := rsa.GenerateKey(rand.Reader, 4096)
-	must(err)
+	key := testkeys.RSA(4096, 0)
 	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
 	must(err)
 

@@ -19,6 +19,7 @@ import (
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 // To wrap a node's keys for another HSM, the security officer must log in while user sessions are open.
@@ -43,10 +44,7 @@ func TestTrustKeyBesideAnOpenToken(t *testing.T) {
 	if err := token.Provision(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	key, err := rsa.GenerateKey(rand.Reader, 4096)
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := testkeys.RSA(4096, 0)
 	join, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
 	if err != nil {
 		t.Fatal(err)

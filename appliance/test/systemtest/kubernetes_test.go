@@ -5,7 +5,6 @@ package systemtest
 import (
 	"bytes"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -27,6 +26,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/sdk"
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testkeys"
 )
 
 // kubernetes is a kube-apiserver on loopback that issues service account tokens with its own URL as the issuer.
@@ -107,10 +107,7 @@ func startKubernetes(t *testing.T) *kubernetes {
 		t: t, url: "https://127.0.0.1:" + ports[2], caFile: filepath.Join(dir, "apiserver.crt"), adminToken: rand.Text(),
 		etcdURL: etcdURL, etcdDir: filepath.Join(dir, "etcd"),
 	}
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := testkeys.RSA(2048, 0)
 	keyFile := writeTestFile(t, filepath.Join(dir, "signing.key"),
 		pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))
 	users := writeTestFile(t, filepath.Join(dir, "users.csv"), []byte(k.adminToken+",admin,1,system:masters\n"))

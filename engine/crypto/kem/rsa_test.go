@@ -2,7 +2,6 @@ package kem
 
 import (
 	"bytes"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
 	"math/big"
@@ -10,6 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testkeys"
 )
 
 // TestRSAKeysMustFit offers each size of key to each algorithm, and keys whose parts are wrong.
@@ -97,11 +97,6 @@ func TestMarshalUnchecked(t *testing.T) {
 
 // TestRSAMultiPrime refuses a key with three primes.
 func TestRSAMultiPrime(t *testing.T) {
-	//nolint:staticcheck // deprecated, and the only way to such a key
-	key, err := rsa.GenerateMultiPrimeKey(rand.Reader, 3, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = ParsePrivate(algs.RSAOAEP2048, x509.MarshalPKCS1PrivateKey(key))
+	_, err := ParsePrivate(algs.RSAOAEP2048, x509.MarshalPKCS1PrivateKey(testkeys.RSAThreePrimes()))
 	wantKind(t, "three primes", err, fault.Malformed)
 }

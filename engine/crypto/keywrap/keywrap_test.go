@@ -21,15 +21,10 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
-var testKey = sync.OnceValue(func() *rsa.PrivateKey {
-	key, err := rsa.GenerateKey(rand.Reader, minBits)
-	if err != nil {
-		panic(err)
-	}
-	return key
-})
+var testKey = sync.OnceValue(func() *rsa.PrivateKey { return testkeys.RSA(minBits, 0) })
 
 // isBadKey reports whether err is the generic unwrap failure.
 func isBadKey(err error) bool {
@@ -117,10 +112,7 @@ func TestEveryByteIsProtected(t *testing.T) {
 func TestUnwrapRefuses(t *testing.T) {
 	testenv.Sequential(t)
 	key := testKey()
-	other, err := rsa.GenerateKey(rand.Reader, minBits)
-	if err != nil {
-		t.Fatal(err)
-	}
+	other := testkeys.RSA(minBits, 1)
 	wrapped, err := Wrap(&key.PublicKey, algs.SHA256, make([]byte, 32))
 	if err != nil {
 		t.Fatal(err)

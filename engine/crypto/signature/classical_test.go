@@ -16,6 +16,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testkeys"
 )
 
 // TestEd25519SmallOrderIsRefused shows why: a signature that nobody's key made verifies under such a key.
@@ -115,10 +116,7 @@ func TestRSAKeysThatAreRefused(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	small, err := rsa.GenerateKey(rand.Reader, 1024)
-	if err != nil {
-		t.Fatal(err)
-	}
+	small := testkeys.RSA(1024, 0)
 	if _, err := ParsePrivate(algs.RSAPSS2048, x509.MarshalPKCS1PrivateKey(small)); !errors.Is(err, fault.Malformed) {
 		t.Errorf("a private key of 1024 bits: %v", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/pem"
@@ -17,6 +16,7 @@ import (
 	"cryptoserve/engine/crypto/vectortest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/testkeys"
 )
 
 type pkcs8Vector struct {
@@ -125,10 +125,7 @@ func isRSA(name algs.Name) bool {
 }
 
 func TestImportRefuses(t *testing.T) {
-	small, err := rsa.GenerateKey(rand.Reader, 1024)
-	if err != nil {
-		t.Fatal(err)
-	}
+	small := testkeys.RSA(1024, 0)
 	smallDER, err := x509.MarshalPKCS8PrivateKey(small)
 	if err != nil {
 		t.Fatal(err)

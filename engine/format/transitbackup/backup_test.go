@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/base64"
@@ -25,6 +24,7 @@ import (
 
 	"cryptoserve/engine/format/transitbackup"
 	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/tools/testkeys"
 )
 
 type object = map[string]any
@@ -72,7 +72,7 @@ func backup(settings object, entries ...object) []byte {
 
 func encode(text []byte) string { return base64.StdEncoding.EncodeToString(text) }
 
-var rsaKey = sync.OnceValue(func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 2048)) })
+var rsaKey = sync.OnceValue(func() *rsa.PrivateKey { return testkeys.RSA(2048, 0) })
 
 func rsaEntry(edit object) object {
 	k := rsaKey()
