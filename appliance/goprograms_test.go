@@ -36,7 +36,8 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 		}
 	}
 	copyFile(t, "../go.mod", filepath.Join(checkout, "go.mod"))
-	env := append(os.Environ(), "GOPROXY=off", "GOTOOLCHAIN=local", "GOFLAGS=-modcacherw", "GOMODCACHE="+filepath.Join(dir, "modules"),
+	// Without -trimpath, which all other builds use, the standard library would be compiled again.
+	env := append(os.Environ(), "GOPROXY=off", "GOTOOLCHAIN=local", "GOFLAGS=-modcacherw -trimpath", "GOMODCACHE="+filepath.Join(dir, "modules"),
 		"GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+checkout+".insteadOf",
 		"GIT_CONFIG_VALUE_0=https://git.example.com/team/cryptoserve")
 	run := func(dir, script string) {
