@@ -1,6 +1,7 @@
 package hsmtest
 
 import (
+	"path"
 	"testing"
 
 	"cryptoserve/hsm"
@@ -13,7 +14,9 @@ func TestSoftHSM(t *testing.T) {
 	t.Parallel()
 	Conformance(t, func(t *testing.T) hsm.Config {
 		c := SoftHSM(t)
-		c.Env = append(c.Env, "LD_PRELOAD=") // the suite tests key generation, so it undoes PreloadRSAKeys
+		if path.Base(t.Name()) == "TokenKeys" { // it tests key generation, so undo PreloadRSAKeys
+			c.Env = append(c.Env, "LD_PRELOAD=")
+		}
 		return c
 	})
 }
