@@ -224,7 +224,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 		"MD5":              {func(j *joiner) { j.says.OAEP = "MD5" }, fault.Malformed, "SHA-256"},
 		"strange method":   {func(j *joiner) { j.says.Method = "mail" }, fault.Malformed, "method"},
 		"another's key":    {func(j *joiner) { j.key = stranger }, fault.Forbidden, "not signed by the node key"},
-		"old program":      {func(j *joiner) { j.says.CommandVersion = command.LatestVersion() - 1 }, fault.Conflict, "protocol version 4"},
+		"old program":      {func(j *joiner) { j.says.CommandVersion = command.LatestVersion() - 1 }, fault.Conflict, "protocol version 5"},
 		"named like an ID": {func(j *joiner) { j.says.Name = "node_0123456789abcdef" }, fault.Malformed, "like an ID"},
 		"no address":       {func(j *joiner) { j.says.Address = "" }, fault.Malformed, "address is invalid"},
 		"id of a member":   {func(j *joiner) { j.says.Node = "node_1" }, fault.Conflict, "new node ID"},

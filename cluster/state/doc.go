@@ -13,7 +13,8 @@
 //
 // Every version must produce the same result as all released versions for the same entry and state, including the
 // rejection text. A new rule takes effect only once the cluster is finalized at the protocol version that introduced
-// it; see since3 and since4.
+// it; see since3 and since4. Versions up to 4 are released, so every new command, stored field, rejection or changed
+// result belongs to version 5. The section "Versions" of cluster/DESIGN.md says how to declare each.
 //
 //   - tables.go defines the tables, their indexes and their snapshot encoding.
 //   - apply.go dispatches each command to its rule. Rules are in files named after the records they change.

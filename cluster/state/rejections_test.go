@@ -20,16 +20,17 @@ import (
 
 var addRejections = flag.Bool("add-rejections", false, "add new rejection texts to "+rejectionsFile)
 
+// rejectionsFile pins the rejections that are not released yet. releasedRejectionsFile has the others.
 const rejectionsFile = "testdata/rejections.golden"
+
+func pinnedRejections(t *testing.T) []string {
+	return append(frozenLines(t, releasedRejectionsFile), splitLines(readText(t, rejectionsFile))...)
+}
 
 // TestRejectionTextsAreFrozen pins the kind, cause and text of every rejection. Outcomes are stored in the replicated
 // state, so two releases that word one differently compute different state digests.
 func TestRejectionTextsAreFrozen(t *testing.T) {
-	raw, err := os.ReadFile(rejectionsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pinned := strings.FieldsFunc(string(raw), func(r rune) bool { return r == '\n' })
+	pinned, unreleased := pinnedRejections(t), splitLines(readText(t, rejectionsFile))
 	current := append(rejectionsInSource(t), interpolatedWords()...)
 	for _, line := range pinned {
 		if !slices.Contains(current, line) {
@@ -40,14 +41,15 @@ func TestRejectionTextsAreFrozen(t *testing.T) {
 		if slices.Contains(pinned, line) {
 			continue
 		}
-		pinned = append(pinned, line)
+		pinned, unreleased = append(pinned, line), append(unreleased, line)
 		if !*addRejections {
-			t.Errorf("a new rejection is not pinned; run this test with -add-rejections: %s", line)
+			t.Errorf("a new rejection is not pinned; check that it cannot occur before protocol version %d is "+
+				"finalized, then run this test with -add-rejections: %s", command.LatestVersion(), line)
 		}
 	}
-	if *addRejections {
-		slices.Sort(pinned)
-		if err := os.WriteFile(rejectionsFile, []byte(strings.Join(pinned, "\n")+"\n"), 0o600); err != nil {
+	if *addRejections && len(unreleased) > 0 {
+		slices.Sort(unreleased)
+		if err := os.WriteFile(rejectionsFile, []byte(strings.Join(unreleased, "\n")+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -55,15 +57,11 @@ func TestRejectionTextsAreFrozen(t *testing.T) {
 
 // TestEveryRejectionHasAMessage requires a user-facing message for each pinned rejection, with all its values in it.
 func TestEveryRejectionHasAMessage(t *testing.T) {
-	raw, err := os.ReadFile(rejectionsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(raw)) {
+	for _, line := range pinnedRejections(t) {
 		if strings.HasPrefix(line, "word for ") {
 			continue
 		}
-		_, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": ")
+		_, text, _ := strings.Cut(line, ": ")
 		var values []string
 		for i := range strings.Count(text, "%") {
 			values = append(values, strconv.Itoa(7001+i))

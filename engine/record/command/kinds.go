@@ -4,7 +4,7 @@ import "reflect"
 
 // latestVersion is the newest cluster protocol version that this build supports. Tests lower it to simulate an older
 // build.
-var latestVersion uint32 = 4
+var latestVersion uint32 = 5
 
 // LatestVersion returns the newest cluster protocol version that this build supports. A cluster does not use that
 // version until it has been finalized, which requires every active member to support it.
@@ -182,9 +182,13 @@ func Kinds() []reflect.Type {
 	return list
 }
 
-// RequiredVersion returns the cluster protocol version required by a command and any commands nested in it.
+// KindVersion returns the cluster protocol version that introduced a command type.
+func KindVersion(body reflect.Type) uint32 { return kinds[kindNumbers[body]].since }
+
+// RequiredVersion returns the cluster protocol version required by a command, the fields that it sets (see
+// FieldVersion), and any commands nested in it.
 func RequiredVersion(c Command) (uint32, error) {
-	v := kinds[kindNumbers[reflect.TypeOf(c)]].since
+	v := max(KindVersion(reflect.TypeOf(c)), newestField(reflect.ValueOf(c)))
 	n, ok := c.(wrapper)
 	if !ok {
 		return v, nil
