@@ -44,13 +44,17 @@ func openReleased(t *testing.T, version string) {
 	}
 	verifyAudit(t, dir)
 	stop := serveAt(t, dir, m.MadeAt)
-	client, err := compat.Client(dir)
+	client, err := compat.Client(dir, host.Now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.CloseIdleConnections()
 	var differences []string
 	counts := map[string]int{}
+	if m.Passkey != nil {
+		m.CheckPasskey(t, client, stop.url)
+		counts["passkey"]++
+	}
 	for i := range m.Requests {
 		q := &m.Requests[i]
 		counts[q.Kind]++

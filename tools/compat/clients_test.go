@@ -19,23 +19,18 @@ const python = "/usr/bin/python3"
 // client encrypts or decrypts a text with the credential files that it finds.
 type client func(u user, operation, text string) string
 
-// clientsOf builds the CLI of a source tree, and an application on each SDK that the tree has.
-func clientsOf(t *testing.T, source string) (cli string, clients map[string]client) {
+// clientsOf returns the CLI of a source tree, and an application on each SDK that the tree has.
+func clientsOf(t *testing.T, source, cli string) map[string]client {
 	t.Helper()
-	bin := t.TempDir()
-	cli = filepath.Join(bin, "cryptoserve")
-	if err := build(t.Context(), source, "./tools/cryptoserve", cli); err != nil {
-		t.Fatal(err)
-	}
 	_, err := os.Stat(filepath.Join(source, "api", "sdk"))
 	hasSDKs := err == nil // v2 had none, and its CLI reads only a bare access token
-	clients = map[string]client{"CLI": func(u user, operation, text string) string {
+	clients := map[string]client{"CLI": func(u user, operation, text string) string {
 		return u.run(text, cli, operation, "--context", "user-pii", "--token-file", u.applicationFile(!hasSDKs))
 	}}
 	if !hasSDKs {
-		return cli, clients
+		return clients
 	}
-	program := filepath.Join(bin, "sdkuser")
+	program := filepath.Join(t.TempDir(), "sdkuser")
 	main, err := filepath.Abs("clients/sdkuser/main.go")
 	if err == nil {
 		err = build(t.Context(), source, main, program)
@@ -47,7 +42,7 @@ func clientsOf(t *testing.T, source string) (cli string, clients map[string]clie
 	clients["Python SDK"] = func(u user, operation, text string) string {
 		return u.python(source, "clients/sdkuser.py", operation, text)
 	}
-	return cli, clients
+	return clients
 }
 
 // applicationFile returns the user's only application credential file or, if bare, a file with just its access token.
@@ -77,10 +72,12 @@ func (u user) python(source string, args ...string) string {
 // TestCompatClientsAndCredentialFiles runs released and current clients against a current node. Each CLI writes a login
 // and an application's credential file, and every client of both versions must work with them.
 func TestCompatClientsAndCredentialFiles(t *testing.T) {
-	daemon, _ := buildCurrent(t)
-	currentCLI, currentClients := clientsOf(t, "../..")
+	t.Parallel()
+	daemon, currentCLI := buildCurrent(t)
+	currentClients := clientsOf(t, "../..", currentCLI)
 	eachRelease(t, "v2", func(t *testing.T, version string) {
-		releasedCLI, clients := clientsOf(t, releasedSource(t, version))
+		releasedCLI := released(t, CLI, version)
+		clients := clientsOf(t, released(t, Source, version), releasedCLI)
 		Report(t, "clients of "+version, "run against the current daemon", len(clients))
 		for name, c := range currentClients {
 			clients["current "+name] = c
@@ -111,7 +108,7 @@ func TestCompatClientsAndCredentialFiles(t *testing.T) {
 					}
 				}
 				if clis[0] == currentCLI && clients["Go SDK"] != nil {
-					checkClientKeyFile(u, url, clients)
+					checkClientKeyFile(u, url, version, clients)
 				}
 			})
 		}
@@ -134,8 +131,9 @@ func checkExport(u user, cli string) {
 }
 
 // checkClientKeyFile runs each client on a credential file that has a client key, a node list and an expired access
-// token. Released clients must refresh the tokens and preserve the other members. Current clients must not write.
-func checkClientKeyFile(u user, url string, clients map[string]client) {
+// token. Clients of v3 do not know client keys, and must refresh the tokens and preserve the other members. Later
+// clients must not write.
+func checkClientKeyFile(u user, url, version string, clients map[string]client) {
 	u.t.Helper()
 	path := u.applicationFile(false)
 	load := func() *credentials.App {
@@ -153,7 +151,8 @@ func checkClientKeyFile(u user, url string, clients map[string]client) {
 		}
 		run(u, "encrypt", "alice@example.com")
 		after := load()
-		if refreshed := after.RefreshToken != before.RefreshToken; refreshed == strings.HasPrefix(name, "current ") {
+		mustRefresh := version == "v3" && !strings.HasPrefix(name, "current ")
+		if refreshed := after.RefreshToken != before.RefreshToken; refreshed != mustRefresh {
 			u.t.Errorf("%s: refreshed the tokens: %t", name, refreshed)
 		}
 		if after.AccessToken, after.RefreshToken = before.AccessToken, before.RefreshToken; !reflect.DeepEqual(after, before) {
@@ -169,7 +168,7 @@ func TestCompatPythonInterface(t *testing.T) {
 			return strings.Split(newUser(t).python(source, append([]string{"clients/signatures.py"}, flags...)...), "\n")
 		}
 		requireAll(t, "Python SDK of "+version, "names and parameters",
-			facts(releasedSource(t, version, "api/python")), facts("../..", "--imported"))
+			facts(released(t, Source, version)), facts("../..", "--imported"))
 	})
 }
 
@@ -182,6 +181,6 @@ func TestCompatMakeTargets(t *testing.T) {
 		return names
 	}
 	eachRelease(t, "v2", func(t *testing.T, version string) {
-		requireAll(t, "Makefile of "+version, "targets", targets(releasedSource(t, version, "Makefile")), targets("../.."))
+		requireAll(t, "Makefile of "+version, "targets", targets(released(t, Source, version)), targets("../.."))
 	})
 }

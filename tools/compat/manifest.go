@@ -4,21 +4,15 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"context"
 	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
-
-	"cryptoserve/appliance/test/programs"
 )
 
 //go:embed testdata breaks.txt
@@ -29,23 +23,31 @@ type Manifest struct {
 	Program string    `json:"program"` // version string of the release
 	MadeAt  time.Time `json:"made_at"` // time of recording; replay at this time so that tokens are valid
 	// Tokens holds the access and session tokens, keyed by the names used in Request.As.
-	Tokens   map[string]string `json:"tokens"`
-	Requests []Request         `json:"requests"`
+	Tokens map[string]string `json:"tokens"`
+	// Certificates holds client certificates with their private keys as PEM, keyed by the names used in
+	// Request.Certificate.
+	Certificates map[string]string `json:"certificates,omitempty"`
+	Passkey      *Passkey          `json:"passkey,omitempty"`
+	Requests     []Request         `json:"requests"`
+
+	at addresses
 }
 
 // Request is a recorded API request with its expected response. Requests must be replayed in order, because the last
 // ones in a manifest modify the state.
 type Request struct {
-	Kind   string            `json:"kind"` // such as "ciphertext"
-	Name   string            `json:"name"`
-	As     string            `json:"as,omitempty"` // key of the token in Manifest.Tokens
-	Method string            `json:"method"`
-	Path   string            `json:"path"`
-	Header map[string]string `json:"header,omitempty"`
-	Body   []byte            `json:"body,omitempty"`
-	Status int               `json:"status"`
+	Kind string `json:"kind"` // such as "ciphertext"
+	Name string `json:"name"`
+	As   string `json:"as,omitempty"` // key of the token in Manifest.Tokens
+	// Certificate is the key of the client certificate in Manifest.Certificates.
+	Certificate string            `json:"certificate,omitempty"`
+	Method      string            `json:"method"`
+	Path        string            `json:"path"`
+	Header      map[string]string `json:"header,omitempty"`
+	Body        []byte            `json:"body,omitempty"`
+	Status      int               `json:"status"`
 	// Answer is the minimum that a JSON response must contain; see MissingFields. Bytes is the exact body of any other
-	// response.
+	// response, less the header of a KMIP message.
 	Answer json.RawMessage `json:"answer,omitempty"`
 	Bytes  []byte          `json:"bytes,omitempty"`
 
@@ -56,21 +58,7 @@ const (
 	manifestFile = "manifest.json"
 	nodeArchive  = "node.tar.gz"
 	configFile   = "config.yaml"
-	// dirMark is the placeholder for the node's directory in the archived configuration file, which uses absolute paths.
-	dirMark = "@DIR@"
-	// apiMark and clusterMark are the placeholders for the node's listen addresses in the archived configuration file.
-	// They are replaced with free ports, because a cluster member cannot listen on port 0.
-	apiMark     = "@API@"
-	clusterMark = "@CLUSTER@"
 )
-
-// addresses holds a node's API and cluster listen addresses.
-type addresses struct{ api, cluster string }
-
-func freeAddresses() (addresses, error) {
-	port, err := programs.FreePorts(2)
-	return addresses{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1)}, err
-}
 
 // Versions returns the names of the released versions, such as v2.
 func Versions() ([]string, error) {
@@ -118,6 +106,9 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 	}
 	defer func() { _ = root.Close() }() // each file is closed after it is written
 	m := &Manifest{}
+	if m.at, err = freeAddresses(replayHost); err != nil {
+		return nil, err
+	}
 	for r := tar.NewReader(packed); ; {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) {
@@ -142,12 +133,8 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 				return nil, fmt.Errorf("%s: %w", manifestFile, err)
 			}
 			continue
-		case configFile:
-			at, err := freeAddresses()
-			if err != nil {
-				return nil, err
-			}
-			data = []byte(strings.NewReplacer(dirMark, dir, apiMark, at.api, clusterMark, at.cluster).Replace(string(data)))
+		case configFile, standbyConfigFile:
+			data = []byte(relocate(string(data), dirMark, dir, marks, m.at))
 		}
 		if err := root.WriteFile(h.Name, data, 0o600); err != nil {
 			return nil, err
@@ -156,7 +143,7 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 }
 
 // pack is the inverse of unpack.
-func pack(dir string, at addresses, m *Manifest) ([]byte, error) {
+func pack(dir string, m *Manifest) ([]byte, error) {
 	var out bytes.Buffer
 	packed, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
 	if err != nil {
@@ -185,8 +172,8 @@ func pack(dir string, at addresses, m *Manifest) ([]byte, error) {
 		if err != nil {
 			return err
 		}
-		if name == configFile {
-			data = []byte(strings.NewReplacer(dir, dirMark, at.api, apiMark, at.cluster, clusterMark).Replace(string(data)))
+		if name == configFile || name == standbyConfigFile {
+			data = []byte(portable(string(data), dir, m.at))
 		}
 		return add(name, data)
 	})
@@ -199,61 +186,4 @@ func pack(dir string, at addresses, m *Manifest) ([]byte, error) {
 	}
 	err = errors.Join(add(manifestFile, list), w.Close(), packed.Close())
 	return out.Bytes(), err
-}
-
-// Send sends a request and returns the response status and body. If the node responds with 429 and Retry-After, Send
-// waits and retries.
-func (m *Manifest) Send(ctx context.Context, c *http.Client, url string, q *Request) (status int, answer []byte, err error) {
-	for {
-		r, err := http.NewRequestWithContext(ctx, q.Method, url+q.Path, bytes.NewReader(q.Body))
-		if err != nil {
-			return 0, nil, err
-		}
-		if len(q.Body) > 0 {
-			r.Header.Set("Content-Type", "application/json")
-		}
-		for name, value := range q.Header {
-			r.Header.Set(name, value)
-		}
-		if q.As != "" {
-			r.Header.Set("Authorization", "Bearer "+m.Tokens[q.As])
-		}
-		resp, err := c.Do(r)
-		if err != nil {
-			return 0, nil, err
-		}
-		answer, err := io.ReadAll(resp.Body)
-		if err := errors.Join(err, resp.Body.Close()); err != nil {
-			return 0, nil, err
-		}
-		wait, err := strconv.Atoi(resp.Header.Get("Retry-After"))
-		if resp.StatusCode != http.StatusTooManyRequests || err != nil {
-			return resp.StatusCode, answer, nil
-		}
-		select {
-		case <-time.After(time.Duration(wait) * time.Second):
-		case <-ctx.Done():
-			return 0, nil, ctx.Err()
-		}
-	}
-}
-
-// Check sends a request and returns an error if the response differs from the recorded one.
-func (m *Manifest) Check(ctx context.Context, c *http.Client, url string, q *Request) error {
-	status, answer, err := m.Send(ctx, c, url, q)
-	switch {
-	case err != nil:
-		return err
-	case status != q.Status:
-		return fmt.Errorf("status %d, want %d: %.300s", status, q.Status, answer)
-	case q.Answer == nil && !bytes.Equal(answer, q.Bytes):
-		return fmt.Errorf("the response (%d bytes) differs from the recorded response (%d bytes)", len(answer), len(q.Bytes))
-	case q.Answer == nil:
-		return nil
-	}
-	lacks, err := MissingFields(answer, q.Answer, proseOf(q.Path)...)
-	if err == nil && len(lacks) > 0 {
-		err = errors.New(strings.Join(lacks, "; "))
-	}
-	return err
 }

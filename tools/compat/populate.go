@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // object is a JSON object in a request or response.
@@ -37,13 +38,8 @@ func (m *populator) populate() {
 	if m.err = m.node.trust(m.dir); m.err != nil {
 		return
 	}
-	for name, file := range map[string]string{"owner": "owner.token", "demo": "app.token"} {
-		raw, err := os.ReadFile(filepath.Join(m.dir, file)) // #nosec G304 -- a file of the generated node
-		if err != nil {
-			m.err = err
-			return
-		}
-		m.manifest.Tokens[name] = strings.TrimSpace(string(raw))
+	for name, file := range map[string]string{"owner": "owner.token", "demo": "app.token", "vault": "vault.token"} {
+		m.manifest.Tokens[name] = strings.TrimSpace(m.read(m.dir, file))
 	}
 	contexts := m.contexts()
 	m.application(contexts)
@@ -52,15 +48,23 @@ func (m *populator) populate() {
 	m.imports()
 	m.legacy()
 	m.passwords()
+	m.transitKeys()
+	m.secrets()
+	m.kmipObjects()
+	m.credentials()
+	m.passkey()
 	m.users()
 	m.applications()
 	m.policies()
 	m.masterKeys()
-	m.auditEvidence()
-	m.backups()
+	m.withStandby(m.auditEvidence)
+	m.deletions()
 	m.lastWrite()
+	m.backups() // after the last new key, which would otherwise trigger a backup during the replay
+	m.pendingRequests()
 	m.lists()
 	m.singleUseOperations()
+	m.command("export", "-o", filepath.Join(m.dir, tenantFile))
 }
 
 // send sends a request and returns the response and whether it succeeded.
@@ -111,6 +115,32 @@ func (m *populator) record(kind, name, as, method, path string, body any, want o
 	})
 }
 
+// last returns the most recently recorded request.
+func (m *populator) last() *Request { return &m.manifest.Requests[len(m.manifest.Requests)-1] }
+
+// await polls until done reports true.
+func (m *populator) await(what string, done func() bool) {
+	for deadline := time.Now().Add(5 * time.Minute); m.err == nil && !done(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			m.fail("timed out waiting for %s", what)
+		}
+	}
+}
+
+// check fails the recording if err is not nil.
+func (m *populator) check(err error) {
+	if err != nil {
+		m.fail("%w", err)
+	}
+}
+
+// read returns the content of a file that the daemon or the CLI wrote.
+func (m *populator) read(path ...string) string {
+	raw, err := os.ReadFile(filepath.Join(path...))
+	m.check(err)
+	return string(raw)
+}
+
 func encode(v any) []byte {
 	if v == nil {
 		return nil
@@ -128,6 +158,7 @@ func (m *populator) command(args ...string) {
 		return
 	}
 	c := exec.CommandContext(m.ctx, m.Command, args...) // #nosec G204 -- developer-supplied arguments
+	c.Dir = m.Work
 	c.Env = append(os.Environ(), "CRYPTOSERVE_SERVER="+m.node.url, "CRYPTOSERVE_CA="+filepath.Join(m.dir, "ca.pem"),
 		"CRYPTOSERVE_TOKEN_FILE="+filepath.Join(m.dir, "owner.token"), "CRYPTOSERVE_HOME="+m.Work)
 	out, err := c.CombinedOutput()

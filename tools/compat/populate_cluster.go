@@ -13,6 +13,14 @@ const (
 	policyFile  = "audit.policy" // the trust policy that verifies the export
 )
 
+// Additional directories and files from v4 on.
+const (
+	packDir           = "pack"        // the output of 'cryptoserve audit report'
+	tenantFile        = "tenant.yaml" // the output of 'cryptoserve export'
+	standbyDir        = "second-site" // the files of a standby, which lacks the last writes
+	standbyConfigFile = standbyDir + "/" + configFile
+)
+
 const masterKeysPath = "/api/v1/cluster/master-keys"
 
 // masterKeys rotates the cluster's master key, gives the second tenant a master key of its own, and encrypts data under
@@ -44,7 +52,7 @@ func (m *populator) masterKeys() {
 	m.recordOnly("master key", "owner", masterKeysPath, object{"active": 2, "generations": generations})
 }
 
-// auditEvidence sets a legal hold and exports the signed audit log.
+// auditEvidence sets a legal hold and exports the signed audit log, alone and as an evidence pack.
 func (m *populator) auditEvidence() {
 	const holds = "/api/v1/audit/holds"
 	hold := m.do("owner", http.MethodPost, holds,
@@ -53,9 +61,10 @@ func (m *populator) auditEvidence() {
 
 	m.command("audit", "policy", "--out", filepath.Join(m.dir, policyFile))
 	m.command("audit", "export", "--out", filepath.Join(m.dir, evidenceDir))
+	m.command("audit", "report", "--out", filepath.Join(m.dir, packDir))
 }
 
-// lastWrite creates a key just before the node is killed, so that the key is stored only in the write-ahead part of the
+// lastWrite creates a key shortly before the node is killed, so that the key is stored only in the write-ahead part of the
 // Raft log.
 func (m *populator) lastWrite() {
 	m.do("owner", http.MethodPost, keysPath, object{"name": "before-crash", "context": "general", "algorithm": "HMAC-SHA256"})
@@ -66,7 +75,7 @@ func (m *populator) lastWrite() {
 // response fields depend on timing or on the running release.
 func (m *populator) recordOnly(kind, as, path string, want object) {
 	m.record(kind, path, as, http.MethodGet, path, nil, want)
-	m.manifest.Requests[len(m.manifest.Requests)-1].partial = true
+	m.last().partial = true
 }
 
 // pick returns the named fields of o that are present.

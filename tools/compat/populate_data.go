@@ -65,10 +65,10 @@ func (m *populator) application(contexts []string) {
 	for _, c := range contexts {
 		grants = append(grants, object{"context": c, "encrypt": true, "decrypt": true})
 	}
-	app := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "everything", "team": "release", "grants": grants})
+	app := m.do("owner", http.MethodPost, applicationsPath, object{"name": "everything", "team": "release", "grants": grants})
 	m.manifest.Tokens["application"] = stringAt(app, "access_token")
 	// Create this application early: once a second tenant exists, registering a public key requires proof of possession.
-	m.do("owner", http.MethodPost, "/api/v1/applications", object{
+	m.do("owner", http.MethodPost, applicationsPath, object{
 		"name": "own-key", "public_key": "A6EHv/POEL4dcN0Y50vAmWfk1jCbpQ1fHdyGZBJVMbg=",
 		"grants": []object{{"context": "general", "decrypt": true, "budget": object{"records": 100, "seconds": 60}}},
 	})
@@ -129,8 +129,7 @@ func (m *populator) batchAndDataKeys() {
 	}
 	wrapped := m.do("application", http.MethodPost, cryptoPath+"datakey/wrapped", object{"context": "user-pii"})
 	m.recordDecrypt("wrapped data key", "user-pii", "", stringAt(wrapped, "ciphertext"), "")
-	last := &m.manifest.Requests[len(m.manifest.Requests)-1]
-	last.Answer = encode(object{}) // the plaintext key is unknown; record the release's response
+	m.last().Answer = encode(object{}) // the plaintext key is unknown; record the release's response
 }
 
 // stream encrypts a stream of several segments.

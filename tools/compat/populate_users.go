@@ -40,14 +40,14 @@ func (m *populator) accept(code, name string) (session string) {
 // applications creates a self-registered application in the second tenant and a disabled one in the first.
 func (m *populator) applications() {
 	m.do("olga", http.MethodPost, contextsPath, object{"name": "records", "self_service": true})
-	ward := m.do("olga", http.MethodPost, "/api/v1/applications/sdk/register", object{"app_name": "ward", "team": "night", "contexts": []string{"records"}})
+	ward := m.do("olga", http.MethodPost, applicationsPath+"/sdk/register", object{"app_name": "ward", "team": "night", "contexts": []string{"records"}})
 	m.manifest.Tokens["ward"] = stringAt(ward, "access_token")
 	made := m.do("ward", http.MethodPost, cryptoPath+"encrypt", object{"context": "records", "plaintext": b64("dear bob")})
 	m.record("ciphertext", "of another tenant", "ward", http.MethodPost, cryptoPath+"decrypt",
 		object{"context": "records", "ciphertext": made["ciphertext"]}, object{"plaintext": b64("dear bob")})
 
-	off := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "off"})
-	m.do("owner", http.MethodPost, "/api/v1/applications/"+stringAt(off, "application", "id")+"/disable", nil)
+	off := m.do("owner", http.MethodPost, applicationsPath, object{"name": "off"})
+	m.do("owner", http.MethodPost, applicationsPath+"/"+stringAt(off, "application", "id")+"/disable", nil)
 }
 
 // policies creates policies, settings and a pending approval.
@@ -98,6 +98,7 @@ func (m *populator) backups() {
 	})
 	m.record("backup", "rehearsed", "owner", http.MethodPost, "/api/v1/backups/"+stringAt(run, "backup")+"/rehearse", object{"target": "local"},
 		object{"backup": run["backup"], "problems_found": 0})
+	m.last().partial = true // the report has durations, and counts that depend on when usage is saved
 }
 
 // lists records a GET request for every list and object that the API exposes.
@@ -111,9 +112,9 @@ func (m *populator) lists() {
 			look("context", as, contextsPath+"/"+stringAt(c, "name"))
 			look("key version", as, contextsPath+"/"+stringAt(c, "name")+"/versions")
 		}
-		for _, a := range objectsAt(look("application", as, "/api/v1/applications"), "applications") {
-			look("application", as, "/api/v1/applications/"+stringAt(a, "id"))
-			look("application", as, "/api/v1/applications/"+stringAt(a, "id")+"/tokens")
+		for _, a := range objectsAt(look("application", as, applicationsPath), "applications") {
+			look("application", as, applicationsPath+"/"+stringAt(a, "id"))
+			look("application", as, applicationsPath+"/"+stringAt(a, "id")+"/tokens")
 		}
 		for _, u := range objectsAt(look("user", as, usersPath), "users") {
 			look("user", as, usersPath+"/"+stringAt(u, "id"))
@@ -137,11 +138,20 @@ func (m *populator) lists() {
 			look("key", "owner", keysPath+"/"+stringAt(k, "name")+"/public")
 		}
 	}
+	for kind, path := range map[string]string{
+		"secret": storesPath, "KMIP client": "/api/v1/kmip/clients", "workload identity": "/api/v1/issuers",
+		"key import": "/api/v1/key-imports", "legacy import": "/api/v1/legacy-imports",
+		"join": joinsPath, "join invitation": joinInvitationsPath,
+	} {
+		look(kind, "owner", path)
+	}
 	look("algorithm", "owner", "/api/v1/algorithms")
 	look("tenant", "owner", "/api/v1/tenants")
 	m.recordOnly("cluster", "owner", "/api/v1/cluster",
 		pick(m.do("owner", http.MethodGet, "/api/v1/cluster", nil), "id", "created_at", "command_version", "voters"))
-	look("backup", "owner", "/api/v1/backups")
+	for _, b := range objectsAt(m.do("owner", http.MethodGet, "/api/v1/backups", nil), "backups") {
+		m.recordOnly("backup", "owner", "/api/v1/backups", object{"backups": []object{pick(b, "id", "target", "bytes", "manifest")}})
+	}
 	look("backup", "owner", "/api/v1/backup-schedule")
 }
 
@@ -152,7 +162,7 @@ func (m *populator) singleUseOperations() {
 	m.record("user", "accepts an invitation", "", http.MethodPost, "/api/v1/auth/invitations/accept",
 		object{"code": code, "name": "late", "password": password}, object{"user": object{"name": "late"}})
 
-	app := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "refreshing"})
+	app := m.do("owner", http.MethodPost, applicationsPath, object{"name": "refreshing"})
 	first := m.do("", http.MethodPost, "/api/v1/auth/refresh", object{"refresh_token": app["refresh_token"]})
 	m.record("application", "refreshes its tokens", "", http.MethodPost, "/api/v1/auth/refresh",
 		object{"refresh_token": first["refresh_token"]}, object{"token_type": "bearer"})
@@ -163,11 +173,30 @@ func (m *populator) singleUseOperations() {
 				object{"state": "executed"})
 		}
 	}
-	for _, b := range objectsAt(m.do("owner", http.MethodGet, "/api/v1/backups", nil), "backups") {
+	backups := objectsAt(m.do("owner", http.MethodGet, "/api/v1/backups", nil), "backups")
+	if len(backups) != 1 {
+		m.fail("the node has %d backups, want 1", len(backups))
+	}
+	for _, b := range backups {
 		m.record("backup", "restored", "owner", http.MethodPost, "/api/v1/backups/"+stringAt(b, "id")+"/restore",
-			object{"reason": "a drill", "force": true}, object{"backup": b["id"]})
+			object{"reason": "a drill", "force": true}, object{"backup": b["id"], "problems_found": 0})
+		m.last().partial = true // as for the rehearsal
 	}
 	// A restore revokes all tokens and sessions, so log in again.
 	m.record("user", "signs in after a restore", "", http.MethodPost, loginPath, object{"username": "user-viewer", "password": password},
 		object{"user": object{"name": "user-viewer"}})
+	m.repeatAfterRestore()
+}
+
+// afterRestore ends the name of a repeated request.
+const afterRestore = " after a restore"
+
+// repeatAfterRestore records the Vault and KMIP requests again. Their credentials survive a restore.
+func (m *populator) repeatAfterRestore() {
+	for _, q := range m.manifest.Requests {
+		if q.As == "vault" || q.Path == kmipPath {
+			q.Name += afterRestore
+			m.manifest.Requests = append(m.manifest.Requests, q)
+		}
+	}
 }

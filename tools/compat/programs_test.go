@@ -4,39 +4,64 @@ package compat
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"cryptoserve/appliance/test/programs"
 )
 
-// buildCurrent builds the daemon and the CLI of the working tree.
-func buildCurrent(t *testing.T) (daemon, cli string) {
-	t.Helper()
-	dir := t.TempDir()
-	daemon, err := programs.Build(dir, programs.Daemon)
-	if err != nil {
-		t.Fatal(err)
+// currentDir holds the binaries of the working tree, which all tests share.
+var currentDir string
+
+func TestMain(m *testing.M) {
+	var err error
+	if currentDir, err = os.MkdirTemp("", "current"); err != nil {
+		log.Fatal(err)
 	}
-	if cli, err = programs.Build(dir, programs.CLI); err != nil {
-		t.Fatal(err)
+	m.Run()
+	if err := os.RemoveAll(currentDir); err != nil {
+		log.Fatal(err)
 	}
-	return daemon, cli
 }
 
-// serve runs a daemon until the test ends and returns its URL.
-func serve(t *testing.T, daemon string, args ...string) string {
+var buildOnce = sync.OnceValue(func() error {
+	_, daemonErr := programs.Build(currentDir, programs.Daemon)
+	_, cliErr := programs.Build(currentDir, programs.CLI)
+	return errors.Join(daemonErr, cliErr)
+})
+
+// buildCurrent returns the daemon and the CLI of the working tree.
+func buildCurrent(t *testing.T) (daemon, cli string) {
+	t.Helper()
+	if err := buildOnce(); err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(currentDir, "cryptoserved"), filepath.Join(currentDir, "cryptoserve")
+}
+
+// start runs a daemon until it is stopped or the test ends.
+func start(t *testing.T, daemon string, args ...string) *daemonProcess {
 	t.Helper()
 	n, err := Recorder{Daemon: daemon}.start(t.Context(), args...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = n.cmd.Wait() }) // t.Context has killed it
-	return n.url
+	return n
+}
+
+// serve runs a daemon until the test ends and returns its URL.
+func serve(t *testing.T, daemon string, args ...string) string {
+	t.Helper()
+	return start(t, daemon, args...).url
 }
 
 // user runs programs with a credential directory of its own.
@@ -58,15 +83,25 @@ func (u user) run(stdin string, args ...string) string {
 // expect is like run for a program that must end with the given exit code.
 func (u user) expect(code int, stdin string, args ...string) string {
 	u.t.Helper()
-	c := exec.CommandContext(u.t.Context(), args[0], args[1:]...)
-	var stderr bytes.Buffer
-	c.Env = []string{"PATH=" + os.Getenv("PATH"), "CRYPTOSERVE_HOME=" + u.home}
-	c.Stdin, c.Stderr = strings.NewReader(stdin), &stderr
-	out, err := c.Output()
-	if c.ProcessState.ExitCode() != code {
-		u.t.Fatalf("%v: %v\n%s%s", args, err, out, &stderr)
+	got, out, stderr := u.try(stdin, args...)
+	if got != code {
+		u.t.Fatalf("%v: exit code %d\n%s\n%s", args, got, out, stderr)
 	}
-	return strings.TrimSpace(string(out))
+	return out
+}
+
+// try returns the exit code and the trimmed output of a program.
+func (u user) try(stdin string, args ...string) (code int, stdout, stderr string) {
+	u.t.Helper()
+	c := exec.CommandContext(u.t.Context(), args[0], args[1:]...)
+	var messages bytes.Buffer
+	c.Env = []string{"PATH=" + os.Getenv("PATH"), "CRYPTOSERVE_HOME=" + u.home}
+	c.Stdin, c.Stderr = strings.NewReader(stdin), &messages
+	out, err := c.Output()
+	if c.ProcessState == nil {
+		u.t.Fatalf("%v: %v", args, err)
+	}
+	return c.ProcessState.ExitCode(), strings.TrimSpace(string(out)), messages.String()
 }
 
 func (u user) login(cli, url, dir, name string) {
@@ -87,13 +122,14 @@ func eachRelease(t *testing.T, from string, test func(t *testing.T, version stri
 	}
 }
 
-func releasedSource(t *testing.T, version string, paths ...string) string {
+// released returns the path of a part of a release: its Source, Daemon or CLI.
+func released(t *testing.T, part func(context.Context, string) (string, error), version string) string {
 	t.Helper()
-	dir := t.TempDir()
-	if err := Source(t.Context(), version, dir, paths...); err != nil {
+	path, err := part(t.Context(), version)
+	if err != nil {
 		t.Fatal(err)
 	}
-	return dir
+	return path
 }
 
 func read(t *testing.T, path ...string) string {

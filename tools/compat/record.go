@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,7 +30,7 @@ type Recorder struct {
 // recorded requests twice against the released daemon and omits the values that differ between the two runs.
 func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	dir := filepath.Join(r.Work, "made")
-	at, err := freeAddresses()
+	at, err := freeAddresses(recordingHost)
 	if err != nil {
 		return nil, err
 	}
@@ -40,13 +38,14 @@ func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &populator{Recorder: r, ctx: ctx, node: n, dir: dir, manifest: &Manifest{Tokens: map[string]string{}}}
+	manifest := &Manifest{Tokens: map[string]string{}, Certificates: map[string]string{}, at: at}
+	m := &populator{Recorder: r, ctx: ctx, node: n, dir: dir, manifest: manifest}
 	m.populate()
 	if err := errors.Join(m.err, n.crash()); err != nil {
 		return nil, err
 	}
 	m.manifest.MadeAt = time.Now().UTC().Truncate(time.Second)
-	raw, err := pack(dir, at, m.manifest)
+	raw, err := pack(dir, m.manifest)
 	if err != nil {
 		return nil, err
 	}
@@ -63,12 +62,28 @@ func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
-	return pack(dir, at, m.manifest)
+	return pack(dir, m.manifest)
 }
 
-// provision starts a development node that has a cluster port and custodians.
+// initialSettings enables client certificates and passkeys. It disables audit retention, because some tests run the
+// archived node at the current date.
+const initialSettings = `version: 1
+tls: {client_certificates: request}
+sign_in: {base_url: "` + passkeyOrigin + `"}
+audit: {keep: 0s, searchable: 0s}
+log: {level: error}
+`
+
+// provision starts a development node that serves every protocol and has a cluster port and custodians.
 func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*daemonProcess, error) {
-	dev := []string{"dev", "--dir", dir, "--listen", at.api, "--cluster", at.cluster, "--name", "node-1", "--log-level", "error"}
+	settings := filepath.Join(r.Work, "initial.yaml")
+	if err := os.WriteFile(settings, []byte(initialSettings), 0o600); err != nil {
+		return nil, err
+	}
+	dev := []string{
+		"dev", "--dir", dir, "--config", settings, "--listen", at.api, "--cluster", at.cluster, "--name", "node-1",
+		"--vault", "--kmip", at.kmip, "--log-level", "error",
+	}
 	n, err := r.start(ctx, dev...)
 	if err != nil {
 		return nil, err
@@ -94,6 +109,9 @@ func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*dae
 func settle(q *Request, a, b response) error {
 	if a.status != b.status {
 		return fmt.Errorf("%s %s: status %d, then %d", q.Kind, q.Name, a.status, b.status)
+	}
+	if q.Status != 0 && q.Status != a.status {
+		return fmt.Errorf("%s %s: status %d, want %d", q.Kind, q.Name, a.status, q.Status)
 	}
 	q.Status = a.status
 	if q.Answer == nil {
@@ -147,7 +165,7 @@ func (r Recorder) replay(ctx context.Context, raw []byte, dir string) (replies [
 	for i := range m.Requests {
 		q := &m.Requests[i]
 		status, answer, err := m.Send(ctx, n.client, n.url, q)
-		if err != nil || status >= http.StatusMultipleChoices {
+		if err != nil || status >= http.StatusMultipleChoices && status != q.Status {
 			return nil, fmt.Errorf("%s %s: %s %s: status %d: %.500s %w", q.Kind, q.Name, q.Method, q.Path, status, answer, err)
 		}
 		replies = append(replies, response{status, answer})
@@ -193,19 +211,6 @@ func (n *daemonProcess) crash() error {
 }
 
 func (n *daemonProcess) trust(dir string) (err error) {
-	n.client, err = Client(dir)
+	n.client, err = Client(dir, time.Now)
 	return err
-}
-
-// Client returns an HTTP client that trusts the CA certificate in a node's directory.
-func Client(dir string) (*http.Client, error) {
-	pem, err := os.ReadFile(filepath.Join(dir, "ca.pem")) // #nosec G304 -- caller-supplied path
-	if err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, errors.New("ca.pem contains no certificate")
-	}
-	return &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS13}}}, nil
 }

@@ -4,10 +4,12 @@ package compat
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 func unpacked(t *testing.T, version string) (string, *Manifest) {
@@ -20,9 +22,38 @@ func unpacked(t *testing.T, version string) (string, *Manifest) {
 	return dir, m
 }
 
+// replay checks the selected requests against a daemon that runs at the current date, and returns their number.
+func replay(t *testing.T, m *Manifest, dir, url string, selected func(*Request) bool) (count int) {
+	t.Helper()
+	client, err := Client(dir, time.Now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range m.Requests {
+		if q := &m.Requests[i]; selected(q) {
+			count++
+			if err := m.Check(t.Context(), client, url, q); err != nil {
+				t.Errorf("%s: %v", q.Name, err)
+			}
+		}
+	}
+	if count == 0 {
+		t.Fatal("the manifest has no such requests")
+	}
+	return count
+}
+
+// usesVaultToken selects the operations on transit keys and the reads of secrets, whose token never expires. It omits
+// the responses that show a scheduled destruction, which may have taken place by now.
+func usesVaultToken(q *Request) bool {
+	return q.As == "vault" && !strings.HasSuffix(q.Name, afterRestore) && q.Status == http.StatusOK &&
+		!strings.HasPrefix(q.Path, secretPath+"metadata/")
+}
+
 // TestCompatCustodianRecovery recovers a release's backup into a new HSM with three of that release's shares, and
-// decrypts the ciphertexts of its main application.
+// decrypts the ciphertexts of its main application. It also uses the transit keys and secrets, if there are any.
 func TestCompatCustodianRecovery(t *testing.T) {
+	t.Parallel()
 	daemon, cli := buildCurrent(t)
 	eachRelease(t, "v3", func(t *testing.T, version string) {
 		lost, m := unpacked(t, version)
@@ -46,32 +77,25 @@ func TestCompatCustodianRecovery(t *testing.T) {
 
 		u.login(cli, url, lost, "user-owner")
 		m.Tokens["application"] = accessToken(t, u.run("", cli, "app", "rotate", "everything", "--output", "json"))
-		client, err := Client(lost)
-		if err != nil {
-			t.Fatal(err)
-		}
-		decrypted := 0
-		for i := range m.Requests {
-			if q := &m.Requests[i]; q.As == "application" && q.Kind == "ciphertext" && strings.Contains(q.Path, "decrypt") {
-				decrypted++
-				if err := m.Check(t.Context(), client, url, q); err != nil {
-					t.Errorf("%s: %v", q.Name, err)
-				}
-			}
-		}
-		if decrypted == 0 {
-			t.Fatal("the manifest has no ciphertexts")
-		}
-		Report(t, "backup and shares of "+version, "ciphertexts after custodian recovery", decrypted)
+		checked := replay(t, m, lost, url, func(q *Request) bool {
+			return q.As == "application" && q.Kind == "ciphertext" && strings.Contains(q.Path, "decrypt") || usesVaultToken(q)
+		})
+		Report(t, "backup and shares of "+version, "requests after custodian recovery", checked)
 	})
 }
 
 // TestCompatAuditEvidence verifies a release's export. It then lets the current daemon continue that release's signed
 // log, and verifies the whole log against the trust policy that an auditor saved before the upgrade.
 func TestCompatAuditEvidence(t *testing.T) {
+	t.Parallel()
 	daemon, cli := buildCurrent(t)
 	eachRelease(t, "v3", func(t *testing.T, version string) {
 		dir, _ := unpacked(t, version)
+		if version != "v3" {
+			checkTalliedLog(newUser(t), daemon, cli, dir)
+			Report(t, "signed audit log of "+version, "exports checked", 2)
+			return
+		}
 		u, policy, export := newUser(t), filepath.Join(dir, policyFile), filepath.Join(t.TempDir(), "export")
 		// The release wrote no tallies, so its withheld records are all that cannot be proven.
 		onlyWithheld := func(args ...string) {
@@ -91,6 +115,24 @@ func TestCompatAuditEvidence(t *testing.T) {
 		onlyWithheld("verify", export, "--policy", policy)
 		Report(t, "signed audit log of "+version, "exports checked", 3)
 	})
+}
+
+// checkTalliedLog is TestCompatAuditEvidence for a release that writes tallies, whose exports are complete.
+func checkTalliedLog(u user, daemon, cli, dir string) {
+	u.t.Helper()
+	policy, export := filepath.Join(dir, policyFile), filepath.Join(u.t.TempDir(), "export")
+	u.run("", cli, "audit", "verify", filepath.Join(dir, evidenceDir), "--policy", policy)
+
+	url := serve(u.t, daemon, "serve", "--config", filepath.Join(dir, configFile))
+	operator := newUser(u.t)
+	operator.login(cli, url, dir, "user-operator")
+	operator.serveStandby(daemon, cli, dir)
+	u.login(cli, url, dir, "user-auditor")
+	// An export is incomplete until the two nodes have cosigned each other's logs.
+	u.await("a complete export", func(code int, _ string) bool {
+		return code == 0 || os.RemoveAll(export) != nil
+	}, cli, "audit", "export", "--out", export)
+	u.run("", cli, "audit", "verify", export, "--policy", policy)
 }
 
 // discloseWithheld replaces the lines of a single node's export with the same records from its printed log.

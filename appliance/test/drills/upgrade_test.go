@@ -13,8 +13,8 @@ import (
 // buildPreviousRelease builds the daemon of the previous release.
 func buildPreviousRelease(t *testing.T) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "cryptoserved")
-	if err := compat.Daemon(t.Context(), fmt.Sprint("v", command.LatestVersion()-1), path); err != nil {
+	path, err := compat.Daemon(t.Context(), fmt.Sprint("v", command.LatestVersion()-1))
+	if err != nil {
 		t.Fatal(err)
 	}
 	return path

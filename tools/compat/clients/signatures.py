@@ -1,10 +1,14 @@
 """Prints the public interface of the Python SDK on the module path, one fact per line."""
 
+import ast
 import importlib
 import inspect
 import pkgutil
 import sys
+from types import ModuleType
 from typing import Any, Iterator
+
+import sqlalchemy  # noqa: F401  # without it, the module fastapi silently omits its column types
 
 import cryptoserve_appliance
 
@@ -32,6 +36,12 @@ def facts(path: str, value: Any) -> Iterator[str]:
                 yield f"{path} does not require {p.name}"
 
 
+def reexports(module: ModuleType) -> set[str]:
+    """Returns the names that a module makes public with "from .other import name as name" (PEP 484)."""
+    nodes = ast.walk(ast.parse(inspect.getsource(module)))
+    return {node.name for node in nodes if isinstance(node, ast.alias) and node.asname == node.name}
+
+
 def main() -> None:
     """Prints the facts of the package's exports and of each documented module.
 
@@ -44,8 +54,10 @@ def main() -> None:
         if found.name in MODULES:
             module = importlib.import_module(f"cryptoserve_appliance.{found.name}")
             origin = cryptoserve_appliance.__name__ if "--imported" in sys.argv else module.__name__
+            public = reexports(module)
             for name, value in vars(module).items():
-                if not name.startswith("_") and str(getattr(value, "__module__", "")).startswith(origin):
+                defined = str(getattr(value, "__module__", "")).startswith(origin)
+                if name in public or defined and not name.startswith("_"):
                     print(*facts(f"{found.name}.{name}", value), sep="\n")
 
 

@@ -1,0 +1,88 @@
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// FIPSModule is the environment setting of a release build. Everything that is compiled with it and with -trimpath
+// shares one set of entries in the Go build cache.
+const FIPSModule = "GOFIPS140=v1.0.0"
+
+// Source returns the directory with a release's source. Callers must not modify it.
+func Source(ctx context.Context, version string) (string, error) {
+	return cached(version, "source", func(commit, dir string) error { return extract(ctx, commit, dir) })
+}
+
+// Daemon returns the path of a release's cryptoserved binary.
+func Daemon(ctx context.Context, version string) (string, error) {
+	return program(ctx, version, "./appliance/cmd/cryptoserved")
+}
+
+// CLI returns the path of a release's cryptoserve binary.
+func CLI(ctx context.Context, version string) (string, error) {
+	return program(ctx, version, "./tools/cryptoserve")
+}
+
+func program(ctx context.Context, version, pkg string) (string, error) {
+	source, err := Source(ctx, version)
+	if err != nil {
+		return "", err
+	}
+	return cached(version, filepath.Base(pkg), func(_, path string) error { return build(ctx, source, pkg, path) })
+}
+
+// build compiles a main package of the source tree in dir, using the same flags as a release build.
+func build(ctx context.Context, dir, pkg, path string) error {
+	c := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-o", path, pkg) // #nosec G204 -- tests only
+	c.Dir = dir
+	c.Env = append(os.Environ(), FIPSModule)
+	if out, err := c.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s in %s: %w\n%s", pkg, dir, err, out)
+	}
+	return nil
+}
+
+// cached returns the path of a file or directory of a release in the user's cache directory, and calls create if it is
+// missing. A commit never changes, so an entry is never stale. A lock makes concurrent tests wait for one build, and
+// the final rename keeps an interrupted build from being used.
+func cached(version, name string, create func(commit, path string) error) (path string, err error) {
+	raw, err := File(version, "commit")
+	if err != nil {
+		return "", err
+	}
+	root, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	commit := strings.TrimSpace(string(raw))
+	path = filepath.Join(root, "cryptoserve-compat", commit, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+		return "", err
+	}
+	lock, err := os.Create(path + ".lock") // #nosec G304 -- a path in the cache
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil { // #nosec G115 -- a file descriptor
+		return "", err
+	}
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
+	partial := path + ".partial"
+	if err := os.RemoveAll(partial); err != nil {
+		return "", err
+	}
+	if err := create(commit, partial); err != nil {
+		return "", err
+	}
+	return path, os.Rename(partial, path)
+}
