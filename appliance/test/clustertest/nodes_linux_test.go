@@ -26,6 +26,8 @@ type realCluster struct {
 	nodes  []*Node
 	dirs   []string
 	binary string
+	// adapters makes the nodes serve the Vault-compatible API and KMIP.
+	adapters bool
 }
 
 func startCluster(t testing.TB, size int) *realCluster {
@@ -90,11 +92,16 @@ func (c *realCluster) args(dir string, n *Node, code string) []string {
 		"dev", "--dir", dir, "--listen", n.Host.Addr.String() + ":8443", "--cluster", n.Host.Addr.String() + ":8444", "--name", n.Name,
 		"--log-level", "info",
 	}
+	if c.adapters {
+		args = append(args, "--vault", "--kmip", kmipAddress(n))
+	}
 	if code != "" {
 		args = append(args, "--join", code)
 	}
 	return args
 }
+
+func kmipAddress(n *Node) string { return n.Host.Addr.String() + ":5696" }
 
 // bootstrap starts the first node, which creates the cluster.
 func (c *realCluster) bootstrap(t testing.TB, more ...string) {

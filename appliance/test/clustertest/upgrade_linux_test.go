@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +17,8 @@ import (
 )
 
 // TestCompatRollingUpgrade upgrades three nodes of each release one at a time under load, rolls one back, finalizes the
-// upgrade, and checks that the released daemon then refuses to start.
+// upgrade, and checks that the released daemon then refuses to start. From version 4 on, the load
+// includes a Vault client and a KMIP client.
 func TestCompatRollingUpgrade(t *testing.T) {
 	const firstRelease = 2
 	for version := uint32(firstRelease); version < command.LatestVersion(); version++ {
@@ -29,8 +29,9 @@ func TestCompatRollingUpgrade(t *testing.T) {
 func rollingUpgrade(t *testing.T, before uint32) {
 	newest := command.LatestVersion()
 	c := prepareCluster(t, 3)
-	released := filepath.Join(t.TempDir(), "cryptoserved")
-	if err := compat.Daemon(t.Context(), fmt.Sprint("v", before), released); err != nil {
+	c.adapters = before >= 4
+	released, err := compat.Daemon(t.Context(), fmt.Sprint("v", before))
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range c.nodes {
@@ -43,7 +44,6 @@ func rollingUpgrade(t *testing.T, before uint32) {
 		t.Fatal(err)
 	}
 	r := &rollingChange{T: t, realCluster: c, right: "upgraded"}
-	var err error
 	if r.key, err = c.NewKey(t.Context(), c.nodes[0]); err != nil {
 		t.Fatal(err)
 	}
@@ -53,15 +53,19 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	r.requireServing()
 	r.awaitProtocolVersions(before, before, before)
 
-	end := r.load(fmt.Sprintf("rolling upgrade from v%d", before))
+	load := r.load
+	if c.adapters {
+		load = newAdapterClients(r).load
+	}
+	end := load(fmt.Sprintf("rolling upgrade from v%d", before))
 	defer func() { end() }()
 	r.restartWith(c.nodes[0], c.binary)
 	r.restartWith(c.nodes[1], c.binary)
 	r.awaitProtocolVersions(newest, newest, before)
 	r.mixedWrites(c.nodes[0])
 	end() // the load changes the digest too
-	r.rejectedWrites(c.nodes[0], c.nodes[2])
-	end = r.load(fmt.Sprintf("rollback and rest of the upgrade from v%d", before))
+	r.rejectedWrites(c.nodes[0], c.nodes[2], before)
+	end = load(fmt.Sprintf("rollback and rest of the upgrade from v%d", before))
 	r.requireRejected(r.finalize(newest), "n3 ") // n3 runs the release; the wording depends on the leader
 	r.restartWith(c.nodes[1], released)          // roll back
 	r.awaitProtocolVersions(newest, before, before)
@@ -102,7 +106,8 @@ func rollingUpgrade(t *testing.T, before uint32) {
 		}
 	}
 	// The v2 daemon opens the audit log first, and rejects a field that records have from version 3 on.
-	if tail := last.Process.LogTail(32 << 10); !strings.Contains(tail, "install the program that the other nodes have") &&
+	if tail := last.Process.LogTail(32 << 10); !strings.Contains(tail, "install the version that the other nodes run") &&
+		!strings.Contains(tail, "install the program that the other nodes have") &&
 		!strings.Contains(tail, "not a line of this log, or not the line that was written; the log was changed") {
 		t.Errorf("the released program does not say what to do: %s", tail)
 	}
@@ -205,7 +210,7 @@ func (r *rollingChange) mixedWrites(upgraded *Node) {
 
 // rejectedWrites sends writes that only the state machine rejects through an upgraded and a released node. Each must
 // reach the log, where its stored outcome changes the digest, and all nodes must then have the same digest.
-func (r *rollingChange) rejectedWrites(upgraded, released *Node) {
+func (r *rollingChange) rejectedWrites(upgraded, released *Node, version uint32) {
 	r.Helper()
 	ctx := r.Context()
 	for _, w := range []struct {
@@ -221,7 +226,11 @@ func (r *rollingChange) rejectedWrites(upgraded, released *Node) {
 		},
 	} {
 		message, _ := command.RejectionMessage(w.frozen)
-		for n, want := range map[*Node]string{upgraded: message, released: w.frozen} {
+		wanted := map[*Node]string{upgraded: message, released: w.frozen}
+		if version >= 4 { // these releases show a message of their own, which may have been reworded since
+			wanted[released] = ""
+		}
+		for n, want := range wanted {
 			before := r.commonDigest()
 			r.requireRejected(r.send(ctx, n, w.method, "/api/v1/"+w.path, r.Admin, w.body), want)
 			if r.commonDigest() == before {
