@@ -14,6 +14,7 @@ demo=$dir/demo.enc
 pid=
 
 work=$(mktemp -d)
+# shellcheck disable=SC2317 # called by the trap
 cleanup() {
 	status=$?
 	trap - EXIT

@@ -1,4 +1,5 @@
-# common.sh: read by the other scripts, not run by itself.
+# common.sh: the other scripts source this file.
+# shellcheck shell=sh disable=SC2034 # those scripts use the variables
 set -eu
 umask 077
 
@@ -27,6 +28,7 @@ packages() {
 	for p; do [ -e "$root/.have/$p" ] || missing="$missing $p"; done
 	if [ "$missing" ]; then
 		mkdir -p "$root/.new"
+		# shellcheck disable=SC2086 # a list of package names
 		(cd "$root/.new" && apt-get -qq -o APT::Sandbox::User="$(id -un)" download $missing >&2) || die "failed to download packages:$missing"
 		for p in "$root"/.new/*.deb; do dpkg-deb -x "$p" "$root"; done
 		rm -r "$root/.new"
@@ -45,7 +47,10 @@ port() {
 
 # listens waits until a server has made its socket.
 listens() {
-	for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do [ -S "$1" ] && return || sleep 0.1; done
+	for _ in $(seq 300); do
+		[ ! -S "$1" ] || return 0
+		sleep 0.1
+	done
 	die "the server failed to start: $(cat "$dir/server.log")"
 }
 

@@ -14,6 +14,7 @@ for p in libnss3 softhsm2 opensc dbus iproute2 python3 libglib2.0-0 libjson-glib
 	dpkg -s $p >/dev/null 2>&1 || missing="$missing $p"
 done
 if [ "$missing" ] && [ "$(id -u)" = 0 ]; then
+	# shellcheck disable=SC2086 # a list of package names
 	DEBIAN_FRONTEND=noninteractive apt-get -q install -y --no-install-recommends $missing
 elif [ "$missing" ]; then
 	echo "install these packages first:$missing" >&2
@@ -22,7 +23,7 @@ fi
 cd "$(dirname "$0")/../.."
 TOKENS_CACHE=${TOKENS_CACHE:-$(cd ../.. && pwd)/.cache/tokens}
 export TOKENS_CACHE
-work=$(mktemp -d) tokens= failed=
+work=$(mktemp -d) tokens='' failed=''
 end() {
 	for t in $tokens; do sh "testdata/tokens/$t.sh" down "$work/$t"; done
 	tokens=
@@ -30,6 +31,7 @@ end() {
 trap 'end; rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
 go test -trimpath -vet=off -tags realtoken -c -o "$work/test" .
+# shellcheck disable=SC2048 # token names have no spaces
 for t in ${*:-softhsm nss nss-fips p11-kit caml-crush tpm2}; do
 	settings=$(sh "testdata/tokens/$t.sh" up "$work/$t")
 	tokens=$t
