@@ -1,10 +1,8 @@
-# Configuration of `make lint`. Only the listed linters run.
+# Configuration of `make lint`. Only the listed linters run. tools/lint.sh supplies the build tags.
 version: "2"
 
 run:
   timeout: 15m
-  # Suites with their own make target: clients, compat, e2e and e2e-install, enterprise, lifecycle, test-tokens, sinks, witnesses.
-  build-tags: [clients, compat, e2e, enterprise, kubernetes, lifecycle, realtoken, rsyslog, samba, witnesses]
 
 linters:
   default: none
@@ -38,9 +36,11 @@ linters:
       check: [switch]
       default-signifies-exhaustive: true
     forbidigo:
-      # Applying a command must be deterministic: no clock and no randomness.
       analyze-types: true
       forbid:
+        - pattern: ^testing\.Short$
+          msg: "use testenv.Short, so that CI also runs the test at full size"
+        # Applying a command must be deterministic: no clock and no randomness.
         - pattern: ^time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick)$
           msg: "apply must not read a clock: the proposer puts the time into the command"
         - pattern: ^rand\.
@@ -66,10 +66,14 @@ linters:
       checks: ["all", "-ST1000"] # the layer test asks for package comments
   exclusions:
     rules:
-      # forbidigo is for the replicated state machine alone, without its tests.
+      # The rules about applying a command are for the replicated state machine alone, without its tests.
       - path-except: ^cluster/(fsm\.go$|state/)
         linters: [forbidigo]
+        text: apply must
       - path: _test\.go$
+        linters: [forbidigo]
+        text: apply must
+      - path: ^tools/testenv/
         linters: [forbidigo]
       # Tests write scratch files and run commands with variable arguments.
       - path: _test\.go$

@@ -14,7 +14,6 @@ demo=$dir/demo.enc
 pid=
 
 work=$(mktemp -d)
-# shellcheck disable=SC2317 # called by the trap
 cleanup() {
 	status=$?
 	trap - EXIT

@@ -1,5 +1,5 @@
 // This module pins the linters. It is separate to keep their dependencies out of the product.
-// Run them with: go tool -modfile=tools/lint/go.mod golangci-lint run
+// `make lint` builds and runs them.
 module cryptoserve/tools/lint
 
 go 1.26.0

@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# Lints every Go file and shell script in the repository: tools/lint.sh [GOLANGCI-LINT FLAG...]
+#
+# tools/python.sh lints the Python code.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+go=${GO:-go}
+flags=(--config "$PWD/.golangci.yml" "$@")
+status=0
+
+# files PATTERN...: prints the matching files, including those that are not committed yet.
+files() { git ls-files --cached --others --exclude-standard -- "$@"; }
+
+# check DIR ARGUMENT...: lints packages of the module in DIR. It continues after a finding, so that one run shows all.
+check() {
+	echo "lint: ${GOOS:+$GOOS: }$*"
+	(cd "$1" && "$lint" run "${flags[@]}" "${@:2}") || status=1
+}
+
+echo "lint: shell scripts"
+{
+	files '*.sh'
+	git grep --untracked -lIE '^#!/.*[/ ](ba)?sh\b' -- ':!*.*' .ci
+} | sort -u | xargs shellcheck || status=1
+
+# The compiler settings of tools/gotest.sh, to share its compiled packages.
+GOFLAGS="$("$go" env GOFLAGS) -trimpath"
+export GOFLAGS GOFIPS140=${FIPS140:-v1.0.0}
+lint=$PWD/.cache/lint/golangci-lint
+"$go" build -modfile=tools/lint/go.mod -ldflags=-s -o "$lint" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+
+# Set every build tag that selects a suite. They are read from the source, so that a new suite cannot be left out.
+tags=$(git grep --untracked -h '^//go:build ' -- '*.go' | cut -d ' ' -f 2- | grep -oE '!?\w+' |
+	grep -vxE '!.*|linux|unix' | sort -u | paste -sd ,)
+flags+=(--build-tags "$tags")
+
+for module in $(files go.mod '*/go.mod' | xargs dirname); do
+	[ -z "$(files "$module/*.go")" ] || check "$module" ./... # some modules only pin a tool
+done
+
+# Files for other platforms. A package that needs cgo cannot be compiled for one, and most tests need Linux.
+mapfile -t portable < <(git grep --untracked -lE '^//go:build .*!(linux|unix)' -- '*.go' ':!hsm' | xargs dirname | sort -u)
+GOOS=windows check . --tests=false --disable unused,unparam "${portable[@]/#/./}"
+
+# The remaining files compile on their own. Go ignores the build constraint of a file that is named explicitly.
+for file in $(files 'hsm/*_other.go' '*_other_test.go' '*/testdata/*.go'); do
+	check . --disable unused,unparam "$file"
+done
+
+exit "$status"
