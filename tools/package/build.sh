@@ -8,7 +8,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 version=$1 out=$2
 GO=${GO:-go}
-tool() { "$GO" tool -modfile=tools/package/go.mod "$@"; }
+# Unlike go tool, go run honors -trimpath, and so reuses the standard library that was compiled for the binaries.
+nfpm() { "$GO" run -modfile=tools/package/go.mod github.com/goreleaser/nfpm/v2/cmd/nfpm "$@"; }
+cyclonedx() { "$GO" run -modfile=tools/package/go.mod github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod "$@"; }
 
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC GOFLAGS="${GOFLAGS:-} -trimpath -buildvcs=false"
@@ -86,7 +88,7 @@ document() {
 	local doc=$2/usr/share/doc/$1 program
 	mkdir -p "$doc"
 	for program in "$2"/usr/bin/*; do
-		tool cyclonedx-gomod bin -licenses -std -json -noserial -notimestamp -version "$version" -output "$doc/${program##*/}.cdx.json" "$program"
+		cyclonedx bin -licenses -std -json -noserial -notimestamp -version "$version" -output "$doc/${program##*/}.cdx.json" "$program"
 	done 2> >(grep -v 'module download failed.*cryptoserve@\|license' >&2) # our module is not published; copyright.sh collects the licenses
 	tools/package/copyright.sh "${@:3}" >"$doc/copyright"
 	gzip -9nc CHANGELOG.md >"$doc/changelog.gz"
@@ -112,8 +114,8 @@ GLIBC=$(objdump -T "$stage/usr/bin/cryptoserved" | grep -o 'GLIBC_[0-9.]*' | sor
 GLIBC=${GLIBC#GLIBC_}
 export ARCH GLIBC
 for kind in deb rpm; do
-	tool nfpm package --config tools/package/cryptoserve.yaml --packager "$kind" --target "$repository"
-	STAGE=$kms tool nfpm package --config tools/package/cryptoserve-kms.yaml --packager "$kind" --target "$repository"
+	nfpm package --config tools/package/cryptoserve.yaml --packager "$kind" --target "$repository"
+	STAGE=$kms nfpm package --config tools/package/cryptoserve-kms.yaml --packager "$kind" --target "$repository"
 done
 tools/package/repository.sh "$version" "$repository"
 

@@ -32,7 +32,8 @@ doc=$STAGE/usr/share/doc/cryptoserve-archive-keyring
 install -D -m 644 tools/package/files/copyright-keyring "$doc/copyright"
 tools/package/changelog.sh cryptoserve-archive-keyring "$VERSION" | gzip -9n >"$doc/changelog.Debian.gz"
 find "$STAGE" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
-"${GO:-go}" tool -modfile=tools/package/go.mod nfpm package --config tools/package/keyring.yaml --packager deb --target "$dir"
+"${GO:-go}" run -modfile=tools/package/go.mod github.com/goreleaser/nfpm/v2/cmd/nfpm package \
+	--config tools/package/keyring.yaml --packager deb --target "$dir"
 
 tools/package/rpmrepository.sh "$dir"
 
