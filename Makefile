@@ -16,19 +16,21 @@ LINTTIMEOUT ?= 15m
 # Extra benchmark flags, such as BENCHFLAGS='--sizes 32,1024,65536'.
 BENCHFLAGS ?=
 
-LINT := $(GO) tool -modfile=tools/lint/go.mod golangci-lint
 # The version is set explicitly, so that builds do not depend on the state of the work tree.
 BUILD := build -trimpath -buildvcs=false
 # The frozen Go Cryptographic Module that the binaries use: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
+export GO FIPS140
+# With GOGC=400 the compiler, the linker and the tests need about 10% less CPU time.
+GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python openapi chaos lifecycle drills sinks enterprise samba kubernetes workload clients clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle drills sinks enterprise samba kubernetes workload clients clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 deps: ## Install SoftHSM2 if it is missing
-	@$(GO) run -trimpath ./softhsm/cmd/softhsm-install
+	@$(GOVARS) $(GO) run -trimpath ./softhsm/cmd/softhsm-install
 
 # Only the cluster tests need these tools.
 netdeps:
@@ -39,18 +41,18 @@ opensc:
 	@tools/package/deps.sh pkcs11-tool:opensc || true
 
 build: ## Build cryptoserved, cryptoserve and cryptoserve-kms in bin
-	GOFIPS140=$(FIPS140) CGO_ENABLED=1 $(GO) $(BUILD) -ldflags '-X cryptoserve/appliance.Version=$(VERSION)' -o bin/cryptoserved ./appliance/cmd/cryptoserved
-	GOFIPS140=$(FIPS140) CGO_ENABLED=0 $(GO) $(BUILD) -ldflags '-X main.version=$(VERSION)' -o bin/ ./tools/cryptoserve ./tools/cryptoserve-kms
+	$(GOVARS) CGO_ENABLED=1 $(GO) $(BUILD) -ldflags '-X cryptoserve/appliance.Version=$(VERSION)' -o bin/cryptoserved ./appliance/cmd/cryptoserved
+	$(GOVARS) CGO_ENABLED=0 $(GO) $(BUILD) -ldflags '-X main.version=$(VERSION)' -o bin/ ./tools/cryptoserve ./tools/cryptoserve-kms
 
 PACKAGES ?= dist
 
 deb: ## Build the deb and rpm packages and their apt and dnf repositories in PACKAGES (dist)
 	@tools/package/deps.sh apt-ftparchive:apt-utils gpg:gnupg objdump:binutils rpmsign:rpm createrepo_c:createrepo-c
-	@GO='$(GO)' FIPS140='$(FIPS140)' tools/package/build.sh '$(VERSION)' '$(PACKAGES)'
+	@$(GOVARS) tools/package/build.sh '$(VERSION)' '$(PACKAGES)'
 
 image: deb ## Build an OCI image of a test node; needs root
 	@tools/package/deps.sh mmdebstrap
-	@GO='$(GO)' tools/package/image.sh '$(PACKAGES)'
+	@$(GOVARS) tools/package/image.sh '$(PACKAGES)'
 
 PREFIX ?= /usr/local
 
@@ -67,13 +69,10 @@ cluster: deps build ## Run a three-node development cluster in .cluster
 	@exec tools/cluster.sh $(CLUSTERDIR)
 
 # Tests choose their own tier: see tools/testenv. Suites that need other programs are behind build tags and have a target each.
-#
-# -trimpath lets all targets, and all clones, share compiled packages. `make lint` runs vet.
-TEST := $(GO) test -trimpath -vet=off
+TEST := tools/gotest.sh
 # Many tests mostly wait, so test more packages at once than a small host has cores.
 TESTJOBS ?= $(shell cores=$$(getconf _NPROCESSORS_ONLN); echo $$((cores > 4 ? cores : 4)))
-# With GOGC=400 the tests, the compiler and the linker need about 10% less CPU time.
-TIER = GOGC=400 $(TEST) -p $(TESTJOBS) -timeout $(TESTTIMEOUT)
+TIER = $(GOVARS) $(TEST) -p $(TESTJOBS) -timeout $(TESTTIMEOUT)
 # HSMs and logs call fsync thousands of times, so keep TMPDIR in memory. GOTMPDIR would override it. Load tests stay on disk.
 INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/testdir.sh) TEST_DISK_DIR=$${GOTMPDIR:-$${TMPDIR:-/tmp}}
 
@@ -83,8 +82,14 @@ test: deps ## Run the short tests; needs no privileges
 test-integration: deps netdeps opensc ## Run the slow tests too; those that lack a privilege skip, or fail if CI is set
 	$(INMEMORY) $(TIER) ./...
 
-test-race: deps netdeps opensc ## Run the tests with the race detector, except those that are marked as sequential
-	$(INMEMORY) TEST_SKIP_SEQUENTIAL=1 $(TIER) -race ./...
+# CI runs `make test` and then this target, with the same TEST_DEFERRED, so that no test runs twice.
+test-deferred: deps netdeps opensc ## Run only the tests that `make test` skipped or shortened, and listed in the file TEST_DEFERRED
+	@test -s "$${TEST_DEFERRED:?set it to the absolute path of a new file, and run make test first}" || \
+		{ echo "$$TEST_DEFERRED lists no tests; run make test with the same TEST_DEFERRED first" >&2; exit 1; }
+	$(INMEMORY) $(TIER) -exec '$(CURDIR)/tools/deferred.sh' $$(cut -f 1 "$$TEST_DEFERRED" | sort -u)
+
+test-race: deps netdeps opensc ## Run the tests of concurrent packages with the race detector, except those that are marked as sequential
+	packages=$$(tools/concurrent.sh); $(INMEMORY) TEST_SKIP_SEQUENTIAL=1 $(TIER) -race $$packages
 
 test-tokens: deps ## Run the HSM conformance suite on other PKCS#11 modules, such as NSS and a software TPM; needs Debian 12
 	@sh hsm/hsmtest/testdata/tokens/run.sh
@@ -99,10 +104,10 @@ race: deps netdeps opensc ## Run all tests with the race detector, including the
 
 compat: deps netdeps ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
-	@$(GO) run -trimpath ./tools/compat/cmd/compat
+	@$(GOVARS) $(GO) run -trimpath ./tools/compat/cmd/compat
 
 bin/columnreader:
-	$(GO) -C tools/columnreader build -trimpath -o '$(abspath $@)' .
+	$(GOVARS) $(GO) -C tools/columnreader build -trimpath -o '$(abspath $@)' .
 
 python: deps build bin/columnreader ## Lint and test the Python SDK, and build its wheel in .cache/python
 	@tools/python.sh .cache/python
@@ -198,11 +203,12 @@ clients: deps build clients-kmip clients-kms ## Test with all Vault, KMIP and Ku
 	export PATH="$(CLIENTS)/conda/bin:$$PATH" NODE_PATH='$(CLIENTS)/node_modules'; \
 		$(WITHSERVERS) $(CLIENTTEST) . -args -programs '$(abspath bin)'
 
-lint: ## Run the pinned linters
-	$(LINT) run --timeout $(LINTTIMEOUT)
+lint: ## Lint all Go modules and shell scripts
+	@tools/package/deps.sh shellcheck
+	@$(GOVARS) tools/lint.sh --timeout $(LINTTIMEOUT)
 
 fmt: ## Format all Go files
-	$(LINT) fmt
+	$(GOVARS) $(GO) run -trimpath -modfile=tools/lint/go.mod github.com/golangci/golangci-lint/v2/cmd/golangci-lint fmt
 
 generate: deps ## Regenerate the API types, the clients and the manual's reference tables
 	$(GO) generate ./api/wire
@@ -229,7 +235,7 @@ bin/bench: deps build
 
 # The comparison with the targets runs last, because it is the summary and can fail.
 bench: bin/bench ## Benchmark against a bare Go server, write bench.txt and fail on a large regression
-	GO='$(GO)' tools/benchmarks.sh node
+	tools/benchmarks.sh node
 	bin/bench --dir .cache --out bench.txt $(BENCHFLAGS)
 
 bench-short: bin/bench ## Smoke-test the benchmark
@@ -242,7 +248,7 @@ bench-kmip: bin/bench ## Compare KMIP Get with the native API, and measure Locat
 	bin/bench --dir .cache --only kmip $(BENCHFLAGS)
 
 bench-cluster: deps netdeps ## Measure failover time, revocation latency, and follower and standby overhead; needs root
-	GO='$(GO)' tools/benchmarks.sh cluster
+	tools/benchmarks.sh cluster
 
 ROWS ?= 100000
 
@@ -250,7 +256,7 @@ bench-columns: deps build bin/columnreader ## Benchmark encrypted columns on Pos
 	@tools/python.sh .cache/python -s --rows $(ROWS) tests/test_column_migration.py::test_acceptance tests/bench_columns.py
 
 bench-hsm: deps ## Measure startup, TLS handshakes and signing with an HSM that takes 20 ms per call
-	GO='$(GO)' tools/benchmarks.sh hsm
+	tools/benchmarks.sh hsm
 
 # Duration of each abuse scenario.
 SECONDS ?= 60

@@ -101,6 +101,7 @@ func TestBatchThatIsTooLong(t *testing.T) {
 // TestLargeBatch sends a maximum-size batch to force the buffers to grow.
 func TestLargeBatch(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	f := newFixture(t)
 	var body strings.Builder

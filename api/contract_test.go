@@ -14,6 +14,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"cryptoserve/api"
+	"cryptoserve/tools/testenv"
 )
 
 // The tests in this file keep the OpenAPI documents usable with third-party tools. `make openapi` runs those tools.
@@ -61,6 +62,7 @@ func eachMember(node any, path []string, visit func(path []string, value any)) {
 }
 
 func TestOpenAPIConventions(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	for _, file := range []string{"openapi.yaml", "bootstrap/openapi.yaml"} {
 		text, err := os.ReadFile(file)
@@ -111,6 +113,7 @@ func closedResponseEnums(tree any) (found []string) {
 }
 
 func TestDataOperationsHaveValidExamples(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	d, tree := loadDocument(t), jsonTree(t, api.OpenAPI())
 	for _, op := range d.Operations() {
@@ -132,6 +135,7 @@ func TestDataOperationsHaveValidExamples(t *testing.T) {
 }
 
 func TestOpenAPIJSONEqualsYAML(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	closed := newClosedFixture(t, "sealed")
 	for name, c := range map[string]struct{ yaml, json []byte }{

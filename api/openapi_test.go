@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 func loadDocument(t *testing.T) *apitest.Document {
@@ -24,6 +25,7 @@ func loadDocument(t *testing.T) *apitest.Document {
 
 // TestRoutesAreTheDocument checks that the route table matches openapi.yaml.
 func TestRoutesAreTheDocument(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	routes := map[string]api.RouteInfo{}
 	for _, r := range api.RouteTable() {
@@ -94,6 +96,7 @@ func rolesOf(r api.RouteInfo) []string {
 
 // TestEachSchemaCompiles compiles every schema, including unused ones.
 func TestEachSchemaCompiles(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	d := loadDocument(t)
 	names := d.SchemaNames()
@@ -110,6 +113,7 @@ func TestEachSchemaCompiles(t *testing.T) {
 // TestEachCodeIsInTheDocument checks that the Problem schema lists every error code, so that generated clients know
 // them all.
 func TestEachCodeIsInTheDocument(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	s, err := loadDocument(t).Schema("Problem")
 	if err != nil {

@@ -140,6 +140,7 @@ func (op *operation) setUp(f *fixture) (authenticate func(*http.Request)) {
 }
 
 func TestEachOperationHasARequest(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	all := operations()
 	for _, documented := range loadDocument(t).Operations() {

@@ -11,6 +11,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // TestPlanHeader checks that a write with an outdated plan is rejected without effect and returns the current plan.
@@ -46,6 +47,7 @@ func TestPlanHeader(t *testing.T) {
 
 // TestDocumentedPlanActions checks that the OpenAPI document lists the operations that support plans.
 func TestDocumentedPlanActions(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	document, err := apitest.Load()
 	if err != nil {

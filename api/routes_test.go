@@ -243,6 +243,7 @@ func validates(s *jsonschema.Schema, body string) bool {
 // credential.
 func TestEachRouteRejectsBadRequests(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	limits := map[int64]bool{}
 	f := newFixture(t, func(c *api.Config) {

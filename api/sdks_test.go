@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"cryptoserve/api/client"
+	"cryptoserve/tools/testenv"
 )
 
 // forBrowsers lists the browser-only operations, which the SDKs omit.
@@ -23,6 +24,7 @@ var toldByState = map[string]bool{"live": true, "ready": true, "openapi": true, 
 
 // TestEachOperationIsInBothSDKs checks that the Go and Python SDKs cover every operation in the OpenAPI document.
 func TestEachOperationIsInBothSDKs(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	asked := clientRequests(t)
 	python, err := os.ReadFile("python/src/cryptoserve_appliance/calls.py")

@@ -683,6 +683,7 @@ func TestUnsegmentedStreamsCountAgainstMemory(t *testing.T) {
 // both directions.
 func TestStreamsTakeNoMemory(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	const size, most = 256 << 20, 24 << 20
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)

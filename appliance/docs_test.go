@@ -8,11 +8,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // TestInvariantsAreDocumented checks that docs/security/assurance.md lists exactly the invariant tests in the source,
 // and that every invariant has a test.
 func TestInvariantsAreDocumented(t *testing.T) {
+	testenv.Sequential(t)
 	doc, err := os.ReadFile("docs/security/assurance.md")
 	if err != nil {
 		t.Fatal(err)

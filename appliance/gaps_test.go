@@ -16,6 +16,7 @@ import (
 
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/client"
+	"cryptoserve/tools/testenv"
 )
 
 // The CLI and the console support every API operation except those listed here, each with a reason.
@@ -144,6 +145,7 @@ func sourcesOf(t *testing.T, folder string) string {
 
 // TestNoGaps checks that the CLI and the console each support every API operation that is not a listed exception.
 func TestNoGaps(t *testing.T) {
+	testenv.Sequential(t)
 	document, err := apitest.Load()
 	if err != nil {
 		t.Fatal(err)

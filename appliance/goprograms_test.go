@@ -16,6 +16,7 @@ import (
 // vets the example program. The module proxy is disabled, because the SDK must not need other modules.
 func TestGoProgramsFindTheSDK(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	page, err := os.ReadFile("docs/develop/go-sdk.md")
 	if err != nil {

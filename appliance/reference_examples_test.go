@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // example is a worked example from the manual. It is a fenced block whose first line gives the kind, which selects how
@@ -130,6 +132,7 @@ func must[T any](v T, err error) T {
 
 // TestReferenceExamples recomputes every worked example in the manual using only the standard library.
 func TestReferenceExamples(t *testing.T) {
+	testenv.Sequential(t)
 	done := map[string]bool{}
 	for _, e := range examples(t) {
 		read, known := readings[e.kind]
@@ -172,6 +175,7 @@ func TestReferenceExamplesCanFail(t *testing.T) {
 
 // TestReferenceExamplesAreTheProducts checks the worked examples against the production packages.
 func TestReferenceExamplesAreTheProducts(t *testing.T) {
+	testenv.Sequential(t)
 	done := map[string]bool{}
 	for _, e := range examples(t) {
 		check := products[e.kind]

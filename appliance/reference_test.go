@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/tools/testenv"
 )
 
 const (
@@ -24,6 +25,7 @@ var updateReference = flag.Bool("update-reference", false, "rewrite the generate
 
 // TestDocumentedTestsExist checks that every test named in the manual exists and is written as dir.TestName.
 func TestDocumentedTestsExist(t *testing.T) {
+	testenv.Sequential(t)
 	declared := declaredTests(t)
 	testName := regexp.MustCompile(`[\w/]*\.?\b(?:Test|Fuzz)[A-Z0-9]\w*`)
 	named := 0

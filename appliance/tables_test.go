@@ -16,6 +16,7 @@ import (
 
 	"cryptoserve/appliance/metrics"
 	"cryptoserve/hsm"
+	"cryptoserve/tools/testenv"
 )
 
 // The tests in this file compare tables in the manual, such as derivation labels, login failure causes and HSM
@@ -24,6 +25,7 @@ import (
 // TestDerivationsAreDocumented compares the key derivation and domain separation labels in docs/security/keys.md with
 // those in the code.
 func TestDerivationsAreDocumented(t *testing.T) {
+	testenv.Sequential(t)
 	label := regexp.MustCompile(`^cryptoserve/(\d+(/[a-z-]+)?|[a-z-]+/\d+|kcv)$`)
 	coded := map[string]bool{}
 	for _, f := range sources(t, "..") {

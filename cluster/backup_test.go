@@ -117,6 +117,7 @@ func TestBackupTermAfterLogTruncation(t *testing.T) {
 // same digest.
 func TestRehearsalOfRandomState(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	rapid.Check(t, func(t *rapid.T) {
 		db := state.New()
 		index := uint64(0)

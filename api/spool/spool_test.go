@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // fakeQuota limits the size of a queue.
@@ -41,7 +43,7 @@ func newQueue(t *testing.T, limit int64) (*fakeQuota, *Queue) {
 func TestInOrder(t *testing.T) {
 	r, q := newQueue(t, 1<<30)
 	total := 8 << 20
-	if testing.Short() {
+	if testenv.Short(t) {
 		total = 1 << 20
 	}
 	sent := sha256.New()

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // object returns a JSON object with the given names and values.
@@ -115,6 +116,7 @@ func TestBatchAboveTheEngineLimit(t *testing.T) {
 }
 
 func TestBatchResponseIsLimited(t *testing.T) {
+	testenv.Sequential(t)
 	f := newTransitFixture(t)
 	_, err := f.Engine.CreateContext(t.Context(), f.Call(), engine.ContextSpec{Name: "app", Algorithm: algs.AES256GCMMLKEM1024})
 	f.Check(err)

@@ -39,6 +39,7 @@ func newPapers(t *testing.T, needed, shares int) (dir string, text []string) {
 // TestShareEntryMistakes checks the handling of mistakes that custodians make when entering shares.
 func TestShareEntryMistakes(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir, text := newPapers(t, 3, 4)
 	_, others := newPapers(t, 2, 2)
 	c, err := ceremony.Read(filepath.Join(dir, ceremonyFile))

@@ -81,9 +81,12 @@ func (t *simResults) add(w *world, seed uint64, result porcupine.CheckResult) {
 // sees the earlier state. Any step on any node may be delayed. Nodes pause, restart, lag, install snapshots, join and
 // are removed, links fail in one or both directions, and leadership changes.
 func TestSimulation(t *testing.T) {
-	seeds := simSeeds
-	if testing.Short() {
+	seeds := 1500
+	switch {
+	case testenv.Short(t):
 		seeds = 30
+	case testenv.Race(): // ten times slower, and each simulated cluster runs in a single goroutine
+		seeds = 150
 	}
 	sum := simulate(rule{}, 0, uint64(seeds))
 	if sum.stale > 0 || len(sum.illegal) > 0 || sum.unknown > 0 {

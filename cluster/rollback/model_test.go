@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/anishathalye/porcupine"
 )
 
@@ -330,7 +332,7 @@ func (m *model) checkLinearizable() porcupine.CheckResult {
 // partitioned.
 func TestModel(t *testing.T) {
 	seeds := 250
-	if testing.Short() {
+	if testenv.Short(t) {
 		seeds = 25
 	}
 	var rollbacks, noticed, blind, operations int

@@ -94,6 +94,7 @@ func (w logFixture) openCopy(t *testing.T, scratch string, data []byte) error {
 // ciphertext and MAC. Each flip must be detected, and the error must name the entry.
 func TestInvariant02FlippedByteInEntry(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	w := writeLog(t)
 	scratch := t.TempDir()
 	for _, index := range []uint64{w.first, w.first + 3, w.last} {

@@ -296,6 +296,7 @@ func (m *modelStore) fail() {
 // TestWALMatchesModel performs random Raft log operations with simulated crashes throughout.
 func TestWALMatchesModel(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &modelStore{t: t, cfg: testConfig(t, t.TempDir()), r: rand.New(rand.NewPCG(seed, 1)), allowed: [][]raft.Log{nil}}

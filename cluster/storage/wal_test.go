@@ -126,6 +126,7 @@ func TestPowerCutInAGroup(t *testing.T) {
 // harmless. After a power failure, only the last group may be treated as an incomplete write.
 func TestInvariant02FlippedByteInTail(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	c := newCrashImage(t, 30, 30, 30)
 	lengthOf := func(group int) int { return 4 + int(binary.BigEndian.Uint32(c.tail[c.at[group]:])) + macBytes }
 	for group := range 3 {

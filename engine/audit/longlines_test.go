@@ -33,6 +33,7 @@ func (r *countingReader) ReadAt(b []byte, off int64) (int, error) {
 // Lines of any length are read across window boundaries, with no extra cost for a log of short lines.
 func TestLinesAcrossWindows(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	tests := []struct {
 		name    string
 		records []*Record
@@ -136,6 +137,7 @@ func TestEachFlippedBitOfABatchIsFound(t *testing.T) {
 // A long line truncated at any point is a torn tail.
 func TestEachCutPointOfALongLineIsATornTail(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t)
 	for name, r := range map[string]*Record{"small batch": manyOf(20), "hostile": {Result: Denied, Items: hostileItems}, "longest": longest()} {
 		seg := buildOf(sample(), r)
 		start := seg.starts[2]

@@ -2,7 +2,8 @@
 //
 //	make test               go test -short: every test that does not call Slow
 //	make test-integration   every test
-//	make test-race          every test that does not call Sequential, with the race detector
+//	make test-deferred      only the tests that a run of make test skipped or shortened
+//	make test-race          with the race detector: every test of a concurrent package that does not call Sequential
 //
 // A test that needs a privilege or an optional program calls Slow and then Require, so that the short tier passes
 // on any host.
@@ -14,6 +15,8 @@ import (
 	"path"
 	"reflect"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -21,9 +24,22 @@ import (
 // Slow marks a test as slow, so that `make test` skips it. `make test-integration` and `make test-race` still run it.
 func Slow(tb testing.TB) {
 	tb.Helper()
-	if testing.Short() {
+	if Short(tb) {
 		tb.Skip("slow test: run it with 'make test-integration'")
 	}
+}
+
+// Short reports whether the test should do less work, as in `make test`. Use it instead of testing.Short, so that CI
+// knows that it must also run the test at full size.
+func Short(tb testing.TB) bool {
+	tb.Helper()
+	if !testing.Short() {
+		return false
+	}
+	if err := recordDeferred(tb.Name()); err != nil {
+		tb.Fatalf("record the test in TEST_DEFERRED: %v", err)
+	}
+	return true
 }
 
 // Require skips the test if err is not nil. Pass it the result of probing for a privilege or a program. In CI, Require
@@ -44,13 +60,16 @@ func Require(tb testing.TB, err error) {
 // work in instrumented code.
 func Sequential(tb testing.TB) {
 	tb.Helper()
-	if SkipsSequential() {
+	if os.Getenv("TEST_SKIP_SEQUENTIAL") != "" {
 		tb.Skip("sequential test: it runs without the race detector")
 	}
 }
 
-// SkipsSequential reports whether this run leaves out the tests that call Sequential, as `make test-race` does.
-func SkipsSequential() bool { return os.Getenv("TEST_SKIP_SEQUENTIAL") != "" }
+// Race reports whether the test binary was built with the race detector.
+func Race() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
 
 // SelectFlag defines a flag that runs only the given test. Make targets use the flag instead of a -run pattern, because
 // a pattern would silently match nothing if the test were renamed. Call SelectFlag before the flags are parsed.

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	ber "github.com/go-asn1-ber/asn1-ber"
+
+	"cryptoserve/tools/testenv"
 )
 
 // issue returns a loopback certificate from a CA with a key on the given curve, and that CA as a pool and in PEM.
@@ -91,6 +93,7 @@ const dialVariable = "CRYPTOSERVE_TEST_DIAL"
 
 // TestProbeAgreesWithFIPSMode compares Probe with the handshake of a process that runs in FIPS mode.
 func TestProbeAgreesWithFIPSMode(t *testing.T) {
+	testenv.Sequential(t)
 	if address, caPEM, child := strings.Cut(os.Getenv(dialVariable), " "); child {
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM([]byte(caPEM))

@@ -9,9 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
-	"testing"
-
-	"cryptoserve/tools/testenv"
 )
 
 // Import paths of the binaries.
@@ -24,8 +21,7 @@ const (
 // built maps a package and its build flags to the binary that this process has built.
 var built sync.Map
 
-// Build builds a program into dir and returns its path. Flags are those of go build. A TestMain must call flag.Parse
-// first.
+// Build builds a program into dir and returns its path. Flags are those of go build.
 func Build(dir, program string, flags ...string) (string, error) {
 	path, key := filepath.Join(dir, filepath.Base(program)), fmt.Sprint(program, flags)
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -35,14 +31,10 @@ func Build(dir, program string, flags ...string) (string, error) {
 	if before, ok := built.Load(key); ok && os.Link(before.(string), path) == nil {
 		return path, nil
 	}
-	// Unlike go build, go run caches the linked binary, and linking is the slowest step. With -trimpath it also shares
-	// compiled packages with `make build`.
+	// Unlike go build, go run caches the linked binary, and linking is the slowest step. With -trimpath and the frozen
+	// FIPS module, it shares compiled packages with `make build` and tools/gotest.sh.
 	run := exec.Command("go", append(append([]string{"run", "-trimpath", "-exec", "cp"}, flags...), program, path)...) // #nosec G204 -- arguments come from tests
-	// A release links the frozen FIPS module, which recompiles nearly every package. The short and race tiers have no
-	// test that depends on it, so they reuse the packages of the test binaries instead.
-	if !testing.Short() && !testenv.SkipsSequential() {
-		run.Env = append(os.Environ(), "GOFIPS140=v1.0.0")
-	}
+	run.Env = append(os.Environ(), "GOFIPS140=v1.0.0")
 	if out, err := run.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", program, err, out)
 	}

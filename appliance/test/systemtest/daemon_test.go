@@ -44,7 +44,8 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	code := 1
-	if binary, err = programs.Build(dir, programs.Daemon, raceFlag); err != nil {
+	// Build the daemon as the test was built, so that the race detector watches both.
+	if binary, err = programs.Build(dir, programs.Daemon, fmt.Sprint("-race=", testenv.Race())); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	} else if err = softhsmtest.PreloadRSAKeys(dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)

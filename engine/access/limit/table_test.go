@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 const (
@@ -15,8 +17,9 @@ const (
 // TestFlood sends a million distinct keys while one key is throttled. That key must stay throttled and memory must stay
 // bounded.
 func TestFlood(t *testing.T) {
+	testenv.Sequential(t)
 	keys := flood
-	if testing.Short() {
+	if testenv.Short(t) {
 		keys = 10 * places
 	}
 	rate := Rate{PerSecond: 0.001, Burst: 2}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 func app(name string) *Caller { return &Caller{Subject: name, Creator: "maker of " + name} }
@@ -215,9 +216,10 @@ func TestConcurrentHolds(t *testing.T) {
 
 // TestAccountsAreBounded cycles through a million networks.
 func TestAccountsAreBounded(t *testing.T) {
+	testenv.Sequential(t)
 	p := NewPool(Resource{Name: "places", Capacity: 10})
 	networks := 1_000_000
-	if testing.Short() {
+	if testenv.Short(t) {
 		networks = 10 * maxUnusedAccounts
 	}
 	for i := range networks {

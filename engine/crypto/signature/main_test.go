@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 // names returns every row of class signature.
@@ -27,8 +28,9 @@ func signsSlowly(name algs.Name) bool {
 	return strings.HasPrefix(string(name), "SLH-DSA") && strings.HasSuffix(string(name), "s")
 }
 
-// slowsDown reports whether signing and making keys would take minutes under the race detector.
-func slowsDown(name algs.Name) bool { return raceEnabled && signsSlowly(name) }
+// slowsDown reports whether signing and making keys would take minutes under the race detector, which makes the hash
+// functions of circl about thirty times slower.
+func slowsDown(name algs.Name) bool { return testenv.Race() && signsSlowly(name) }
 
 // wycheproofRSA names a file that holds private keys of each size, so that tests need not search for primes.
 var wycheproofRSA = map[algs.Name]string{

@@ -243,7 +243,7 @@ func TestVectorsSLHDSASign(t *testing.T) {
 		if signed[set] == nil {
 			signed[set] = vectortest.New(t, set, "ACVP SLH-DSA sigGen FIPS205, signed")
 			verified[set] = vectortest.New(t, set, "ACVP SLH-DSA sigGen FIPS205, verified")
-			if budget[set] == 0 || raceEnabled {
+			if budget[set] == 0 || testenv.Race() {
 				budget[set] = 1
 			}
 		}
