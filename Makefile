@@ -103,7 +103,7 @@ race: deps netdeps opensc ## Run all tests with the race detector, including the
 	$(INMEMORY) $(TEST) -race -timeout 1h ./...
 
 compat: deps netdeps ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
-	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
+	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,sqlalchemy:python3-sqlalchemy}
 	@$(GOVARS) $(GO) run -trimpath ./tools/compat/cmd/compat
 
 bin/columnreader:
