@@ -20,8 +20,8 @@ check() {
 
 echo "lint: shell scripts"
 {
-	files '*.sh'
-	git grep --untracked -lIE '^#!/.*[/ ](ba)?sh\b' -- ':!*.*' .ci
+	files '*.sh' .ci/run
+	git grep --untracked -lIE '^#!/.*[/ ](ba)?sh\b|^# shellcheck shell=' -- ':!*.*'
 } | sort -u | xargs shellcheck || status=1
 
 # The compiler settings of tools/gotest.sh, to share its compiled packages.
@@ -33,10 +33,13 @@ lint=$PWD/.cache/lint/golangci-lint
 # Set every build tag that selects a suite. They are read from the source, so that a new suite cannot be left out.
 tags=$(git grep --untracked -h '^//go:build ' -- '*.go' | cut -d ' ' -f 2- | grep -oE '!?\w+' |
 	grep -vxE '!.*|linux|unix' | sort -u | paste -sd ,)
-flags+=(--build-tags "$tags")
-
 for module in $(files go.mod '*/go.mod' | xargs dirname); do
-	[ -z "$(files "$module/*.go")" ] || check "$module" ./... # some modules only pin a tool
+	[ -z "$(files "$module/*.go")" ] || check "$module" --build-tags "$tags" ./... # some modules only pin a tool
+done
+
+# Packages with a file that one of those tags excludes.
+for dir in $(git grep --untracked -lE "^//go:build .*!(${tags//,/|})\b" -- '*.go' | xargs -r dirname | sort -u); do
+	check . --disable unused,unparam "./$dir"
 done
 
 # Files for other platforms. A package that needs cgo cannot be compiled for one, and most tests need Linux.
