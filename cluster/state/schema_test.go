@@ -111,6 +111,9 @@ func shapeOf(t reflect.Type) (shape string, element reflect.Type) {
 }
 
 func omittedWhenZero(t reflect.Type, options string) bool {
-	return strings.Contains(options, "omitzero") ||
-		strings.Contains(options, "omitempty") && t.Kind() != reflect.Array && t.Kind() != reflect.Struct
+	// omitempty never omits an array or a struct, and omitzero encodes a list that is empty but not nil.
+	if t.Kind() == reflect.Array || t.Kind() == reflect.Struct {
+		return strings.Contains(options, "omitzero")
+	}
+	return strings.Contains(options, "omitempty")
 }

@@ -9,12 +9,9 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// Version is the encoding version of every command. A released command must not gain fields; add a new command type
-// instead, which older releases recognize as unknown.
-//
-// A record inside a command may gain an optional (omitempty) field. That field must stay empty until the protocol
-// version that introduced it is finalized. The code that sets the field must check this, because RequiredVersion does
-// not.
+// Version is the encoding version of every command. A released command, or a record inside it, may gain only optional
+// fields that declare their protocol version; see FieldVersion. RequiredVersion keeps a command that sets such a field
+// out of the log until that version is finalized.
 const Version = 1
 
 var (
