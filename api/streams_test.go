@@ -683,7 +683,7 @@ func TestUnsegmentedStreamsCountAgainstMemory(t *testing.T) {
 // both directions.
 func TestStreamsTakeNoMemory(t *testing.T) {
 	testenv.Slow(t)
-	testenv.Sequential(t)
+	testenv.Sequential(t) // TestStreams runs the same code under the race detector, with less data
 	const size, most = 256 << 20, 24 << 20
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
