@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/tools/testenv"
 )
 
@@ -41,7 +42,7 @@ func TestShareEntryMistakes(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	dir, text := newPapers(t, 3, 4)
-	_, others := newPapers(t, 2, 2)
+	_, others := enginetest.Ceremony(t)
 	c, err := ceremony.Read(filepath.Join(dir, ceremonyFile))
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +58,7 @@ func TestShareEntryMistakes(t *testing.T) {
 	}{
 		"all right":                         {text[1:], nil, true},
 		"a line mistyped, then typed well":  {[]string{text[0], mistyped, text[3]}, []string{"line 1, group 2 is mistyped", "type the line again"}, true},
-		"one of another ceremony":           {[]string{text[0], others[0], text[1], text[2]}, []string{"share 1 belongs to ceremony", "but ceremony " + c.ID}, true},
+		"one of another ceremony":           {[]string{text[0], others[0].Digits(), text[1], text[2]}, []string{"share 1 belongs to ceremony", "but ceremony " + c.ID}, true},
 		"the same twice":                    {[]string{text[0], text[0], text[1], text[2]}, []string{"share 1 was already entered"}, true},
 		"too few":                           {text[:2], []string{"2 distinct shares were entered, but ceremony " + c.ID + " requires 3"}, false},
 		"too few, one twice":                {[]string{text[0], text[1], text[1]}, []string{"2 distinct shares", "share 2 was already entered"}, false},

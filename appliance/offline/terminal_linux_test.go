@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"cryptoserve/engine/enginetest"
 )
 
 // openTerminal returns both ends of a pseudoterminal.
@@ -33,9 +35,8 @@ func openTerminal(t *testing.T) (user, program *os.File) {
 }
 
 func TestTypedShareIsHidden(t *testing.T) {
-	_, printed := newPapers(t, 2, 2)
-	_, digits, _ := strings.Cut(printed[0], "\n\n")
-	digits, _, _ = strings.Cut(digits, "\n\n")
+	_, shares := enginetest.Ceremony(t)
+	digits := strings.TrimSpace(shares[0].Digits())
 	user, program := openTerminal(t)
 	done := make(chan error, 1)
 	go func() {

@@ -29,10 +29,12 @@ func TestKeys(t *testing.T) {
 }
 
 // generatesRSA matches the calls that always generate an RSA key.
-var generatesRSA = regexp.MustCompile(`\b(rsa\.Generate(MultiPrime)?Key|custodian\.New)\(`)
+var generatesRSA = regexp.MustCompile(`\b(rsa\.Generate(MultiPrime)?Key|custodian\.New)\(|= (offline\.)?NewCustodians\(`)
 
 // mayGenerate lists the test files that need a new RSA key, each with its reason.
-var mayGenerate = map[string]string{}
+var mayGenerate = map[string]string{
+	"appliance/offline/custodians_test.go": "it tests the output of a key ceremony",
+}
 
 func TestTestsUseFixedKeys(t *testing.T) {
 	root, found := os.DirFS("../.."), map[string]bool{}
