@@ -1,5 +1,6 @@
 /* Makes libcrypto generate RSA-3072 and RSA-4096 key pairs instantly, for tests: finding two primes can take seconds. The
- * primes come from lists instead, long enough that two pairs in a test are unlikely to be the same. Anyone can factor such a modulus.
+ * primes come from lists instead. A process steps through the pairs from a random start, so it repeats none of its first 1,984 pairs.
+ * Anyone can factor such a modulus.
  *
  * For LD_PRELOAD: SoftHSM2 calls the function below in place of that of libcrypto, which still makes the pairs of other sizes.
  */
@@ -53,20 +54,28 @@ static BIGNUM *less_one(BIGNUM *p)
 	return r;
 }
 
+static size_t next_pair;
+
+__attribute__((constructor)) static void choose_first_pair(void)
+{
+	unsigned short start;
+	if (getrandom(&start, sizeof start, 0) == sizeof start)
+		next_pair = start;
+}
+
 int RSA_generate_key_ex(RSA *rsa, int bits, BIGNUM *e, void *callback)
 {
-	unsigned char chance[2];
 	if (!crypto && !(crypto = dlopen("libcrypto.so.3", RTLD_LAZY | RTLD_NOLOAD)))
 		return 0;
 	if (bits != 3072 && bits != 4096) {
 		int (*real)(RSA *, int, BIGNUM *, void *) = dlsym(crypto, "RSA_generate_key_ex");
 		return real && real != RSA_generate_key_ex ? real(rsa, bits, e, callback) : 0;
 	}
-	if (getrandom(chance, sizeof chance, 0) != sizeof chance)
-		return 0;
 	const unsigned long *below = bits == 4096 ? below2048 : below1536;
 	size_t count = bits == 4096 ? COUNT(below2048) : COUNT(below1536);
-	size_t i = chance[0] % count, j = (i + 1 + chance[1] % (count - 1)) % count;
+	/* A distance of less than half the list names each pair only once. */
+	size_t k = __atomic_fetch_add(&next_pair, 1, __ATOMIC_RELAXED);
+	size_t i = k % count, j = (i + 1 + k / count % ((count - 1) / 2)) % count;
 	BIGNUM *p = prime(bits / 2, below[i]), *q = prime(bits / 2, below[j]), *p1 = less_one(p), *q1 = less_one(q);
 	BIGNUM *n = number(), *phi = number(), *d = number(), *dp = number(), *dq = number(), *qinv = number();
 	void *ctx = CALL(void *, "BN_CTX_new", (void));
