@@ -217,18 +217,20 @@ func (r *rollingChange) rejectedWrites(upgraded, released *Node, version uint32)
 		method, path string
 		body         any
 		frozen       string
+		shown        string // part of the message that releases show from version 4 on
 	}{
-		{http.MethodPost, "contexts", map[string]any{"name": "general"}, "a context with this name exists already"},
-		{http.MethodPost, "tenants", map[string]any{"name": "mixed"}, "a tenant with this name exists already"},
+		{http.MethodPost, "contexts", map[string]any{"name": "general"}, "a context with this name exists already", "choose another name"},
+		{http.MethodPost, "tenants", map[string]any{"name": "mixed"}, "a tenant with this name exists already", "choose another name"},
 		{
 			http.MethodDelete, "contexts/mixed", nil,
 			"the context is not empty: a version of its key, or of a key in it, is not destroyed",
+			"destroy all its key versions",
 		},
 	} {
 		message, _ := command.RejectionMessage(w.frozen)
 		wanted := map[*Node]string{upgraded: message, released: w.frozen}
-		if version >= 4 { // these releases show a message of their own, which may have been reworded since
-			wanted[released] = ""
+		if version >= 4 {
+			wanted[released] = w.shown
 		}
 		for n, want := range wanted {
 			before := r.commonDigest()
