@@ -76,8 +76,9 @@ TIER = $(GOVARS) $(TEST) -p $(TESTJOBS) -timeout $(TESTTIMEOUT)
 # HSMs and logs call fsync thousands of times, so keep TMPDIR in memory. GOTMPDIR would override it. Load tests stay on disk.
 INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/testdir.sh) TEST_DISK_DIR=$${GOTMPDIR:-$${TMPDIR:-/tmp}}
 
+# A cached result would add nothing to the file TEST_DEFERRED; see test-deferred.
 test: deps ## Run the short tests; needs no privileges
-	$(INMEMORY) $(TIER) -short ./...
+	$(INMEMORY) $(TIER) -short $${TEST_DEFERRED:+-count=1} ./...
 
 test-integration: deps netdeps opensc ## Run the slow tests too; those that lack a privilege skip, or fail if CI is set
 	$(INMEMORY) $(TIER) ./...

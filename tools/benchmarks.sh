@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # bench PACKAGE PATTERN ITERATIONS TIMEOUT
-bench() { "${GO:-go}" test -trimpath -vet=off -run '^$' -bench "$2" -benchtime "$3x" -timeout "$4" "./appliance/test/$1"; }
+bench() { tools/gotest.sh -run '^$' -bench "$2" -benchtime "$3x" -timeout "$4" "./appliance/test/$1"; }
 
 case ${1:-} in
 node)

@@ -156,7 +156,7 @@ def project():
 
 
 def main():
-    """Writes both files. With --check, fails if they are out of date."""
+    """Writes the generated files. With --check, fails if they are out of date."""
     document = yaml.safe_load(DOCUMENT.read_text())
     types = Types(document["components"]["schemas"])
     functions = [

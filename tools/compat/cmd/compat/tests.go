@@ -23,9 +23,9 @@ type event struct{ Action, Package, Test, Output string }
 
 // tests runs the compatibility tests and returns their reports and failures.
 func tests(ctx context.Context) (lines []compat.Line, failures []string, err error) {
-	args := []string{"test", "-trimpath", "-vet=off", "-tags", "compat", "-count=1", "-timeout=30m", "-json", "-run", "^TestCompat"}
-	c := exec.CommandContext(ctx, "go", append(args, packages...)...) // #nosec G204 -- constant arguments
-	c.Env, c.Stderr = append(os.Environ(), compat.FIPSModule), os.Stderr
+	args := []string{"-tags", "compat", "-count=1", "-timeout=30m", "-json", "-run", "^TestCompat"}
+	c := exec.CommandContext(ctx, "tools/gotest.sh", append(args, packages...)...) // #nosec G204 -- constant arguments
+	c.Stderr = os.Stderr
 	out, err := c.StdoutPipe()
 	if err != nil {
 		return nil, nil, err
