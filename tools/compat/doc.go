@@ -8,7 +8,8 @@
 //     and responses. From v3 on, the archive holds the state after a crash rather than a clean stop. It then also
 //     includes rotated and per-tenant master keys, key custodians' shares, a signed audit log and an export of that
 //     log. From v4 on, every table of the replicated state has a record, and the archive includes a standby, an
-//     evidence pack and the output of 'cryptoserve export'.
+//     evidence pack, the output of 'cryptoserve export', imported transit keys, a key store with adopted keys, and an
+//     OpenID Connect user and an LDAP user with their sessions. The archived configuration names no identity provider.
 //   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
 //   - config.yaml: a configuration file that sets every configuration key.
 //
@@ -16,7 +17,7 @@
 // Vault-compatible API or KMIP. Values that differ between two runs of the release itself, such as times and random
 // values, are not compared. A test that needs the recorded tokens or certificates sets the clocks of the node and the
 // client to Manifest.MadeAt. The other tests run at the current date, and use only passwords and tokens that do not
-// expire. The data has no users of an identity provider, and no resident keys, adopted keys or imported transit keys.
+// expire. The data has no resident keys, which a node creates only on an HSM that cannot wrap keys.
 //
 // The clients directory holds applications written against the released SDKs. The tests run them with both the released
 // and the current SDKs, using credential files written by either version.

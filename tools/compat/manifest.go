@@ -12,7 +12,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
+
+	"cryptoserve/softhsm"
 )
 
 //go:embed testdata breaks.txt
@@ -50,6 +53,8 @@ type Request struct {
 	// response, less the header of a KMIP message.
 	Answer json.RawMessage `json:"answer,omitempty"`
 	Bytes  []byte          `json:"bytes,omitempty"`
+	// AwaitsKeyStore repeats the request while the status is 503. A node connects to its key stores in the background.
+	AwaitsKeyStore bool `json:"awaits_key_store,omitempty"`
 
 	partial bool // expect only the fields already in Answer; record no others
 }
@@ -105,6 +110,10 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 		return nil, err
 	}
 	defer func() { _ = root.Close() }() // each file is closed after it is written
+	module, err := softhsm.Library()
+	if err != nil {
+		return nil, err
+	}
 	m := &Manifest{}
 	if m.at, err = freeAddresses(replayHost); err != nil {
 		return nil, err
@@ -112,7 +121,7 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 	for r := tar.NewReader(packed); ; {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			return m, nil
+			return m, relocateKeyStore(dir)
 		}
 		if err != nil {
 			return nil, err
@@ -134,7 +143,7 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 			}
 			continue
 		case configFile, standbyConfigFile:
-			data = []byte(relocate(string(data), dirMark, dir, marks, m.at))
+			data = []byte(strings.ReplaceAll(relocate(string(data), dirMark, dir, marks, m.at), moduleMark, module))
 		}
 		if err := root.WriteFile(h.Name, data, 0o600); err != nil {
 			return nil, err
@@ -144,6 +153,10 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 
 // pack is the inverse of unpack.
 func pack(dir string, m *Manifest) ([]byte, error) {
+	module, err := softhsm.Library()
+	if err != nil {
+		return nil, err
+	}
 	var out bytes.Buffer
 	packed, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
 	if err != nil {
@@ -173,7 +186,7 @@ func pack(dir string, m *Manifest) ([]byte, error) {
 			return err
 		}
 		if name == configFile || name == standbyConfigFile {
-			data = []byte(portable(string(data), dir, m.at))
+			data = []byte(strings.ReplaceAll(portable(withoutProviders(string(data)), dir, m.at), module, moduleMark))
 		}
 		return add(name, data)
 	})

@@ -34,15 +34,18 @@ func (m *populator) fail(format string, args ...any) {
 }
 
 // populate creates one object of each kind. Requests that modify the state are recorded last.
-func (m *populator) populate() {
+func (m *populator) populate(p *providers) {
 	if m.err = m.node.trust(m.dir); m.err != nil {
 		return
 	}
 	for name, file := range map[string]string{"owner": "owner.token", "demo": "app.token", "vault": "vault.token"} {
 		m.manifest.Tokens[name] = strings.TrimSpace(m.read(m.dir, file))
 	}
+	m.providerUsers(p)
 	contexts := m.contexts()
 	m.application(contexts)
+	m.adoptedKeys()
+	m.importedTransitKeys()
 	m.ciphertexts(contexts)
 	m.keys()
 	m.imports()

@@ -1,6 +1,10 @@
 package compat
 
 import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/ed25519"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"net/http"
@@ -85,6 +89,61 @@ func (m *populator) useTransitKey(key string, spec object, version int) {
 		dataKey := post("datakey/plaintext", derivation)
 		m.recordTransit("decrypt", key, with(derivation, "ciphertext", dataKey["ciphertext"]), pick(dataKey, "plaintext"))
 	}
+}
+
+// importedTransitKeys imports backups in Vault's format, each with two versions. The recorder itself creates the
+// ciphertexts and signatures from before the import, as Vault would have.
+func (m *populator) importedTransitKeys() {
+	const aesKey, signingKey, convergentKey = "Imported_AES", "imported-ed25519", "imported-convergent"
+	const message = "from before the import"
+	random := func() []byte {
+		b := make([]byte, 32)
+		rand.Read(b)
+		return b
+	}
+	encrypting, signing, convergent := object{}, object{}, object{}
+	for _, version := range []string{"1", "2"} {
+		entry, prefix := object{"key": random(), "hmac_key": random(), "time": "2024-01-0" + version + "T12:00:00Z"}, "vault:v"+version+":"
+		convergent[version] = with(entry, "convergent_version", 3)
+
+		key := random()
+		encrypting[version] = with(entry, "key", key)
+		m.recordTransit("decrypt", aesKey, object{"ciphertext": prefix + b64(m.encryptGCM(key, message))}, object{"plaintext": b64(message)})
+
+		public, private := m.newKey()
+		signing[version] = with(with(entry, "key", []byte(private)), "public_key", []byte(public))
+		m.recordTransit("verify", signingKey,
+			object{"input": b64(message), "signature": prefix + b64(string(ed25519.Sign(private, []byte(message))))}, object{"valid": true})
+	}
+	backup := func(name string, policy object) string {
+		policy["name"], policy["latest_version"], policy["min_decryption_version"] = name, 2, 1
+		return m.file(name+".backup", []byte(b64(string(encode(object{"policy": policy})))))
+	}
+	m.command("vault", "import",
+		backup(aesKey, object{"type": 0, "keys": encrypting}),
+		backup(signingKey, object{"type": 2, "keys": signing}),
+		backup(convergentKey, object{"type": 0, "keys": convergent, "derived": true, "kdf": 1, "convergent_encryption": true}))
+	for key, spec := range map[string]object{
+		aesKey: {}, signingKey: {"type": "ed25519"}, convergentKey: {"derived": true, "convergent_encryption": true},
+	} {
+		m.useTransitKey(key, spec, 2)
+		m.recordOnly("transit", "vault", transitPath+"keys/"+key, object{
+			"data": pick(m.vault(http.MethodGet, transitPath+"keys/"+key, nil), "name", "type", "keys", "derived", "imported_key"),
+		})
+	}
+}
+
+// encryptGCM returns the nonce, the AES-GCM ciphertext and the tag, which is Vault's format.
+func (m *populator) encryptGCM(key []byte, plaintext string) string {
+	block, err := aes.NewCipher(key)
+	if m.check(err); err != nil {
+		return ""
+	}
+	aead, err := cipher.NewGCMWithRandomNonce(block)
+	if m.check(err); err != nil {
+		return ""
+	}
+	return string(aead.Seal(nil, nil, []byte(plaintext), nil))
 }
 
 // secrets creates a secret with a version in each state, and one with metadata.

@@ -34,13 +34,18 @@ func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := r.provision(ctx, dir, at)
+	p, err := startProviders(r.Work)
+	if err != nil {
+		return nil, err
+	}
+	defer p.stop()
+	n, err := r.provision(ctx, dir, at, p)
 	if err != nil {
 		return nil, err
 	}
 	manifest := &Manifest{Tokens: map[string]string{}, Certificates: map[string]string{}, at: at}
 	m := &populator{Recorder: r, ctx: ctx, node: n, dir: dir, manifest: manifest}
-	m.populate()
+	m.populate(p)
 	if err := errors.Join(m.err, n.crash()); err != nil {
 		return nil, err
 	}
@@ -74,17 +79,18 @@ audit: {keep: 0s, searchable: 0s}
 log: {level: error}
 `
 
-// provision starts a development node that serves every protocol and has a cluster port and custodians.
-func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*daemonProcess, error) {
+// provision starts a development node that serves every protocol and has a cluster port, custodians, identity
+// providers and a key store.
+func (r Recorder) provision(ctx context.Context, dir string, at addresses, p *providers) (*daemonProcess, error) {
 	settings := filepath.Join(r.Work, "initial.yaml")
 	if err := os.WriteFile(settings, []byte(initialSettings), 0o600); err != nil {
 		return nil, err
 	}
 	dev := []string{
-		"dev", "--dir", dir, "--config", settings, "--listen", at.api, "--cluster", at.cluster, "--name", "node-1",
+		"dev", "--dir", dir, "--listen", at.api, "--cluster", at.cluster, "--name", "node-1",
 		"--vault", "--kmip", at.kmip, "--log-level", "error",
 	}
-	n, err := r.start(ctx, dev...)
+	n, err := r.start(ctx, append(dev, "--config", settings)...)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +107,23 @@ func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*dae
 			return nil, fmt.Errorf("cryptoserved %v: %w: %s", args, err, out)
 		}
 	}
+	if err := errors.Join(r.createKeyStore(ctx, dir), editConfig(dir, "  providers: []\n", p.settings)); err != nil {
+		return nil, err
+	}
 	return r.start(ctx, dev...)
+}
+
+// editConfig replaces a text in the configuration file of the node in dir.
+func editConfig(dir, from, to string) error {
+	path := filepath.Join(dir, configFile)
+	config, err := os.ReadFile(path) // #nosec G304 -- the recorder's own directory
+	if err != nil {
+		return err
+	}
+	if !bytes.Contains(config, []byte(from)) {
+		return fmt.Errorf("%s does not contain %q", path, from)
+	}
+	return os.WriteFile(path, bytes.Replace(config, []byte(from), []byte(to), 1), 0o600) // #nosec G703 -- as above
 }
 
 // settle sets the expected response of q to the parts that the responses a and b have in common. It fails if those

@@ -51,7 +51,7 @@ func usesVaultToken(q *Request) bool {
 }
 
 // TestCompatCustodianRecovery recovers a release's backup into a new HSM with three of that release's shares, and
-// decrypts the ciphertexts of its main application. It also uses the transit keys and secrets, if there are any.
+// decrypts the ciphertexts of its main application. It also uses the transit keys, secrets and adopted keys, if there are any.
 func TestCompatCustodianRecovery(t *testing.T) {
 	t.Parallel()
 	daemon, cli := buildCurrent(t)
@@ -63,7 +63,9 @@ func TestCompatCustodianRecovery(t *testing.T) {
 		}
 		dir := t.TempDir()
 		config := filepath.Join(t.TempDir(), configFile)
-		if err := os.WriteFile(config, []byte(strings.ReplaceAll(read(t, lost, configFile), lost, dir)), 0o600); err != nil {
+		store := filepath.Join(lost, keyStoreDir) // another HSM, which is not lost
+		moved := strings.NewReplacer(store, store, lost, dir).Replace(read(t, lost, configFile))
+		if err := os.WriteFile(config, []byte(moved), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		var shares string
@@ -78,7 +80,8 @@ func TestCompatCustodianRecovery(t *testing.T) {
 		u.login(cli, url, lost, "user-owner")
 		m.Tokens["application"] = accessToken(t, u.run("", cli, "app", "rotate", "everything", "--output", "json"))
 		checked := replay(t, m, lost, url, func(q *Request) bool {
-			return q.As == "application" && q.Kind == "ciphertext" && strings.Contains(q.Path, "decrypt") || usesVaultToken(q)
+			return q.As == "application" && q.Kind == "ciphertext" && strings.Contains(q.Path, "decrypt") ||
+				q.AwaitsKeyStore || usesVaultToken(q)
 		})
 		Report(t, "backup and shares of "+version, "requests after custodian recovery", checked)
 	})

@@ -58,7 +58,7 @@ func (m *Manifest) Send(ctx context.Context, c *http.Client, url string, q *Requ
 }
 
 func (m *Manifest) sendHTTP(ctx context.Context, c *http.Client, url string, q *Request) (int, []byte, error) {
-	for {
+	for deadline := time.Now().Add(2 * time.Minute); ; {
 		r, err := http.NewRequestWithContext(ctx, q.Method, url+q.Path, bytes.NewReader(q.Body))
 		if err != nil {
 			return 0, nil, err
@@ -85,7 +85,9 @@ func (m *Manifest) sendHTTP(ctx context.Context, c *http.Client, url string, q *
 			return 0, nil, err
 		}
 		wait, err := strconv.Atoi(resp.Header.Get("Retry-After"))
-		if resp.StatusCode != http.StatusTooManyRequests || err != nil {
+		if q.AwaitsKeyStore && resp.StatusCode == http.StatusServiceUnavailable && time.Now().Before(deadline) {
+			wait = 1
+		} else if resp.StatusCode != http.StatusTooManyRequests || err != nil {
 			return resp.StatusCode, answer, nil
 		}
 		select {

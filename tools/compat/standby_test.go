@@ -5,6 +5,7 @@ package compat
 import (
 	"encoding/json"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -44,6 +45,11 @@ func TestCompatStandbyPromotion(t *testing.T) {
 	eachRelease(t, "v4", func(t *testing.T, version string) {
 		dir, m := unpacked(t, version)
 		config := filepath.Join(dir, standbyConfigFile)
+		// A promotion requires the adopted keys, so give the standby the primary's key store.
+		store := regexp.MustCompile(`\{name: pki, .*\}`).FindString(read(t, dir, configFile))
+		if err := editConfig(filepath.Dir(config), "\nhsm: {", "\nhsm: {stores: ["+store+"], "); err != nil {
+			t.Fatal(err)
+		}
 		newUser(t).run("", daemon, "cluster", "promote", "--config", config, "--primary-is-fenced",
 			"--credential", filepath.Join(dir, "force-new.credential"))
 		n := replay(t, m, dir, serve(t, daemon, "serve", "--config", config), usesVaultToken)
