@@ -87,7 +87,7 @@ func TestShareEntryMistakes(t *testing.T) {
 	if err := CheckShare(t.Context(), filepath.Join(dir, ceremonyFile), strings.NewReader(text[1]), &said); err != nil || !strings.Contains(said.String(), "share 2 of ceremony "+c.ID) {
 		t.Errorf("a good share: %v\n%s", err, &said)
 	}
-	for want, typed := range map[string]string{"belongs to ceremony": others[1], "before a complete share": "", "is mistyped": wrong} {
+	for want, typed := range map[string]string{"belongs to ceremony": others[1].Digits(), "before a complete share": "", "is mistyped": wrong} {
 		if err := CheckShare(t.Context(), filepath.Join(dir, ceremonyFile), strings.NewReader(typed), &said); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
