@@ -123,7 +123,7 @@ no longer be rolled back to the previous release.`,
 			RunE: func(cmd *cobra.Command, args []string) error {
 				version, err := strconv.ParseUint(args[0], 10, 32)
 				if err != nil {
-					return commandUsageError(cmd, "VERSION must be a number such as 3")
+					return commandUsageError(cmd, "VERSION must be a cluster protocol version such as 4, not a release number")
 				}
 				now, err := call(cmd.Context(), a, withArg((*client.Client).FinaliseVersion, uint32(version)))
 				if err != nil {

@@ -92,13 +92,30 @@ at the same time.`,
 
 // upgradeCluster upgrades the node with the given ID, or every node if the ID is empty.
 func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only string) error {
+	restart := func(id string) (wire.UpgradedNode, error) {
+		return callWithTimeout(ctx, u.app, c, withArg((*client.Client).UpgradeNode, wire.UpgradeNodeRequest{Node: id, Interrupt: u.interrupt}))
+	}
 	for {
 		s, err := callWithTimeout(ctx, u.app, c, (*client.Client).Cluster)
 		why := ""
 		if err == nil {
 			why = restartBlocker(&s, only)
 		}
-		if err == nil && why == "" {
+		switch {
+		case err != nil || why != "":
+		case len(s.Members) == 0: // a node without a cluster port may have no member record to show its versions
+			var done wire.UpgradedNode
+			done, err = restart(only)
+			switch {
+			case err != nil:
+			case done.From == done.To:
+				return u.finish(s.Upgrade)
+			case len(u.done) == 0:
+				u.noteRestart("the node", done)
+			default:
+				why = "the node still runs version " + done.From
+			}
+		default:
 			next := nextOutdatedNode(&s, only)
 			if next == nil {
 				return u.finish(s.Upgrade)
@@ -113,8 +130,7 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 				}
 			}
 			var done wire.UpgradedNode
-			done, err = callWithTimeout(ctx, u.app, c, withArg((*client.Client).UpgradeNode, wire.UpgradeNodeRequest{Node: next.ID, Interrupt: u.interrupt}))
-			if err == nil {
+			if done, err = restart(next.ID); err == nil {
 				u.noteRestart(name, done)
 			}
 		}
