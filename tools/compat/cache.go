@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 )
@@ -50,7 +51,7 @@ func build(ctx context.Context, dir, pkg, path string) error {
 }
 
 // cached returns the path of a file or directory of a release in the user's cache directory, and calls create if it is
-// missing. A commit never changes, so an entry is never stale. A lock makes concurrent tests wait for one build, and
+// missing. The path names the commit and the Go version. A lock makes concurrent tests wait for one build, and
 // the final rename keeps an interrupted build from being used.
 func cached(version, name string, create func(commit, path string) error) (path string, err error) {
 	raw, err := File(version, "commit")
@@ -62,7 +63,7 @@ func cached(version, name string, create func(commit, path string) error) (path 
 		return "", err
 	}
 	commit := strings.TrimSpace(string(raw))
-	path = filepath.Join(root, "cryptoserve-compat", commit, name)
+	path = filepath.Join(root, "cryptoserve-compat", commit, runtime.Version(), name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return "", err
 	}
