@@ -43,8 +43,10 @@ for dir in $(git grep --untracked -lE "^//go:build .*!(${tags//,/|})\b" -- '*.go
 done
 
 # Files for other platforms. A package that needs cgo cannot be compiled for one, and most tests need Linux.
-mapfile -t portable < <(git grep --untracked -lE '^//go:build .*!(linux|unix)' -- '*.go' ':!hsm' | xargs dirname | sort -u)
-GOOS=windows check . --tests=false --disable unused,unparam "${portable[@]/#/./}"
+for platform in darwin:linux windows:unix; do
+	mapfile -t dirs < <(git grep --untracked -l "^//go:build .*!${platform#*:}" -- '*.go' ':!hsm' | xargs dirname | sort -u)
+	GOOS=${platform%:*} check . --tests=false --disable unused,unparam "${dirs[@]/#/./}"
+done
 
 # The remaining files compile on their own. Go ignores the build constraint of a file that is named explicitly.
 for file in $(files 'hsm/*_other.go' '*_other_test.go' '*/testdata/*.go'); do

@@ -94,14 +94,14 @@ func (s schema) describe(path, name string, of reflect.Type, note string) {
 
 // shapeOf returns the underlying form of a type, such as "[]*struct", and its innermost element type.
 func shapeOf(t reflect.Type) (shape string, element reflect.Type) {
-	switch kind := t.Kind(); {
-	case kind == reflect.Pointer:
+	switch kind := t.Kind(); kind {
+	case reflect.Pointer:
 		shape = "*"
-	case kind == reflect.Slice:
+	case reflect.Slice:
 		shape = "[]"
-	case kind == reflect.Array:
+	case reflect.Array:
 		shape = fmt.Sprintf("[%d]", t.Len())
-	case kind == reflect.Map:
+	case reflect.Map:
 		shape = fmt.Sprintf("map[%s]", t.Key().Kind())
 	default:
 		return kind.String(), t

@@ -44,7 +44,7 @@ func runWithNode(m *testing.M) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer os.RemoveAll(home)
+	defer func() { _ = os.RemoveAll(home) }()
 	nodeDir = filepath.Join(home, "node")
 	node := exec.Command(filepath.Join(*programs, "cryptoserved"), "dev", "--vault", "--dir", nodeDir, "--listen", "127.0.0.1:0")
 	node.Stderr = os.Stderr

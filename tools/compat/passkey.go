@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/passkey/passkeytest"
 )
 
-const passkeyOrigin = "https://keys.example.org"
+const passkeyOrigin = "https://keys.example.org" // #nosec G101 -- a URL
 
 // Passkey is the authenticator's side of a registered passkey. A login signs a new challenge, so it cannot be a
 // recorded Request.
