@@ -143,7 +143,7 @@ func (m *populator) encryptGCM(key []byte, plaintext string) string {
 	if m.check(err); err != nil {
 		return ""
 	}
-	return string(aead.Seal(nil, nil, []byte(plaintext), nil))
+	return string(aead.Seal(nil, nil, []byte(plaintext), nil)) // #nosec G407 -- this AEAD generates the nonce
 }
 
 // secrets creates a secret with a version in each state, and one with metadata.
