@@ -86,6 +86,14 @@ func TestIndicator(t *testing.T) {
 			op.request = strings.NewReplacer("AES-256-CCM", "AES-256-CBC", `"ccm"`, `"cbc"`).Replace(op.request)
 			var authenticate func(*http.Request)
 			fips140.WithoutEnforcement(func() { authenticate = op.setUp(x.fixture) }) // the client's cryptography
+			if route.ID == "createImport" {
+				// SoftHSM2 has RSA-OAEP only with SHA-1, so the probe of its mechanisms sets the indicator. The probe
+				// encrypts a random key that protects nothing; see wrapTestKey in package hsm.
+				if a, _ := x.measure(op.request, authenticate); a.StatusCode != http.StatusCreated {
+					t.Errorf("%s: %s: %s", op.request, a.Status, a.body)
+				}
+				return
+			}
 			// Transit keys are unwrapped in memory, which is not an approved service of the module.
 			x.require(route.ID != "importTransitKey", op.request, authenticate)
 		})

@@ -169,6 +169,7 @@ func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
 			for n := 1; n <= checks; n++ {
 				l.reset()
 				l.runsOut = n
+				w.audit.last.Store(nil)
 				out, err := run()
 				if partial := strings.HasSuffix(method, "Stream"); !errors.Is(err, fault.StaleReplica) || out != nil && !partial {
 					t.Errorf("at check %d of %d: %v, %v", n, checks, out, err)
@@ -176,8 +177,11 @@ func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
 				if method == "EncryptStream" && n == checks {
 					continue // the check for the last segment, after the end record is written
 				}
-				if r := w.audit.last.Load(); r.Code != "stale-replica" || r.Result.String() != "failed" {
-					t.Errorf("at check %d the record says %s, %s", n, r.Result, r.Code)
+				if method == "WalkAudit" {
+					continue // its callers write the audit record
+				}
+				if r := w.audit.last.Load(); r == nil || r.Code != "stale-replica" || r.Result.String() != "failed" {
+					t.Errorf("at check %d the audit record is %+v, want a failure with stale-replica", n, r)
 				}
 			}
 		})

@@ -442,7 +442,11 @@ func TestReadsDuringCheckpoint(t *testing.T) {
 				}
 				last, err := s.Logs().LastIndex()
 				var l raft.Log
-				if err := errors.Join(err, s.Logs().GetLog(last, &l)); err != nil || last < least || l.Term != last {
+				err = errors.Join(err, s.Logs().GetLog(last, &l))
+				if errors.Is(err, raft.ErrLogNotFound) && stored.Load() >= last+kept {
+					continue // this goroutine was descheduled for so long that the entry may have been deleted
+				}
+				if err != nil || last < least || l.Term != last {
 					t.Errorf("after entry %d was stored, the last one is %d, of term %d: %v", least, last, l.Term, err)
 					return
 				}

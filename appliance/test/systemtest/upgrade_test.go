@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/release"
 	"cryptoserve/tools/testenv"
 )
 
@@ -63,7 +64,7 @@ esac
 		}
 		upgrade(5, installed.says)
 	}
-	upgrade(0, "development -> 9.9", "--interrupt")
+	upgrade(0, release.Version+" -> 9.9", "--interrupt")
 	f.awaitState(d, lines, "ready")
 	f.requireSignIn(&record, 0)
 	if out, code := f.run("", "upgrade", "--all"); code != 0 || !strings.Contains(out, "nothing to do") {
