@@ -46,6 +46,11 @@ func since4(txn *memdb.Txn) bool {
 	return first[directory.Cluster](txn, tableCluster, indexID, "").Since4()
 }
 
+// since5 reports whether the rules and fields of cluster protocol version 5 apply.
+func since5(txn *memdb.Txn) bool {
+	return first[directory.Cluster](txn, tableCluster, indexID, "").Since5()
+}
+
 // checkMemberInfo validates the addresses and versions that a member reports.
 func checkMemberInfo(txn *memdb.Txn, address, api, program string, version uint32) command.Outcome {
 	switch {

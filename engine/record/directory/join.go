@@ -91,6 +91,9 @@ func (c *Cluster) Since3() bool { return c.ProtocolVersion() >= 3 }
 // supports only version 3, so no command may store a new field or have a different result than in that release.
 func (c *Cluster) Since4() bool { return c.ProtocolVersion() >= 4 }
 
+// Since5 is like Since4, for cluster protocol version 5.
+func (c *Cluster) Since5() bool { return c.ProtocolVersion() >= 5 }
+
 // ParseNodeKey parses a node's public key: an ECDSA P-256 SubjectPublicKeyInfo in DER.
 func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	public, err := x509.ParsePKIXPublicKey(spki)
