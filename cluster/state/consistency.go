@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"cryptoserve/engine/record/directory"
@@ -41,8 +40,8 @@ func (b *Backup) Report() Report {
 		count := TableCount{Name: t.name}
 		for record := range allRecords(b.view.txn, t.name) {
 			count.Records++
-			c.table, c.record = t.name, record
-			c.checkRecord(record)
+			c.table, c.record = t, record
+			t.runCheck(c, record)
 		}
 		r.Tables = append(r.Tables, count)
 	}
@@ -59,12 +58,20 @@ func (b *Backup) Report() Report {
 	return r
 }
 
+// check returns the inconsistencies between a record of the table and the records in view. The record itself need not
+// be in view. Names that the filter hides are withheld.
+func (t table) check(view *View, names nameFilter, record any) (problems []string) {
+	c := &consistencyChecker{view: view, report: &Report{}, names: names, table: t, record: record}
+	t.runCheck(c, record)
+	return c.report.Problems
+}
+
 // consistencyChecker validates records and their references. It reports only IDs and names, which are not secret.
 type consistencyChecker struct {
 	view   *View
 	report *Report
 	names  nameFilter
-	table  string
+	table  table
 	record any // the record being checked, if any
 }
 
@@ -74,10 +81,9 @@ func (c *consistencyChecker) problem(format string, args ...any) {
 	}
 	text := fmt.Sprintf(format, args...)
 	if c.record != nil {
-		// Every record that checkRecord can object to has this field.
-		if tenant := reflect.ValueOf(c.record).Elem().FieldByName("Tenant").String(); c.names.hides(tenant) {
+		if tenant := c.table.tenantOf(c.record); c.names.hides(tenant) {
 			text = fmt.Sprintf("a record of tenant %s in table %s is invalid or refers to a missing record",
-				tenantName(tenant, c.view), c.table)
+				tenantName(tenant, c.view), c.table.name)
 		}
 	}
 	c.report.Problems = append(c.report.Problems, text)
@@ -90,74 +96,6 @@ func (c *consistencyChecker) requireTenant(id, what string) *TenantView {
 		c.problem("%s belongs to tenant %q, which does not exist", what, id)
 	}
 	return t
-}
-
-// checkRecord verifies that everything a record refers to exists.
-func (c *consistencyChecker) checkRecord(record any) {
-	switch r := record.(type) {
-	case *directory.Context:
-		c.checkContext(r)
-	case *keys.Object:
-		c.checkNamedKey(r)
-	case *keys.Version:
-		c.checkVersion(r)
-	case *directory.Application:
-		t := c.requireTenant(r.Tenant, "application "+r.ID)
-		for _, g := range r.Grants {
-			if t.Context(g.Context) == nil {
-				c.problem("application %s is granted context %s, which does not exist", r.ID, g.Context)
-			}
-		}
-	case *directory.OpaqueToken:
-		if c.view.Tenant(r.Tenant).Application(r.Application) == nil {
-			c.problem("token %s belongs to application %s, which does not exist", r.ID, r.Application)
-		}
-	case *directory.WorkloadIssuer:
-		c.requireTenant(r.Tenant, "issuer "+r.Name)
-	case *directory.WorkloadBinding:
-		if t := c.view.Tenant(r.Tenant); t.Application(r.Application) == nil || t.Issuer(r.Issuer) == nil {
-			c.problem("binding %s refers to an application or issuer that does not exist", r.ID)
-		}
-	case *directory.SecretStore:
-		c.requireTenant(r.Tenant, "secret store "+r.Name)
-	case *directory.Secret:
-		c.checkSecret(r)
-	case *directory.SecretVersion:
-		if s := secretOf(c.view.txn, r.SecretRef); s == nil || r.Number > s.Versions || r.KMIP != (s.Object != nil) {
-			c.problem("version %d of secret %s is unknown to its secret", r.Number, r.Name())
-		}
-	case *directory.User:
-		c.requireTenant(r.Tenant, "user "+r.ID)
-	case *directory.Session:
-		c.checkUser(r.Tenant, r.User, "a session")
-	case *directory.Device:
-		if r.User != "" {
-			c.checkUser(r.Tenant, r.User, "a device login")
-		}
-	case *directory.RefreshFamily:
-		if a := c.view.Application(r.Application); a == nil || a.Tenant != r.Tenant {
-			c.problem("refresh token family %s belongs to application %s, which does not exist", r.ID, r.Application)
-		}
-	case *keys.Import:
-		c.checkValid(r.Validate())
-		c.requireTenant(r.Tenant, "import "+r.ID)
-	case *keys.LegacyMaster:
-		if r.Tenant != "" { // empty if the tenant was deleted; the record only reserves the key's number
-			c.requireTenant(r.Tenant, fmt.Sprintf("imported master key %d", r.Number))
-		}
-	case *keys.LegacyKey:
-		c.checkLegacyKey(r)
-	case *directory.Invitation:
-		c.requireTenant(r.Tenant, "invitation "+r.ID)
-	case *directory.Policy:
-		c.requireTenant(r.Tenant, "policy "+r.Name)
-	case *directory.Approval:
-		c.requireTenant(r.Tenant, "approval "+r.ID)
-	case *keys.Usage:
-		if c.view.Tenant(r.Tenant).Version(r.Key) == nil && !isLegacyUsage(c.view.txn, r) {
-			c.problem("a usage record refers to key version %s, which does not exist", r.Key)
-		}
-	}
 }
 
 func (c *consistencyChecker) checkSecret(s *directory.Secret) {

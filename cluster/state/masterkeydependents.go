@@ -15,65 +15,70 @@ func (v *View) MasterNeeds(at int64) map[uint32]map[keys.Need]int { return maste
 
 func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 	found := map[uint32]map[keys.Need]int{}
-	addMany := func(generation uint32, what string, state keys.State, n int) {
+	count := func(generation uint32, need keys.Need, n int) {
 		if found[generation] == nil {
 			found[generation] = map[keys.Need]int{}
 		}
-		found[generation][keys.Need{What: what, State: state}] += n
+		found[generation][need] += n
 	}
-	add := func(generation uint32, what string, state keys.State) { addMany(generation, what, state, 1) }
-	stored := func(sealed, wrapped []byte, what string, state keys.State) {
-		if len(sealed) > 0 {
-			generation, _ := keys.SealedUnder(sealed)
-			add(generation, what, state)
-		}
-		if len(wrapped) > 0 {
-			generation, _ := keys.WrappedUnder(wrapped)
-			add(generation, keys.NeedHSMKey, state)
-		}
+	for _, t := range tables {
+		t.countNeeds(txn, at, count)
 	}
-	for r := range allRecords(txn, tableVersions) {
-		switch v := r.(*keys.Version); {
-		case v.DestroyedAt != 0, v.HSMOnly():
-		case v.Derived():
-			add(v.MasterKey(), keys.NeedDataKey, v.State)
-		default:
-			stored(v.Sealed, v.Wrapped, keys.NeedSealedKey, v.State)
-		}
+	return found
+}
+
+// needCounter records that n records depend on a master key generation.
+type needCounter func(generation uint32, need keys.Need, n int)
+
+// one counts a record that has no key state.
+func (count needCounter) one(generation uint32, what string) {
+	count(generation, keys.Need{What: what}, 1)
+}
+
+// sealed counts a sealed key, unless it is empty.
+func (count needCounter) sealed(key []byte, what string, state keys.State) {
+	if len(key) > 0 {
+		generation, _ := keys.SealedUnder(key)
+		count(generation, keys.Need{What: what, State: state}, 1)
 	}
-	for _, kind := range legacyCounts(txn, "") {
-		if kind.SealedUnder != 0 {
-			addMany(kind.SealedUnder, keys.NeedSealedKey, keys.Deactivated, kind.Keys)
-		}
+}
+
+// wrapped counts a key that an HSM wrapped, unless it is empty.
+func (count needCounter) wrapped(key []byte, what string, state keys.State) {
+	if len(key) > 0 {
+		generation, _ := keys.WrappedUnder(key)
+		count(generation, keys.Need{What: what, State: state}, 1)
 	}
-	for r := range allRecords(txn, tableMasters) {
-		stored(nil, r.(*keys.LegacyMaster).Wrapped, "", keys.StateUnknown)
-	}
-	for r := range allRecords(txn, tableApplications) {
-		stored(r.(*directory.Application).SealedKey, nil, keys.NeedSealedKey, keys.StateUnknown)
-	}
-	for r := range allRecords(txn, tableSecretVersions) {
-		stored(r.(*directory.SecretVersion).Sealed, nil, keys.NeedSecret, keys.StateUnknown)
-	}
-	for r := range allRecords(txn, tableImports) {
-		i := r.(*keys.Import)
-		if i.ExpiresAt < at {
-			continue // expired imports remain until the next one is created
-		}
-		stored(i.Sealed, nil, keys.NeedImport, keys.StateUnknown)
-		if len(i.Wrapped) > 0 {
-			generation, _ := keys.WrappedUnder(i.Wrapped)
-			add(generation, keys.NeedImport, keys.StateUnknown)
+}
+
+func (k *recordKind[R]) countNeeds(txn *memdb.Txn, at int64, count needCounter) {
+	switch m := k.material; {
+	case m == nil:
+	case m.totalNeeds != nil:
+		m.totalNeeds(txn, count)
+	case m.needs != nil:
+		for record := range allRecords(txn, k.name) {
+			if r := record.(*R); m.expiry == nil || m.expiry(r) >= at {
+				m.needs(r, count)
+			}
 		}
 	}
-	for r := range allRecords(txn, tableRefresh) {
-		if !r.(*directory.RefreshFamily).Revoked {
-			add(1, keys.NeedRefresh, keys.StateUnknown)
-		}
+}
+
+func (k *recordKind[R]) generationsOf(record any) (generations []uint32) {
+	if k.material == nil || k.material.needs == nil {
+		return nil
 	}
+	k.material.needs(record.(*R), func(generation uint32, _ keys.Need, _ int) { generations = append(generations, generation) })
+	slices.Sort(generations)
+	return slices.Compact(generations)
+}
+
+// countDiskNeeds counts the master key generations under which the members' disks are encrypted.
+func countDiskNeeds(txn *memdb.Txn, count needCounter) {
 	later := all[directory.MasterKey](txn, tableMasterKeys, indexID)
 	for _, member := range activeMembers(txn) {
-		add(1, keys.NeedStorage, keys.StateUnknown)
+		count(1, keys.Need{What: keys.NeedStorage}, 1)
 		// After a rotation, each node re-encrypts its disk under the cluster's new master key. Until it finishes, a
 		// node may need the last generation that it completed and every later one.
 		for _, m := range slices.Backward(later) {
@@ -81,20 +86,11 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 				continue
 			}
 			if m.ActiveAt != 0 && m.RetiredAt == 0 {
-				add(m.Generation, keys.NeedDisk, keys.StateUnknown)
+				count(m.Generation, keys.Need{What: keys.NeedDisk}, 1)
 			}
 			if h := m.Holder(member.ID); h != nil && h.Covers {
 				break
 			}
 		}
 	}
-	if c := first[directory.Cluster](txn, tableCluster, indexID, ""); c != nil {
-		add(keys.AuthorityUnder(c.CAKey), keys.NeedNodeAuthority, keys.StateUnknown)
-		for _, a := range []*directory.Authority{c.APIAuthority, c.NextAuthority} {
-			if a != nil {
-				add(keys.AuthorityUnder(a.Key), keys.NeedAuthority, keys.StateUnknown)
-			}
-		}
-	}
-	return found
 }

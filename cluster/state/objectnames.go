@@ -30,11 +30,6 @@ func (objectNameIndexer) FromArgs(args ...any) ([]byte, error) {
 	return indexer[directory.Secret]{}.FromArgs(args...)
 }
 
-func withObjectNameIndex(t table) table {
-	t.indexes[indexName] = &memdb.IndexSchema{Name: indexName, AllowMissing: true, Indexer: objectNameIndexer{}}
-	return t
-}
-
 // liveNames returns the names that a secret holds. It holds none if it is nil, not a KMIP object or destroyed.
 func liveNames(s *directory.Secret) []directory.ObjectName {
 	if s == nil || s.Object == nil || s.Object.Destroyed() {

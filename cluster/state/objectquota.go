@@ -44,7 +44,7 @@ func objectBytes(s *directory.Secret) int {
 	return o.ListBytes() + listEntryBytes*(len(o.Names)+len(o.Links)+len(o.Attributes))
 }
 
-// adjustObjectCounts is the part of adjustRecordCounts for KMIP objects. It returns false for any other record.
+// adjustObjectCounts is the part of countSecret for KMIP objects. It returns false for any other record.
 func adjustObjectCounts(txn *memdb.Txn, record any, by int) bool {
 	if v, ok := record.(*directory.SecretVersion); ok && v.KMIP {
 		addToCounts(txn, countKMIPBytes, v.Tenant, v.Store, by*v.Size)

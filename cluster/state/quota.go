@@ -9,7 +9,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/record/keys"
 )
 
 // maxVersions is the maximum number of versions that a key can have over its lifetime.
@@ -18,24 +17,14 @@ const maxVersions = 100_000
 // quota limits the number of records in one table. If a table is already above the limit, its records can still be used
 // and deleted.
 type quota struct {
-	table, noun           string
+	noun                  string // plural; part of the rejection texts, so it must not change
 	perCluster, perTenant int
 	// perCreator limits the number of existing records created by one user; 0 means unlimited. Administrators and
 	// owners are exempt.
 	perCreator int
-}
-
-// quotas covers each kind of record that users create and that persists until it is deleted.
-var quotas = []quota{
-	{table: tableTenants, noun: "tenants", perCluster: 100_000},
-	{table: tableContexts, noun: "contexts", perCluster: 1_000_000, perTenant: 100_000},
-	{table: tableObjects, noun: "keys", perCluster: 1_000_000, perTenant: 100_000},
-	{table: tableApplications, noun: "applications", perCluster: 1_000_000, perTenant: 100_000, perCreator: 500},
-	{table: tableUsers, noun: "users", perCluster: 1_000_000, perTenant: 100_000},
-	{table: tableTokens, noun: "tokens", perCluster: tokensPerCluster, perTenant: tokensPerTenant},
-	{table: tableSecretStores, noun: "stores", perCluster: 100_000, perTenant: 1000},
-	{table: tableIssuers, noun: "issuers", perCluster: 100_000, perTenant: 100},
-	{table: tableBindings, noun: "bindings", perCluster: 1_000_000, perTenant: 10_000, perCreator: 500},
+	// count replaces the fields above for records that are also limited by size. It updates the record counts, and the
+	// rules that write such records enforce the limits.
+	count func(txn *memdb.Txn, table string, record any, by int)
 }
 
 // recordCount is the number of records in a table: in total, per tenant or per creator. Counts are derived data and are
@@ -53,44 +42,14 @@ var recordCountIndexes = map[string]*memdb.IndexSchema{
 	}}},
 }
 
-// ownerOf returns the tenant and creator that a record counts against. The last result is false for records without a
-// quota.
-func ownerOf(record any) (tenant, creator string, counted bool) {
-	switch r := record.(type) {
-	case *directory.Tenant:
-		return "", "", true
-	case *directory.Context:
-		return r.Tenant, "", true
-	case *keys.Object:
-		return r.Tenant, "", true
-	case *directory.Application:
-		return r.Tenant, r.CreatedBy, true
-	case *directory.OpaqueToken:
-		return r.Tenant, "", true
-	case *directory.WorkloadIssuer:
-		return r.Tenant, "", true
-	case *directory.WorkloadBinding:
-		return r.Tenant, r.CreatedBy, true
-	case *directory.SecretStore:
-		return r.Tenant, "", true
-	case *directory.Secret:
-		return r.Tenant, r.CreatedBy, true
-	case *directory.SecretVersion:
-		return r.Tenant, r.CreatedBy, true
-	case *directory.User:
-		return r.Tenant, "", true
-	default:
-		return "", "", false
-	}
-}
-
 // recordExists reports whether the given record replaces an existing one or is not subject to a quota. In both cases,
 // storing it leaves the quota counts unchanged.
 func recordExists(txn *memdb.Txn, name string, record any) bool {
-	if _, _, counted := ownerOf(record); !counted {
+	t := tablesByName[name]
+	if t.quota == nil {
 		return true
 	}
-	found, err := txn.First(name, indexID, idOf(tableNamed(name), record)...)
+	found, err := txn.First(name, indexID, idOf(*t, record)...)
 	if err != nil {
 		panic(fmt.Sprintf("cluster: look up in %s: %v", name, err)) // the schema is fixed
 	}
@@ -100,13 +59,19 @@ func recordExists(txn *memdb.Txn, name string, record any) bool {
 // adjustRecordCounts adds the given amount to the quota counts of the cluster, the record's tenant and the record's
 // creator.
 func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
-	tenant, creator, counted := ownerOf(record)
-	if !counted || adjustObjectCounts(txn, record, by) {
-		return
-	}
-	addToCounts(txn, table, tenant, creator, by)
-	if n := secretBytes(record); n > 0 {
-		addToCounts(txn, countSecretBytes, tenant, creator, by*n)
+	switch t := tablesByName[table]; {
+	case t.quota == nil:
+	case t.quota.count != nil:
+		t.quota.count(txn, table, record, by)
+	default:
+		tenant, creator := t.ownerOf(record)
+		if t.quota.perTenant == 0 {
+			tenant = ""
+		}
+		if t.quota.perCreator == 0 {
+			creator = ""
+		}
+		addToCounts(txn, table, tenant, creator, by)
 	}
 }
 
@@ -141,20 +106,15 @@ func checkQuota(txn *memdb.Txn, table, tenant, creator string) command.Outcome {
 	if !since3(txn) {
 		return accepted
 	}
-	for _, q := range quotas {
-		if q.table != table {
-			continue
-		}
-		switch {
-		case countRecords(txn, table, "", "") >= q.perCluster:
-			return rejection(fault.Conflict, fmt.Sprintf("the cluster has %d %s, as many as it can have: delete those that nobody needs", q.perCluster, q.noun))
-		case q.perTenant > 0 && countRecords(txn, table, tenant, "") >= q.perTenant:
-			return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d %s, as many as it can have: delete those that nobody needs", q.perTenant, q.noun))
-		case q.perCreator > 0 && creator != "" && countRecords(txn, table, tenant, creator) >= q.perCreator && !isTenantAdmin(txn, creator):
-			return rejection(fault.Conflict, fmt.Sprintf(
-				"the user has made %d %s, as many as a developer can have: delete those that nobody needs, or ask an administrator to make more",
-				q.perCreator, q.noun))
-		}
+	switch q := tablesByName[table].quota; {
+	case countRecords(txn, table, "", "") >= q.perCluster:
+		return rejection(fault.Conflict, fmt.Sprintf("the cluster has %d %s, as many as it can have: delete those that nobody needs", q.perCluster, q.noun))
+	case q.perTenant > 0 && countRecords(txn, table, tenant, "") >= q.perTenant:
+		return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d %s, as many as it can have: delete those that nobody needs", q.perTenant, q.noun))
+	case q.perCreator > 0 && creator != "" && countRecords(txn, table, tenant, creator) >= q.perCreator && !isTenantAdmin(txn, creator):
+		return rejection(fault.Conflict, fmt.Sprintf(
+			"the user has made %d %s, as many as a developer can have: delete those that nobody needs, or ask an administrator to make more",
+			q.perCreator, q.noun))
 	}
 	return accepted
 }

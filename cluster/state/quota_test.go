@@ -84,8 +84,14 @@ func TestRecordCounts(t *testing.T) {
 		t.Helper()
 		want := map[recordCount]int{}
 		eachRecord(t, db, func(table string, record any, _ []byte) {
-			tenant, creator, counted := ownerOf(record)
-			if !counted {
+			tenant, creator := tableNamed(table).ownerOf(record)
+			switch table {
+			case tableApplications, tableBindings, tableSecrets, tableSecretVersions:
+			case tableContexts, tableObjects, tableUsers, tableTokens, tableSecretStores, tableIssuers:
+				creator = ""
+			case tableTenants:
+				tenant = ""
+			default:
 				return
 			}
 			for table, n := range map[string]int{table: 1, countSecretBytes: secretBytes(record)} {

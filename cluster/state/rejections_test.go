@@ -138,8 +138,10 @@ func template(e ast.Expr) string {
 // interpolatedWords returns the values that rejections insert into their texts.
 func interpolatedWords() []string {
 	lines := []string{"word for a reused refresh token: " + string(CauseReuse)}
-	for _, q := range quotas {
-		lines = append(lines, fmt.Sprintf("word for table %s: %s", q.table, q.noun))
+	for _, t := range tables {
+		if t.quota != nil && t.quota.count == nil {
+			lines = append(lines, fmt.Sprintf("word for table %s: %s", t.name, t.quota.noun))
+		}
 	}
 	for s := keys.StateUnknown; s <= keys.Destroyed; s++ {
 		lines = append(lines, fmt.Sprintf("word for key state %d: %s", s, s))

@@ -2,6 +2,7 @@ package state
 
 import (
 	"crypto/sha256"
+	"iter"
 
 	"github.com/hashicorp/go-memdb"
 
@@ -45,34 +46,81 @@ func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 // sealedKeyField returns the encrypted key that is currently stored in the record identified by k, and a function that
 // replaces it with k.Sealed. Both are nil if the record does not exist.
 func sealedKeyField(txn *memdb.Txn, k *command.ResealedKey) (now []byte, set func()) {
-	switch k.Of {
-	case command.InVersion:
-		if v := first[keys.Version](txn, tableVersions, indexID, k.ID); v != nil && v.Tenant == k.Tenant && len(v.Sealed) > 0 {
-			origin := v.Origin
-			if origin == 0 && since4(txn) {
-				origin = v.MasterKey()
-			}
-			return v.Sealed, func() {
-				replace(txn, tableVersions, v, func(n *keys.Version) { n.Sealed, n.Origin = k.Sealed, origin })
-			}
-		}
-	case command.InApplication:
-		if a := applicationOf(txn, k.Tenant, k.ID); a != nil && len(a.SealedKey) > 0 {
-			return a.SealedKey, func() {
-				replace(txn, tableApplications, a, func(n *directory.Application) { n.SealedKey = k.Sealed })
-			}
-		}
-	case command.InSecret: // no secret exists before protocol version 4
-		ref, number := directory.ParseSecretVersionID(k.Tenant, k.ID)
-		if v := secretVersionOf(txn, ref, number); v != nil {
-			return v.Sealed, func() {
-				replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.Sealed = k.Sealed })
-			}
-		}
-	case command.InLegacyKey:
-		if l := legacyKey(txn, k.Tenant, k.ID); l != nil && len(l.Sealed) > 0 {
-			return l.Sealed, func() { replace(txn, tableLegacy, l, func(n *keys.LegacyKey) { n.Sealed = k.Sealed }) }
+	for _, t := range tables {
+		if now, set = t.sealedField(txn, k); set != nil {
+			return now, set
 		}
 	}
 	return nil, nil
+}
+
+// resealing declares the field of a record that is re-encrypted after a master key rotation.
+type resealing[R any] struct {
+	// in and id identify the record in a command.ResealedKey. find is the inverse of id, and returns nil unless the
+	// tenant has such a record with a sealed key.
+	in    command.SealedIn
+	id    func(*R) string
+	find  func(txn *memdb.Txn, tenant, id string) *R
+	field func(*R) *[]byte
+	// candidates iterates over a tenant's records. It may omit those under a generation that is not due.
+	candidates func(t *TenantView, due func(generation uint32) bool) iter.Seq[*R]
+	// prepare, if not nil, updates other fields of the record's copy before the sealed key is replaced.
+	prepare func(txn *memdb.Txn, next *R)
+}
+
+func (k *recordKind[R]) resealedIn() command.SealedIn {
+	if k.material == nil || k.material.reseal == nil {
+		return 0
+	}
+	return k.material.reseal.in
+}
+
+func (k *recordKind[R]) sealedField(txn *memdb.Txn, key *command.ResealedKey) (now []byte, set func()) {
+	if in := k.resealedIn(); in == 0 || in != key.Of {
+		return nil, nil
+	}
+	s := k.material.reseal
+	r := s.find(txn, key.Tenant, key.ID)
+	if r == nil {
+		return nil, nil
+	}
+	return *s.field(r), func() {
+		replace(txn, k.name, r, func(n *R) {
+			if s.prepare != nil {
+				s.prepare(txn, n)
+			}
+			*s.field(n) = key.Sealed
+		})
+	}
+}
+
+func (k *recordKind[R]) sealedKeys(t *TenantView, due func(uint32) bool, yield func(any, command.ResealedKey) bool) bool {
+	if k.resealedIn() == 0 {
+		return true
+	}
+	s := k.material.reseal
+	for r := range s.candidates(t, due) {
+		sealed := *s.field(r)
+		if generation, _ := keys.SealedUnder(sealed); len(sealed) == 0 || !due(generation) {
+			continue
+		}
+		if !yield(r, command.ResealedKey{Of: s.in, Tenant: t.id, ID: s.id(r), Sealed: sealed}) {
+			return false
+		}
+	}
+	return true
+}
+
+// SealedKeys iterates over a tenant's keys that can be re-encrypted and are sealed under a master key generation for
+// which due returns true. It yields each record with its identifier and its current sealed key.
+func (v *View) SealedKeys(tenant string, due func(generation uint32) bool) iter.Seq2[any, command.ResealedKey] {
+	return func(yield func(any, command.ResealedKey) bool) {
+		of := v.Tenant(tenant)
+		for _, t := range tables {
+			if t.name != tableLegacy && !t.sealedKeys(of, due, yield) {
+				return
+			}
+		}
+		tablesByName[tableLegacy].sealedKeys(of, due, yield) // last, so that millions of imported keys delay no others
+	}
 }

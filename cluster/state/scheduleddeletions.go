@@ -46,22 +46,72 @@ func postponeDeletions(txn *memdb.Txn, c command.PostponeDeletions) command.Outc
 	if !validWait(c.Until, c.By) {
 		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
-	postponeSecretDestructions(txn, c)
-	affected := func(at int64) bool { return at != 0 && at <= c.Until }
-	for _, v := range all[keys.Version](txn, tableVersions, indexID) {
-		if affected(v.DestroyAt) {
-			replace(txn, tableVersions, v, func(n *keys.Version) { n.DestroyAt += c.By })
-		}
-	}
-	for _, m := range all[keys.LegacyMaster](txn, tableMasters, indexID) {
-		if affected(m.DestroyAt) {
-			replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt += c.By })
-		}
-	}
-	for _, t := range all[directory.Tenant](txn, tableTenants, indexID) {
-		if affected(t.DeleteAt) {
-			replace(txn, tableTenants, t, func(n *directory.Tenant) { n.DeleteAt += c.By })
-		}
+	for _, t := range tables {
+		t.postpone(txn, c)
 	}
 	return accepted
+}
+
+// deadline declares that records of type R can be scheduled for destruction.
+type deadline[R any] struct {
+	// at returns the field with the time of the destruction, in Unix milliseconds. It is 0 if none is scheduled.
+	at func(*R) *int64
+	// index names an index that has at least the scheduled records of all tenants.
+	index string
+	// candidates returns the records of a tenant that may be due. If one command destroys all records that are due, it
+	// returns only the earliest.
+	candidates func(*TenantView) []*R
+}
+
+func (k *recordKind[R]) deadlineOf(record any) *int64 {
+	if k.deadline == nil {
+		return nil
+	}
+	return k.deadline.at(record.(*R))
+}
+
+func (k *recordKind[R]) postpone(txn *memdb.Txn, c command.PostponeDeletions) {
+	if k.deadline == nil {
+		return
+	}
+	for _, r := range all[R](txn, k.name, k.deadline.index) {
+		if k.deadline.isDue(r, c.Until) {
+			replace(txn, k.name, r, func(n *R) { *k.deadline.at(n) += c.By })
+		}
+	}
+}
+
+func (d *deadline[R]) isDue(r *R, by int64) bool {
+	at := *d.at(r)
+	return at != 0 && at <= by
+}
+
+func (k *recordKind[R]) dueBy(t *TenantView, at int64) (due []any) {
+	if k.deadline == nil {
+		return nil
+	}
+	for _, r := range k.deadline.candidates(t) {
+		if k.deadline.isDue(r, at) {
+			due = append(due, r)
+		}
+	}
+	return due
+}
+
+// DueBy returns a tenant's records, including the tenant record, that are scheduled for destruction at or before the
+// given time, in Unix milliseconds. Of the secret versions it returns only the earliest.
+func (v *View) DueBy(tenant string, at int64) (due []any) {
+	of := v.Tenant(tenant)
+	for _, t := range tables {
+		due = append(due, t.dueBy(of, at)...)
+	}
+	return due
+}
+
+// listOf returns a list of the given record, which is empty for nil.
+func listOf[R any](r *R) []*R {
+	if r == nil {
+		return nil
+	}
+	return []*R{r}
 }

@@ -104,12 +104,3 @@ func trimRemovedSecret(txn *memdb.Txn, r directory.SecretRef) {
 func hasSecretVersions(txn *memdb.Txn, r directory.SecretRef) bool {
 	return first[directory.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", r.Tenant, r.Store, r.Path) != nil
 }
-
-// postponeSecretDestructions is the part of postponeDeletions that concerns secret versions.
-func postponeSecretDestructions(txn *memdb.Txn, c command.PostponeDeletions) {
-	for _, v := range all[directory.SecretVersion](txn, tableSecretVersions, indexDestruction) {
-		if v.DestroyAt <= c.Until {
-			replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DestroyAt += c.By })
-		}
-	}
-}

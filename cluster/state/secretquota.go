@@ -36,6 +36,18 @@ func secretBytes(record any) int {
 	}
 }
 
+// countSecret updates the record counts for a secret or a secret version. KMIP objects have their own counts.
+func countSecret(txn *memdb.Txn, table string, record any, by int) {
+	if adjustObjectCounts(txn, record, by) {
+		return
+	}
+	tenant, creator := tablesByName[table].ownerOf(record)
+	addToCounts(txn, table, tenant, creator, by)
+	if n := secretBytes(record); n > 0 {
+		addToCounts(txn, countSecretBytes, tenant, creator, by*n)
+	}
+}
+
 // plus adds the growth from replacing a secret's record. The old record is nil for a new secret.
 func (u secretUsage) plus(old, next *directory.Secret) secretUsage {
 	if u.bytes += secretBytes(next); old == nil {

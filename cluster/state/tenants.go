@@ -84,31 +84,32 @@ func deleteTenant(txn *memdb.Txn, c command.DeleteTenant) command.Outcome {
 	return accepted
 }
 
-func dropTenant(txn *memdb.Txn, t *directory.Tenant) {
-	dropVersions(txn, all[keys.Version](txn, tableVersions, indexContext+"_prefix", t.ID))
-	for _, a := range all[directory.Application](txn, tableApplications, indexTenant, t.ID) {
-		dropApplication(txn, a)
+// tenantDeletion says what happens to the records of a table when their tenant is deleted. Exactly one field is set.
+type tenantDeletion struct {
+	// index names an index whose keys start with the tenant ID. The records are dropped without side effects.
+	index string
+	// cascade deletes the records if that has side effects, or if no index finds them. Cascades run first, in table
+	// order, so they can still read the records that are dropped by index.
+	cascade func(txn *memdb.Txn, tenant string)
+	// with names the table whose cascade deletes the records.
+	with string
+	// kept is the reason why the records outlive their tenant.
+	kept string
+}
+
+// dropTenant deletes a tenant's records as their kinds declare, and then the tenant.
+func dropTenant(txn *memdb.Txn, tenant *directory.Tenant) {
+	for _, t := range tables {
+		if cascade := t.tenantDeletion.cascade; cascade != nil {
+			cascade(txn, tenant.ID)
+		}
 	}
-	for _, u := range all[directory.User](txn, tableUsers, indexName+"_prefix", t.ID) {
-		dropUser(txn, u)
+	for _, t := range tables {
+		if index := t.tenantDeletion.index; index != "" && t.name != tableTenants {
+			dropAll(txn, t.name, index+"_prefix", tenant.ID)
+		}
 	}
-	contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", t.ID)
-	for _, m := range all[keys.LegacyMaster](txn, tableMasters, indexTenant, t.ID) {
-		eraseLegacyMaster(txn, m, contexts, "")
-	}
-	dropDevices(txn, func(d *directory.Device) bool { return d.Tenant == t.ID })
-	for _, table := range []string{tableContexts, tableObjects, tableImports, tableInvitations, tablePolicies, tableApprovals} {
-		dropAll(txn, table, indexID+"_prefix", t.ID)
-	}
-	dropAll(txn, tableIssuers, indexID+"_prefix", t.ID)
-	for _, table := range []string{tableSecretStores, tableSecrets, tableSecretVersions} {
-		dropAll(txn, table, indexID+"_prefix", t.ID)
-	}
-	dropLegacy(txn, t.ID, 0)
-	for _, h := range all[directory.AuditHold](txn, tableAuditHolds, indexName+"_prefix", t.ID) {
-		drop(txn, tableAuditHolds, h)
-	}
-	drop(txn, tableTenants, t)
+	drop(txn, tableTenants, tenant)
 }
 
 func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {

@@ -15,16 +15,15 @@ import (
 // recordKey identifies a record across all tables.
 type recordKey struct{ table, id string }
 
-// tracedTables maps the names of the tables whose writes are reported to their primary indexes.
-var tracedTables = func() map[string]memdb.SingleIndexer {
-	traced := map[string]memdb.SingleIndexer{tableCounts: legacyTables[tableCounts].(memdb.SingleIndexer)}
-	for _, t := range tables {
-		if t.name != tableLegacy && t.name != tableOutcomes {
-			traced[t.name] = t.indexes[indexID].Indexer.(memdb.SingleIndexer)
-		}
+// tracedTables maps the names of the tables whose writes are reported to their primary indexes. declare fills it.
+var tracedTables = map[string]memdb.SingleIndexer{tableCounts: legacyTables[tableCounts].(memdb.SingleIndexer)}
+
+// traceWrites adds a table to tracedTables, unless its writes are not reported.
+func traceWrites(t *table) {
+	if t.name != tableLegacy && t.name != tableOutcomes {
+		tracedTables[t.name] = t.indexes[indexID].Indexer.(memdb.SingleIndexer)
 	}
-	return traced
-}()
+}
 
 func keyOf(table string, record any) recordKey {
 	_, id, _ := tracedTables[table].FromObject(record) // cannot fail: the record is from this table

@@ -1,0 +1,190 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+func init() {
+	declare(contextKind())
+	declare(versionKind())
+	declare(namedKeyKind())
+	declare(importKind())
+	declare(usageKind())
+	declare(deletedKind())
+	declare(keyDeletionKind())
+}
+
+func contextKind() recordKind[directory.Context] {
+	return recordKind[directory.Context]{
+		number: 3, name: tableContexts, restoreMode: restoreFromBackup,
+		id:             func(r *directory.Context) []string { return []string{r.Tenant, r.Name} },
+		display:        func(r *directory.Context) (string, string) { return "context", r.Name },
+		owner:          func(r *directory.Context) (string, string) { return r.Tenant, "" },
+		tenantDeletion: tenantDeletion{index: indexID},
+		quota:          &quota{noun: "contexts", perCluster: 1_000_000, perTenant: 100_000},
+		check:          (*consistencyChecker).checkContext,
+		// The key material is in the context's versions.
+		none: noMaterial | noDeadline,
+	}
+}
+
+func versionKind() recordKind[keys.Version] {
+	return recordKind[keys.Version]{
+		number: 4, name: tableVersions, restoreMode: restoreFromBackup,
+		id: func(r *keys.Version) []string { return []string{r.ID} },
+		indexes: secondaryIndexes[keys.Version]{
+			// r.Object is the name of a named key, or empty for a version of the context's own key.
+			indexContext: {of: func(r *keys.Version) []string {
+				return []string{r.Tenant, r.Context, r.Object, numberKey(r.Number)}
+			}},
+			indexLabel: {optional: true, of: func(r *keys.Version) []string { return []string{hsmLabel(r)} }},
+		},
+		display: func(r *keys.Version) (string, string) { return "key version", r.ID },
+		owner:   func(r *keys.Version) (string, string) { return r.Tenant, "" },
+		tenantDeletion: tenantDeletion{cascade: func(txn *memdb.Txn, tenant string) {
+			dropVersions(txn, all[keys.Version](txn, tableVersions, indexContext+"_prefix", tenant))
+		}},
+		check:    (*consistencyChecker).checkVersion,
+		material: versionMaterial(),
+		deadline: &deadline[keys.Version]{
+			at:         func(r *keys.Version) *int64 { return &r.DestroyAt },
+			index:      indexID,
+			candidates: (*TenantView).Versions,
+		},
+		// maxVersions limits the versions of each key.
+		none: noQuota,
+	}
+}
+
+func namedKeyKind() recordKind[keys.Object] {
+	return recordKind[keys.Object]{
+		number: 9, name: tableObjects, restoreMode: restoreFromBackup,
+		id:             func(r *keys.Object) []string { return []string{r.Tenant, r.Name} },
+		display:        func(r *keys.Object) (string, string) { return "key", r.Name },
+		owner:          func(r *keys.Object) (string, string) { return r.Tenant, "" },
+		tenantDeletion: tenantDeletion{index: indexID},
+		quota:          &quota{noun: "keys", perCluster: 1_000_000, perTenant: 100_000},
+		check:          (*consistencyChecker).checkNamedKey,
+		// The key material is in the key's versions.
+		none: noMaterial | noDeadline,
+	}
+}
+
+func importKind() recordKind[keys.Import] {
+	return recordKind[keys.Import]{
+		number: 10, name: tableImports, restoreMode: restoreClear,
+		id:             func(r *keys.Import) []string { return []string{r.Tenant, r.ID} },
+		display:        func(r *keys.Import) (string, string) { return "import", r.ID },
+		owner:          func(r *keys.Import) (string, string) { return r.Tenant, r.CreatedBy },
+		tenantDeletion: tenantDeletion{index: indexID},
+		check: func(c *consistencyChecker, r *keys.Import) {
+			c.checkValid(r.Validate())
+			c.requireTenant(r.Tenant, "import "+r.ID)
+		},
+		material: &keyMaterial[keys.Import]{
+			fields: []string{"Sealed", "Wrapped"},
+			needs: func(r *keys.Import, count needCounter) {
+				count.sealed(r.Sealed, keys.NeedImport, keys.StateUnknown)
+				count.wrapped(r.Wrapped, keys.NeedImport, keys.StateUnknown)
+			},
+			// Expired imports remain until the next one is created.
+			expiry: func(r *keys.Import) int64 { return r.ExpiresAt },
+			// The key pair is short-lived and protects no stored data.
+			none: noInventory | noKeysUnder | noReseal,
+		},
+		// pickEviction limits pending imports.
+		none: noQuota | noDeadline,
+	}
+}
+
+func usageKind() recordKind[keys.Usage] {
+	return recordKind[keys.Usage]{
+		number: 16, name: tableUsage, restoreMode: restoreFromBackup,
+		id:             func(r *keys.Usage) []string { return []string{r.Key} },
+		display:        func(r *keys.Usage) (string, string) { return "usage counter of", r.Key },
+		owner:          func(r *keys.Usage) (string, string) { return r.Tenant, "" },
+		tenantDeletion: tenantDeletion{with: tableVersions},
+		check: func(c *consistencyChecker, r *keys.Usage) {
+			if c.view.Tenant(r.Tenant).Version(r.Key) == nil && !isLegacyUsage(c.view.txn, r) {
+				c.problem("a usage record refers to key version %s, which does not exist", r.Key)
+			}
+		},
+		none: noQuota | noMaterial | noDeadline,
+	}
+}
+
+func deletedKind() recordKind[deletedRecord] {
+	return recordKind[deletedRecord]{
+		number: 31, name: tableDeleted, restoreMode: restoreKeepCurrent,
+		id:             func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} },
+		display:        func(r *deletedRecord) (string, string) { return "deletion record", cmp.Or(r.Version, r.Tenant) },
+		owner:          func(r *deletedRecord) (string, string) { return r.Tenant, "" },
+		tenantDeletion: tenantDeletion{kept: "it keeps a restore from reviving destroyed keys"},
+		none:           noQuota | noCheck | noMaterial | noDeadline,
+	}
+}
+
+func keyDeletionKind() recordKind[keys.Deletion] {
+	return recordKind[keys.Deletion]{
+		number: 32, name: tableKeyDeletions, restoreMode: restoreKeepCurrent,
+		id:      func(r *keys.Deletion) []string { return []string{r.Label} },
+		display: func(r *keys.Deletion) (string, string) { return "pending deletion of HSM object", r.Label },
+		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
+	}
+}
+
+func versionMaterial() *keyMaterial[keys.Version] {
+	return &keyMaterial[keys.Version]{
+		fields: []string{"Sealed", "Wrapped"},
+		needs: func(r *keys.Version, count needCounter) {
+			switch {
+			case r.DestroyedAt != 0, r.HSMOnly():
+			case r.Derived():
+				count(r.MasterKey(), keys.Need{What: keys.NeedDataKey, State: r.State}, 1)
+			default:
+				count.sealed(r.Sealed, keys.NeedSealedKey, r.State)
+				count.wrapped(r.Wrapped, keys.NeedHSMKey, r.State)
+			}
+		},
+		inventory: inventoryOf(tableVersions, func(r *keys.Version, found keys.Inventory) {
+			if r.State != keys.Destroyed {
+				found[r.ID] = keys.InventoryEntry{Count: 1, Generation: r.MasterKey()}
+			}
+		}),
+		keysUnder: func(t *TenantView, generation uint32, add reportLine) {
+			for _, r := range t.Versions() {
+				if r.State != keys.Destroyed && r.MasterKey() == generation {
+					add("key version %s", r.ID)
+				}
+			}
+		},
+		// Derived and HSM-protected versions stay under their master key.
+		reseal: &resealing[keys.Version]{
+			in:    command.InVersion,
+			id:    func(r *keys.Version) string { return r.ID },
+			field: func(r *keys.Version) *[]byte { return &r.Sealed },
+			find: func(txn *memdb.Txn, tenant, id string) *keys.Version {
+				if r := versionOf(txn, tenant, id); r != nil && len(r.Sealed) > 0 {
+					return r
+				}
+				return nil
+			},
+			candidates: func(t *TenantView, _ func(uint32) bool) iter.Seq[*keys.Version] {
+				return slices.Values(t.Versions())
+			},
+			prepare: func(txn *memdb.Txn, next *keys.Version) {
+				if next.Origin == 0 && since4(txn) {
+					next.Origin = next.MasterKey()
+				}
+			},
+		},
+	}
+}
