@@ -122,3 +122,12 @@ func MayDo(e *Engine, c *usecase.Call, a rbac.Action) error {
 
 // WaitBackground waits for background writes to finish.
 func (e *Engine) WaitBackground() { e.base.WaitBackground() }
+
+// SealedKeyOwner is sealedKeyOwner.
+var SealedKeyOwner = sealedKeyOwner
+
+// CanDestroy reports whether a periodic task destroys records of the given kind.
+func (e *Engine) CanDestroy(ctx context.Context, record any) bool {
+	_, _, known := e.destruction(ctx, record, 0)
+	return known
+}

@@ -115,21 +115,34 @@ func (r *taskRound) run(what string, act func() error) {
 	}
 }
 
-// destroyDue destroys a tenant's key versions, secrets and imported master keys once their waiting periods are over.
+// destroyDue destroys a tenant's records once their waiting periods are over.
 func (r *taskRound) destroyDue(ctx context.Context, tenant string) {
-	e, now := r.engine, r.clock.Earliest().UnixMilli()
-	for _, v := range e.store.View().Tenant(tenant).Versions() {
-		if v.DestroyAt != 0 && v.DestroyAt <= now {
-			r.run("destroy "+v.ID, func() error { return e.shred(ctx, v, now) })
+	now := r.clock.Earliest().UnixMilli()
+	for _, record := range r.engine.store.View().DueBy(tenant, now) {
+		switch task, destroy, known := r.engine.destruction(ctx, record, now); {
+		case !known:
+			r.errs = append(r.errs, fmt.Errorf("no task destroys a %T", record))
+		case destroy != nil:
+			r.run(task, destroy)
 		}
 	}
-	if v := e.store.View().Tenant(tenant).NextSecretDestruction(); v != nil && v.DestroyAt <= now {
-		r.run("destroy secrets in "+tenant, func() error { return secrets.Shred(ctx, e.base, tenant, now) })
-	}
-	for _, m := range e.store.View().Tenant(tenant).LegacyMasters() {
-		if m.DestroyAt != 0 && m.DestroyAt <= now {
-			r.run("destroy "+legacyLabel(m.Number), func() error { return e.shredLegacy(ctx, m, now) })
-		}
+}
+
+// destruction returns the name and the function of the task that destroys a record. The function is nil if another
+// periodic task does that. Each kind has its own command and audit action; a test requires a case for each kind with a
+// deadline.
+func (e *Engine) destruction(ctx context.Context, record any, now int64) (task string, destroy func() error, known bool) {
+	switch r := record.(type) {
+	case *keys.Version:
+		return "destroy " + r.ID, func() error { return e.shred(ctx, r, now) }, true
+	case *directory.SecretVersion:
+		return "destroy secrets in " + r.Tenant, func() error { return secrets.Shred(ctx, e.base, r.Tenant, now) }, true
+	case *keys.LegacyMaster:
+		return "destroy " + legacyLabel(r.Number), func() error { return e.shredLegacy(ctx, r, now) }, true
+	case *directory.Tenant: // see PurgeTenants
+		return "", nil, true
+	default:
+		return "", nil, false
 	}
 }
 

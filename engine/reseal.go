@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -130,43 +130,33 @@ func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
 	}
 	return func(yield func(derive.Owner, command.ResealedKey) bool) {
 		for _, t := range view.Tenants() {
-			tenant, active := view.Tenant(t.ID), e.hsm.Generation(t.ID)
-			dueUnder := func(generation uint32) bool { return generation < active && !retired[generation] }
-			due := func(sealed []byte) bool {
-				generation, _ := keys.SealedUnder(sealed)
-				return len(sealed) > 0 && dueUnder(generation)
-			}
+			active := e.hsm.Generation(t.ID)
 			if active <= 1 {
 				continue
 			}
-			for _, v := range tenant.Versions() {
-				if due(v.Sealed) && !yield(derive.OwnerOf(v), command.ResealedKey{Of: command.InVersion, Tenant: t.ID, ID: v.ID, Sealed: v.Sealed}) {
-					return
-				}
-			}
-			for _, a := range tenant.Applications() {
-				if due(a.SealedKey) &&
-					!yield(iam.KeyOwner(a), command.ResealedKey{Of: command.InApplication, Tenant: t.ID, ID: a.ID, Sealed: a.SealedKey}) {
-					return
-				}
-			}
-			for v := range tenant.SecretVersionsIn("") {
-				if due(v.Sealed) &&
-					!yield(derive.SecretOwner(v), command.ResealedKey{Of: command.InSecret, Tenant: t.ID, ID: v.ID(), Sealed: v.Sealed}) {
-					return
-				}
-			}
-			if !slices.ContainsFunc(tenant.LegacyCounts(), func(c *keys.LegacyCount) bool {
-				return c.SealedUnder != 0 && dueUnder(c.SealedUnder)
-			}) {
-				continue
-			}
-			for k := range tenant.LegacyKeys() {
-				if due(k.Sealed) && !yield(legacyPairOwner(k),
-					command.ResealedKey{Of: command.InLegacyKey, Tenant: t.ID, ID: k.KeyID, Sealed: k.Sealed}) {
+			due := func(generation uint32) bool { return generation < active && !retired[generation] }
+			for record, k := range view.SealedKeys(t.ID, due) {
+				if !yield(sealedKeyOwner(record), k) {
 					return
 				}
 			}
 		}
+	}
+}
+
+// sealedKeyOwner returns the associated data of a record's sealed key. A test requires a case for each kind that is
+// re-encrypted. For any other it returns the zero Owner, with which decryption fails.
+func sealedKeyOwner(record any) derive.Owner {
+	switch r := record.(type) {
+	case *keys.Version:
+		return derive.OwnerOf(r)
+	case *directory.Application:
+		return iam.KeyOwner(r)
+	case *directory.SecretVersion:
+		return derive.SecretOwner(r)
+	case *keys.LegacyKey:
+		return legacyPairOwner(r)
+	default:
+		return derive.Owner{}
 	}
 }

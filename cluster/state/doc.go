@@ -16,7 +16,9 @@
 // it; see since3 and since4. Versions up to 4 are released, so every new command, stored field, rejection or changed
 // result belongs to version 5. The section "Versions" of cluster/DESIGN.md says how to declare each.
 //
-//   - tables.go defines the tables, their indexes and their snapshot encoding.
+//   - kinds_*.go declare each kind of record once: its table, owner, quota, consistency check, key material and
+//     deadline. kinds.go defines the form of a declaration. Shared code iterates over the declarations.
+//   - tables.go reads and writes tables, indexes.go builds index keys, and items.go encodes records for snapshots.
 //   - apply.go dispatches each command to its rule. Rules are in files named after the records they change.
 //   - rules.go maps commands to rules and to their effects on permissions, which caches and leases depend on.
 //   - legacykeys.go manages imported keys, most of which are on disk. diskkeys.go looks them up, loader.go indexes

@@ -101,6 +101,8 @@ type table struct {
 // declaration has the methods of a table that depend on the record type. *recordKind implements it. A method for a
 // part that the kind lacks does nothing and returns zero values.
 type declaration interface {
+	// newRecord returns a pointer to an empty record.
+	newRecord() any
 	// ownerOf returns the IDs of a record's tenant and creator. A tenant record belongs to itself.
 	ownerOf(record any) (tenant, creator string)
 	// describe returns a record's tenant ID, noun and display name.
@@ -177,6 +179,8 @@ func (t table) tenantOf(record any) string {
 	tenant, _ := t.ownerOf(record)
 	return tenant
 }
+
+func (k *recordKind[R]) newRecord() any { return new(R) }
 
 func (k *recordKind[R]) ownerOf(record any) (tenant, creator string) {
 	if k.owner == nil {

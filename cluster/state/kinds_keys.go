@@ -111,7 +111,7 @@ func usageKind() recordKind[keys.Usage] {
 		id:             func(r *keys.Usage) []string { return []string{r.Key} },
 		display:        func(r *keys.Usage) (string, string) { return "usage counter of", r.Key },
 		owner:          func(r *keys.Usage) (string, string) { return r.Tenant, "" },
-		tenantDeletion: tenantDeletion{with: tableVersions},
+		tenantDeletion: tenantDeletion{with: tableVersions}, // or tableMasters, for the usage of an imported master key
 		check: func(c *consistencyChecker, r *keys.Usage) {
 			if c.view.Tenant(r.Tenant).Version(r.Key) == nil && !isLegacyUsage(c.view.txn, r) {
 				c.problem("a usage record refers to key version %s, which does not exist", r.Key)

@@ -51,7 +51,7 @@ func secretKind() recordKind[directory.Secret] {
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{count: countSecret},
 		check:          (*consistencyChecker).checkSecret,
-		// The secret's versions have both.
+		// The key material and the deadline are in the secret's versions.
 		none: noMaterial | noDeadline,
 	}
 }

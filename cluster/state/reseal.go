@@ -124,3 +124,13 @@ func (v *View) SealedKeys(tenant string, due func(generation uint32) bool) iter.
 		tablesByName[tableLegacy].sealedKeys(of, due, yield) // last, so that millions of imported keys delay no others
 	}
 }
+
+// ResealedKinds returns an empty record of each kind that SealedKeys can yield, so that callers can test their coverage.
+func ResealedKinds() (records []any) {
+	for _, t := range tables {
+		if t.resealedIn() != 0 {
+			records = append(records, t.newRecord())
+		}
+	}
+	return records
+}

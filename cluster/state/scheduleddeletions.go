@@ -108,6 +108,16 @@ func (v *View) DueBy(tenant string, at int64) (due []any) {
 	return due
 }
 
+// ScheduledKinds returns an empty record of each kind that DueBy can return, so that callers can test their coverage.
+func ScheduledKinds() (records []any) {
+	for _, t := range tables {
+		if r := t.newRecord(); t.deadlineOf(r) != nil {
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
 // listOf returns a list of the given record, which is empty for nil.
 func listOf[R any](r *R) []*R {
 	if r == nil {

@@ -11,7 +11,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -105,12 +104,5 @@ func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *di
 
 // deletionDueBy reports whether any deletion is due at or before the given time, in Unix milliseconds.
 func deletionDueBy(view usecase.View, until int64) bool {
-	due := func(at int64) bool { return at != 0 && at <= until }
-	return slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool {
-		tenant := view.Tenant(t.ID)
-		secret := tenant.NextSecretDestruction()
-		return due(t.DeleteAt) || secret != nil && due(secret.DestroyAt) ||
-			slices.ContainsFunc(tenant.Versions(), func(v *keys.Version) bool { return due(v.DestroyAt) }) ||
-			slices.ContainsFunc(tenant.LegacyMasters(), func(m *keys.LegacyMaster) bool { return due(m.DestroyAt) })
-	})
+	return slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool { return len(view.DueBy(t.ID, until)) > 0 })
 }

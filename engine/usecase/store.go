@@ -74,6 +74,12 @@ type View interface {
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// KeyInventory lists the key material in use. It reads every key version.
 	KeyInventory() keys.Inventory
+	// SealedKeys iterates over a tenant's keys that can be re-encrypted and are sealed under a generation for which due
+	// returns true. It yields a pointer to each record, with its identifier and its current sealed key.
+	SealedKeys(tenant string, due func(generation uint32) bool) iter.Seq2[any, command.ResealedKey]
+	// DueBy returns pointers to a tenant's records, including the tenant record, that are scheduled for destruction at
+	// or before the given time in Unix milliseconds. Of the secret versions it returns only the earliest.
+	DueBy(tenant string, at int64) []any
 	// HSMProtectedVersions returns the wrapped, resident and adopted key versions of all tenants. KeyDeletions returns
 	// the HSM objects that at least one member has yet to delete. LabelInUse reports whether a record names the HSM
 	// objects with the given label.
@@ -169,8 +175,6 @@ type TenantSecrets interface {
 	SecretVersions(store, path string) []*directory.SecretVersion // oldest first
 	// SecretVersionsIn iterates over the versions in a store, or in all stores if the name is empty.
 	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
-	// NextSecretDestruction returns the version with the earliest scheduled destruction.
-	NextSecretDestruction() *directory.SecretVersion
 	// KMIPObject searches all stores for an identifier. If the store is known, use Secret.
 	KMIPObject(id string) *directory.Secret
 	// KMIPObjectsNamed iterates over the objects of a store that have a name and are not destroyed.
