@@ -130,6 +130,9 @@ func (s *Server) checkServing() error {
 	if s.isStandby() {
 		return errStandby
 	}
+	if s.config.Stopped != nil {
+		return s.config.Stopped()
+	}
 	return nil
 }
 

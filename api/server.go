@@ -123,6 +123,9 @@ type Config struct {
 	// Standby reports whether the node is a standby, which serves only the routes that are not audited, such as the
 	// health probes. It is called for every request, so it must be fast. It may be nil.
 	Standby func() bool
+	// Stopped returns an error if the node must not serve from its state. It is called before every audited request, so
+	// it must be fast. It may be nil.
+	Stopped func() error
 	// Sealing is closed when the node is sealed. From then on, open connections cannot start an audited request, unlike
 	// during a shutdown. It may be nil.
 	Sealing <-chan struct{}

@@ -75,6 +75,12 @@ func forceNew(
 	if err := n.deriveStorageKeys(ctx); err != nil {
 		return nil, err
 	}
+	if diverged, err := cluster.HasDiverged(cfg.Dir().RaftDir()); err != nil {
+		return nil, err
+	} else if diverged {
+		log.Warn("this node had stopped because its state differs from the majority's; it may lack keys and " +
+			"revocations, so prefer another node if one survives")
+	}
 	recovered, err := n.auditForceNew(func(begin func() error) (*cluster.Recovered, error) {
 		return cluster.RecoverIf(cluster.Config{
 			Dir: n.cfg.Dir().RaftDir(), Outside: cfg.DataDir, NodeID: n.identity.NodeID,

@@ -205,7 +205,7 @@ func (n *node) newAPIServer() (*api.Server, error) {
 	cfg := api.Config{
 		Proxies: proxies, Now: host.Now, Engine: n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state,
 		Health: n.health, Ready: n.ready, Standby: n.cluster.Standby, Sealing: n.seal.done(),
-		Log: n.log.With("part", "api"),
+		Stopped: n.stopped, Log: n.log.With("part", "api"),
 		TLS: tlsConfig, ProxyProtocol: proxyProtocol,
 		Rules: n.cfg.SignIn.Rules(), BaseURL: n.cfg.SignIn.BaseURL, Passkeys: n.passkeys,
 		SpoolDir: n.cfg.Dir().Path("spool"),

@@ -191,6 +191,9 @@ func (n *node) logNotices(logged map[string]bool) map[string]bool {
 
 // ready implements the readiness probe. It returns nil if the node should receive traffic.
 func (n *node) ready() error {
+	if err := n.stopped(); err != nil {
+		return err
+	}
 	if n.cluster.Standby() {
 		return fault.New(fault.Unavailable, "appliance.ready", health.Standby)
 	}
@@ -265,7 +268,7 @@ func (n *node) health() wire.State {
 		healthy += " Development mode."
 	}
 	state.Summary = finding.Summary(list, healthy)
-	if !n.engine.HasLease() && !n.cluster.Standby() {
+	if !n.engine.HasLease() && !n.cluster.Standby() && !n.cluster.Diverged() {
 		state.Summary += " The status of users, upgrades and backups is unknown until the node reaches a quorum."
 	}
 	return state

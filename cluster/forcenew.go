@@ -24,6 +24,8 @@ type Recovered struct {
 // uncommitted entries in this node's log are committed, including those whose proposers saw an unknown outcome. If
 // several nodes survive, choose the one with the highest LastIndex.
 //
+// A node that had stopped with ErrDiverged serves its own state again.
+//
 // Recover is atomic across crashes and can be repeated.
 func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
 
@@ -70,7 +72,10 @@ func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err err
 		command.ResetMembers{Survivor: cfg.NodeID, At: time.Now().UnixMilli()}); err != nil {
 		return nil, err
 	}
-	return r, n.writeRecoverySnapshot(s, r.Index, last.Term)
+	if err := n.writeRecoverySnapshot(s, r.Index, last.Term); err != nil {
+		return nil, err
+	}
+	return r, storage.ClearDiverged(cfg.Dir)
 }
 
 // replay loads the latest snapshot, applies all later entries and returns the index and term of the last one.

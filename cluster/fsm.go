@@ -44,6 +44,8 @@ type fsm struct {
 	markedViews    markedViews
 	ticks          tickHistory
 	tracer         tracer
+	// snapshotLoads counts the snapshots that have replaced the state.
+	snapshotLoads atomic.Uint64
 
 	closed        <-chan struct{} // closed to abort a snapshot in progress; may be nil
 	disk          *storage.Store  // if nil, all imported keys stay in memory
@@ -212,46 +214,6 @@ func (f *fsm) clusterChanged(v *state.View) {
 	}
 }
 
-// markedViews retains the state as of each recent log entry that requested a digest comparison (command.Tick with Mark
-// set). Node.Digests can then compare all nodes at the same log index.
-type markedViews struct {
-	mu    sync.Mutex
-	views []*state.View
-}
-
-// maxMarkedViews is the number of states retained for digest comparisons. It is greater than one so that comparisons
-// can run concurrently.
-const maxMarkedViews = 4
-
-func (m *markedViews) add(v *state.View) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.views) == maxMarkedViews {
-		m.views = m.views[1:]
-	}
-	m.views = append(m.views, v)
-}
-
-// clear releases the retained states. A retained state can hold open an old snapshot file that still contains destroyed
-// keys.
-func (m *markedViews) clear() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.views = nil
-}
-
-// at returns the retained state at index, or nil.
-func (m *markedViews) at(index uint64) *state.View {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, v := range m.views {
-		if v.Applied() == index {
-			return v
-		}
-	}
-	return nil
-}
-
 func (f *fsm) fail(err error) {
 	if f.halt(err) {
 		f.failures <- err
@@ -292,6 +254,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	defer f.writeMu.Unlock()
 	f.fence.Restored()
 	f.ticks.reset(applied)
+	f.markedViews.clear()
+	f.snapshotLoads.Add(1)
 	f.db = db
 	f.publish(effects{applied: applied, permissionChanges: 1, clusterChanged: true})
 	return nil

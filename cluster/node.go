@@ -41,7 +41,7 @@ func (n *Node) newTransport() raftTransport {
 		Stream:  resolver{n.net.Streams(), n.cfg.NodeID, n.Address},
 		MaxPool: transportPool, MaxRPCsInFlight: 1, Timeout: transportTimeout, Logger: n.cfg.raftLog(),
 	}), n.cfg.NodeID).withRPCFilter(n)
-	t.extend = n.extendBatch
+	t.extend, t.mayShareSnapshot = n.extendBatch, n.mayShareSnapshot
 	return t
 }
 
@@ -66,6 +66,10 @@ type Node struct {
 	blockage            atomic.Pointer[Blockage] // non-nil if the rollback check blocks any voter
 	resumed             atomic.Bool              // an operator overrode the rollback check; see Resume
 	shutdown            atomic.Bool              // see PlanShutdown
+
+	comparisons comparisons
+	divergedAt  atomic.Uint64 // see DigestStatus.DivergedAt
+	rebuilding  bool          // this is the first start after Rebuild
 
 	appliedBefore uint64 // last log index that the node applied in its previous run
 	lag           lagTracker
@@ -111,10 +115,14 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
+	divergedAt, err := storage.Diverged(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
 	if n.storage, err = storage.Open(n.storageConfig()); err != nil {
 		return nil, err
 	}
-	if n.net != nil && !cfg.Join && !cfg.disableRollbackGuard { // a joining node has no votes or entries to lose
+	if n.net != nil && divergedAt == 0 && !cfg.Join && !cfg.disableRollbackGuard { // a joining node has no votes or entries to lose
 		n.checkingRollback.Store(true)
 		n.guard.Start()
 	}
@@ -128,6 +136,15 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.fsm.onApplied, n.fsm.disk, n.fsm.stop = n.storage.SetApplied, n.storage, n.fail
 	if n.storage.HasObsoleteData() {
 		n.fsm.pendingPurges.Add(1)
+	}
+	if divergedAt != 0 {
+		if err := n.startDiverged(divergedAt); err != nil {
+			return nil, err
+		}
+		return n, nil
+	}
+	if err := storage.ClearRebuilding(cfg.Dir); err != nil {
+		return nil, err
 	}
 	if err := n.start(); err != nil {
 		return nil, err
@@ -148,6 +165,7 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.loops.Go(n.announceCommitLoop)
 	n.loops.Go(n.reconcileLoop)
 	n.loops.Go(n.standbyLoop)
+	n.loops.Go(n.compareLoop)
 	return n, nil
 }
 
@@ -170,19 +188,20 @@ func newNode(cfg Config) (*Node, error) {
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.fsm = newFSM(cfg.NodeID, cfg.Clock, keys)
 	n.fsm.closed = n.closed
+	n.rebuilding = storage.Rebuilding(cfg.Dir)
 	n.fence = n.fsm.fence
 	n.watchdog = newWatchdog(commitWatchdogTimeout, n.isLeader, func() bool { return n.storage.SlowestWrite() > commitWatchdogTimeout/2 }, n.failOnCommitStall)
 	return n, nil
 }
 
 // storageConfig returns the storage configuration. An empty directory is bootstrapped as a new cluster with this node
-// as its only voter, unless the node is joining and will receive the configuration from the leader.
+// as its only voter, unless the node is joining or being rebuilt, and will receive the configuration from the leader.
 func (n *Node) storageConfig() storage.Config {
 	c := storage.Config{
 		Dir: n.cfg.Dir, ExternalMarkDir: n.cfg.Outside, Keys: n.fsm.keys, Log: n.cfg.raftLog(), Closed: n.closed, Wrap: n.cfg.wrapStores,
 		OnLogConflict: n.failOnLogConflict,
 	}
-	if n.cfg.Join {
+	if n.cfg.Join || n.rebuilding {
 		return c
 	}
 	c.Bootstrap = func(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) error {
@@ -335,7 +354,7 @@ func (n *Node) Snapshot() error {
 
 // Failed delivers at most one error, the reason why the node stopped: an unknown command, an undecryptable entry,
 // removal from the cluster, or a commit stall as leader. The node then rejects proposals, has no lease and must be
-// closed. View keeps returning the last applied state.
+// closed. View keeps returning the last applied state. ErrDiverged is not delivered; see Status.Digests.
 func (n *Node) Failed() <-chan error { return n.fsm.failures }
 
 // Close stops the node. Acknowledged writes are durable. It is safe to call more than once.

@@ -112,13 +112,14 @@ func (n *Node) isVoter(id string) bool {
 
 // Digests returns the state digest of each active member at a common log index, in order of ID. To choose that index,
 // it appends a log entry that makes every node retain its state. A node has no digest if it does not reach the entry in
-// time or skips the entry by installing a snapshot.
+// time or skips the entry by installing a snapshot. A node that has stopped with ErrDiverged has a reason together with
+// the index at which it differed.
 func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	ids := n.activeIDs()
 	found := make([]directory.NodeDigest, len(ids))
 	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
-	index, err := n.awaitBarrier(ctx, func(ctx context.Context) (uint64, error) { return n.barrierIndex(ctx, true) })
+	index, err := n.appendMark(ctx)
 	if err != nil {
 		for i, id := range ids {
 			found[i] = directory.NodeDigest{ID: id, Reason: err.Error()}
@@ -132,6 +133,8 @@ func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 			found[i] = directory.NodeDigest{ID: id, Applied: index, Digest: r.Digest}
 			if err != nil {
 				found[i] = directory.NodeDigest{ID: id, Reason: err.Error()}
+			} else if r.DivergedAt != 0 {
+				found[i] = directory.NodeDigest{ID: id, Applied: r.DivergedAt, Reason: "stopped: " + ErrDiverged.Error()}
 			}
 		})
 	}
@@ -140,14 +143,23 @@ func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	return found
 }
 
+// appendMark appends a log entry that makes every node retain its state, and waits until this node has applied it.
+func (n *Node) appendMark(ctx context.Context) (uint64, error) {
+	return n.awaitBarrier(ctx, func(ctx context.Context) (uint64, error) { return n.barrierIndex(ctx, true) })
+}
+
 func (n *Node) digestOf(ctx context.Context, id string, index uint64) (r digestResponse, err error) {
 	if id == n.cfg.NodeID {
 		return n.serveDigest(ctx, indexRequest{index})
 	}
-	return r, n.call(ctx, id, methodDigest, indexRequest{index}, &r)
+	err = n.call(ctx, id, methodDigest, indexRequest{index}, &r)
+	return r, err
 }
 
 func (n *Node) serveDigest(ctx context.Context, c indexRequest) (digestResponse, error) {
+	if index := n.divergedAt.Load(); index != 0 {
+		return digestResponse{DivergedAt: index}, nil
+	}
 	if err := n.fence.WaitApplied(ctx, c.Index); err != nil {
 		return digestResponse{}, err
 	}
@@ -155,8 +167,8 @@ func (n *Node) serveDigest(ctx context.Context, c indexRequest) (digestResponse,
 	if v == nil {
 		return digestResponse{}, fmt.Errorf("the node no longer has the state at log index %d", c.Index)
 	}
-	digest := v.Digest()
-	return digestResponse{digest}, v.DiskKeyError()
+	digest, err := n.fsm.digestAt(v)
+	return digestResponse{Digest: digest}, err
 }
 
 // TransferLeadership transfers leadership to the voter with the given ID. If the ID is empty, any up-to-date voter may

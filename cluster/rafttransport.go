@@ -32,15 +32,17 @@ type raftTransport struct {
 	*rpcFilter
 	// extend, if not nil, may add entries to a request before it is sent.
 	extend func(raft.ServerID, *raft.AppendEntriesRequest)
+	// mayShareSnapshot, if not nil, returns an error if no snapshot may be sent.
+	mayShareSnapshot func() error
 }
 
 var errMuted = errors.New("this node has stopped")
 
 func newRaftTransport(base baseTransport, node string) raftTransport {
-	return raftTransport{base, node, new(atomic.Bool), nil, nil}
+	return raftTransport{baseTransport: base, node: node, muted: new(atomic.Bool)}
 }
 
-// mute stops outgoing AppendEntries and vote requests.
+// mute stops outgoing AppendEntries requests, vote requests and snapshots.
 func (t raftTransport) mute() { t.muted.Store(true) }
 
 // LocalAddr returns this node's ID.
@@ -57,6 +59,21 @@ func (t raftTransport) AppendEntries(
 		t.extend(id, q)
 	}
 	return t.baseTransport.AppendEntries(id, to, q, a)
+}
+
+// InstallSnapshot sends a snapshot, unless this node has failed or its state is in dispute.
+func (t raftTransport) InstallSnapshot(
+	id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	if t.muted.Load() {
+		return errMuted
+	}
+	if t.mayShareSnapshot != nil {
+		if err := t.mayShareSnapshot(); err != nil {
+			return err
+		}
+	}
+	return t.baseTransport.InstallSnapshot(id, to, q, a, data)
 }
 
 // RequestVote requests a vote, unless this node has failed or its startup rollback check forbids it to campaign.

@@ -55,7 +55,7 @@ func (r compareLogsResponse) end() rollback.Position {
 // protection".
 func (n *Node) runRollbackCheck() {
 	defer n.checkingRollback.Store(false)
-	wasRolledBack := n.storage.RolledBack()
+	wasRolledBack := n.storage.RolledBack() || n.rebuilding
 	var voters []string
 	var newest rollback.Position // end of the newest log seen so far, which supplies the voter list
 	for {
@@ -82,7 +82,8 @@ func (n *Node) runRollbackCheck() {
 		}
 		if slices.Equal(asked, voters) {
 			n.reviewQuorum(voters, comparisons)
-			if _, wasRolledBack = n.guard.Decide(n.cfg.NodeID, voters, comparisons, wasRolledBack); wasRolledBack && !n.rolledBack.Swap(true) {
+			_, wasRolledBack = n.guard.Decide(n.cfg.NodeID, voters, comparisons, wasRolledBack)
+			if wasRolledBack && !n.rolledBack.Swap(true) && !n.rebuilding {
 				n.cfg.raftLog().Error("this node was rolled back to an older copy; it cannot vote until it has " +
 					"caught up")
 			}

@@ -72,6 +72,9 @@ type indexRequest struct {
 
 type digestResponse struct {
 	Digest [32]byte `cbor:"1,keyasint"`
+	// DivergedAt is set instead of Digest by a node that has stopped with ErrDiverged. Older versions reject such a
+	// response, and so treat the digest as unknown.
+	DivergedAt uint64 `cbor:"2,keyasint,omitempty"`
 }
 
 type transferRequest struct {

@@ -25,16 +25,17 @@ type Status struct {
 	// LogWrite is the duration of the slowest recent write to the Raft log. At 50 ms (a quarter of Raft's leader lease)
 	// the disk needs attention, and at 100 ms leadership becomes unstable.
 	LogWrite time.Duration
+	Digests  DigestStatus
 }
 
 // Status returns the node's current status.
 func (n *Node) Status() Status {
 	s := Status{
-		Leader: n.isLeader(), Voter: n.isVoter(n.cfg.NodeID), PutBack: n.rolledBack.Load(), Voteless: n.votingSuspendedReason(),
+		Leader: n.isLeader(), Voter: n.isVoter(n.cfg.NodeID), Voteless: n.votingSuspendedReason(),
 		Term: n.raft.CurrentTerm(), Applied: n.View().Applied(),
 		LastIndex: n.raft.LastIndex(), LogWrite: n.storage.SlowestWrite(),
 	}
-	s.Standby = n.Standby()
+	s.Standby, s.PutBack, s.Digests = n.Standby(), n.rolledBack.Load() && !n.rebuilding, n.digestStatus()
 	s.Waits, s.Resumed = n.guard.Waiting(), n.resumed.Load()
 	if s.Voteless != "" {
 		s.Blocked = n.blockage.Load()

@@ -330,6 +330,7 @@ func TestDigests(t *testing.T) {
 		"at other places":    {[]directory.NodeDigest{at("1", 5, 1), at("2", 6, 2)}, fleet.Unknown},
 		"one is silent":      {[]directory.NodeDigest{at("1", 5, 1), at("2", 5, 1), silent}, fleet.Unknown},
 		"silent and differs": {[]directory.NodeDigest{silent, at("1", 5, 1), at("2", 5, 2)}, fleet.Differ},
+		"one has stopped":    {[]directory.NodeDigest{at("1", 5, 1), {ID: "2", Applied: 3, Reason: "diverged"}}, fleet.Differ},
 		"none":               {nil, fleet.Unknown},
 	} {
 		c.fleet.digests = test.list

@@ -56,7 +56,8 @@ func (v *request) remedies(code string) []link {
 		return v.buttons("", "confirm-clock")
 	case "hsm-unavailable":
 		return page("HSMs", "tokens")
-	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "restart-needed", "records-put-back":
+	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "restart-needed", "records-put-back",
+		"state-conflict", "peer-diverged":
 		return page("Nodes", "nodes")
 	default:
 		return nil

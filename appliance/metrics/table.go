@@ -109,6 +109,11 @@ var table = []Metric{
 	{"raft_log_write_seconds", gauge, nil, "Duration of the slowest recent Raft log write. If it exceeds 0.05 s, check the disk.", func(r *Snapshot, s emitter) {
 		s.value(r.Raft.LogWrite.Seconds())
 	}},
+	{
+		"state_digest_last_agreed_timestamp_seconds", gauge, nil,
+		"Time at which all members last reported the same state digest; 0 if they have not since the node started.",
+		func(r *Snapshot, s emitter) { s.timestamp(r.Raft.Digests.AgreedAt) },
+	},
 	{"raft_voters", gauge, nil, "Number of voters in the cluster.", func(r *Snapshot, s emitter) { s.value(float64(r.Cluster.Voters)) }},
 	{
 		"raft_fault_tolerance", gauge, nil, "How many more nodes can fail without losing quorum; -1 if quorum is " +

@@ -208,7 +208,7 @@ func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeD
 	if err == nil {
 		list = f.config.Nodes.Digests(ctx)
 		if verdict = compareDigests(list); verdict == Differ {
-			f.log.Error("state digests differ at the same index; remove the diverged node and rejoin it",
+			f.log.Error("state digests differ at the same index; run 'cryptoserve status' for the next step",
 				"digests", list)
 			r.Cause = "different"
 		}
@@ -223,6 +223,9 @@ func compareDigests(list []directory.NodeDigest) Agreement {
 	at := map[uint64][32]byte{}
 	whole := true
 	for _, d := range list {
+		if d.Reason != "" && d.Applied != 0 { // the node has stopped because it differed at that index
+			return Differ
+		}
 		if d.Reason != "" {
 			whole = false
 			continue

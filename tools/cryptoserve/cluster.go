@@ -387,8 +387,8 @@ If any node does not report a digest for that index, the result is "unknown".`,
 			})
 			if err == nil && answer.Agreement == "different" {
 				err = &hintError{
-					err: errDigestMismatch, hint: "if some data can be decrypted only on the divergent node, " +
-						"decrypt it there first; then remove that node and join it again",
+					err: errDigestMismatch, hint: "run 'cryptoserve status' on the divergent node for the next step; " +
+						"keep its data, which may hold keys that no other node has",
 				}
 			}
 			return err

@@ -129,6 +129,27 @@ groups:
           summary: "The previous cluster is still active after force-new"
           description: "Two clusters accept writes, so keys and revocations diverge."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservesplitbrain
+      - alert: CryptoServeStateDiverged
+        expr: cryptoserve_finding{code="state-diverged"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "A node has stopped because its state differs from the majority's"
+          description: "The node rejects all requests until it is rebuilt."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservestatediverged
+      - alert: CryptoServeStateConflict
+        expr: cryptoserve_finding{code="state-conflict"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "The nodes' states differ and no majority agrees"
+          description: "All nodes keep serving, but keys and revocations may differ between them."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservestateconflict
+      - alert: CryptoServePeerDiverged
+        expr: cryptoserve_finding{code="peer-diverged"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "Another node's state differs from the majority's"
+          description: "That node stops serving, unless it runs a release before 1.3.0."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservepeerdiverged
       - alert: CryptoServeNoWrites
         expr: cryptoserve_finding{code="ledger-unavailable"} == 1
         for: 30s

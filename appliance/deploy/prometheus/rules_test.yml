@@ -10,6 +10,9 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="stale-replica"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="state-diverged"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="state-conflict"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="peer-diverged"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-missing"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-key-unusable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="standby-behind"}', values: '1x15'}
@@ -50,6 +53,9 @@ tests:
           - {labels: '{alertname="CryptoServeNodeStale"}', value: 1}
           - {labels: '{alertname="CryptoServeSplitBrain"}', value: 1}
           - {labels: '{alertname="CryptoServeNoWrites"}', value: 1}
+          - {labels: '{alertname="CryptoServeStateDiverged"}', value: 1}
+          - {labels: '{alertname="CryptoServeStateConflict"}', value: 1}
+          - {labels: '{alertname="CryptoServePeerDiverged"}', value: 1}
           - {labels: '{alertname="CryptoServeMasterKeyMissing"}', value: 1}
           - {labels: '{alertname="CryptoServeHSMKeyUnusable"}', value: 1}
           - {labels: '{alertname="CryptoServeStandbyBehind"}', value: 1}
@@ -101,6 +107,9 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="stale-replica"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="state-diverged"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="state-conflict"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="peer-diverged"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-missing"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-key-unusable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="standby-behind"}', values: '0x60'}

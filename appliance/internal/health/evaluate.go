@@ -71,7 +71,9 @@ func Evaluate(
 	r := Report{State: wire.StateOperational, Reasons: []wire.Reason{}}
 	r.addHSM(token, grace, now)
 	r.addAudit(records)
+	diverged := raft.Digests.DivergedAt != 0
 	switch {
+	case diverged: // addDigests explains why the node has no lease
 	case raft.Standby && (raft.Healthy || c.RejectedBy == 0):
 		r.addStandby(raft.Healthy)
 		c.Backups = nil // the other nodes create and check the backups
@@ -92,12 +94,13 @@ func Evaluate(
 			"Check the free space, health and latency of the data disk. See the node's log for the cause.")
 	}
 	isolated := !c.Current && (!raft.Standby || !raft.Healthy) // a standby never has a lease
-	if isolated && c.RejectedBy == 0 && (raft.Voteless == "" || raft.Waits) && len(c.Dialed) > 0 {
+	if isolated && !diverged && c.RejectedBy == 0 && (raft.Voteless == "" || raft.Waits) && len(c.Dialed) > 0 {
 		last := &r.Reasons[len(r.Reasons)-1]
 		last.Detail += " Addresses tried: " + strings.Join(c.Dialed, ", ") + "."
 		last.NextStep = "If the other nodes are running at other addresses, set cluster.address_map; see " +
 			"operate/addresses.md. Otherwise: " + last.NextStep
 	}
+	r.addDigests(raft.Digests)
 	if raft.PutBack && raft.Voteless == "" {
 		outcome := "It has recovered the missing writes from the other nodes."
 		if raft.Resumed {

@@ -109,7 +109,40 @@ func deadNode(s *site) *outcome {
 	s.followRunbook("failed-node", fresh)
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
+	s.rebuildDiverged(s.hosts[2])
 	return o
+}
+
+// rebuildDiverged restarts a node as if an earlier run had found it diverged, and rebuilds it. The tests of package
+// cluster cover the detection.
+func (s *site) rebuildDiverged(m *host) {
+	s.t.Helper()
+	s.stop(m)
+	if s.tryRun("cryptoserved cluster rebuild --config "+m.config()) == nil {
+		s.t.Fatal("a healthy node was rebuilt")
+	}
+	s.write(m, "raft/diverged", "7\n")
+	s.start(m)
+	before := s.target
+	s.target = m
+	s.until(func() bool {
+		return s.tryRun("cryptoserve status") != nil && strings.Contains(s.output, "cryptoserved cluster rebuild")
+	})
+	x := s.samples[0]
+	if s.tryRun(fmt.Sprintf("cryptoserve decrypt --timeout 2s --context %s --token-file %s %s", x.context, s.appToken(), x.file)) == nil {
+		s.t.Fatal("a diverged node decrypts")
+	}
+	s.target = before
+	s.until(func() bool {
+		return s.tryRun("cryptoserve cluster digest") != nil && strings.Contains(s.output, "different")
+	})
+	s.stop(m)
+	s.follow(sectionCommands(s.t, "failed-node", "Rebuild a diverged node"), m)
+	s.awaitHealthy()
+	s.until(func() bool {
+		return s.tryRun("cryptoserve cluster digest") == nil && strings.Contains(s.output, "equal")
+	})
+	s.mustRun("test -f " + filepath.Join(m.dir, "raft.diverged-*", "raft.db"))
 }
 
 // quorumLoss forces a new cluster from one of three nodes.
