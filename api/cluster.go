@@ -66,6 +66,8 @@ func clusterRoutes(l Limits) []route {
 			withOptionalBody((*Server).rotateMasterKey)),
 		writeRoute(l, http.MethodPost, masterKeysPath+"/cancel", rbac.CancelRotation,
 			withoutBody((*Server).cancelRotation)),
+		writeRoute(l, http.MethodPost, masterKeysPath+"/waive-standbys", rbac.WaiveStandbys,
+			withBody((*Server).waiveStandbys)),
 		writeRoute(l, http.MethodDelete, masterKeysPath+"/:generation", rbac.RetireMasterKey,
 			withOptionalBody((*Server).retireMasterKey)),
 		getRoute(l, hsmKeysPath, rbac.ListHSMKeys, (*Server).listHSMKeys),
@@ -151,7 +153,7 @@ const removedNodeWarning = "the node's HSM still holds the cluster keys, so anyo
 
 func wireMember(m *directory.Member) wire.ClusterMember {
 	out := wire.ClusterMember{
-		ID: m.ID, Name: m.Name, Status: m.Status.String(), Address: m.ClusterAddress(), API: m.API,
+		ID: m.ID, Name: m.Name, Status: m.Status.String(), Address: m.ClusterAddress(), API: m.APIAddress(),
 		KeyFingerprint: hex.EncodeToString(m.Key[:]), JoinedAt: formatUnixMilli(m.JoinedAt),
 		RemovedAt: formatOptionalTime(m.RemovedAt), CommandVersion: m.CommandVersion, Program: m.Program,
 		Standby: m.Standby,
@@ -208,7 +210,8 @@ func wireJoin(info fleet.JoinInfo) wire.Join {
 	j := info.Record
 	out := wire.Join{
 		ID: j.ID, State: j.State.String(), Fingerprint: info.Fingerprint, Node: j.Node, Name: j.Name,
-		Address: j.Address, API: j.API, Method: string(j.Method), CommandVersion: j.CommandVersion, Program: j.Program,
+		Address: j.Address, API: directory.DialableAPI(j.API, j.Address),
+		Method: string(j.Method), CommandVersion: j.CommandVersion, Program: j.Program,
 		CreatedAt: formatUnixMilli(j.CreatedAt), ExpiresAt: formatUnixMilli(j.ExpiresAt), DecidedBy: j.DecidedBy,
 		DecidedAt: formatOptionalTime(j.DecidedAt), Warnings: []string{}, Standby: j.Standby,
 	}
@@ -317,6 +320,10 @@ func (s *Server) cancelRotation(x *exchange) error {
 	return respondAs(x, wireMasterKeys)(s.config.Engine.CancelRotation(x.r.Context(), &x.call))
 }
 
+func (s *Server) waiveStandbys(x *exchange, in *wire.WaiveStandbysRequest) error {
+	return respondAs(x, wireMasterKeys)(s.config.Engine.WaiveStandbys(x.r.Context(), &x.call, in.Generation))
+}
+
 func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) error {
 	generation, err := strconv.ParseUint(x.params.ByName("generation"), 10, 32)
 	if err != nil {
@@ -336,6 +343,7 @@ func wireMasterKeys(k *fleet.MasterKeys) wire.MasterKeys {
 			ActiveAt: formatOptionalTime(m.ActiveAt), RetiredAt: formatOptionalTime(m.RetiredAt), Tenant: m.TenantName,
 			TenantID: m.Tenant, Protects: m.Protects, KeyVersions: m.Versions,
 			Nodes: make([]wire.MasterKeyNode, 0, len(m.Nodes)), Removed: m.Removed, Abandoned: m.Abandoned,
+			AwaitedStandbys: m.AwaitedStandbys,
 		}
 		for _, n := range m.Needs {
 			need := wire.MasterKeyNeed{What: n.What, Count: n.Count, Ends: n.Remedy()}

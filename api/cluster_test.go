@@ -63,6 +63,10 @@ var clusterOperations = map[string]operation{
 	"listMasterKeys":  {setup: []string{rotateMasterKey}, request: "GET " + clusterPath + "/master-keys"},
 	"rotateMasterKey": {request: rotateMasterKey},
 	"cancelRotation":  {setup: []string{rotateMasterKey}, request: "POST " + clusterPath + "/master-keys/cancel {}"},
+	"waiveStandbys": {
+		prepare: (*fixture).rotateWithoutStandby,
+		request: "POST " + clusterPath + `/master-keys/waive-standbys {"generation":2}`,
+	},
 	"retireMasterKey": {
 		prepare: (*fixture).replaceMasterKeyTwice, extraFields: `"abandon":true`,
 		request: "DELETE " + clusterPath + `/master-keys/2 {"lose_backups":true,"delete_inherited":true}`,
@@ -104,6 +108,33 @@ func (f *fixture) replaceMasterKeyTwice() {
 		}
 	}
 	f.Clock.Advance(time.Hour) // a replaced master key cannot be retired immediately
+}
+
+// rotateWithoutStandby makes node_2 a standby and activates a master key generation that it lacks.
+func (f *fixture) rotateWithoutStandby() {
+	const at = enginetest.Start
+	check := f.Peers.KeyCheckValues()
+	check.Master = []byte("master-2")
+	f.Apply(command.SetStandby{Members: []string{"node_2"}, Standby: true})
+	f.Apply(command.BeginMasterKey{Generation: 2, Maker: enginetest.NodeID, At: at})
+	for _, m := range f.State.View().Members() {
+		if m.Primary() {
+			f.Apply(command.HoldMasterKey{Generation: 2, Node: m.ID, Check: check, At: at})
+		}
+	}
+	f.Apply(command.ActivateMasterKey{Generation: 2, At: at})
+}
+
+// Releases before 1.3.0 stored the listen address in the member record.
+func TestStoredWildcardAddressIsNotPublished(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	m := f.State.View().Member("node_2")
+	f.Apply(command.UpdateMember{ID: m.ID, Address: "192.0.2.77:8444", API: "0.0.0.0:8443", CommandVersion: m.CommandVersion})
+	if body := string(f.run("GET " + clusterPath).body); !strings.Contains(body, `"192.0.2.77:8443"`) ||
+		strings.Contains(body, "0.0.0.0") {
+		t.Error(body)
+	}
 }
 
 func TestRetireMasterKeyOptions(t *testing.T) {

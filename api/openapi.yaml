@@ -7948,6 +7948,45 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/master-keys/waive-standbys:
+    post:
+      operationId: waiveStandbys
+      summary: Re-encrypts existing keys without waiting for the standbys
+      description: >-
+        Existing keys and secrets move to a master key generation only after every standby holds it. This operation ends
+        the wait for the standbys that lack the generation now. If one of them is promoted before it receives the
+        generation, those keys and secrets are unusable. Requires cluster protocol version 5.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/WaiveStandbysRequest" }
+      responses:
+        "200":
+          description: The generations, oldest first.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MasterKeys" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/cluster/master-keys/{generation}:
     delete:
       operationId: retireMasterKey
@@ -12632,6 +12671,16 @@ components:
       required: [label]
       properties:
         label: { type: string }
+    WaiveStandbysRequest:
+      type: object
+      additionalProperties: false
+      required: [generation]
+      properties:
+        generation:
+          type: integer
+          minimum: 1
+          maximum: 4294967295
+          description: The master key generation that waits for a standby.
     RetireMasterKeyRequest:
       type: object
       additionalProperties: false
@@ -12711,6 +12760,10 @@ components:
           type: array
           items: { type: string }
           description: Removed nodes whose HSMs may still hold this generation.
+        awaited_standbys:
+          type: array
+          items: { type: string }
+          description: The standbys that must receive this generation before existing keys are re-encrypted under it.
     MasterKeyNeed:
       type: object
       description: The number of records of one kind that need a master key.

@@ -166,7 +166,7 @@ var auditGroups = []auditGroup{
 	{"policies", "policy.*", "2", "policy"},
 	{"approvals (a pending operation is recorded under its own action)", "approval.*", "2", "request"},
 	{
-		"cluster (`cluster.resume`, `node.unseal` and `node.pin` are host-only)",
+		"cluster (`cluster.resume`, `node.reinstate`, `node.unseal` and `node.pin` are host-only)",
 		"cluster.* node.*", "2; 1 for a host command, and on the target node of a remote command",
 		"node, invitation, request or master key generation (`3/TENANT-ID` for a tenant's)",
 	},

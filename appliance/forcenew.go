@@ -57,6 +57,9 @@ func forceNew(
 	if n.identity, err = cfg.Dir().ReadIdentity(); err != nil {
 		return nil, err
 	}
+	if err := rejectSuperseded(cfg.Dir()); err != nil {
+		return nil, err
+	}
 	if err := n.openAudit(); err != nil {
 		return nil, err
 	}
@@ -92,7 +95,7 @@ func forceNew(
 			if err := check(n, view); err != nil {
 				return err
 			}
-			if err := n.peers.SavePreviousCluster(view); err != nil {
+			if err := n.peers.SavePreviousCluster(view, credential.Reveal()); err != nil {
 				return err
 			}
 			return begin()

@@ -102,6 +102,9 @@ func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, 
 	}
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
+	if err := rejectSuperseded(cfg.Dir()); err != nil {
+		return err
+	}
 	if err := n.start(ctx); err != nil {
 		return err
 	}
@@ -146,6 +149,9 @@ func RecoverAccess(
 	}
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
+	if err := rejectSuperseded(cfg.Dir()); err != nil {
+		return err
+	}
 	if err := n.start(ctx); err != nil {
 		return err
 	}

@@ -41,6 +41,9 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			if n.peers.Superseded() { // its HSM may be shared with the new cluster
+				return
+			}
 			step, cancel := context.WithTimeout(ctx, rotationStepTimeout)
 			n.engine.ReconcileMasterKeys(step)
 			if !time.Now().Before(retryAt) { // report on every tick, in case the HSM lost and regained the master key

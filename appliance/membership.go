@@ -19,13 +19,14 @@ const announceRetry = time.Second
 // memberRecord builds this node's member record from its current configuration.
 func (n *node) memberRecord() directory.Member {
 	m := directory.Member{
-		ID: n.identity.NodeID, Name: n.cfg.Cluster.NodeName(n.identity.NodeID), API: n.cfg.Listen,
+		ID: n.identity.NodeID, Name: n.cfg.Cluster.NodeName(n.identity.NodeID),
 		CommandVersion: command.LatestVersion(), Program: Version,
 	}
 	if !n.peers.Standalone() {
 		m.Address = n.cfg.Cluster.AdvertisedAddress(n.peers.Addr())
+		m.API = directory.DialableAPI(n.cfg.Listen, m.Address)
 	} else {
-		m.Address, m.API = directory.StandaloneAddress, "" // clients have no other node to fail over to
+		m.Address = directory.StandaloneAddress // no API address: clients have no other node to fail over to
 	}
 	if der, err := x509.MarshalPKIXPublicKey(n.hsm.NodeSigner().Public()); err == nil {
 		m.Key = sha256.Sum256(der)
@@ -72,13 +73,16 @@ func (n *node) announceMember(ctx context.Context) {
 func (n *node) newPeers() *peers.Service {
 	return peers.New(peers.Config{
 		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Dir: n.cfg.Dir(), PKI: n.pki,
-		Cluster: n.openedCluster.Load, AddressMap: n.cfg.Cluster.AddressMap, Log: n.log,
+		Cluster: n.openedCluster.Load, Halt: n.haltSuperseded, AddressMap: n.cfg.Cluster.AddressMap, Log: n.log,
 	})
 }
 
 // openNetwork reads the member list and opens the cluster port, if one is configured.
 func (n *node) openNetwork() error {
 	n.peers = n.newPeers()
+	if err := n.peers.LoadSupersession(); err != nil {
+		return err
+	}
 	if err := n.peers.Members().Load(); err != nil || n.cfg.Cluster.Listen == "" {
 		return err
 	}

@@ -240,7 +240,7 @@ func (n *node) openCluster(ctx context.Context) error {
 		}
 		return nil
 	}))
-	return nil
+	return n.haltIfSuperseded()
 }
 
 func (n *node) openEngine() error {

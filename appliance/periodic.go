@@ -31,6 +31,9 @@ func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 }
 
 func (n *node) runPeriodicRound(ctx context.Context) {
+	if n.peers.Superseded() { // its HSM and backup targets may be shared with the new cluster
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, periodicTimeout)
 	defer cancel()
 	n.flushUsage(ctx)

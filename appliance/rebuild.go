@@ -41,8 +41,11 @@ func Rebuild(cfg Config, out io.Writer) (err error) {
 // errDiverged has the kind that makes clients try another node.
 var errDiverged = fault.New(fault.StaleReplica, "appliance.diverged", health.Diverged+" Use another node.")
 
-// stopped returns an error if this node must serve nothing because its state has diverged.
+// stopped returns an error if this node must serve nothing because it is superseded or its state has diverged.
 func (n *node) stopped() error {
+	if n.peers.Superseded() {
+		return errSupersededRequest
+	}
 	if n.cluster.Diverged() {
 		return errDiverged
 	}

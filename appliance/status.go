@@ -26,7 +26,7 @@ import (
 // standalone.
 func (n *node) canFail() *int {
 	status := n.knownCluster()
-	if status == nil || n.peers.Standalone() || n.isolatedStandby() {
+	if status == nil || n.peers.Standalone() || n.isolatedStandby() || n.peers.Superseded() {
 		return nil
 	}
 	return new(status.Quorum.Spare())
@@ -134,6 +134,7 @@ func (n *node) conditions() health.Conditions {
 		Notices:      n.notices(),
 		Backups:      n.engine.BackupProblem(),
 		SplitBrain:   n.peers.SplitBrainFinding(time.Now()),
+		Superseded:   n.peers.SupersededFinding(),
 		Certificates: n.pki.Finding(now),
 		Clock:        n.clockFinding(),
 		MasterKey:    n.engine.MissingMasterKey(),
@@ -216,6 +217,9 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	for _, r := range state.Reasons {
 		list = append(list, finding.Finding{Code: r.Code, Detail: r.Detail, NextStep: r.NextStep})
 	}
+	if n.peers.Superseded() { // advice on repairing the previous cluster would be misleading
+		return list
+	}
 	// If the running nodes are blocked waiting for a stopped node, state.Reasons already gives the fix. Omit the
 	// cluster findings, whose advice to start nodes or force a new cluster would be misleading.
 	if status := n.knownCluster(); status != nil && n.cluster.Status().Blocked == nil && !n.isolatedStandby() {
@@ -268,7 +272,7 @@ func (n *node) health() wire.State {
 		healthy += " Development mode."
 	}
 	state.Summary = finding.Summary(list, healthy)
-	if !n.engine.HasLease() && !n.cluster.Standby() && !n.cluster.Diverged() {
+	if !n.engine.HasLease() && !n.cluster.Standby() && n.stopped() == nil {
 		state.Summary += " The status of users, upgrades and backups is unknown until the node reaches a quorum."
 	}
 	return state
@@ -288,6 +292,9 @@ func (n *node) watchState(ctx context.Context) {
 		case <-tick.C:
 			n.engine.Tend()
 			n.peers.SaveMembers()
+			if err := n.peers.SaveCredentialHash(); n.isNewFailure("credential hash", err) {
+				n.log.Warn("failed to cache the hash of the force-new credential; retrying", "error", err)
+			}
 			if err := n.recordRole(); n.isNewFailure("standby", err) {
 				n.log.Warn("failed to record standby role in data directory; retrying", "error", err)
 			}

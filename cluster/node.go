@@ -94,6 +94,9 @@ type Node struct {
 	closeErr    error
 	closed      chan struct{}
 	raftStopped chan struct{}
+
+	stopRaftOnce sync.Once
+	stopRaftErr  error // valid once raftStopped is closed
 }
 
 // Open starts a node, creating a new log if the directory is empty. Without a Network, it blocks until the node is the
@@ -394,17 +397,16 @@ func (n *Node) close() error {
 	return errors.Join(n.trans.Close(), n.markShutdown(verified), n.storage.Close())
 }
 
+// stopRaft stops Raft and waits for it. It may be called more than once.
 func (n *Node) stopRaft() error {
-	stopped := make(chan error, 1)
-	go func() {
-		err := n.raft.Shutdown().Error()
+	go n.stopRaftOnce.Do(func() {
+		n.stopRaftErr = n.raft.Shutdown().Error()
 		close(n.raftStopped)
-		stopped <- err
-	}()
+	})
 	select {
-	case err := <-stopped:
-		if err != nil {
-			return fmt.Errorf("cluster: stop Raft: %w", err)
+	case <-n.raftStopped:
+		if n.stopRaftErr != nil {
+			return fmt.Errorf("cluster: stop Raft: %w", n.stopRaftErr)
 		}
 		return nil
 	case <-time.After(closeTimeout):

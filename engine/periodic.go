@@ -208,11 +208,13 @@ func (r *taskRound) dueByAge(active *keys.Version, days uint16) bool {
 // that the tenant used before. The predicate is false for imported versions, because other systems use the same key
 // material.
 //
-// It is also false for resident and adopted keys, which no master key protects.
+// It is also false for resident and adopted keys, which no master key protects, and while a standby lacks the tenant's
+// active master key, because that standby could not use the rotated keys after a promotion.
 func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active *keys.Version) bool {
 	list, current := view.MasterKeys(), view.Generation(tenant)
+	ready := generationsOnStandbys(view)[current]
 	return func(active *keys.Version) bool {
-		if active == nil || active.Imported || active.HSMOnly() || !active.Allows(keys.Protect, false) {
+		if !ready || active == nil || active.Imported || active.HSMOnly() || !active.Allows(keys.Protect, false) {
 			return false
 		}
 		under := createdUnder(list, active, now)

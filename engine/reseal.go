@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
 )
 
 const (
@@ -27,6 +28,8 @@ const (
 // resealDue finds stored keys that are still encrypted under an older master key, and re-encrypts them under their
 // tenant's active master key. Each batch of keys is committed independently, so the work can be interrupted safely and
 // the keys stay usable throughout.
+//
+// A key is skipped while a standby lacks the active master key; see directory.MasterKey.AwaitedStandbys.
 func (e *Engine) resealDue(ctx context.Context) error {
 	if len(e.store.View().MasterKeys()) == 0 {
 		return nil
@@ -51,10 +54,14 @@ func (e *Engine) resealDue(ctx context.Context) error {
 		batch, bytes = nil, 0
 		return err
 	}
+	ready := generationsOnStandbys(e.store.View())
 	var errs []error
 	for of, k := range startingAfter(e.tasks.lastResealFailure, e.keysToReseal()) {
 		if ctx.Err() != nil {
 			break
+		}
+		if !ready[e.hsm.Generation(k.Tenant)] {
+			continue
 		}
 		sealed, err := derive.Reseal(ctx, e.resealHSM(k), of, k.Sealed)
 		if err != nil {
@@ -69,7 +76,11 @@ func (e *Engine) resealDue(ctx context.Context) error {
 		if err != nil {
 			continue
 		}
-		if generation, _ := keys.SealedUnder(sealed); generation != active {
+		generation, _ := keys.SealedUnder(sealed)
+		if !ready[generation] { // activated since the check above
+			continue
+		}
+		if generation != active {
 			if err := commit(); err != nil {
 				return err
 			}
@@ -84,6 +95,15 @@ func (e *Engine) resealDue(ctx context.Context) error {
 		}
 	}
 	return errors.Join(append(errs, commit())...)
+}
+
+// generationsOnStandbys returns the set of activated master key generations that wait for no standby.
+func generationsOnStandbys(view usecase.View) map[uint32]bool {
+	ready, members := map[uint32]bool{1: true}, view.Members()
+	for _, m := range view.MasterKeys() {
+		ready[m.Generation] = m.Live() && len(m.AwaitedStandbys(members)) == 0
+	}
+	return ready
 }
 
 // maxResealErrors is the number of re-encryption failures after which a round stops, because that many failures suggest

@@ -81,6 +81,9 @@ var clusterRoutes = []routeTest{
 	}, `DELETE /api/v1/cluster/master-keys/2 {"lose_backups":true}`, `{"active":1}`, false},
 	{"cancel a rotation", func(ctx context.Context, c *Client) (any, error) { return c.CancelRotation(ctx) },
 		`POST /api/v1/cluster/master-keys/cancel `, `{"active":1}`, false},
+	{"waive standbys", func(ctx context.Context, c *Client) (any, error) {
+		return c.WaiveStandbys(ctx, wire.WaiveStandbysRequest{Generation: 2})
+	}, `POST /api/v1/cluster/master-keys/waive-standbys {"generation":2}`, `{"active":1}`, false},
 	{"master keys", func(ctx context.Context, c *Client) (any, error) { return c.MasterKeys(ctx) },
 		`GET /api/v1/cluster/master-keys `, `{"active":1}`, true},
 	{"replace the master key", func(ctx context.Context, c *Client) (any, error) {

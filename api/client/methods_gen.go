@@ -2716,6 +2716,23 @@ func (c *Client) CancelRotation(ctx context.Context) (wire.MasterKeys, error) {
 	})
 }
 
+// WaiveStandbys re-encrypts existing keys without waiting for the standbys.
+//
+// Existing keys and secrets move to a master key generation only after every standby holds it. This operation ends
+// the wait for the standbys that lack the generation now. If one of them is promoted before it receives the
+// generation, those keys and secrets are unusable. Requires cluster protocol version 5.
+//
+// It calls POST /api/v1/cluster/master-keys/waive-standbys. It is not retried if the outcome of an attempt is
+// unknown.
+func (c *Client) WaiveStandbys(ctx context.Context, req wire.WaiveStandbysRequest) (wire.MasterKeys, error) {
+	return call[wire.MasterKeys](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/master-keys/waive-standbys"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // RetireMasterKey deletes an unused master key generation from every HSM.
 //
 // The request is rejected for the first and the active generation, while any record depends on the generation, and

@@ -197,6 +197,7 @@ fields:
   FinaliseRequest: {version: uint32}
   FinaliseResponse: {command_version: uint32}
   RotateMasterKeyRequest: {generation: uint32}
+  WaiveStandbysRequest: {generation: uint32}
   MasterKeys: {active: uint32}
   MasterKey: {generation: uint32}
   Settings: {forbid_transit_format: "*bool", resident_key_limit: omitzero, passkey_roles: omitzero, revision: uint32}

@@ -3811,6 +3811,12 @@ type DeleteOrphanedKeyResponse struct {
 	Label string `json:"label"`
 }
 
+// WaiveStandbysRequest is the request body of POST /api/v1/cluster/master-keys/waive-standbys.
+type WaiveStandbysRequest struct {
+	// The master key generation that waits for a standby.
+	Generation uint32 `json:"generation"`
+}
+
 // RetireMasterKeyRequest is the request body of DELETE /api/v1/cluster/master-keys/{generation}.
 type RetireMasterKeyRequest struct {
 	// Deletes the master key even if backups require it or might require it.
@@ -3862,6 +3868,8 @@ type MasterKey struct {
 	Nodes    []MasterKeyNode `json:"nodes"`
 	// Removed nodes whose HSMs may still hold this generation.
 	Removed []string `json:"removed,omitempty"`
+	// The standbys that must receive this generation before existing keys are re-encrypted under it.
+	AwaitedStandbys []string `json:"awaited_standbys,omitempty"`
 }
 
 // MasterKeyNeed is used in MasterKey.NeededBy.

@@ -338,6 +338,9 @@ func masterKeysPage(v *request) (*page, error) {
 			listCell(sorted(holders), "none"), listCell(g.Removed, "none"),
 		})
 	}
+	if slices.ContainsFunc(keys.Generations, func(g wire.MasterKey) bool { return len(g.AwaitedStandbys) > 0 }) {
+		acts = append(acts, "waive-standbys")
+	}
 	if slices.ContainsFunc(keys.Generations, func(g wire.MasterKey) bool { return canRetire(&g) }) {
 		acts = append(acts, "retire-master-key")
 	}

@@ -293,6 +293,27 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
+		name: "waive-standbys", permission: rbac.WaiveStandbys, label: "Stop waiting for standbys",
+		title: "Re-encrypt without waiting for the standbys", planName: "cluster.master-key-waive",
+		command: "cryptoserve cluster waive-standbys GENERATION --yes", notice: "Re-encryption starts within a minute.",
+		returnURL: func(string) string { return pageURL("master-keys") },
+		fields: func(*request, string) ([]field, error) {
+			return []field{
+				{Name: "generation", Label: "Generation (number of the master key)", Kind: numberField, Required: true},
+			}, nil
+		},
+		run: func(v *request, _ string, f formValues) (outcome, error) {
+			generation, err := f.number("generation")
+			if err != nil {
+				return outcome{}, err
+			}
+			_, err = v.api.WaiveStandbys(v.ctx, wire.WaiveStandbysRequest{
+				Generation: uint32(generation), // #nosec G115 -- number checks the range
+			})
+			return outcome{}, err
+		},
+	},
+	{
 		name: "retire-master-key", permission: rbac.RetireMasterKey, label: "Retire master key", title: "Retire a previous master key",
 		button: "Retire master key", planName: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", notice: "The nodes are deleting the master key from their HSMs.",
 		returnURL: func(string) string { return pageURL("master-keys") },

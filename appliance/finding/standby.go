@@ -47,7 +47,8 @@ func checkStandbys(s *fleet.ClusterStatus) (list []Finding) {
 		list = append(list, Finding{
 			"standby-keys-missing", strings.Join(lacking, " "),
 			"Run 'cryptoserve cluster master-key' and 'cryptoserve cluster hsm-keys' for details, and see " +
-				"operate/standby.md. After a promotion, data under these keys could not be decrypted.",
+				"operate/standby.md. After a promotion, data under these keys could not be decrypted. " +
+				"Re-encryption under a new master key waits until the standby has that key.",
 		})
 	}
 	return list

@@ -147,7 +147,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.ScheduleSecretDestruction{}, command.ShredSecrets{},
 		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.MarkKMIPObjectRead{},
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{},
-		command.CancelRotation{}, command.LoseMasterKey{}, command.IssueCredential{},
+		command.CancelRotation{}, command.LoseMasterKey{}, command.WaiveStandbys{}, command.IssueCredential{},
 		command.CreateOpaqueToken{}, command.RenewOpaqueToken{}, command.PurgeOpaqueTokens{},
 		command.SetStandby{},
 		command.DeleteOrphanedKey{}, command.ConfirmKeyDeletions{},

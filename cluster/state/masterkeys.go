@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 )
 
 const (
@@ -269,6 +270,8 @@ func useAuthority(txn *memdb.Txn, c command.UseAuthority) command.Outcome {
 		return rejection(fault.Malformed, "the new CA has no time")
 	case cluster.NextAuthority == nil:
 		return rejection(fault.Conflict, "there is no new CA")
+	case awaitsStandby(txn, keys.AuthorityUnder(cluster.NextAuthority.Key)):
+		return standbyLacksMasterKey
 	}
 	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.APIAuthority, n.NextAuthority = n.NextAuthority, nil })
 }

@@ -148,6 +148,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(retireMasterKey, noEffects),
 		ruleFor(cancelRotation, noEffects),
 		ruleFor(loseMasterKey, noEffects),
+		ruleFor(waiveStandbys, noEffects),
 		ruleFor(dropMasterKey, noEffects),
 		ruleFor(recordDiskGeneration, noEffects),
 		ruleFor(deleteOrphanedKey, noEffects),
@@ -179,7 +180,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(destroyKMIPObject, revokesPermissions),
 		ruleFor(destroyKMIPObjects, revokesPermissions),
 		ruleFor(recoverKMIPObject, noEffects),
-		ruleFor(resealKeys, changesPermissions|removesKeys), // cached decisions contain the old encrypted key
+		ruleFor(resealKeysUnlessAwaited, changesPermissions|removesKeys), // cached decisions contain the old encrypted key
 	} {
 		rules[r.commandType] = r
 	}

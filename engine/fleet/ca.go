@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -38,6 +39,10 @@ func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool)
 		case use && record.NextAuthority == nil:
 			return nil, fault.New(fault.Conflict, opAuthority, "no new CA is pending; run 'cryptoserve cluster rotate-ca' first")
 		case use:
+			generation := keys.AuthorityUnder(record.NextAuthority.Key)
+			if err := checkAuthorityReachedStandbys(f.replica.View(), generation); err != nil {
+				return nil, err
+			}
 			return command.UseAuthority{At: f.now().UnixMilli()}, nil
 		case record.NextAuthority != nil:
 			return nil, fault.New(fault.Conflict, opAuthority, "a new CA is already pending; distribute the "+

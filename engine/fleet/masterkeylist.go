@@ -39,6 +39,8 @@ type MasterKeyInfo struct {
 	Needs    []MasterNeed
 	// Removed lists the removed nodes whose HSMs may still hold this master key generation.
 	Removed []string
+	// AwaitedStandbys names the standbys that must receive this generation before existing keys move to it.
+	AwaitedStandbys []string
 }
 
 // MasterNeed counts the records of one kind that depend on a master key generation.
@@ -94,6 +96,7 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 		info := MasterKeyInfo{Generation: m.Generation, Check: m.Check.Master, BeganAt: m.BeganAt, ActiveAt: m.ActiveAt, RetiredAt: m.RetiredAt}
 		info.Needs, info.Versions = needsOf(needs[m.Generation])
 		info.Protects, info.Abandoned = view.Protects(m), m.Abandoned()
+		info.AwaitedStandbys = AwaitedStandbys(view, m.Generation)
 		if info.Tenant = m.Tenant; m.Tenant != "" {
 			if t := view.Tenant(m.Tenant).Record(); t != nil {
 				info.TenantName = t.Name
@@ -121,6 +124,11 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 		out.List = append(out.List, info)
 	}
 	out.NextStep = out.nextStep()
+	for i := range out.List {
+		if wait := out.List[i].standbyWait(); wait != "" { // NextStep already reports the missing key
+			out.NextStep = strings.TrimSuffix(out.NextStep, ".") + ". " + wait
+		}
+	}
 	return out
 }
 

@@ -2,7 +2,6 @@ package iam
 
 import (
 	"context"
-	"net"
 	"slices"
 
 	"golang.org/x/text/unicode/norm"
@@ -177,22 +176,14 @@ func (p *Manager) registerNew(
 	return out, nil
 }
 
-// APIAddresses returns the API addresses (host:port) of a cluster's nodes, or nil in a single-node deployment. If a
-// node's API listens on all interfaces, the host part is taken from that node's cluster address. It does not check
-// permissions.
+// APIAddresses returns the API addresses (host:port) of a cluster's nodes, or nil in a single-node deployment. It does
+// not check permissions.
 func (p *Manager) APIAddresses() []string {
 	var list []string
 	for _, m := range p.store.View().Members() {
-		host, port, err := net.SplitHostPort(m.API)
-		if !m.Primary() || err != nil {
-			continue
+		if address := m.APIAddress(); m.Primary() && address != "" {
+			list = append(list, address)
 		}
-		if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-			if host, _, err = net.SplitHostPort(m.Address); err != nil {
-				continue
-			}
-		}
-		list = append(list, net.JoinHostPort(host, port))
 	}
 	if len(list) < 2 {
 		return nil

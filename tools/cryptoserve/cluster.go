@@ -141,6 +141,7 @@ HSMs until nothing depends on them and you run 'cryptoserve cluster retire-maste
 		},
 		a.rotateMasterKeyCommand(),
 		a.cancelRotationCommand(),
+		a.waiveStandbysCommand(),
 		a.retireMasterKeyCommand(),
 		a.hsmKeysCommand(),
 		a.deleteOrphanCommand(),

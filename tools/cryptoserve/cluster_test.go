@@ -51,7 +51,8 @@ func init() {
 			`"active_at":"2031-01-01T00:00:00Z","key_versions":3,"nodes":[{"id":"node_1","name":"a","holds":true}]},` +
 			`{"generation":2,"began_at":"2031-01-02T00:00:00Z","key_versions":0,"nodes":[{"id":"node_1","name":"a","holds":false}]}],` +
 			`"next_step":"The new master key is on its way to a."}`,
-		"POST /api/v1/cluster/master-keys/cancel": `{"active":1,"generations":[]}`,
+		"POST /api/v1/cluster/master-keys/cancel":         `{"active":1,"generations":[]}`,
+		"POST /api/v1/cluster/master-keys/waive-standbys": `{"active":2,"generations":[]}`,
 		"DELETE /api/v1/cluster/master-keys/2": `{"active":3,"generations":[{"generation":2,"kcv":"02","began_at":"2031-01-02T00:00:00Z",` +
 			`"active_at":"2031-01-02T00:00:03Z","retired_at":"2031-01-03T00:00:00Z","key_versions":0,"nodes":[]}]}`,
 		"GET /api/v1/cluster/master-keys": `{"active":2,"generations":[{"generation":1,"kcv":"01","began_at":"2031-01-01T00:00:00Z",` +

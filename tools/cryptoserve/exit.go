@@ -188,7 +188,7 @@ func withConflictHint(cmd *cobra.Command, err error) error {
 		return err
 	}
 	names := []string{"status", "list"}
-	if strings.HasSuffix(cmd.Name(), "master-key") || cmd.Name() == "cancel-rotation" {
+	if strings.HasSuffix(cmd.Name(), "master-key") || cmd.Name() == "cancel-rotation" || cmd.Name() == "waive-standbys" {
 		names = []string{"master-key"}
 	}
 	for _, name := range names {

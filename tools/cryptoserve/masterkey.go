@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -75,6 +76,29 @@ that key, so no data is lost. The nodes delete the keys that the cluster created
 rotation. Keys that were created with the HSM vendor's utility are not deleted.`,
 		Example: "  cryptoserve cluster cancel-rotation", RunE: printResult(a, (*client.Client).CancelRotation, masterKeysView),
 	}
+}
+
+func (a *app) waiveStandbysCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "waive-standbys GENERATION --yes", Short: "Re-encrypt existing keys without waiting for the standbys",
+		Long: `After a master key rotation, existing keys and secrets stay under the previous master key
+until every standby has the new one. --rotate-keys and 'cryptoserve cluster rotate-ca
+--use' wait too. This command ends the wait for the standbys that lack the generation now.
+
+If such a standby is promoted before it receives the generation, the re-encrypted keys and
+secrets are unusable. Use this command if the previous master key may be compromised and
+the standby cannot be repaired in time.`,
+		Example: "  cryptoserve cluster waive-standbys 2 --yes",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			generation, err := strconv.ParseUint(args[0], 10, 32)
+			if err != nil {
+				return usagef("GENERATION must be a number, such as 2")
+			}
+			req := wire.WaiveStandbysRequest{Generation: uint32(generation)}
+			return callAndPrint(cmd.Context(), a, withArg((*client.Client).WaiveStandbys, req), masterKeysView)
+		},
+	}
+	return a.requireConfirmation("cluster.master-key-waive", true, noTarget, cmd)
 }
 
 func (a *app) retireMasterKeyCommand() *cobra.Command {

@@ -44,7 +44,7 @@ Exit codes:
 	auditCommand := &cobra.Command{Use: "audit", Short: "Read and verify audit logs offline"}
 	auditCommand.AddCommand(auditVerifyCommand(), auditPrintCommand())
 	cluster := &cobra.Command{Use: "cluster", Short: "Manage this node's cluster data offline"}
-	cluster.AddCommand(clusterCACommand(), forceNewCommand(), promoteCommand(), rebuildCommand())
+	cluster.AddCommand(clusterCACommand(), forceNewCommand(), promoteCommand(), rebuildCommand(), reinstateCommand())
 	custodians, certificates := custodiansCommand(), certificateCommand()
 	root.AddCommand(serveCommand(), devCommand(), joinCommand(), restoreCommand(), recoverAccessCommand(),
 		recoverCommand(), custodians, cluster, certificates, config, hsm, auditCommand, doctorCommand(),

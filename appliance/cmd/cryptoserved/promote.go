@@ -40,3 +40,23 @@ removed and can rejoin only with empty data directories.`,
 	c.Flags().BoolVar(&options.AcceptMissingKeys, "accept-missing-keys", false, "promote even if the HSM lacks keys")
 	return c
 }
+
+func reinstateCommand() *cobra.Command {
+	return withConfig(&cobra.Command{
+		Use:   "reinstate --config FILE",
+		Short: "Let a superseded node serve again",
+		Long: `Override the promotion that stopped this node. A node stops serving, across restarts, when
+it learns that another member ran 'cluster promote' or 'cluster force-new'. The node must
+be stopped. Run the command on enough nodes of the previous cluster to form a quorum.
+
+The reinstated cluster lacks the new cluster's keys and revocations, so keep clients away
+from one of the two. A later promotion stops the node again.`,
+		Example: "  cryptoserved cluster reinstate --config /etc/cryptoserve/config.yaml",
+	}, func(c *cobra.Command, config appliance.Config) error {
+		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+		if err != nil {
+			return err
+		}
+		return appliance.Reinstate(config, c.OutOrStdout(), log)
+	})
+}

@@ -48,6 +48,7 @@ type Conditions struct {
 	Notices    []fleet.Notice
 	Backups    *fleet.Problem
 
+	Superseded   *fleet.Problem // a promotion has stopped the node
 	SplitBrain   *fleet.Problem
 	Certificates *fleet.Problem
 	Clock        *fleet.Problem
@@ -69,6 +70,10 @@ func Evaluate(
 	token hsm.Status, grace time.Duration, records audit.Status, raft cluster.Status, c Conditions, now time.Time,
 ) Report {
 	r := Report{State: wire.StateOperational, Reasons: []wire.Reason{}}
+	if p := c.Superseded; p != nil { // repairing anything else does not make the node serve
+		r.addCode(wire.StateFailed, p.Code, p.Detail, p.NextStep)
+		return r
+	}
 	r.addHSM(token, grace, now)
 	r.addAudit(records)
 	diverged := raft.Digests.DivergedAt != 0

@@ -247,9 +247,10 @@ func skewError(ahead time.Duration) error {
 
 // prepare generates the node's keys and journals the signed join request.
 func (j *attempt) prepare(ctx context.Context) error {
+	address := j.Node.Cluster.AdvertisedAddress(j.Node.Cluster.Listen)
 	request := join.Request{
 		Secret: j.code.Secret, Node: j.journal.NodeID, Name: j.Node.Cluster.NodeName(j.journal.NodeID),
-		API: j.Node.Listen, Method: j.Method, Address: j.Node.Cluster.AdvertisedAddress(j.Node.Cluster.Listen),
+		API: directory.DialableAPI(j.Node.Listen, address), Method: j.Method, Address: address,
 		CommandVersion: command.LatestVersion(), Program: j.Program, Standby: j.Standby,
 	}
 	if err := j.createKeys(ctx, &request); err != nil {

@@ -94,6 +94,14 @@ func (l *MemberList) Find(id string) (Member, bool) {
 	return e, ok && !e.Removed
 }
 
+// wasRemoved reports whether the cached list has a member as removed. After a restart, the cache can be newer than the
+// replicated state.
+func (l *MemberList) wasRemoved(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.known[id].Removed
+}
+
 func (l *MemberList) isCurrent() bool { return l.current != nil && l.current() }
 
 // prune drops cached members that are missing from the up-to-date replicated state. Such entries came from a mistaken

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/usecase"
@@ -21,6 +22,8 @@ var (
 	// methodSplitBrain reports a split brain to a member of the caller's previous cluster. It means that the caller
 	// left by forcing a new cluster and is still running.
 	methodSplitBrain = newMethod("split-brain", empty, empty)
+	// methodSuperseded presents a promotion to a member of the previous cluster, which then stops serving.
+	methodSuperseded = newMethod("superseded", asJSON[datadir.Promotion](), empty)
 
 	// methodCheckKey verifies a resident or adopted key with a test operation.
 	methodCheckKey = newMethod("check-key", asJSON[engine.KeyCheck](), asJSON[engine.KeyCheckResult]())

@@ -29,7 +29,10 @@ type Config struct {
 	PKI               *pki.Manager
 	// Cluster returns the replicated state, or nil until it is open.
 	Cluster func() *cluster.Node
-	Log     *slog.Logger
+	// Halt is called once, when the member with ID from has shown that another member was promoted. It must take this
+	// node out of its cluster.
+	Halt func(from string, promoted Member)
+	Log  *slog.Logger
 }
 
 // Service is a node's connection to the other members. Until Listen succeeds, the service is standalone, which means
@@ -39,6 +42,7 @@ type Service struct {
 	dir               datadir.Dir
 	pki               *pki.Manager
 	cluster           func() *cluster.Node
+	halt              func(from string, promoted Member)
 	log               *slog.Logger
 
 	members  *MemberList
@@ -51,19 +55,24 @@ type Service struct {
 	engine     atomic.Pointer[engine.Engine]         // nil until SetEngine
 	splitBrain atomic.Pointer[splitBrainObservation] // latest observation; nil if there is none
 	delayClose atomic.Bool
+
+	supersession supersession
 }
 
 // New returns a standalone Service with an empty member list.
 func New(c Config) *Service {
 	s := &Service{
 		clusterID: c.ClusterID, nodeID: c.NodeID, dir: c.Dir, pki: c.PKI, cluster: c.Cluster, log: c.Log,
-		handlers: map[string]handler{}, addressMap: c.AddressMap,
+		handlers: map[string]handler{}, addressMap: c.AddressMap, halt: c.Halt,
 	}
+	s.supersession.record.Store(&datadir.Supersession{})
+	s.supersession.stopped = make(chan struct{})
 	s.members = newMemberList(c.Dir, s.view)
 	methodMembers.Handle(s, func(context.Context, string, None) ([]Member, error) { return s.members.All(), nil })
 	methodAuthority.Handle(s, func(context.Context, string, None) ([]byte, error) { return s.pki.CABytes(), nil })
 	methodSpent.Handle(s, s.handleSpent)
 	methodSplitBrain.Handle(s, s.handleSplitBrain)
+	methodSuperseded.Handle(s, s.handleSuperseded)
 	methodCheckKey.Handle(s, s.handleCheckKey)
 	methodHSMKeys.Handle(s, s.handleHSMKeys)
 	methodFIPSReport.Handle(s, s.handleFIPSReport)

@@ -2,10 +2,10 @@ package peers
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
@@ -19,6 +19,8 @@ import (
 const (
 	// probeInterval is both the interval between probes of the previous cluster and the timeout of each probe.
 	probeInterval = 5 * time.Second
+	// probeRetry replaces probeInterval while a member has not been reached.
+	probeRetry = time.Second
 	// splitBrainHold is how long the split-brain finding is reported after the latest observation. It spans several
 	// probes, so that one lost probe does not clear the finding.
 	splitBrainHold = 6 * probeInterval
@@ -42,20 +44,33 @@ func (o *splitBrainObservation) finding(now time.Time) *fleet.Problem {
 	}
 }
 
-// SavePreviousCluster records in datadir.PreviousClusterFile the members that 'cluster force-new' is about to remove.
-func (s *Service) SavePreviousCluster(view *cluster.View) error {
+// SavePreviousCluster records in datadir.PreviousClusterFile the members that 'cluster force-new' is about to remove,
+// and the promotion that will be presented to them.
+func (s *Service) SavePreviousCluster(view *cluster.View, credential []byte) error {
+	proof, err := proveCredential(credential)
+	if err != nil {
+		return err
+	}
 	ids, _ := s.dir.PreviousMembers() // a damaged file is replaced; it must not prevent recovery
 	for _, m := range view.ActiveMembers() {
 		if m.ID != s.nodeID && !slices.Contains(ids, m.ID) {
 			ids = append(ids, m.ID)
 		}
 	}
-	return s.dir.WritePreviousMembers(ids)
+	if err := s.dir.WritePreviousMembers(ids); err != nil {
+		return err
+	}
+	return s.dir.WritePromotion(&datadir.Promotion{ID: rand.Text(), Node: s.nodeID, Proof: proof})
 }
 
-// WatchPreviousCluster probes the members that 'cluster force-new' removed. It runs until ctx is canceled.
+// WatchPreviousCluster probes the members that 'cluster force-new' removed, and presents this node's promotion to them.
+// It runs until ctx is canceled.
 func (s *Service) WatchPreviousCluster(ctx context.Context) {
 	certificate := s.pki.NewPeerCertificate(s.log)
+	promotion, err := s.dir.ReadPromotion()
+	if err != nil {
+		s.log.Error("failed to read this node's promotion; the previous cluster is reported but not stopped", "error", err)
+	}
 	for {
 		ids, err := s.dir.PreviousMembers()
 		if err != nil {
@@ -65,54 +80,75 @@ func (s *Service) WatchPreviousCluster(ctx context.Context) {
 			return
 		}
 		view := s.cluster().View()
-		var probes sync.WaitGroup
-		for _, id := range ids {
-			m := view.Member(id)
-			reused := func(other *directory.Member) bool { return other.Address == m.Address }
-			if m == nil || m.Status != directory.MemberRemoved || slices.ContainsFunc(view.ActiveMembers(), reused) {
-				continue
-			}
-			probes.Go(func() {
-				if s.probePrevious(ctx, certificate, m) {
-					s.splitBrain.Store(&splitBrainObservation{
-						"this cluster was created with 'force-new', but the previous cluster is still active on " +
-							m.Name,
-						time.Now(),
-					})
-				}
-			})
+		previous, forced := previousMembers(view, ids)
+		present := promotion
+		if !forced {
+			present = nil
 		}
-		probes.Wait()
-		select {
-		case <-ctx.Done():
+		unreached := fanOut(previous, func(m Member) bool {
+			active, reached := s.probePrevious(ctx, certificate, view.Member(m.ID), present)
+			if active {
+				s.splitBrain.Store(&splitBrainObservation{
+					"this cluster was created with 'force-new', but the previous cluster is still active on " + m.Name,
+					time.Now(),
+				})
+			}
+			return !reached
+		})
+		if !awaitNextProbe(ctx, present != nil && slices.Contains(unreached, true)) {
 			return
-		case <-time.After(probeInterval):
 		}
 	}
 }
 
-// probePrevious reports whether a member removed by 'cluster force-new' still belongs to an active cluster. If so, it
-// notifies that member of the split brain. A cluster without a quorum is not considered active.
-func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertificate, m *directory.Member) bool {
+// previousMembers returns those of the given members that are removed and whose address is not in use again. The result
+// "forced" is false if one of them is still active, which means that 'cluster force-new' did not complete.
+func previousMembers(view *cluster.View, ids []string) (previous []Member, forced bool) {
+	forced = true
+	for _, id := range ids {
+		m := view.Member(id)
+		reused := func(other *directory.Member) bool { return other.Address == m.Address }
+		switch {
+		case m == nil || m.Status != directory.MemberRemoved:
+			forced = false
+		case !slices.ContainsFunc(view.ActiveMembers(), reused):
+			previous = append(previous, memberFromRecord(m))
+		}
+	}
+	return previous, forced
+}
+
+// probePrevious presents a promotion, if there is one, to a member that 'cluster force-new' removed. It reports whether
+// that member belonged to an active cluster, and if so notifies it of the split brain. A cluster without a quorum is not
+// considered active.
+func (s *Service) probePrevious(
+	ctx context.Context, certificate *pki.PeerCertificate, m *directory.Member, promotion *datadir.Promotion,
+) (active, reached bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeInterval)
 	defer cancel()
 	only := func(id string) ([32]byte, bool) { return m.Key, id == m.ID }
 	port, err := s.temporaryPort(certificate, only, slog.New(slog.DiscardHandler))
 	if err != nil {
 		s.log.Warn("failed to probe previous cluster for split brain", "error", err)
-		return false
+		return false, true // an early retry would only repeat the warning
 	}
 	defer func() { _ = port.Close() }() // nothing is lost if closing fails
-	active, err := cluster.HasLease(ctx, cluster.Over(port), m)
+	active, err = cluster.HasLease(ctx, cluster.Over(port), m)
 	if err != nil {
 		// If the member rejects this node, treat its cluster as active. That cluster must have removed this node after
 		// the split, which requires either a quorum or 'cluster force-new'.
-		return port.RejectionCount() > 0
+		rejected := port.RejectionCount() > 0
+		return rejected, rejected
+	}
+	reached = true
+	if promotion != nil {
+		_, err = methodSuperseded.callOver(ctx, port, memberFromRecord(m), *promotion)
+		reached = err == nil
 	}
 	if active { // best effort: a previous version does not know the RPC
 		_, _ = methodSplitBrain.callOver(ctx, port, memberFromRecord(m), None{})
 	}
-	return active
+	return active, reached
 }
 
 // handleSplitBrain records that a member has left this cluster by forcing a new one and is still running.

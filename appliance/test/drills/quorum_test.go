@@ -90,21 +90,50 @@ func quorumBlocked(s *site) *outcome {
 	return o
 }
 
-// TestSplitBrain starts the previous cluster beside one that force-new created. Both must report it.
+// TestSplitBrain starts the previous cluster beside one that force-new created. The previous cluster must stop serving
+// until an operator reinstates it. Both clusters must then report the split brain.
 func TestSplitBrain(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	s := newSite(t, 3, "")
-	forced := s.hosts[0]
+	forced, two, three := s.hosts[0], s.hosts[1], s.hosts[2]
 	s.mustRun("cryptoserve cluster shutdown --yes")
 	for _, m := range s.hosts {
 		s.awaitExit(m)
 	}
-	s.mustRun("cryptoserved cluster force-new --config " + forced.config() +
-		" --credential " + filepath.Join(forced.dir, "force-new.credential"))
+	forceNew := "cryptoserved cluster force-new --credential " + filepath.Join(forced.dir, "force-new.credential") + " --config "
+	s.mustRun(forceNew + forced.config())
+	s.start(forced, two)
+	s.awaitSuperseded(two)
+
+	// The second node stays stopped after a restart, and tells the third, which never meets the forced node.
+	s.stop(forced)
+	s.kill(two)
+	s.mustFail(forceNew+two.config(), "superseded")
+	s.start(two, three)
+	s.awaitSuperseded(two)
+	s.awaitSuperseded(three)
+
+	for _, m := range []*host{two, three} {
+		s.stop(m)
+		s.mustRun("cryptoserved cluster reinstate --config " + m.config())
+		s.audited(m, "node.supersede")
+		s.audited(m, "node.reinstate")
+	}
 	s.start(s.hosts...)
 	for _, s.target = range s.hosts {
 		s.until(func() bool { return s.tryRun("cryptoserve status") == nil && strings.Contains(s.output, "split-brain") })
 	}
+	s.decryptSamples()
+}
+
+// awaitSuperseded waits until a node reports that a promotion has stopped it, and checks that it rejects requests.
+func (s *site) awaitSuperseded(m *host) {
+	s.t.Helper()
+	s.target = m
+	s.until(func() bool {
+		return s.tryRun("cryptoserve status") != nil && strings.Contains(s.output, "is superseded")
+	})
+	s.mustFail("cryptoserve context list", "another node was promoted")
 }

@@ -54,10 +54,11 @@ func standbySite(s *site) *outcome {
 	o.recoveryTime = time.Since(o.began)
 	s.encryptSamples("after the promotion")
 
-	// A primary that returns with its data is reported, and changes nothing in the new cluster.
+	// A primary that returns with its data stops serving, and changes nothing in the new cluster.
 	s.must(os.Rename(away, filepath.Join(primary.dir, "token")))
 	s.start(primary)
-	s.until(func() bool { return s.tryRun("cryptoserve status") == nil && strings.Contains(s.output, "split-brain") })
+	s.awaitSuperseded(primary)
+	s.target = standby
 	s.kill(primary)
 
 	rebuilt := s.newHost()

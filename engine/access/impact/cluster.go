@@ -76,6 +76,10 @@ var clusterOperations = []Operation{
 			"key once all nodes have it. The previous master key is kept for existing data.")), nil
 	}},
 	{Action: rbac.RetireMasterKey, plan: planRetireMasterKey},
+	{Action: rbac.WaiveStandbys, plan: func(*Facts, string) (*Plan, error) {
+		return newPlan("the standbys", effect("Existing keys and secrets move to the new master key although a standby "+
+			"lacks it. If that standby is promoted before it receives the master key, they are unusable.")), nil
+	}},
 	{Action: rbac.DeleteOrphanedKey, plan: planDeleteOrphan},
 	{Action: rbac.RotateCA, plan: func(*Facts, string) (*Plan, error) {
 		return newPlan("the CA", effect("Rotation takes two steps. The first creates a new CA; distribute its "+

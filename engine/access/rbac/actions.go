@@ -258,6 +258,7 @@ var (
 	RotateMasterKey = define("cluster.master-key-rotate", operator, mutating, ConfirmPlan, EventUpdate)
 	CancelRotation  = define("cluster.master-key-cancel", operator, mutating, NoConfirm, EventUpdate)
 	RetireMasterKey = define("cluster.master-key-retire", operator, mutating, ConfirmName, EventUpdate)
+	WaiveStandbys   = define("cluster.master-key-waive", operator, mutating, ConfirmPlan, EventUpdate)
 	RotateCA        = define("cluster.ca-rotate", operator, mutating, ConfirmPlan, EventUpdate)
 )
 
@@ -347,6 +348,10 @@ var (
 var (
 	// ForceNewCluster creates a single-node cluster after a permanent quorum loss.
 	ForceNewCluster = define("cluster.force-new", noRole, mutating, NoConfirm, EventUpdate)
+	// SupersedeNode records that a node stopped serving because another member was promoted. ReinstateNode overrides
+	// that.
+	SupersedeNode = define("node.supersede", noRole, mutating, NoConfirm, EventUpdate)
+	ReinstateNode = define("node.reinstate", noRole, mutating, NoConfirm, EventResume)
 	// ResumeCluster resumes a cluster that stopped serving because it could not rule out that its data had been rolled
 	// back to an older copy.
 	ResumeCluster = define("cluster.resume", noRole, mutating, NoConfirm, EventResume)

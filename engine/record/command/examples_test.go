@@ -371,6 +371,7 @@ var examples = [len(kinds)]Command{
 		PrunedThrough: 1760000000113, MergedIDs: []string{"store_3"},
 	}},
 	133: RenewKMIPCertificate{Tenant: tenantID, Application: applicationID, Key: fill(32, 43), Certificate: fullKMIPCertificate},
+	134: WaiveStandbys{Generation: 2, Standbys: []string{"node_2"}},
 }
 
 var fullSecretVersion = directory.SecretVersion{

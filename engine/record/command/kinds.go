@@ -146,6 +146,7 @@ var kinds = [...]kind{
 	131: kindOf[MarkKMIPObjectRead](4),
 	132: kindOf[EnrollKMIPClient](4),
 	133: kindOf[RenewKMIPCertificate](4),
+	134: kindOf[WaiveStandbys](5),
 }
 
 // kind describes one command type.

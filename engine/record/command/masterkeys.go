@@ -94,6 +94,12 @@ type CancelRotation struct {
 	At         int64  `cbor:"2,keyasint"`
 }
 
+// WaiveStandbys lets existing keys move to an active master key generation although the given standbys lack it.
+type WaiveStandbys struct {
+	Generation uint32   `cbor:"1,keyasint"`
+	Standbys   []string `cbor:"2,keyasint"` // member IDs
+}
+
 // LoseMasterKey records that a master key generation has disappeared from a member's HSM.
 type LoseMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`

@@ -10,6 +10,10 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"%d records need this master key still: 'cryptoserve cluster master-key' says which",
 		"the master key is still required by %s records; list them with 'cryptoserve cluster master-key'",
 	},
+	{
+		"a standby does not have the master key yet",
+		"a standby does not have the master key yet; see 'cryptoserve cluster master-key'",
+	},
 	{"a context with this name exists already", "a context with this name already exists; choose another name"},
 	{
 		"forbidding the transit format requires cluster protocol version 4",

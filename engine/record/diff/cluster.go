@@ -76,6 +76,9 @@ func masterKey(m *directory.MasterKey) *object {
 		}
 	}
 	list(o, "holders", holders)
+	if len(m.WaivedStandbys) > 0 {
+		list(o, "waived_standbys", m.WaivedStandbys)
+	}
 	o.time("active_at", m.ActiveAt)
 	set(o, "retirement_requested_by", m.RetireBy)
 	o.time("retirement_requested_at", m.RetireAskedAt)

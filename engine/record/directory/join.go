@@ -62,6 +62,26 @@ func (m *Member) ClusterAddress() string {
 	return m.Address
 }
 
+// APIAddress returns the address at which clients can dial the member's API, or "" if it is unknown.
+func (m *Member) APIAddress() string { return DialableAPI(m.API, m.ClusterAddress()) }
+
+// DialableAPI returns the API address that a node publishes, given its API listen address and its advertised cluster
+// address. If the API listens on all interfaces, the host is that of the cluster address. The result is "" if neither
+// address names a host.
+func DialableAPI(listen, cluster string) string {
+	_, port, err := net.SplitHostPort(listen)
+	if err != nil {
+		return ""
+	}
+	for _, address := range []string{listen, cluster} {
+		host, _, _ := net.SplitHostPort(address) // empty if the address is malformed
+		if ip, _, _ := strings.Cut(host, "%"); host != "" && !net.ParseIP(ip).IsUnspecified() {
+			return net.JoinHostPort(host, port)
+		}
+	}
+	return ""
+}
+
 // ValidNodeAddress reports whether address has the form host:port with both parts present.
 func ValidNodeAddress(address string) bool {
 	if len(address) > NodeAddressMax || strings.ContainsFunc(address, func(r rune) bool { return r <= ' ' || r > '~' }) {

@@ -38,6 +38,8 @@ type MasterKey struct {
 	// Abandon means that retiring this master key generation deletes no copy of its keys. It applies to a requested or
 	// a completed retirement, and requires protocol version 4.
 	Abandon bool `cbor:"13,keyasint,omitempty"`
+	// WaivedStandbys lists the IDs of the standbys that an operator chose not to wait for, sorted. See AwaitedStandbys.
+	WaivedStandbys []string `cbor:"45,keyasint,omitempty" since:"5"`
 }
 
 // Pending reports whether the rotation to this master key generation is in progress.
@@ -113,6 +115,22 @@ func (m *MasterKey) Holder(node string) *MasterHolder {
 func (m *MasterKey) Held(node string) bool {
 	h := m.Holder(node)
 	return h != nil && h.HeldAt != 0
+}
+
+// AwaitedStandbys returns the active standbys that lack this master key generation and were not waived. While there are
+// any, nothing that already exists may be made to depend on the generation, because a promotion would lose it. A nil
+// receiver stands for generation 1, which every node holds.
+func (m *MasterKey) AwaitedStandbys(members []*Member) (awaited []*Member) {
+	if m == nil || !m.Live() {
+		return nil
+	}
+	for _, member := range members {
+		if member.Status == MemberActive && member.Standby && !m.Held(member.ID) &&
+			!slices.Contains(m.WaivedStandbys, member.ID) {
+			awaited = append(awaited, member)
+		}
+	}
+	return awaited
 }
 
 // Without returns a copy of the record without the entry for a node.

@@ -37,7 +37,8 @@ type Member struct {
 	Address string       `cbor:"3,keyasint"` // cluster port, host:port
 	Key     [32]byte     `cbor:"4,keyasint"` // SHA-256 of the SubjectPublicKeyInfo of its node key
 	Status  MemberStatus `cbor:"5,keyasint"`
-	// API is the node's API address, host:port, for display.
+	// API is the node's API address, host:port. Releases before 1.3.0 may have stored a wildcard, so read it with
+	// APIAddress.
 	API       string `cbor:"6,keyasint,omitempty"`
 	JoinedAt  int64  `cbor:"7,keyasint"`
 	RemovedAt int64  `cbor:"8,keyasint,omitempty"`

@@ -1236,6 +1236,11 @@ def cancel_rotation() -> Request[wire.MasterKeys]:
     return Request("POST", "/api/v1/cluster/master-keys/cancel", {})
 
 
+def waive_standbys(body: wire.WaiveStandbysRequest) -> Request[wire.MasterKeys]:
+    """Re-encrypts existing keys without waiting for the standbys."""
+    return Request("POST", "/api/v1/cluster/master-keys/waive-standbys", body)
+
+
 def retire_master_key(generation: str, body: wire.RetireMasterKeyRequest) -> Request[wire.MasterKeys]:
     """Deletes an unused master key generation from every HSM."""
     return Request("DELETE", f"/api/v1/cluster/master-keys/{one(generation)}", body)

@@ -2500,6 +2500,10 @@ class DeleteOrphanedKeyResponse(TypedDict):
     label: str
 
 
+class WaiveStandbysRequest(TypedDict):
+    generation: int
+
+
 class RetireMasterKeyRequest(TypedDict):
     lose_backups: NotRequired[bool]
     delete_inherited: NotRequired[bool]
@@ -2526,6 +2530,7 @@ class MasterKey(TypedDict):
     needed_by: NotRequired[list[MasterKeyNeed]]
     nodes: list[MasterKeyNode]
     removed: NotRequired[list[str]]
+    awaited_standbys: NotRequired[list[str]]
 
 
 class MasterKeyNeed(TypedDict):
