@@ -10333,6 +10333,7 @@ components:
         - cluster.finalise
         - cluster.master-key-rotate
         - cluster.master-key-retire
+        - cluster.master-key-waive
         - cluster.orphan-delete
         - cluster.ca-rotate
         - audit.hold-release

@@ -96,6 +96,7 @@ func TestActionPlans(t *testing.T) {
 		"secret.delete": {}, "secret.destroy": {}, "secret-store.delete": {}, // see TestSecretPlans in package api
 		"kmip-object.destroy": {}, "kmip-object.destroy-all": {}, // see TestPlansAccountForKMIPObjects in package api
 		"cluster.orphan-delete":     {"", "permanently"},
+		"cluster.master-key-waive":  {"", "unusable"},
 		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "reverted"}, "settings.change": {"", "application"},
 	}
 	outlived := []string{

@@ -1585,8 +1585,8 @@ type ActPlan struct {
 	// user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete, secret.delete,
 	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
 	// cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.switchover, cluster.confirm-clock,
-	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.orphan-delete, cluster.ca-rotate,
-	// audit.hold-release, backup.restore, settings.change.
+	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.master-key-waive,
+	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
 	// The target's display name.
@@ -1615,8 +1615,8 @@ type ActRequest struct {
 	// user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete, secret.delete,
 	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
 	// cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.switchover, cluster.confirm-clock,
-	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.orphan-delete, cluster.ca-rotate,
-	// audit.hold-release, backup.restore, settings.change.
+	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.master-key-waive,
+	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
 	Act string `json:"act"`
 	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT,
 	// APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use
