@@ -189,7 +189,10 @@ func wireReport(m *backup.Manifest, r *fleet.StateReport) wire.BackupReport {
 	for _, t := range r.Tables {
 		out.Tables = append(out.Tables, wire.BackupTable(t))
 	}
-	out.Kept, out.KeptFound, out.Changed, out.ChangedFound = r.Kept, r.KeptCount, r.Changed, r.ChangedCount
+	p := &r.Plan
+	out.Added, out.AddedFound, out.Changed, out.ChangedFound = p.Added.Lines, p.Added.Count, p.Changed.Lines, p.Changed.Count
+	out.Kept, out.KeptFound, out.Skipped, out.SkippedFound = p.Kept.Lines, p.Kept.Count, p.Skipped.Lines, p.Skipped.Count
+	out.FinalizesVersion = int(r.Finalizes)
 	out.ExcludedKeys = wireExcludedKeys(r.Excluded)
 	return out
 }

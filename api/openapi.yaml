@@ -8157,10 +8157,11 @@ paths:
   /api/v1/backups/{backup}/restore:
     post:
       operationId: restoreBackup
-      summary: Replaces the replicated state with a backup
+      summary: Restores a backup in place
       description: >-
-        Only the leader can restore. The whole backup is verified before anything changes. If the current state has
-        tenants, it is first backed up to the same target. All sessions and access tokens are revoked.
+        Brings back lost records and applies the backup's restrictions, while the cluster keeps serving. Any node accepts
+        the request. The whole backup is verified before anything changes. If the current state has tenants, it is first
+        backed up to the same target. If a restore is interrupted, repeating the request completes it.
       tags: [backups]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -12289,7 +12290,7 @@ components:
       required: [reason]
       properties:
         target: { type: string, maxLength: 64, description: "The backup target. By default, all targets are searched." }
-        force: { type: boolean, description: Restores even if the current state is newer or the backup has been restored before. }
+        force: { type: boolean, description: Restores even if that changes current records, or if the backup is inconsistent. }
         new_cluster: { type: boolean, description: Confirms that the backup comes from another cluster that no longer exists. }
         reason: { type: string, maxLength: 256 }
     BackupReport:
@@ -12314,19 +12315,34 @@ components:
         problems: { type: array, items: { type: string }, description: The first 100 problems found. }
         took_ms: { type: integer, minimum: 0 }
         before: { type: string, description: "The backup of the previous state, taken before the restore." }
-        replaced: { type: integer, minimum: 0, description: The number of records in the previous state that were changed or deleted. }
+        replaced: { type: integer, minimum: 0, description: The number of records in the previous state that were changed. }
         kept:
           type: array
           items: { type: string }
           description: >-
-            The first 100 current keys and restrictions that a restore preserves, because the backup lacks them or has a
-            less restrictive version.
-        kept_found: { type: integer, minimum: 0, description: The total number of current keys and restrictions that a restore preserves. }
+            The first 100 current records and deletions that a restore preserves, because the backup lacks them or has an
+            older or less restrictive version.
+        kept_found: { type: integer, minimum: 0, description: The total number of current records and deletions that a restore preserves. }
         changed:
           type: array
           items: { type: string }
-          description: The first 100 current records that a restore changes or deletes.
-        changed_found: { type: integer, minimum: 0, description: The total number of current records that a restore changes or deletes. }
+          description: The first 100 current records that a forced restore changes.
+        changed_found: { type: integer, minimum: 0, description: The total number of current records that a forced restore changes. }
+        added:
+          type: array
+          items: { type: string }
+          description: The first 100 records that a restore brings back.
+        added_found: { type: integer, minimum: 0, description: The total number of records that a restore brings back. }
+        skipped:
+          type: array
+          items: { type: string }
+          description: The first 100 records and restrictions in the backup that cannot be restored, each with the reason.
+        skipped_found: { type: integer, minimum: 0, description: The total number of records and restrictions that cannot be restored. }
+        finalizes_version:
+          type: integer
+          minimum: 0
+          maximum: 4294967295
+          description: The cluster protocol version that a restore finalizes first, if it needs a newer one.
         tokens: { type: string, description: "A description of which HSMs are known to be able to decrypt the backup, with any recommended operator action." }
         excluded_keys:
           type: array

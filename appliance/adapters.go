@@ -101,7 +101,6 @@ func (b backupState) Report() fleet.StateReport {
 		Cluster: found.Cluster, Index: found.Index, Term: found.Term, Digest: found.Digest, Records: found.Records,
 		Problems: found.Problems, ProblemCount: found.Found,
 	}
-	report.Kept, report.KeptCount = b.state.PreservedSafeguards(b.cluster.View())
 	for _, t := range found.Tables {
 		report.Tables = append(report.Tables, fleet.TableCount(t))
 	}
@@ -110,7 +109,9 @@ func (b backupState) Report() fleet.StateReport {
 
 func (b backupState) LimitNames(visible func(tenant string) bool) { b.state.LimitNames(visible) }
 
-func (b backupState) Losses() (names []string, count int) { return b.state.Losses(b.cluster.View()) }
+func (b backupState) Plan(o directory.RestoreOptions) (directory.RestorePlan, error) {
+	return b.state.Plan(b.cluster.View(), o)
+}
 
 func (b backupState) Cluster() *directory.Cluster { return b.state.View().Cluster() }
 
@@ -132,6 +133,10 @@ func (b backupState) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
 	return b.state.View().MasterNeeds(at)
 }
 
-func (b backupState) Restore(ctx context.Context, at int64) error {
-	return b.cluster.Restore(ctx, b.state, at)
+func (b backupState) Restore(o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
+	return b.state.Restore(b.cluster.View, o, propose)
+}
+
+func (b backupState) Rebuild(ctx context.Context, at int64) error {
+	return b.cluster.Rebuild(ctx, b.state, at)
 }

@@ -31,7 +31,7 @@ type layer struct {
 var (
 	device  = []string{"hsm/...", "softhsm/..."}
 	network = []string{"cluster/..."}
-	values  = []string{"engine/fault", "engine/secret", "engine/format/lp", "engine/crypto/algs", "engine/record/keys", "engine/record/classify", "engine/record/directory", "engine/format/seal"}
+	values  = []string{"engine/fault", "engine/secret", "engine/format/lp", "engine/crypto/algs", "engine/record/keys", "engine/record/classify", "engine/record/directory", "engine/record/stamp", "engine/format/seal"}
 )
 
 // layers lists every package of the module in dependency order. Add each new package here; its position determines
@@ -56,6 +56,7 @@ var layers = []layer{
 	// Data types and algorithms.
 	{path: "engine/crypto/algs"},
 	{path: "engine/clock", std: true, only: []string{"engine/sys/atomicfile"}},
+	{path: "engine/record/stamp", only: []string{}},
 	{path: "engine/record/keys", never: []string{"api/wire"}},
 	{path: "engine/record/classify", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/record/directory", never: []string{"api/wire"}},

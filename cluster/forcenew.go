@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -25,6 +27,8 @@ type Recovered struct {
 // several nodes survive, choose the one with the highest LastIndex.
 //
 // A node that had stopped with ErrDiverged serves its own state again.
+//
+// The new cluster starts a new history, which finalizes protocol version 5 if that is still open.
 //
 // Recover is atomic across crashes and can be repeated.
 func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
@@ -68,8 +72,12 @@ func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err err
 			r.Removed = append(r.Removed, m.ID)
 		}
 	}
-	if err := n.applyUnlogged(&raft.Log{Index: r.Index, Term: last.Term, Type: raft.LogCommand},
-		command.ResetMembers{Survivor: cfg.NodeID, At: time.Now().UnixMilli()}); err != nil {
+	var random [8]byte
+	rand.Read(random[:])
+	reset := command.ResetMembers{
+		Survivor: cfg.NodeID, At: time.Now().UnixMilli(), History: binary.BigEndian.Uint64(random[:]) | 1, Index: last.Index,
+	}
+	if err := n.applyUnlogged(&raft.Log{Index: r.Index, Term: last.Term, Type: raft.LogCommand}, reset); err != nil {
 		return nil, err
 	}
 	if err := n.writeRecoverySnapshot(s, r.Index, last.Term); err != nil {

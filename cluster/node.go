@@ -83,9 +83,7 @@ type Node struct {
 	barrierTerm         uint64 // last term in which awaitTermBarrier succeeded; owned by reconcileLoop
 
 	snapshotLock chan struct{} // semaphore; see lockSnapshots
-	// proposalMu is held for reading by each proposal until it is applied, and for writing by Restore.
-	proposalMu sync.RWMutex
-	soloMu     sync.Mutex // serializes changes to solo
+	soloMu       sync.Mutex    // serializes changes to solo
 
 	ctx         context.Context // canceled to stop the background loops
 	stop        context.CancelFunc

@@ -112,8 +112,6 @@ func (n *Node) raftApply(ctx context.Context, data []byte) (uint64, command.Outc
 	done := make(chan applyResult, 1)
 	// Raft's Apply and its future cannot be canceled, so both run in a goroutine.
 	go func() {
-		n.proposalMu.RLock() // blocks during a restore
-		defer n.proposalMu.RUnlock()
 		stop := n.watchdog.watch()
 		f := n.raft.Apply(data, enqueueTimeout(ctx))
 		err := n.futureError(f)

@@ -167,7 +167,7 @@ func (e *Engine) adoptionCommand(a *impact.Adoption, spec AdoptSpec) (command.Co
 	if err != nil {
 		return nil, nil, err
 	}
-	v := e.newNamedKeyVersion(o, o.Versions+1)
+	v := e.newNamedKeyVersion(o, o.NextVersion())
 	v.Wrapped = keys.AdoptedKey{
 		Store: a.Store, URI: a.Key.URI, Extractable: a.Key.Extractable, Local: a.Key.Local,
 	}.Blob()

@@ -137,7 +137,7 @@ func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string
 		}
 		cmd := command.ChangeContext{Context: next}
 		if next.Algorithm != before.Algorithm || next.Format != before.Format {
-			if cmd.Version, err = e.newVersion(ctx, &next, before.Versions+1); err != nil {
+			if cmd.Version, err = e.newVersion(ctx, &next, before.NextVersion()); err != nil {
 				return nil, err
 			}
 			r.KeyID = cmd.Version.ID

@@ -114,7 +114,7 @@ func (e *Engine) nextVersion(ctx context.Context, c *directory.Context) (*keys.V
 	if c.LeavesTransitFormat(e.store.View().Tenant(c.Tenant).Record()) {
 		next.Format = 4
 	}
-	return e.newVersion(ctx, &next, c.Versions+1)
+	return e.newVersion(ctx, &next, c.NextVersion())
 }
 
 // newVersion builds the record of a new key version for a context. It derives or generates the key first, so that an

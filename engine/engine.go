@@ -243,8 +243,8 @@ func New(c Config) (*Engine, error) {
 		HSM:        hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, MasterKeys: c.Masters, Archive: c.Archive,
 		Targets: c.Targets, Version: c.Program,
 		Seal: c.Seal, Upgrade: c.Upgrade, NodeInfo: c.Facts, RemoteTargets: c.Elsewhere, Authority: c.Authority,
-		NewAuthority: c.NewAuthority, Restored: e.evictAllKeys,
-		Shutdown: c.Shutdown, CheckKey: e.checkKeyOf, CheckKeysOn: e.checkKeysOn, FIPSSetting: e.fipsSettingOf,
+		NewAuthority: c.NewAuthority,
+		Shutdown:     c.Shutdown, CheckKey: e.checkKeyOf, CheckKeysOn: e.checkKeysOn, FIPSSetting: e.fipsSettingOf,
 	})
 	e.Queries = auditquery.New(base, auditquery.Config{
 		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,

@@ -206,7 +206,7 @@ func (e *Engine) addKeyVersion(
 		if o.Disabled && c.Subject.Kind != rbac.KindAppliance { // see rotateDue
 			return nil, fault.New(fault.KeyState, "engine.key", "the key is disabled; enable it first")
 		}
-		v = e.newNamedKeyVersion(o, o.Versions+1)
+		v = e.newNamedKeyVersion(o, o.NextVersion())
 		used, err := fill(o, v)
 		if err != nil {
 			return nil, err

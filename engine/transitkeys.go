@@ -80,6 +80,14 @@ func (k TransitKey) Latest() uint32 {
 	return k.Context.Versions
 }
 
+// reserved returns the highest version number that a recovery has set aside.
+func (k TransitKey) reserved() uint32 {
+	if k.Object != nil {
+		return k.Object.Reserved
+	}
+	return k.Context.Reserved
+}
+
 // Minimum returns the number of the oldest version that may be used. It is at least 1.
 func (k TransitKey) Minimum() uint32 {
 	if k.Object != nil {

@@ -115,7 +115,7 @@ func (e *Engine) RotateTransitKey(ctx context.Context, c *usecase.Call, name str
 	return e.changeTransitKey(ctx, c, rbac.RotateTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k := w.key
 		switch {
-		case k.Latest() >= maxApplicationRotations:
+		case k.Latest() >= k.reserved()+maxApplicationRotations:
 			return nil, fault.New(fault.Conflict, opTransitKey, "the key has "+strconv.Itoa(maxApplicationRotations)+
 				" versions, the most that an application can create; use another key, or ask an administrator to rotate it")
 		case k.Object != nil && k.Object.Protection != keys.Host:
@@ -129,7 +129,7 @@ func (e *Engine) RotateTransitKey(ctx context.Context, c *usecase.Call, name str
 			w.record.KeyID, w.record.Algorithm = v.ID, string(v.Algorithm)
 			return command.RotateContext{Version: *v}, nil
 		}
-		v := e.newNamedKeyVersion(k.Object, k.Latest()+1)
+		v := e.newNamedKeyVersion(k.Object, k.Object.NextVersion())
 		if err := e.generateKeyMaterial(ctx, k.Object, v); err != nil {
 			return nil, err
 		}

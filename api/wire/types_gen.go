@@ -3510,7 +3510,7 @@ type RehearseBackupRequest struct {
 type RestoreBackupRequest struct {
 	// The backup target. By default, all targets are searched.
 	Target string `json:"target,omitempty"`
-	// Restores even if the current state is newer or the backup has been restored before.
+	// Restores even if that changes current records.
 	Force bool `json:"force,omitempty"`
 	// Confirms that the backup comes from another cluster that no longer exists.
 	NewCluster bool   `json:"new_cluster,omitempty"`
@@ -3530,17 +3530,27 @@ type BackupReport struct {
 	TookMS   int64    `json:"took_ms"`
 	// The backup of the previous state, taken before the restore.
 	Before string `json:"before,omitempty"`
-	// The number of records in the previous state that were changed or deleted.
+	// The number of records in the previous state that were changed.
 	Replaced int `json:"replaced"`
-	// The first 100 current keys and restrictions that a restore preserves, because the backup lacks them or has a less
-	// restrictive version.
+	// The first 100 current records and deletions that a restore preserves, because the backup lacks them or has an
+	// older or less restrictive version.
 	Kept []string `json:"kept,omitempty"`
-	// The total number of current keys and restrictions that a restore preserves.
+	// The total number of current records and deletions that a restore preserves.
 	KeptFound int `json:"kept_found,omitempty"`
-	// The first 100 current records that a restore changes or deletes.
+	// The first 100 current records that a forced restore changes.
 	Changed []string `json:"changed,omitempty"`
-	// The total number of current records that a restore changes or deletes.
+	// The total number of current records that a forced restore changes.
 	ChangedFound int `json:"changed_found,omitempty"`
+	// The first 100 records that a restore brings back.
+	Added []string `json:"added,omitempty"`
+	// The total number of records that a restore brings back.
+	AddedFound int `json:"added_found,omitempty"`
+	// The first 100 records and restrictions in the backup that cannot be restored, each with the reason.
+	Skipped []string `json:"skipped,omitempty"`
+	// The total number of records and restrictions that cannot be restored.
+	SkippedFound int `json:"skipped_found,omitempty"`
+	// The cluster protocol version that a restore finalizes first, if it needs a newer one.
+	FinalizesVersion int `json:"finalizes_version,omitempty"`
 	// A description of which HSMs are known to be able to decrypt the backup, with any recommended operator action.
 	Tokens string `json:"tokens,omitempty"`
 	// The keys that the backup does not contain, each tested on the responding node.

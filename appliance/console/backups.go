@@ -87,11 +87,21 @@ func backupReportSections(r *wire.BackupReport) []section {
 		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed or removed", countCell(r.Replaced)})
 	}
 	parts = append(parts, excludedKeySections(r.ExcludedKeys)...)
+	if r.FinalizesVersion != 0 {
+		parts = append(parts, section{Title: "Finalized by a restore", Text: []string{fmt.Sprintf("Cluster protocol "+
+			"version %d. Nodes cannot be rolled back to an earlier release afterward.", r.FinalizesVersion)}})
+	}
+	if len(r.Added) > 0 {
+		parts = append(parts, section{Title: "Added by a restore", Text: r.Added})
+	}
+	if len(r.Skipped) > 0 {
+		parts = append(parts, section{Title: "Not restorable", Text: r.Skipped})
+	}
 	if len(r.Kept) > 0 {
 		parts = append(parts, section{Title: "Preserved by a restore", Text: r.Kept})
 	}
 	if len(r.Changed) > 0 {
-		parts = append(parts, section{Title: "Changed or removed by a restore", Text: r.Changed})
+		parts = append(parts, section{Title: "Changed by a restore", Text: r.Changed})
 	}
 	return parts
 }

@@ -144,7 +144,7 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	}
 	next := *a
 	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = c.KeyID, c.PublicKey, c.SealedKey, c.Certificate
-	next.KMIPCertificate = c.KMIPCertificate
+	next.KMIPCertificate, next.Rekeyed = c.KMIPCertificate, newStamp(txn)
 	if c.NotBefore > 0 && since4(txn) {
 		next.NotBefore = c.NotBefore
 	}
@@ -155,6 +155,9 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 		if out := appendClientKey(txn, &next, *c.ClientKey); out.Refused != 0 {
 			return out
 		}
+	}
+	if !c.KeepClientKeys {
+		next.Contained = containmentStamp(txn)
 	}
 	reclaimCertificate(txn, &next, c.Unproved)
 	put(txn, tableApplications, &next)
@@ -199,7 +202,7 @@ func revokeApplicationTokens(txn *memdb.Txn, c command.RevokeApplicationTokens) 
 		return rejection(fault.Malformed, "the revocation has no valid time")
 	}
 	replace(txn, tableApplications, a, func(n *directory.Application) {
-		n.NotBefore, n.ClientKeys = max(a.NotBefore, c.NotBefore), nil
+		n.NotBefore, n.ClientKeys, n.Contained = max(a.NotBefore, c.NotBefore), nil, containmentStamp(txn)
 	})
 	revokeFamiliesAt(txn, a.ID, c.NotBefore)
 	dropBindings(txn, a)

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // Apply applies the command of the log entry at index to txn and returns the outcome. It is a pure function of state,
@@ -70,6 +71,9 @@ func createCluster(txn *memdb.Txn, c command.CreateCluster) command.Outcome {
 		return rejection(fault.Malformed, "the cluster has no valid id")
 	}
 	put(txn, tableCluster, &c.Cluster)
+	if since5(txn) {
+		insert(txn, tableHistory, &history{Now: stamp.Stamp{History: historyID("created", c.Cluster.ID, c.Cluster.CreatedAt)}})
+	}
 	return accepted
 }
 
@@ -85,9 +89,7 @@ func leaseUsage(txn *memdb.Txn, c command.LeaseUsage) command.Outcome {
 	if !before.Allows(keys.Protect, false) {
 		return command.Outcome{Total: before.Leased}
 	}
-	next := *before
 	granted := min(c.Count, keys.GCMRandomNonceLimit-before.Leased)
-	next.Leased += granted
-	put(txn, tableVersions, &next)
-	return command.Outcome{Granted: granted, Total: next.Leased}
+	amend(txn, tableVersions, before, func(n *keys.Version) { n.Leased += granted })
+	return command.Outcome{Granted: granted, Total: before.Leased + granted}
 }

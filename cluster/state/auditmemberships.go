@@ -90,9 +90,9 @@ func copyAuditMemberships(to, from *memdb.Txn, at int64, leaves func(*directory.
 	}
 }
 
-// restoreAuditMemberships gives a cluster that is rebuilt after a site loss the history of the lost cluster, so that
+// copyAuditMemberships gives a cluster that is rebuilt after a site loss the history of the lost cluster, so that
 // its trust policy verifies that cluster's evidence. Such a cluster has no members yet.
-func (b *Backup) restoreAuditMemberships(txn *memdb.Txn, at int64) {
+func (b *Backup) copyAuditMemberships(txn *memdb.Txn, at int64) {
 	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
 	if cluster != nil && cluster.Since4() && cluster.ID != b.Cluster && len(activeMembers(txn)) == 0 &&
 		len(activeMembers(b.view.txn)) > 0 {

@@ -67,13 +67,22 @@ func (b *Backup) SetCheckValues(of func(*directory.MasterKey) directory.KeyCheck
 // MasterKeys returns the backup's master key generations, with the check values from SetCheckValues.
 func (b *Backup) MasterKeys() (list []*directory.MasterKey) {
 	for _, m := range b.view.MasterKeys() {
-		next := *m
-		if check, ok := b.checkValues[m.Generation]; ok {
-			next.Check = check
-		}
-		list = append(list, &next)
+		list = append(list, b.withCheckValues(m).(*directory.MasterKey))
 	}
 	return list
+}
+
+// withCheckValues returns a record of the backup, with the check values from SetCheckValues if it is a master key.
+func (b *Backup) withCheckValues(record any) any {
+	m, ok := record.(*directory.MasterKey)
+	if !ok {
+		return record
+	}
+	next := *m
+	if check, ok := b.checkValues[m.Generation]; ok {
+		next.Check = check
+	}
+	return &next
 }
 
 // View returns the state in the backup.

@@ -72,19 +72,3 @@ func removeClientKeysAddedBy(txn *memdb.Txn, u *directory.User) {
 		removeClientKeys(txn, a, func(k directory.ClientKey) bool { return k.CreatedBy == u.ID })
 	}
 }
-
-// mergeClientKeys combines the client keys of two versions of an application record for a restore. It returns the keys
-// that neither version has removed, and the new value of ClientKeysAdded.
-//
-// Either version may be the later one: the current state is later when a cluster is rolled back, and the backup is
-// later when a standby site is updated. A version has removed a key if it lacks the key although its counter has
-// reached the key's serial number.
-func mergeClientKeys(backup, current *directory.Application) ([]directory.ClientKey, uint64) {
-	earlier, later := backup, current
-	if backup.ClientKeysAdded > current.ClientKeysAdded {
-		earlier, later = current, backup
-	}
-	return slices.DeleteFunc(slices.Clone(later.ClientKeys), func(k directory.ClientKey) bool {
-		return k.Serial <= earlier.ClientKeysAdded && earlier.ClientKey(k.ID) == nil
-	}), later.ClientKeysAdded
-}

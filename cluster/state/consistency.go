@@ -127,7 +127,7 @@ func (c *consistencyChecker) checkUser(tenant, id, what string) {
 
 func (c *consistencyChecker) checkContext(r *directory.Context) {
 	t := c.requireTenant(r.Tenant, "context "+r.Name)
-	c.checkVersions("context "+r.Name, r.ActiveKey, r.Versions, t.ContextVersions(r.Name))
+	c.checkVersions("context "+r.Name, r.ActiveKey, r.Versions, r.Reserved, t.ContextVersions(r.Name))
 }
 
 func (c *consistencyChecker) checkNamedKey(r *keys.Object) {
@@ -136,13 +136,13 @@ func (c *consistencyChecker) checkNamedKey(r *keys.Object) {
 	if t.Context(r.Context) == nil {
 		c.problem("key %s of tenant %s is in context %s, which does not exist", r.Name, r.Tenant, r.Context)
 	}
-	c.checkVersions("key "+r.Name, r.ActiveKey, r.Versions, t.ObjectVersions(r.Name))
+	c.checkVersions("key "+r.Name, r.ActiveKey, r.Versions, r.Reserved, t.ObjectVersions(r.Name))
 }
 
 // checkVersions verifies that the active version of a context or named key exists, and that there is a version for
-// every number up to count. The numbers start at 1, or at any imported version. After a restore, two versions can share
-// a number; see merger.mergeNewer.
-func (c *consistencyChecker) checkVersions(of, active string, count uint32, versions []*keys.Version) {
+// every number up to count. The numbers start at 1, or at any imported version. After a recovery, which reserves
+// numbers, there can be gaps, and two versions can share a number.
+func (c *consistencyChecker) checkVersions(of, active string, count, reserved uint32, versions []*keys.Version) {
 	seen := map[uint32]bool{}
 	named := false
 	var trimmed uint32 // versions that the source of an imported transit key no longer had
@@ -161,7 +161,7 @@ func (c *consistencyChecker) checkVersions(of, active string, count uint32, vers
 	if !named {
 		c.problem("%s has the active key version %s, which does not exist", of, active)
 	}
-	if uint64(len(seen))+uint64(trimmed) != uint64(count) {
+	if reserved == 0 && uint64(len(seen))+uint64(trimmed) != uint64(count) {
 		c.problem("%s has a version count of %d, but %d versions", of, count, len(seen))
 	}
 }

@@ -71,7 +71,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	// The command cannot change these fields.
 	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
-	next.Transit = before.Transit
+	next.Transit, next.Reserved = before.Transit, before.Reserved
 	if next.Validate() != nil || next.Format == directory.FormatTransit && before.Format != next.Format ||
 		tooLongBeforeVersion3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
 		return rejection(fault.Malformed, "the context is not valid")
@@ -84,7 +84,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 		return accepted
 	}
 	v := *c.Version
-	if out := checkNewVersion(txn, &next, &v, before.Versions+1); out.Refused != 0 {
+	if out := checkNewVersion(txn, &next, &v, before.NextVersion()); out.Refused != 0 {
 		return out
 	}
 	deactivate(txn, before.ActiveKey, v.CreatedAt)
@@ -209,12 +209,24 @@ func checkNewActiveVersion(
 		return rejection(fault.Malformed, "the key version has another algorithm than what it is of")
 	case !v.HSMOnly() && !mayProtect(txn, tenant, v.MasterKey()):
 		return rejection(fault.Malformed, "the key version comes from a master key that is not active, or of another tenant")
-	case v.Number > maxVersions && since3(txn):
+	case v.Number > maxVersions && v.Number-maxVersions > reservedOf(txn, v) && since3(txn):
 		return rejection(fault.Conflict, fmt.Sprintf("the key has had %d versions, as many as one can have: make another one", maxVersions))
 	case first[keys.Version](txn, tableVersions, indexID, v.ID) != nil:
 		return rejection(fault.Conflict, "a key version with this id exists already")
 	}
 	return checkTransitVersion(txn, v)
+}
+
+// reservedOf returns the highest reserved version number of the context or named key that v belongs to.
+func reservedOf(txn *memdb.Txn, v *keys.Version) uint32 {
+	tenant := (&View{txn: txn}).Tenant(v.Tenant)
+	if o := tenant.Object(v.Object); o != nil {
+		return o.Reserved
+	}
+	if c := tenant.Context(v.Context); c != nil && v.Object == "" {
+		return c.Reserved
+	}
+	return 0
 }
 
 func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
@@ -227,7 +239,7 @@ func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 	if !v.TransitFormat && ctx.LeavesTransitFormat(first[directory.Tenant](txn, tableTenants, indexID, v.Tenant)) {
 		next.Format, next.Revision = 4, ctx.Revision+1
 	}
-	if out := checkNewVersion(txn, &next, &v, ctx.Versions+1); out.Refused != 0 {
+	if out := checkNewVersion(txn, &next, &v, ctx.NextVersion()); out.Refused != 0 {
 		return out
 	}
 	deactivate(txn, ctx.ActiveKey, v.CreatedAt)

@@ -36,11 +36,3 @@ func setCustodians(txn *memdb.Txn, c command.SetCustodians) command.Outcome {
 	put(txn, tableCustodians, &c.Custodians)
 	return accepted
 }
-
-// restoreCustodians copies the backup's key ceremony record to a cluster that has none, such as a cluster that was
-// rebuilt with the same master key after a site loss.
-func (b *Backup) restoreCustodians(txn *memdb.Txn) {
-	if c := b.view.Custodians(); c != nil && custodiansOf(txn) == nil {
-		put(txn, tableCustodians, c)
-	}
-}

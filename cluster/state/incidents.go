@@ -78,15 +78,15 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 		next := *a
 		if c.NotBefore > 0 {
 			next.NotBefore, next.ClientKeys = max(a.NotBefore, c.NotBefore), nil
+			next.Contained = containmentStamp(txn)
 			revokeFamiliesAt(txn, a.ID, c.NotBefore)
 			dropBindings(txn, a)
 			dropTokens(txn, a)
 		}
 		if heir != nil {
-			drop(txn, tableApplications, a) // so that it counts toward the new owner's quota
 			next.CreatedBy = heir.ID
 		}
-		put(txn, tableApplications, &next)
+		recount(txn, tableApplications, a, &next)
 	}
 	if c.NotBefore > 0 {
 		removeClientKeysAddedBy(txn, u)
@@ -96,6 +96,9 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	}
 	changeUser(txn, u, func(n *directory.User) {
 		n.Password, n.PasswordBy, n.Passkeys = "", "", nil
+		if n.Rekeyed = newStamp(txn); c.NotBefore > 0 || c.Left {
+			n.Contained = containmentStamp(txn)
+		}
 		if c.Left {
 			n.Status = directory.Disabled
 		}

@@ -85,3 +85,15 @@ func putItem(txn *memdb.Txn, i item) error {
 	}
 	return nil
 }
+
+// encodedRecord returns the encoding of a record, or nil for no record.
+func encodedRecord(record any) []byte {
+	if record == nil {
+		return nil
+	}
+	encoded, err := command.Marshal(record)
+	if err != nil {
+		panic(fmt.Sprintf("cluster: encode a %T: %v", record, err)) // it was decoded before
+	}
+	return encoded
+}

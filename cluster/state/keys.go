@@ -93,7 +93,7 @@ func rotateKey(txn *memdb.Txn, c command.RotateKey) command.Outcome {
 	if o == nil {
 		return rejection(fault.NotFound, "the key does not exist")
 	}
-	if out := checkNewObjectVersion(txn, o, &v, o.Versions+1); out.Refused != 0 {
+	if out := checkNewObjectVersion(txn, o, &v, o.NextVersion()); out.Refused != 0 {
 		return out
 	}
 	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {

@@ -10,16 +10,16 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // recordKind declares everything that shared code needs to know about the records of type R. The declarations are in
 // the files kinds_*.go. A part that does not apply must be listed in the field "none".
 type recordKind[R any] struct {
-	number      uint8 // identifies the table in snapshots; never change or reuse
-	name        string
-	id          func(*R) []string // returns the primary key parts
-	indexes     secondaryIndexes[R]
-	restoreMode restoreMode
+	number  uint8 // identifies the table in snapshots; never change or reuse
+	name    string
+	id      func(*R) []string // returns the primary key parts
+	indexes secondaryIndexes[R]
 
 	// display returns the noun and the name by which reports refer to a record. Neither may be secret.
 	display func(*R) (noun, name string)
@@ -32,6 +32,7 @@ type recordKind[R any] struct {
 	check    func(*consistencyChecker, *R)
 	material *keyMaterial[R]
 	deadline *deadline[R]
+	recovery recovery[R]
 	none     parts
 }
 
@@ -89,7 +90,8 @@ func (p parts) when(condition bool) parts {
 type table struct {
 	name           string
 	number         uint8
-	restoreMode    restoreMode
+	class          recoveryClass
+	hasStamps      bool
 	indexes        map[string]*memdb.IndexSchema
 	decode         func(data []byte) (any, error) // returns a pointer to the record
 	id             func(record any) []string      // returns the primary key parts
@@ -123,6 +125,19 @@ type declaration interface {
 	postpone(txn *memdb.Txn, c command.PostponeDeletions)
 	dueBy(t *TenantView, at int64) []any
 	keyFields() (underMasterKeys, underOtherKeys []string)
+
+	stampsOf(record any) stamp.Set
+	stamped(txn *memdb.Txn, old, record any) any
+	withStamps(record any, set stamp.Set) any
+	isSame(a, b any) bool
+	traceIn(s *side, record any) bool
+	planRestore(p *planner)
+	renamed(record any, n int) any
+	admits(txn *memdb.Txn, old, next any) bool
+	afterReplace(txn *memdb.Txn, old, next any)
+	fromBackup(f *fork, record any) any
+	afterFork(f *fork, record any) any
+	changesAtFork() bool
 }
 
 // declare fills these during package initialization, so the initializers of package variables cannot read them.
@@ -140,8 +155,9 @@ func declare[R any](k recordKind[R]) {
 		panic(fmt.Sprintf("cluster: declaration of table %q: %v", k.name, err))
 	}
 	t := &table{
-		name: k.name, number: k.number, restoreMode: k.restoreMode, indexes: k.indexes.schemas(k.id),
-		quota: k.quota, tenantDeletion: k.tenantDeletion, declaration: &k,
+		name: k.name, number: k.number, class: k.recovery.class, hasStamps: k.recovery.stamps != nil,
+		indexes: k.indexes.schemas(k.id),
+		quota:   k.quota, tenantDeletion: k.tenantDeletion, declaration: &k,
 		id: func(record any) []string { return k.id(record.(*R)) },
 		decode: func(data []byte) (any, error) {
 			r := new(R)
@@ -159,8 +175,8 @@ func (k *recordKind[R]) validate() error {
 		noMaterial.when(k.material == nil) | noDeadline.when(k.deadline == nil)
 	d, m := k.tenantDeletion, k.material
 	switch {
-	case k.number == 0 || k.name == "" || k.id == nil || k.display == nil || k.restoreMode == 0:
-		return errors.New("number, name, id, display and restoreMode are required")
+	case k.number == 0 || k.name == "" || k.id == nil || k.display == nil:
+		return errors.New("number, name, id and display are required")
 	case slices.ContainsFunc(tables, func(t table) bool { return t.number == k.number || t.name == k.name }):
 		return errors.New("the number or name is taken")
 	case k.none != absent:
@@ -171,7 +187,7 @@ func (k *recordKind[R]) validate() error {
 		noKeysUnder.when(m.keysUnder == nil)|noReseal.when(m.reseal == nil):
 		return errors.New(`"none" of the key material must list exactly the parts that are not declared`)
 	}
-	return nil
+	return k.recovery.validate()
 }
 
 // tenantOf returns the ID of a record's tenant, or "" if it has none.

@@ -22,7 +22,7 @@ func init() {
 
 func applicationKind() recordKind[directory.Application] {
 	return recordKind[directory.Application]{
-		number: 5, name: tableApplications, restoreMode: restoreFromBackup,
+		number: 5, name: tableApplications, recovery: applicationRecovery(),
 		id: func(r *directory.Application) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[directory.Application]{
 			indexTenant: {of: func(r *directory.Application) []string { return []string{r.Tenant} }},
@@ -56,7 +56,7 @@ func applicationKind() recordKind[directory.Application] {
 
 func refreshKind() recordKind[directory.RefreshFamily] {
 	return recordKind[directory.RefreshFamily]{
-		number: 8, name: tableRefresh, restoreMode: restoreClear,
+		number: 8, name: tableRefresh, recovery: refreshRecovery(),
 		id: func(r *directory.RefreshFamily) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[directory.RefreshFamily]{
 			indexOwner: {of: func(r *directory.RefreshFamily) []string { return []string{r.Application} }},
@@ -84,7 +84,7 @@ func refreshKind() recordKind[directory.RefreshFamily] {
 
 func revokedTokenKind() recordKind[directory.RevokedToken] {
 	return recordKind[directory.RevokedToken]{
-		number: 23, name: tableRevoked, restoreMode: restoreKeepCurrent,
+		number: 23, name: tableRevoked, recovery: revokedTokenRecovery(),
 		id: func(r *directory.RevokedToken) []string { return []string{string(r.Token[:])} },
 		indexes: secondaryIndexes[directory.RevokedToken]{
 			indexOwner: {of: func(r *directory.RevokedToken) []string { return []string{r.Application} }},
@@ -100,7 +100,7 @@ func revokedTokenKind() recordKind[directory.RevokedToken] {
 
 func issuerKind() recordKind[directory.WorkloadIssuer] {
 	return recordKind[directory.WorkloadIssuer]{
-		number: 33, name: tableIssuers, restoreMode: restoreFromBackup,
+		number: 33, name: tableIssuers, recovery: issuerRecovery(),
 		id: func(r *directory.WorkloadIssuer) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[directory.WorkloadIssuer]{
 			indexName: {unique: true, of: func(r *directory.WorkloadIssuer) []string {
@@ -123,7 +123,7 @@ func issuerKind() recordKind[directory.WorkloadIssuer] {
 
 func bindingKind() recordKind[directory.WorkloadBinding] {
 	return recordKind[directory.WorkloadBinding]{
-		number: 34, name: tableBindings, restoreMode: restoreFromBackup,
+		number: 34, name: tableBindings, recovery: bindingRecovery(),
 		id: func(r *directory.WorkloadBinding) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[directory.WorkloadBinding]{
 			indexOwner:  {of: func(r *directory.WorkloadBinding) []string { return []string{r.Tenant, r.Application} }},
@@ -146,7 +146,7 @@ func bindingKind() recordKind[directory.WorkloadBinding] {
 
 func tokenKind() recordKind[directory.OpaqueToken] {
 	return recordKind[directory.OpaqueToken]{
-		number: 36, name: tableTokens, restoreMode: restoreClear, // refilled by merger.restoreTokens
+		number: 36, name: tableTokens, recovery: tokenRecovery(), // refilled by merger.restoreTokens
 		id: func(r *directory.OpaqueToken) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[directory.OpaqueToken]{
 			indexOwner: {unique: true, of: func(r *directory.OpaqueToken) []string {

@@ -18,11 +18,12 @@ func init() {
 	declare(custodiansKind())
 	declare(auditLogKind())
 	declare(auditMembershipKind())
+	declare(historyKind())
 }
 
 func clusterKind() recordKind[directory.Cluster] {
 	return recordKind[directory.Cluster]{
-		number: 1, name: tableCluster, restoreMode: restoreKeepCurrent,
+		number: 1, name: tableCluster, recovery: recovery[directory.Cluster]{class: classLocal},
 		id:      func(*directory.Cluster) []string { return []string{""} },
 		display: func(r *directory.Cluster) (string, string) { return "cluster", r.ID },
 		material: &keyMaterial[directory.Cluster]{
@@ -43,9 +44,18 @@ func clusterKind() recordKind[directory.Cluster] {
 	}
 }
 
+func historyKind() recordKind[history] {
+	return recordKind[history]{
+		number: 41, name: tableHistory, recovery: recovery[history]{class: classLocal},
+		id:      func(*history) []string { return []string{""} },
+		display: func(*history) (string, string) { return "history", "" },
+		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
+	}
+}
+
 func memberKind() recordKind[directory.Member] {
 	return recordKind[directory.Member]{
-		number: 18, name: tableMembers, restoreMode: restoreKeepCurrent,
+		number: 18, name: tableMembers, recovery: recovery[directory.Member]{class: classLocal},
 		id:      func(r *directory.Member) []string { return []string{r.ID} },
 		display: func(r *directory.Member) (string, string) { return "node", r.Name },
 		material: &keyMaterial[directory.Member]{
@@ -59,7 +69,7 @@ func memberKind() recordKind[directory.Member] {
 
 func joinInvitationKind() recordKind[directory.JoinInvitation] {
 	return recordKind[directory.JoinInvitation]{
-		number: 19, name: tableJoinCodes, restoreMode: restoreKeepCurrent,
+		number: 19, name: tableJoinCodes, recovery: recovery[directory.JoinInvitation]{class: classLocal},
 		id: func(r *directory.JoinInvitation) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[directory.JoinInvitation]{
 			indexCode: {unique: true, of: func(r *directory.JoinInvitation) []string {
@@ -73,7 +83,7 @@ func joinInvitationKind() recordKind[directory.JoinInvitation] {
 
 func joinKind() recordKind[directory.Join] {
 	return recordKind[directory.Join]{
-		number: 20, name: tableJoins, restoreMode: restoreKeepCurrent,
+		number: 20, name: tableJoins, recovery: recovery[directory.Join]{class: classLocal},
 		id:      func(r *directory.Join) []string { return []string{r.ID} },
 		display: func(r *directory.Join) (string, string) { return "join request", r.ID },
 		material: &keyMaterial[directory.Join]{
@@ -87,7 +97,7 @@ func joinKind() recordKind[directory.Join] {
 
 func backupRunKind() recordKind[directory.BackupRun] {
 	return recordKind[directory.BackupRun]{
-		number: 21, name: tableBackupRuns, restoreMode: restoreKeepCurrent,
+		number: 21, name: tableBackupRuns, recovery: recovery[directory.BackupRun]{class: classLocal},
 		id:      func(r *directory.BackupRun) []string { return []string{r.ID} },
 		display: func(r *directory.BackupRun) (string, string) { return "backup run", r.ID },
 		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
@@ -96,7 +106,7 @@ func backupRunKind() recordKind[directory.BackupRun] {
 
 func outcomeKind() recordKind[StoredOutcome] {
 	return recordKind[StoredOutcome]{
-		number: 22, name: tableOutcomes, restoreMode: restoreKeepCurrent,
+		number: 22, name: tableOutcomes, recovery: recovery[StoredOutcome]{class: classLocal},
 		id: func(r *StoredOutcome) []string { return []string{string(r.ID[:])} },
 		indexes: secondaryIndexes[StoredOutcome]{
 			indexLogIndex: {unique: true, of: func(r *StoredOutcome) []string {
@@ -110,7 +120,7 @@ func outcomeKind() recordKind[StoredOutcome] {
 
 func masterKeyKind() recordKind[directory.MasterKey] {
 	return recordKind[directory.MasterKey]{
-		number: 24, name: tableMasterKeys, restoreMode: restoreKeepCurrent,
+		number: 24, name: tableMasterKeys, recovery: masterKeyRecovery(),
 		id: func(r *directory.MasterKey) []string { return []string{numberKey(r.Generation)} },
 		display: func(r *directory.MasterKey) (string, string) {
 			return "master key generation", fmt.Sprint(r.Generation)
@@ -133,7 +143,7 @@ func masterKeyKind() recordKind[directory.MasterKey] {
 
 func custodiansKind() recordKind[directory.Custodians] {
 	return recordKind[directory.Custodians]{
-		number: 25, name: tableCustodians, restoreMode: restoreKeepCurrent,
+		number: 25, name: tableCustodians, recovery: custodiansRecovery(),
 		id:      func(*directory.Custodians) []string { return []string{""} },
 		display: func(r *directory.Custodians) (string, string) { return "custodian ceremony", r.ID },
 		material: &keyMaterial[directory.Custodians]{
@@ -151,7 +161,7 @@ func custodiansKind() recordKind[directory.Custodians] {
 
 func auditLogKind() recordKind[directory.AuditLog] {
 	return recordKind[directory.AuditLog]{
-		number: 26, name: tableAuditLogs, restoreMode: restoreKeepCurrent,
+		number: 26, name: tableAuditLogs, recovery: recovery[directory.AuditLog]{class: classLocal},
 		id:      func(r *directory.AuditLog) []string { return []string{r.Origin} },
 		display: func(r *directory.AuditLog) (string, string) { return "audit log", r.Origin },
 		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
@@ -160,7 +170,7 @@ func auditLogKind() recordKind[directory.AuditLog] {
 
 func auditMembershipKind() recordKind[directory.AuditMembership] {
 	return recordKind[directory.AuditMembership]{
-		number: 35, name: tableAuditMemberships, restoreMode: restoreKeepCurrent,
+		number: 35, name: tableAuditMemberships, recovery: recovery[directory.AuditMembership]{class: classLocal},
 		id: func(r *directory.AuditMembership) []string { return []string{numberKey(r.Number)} },
 		display: func(r *directory.AuditMembership) (string, string) {
 			return "audit membership", fmt.Sprint(r.Number)

@@ -24,7 +24,7 @@ func init() {
 
 func contextKind() recordKind[directory.Context] {
 	return recordKind[directory.Context]{
-		number: 3, name: tableContexts, restoreMode: restoreFromBackup,
+		number: 3, name: tableContexts, recovery: contextRecovery(),
 		id:             func(r *directory.Context) []string { return []string{r.Tenant, r.Name} },
 		display:        func(r *directory.Context) (string, string) { return "context", r.Name },
 		owner:          func(r *directory.Context) (string, string) { return r.Tenant, "" },
@@ -38,7 +38,7 @@ func contextKind() recordKind[directory.Context] {
 
 func versionKind() recordKind[keys.Version] {
 	return recordKind[keys.Version]{
-		number: 4, name: tableVersions, restoreMode: restoreFromBackup,
+		number: 4, name: tableVersions, recovery: versionRecovery(),
 		id: func(r *keys.Version) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[keys.Version]{
 			// r.Object is the name of a named key, or empty for a version of the context's own key.
@@ -66,7 +66,7 @@ func versionKind() recordKind[keys.Version] {
 
 func namedKeyKind() recordKind[keys.Object] {
 	return recordKind[keys.Object]{
-		number: 9, name: tableObjects, restoreMode: restoreFromBackup,
+		number: 9, name: tableObjects, recovery: namedKeyRecovery(),
 		id:             func(r *keys.Object) []string { return []string{r.Tenant, r.Name} },
 		display:        func(r *keys.Object) (string, string) { return "key", r.Name },
 		owner:          func(r *keys.Object) (string, string) { return r.Tenant, "" },
@@ -80,7 +80,7 @@ func namedKeyKind() recordKind[keys.Object] {
 
 func importKind() recordKind[keys.Import] {
 	return recordKind[keys.Import]{
-		number: 10, name: tableImports, restoreMode: restoreClear,
+		number: 10, name: tableImports, recovery: recovery[keys.Import]{class: classEphemeral},
 		id:             func(r *keys.Import) []string { return []string{r.Tenant, r.ID} },
 		display:        func(r *keys.Import) (string, string) { return "import", r.ID },
 		owner:          func(r *keys.Import) (string, string) { return r.Tenant, r.CreatedBy },
@@ -107,7 +107,7 @@ func importKind() recordKind[keys.Import] {
 
 func usageKind() recordKind[keys.Usage] {
 	return recordKind[keys.Usage]{
-		number: 16, name: tableUsage, restoreMode: restoreFromBackup,
+		number: 16, name: tableUsage, recovery: usageRecovery(),
 		id:             func(r *keys.Usage) []string { return []string{r.Key} },
 		display:        func(r *keys.Usage) (string, string) { return "usage counter of", r.Key },
 		owner:          func(r *keys.Usage) (string, string) { return r.Tenant, "" },
@@ -123,7 +123,7 @@ func usageKind() recordKind[keys.Usage] {
 
 func deletedKind() recordKind[deletedRecord] {
 	return recordKind[deletedRecord]{
-		number: 31, name: tableDeleted, restoreMode: restoreKeepCurrent,
+		number: 31, name: tableDeleted, recovery: tombstoneRecovery(),
 		id:             func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} },
 		display:        func(r *deletedRecord) (string, string) { return "deletion record", cmp.Or(r.Version, r.Tenant) },
 		owner:          func(r *deletedRecord) (string, string) { return r.Tenant, "" },
@@ -134,7 +134,7 @@ func deletedKind() recordKind[deletedRecord] {
 
 func keyDeletionKind() recordKind[keys.Deletion] {
 	return recordKind[keys.Deletion]{
-		number: 32, name: tableKeyDeletions, restoreMode: restoreKeepCurrent,
+		number: 32, name: tableKeyDeletions, recovery: recovery[keys.Deletion]{class: classLocal},
 		id:      func(r *keys.Deletion) []string { return []string{r.Label} },
 		display: func(r *keys.Deletion) (string, string) { return "pending deletion of HSM object", r.Label },
 		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,

@@ -18,7 +18,7 @@ func init() {
 
 func legacyMasterKind() recordKind[keys.LegacyMaster] {
 	return recordKind[keys.LegacyMaster]{
-		number: 11, name: tableMasters, restoreMode: restoreFromBackup,
+		number: 11, name: tableMasters, recovery: legacyMasterRecovery(),
 		id: func(r *keys.LegacyMaster) []string { return []string{numberKey(r.Number)} },
 		indexes: secondaryIndexes[keys.LegacyMaster]{
 			indexTenant: {of: func(r *keys.LegacyMaster) []string { return []string{r.Tenant} }},
@@ -70,7 +70,7 @@ func legacyMasterKind() recordKind[keys.LegacyMaster] {
 // through legacykeys.go, and totals come from legacyCounts.
 func legacyKeyKind() recordKind[keys.LegacyKey] {
 	return recordKind[keys.LegacyKey]{
-		number: legacyTableNumber, name: tableLegacy, restoreMode: restoreFromBackup,
+		number: legacyTableNumber, name: tableLegacy, recovery: legacyKeyRecovery(),
 		id:      func(r *keys.LegacyKey) []string { return []string{r.Tenant, r.KeyID} },
 		display: func(r *keys.LegacyKey) (string, string) { return "imported key version", r.KeyID },
 		owner:   func(r *keys.LegacyKey) (string, string) { return r.Tenant, "" },

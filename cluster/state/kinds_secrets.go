@@ -19,7 +19,7 @@ func init() {
 
 func storeKind() recordKind[directory.SecretStore] {
 	return recordKind[directory.SecretStore]{
-		number: 38, name: tableSecretStores, restoreMode: restoreFromBackup,
+		number: 38, name: tableSecretStores, recovery: storeRecovery(),
 		id:             func(r *directory.SecretStore) []string { return []string{r.Tenant, r.Name} },
 		display:        func(r *directory.SecretStore) (string, string) { return "secret store", r.Name },
 		owner:          func(r *directory.SecretStore) (string, string) { return r.Tenant, r.CreatedBy },
@@ -35,7 +35,7 @@ func storeKind() recordKind[directory.SecretStore] {
 // secretKind declares the metadata of secrets and KMIP objects.
 func secretKind() recordKind[directory.Secret] {
 	return recordKind[directory.Secret]{
-		number: 39, name: tableSecrets, restoreMode: restoreFromBackup,
+		number: 39, name: tableSecrets, recovery: secretRecovery(),
 		id: func(r *directory.Secret) []string { return []string{r.Tenant, r.Store, r.Path} },
 		indexes: secondaryIndexes[directory.Secret]{
 			indexDestruction: {optional: true, of: tombstoneKey},
@@ -59,7 +59,7 @@ func secretKind() recordKind[directory.Secret] {
 // secretVersionKind declares the values of secrets and the material of KMIP objects.
 func secretVersionKind() recordKind[directory.SecretVersion] {
 	return recordKind[directory.SecretVersion]{
-		number: 40, name: tableSecretVersions, restoreMode: restoreFromBackup,
+		number: 40, name: tableSecretVersions, recovery: secretVersionRecovery(),
 		id: func(r *directory.SecretVersion) []string {
 			return []string{r.Tenant, r.Store, r.Path, numberKey(r.Number)}
 		},

@@ -4,6 +4,7 @@ import (
 	"github.com/hashicorp/go-memdb"
 
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/stamp"
 )
 
 func init() {
@@ -19,7 +20,7 @@ func init() {
 
 func tenantKind() recordKind[directory.Tenant] {
 	return recordKind[directory.Tenant]{
-		number: 2, name: tableTenants, restoreMode: restoreFromBackup,
+		number: 2, name: tableTenants, recovery: tenantRecovery(),
 		id: func(r *directory.Tenant) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[directory.Tenant]{
 			indexName: {unique: true, of: func(r *directory.Tenant) []string { return []string{r.Name} }},
@@ -39,7 +40,7 @@ func tenantKind() recordKind[directory.Tenant] {
 
 func userKind() recordKind[directory.User] {
 	return recordKind[directory.User]{
-		number: 6, name: tableUsers, restoreMode: restoreFromBackup,
+		number: 6, name: tableUsers, recovery: userRecovery(),
 		id: func(r *directory.User) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[directory.User]{
 			indexName: {unique: true, of: func(r *directory.User) []string { return []string{r.Tenant, r.Name} }},
@@ -64,8 +65,9 @@ func userKind() recordKind[directory.User] {
 
 func sessionKind() recordKind[directory.Session] {
 	return recordKind[directory.Session]{
-		number: 7, name: tableSessions, restoreMode: restoreClear,
-		id: func(r *directory.Session) []string { return []string{string(r.Hash[:])} },
+		number: 7, name: tableSessions,
+		recovery: signInRecovery(tableSessions, func(r *directory.Session) *stamp.Set { return &r.Stamps }),
+		id:       func(r *directory.Session) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[directory.Session]{
 			indexOwner: {of: func(r *directory.Session) []string { return []string{r.User} }},
 		},
@@ -81,8 +83,9 @@ func sessionKind() recordKind[directory.Session] {
 
 func invitationKind() recordKind[directory.Invitation] {
 	return recordKind[directory.Invitation]{
-		number: 13, name: tableInvitations, restoreMode: restoreClear,
-		id: func(r *directory.Invitation) []string { return []string{r.Tenant, r.ID} },
+		number: 13, name: tableInvitations,
+		recovery: signInRecovery(tableInvitations, func(r *directory.Invitation) *stamp.Set { return &r.Stamps }),
+		id:       func(r *directory.Invitation) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[directory.Invitation]{
 			indexCode: {unique: true, of: func(r *directory.Invitation) []string {
 				return []string{string(r.Hash[:])}
@@ -101,7 +104,7 @@ func invitationKind() recordKind[directory.Invitation] {
 // deviceKind declares device logins. One has no tenant until a user approves or denies it.
 func deviceKind() recordKind[directory.Device] {
 	return recordKind[directory.Device]{
-		number: 14, name: tableDevices, restoreMode: restoreClear,
+		number: 14, name: tableDevices, recovery: recovery[directory.Device]{class: classEphemeral},
 		id: func(r *directory.Device) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[directory.Device]{
 			indexCode: {unique: true, of: func(r *directory.Device) []string { return []string{r.UserCode} }},
@@ -123,7 +126,7 @@ func deviceKind() recordKind[directory.Device] {
 
 func policyKind() recordKind[directory.Policy] {
 	return recordKind[directory.Policy]{
-		number: 15, name: tablePolicies, restoreMode: restoreFromBackup,
+		number: 15, name: tablePolicies, recovery: policyRecovery(),
 		id:             func(r *directory.Policy) []string { return []string{r.Tenant, r.Name} },
 		display:        func(r *directory.Policy) (string, string) { return "policy", r.Name },
 		owner:          func(r *directory.Policy) (string, string) { return r.Tenant, "" },
@@ -137,7 +140,7 @@ func policyKind() recordKind[directory.Policy] {
 
 func approvalKind() recordKind[directory.Approval] {
 	return recordKind[directory.Approval]{
-		number: 17, name: tableApprovals, restoreMode: restoreFromBackup,
+		number: 17, name: tableApprovals, recovery: approvalRecovery(),
 		id:             func(r *directory.Approval) []string { return []string{r.Tenant, r.ID} },
 		display:        func(r *directory.Approval) (string, string) { return "approval request", r.ID },
 		owner:          func(r *directory.Approval) (string, string) { return r.Tenant, r.Requester },
@@ -151,7 +154,7 @@ func approvalKind() recordKind[directory.Approval] {
 
 func auditHoldKind() recordKind[directory.AuditHold] {
 	return recordKind[directory.AuditHold]{
-		number: 27, name: tableAuditHolds, restoreMode: restoreKeepCurrent,
+		number: 27, name: tableAuditHolds, recovery: auditHoldRecovery(),
 		id: func(r *directory.AuditHold) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[directory.AuditHold]{
 			indexName: {unique: true, of: func(r *directory.AuditHold) []string { return []string{r.Tenant, r.Name} }},

@@ -236,19 +236,6 @@ func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
 	})
 }
 
-// restoreMasterKeys adds the records of master key generations that only the backup has, because restored keys depend
-// on them. It clears each record's list of the nodes that hold the master key, since the backup may be restored into a
-// different cluster.
-func (b *Backup) restoreMasterKeys(txn *memdb.Txn) {
-	for _, m := range b.MasterKeys() {
-		if m.ActiveAt != 0 && masterKeyOf(txn, m.Generation) == nil {
-			next := *m
-			next.Holders, next.RotateKeys = nil, false
-			put(txn, tableMasterKeys, &next)
-		}
-	}
-}
-
 // maxAuthority is the size limit, in bytes, for a CA's certificate and for its private key.
 const maxAuthority = 4096
 

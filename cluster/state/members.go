@@ -10,7 +10,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/record/keys"
 )
 
 var (
@@ -142,7 +141,6 @@ func activeMembers(txn *memdb.Txn) []*directory.Member {
 }
 
 func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome {
-	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
 	members := activeMembers(txn)
 	switch {
 	case c.Version == 0:
@@ -157,9 +155,17 @@ func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome 
 			return rejection(fault.Conflict, "an active member has a program that does not know the version; upgrade it or remove it first")
 		}
 	}
-	began := !since3(txn) && c.Version >= 3
-	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) {
-		n.CommandVersion = c.Version
+	setVersion(txn, c.Version)
+	if since5(txn) && historyOf(txn) == nil {
+		startHistory(txn)
+	}
+	return accepted
+}
+
+func setVersion(txn *memdb.Txn, version uint32) {
+	began := !since3(txn) && version >= 3
+	replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""), func(n *directory.Cluster) {
+		n.CommandVersion = version
 		if began { // for finalization by an access recovery; applyGuarded covers users' commands
 			n.LegacyUsesSince = lastRecovery(txn)
 		}
@@ -187,6 +193,11 @@ func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
 	case c.At <= 0:
 		return rejection(fault.Malformed, "the removal has no time")
 	}
+	if c.History != 0 {
+		before := cmp.Or(historyOf(txn), historyBefore5(first[directory.Cluster](txn, tableCluster, indexID, ""), c.Index))
+		setVersion(txn, max(finalizedVersion(txn), 5))
+		forkHistory(txn, before, c.History, c.At)
+	}
 	endAuditMembership(txn, c.At, func(m *directory.Member) bool { return m.ID != c.Survivor })
 	for _, m := range activeMembers(txn) {
 		if m.ID != c.Survivor {
@@ -197,25 +208,8 @@ func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
 		replace(txn, tableMembers, survivor, func(n *directory.Member) { n.Standby, n.Demoted = false, false })
 	}
 	if since4(txn) {
-		distrustMessageCounts(txn)
 		cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
 		return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.TimesForced++ })
 	}
 	return accepted
-}
-
-// distrustMessageCounts treats the format 3 key versions as a restore does, because log entries that the surviving node
-// never received may have reserved any number of messages. Each version keeps a small allowance, and its context rotates
-// on the next encryption.
-func distrustMessageCounts(txn *memdb.Txn) {
-	const exhausted = keys.GCMRandomNonceLimit - budgetAfterRestore
-	view := &View{txn: txn}
-	for _, v := range all[keys.Version](txn, tableVersions, indexID) {
-		if v.Object != "" || v.State == keys.Destroyed || v.Leased >= exhausted {
-			continue
-		}
-		if c := view.Tenant(v.Tenant).Context(v.Context); v.Leased > 0 || c != nil && c.CountsMessages() {
-			replace(txn, tableVersions, v, func(n *keys.Version) { n.Leased = exhausted })
-		}
-	}
 }

@@ -55,8 +55,8 @@ func validObjectDestruction(txn *memdb.Txn, at, wait int64, reason string) bool 
 func scheduleErasure(txn *memdb.Txn, s *directory.Secret, at, wait int64, reason string) {
 	next, v := withObject(s, s.Object, at), *secretVersionOf(txn, s.SecretRef, 1)
 	next.Object.DestroyedAt, v.DestroyAt, v.Reason = at, at+wait, reason
-	insert(txn, tableSecrets, next)
-	insert(txn, tableSecretVersions, &v)
+	put(txn, tableSecrets, next)
+	put(txn, tableSecretVersions, &v)
 }
 
 // recoverKMIPObject checks no quota, because a destroyed object counts until it is erased.
@@ -73,7 +73,7 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 	next := withObject(s, s.Object, c.At)
 	next.Object.DestroyedAt = 0
 	next.Object.Names = freeNames(s, func(name directory.ObjectName) bool { return nameTaken(txn, s, name) })
-	storeSecret(txn, s, next)
+	recount(txn, tableSecrets, s, next)
 	v := secretVersionOf(txn, s.SecretRef, 1)
 	return replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DestroyAt, n.Reason = 0, "" })
 }
@@ -94,7 +94,7 @@ func erasedObject(s *directory.Secret) *directory.Secret {
 // buryKMIPObject replaces an object whose material was just erased with a tombstone. Over the limit, it drops the
 // tenant's own oldest tombstones, so tombstones never block a write or displace those of another tenant.
 func buryKMIPObject(txn *memdb.Txn, s *directory.Secret) {
-	storeSecret(txn, s, erasedObject(s))
+	recount(txn, tableSecrets, s, erasedObject(s))
 	for range 2 { // one more than was added, because a restore can exceed the limit
 		oldest := first[directory.Secret](txn, tableSecrets, indexDestruction+"_prefix", s.Tenant)
 		if oldest == nil || !tooManyTombstones(txn, s.Tenant) {

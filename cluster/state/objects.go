@@ -111,7 +111,7 @@ func updateKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) command.Outcom
 	if out := checkObjectQuota(txn, s.SecretRef, 0, objectBytes(next)-objectBytes(s)); out.Refused != 0 {
 		return out
 	}
-	storeSecret(txn, s, next)
+	recount(txn, tableSecrets, s, next)
 	return accepted
 }
 
@@ -131,7 +131,7 @@ func markKMIPObjectRead(txn *memdb.Txn, c command.MarkKMIPObjectRead) command.Ou
 	}
 	o := *s.Object
 	o.Fresh = false
-	return replace(txn, tableSecrets, s, func(n *directory.Secret) { n.Object = &o })
+	return amend(txn, tableSecrets, s, func(n *directory.Secret) { n.Object = &o })
 }
 
 // mayWriteObjects reports whether an application's grants cover all KMIP objects that a command writes. The target of a

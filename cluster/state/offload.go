@@ -54,6 +54,12 @@ func LegacyKeysAdded(c command.Command) (n int) {
 	switch c := c.(type) {
 	case command.ImportLegacy:
 		return len(c.Keys)
+	case command.RestoreRecords:
+		for _, step := range c.Steps {
+			if len(step.Writes) > 0 && step.Writes[0].Table == legacyTableNumber {
+				n++
+			}
+		}
 	case command.ResealKeys:
 		for _, k := range c.Keys {
 			if k.Of == command.InLegacyKey {

@@ -84,7 +84,7 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	}
 	if t.Serial = 0; !t.Kind.FromLogin() {
 		t.Serial = app.TokensIssued + 1
-		replace(txn, tableApplications, app, func(n *directory.Application) { n.TokensIssued = t.Serial })
+		amend(txn, tableApplications, app, func(n *directory.Application) { n.TokensIssued = t.Serial })
 	}
 	put(txn, tableTokens, &t)
 	return accepted
@@ -140,36 +140,4 @@ func dropTokens(txn *memdb.Txn, a *directory.Application) {
 func dropTokensIssuedBy(txn *memdb.Txn, u *directory.User) {
 	dropWhere(txn, tableTokens, func(t *directory.OpaqueToken) bool { return t.CreatedBy == u.ID },
 		indexOwner+"_prefix", u.Tenant)
-}
-
-// restoreTokens adds to a restored state the opaque tokens that neither the backup nor the current state has revoked.
-// Unlike other bearer credentials they survive a restore, because some clients cannot obtain a new one.
-//
-// As in mergeClientKeys, either state may be the later one, and a state has revoked a token if it lacks the token
-// although its counter has reached the token's serial number. Tokens from logins have no serial number, so they are
-// never taken from the backup.
-func (m *merger) restoreTokens(restored *memdb.Txn) {
-	revokedIn := func(v *View, t *directory.OpaqueToken) bool {
-		app := applicationOf(v.txn, t.Tenant, t.Application)
-		return app != nil && t.Serial <= app.TokensIssued && v.OpaqueToken(t.Hash) == nil
-	}
-	for _, t := range all[directory.OpaqueToken](m.backup.txn, tableTokens, indexID) {
-		app := applicationOf(restored, t.Tenant, t.Application)
-		if app == nil || t.Kind.FromLogin() || revokedIn(m.current, t) {
-			continue
-		}
-		deleted := m.current.Application(app.ID) == nil && (m.sameLineage || m.superseded) &&
-			!m.applicationDroppedByRestore(m.backup.Application(t.Application))
-		if !deleted {
-			put(restored, tableTokens, t)
-		}
-	}
-	for _, t := range all[directory.OpaqueToken](m.current.txn, tableTokens, indexID) {
-		if applicationOf(restored, t.Tenant, t.Application) == nil || !t.Kind.FromLogin() && revokedIn(m.backup, t) {
-			continue
-		}
-		if other := tokenByHash(restored, t.Hash); other == nil || other.ExpiresAt < t.ExpiresAt {
-			put(restored, tableTokens, t)
-		}
-	}
 }

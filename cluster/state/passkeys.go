@@ -35,6 +35,7 @@ func addPasskey(txn *memdb.Txn, c command.AddPasskey) command.Outcome {
 	if s := first[directory.Session](txn, tableSessions, indexID, string(c.Session[:])); s != nil && s.User == u.ID {
 		replace(txn, tableSessions, s, func(n *directory.Session) { n.Passkey = k.ID })
 	}
+	k.Born = newStamp(txn)
 	return replace(txn, tableUsers, u, func(n *directory.User) { n.Passkeys = append(slices.Clone(u.Passkeys), k) })
 }
 
@@ -62,7 +63,7 @@ func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
 	if out := createSession(txn, command.CreateSession{Session: s}); out.Refused != 0 {
 		return out
 	}
-	return replace(txn, tableUsers, u, func(n *directory.User) {
+	return amend(txn, tableUsers, u, func(n *directory.User) {
 		n.Passkeys = slices.Clone(u.Passkeys)
 		*n.Passkey(k.ID) = *next
 	})

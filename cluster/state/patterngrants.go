@@ -36,26 +36,3 @@ func dropSecretGrants(txn *memdb.Txn, tenant, store string) {
 		}
 	}
 }
-
-// mergePatternGrants narrows the prefix grants and secret grants of a restored application to what its current record
-// also allows.
-func (m *merger) mergePatternGrants(restored, now *directory.Application) {
-	if patterns := restored.PatternGrants(); !patterns.Equal(now.PatternGrants()) {
-		patterns = patterns.Intersect(now.PatternGrants())
-		restored.PrefixGrants, restored.SecretGrants = patterns.Prefixes, patterns.Secrets
-		m.notePreserved(restored.Tenant, "application %s keeps only the prefix grants and secret grants that it had both "+
-			"at the backup and before the restore", restored.ID)
-	}
-	// A newer grant may set a budget for a context that a prefix covers. Dropping the grant would lift that budget.
-	for _, g := range now.Grants {
-		if _, kept := restored.Grant(g.Context); kept || g.Budget == nil {
-			continue
-		}
-		covered, _ := restored.EffectiveGrant(g.Context)
-		g.Encrypt, g.Decrypt = g.Encrypt && covered.Encrypt, g.Decrypt && covered.Decrypt
-		if g.Compromised = g.Compromised && covered.Compromised; g.Encrypt || g.Decrypt {
-			restored.Grants = append(restored.Grants, g)
-			m.notePreserved(restored.Tenant, "application %s keeps its decryption budget in context %s", restored.ID, g.Context)
-		}
-	}
-}

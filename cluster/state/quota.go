@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxVersions is the maximum number of versions that a key can have over its lifetime.
+// maxVersions is the maximum number of versions that a key can have since its creation or the latest recovery.
 const maxVersions = 100_000
 
 // quota limits the number of records in one table. If a table is already above the limit, its records can still be used
@@ -40,20 +40,6 @@ var recordCountIndexes = map[string]*memdb.IndexSchema{
 	indexID: {Name: indexID, Unique: true, Indexer: indexer[recordCount]{parts: func(t *recordCount) []string {
 		return []string{t.table, t.tenant, t.creator}
 	}}},
-}
-
-// recordExists reports whether the given record replaces an existing one or is not subject to a quota. In both cases,
-// storing it leaves the quota counts unchanged.
-func recordExists(txn *memdb.Txn, name string, record any) bool {
-	t := tablesByName[name]
-	if t.quota == nil {
-		return true
-	}
-	found, err := txn.First(name, indexID, idOf(*t, record)...)
-	if err != nil {
-		panic(fmt.Sprintf("cluster: look up in %s: %v", name, err)) // the schema is fixed
-	}
-	return found != nil
 }
 
 // adjustRecordCounts adds the given amount to the quota counts of the cluster, the record's tenant and the record's

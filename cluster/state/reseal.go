@@ -85,7 +85,7 @@ func (k *recordKind[R]) sealedField(txn *memdb.Txn, key *command.ResealedKey) (n
 		return nil, nil
 	}
 	return *s.field(r), func() {
-		replace(txn, k.name, r, func(n *R) {
+		amend(txn, k.name, r, func(n *R) {
 			if s.prepare != nil {
 				s.prepare(txn, n)
 			}

@@ -3,150 +3,222 @@ package state
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
-// A restore never rolls a secret back, because data may be encrypted with any of its versions. The result has the
-// records of both states, and the current record where both have one. It omits what was destroyed after the backup.
+// A restore never rolls a secret back, because data may be encrypted with any of its versions.
 
-// secretStoreDeleted reports whether a store of one state was deleted in the other. A state can have both a store and
-// the record of its deletion, after a newer backup was restored over it. The store then counts.
-func secretStoreDeleted(of, in *View, tenant, name string) bool {
-	s, other := secretStoreOf(of.txn, tenant, name), secretStoreOf(in.txn, tenant, name)
-	return s != nil && (other == nil || other.ID != s.ID) &&
-		first[deletedRecord](in.txn, tableDeleted, indexID, tenant, s.ID) != nil
-}
-
-// newerThanStoreDeletion reports whether a current record was created after the backup's state deleted its store. That
-// deletion cannot have erased the record: the cluster was rebuilt from an older backup and has kept using the store.
-func (m *merger) newerThanStoreDeletion(r directory.SecretRef, createdAt int64) bool {
-	if !secretStoreDeleted(m.current, m.backup, r.Tenant, r.Store) {
-		return false
+func storeRecovery() recovery[directory.SecretStore] {
+	return recovery[directory.SecretStore]{
+		class:  classKeyOwner,
+		stamps: func(r *directory.SecretStore) *stamp.Set { return &r.Stamps },
+		same:   sameStore,
+		trace:  func(in *side, r *directory.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
+		lost: func(p *planner, r *directory.SecretStore) {
+			t := tablesByName[tableSecretStores]
+			switch current := secretStoreOf(p.txn, r.Tenant, r.Name); {
+			case current == nil:
+				p.add(tableSecretStores, r)
+			case current.KMIP == r.KMIP:
+				mergeStore(p, current, r, diverged)
+			default: // the store cannot be renamed, because its values are encrypted under its name
+				p.leaveOut(t, r)
+				p.note(&p.plan.Skipped, t, r, "is not restored, because a store of another kind has its name; delete that "+
+					"store and restore again")
+			}
+		},
+		both:    mergeStore,
+		revoked: ignore[directory.SecretStore], // its values are scheduled for destruction
 	}
-	id := secretStoreOf(m.current.txn, r.Tenant, r.Store).ID
-	return createdAt > first[deletedRecord](m.backup.txn, tableDeleted, indexID, r.Tenant, id).At
 }
 
-// storeKindDiffers reports whether a name belongs to a KMIP store in one state and to a key-value store in the other.
-// The current store then wins. The other cannot be renamed, because its values are encrypted under its name.
-func (m *merger) storeKindDiffers(tenant, name string) bool {
-	then, now := secretStoreOf(m.backup.txn, tenant, name), secretStoreOf(m.current.txn, tenant, name)
-	return then != nil && now != nil && then.KMIP != now.KMIP
+func sameStore(a, b *directory.SecretStore) bool {
+	return slices.Contains(storeIDs(a), b.ID) || slices.Contains(storeIDs(b), a.ID)
 }
 
-// backupStoreOmitted reports whether the restore omits a store of the backup, with its contents and the grants for it.
-func (m *merger) backupStoreOmitted(tenant, name string) bool {
-	return secretStoreDeleted(m.backup, m.current, tenant, name) || m.storeKindDiffers(tenant, name)
+// storeMarkedDeleted reports whether a state has deleted the other state's store with the given name. If the state has
+// both the store and its tombstone, which a restore brought, the store counts.
+func storeMarkedDeleted(in *side, tenant, name string) bool {
+	s, own := secretStoreOf(in.other.txn, tenant, name), secretStoreOf(in.txn, tenant, name)
+	return s != nil && (own == nil || !sameStore(own, s)) && markedDeleted(in.txn, tenant, s.ID)
 }
 
-// restoresObjects reports whether the restored store with the given name is a KMIP store.
-func (m *merger) restoresObjects(r directory.SecretRef) bool {
-	store := cmp.Or(secretStoreOf(m.current.txn, r.Tenant, r.Store), secretStoreOf(m.backup.txn, r.Tenant, r.Store))
-	return store != nil && store.KMIP
-}
-
-// secretVersionErased reports whether a version of one state was erased in the other, which must lack it.
-func secretVersionErased(of, in *View, v *directory.SecretVersion) bool {
-	s := secretOf(in.txn, v.SecretRef)
-	return secretStoreDeleted(of, in, v.Tenant, v.Store) ||
-		s != nil && v.Number <= s.Versions && !secretStoreDeleted(in, of, v.Tenant, v.Store)
-}
-
-// mergeSecretStore, mergeSecret and mergeSecretVersion return the restored form of a backed-up record, or nil.
-func (m *merger) mergeSecretStore(r *directory.SecretStore) any {
-	if now := secretStoreOf(m.current.txn, r.Tenant, r.Name); now != nil {
-		if m.storeKindDiffers(r.Tenant, r.Name) && !secretStoreDeleted(m.backup, m.current, r.Tenant, r.Name) {
-			m.notePreserved(r.Tenant, "secret store %s of tenant %s is not restored, because a store of another kind has its "+
-				"name; delete that store and restore again", r.Name, r.Tenant)
-		}
-		if m.backupStoreOmitted(r.Tenant, r.Name) {
-			return now
-		}
-		next := *now
-		next.PrunedThrough = max(r.PrunedThrough, now.PrunedThrough)
-		added := slices.DeleteFunc(storeIDs(r), func(id string) bool { return slices.Contains(storeIDs(now), id) })
-		next.MergedIDs = slices.Concat(now.MergedIDs, added)
-		return &next
+func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
+	next := *current
+	added := slices.DeleteFunc(storeIDs(backup), func(id string) bool { return slices.Contains(storeIDs(current), id) })
+	next.MergedIDs, next.PrunedThrough = slices.Concat(current.MergedIDs, added), max(current.PrunedThrough, backup.PrunedThrough)
+	if w := p.bookkeeping(tableSecretStores, current, &next); w.next != nil {
+		p.step(w)
 	}
-	if secretStoreDeleted(m.backup, m.current, r.Tenant, r.Name) {
-		m.notePreserved(r.Tenant, "secret store %s of tenant %s remains deleted", r.Name, r.Tenant)
+}
+
+func secretRecovery() recovery[directory.Secret] {
+	return recovery[directory.Secret]{
+		class:  classKeyOwner,
+		stamps: func(r *directory.Secret) *stamp.Set { return &r.Stamps },
+		same:   sameSecret,
+		trace: func(in *side, r *directory.Secret) bool {
+			return storeMarkedDeleted(in, r.Tenant, r.Store) || pruned(in.View, r) && in.saw(r.Stamps.Born)
+		},
+		lost: func(p *planner, r *directory.Secret) {
+			switch {
+			case p.isGone(tableSecretStores, r.Tenant, r.Store):
+			case r.Object != nil:
+				p.restoreObject(r)
+			case secretOf(p.txn, r.SecretRef) == nil: // otherwise, its versions get another path
+				p.addAs("", p.adding(tableSecrets, r), p.addingNewest(r)...)
+			}
+		},
+		both: func(p *planner, current, backup *directory.Secret, o order) {
+			switch {
+			case p.isGone(tableSecretStores, backup.Tenant, backup.Store):
+			case current.Object != nil:
+				p.mergeObject(current, backup, o)
+			default:
+				p.mergeSecret(current, backup, o)
+			}
+		},
+		revoked: (*planner).revokeObject,  // the versions of other secrets are scheduled for destruction
+		newer:   ignore[directory.Secret], // its versions are reported
+		forked: func(f *fork, r *directory.Secret) {
+			if r.Object == nil {
+				r.Reserved = f.reserve(r.Versions, r.Reserved)
+			}
+		},
+	}
+}
+
+func sameSecret(a, b *directory.Secret) bool {
+	return a.Stamps.Born == b.Stamps.Born && (a.Object == nil) == (b.Object == nil)
+}
+
+// addingNewest returns the write that adds a secret's newest version, if that was lost. It must be applied with the
+// secret's record, or readers would find the secret destroyed.
+func (p *planner) addingNewest(s *directory.Secret) []write {
+	t, v := tablesByName[tableSecretVersions], secretVersionOf(p.backup.txn, s.SecretRef, s.Versions)
+	if v == nil || secretVersionOf(p.txn, s.SecretRef, s.Versions) != nil || p.deletedHere(t, v) || underRetiredMasterKey(p.txn, t, v) {
 		return nil
 	}
-	return r
+	p.note(&p.plan.Added, t, v, "is restored")
+	return []write{p.addingSecretVersion(v, s)}
 }
 
-func (m *merger) mergeSecret(r *directory.Secret) any {
-	if m.restoresObjects(r.SecretRef) {
-		return m.mergeObjectSecret(r.SecretRef)
-	}
-	now, deleted := secretOf(m.current.txn, r.SecretRef), m.backupStoreOmitted(r.Tenant, r.Store)
-	switch {
-	case now == nil && deleted:
-		return nil
-	case now == nil:
-		return r
-	case deleted || now.Versions >= r.Versions:
-		return now
-	}
-	next := *r // the current state has lost writes, or was rebuilt from an older backup
-	next.RemovedThrough = max(r.RemovedThrough, now.RemovedThrough)
-	return &next
-}
-
-func (m *merger) mergeSecretVersion(r *directory.SecretVersion) any {
-	now := secretVersionOf(m.current.txn, r.SecretRef, r.Number)
-	switch {
-	case now == nil && m.storeKindDiffers(r.Tenant, r.Store):
-		return nil
-	case m.restoresObjects(r.SecretRef):
-		return m.mergeObjectVersion(r.SecretRef)
-	case now != nil:
-		if now.CreatedAt != r.CreatedAt && !m.backupStoreOmitted(r.Tenant, r.Store) {
-			m.notePreserved(r.Tenant, "version %d of secret %s keeps its current value; the backup has another "+
-				"value under this number", r.Number, r.Name())
-		}
-		return now
-	}
-	generation, _ := keys.SealedUnder(r.Sealed)
-	switch {
-	case secretVersionErased(m.backup, m.current, r):
-		m.notePreserved(r.Tenant, "version %d of secret %s remains destroyed", r.Number, r.Name())
-		return nil
-	case generationRetired(m.current.txn, generation):
-		m.notePreserved(r.Tenant, "version %d of secret %s is destroyed because its master key was retired", r.Number, r.Name())
-		return nil
-	}
-	next := *r
-	next.DestroyAt = m.postponedDeadline(r.DestroyAt)
-	return &next
-}
-
-// mergeNewerSecretVersion returns the restored form of a current version that the backup lacks. If the backup shows
-// that the version was destroyed, the current state comes from an older backup and may have used the number again, so
-// the version gets a new waiting period instead of being erased.
-func (m *merger) mergeNewerSecretVersion(v *directory.SecretVersion) *directory.SecretVersion {
-	if !secretVersionErased(m.current, m.backup, v) || m.newerThanStoreDeletion(v.SecretRef, v.CreatedAt) {
-		m.notePreserved(v.Tenant, "version %d of secret %s is newer than the backup and is kept", v.Number, v.Name())
-		return v
-	}
-	m.notePreserved(v.Tenant, "version %d of secret %s was destroyed before the backup and is scheduled for destruction",
-		v.Number, v.Name())
+// addingSecretVersion returns the write that adds a lost version to a secret. If the secret has been removed since, the
+// version goes the way of the others.
+func (p *planner) addingSecretVersion(v *directory.SecretVersion, s *directory.Secret) write {
 	next := *v
-	next.DestroyAt = max(v.DestroyAt, m.at+directory.DefaultDestroyWait)
-	return &next
+	if v.Number <= s.RemovedThrough {
+		p.scheduleSecretVersion(&next)
+	}
+	return p.adding(tableSecretVersions, &next)
 }
 
-// keepsSecretRecord reports whether a current record is a store, secret or version that survives the merge with its
-// form in the backup. The restore only adds to a store.
-func (m *merger) keepsSecretRecord(now, then any) bool {
-	switch now.(type) {
-	case *directory.SecretStore:
-		return true
-	case *directory.Secret, *directory.SecretVersion:
-		return m.merge(then) == now
-	default:
-		return false
+func (p *planner) scheduleSecretVersion(v *directory.SecretVersion) {
+	if v.DestroyAt == 0 {
+		v.DestroyAt, v.Reason = p.deadline(v.Tenant), restoredDestruction
 	}
+}
+
+func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
+	next := *current
+	p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved)
+	if o == backupNewer {
+		next.Labels, next.Removed = backup.Labels, backup.Removed
+		next.CreatedAt, next.CreatedBy, next.UpdatedAt = backup.CreatedAt, backup.CreatedBy, backup.UpdatedAt
+	}
+	if o.lostChanges() {
+		next.RequireCAS, next.RemovedThrough = next.RequireCAS || backup.RequireCAS, max(next.RemovedThrough, backup.RemovedThrough)
+		next.Removed = next.Removed || backup.Removed && next.RemovedThrough == next.Versions
+	}
+	if next.Removed {
+		next.RemovedThrough = next.Versions
+	}
+	w := p.changing(tableSecrets, current, &next, backup.Stamps, max(o, backupNewer))
+	var newest []write
+	if next.Versions > current.Versions {
+		newest = p.addingNewest(&next)
+	}
+	text := ""
+	if next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS {
+		text = mergeTexts[diverged]
+	}
+	p.change(text, w, newest...)
+}
+
+func secretVersionRecovery() recovery[directory.SecretVersion] {
+	return recovery[directory.SecretVersion]{
+		class:  classKey,
+		stamps: func(r *directory.SecretVersion) *stamp.Set { return &r.Stamps },
+		same: func(a, b *directory.SecretVersion) bool {
+			return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt && a.KMIP == b.KMIP
+		},
+		trace: secretVersionErased,
+		lost:  restoreSecretVersion,
+		both: func(p *planner, current, backup *directory.SecretVersion, o order) {
+			if next := *current; o.lostChanges() && !current.KMIP {
+				if next.DeletedAt = cmp.Or(next.DeletedAt, backup.DeletedAt); backup.DestroyAt != 0 {
+					p.scheduleSecretVersion(&next)
+				}
+				p.merged(tableSecretVersions, current, &next, backup, o)
+			}
+		},
+		revoked: func(p *planner, r *directory.SecretVersion) {
+			if next := *r; !r.KMIP {
+				p.scheduleSecretVersion(&next)
+				p.revoke(tableSecretVersions, r, &next, "is scheduled for destruction")
+			}
+		},
+	}
+}
+
+// secretVersionErased reports whether a state has used a version's number, and not for another value.
+func secretVersionErased(in *side, v *directory.SecretVersion) bool {
+	s, of := secretOf(in.txn, v.SecretRef), secretOf(in.other.txn, v.SecretRef)
+	if s == nil || of == nil || !sameSecret(s, of) {
+		return storeMarkedDeleted(in, v.Tenant, v.Store) || v.KMIP && of != nil && pruned(in.View, of) && in.saw(v.Stamps.Born)
+	}
+	return v.Number <= s.Versions && (s.Reserved == 0 || in.saw(v.Stamps.Born)) && secretVersionOf(in.txn, v.SecretRef, v.Number) == nil
+}
+
+func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
+	t := tablesByName[tableSecretVersions]
+	switch s, of := secretOf(p.txn, v.SecretRef), secretOf(p.backup.txn, v.SecretRef); {
+	case v.KMIP || p.isGone(tableSecretStores, v.Tenant, v.Store): // the material comes back with its object
+	case underRetiredMasterKey(p.txn, t, v):
+		p.note(&p.plan.Kept, t, v, "remains destroyed, because its master key was retired")
+	case s == nil || of == nil:
+		p.note(&p.plan.Skipped, t, v, "is not restored, because its secret is missing")
+	case sameSecret(s, of) && secretVersionOf(p.txn, v.SecretRef, v.Number) == nil:
+		p.addAs("is restored", p.addingSecretVersion(v, s))
+	default:
+		p.restoreBeside(v, of)
+	}
+}
+
+// restoreBeside restores a version under another path, because the cluster has given its name or number to another
+// value. "of" is its secret in the backup.
+func (p *planner) restoreBeside(v *directory.SecretVersion, of *directory.Secret) {
+	t, moved, secret := tablesByName[tableSecretVersions], *v, *of
+	moved.SealedPath = cmp.Or(v.SealedPath, v.Path)
+	moved.Path += ".restored-" + time.UnixMilli(of.CreatedAt).UTC().Format("20060102T150405.000")
+	secret.SecretRef = moved.SecretRef
+	current := secretOf(p.txn, moved.SecretRef)
+	if find(p.txn, t, &moved) != nil || current != nil && p.deletedHere(t, &moved) ||
+		current != nil && v.Number <= current.Versions && p.cluster.saw(v.Stamps.Born) {
+		return
+	}
+	w := p.adding(tableSecrets, &secret)
+	switch {
+	case directory.CheckSecretPath(v.Store, moved.Path) != nil || current != nil && !sameSecret(current, of):
+		p.note(&p.plan.Skipped, t, v, "is not restored, because another value has its name and number")
+		return
+	case current != nil:
+		next := *current
+		p.raiseNumbers(&next.Versions, &next.Reserved, of.Versions, of.Reserved)
+		w.old, w.next = current, &next
+	}
+	p.addAs("is restored under this path, because another value has its name and number", p.addingSecretVersion(&moved, &secret), w)
 }

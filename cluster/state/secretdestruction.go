@@ -52,7 +52,7 @@ func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestructi
 	if whole {
 		next := *s
 		next.Removed, next.RemovedThrough, next.UpdatedAt = true, s.Versions, c.At
-		storeSecret(txn, s, &next)
+		recount(txn, tableSecrets, s, &next)
 		trimRemovedSecret(txn, c.Secret)
 	}
 	return accepted
@@ -69,7 +69,7 @@ func cancelSecretDestruction(txn *memdb.Txn, s *directory.Secret, numbers []uint
 	if !canceled {
 		return noSecretDestruction
 	}
-	storeSecret(txn, s, &next)
+	recount(txn, tableSecrets, s, &next)
 	return accepted
 }
 
@@ -97,7 +97,7 @@ func trimRemovedSecret(txn *memdb.Txn, r directory.SecretRef) {
 	if s := secretOf(txn, r); s != nil && s.Removed && len(s.Labels) > 0 && !hasSecretVersions(txn, r) {
 		next := *s
 		next.Labels = nil
-		storeSecret(txn, s, &next)
+		recount(txn, tableSecrets, s, &next)
 	}
 }
 

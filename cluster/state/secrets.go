@@ -84,20 +84,12 @@ func secretForWrite(
 	}
 	next = &directory.Secret{SecretRef: r, CreatedAt: at, CreatedBy: by}
 	if old = secretOf(txn, r); old != nil && old.Removed {
-		next.Versions, next.RemovedThrough = old.Versions, old.RemovedThrough
+		next.Versions, next.RemovedThrough, next.Reserved = old.Versions, old.RemovedThrough, old.Reserved
 	} else if old != nil {
 		*next = *old
 	}
 	next.UpdatedAt = at
 	return old, next, accepted
-}
-
-// storeSecret replaces a secret's record. It drops the old one first, because the quota counts depend on its contents.
-func storeSecret(txn *memdb.Txn, old, next *directory.Secret) {
-	if old != nil {
-		drop(txn, tableSecrets, old)
-	}
-	put(txn, tableSecrets, next)
 }
 
 func validNewSecretVersion(v *directory.SecretVersion) bool {
@@ -114,7 +106,7 @@ func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
 		return out
 	case !validNewSecretVersion(&v) || v.KMIP:
 		return secretInvalid
-	case v.Number != next.Versions+1 || c.Replaces != next.Current() || next.RequireCAS && !c.Checked,
+	case v.Number != next.NextVersion() || c.Replaces != next.Current() || next.RequireCAS && !c.Checked,
 		!mayProtect(txn, v.Tenant, generation):
 		return secretChanged
 	}
@@ -123,7 +115,7 @@ func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
 		return out
 	}
 	next.Versions = v.Number
-	storeSecret(txn, old, next)
+	recount(txn, tableSecrets, old, next)
 	put(txn, tableSecretVersions, &v)
 	return accepted
 }
@@ -153,7 +145,7 @@ func setSecretMetadata(txn *memdb.Txn, c command.SetSecretMetadata) command.Outc
 	if out := checkSecretQuota(txn, next.Tenant, next.CreatedBy, secretUsage{}.plus(old, next)); out.Refused != 0 {
 		return out
 	}
-	storeSecret(txn, old, next)
+	recount(txn, tableSecrets, old, next)
 	return accepted
 }
 

@@ -77,13 +77,3 @@ func revokeCredentialsIssuedBy(txn *memdb.Txn, issuer *directory.User) {
 		}
 	}
 }
-
-// keepCredentials copies the current credentials of service users into a restored state, if the user is enabled there.
-// Credentials are never taken from a backup, because they may have been revoked since.
-func keepCredentials(restored *memdb.Txn, current *View) {
-	for _, s := range all[directory.Session](current.txn, tableSessions, indexID) {
-		if u := userOf(restored, s.Tenant, s.User); u != nil && u.Service && u.Status == directory.Enabled {
-			put(restored, tableSessions, s)
-		}
-	}
-}

@@ -46,6 +46,7 @@ const (
 	tableTokens       = "tokens"
 
 	tableAuditMemberships = "auditmemberships"
+	tableHistory          = "history"
 
 	tableSecretStores   = "secretstores"
 	tableSecrets        = "secrets"
@@ -96,15 +97,71 @@ func all[R any](txn *memdb.Txn, table, index string, parts ...any) []*R {
 	return found
 }
 
+// find returns the record in txn that has the same primary key as the given one, or nil.
+func find(txn *memdb.Txn, t *table, record any) any {
+	if k, ok := record.(*keys.LegacyKey); ok {
+		if found := legacyKey(txn, k.Tenant, k.KeyID); found != nil {
+			return found
+		}
+		return nil
+	}
+	parts := t.id(record)
+	args := make([]any, len(parts))
+	for i, p := range parts {
+		args[i] = p
+	}
+	found, err := txn.First(t.name, indexID, args...)
+	if err != nil {
+		panic(fmt.Sprintf("cluster: look up in %s: %v", t.name, err)) // the schema is fixed
+	}
+	return found
+}
+
+// put stores a new or changed record, and stamps it. A change must not affect what the record counts toward its quotas;
+// see recount.
 func put(txn *memdb.Txn, table string, record any) {
+	t := tablesByName[table]
+	if !t.hasStamps {
+		store(txn, table, record)
+		return
+	}
+	old := find(txn, t, record)
+	if old == nil {
+		adjustRecordCounts(txn, table, record, 1)
+	}
+	insert(txn, table, t.stamped(txn, old, record))
+}
+
+// recount is like put for a change that affects the quota counts. old is nil for a new record.
+func recount[R any](txn *memdb.Txn, table string, old, next *R) {
+	if old != nil {
+		adjustRecordCounts(txn, table, old, -1)
+		adjustRecordCounts(txn, table, next, 1)
+	}
+	put(txn, table, next)
+}
+
+// store is like put, but leaves the record's stamps as they are.
+func store(txn *memdb.Txn, table string, record any) {
 	if k, ok := record.(*keys.LegacyKey); ok {
 		putLegacy(txn, k)
 		return
 	}
-	if !recordExists(txn, table, record) {
+	if t := tablesByName[table]; t.quota != nil && find(txn, t, record) == nil {
 		adjustRecordCounts(txn, table, record, 1)
 	}
 	insert(txn, table, record)
+}
+
+// swap replaces one record with another, as they are. Either may be nil.
+func swap(txn *memdb.Txn, table string, old, next any) {
+	if old != nil && table != tableLegacy {
+		adjustRecordCounts(txn, table, old, -1)
+		remove(txn, table, old)
+	}
+	if next != nil {
+		store(txn, table, next)
+	}
 }
 
 // insert and remove modify a table without updating the record counts used for quotas. They panic on error, which can
@@ -130,9 +187,20 @@ func replace[R any](txn *memdb.Txn, table string, r *R, how func(*R)) command.Ou
 	return accepted
 }
 
+// amend is like replace for bookkeeping, such as a counter. A restore does not regard that as a change.
+func amend[R any](txn *memdb.Txn, table string, r *R, how func(*R)) command.Outcome {
+	next := *r
+	how(&next)
+	store(txn, table, &next)
+	return accepted
+}
+
 func drop(txn *memdb.Txn, table string, record any) {
 	adjustRecordCounts(txn, table, record, -1)
 	remove(txn, table, record)
+	if t := tablesByName[table]; t.hasStamps {
+		markIfUnseen(txn, t, record)
+	}
 }
 
 // dropWhere deletes the records that match the given index key parts and satisfy condition.

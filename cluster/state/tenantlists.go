@@ -75,14 +75,16 @@ func (t *TenantView) VersionsBelow(context, object string, number uint32) iter.S
 
 // VersionNumbered returns the version of a named key with the given number, or nil. If object is empty, it uses the
 // context's own key.
-func (t *TenantView) VersionNumbered(context, object string, number uint32) *keys.Version {
+func (t *TenantView) VersionNumbered(context, object string, number uint32) (found *keys.Version) {
 	for v := range t.VersionsBelow(context, object, number+1) {
-		if v.Number == number {
-			return v
+		if v.Number != number {
+			break
 		}
-		break
+		if found == nil || found.Shadowed && !v.Shadowed {
+			found = v
+		}
 	}
-	return nil
+	return found
 }
 
 // contextOf returns the context of a named key, or "" if the key does not exist.

@@ -159,11 +159,14 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 			next.Controls = directory.AddControls(controlBy(txn, c.By, u.ID, false), before)
 		}
 	}
-	put(txn, tableUsers, &next)
-	if c.RehashOf == "" {
-		revokeSessions(txn, u.ID, c.Keep)
-		revokeAllPending(txn, u)
+	if c.RehashOf != "" {
+		store(txn, tableUsers, &next)
+		return accepted
 	}
+	next.Rekeyed = newStamp(txn)
+	put(txn, tableUsers, &next)
+	revokeSessions(txn, u.ID, c.Keep)
+	revokeAllPending(txn, u)
 	return accepted
 }
 
@@ -172,7 +175,7 @@ func touchSession(txn *memdb.Txn, c command.TouchSession) command.Outcome {
 	if s == nil || c.At <= s.SeenAt && (!since4(txn) || !directory.FutureDated(s.SeenAt, c.At)) {
 		return accepted
 	}
-	return replace(txn, tableSessions, s, func(n *directory.Session) { n.SeenAt = c.At })
+	return amend(txn, tableSessions, s, func(n *directory.Session) { n.SeenAt = c.At })
 }
 
 func endSession(txn *memdb.Txn, c command.EndSession) command.Outcome {

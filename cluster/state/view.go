@@ -14,14 +14,19 @@ import (
 // View is an immutable snapshot of the state at one log index. It is safe for concurrent use. Callers must not modify
 // the returned records. Lookups return nil for a missing record.
 type View struct {
-	txn     *memdb.Txn // read transaction; safe for concurrent use
-	applied uint64     // last applied log index
+	txn     *memdb.Txn   // read transaction; safe for concurrent use
+	applied uint64       // last applied log index
+	db      *memdb.MemDB // the snapshot that txn reads; nil for a view of a transaction
 }
 
 // NewView returns a view of the current contents of db. The second argument is the index of the last applied log entry.
 func NewView(db *memdb.MemDB, applied uint64) *View {
-	return &View{txn: db.Txn(false), applied: applied}
+	db = db.Snapshot()
+	return &View{txn: db.Txn(false), applied: applied, db: db}
 }
+
+// fork returns a write transaction on a private copy of a view from NewView.
+func (v *View) fork() *memdb.Txn { return v.db.Snapshot().Txn(true) }
 
 // ViewInTxn returns a view of an uncommitted transaction. The second argument is the index of the last applied log
 // entry.

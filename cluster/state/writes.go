@@ -20,7 +20,7 @@ var tracedTables = map[string]memdb.SingleIndexer{tableCounts: legacyTables[tabl
 
 // traceWrites adds a table to tracedTables, unless its writes are not reported.
 func traceWrites(t *table) {
-	if t.name != tableLegacy && t.name != tableOutcomes {
+	if t.name != tableLegacy && t.name != tableOutcomes && t.name != tableHistory {
 		tracedTables[t.name] = t.indexes[indexID].Indexer.(memdb.SingleIndexer)
 	}
 }

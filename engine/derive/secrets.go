@@ -13,7 +13,11 @@ const (
 // SecretOwner returns the Owner under which a secret version is encrypted. A store name has no slash, so the name of
 // the secret is unambiguous.
 func SecretOwner(v *directory.SecretVersion) Owner {
-	return Owner{Tenant: v.Tenant, KeyID: v.Name(), Version: v.Number, Algorithm: storedSecret}
+	ref := v.SecretRef
+	if v.SealedPath != "" {
+		ref.Path = v.SealedPath
+	}
+	return Owner{Tenant: v.Tenant, KeyID: ref.Name(), Version: v.Number, Algorithm: storedSecret}
 }
 
 // purpose returns the purpose of the tenant key that encrypts the owner's data.

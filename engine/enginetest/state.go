@@ -173,7 +173,6 @@ type loadedBackup struct {
 func (b *loadedBackup) Cluster() *directory.Cluster        { return b.view.Cluster() }
 func (b *loadedBackup) MasterKeys() []*directory.MasterKey { return b.view.MasterKeys() }
 func (b *loadedBackup) KeyInventory() keys.Inventory       { return b.view.KeyInventory() }
-func (b *loadedBackup) Losses() ([]string, int)            { return b.backup.Losses(b.onto.view.Load()) }
 
 func (b *loadedBackup) LimitNames(visible func(tenant string) bool) { b.backup.LimitNames(visible) }
 
@@ -193,15 +192,22 @@ func (b *loadedBackup) Report() fleet.StateReport {
 		Cluster: r.Cluster, Index: r.Index, Term: r.Term, Digest: r.Digest, Records: r.Records,
 		Problems: r.Problems, ProblemCount: r.Found,
 	}
-	report.Kept, report.KeptCount = b.backup.PreservedSafeguards(b.onto.view.Load())
 	for _, table := range r.Tables {
 		report.Tables = append(report.Tables, fleet.TableCount(table))
 	}
 	return report
 }
 
-func (b *loadedBackup) Restore(ctx context.Context, at int64) error {
-	merged, err := b.backup.MergeInto(b.onto.view.Load(), at, nil)
+func (b *loadedBackup) Plan(o directory.RestoreOptions) (directory.RestorePlan, error) {
+	return b.backup.Plan(b.onto.view.Load(), o)
+}
+
+func (b *loadedBackup) Restore(o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
+	return b.backup.Restore(b.onto.view.Load, o, propose)
+}
+
+func (b *loadedBackup) Rebuild(ctx context.Context, at int64) error {
+	merged, err := b.backup.CopyInto(b.onto.view.Load(), at, nil)
 	if err != nil {
 		return err
 	}

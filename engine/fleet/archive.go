@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -29,13 +30,12 @@ type StateBackup struct {
 
 // LoadedState is a state that was read in full from a backup and whose digest was verified.
 type LoadedState interface {
-	// LimitNames makes Report, Losses and Dependents withhold the names in each tenant for which visible returns false.
+	// LimitNames makes Report, Plan and Dependents withhold the names in each tenant for which visible returns false.
 	LimitNames(visible func(tenant string) bool)
 	// Report checks the consistency of all records and summarizes the backup.
 	Report() StateReport
-	// Losses reports the current records that restoring this backup would change or drop. It returns the names of the
-	// first 100 and the total count.
-	Losses() (names []string, count int)
+	// Plan returns what restoring the backup in place would do to the current state.
+	Plan(directory.RestoreOptions) (directory.RestorePlan, error)
 	// Cluster returns the record of the cluster that created the backup, or nil if the backup has none.
 	Cluster() *directory.Cluster
 	// MasterKeys returns the master key generations (numbered versions of the master key) recorded in the backup. Only
@@ -51,9 +51,10 @@ type LoadedState interface {
 	// MasterNeeds counts, by kind, the records that depend on each master key generation at the given time (Unix
 	// milliseconds).
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
-	// Restore replaces the cluster's current state with the loaded state. It must run on the leader. The "at" argument
-	// is the time of the restore, in Unix milliseconds.
-	Restore(ctx context.Context, at int64) error
+	// Restore applies the plan through the given function, which must return once this node has applied the command.
+	Restore(o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error
+	// Rebuild makes the backup the state of a new cluster at the given time, in Unix milliseconds.
+	Rebuild(ctx context.Context, at int64) error
 }
 
 // StateReport describes the contents of a backup.
@@ -70,14 +71,10 @@ type StateReport struct {
 	MissingMasterKeys []string
 	// Excluded lists the keys that the backup does not contain, each tested on this node.
 	Excluded []ExcludedKey
-	// Kept lists the current keys and safeguards that a restore preserves. These are either missing from the backup or
-	// weaker in it. Kept holds the first 100; KeptCount is the total.
-	Kept      []string
-	KeptCount int
-	// Changed lists the current records that a restore changes or drops. It holds the first 100; ChangedCount is the
-	// total.
-	Changed      []string
-	ChangedCount int
+	// Plan is what a forced in-place restore would do. It is empty for a site restore.
+	Plan directory.RestorePlan
+	// Finalizes is the cluster protocol version that an in-place restore would finalize first, or 0.
+	Finalizes uint32
 }
 
 // TableCount is the number of records in one table.

@@ -16,126 +16,10 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Rehearsal is the result of a restore rehearsal.
-type Rehearsal struct {
-	Run           *directory.BackupRun
-	Manifest      backup.Manifest
-	Report        StateReport
-	HSMRedundancy string // summary of which HSMs can decrypt the backups
-}
-
-// RehearseBackup reads and verifies an entire backup, as a restore would, without restoring it.
-func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target string) (*Rehearsal, error) {
-	r := c.Begin(rbac.RehearseBackup)
-	r.Resource = id
-	_, err := f.base.AuthorizeUser(c, rbac.RehearseBackup)
-	var dest *BackupTarget
-	if err == nil {
-		dest, err = f.locate(ctx, id, target)
-	}
-	if err != nil {
-		return nil, f.base.Finish(c, &r, err)
-	}
-	r.Administrative = true
-	var found *Rehearsal
-	err = f.base.AuditBeforeAndAfter(c, &r, func() error {
-		return f.exclusively(func() (err error) {
-			found, err = f.rehearse(ctx, dest, id, f.newRun(dest), f.base.NameFilter(c))
-			found.HSMRedundancy, _ = f.HSMRedundancy(ctx)
-			return cmp.Or(err, f.base.RecheckUser(c, rbac.RehearseBackup))
-		})
-	})
-	if err != nil {
-		return nil, err
-	}
-	return found, nil
-}
-
-// rehearse verifies a backup and records the result. It fails if the records in the backup are inconsistent, or if
-// the HSM lacks one of its master keys. The report has the names in the tenants that visible allows. The recorded result
-// has none, because the operators and auditors of all tenants can read it.
-func (f *Fleet) rehearse(
-	ctx context.Context, dest *BackupTarget, id string, run *directory.BackupRun, visible func(tenant string) bool,
-) (*Rehearsal, error) {
-	run.Rehearse, run.Backup = true, id
-	found := &Rehearsal{Run: run}
-	m, state, report, err := f.openBackup(ctx, dest, id, visible)
-	if err == nil {
-		report.Excluded = f.testExcludedKeys(ctx, state, visible)
-		found.Manifest, found.Report = m, report
-		run.Bytes, run.Index, run.Digest = m.Bytes, m.Index, report.Digest
-		if len(report.MissingMasterKeys) > 0 || report.ProblemCount > 0 {
-			state.LimitNames(noNames)
-			report = state.Report()
-			report.MissingMasterKeys = f.missingMasterKeys(state)
-		}
-		if missing := report.MissingMasterKeys; len(missing) > 0 {
-			run.Failed = truncate(missing[0], directory.BackupTextMax)
-		} else if report.ProblemCount > 0 {
-			run.Failed = truncate(fmt.Sprintf("the backup has %d inconsistent records (first: %s)", report.ProblemCount, report.Problems[0]), directory.BackupTextMax)
-		}
-	}
-	return found, f.finishRun(ctx, run, err)
-}
-
-// noNames and allNames are name filters: for a report that has no particular reader, and for one on a node's host.
-func noNames(string) bool  { return false }
-func allNames(string) bool { return true }
-
-// openBackup reads an entire backup and verifies its manifest and state digest. The report has the names in the tenants
-// that visible allows.
-func (f *Fleet) openBackup(
-	ctx context.Context, dest *BackupTarget, id string, visible func(tenant string) bool,
-) (m backup.Manifest, state LoadedState, report StateReport, err error) {
-	keys, err := f.backupKeys(ctx)
-	if err != nil {
-		return m, nil, report, err
-	}
-	defer destroyAll(keys)
-	state, err = withBackup(ctx, dest.Storage, backup.FileName(id), func(from *backupFile) (LoadedState, error) {
-		counted := &countingReader{from: from}
-		var body *backup.Reader
-		var err error
-		if m, body, err = backup.Open(counted, keys...); err != nil {
-			return nil, err
-		}
-		if m.Commands > command.LatestVersion() {
-			return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("the backup requires cluster protocol "+
-				"version %d, but this node supports only version %d; use cryptoserved %s or later", m.Commands, command.LatestVersion(), m.Program))
-		}
-		s, err := f.config.Archive.Read(body)
-		m.Bytes = counted.n
-		return s, err
-	})
-	if err != nil {
-		return m, nil, report, err
-	}
-	state.LimitNames(visible)
-	report = state.Report()
-	report.Changed, report.ChangedCount = state.Losses()
-	report.MissingMasterKeys = f.missingMasterKeys(state)
-	if m.ID != id || report.Digest != [32]byte(m.StateDigest) || report.Index != m.Index || report.Term != m.Term || report.Cluster != m.Cluster {
-		return m, nil, report, fmt.Errorf("%w: the manifest does not match the contents; use another copy of the "+
-			"backup", backup.ErrDamaged)
-	}
-	return m, state, report, nil
-}
-
-type countingReader struct {
-	from *backupFile
-	n    int64
-}
-
-func (c *countingReader) Read(p []byte) (int, error) {
-	n, err := c.from.Read(p)
-	c.n += int64(n)
-	return n, err
-}
-
 // RestoreSpec holds the options of a restore.
 type RestoreSpec struct {
 	Target string
-	// Force restores a backup even if the current state is newer, the backup was restored before, or its records are inconsistent.
+	// Force restores a backup even if that changes current records, or if its records are inconsistent.
 	Force bool
 	// NewCluster allows restoring a backup that another cluster created. Set it only if that cluster no longer exists.
 	NewCluster bool
@@ -148,14 +32,17 @@ type Restored struct {
 	Report   StateReport
 	// Before is the ID of the pre-restore backup. It is empty if the previous state had no tenants.
 	//
-	// Replaced is the number of records that the restore changed or dropped.
+	// Replaced is the number of records that the restore changed.
 	Before   string
 	Replaced int
 }
 
-// RestoreBackup replaces the state on all nodes with the contents of a backup. It must run on the leader. It verifies
-// the entire backup before changing anything. If the current state has tenants, RestoreBackup first backs up that state
-// to the same target.
+// restoreVersion is the cluster protocol version that an in-place restore needs.
+const restoreVersion = 5
+
+// RestoreBackup restores a backup in place, on any node. It verifies the entire backup before changing anything. If the
+// current state has tenants, RestoreBackup first backs up that state to the same target. If the restore is interrupted,
+// repeating it completes it.
 func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, in RestoreSpec) (*Restored, error) {
 	r := c.Begin(rbac.RestoreBackup)
 	r.Resource = id
@@ -165,10 +52,6 @@ func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, i
 	case err != nil:
 	case f.base.CheckReason(in.Reason) != nil:
 		err = f.base.CheckReason(in.Reason)
-	case !f.replica.Leads():
-		err = fault.New(fault.NotLeader, opBackup, "only the leader can restore a backup; run 'cryptoserve backup "+
-			"restore', which finds the leader, or make this node the leader with 'cryptoserve cluster transfer "+
-			f.config.NodeID+"'")
 	default:
 		dest, err = f.locate(ctx, id, in.Target)
 	}
@@ -199,11 +82,16 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 	run.Restore, run.Backup = true, id
 	visible := f.base.NameFilter(c)
 	m, state, report, err := f.openBackup(ctx, dest, id, visible)
+	if err == nil {
+		err = f.replica.Barrier(ctx) // a follower must not plan from a stale state
+	}
+	if err == nil {
+		err = f.planRestore(state, &report)
+	}
 	if err != nil {
 		return nil, err
 	}
-	out := &Restored{Manifest: m, Report: report, Replaced: report.ChangedCount}
-	if err := cmp.Or(f.checkRestore(m, report, in), f.checkMasterKeysMatch(state)); err != nil {
+	if err := cmp.Or(f.checkRestoreVersion(report), f.checkRestore(m, report, in), f.checkMasterKeysMatch(state)); err != nil {
 		return nil, err
 	}
 	user, err := f.base.AuthorizeUser(c, rbac.RestoreBackup)
@@ -213,36 +101,85 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 	if err != nil {
 		return nil, err
 	}
+	out := &Restored{Manifest: m, Report: report, Replaced: report.Plan.Changed.Count}
 	out.Report.Excluded = f.testExcludedKeys(ctx, state, visible)
-	if len(f.replica.View().Tenants()) > 0 {
-		home, err := f.localTarget(dest)
-		if err != nil {
-			return nil, err
-		}
-		before, err := f.backUp(ctx, home, f.newRun(home))
-		if err != nil {
-			return nil, fault.Wrap(fault.Of(err), opBackup, "nothing was restored because the current state could "+
-				"not be backed up first: "+errorDetail(err), err)
-		}
-		out.Before = before.Backup
-		// Writes that were committed while the pre-restore backup ran are not in that backup. The restore must not
-		// discard them silently.
-		if _, now := state.Losses(); now != out.Replaced && !in.Force {
-			return nil, fault.New(fault.Conflict, opBackup, "the state changed during the pre-restore backup; "+
-				"stop all writes and retry")
-		}
+	propose := func(cmd command.Command) (outcome command.Outcome, err error) {
+		err = c.Traced(ctx, func(ctx context.Context) error {
+			outcome, err = f.replica.Propose(ctx, cmd)
+			return err
+		})
+		return outcome, err
+	}
+	if out.Before, err = f.prepareRestore(ctx, dest, report.Finalizes, propose); err != nil {
+		return nil, err
 	}
 	if _, err := f.base.AuthorizeUser(c, rbac.RestoreBackup); err != nil { // permissions may have changed while the backup was read
 		return nil, err
 	}
-	if err := f.replaceState(ctx, c, state); err != nil {
+	run.Pending, run.Bytes, run.Index, run.Digest = true, m.Bytes, m.Index, report.Digest
+	if _, err := f.replica.Propose(ctx, command.RecordBackup{Run: *run}); err != nil {
 		return nil, err
 	}
 	c.AffectAll()
-	c.SkipLease() // the restore has replaced the caller's session
-	f.config.Restored()
-	run.Bytes, run.Index, run.Digest = m.Bytes, m.Index, report.Digest
-	return out, f.finishRun(ctx, run, nil)
+	c.SkipLease() // the restore may disable the caller
+	if err = state.Restore(f.restoreOptions(in.Force || in.NewCluster), propose); err != nil {
+		err = fault.Wrap(fault.Of(err), opBackup, "the restore is incomplete; repeat it to complete it: "+errorDetail(err), err)
+	}
+	return out, f.finishRun(ctx, run, err)
+}
+
+func (f *Fleet) restoreOptions(rollBack bool) directory.RestoreOptions {
+	// A clock that is behind must not shorten a waiting period.
+	return directory.RestoreOptions{At: f.now().UnixMilli(), WaitFrom: f.base.Clock().Latest().UnixMilli(), RollBack: rollBack}
+}
+
+// planRestore adds the plan of a forced restore to a report.
+func (f *Fleet) planRestore(state LoadedState, report *StateReport) (err error) {
+	if f.replica.View().Cluster() == nil {
+		return errNoCluster
+	}
+	if !f.replica.View().Cluster().Since5() {
+		report.Finalizes = restoreVersion
+	}
+	report.Plan, err = state.Plan(f.restoreOptions(true))
+	return err
+}
+
+// checkRestoreVersion rejects a restore that needs a protocol version which a member does not support.
+func (f *Fleet) checkRestoreVersion(report StateReport) error {
+	var old []string
+	for _, m := range f.replica.View().Members() {
+		if m.Status == directory.MemberActive && m.CommandVersion < report.Finalizes && m.ID != f.config.NodeID {
+			old = append(old, memberName(m, m.ID))
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	return fault.New(fault.Conflict, opBackup, fmt.Sprintf("nothing was restored, because a restore needs cluster protocol "+
+		"version %d, which these nodes do not support: %s; upgrade or remove them, then retry", report.Finalizes, strings.Join(old, ", ")))
+}
+
+// prepareRestore finalizes the given protocol version, unless it is 0, and then backs up the current state. It returns
+// the ID of that backup, or "" if there are no tenants. The backup can undo the restore only if it has that version.
+func (f *Fleet) prepareRestore(
+	ctx context.Context, dest *BackupTarget, finalize uint32, propose func(command.Command) (command.Outcome, error),
+) (string, error) {
+	home, err := f.localTarget(dest)
+	if err == nil && finalize != 0 {
+		if err = f.registerStandalone(ctx); err == nil {
+			_, err = propose(command.FinaliseVersion{Version: finalize})
+		}
+	}
+	if err != nil || len(f.replica.View().Tenants()) == 0 {
+		return "", err
+	}
+	before, err := f.backUp(ctx, home, f.newRun(home))
+	if err != nil {
+		return "", fault.Wrap(fault.Of(err), opBackup, "nothing was restored because the current state could "+
+			"not be backed up first: "+errorDetail(err), err)
+	}
+	return before.Backup, nil
 }
 
 // checkRestore rejects a restore that would lose data or cannot work. Each error says how to proceed.
@@ -253,16 +190,13 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 		return fault.New(fault.Conflict, opBackup, fmt.Sprintf(format, args...))
 	}
 	switch {
-	case cluster == nil:
-		return errNoCluster
 	case formatKCV(m.MasterKCV) != formatKCV(cluster.MasterKCV):
 		return conflict("the backup requires the master key with check value %s, but this cluster's master key "+
 			"has check value %s; use an HSM that holds the backup's master key",
 			formatKCV(m.MasterKCV), formatKCV(cluster.MasterKCV))
-	case m.Commands > cluster.ProtocolVersion():
+	case m.Commands > max(cluster.ProtocolVersion(), restoreVersion):
 		return conflict("the backup requires cluster protocol version %d, but this cluster uses version %d; run "+
-			"'cryptoserve cluster finalise %d' first", m.Commands,
-			cluster.ProtocolVersion(), m.Commands)
+			"'cryptoserve cluster finalise %d' first", m.Commands, cluster.ProtocolVersion(), m.Commands)
 	case m.Cluster != cluster.ID && !in.NewCluster:
 		return conflict("the backup belongs to cluster %s, but this is cluster %s; set new_cluster if the "+
 			"original cluster no longer exists and this one replaces it",
@@ -277,20 +211,13 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	case report.ProblemCount > 0:
 		return conflict("the backup has %d inconsistent records (first: %s); use another backup or force the restore", report.ProblemCount, report.Problems[0])
 	}
-	for _, r := range view.BackupRuns() {
-		if r.Restore && r.Succeeded() && r.Backup == m.ID {
-			return conflict("the backup was already restored at %s, and restoring it again would discard later "+
-				"changes; force the restore to proceed",
-				time.UnixMilli(r.At).UTC().Format(time.RFC3339))
-		}
-	}
-	if m.Cluster == cluster.ID && report.ChangedCount > 0 {
-		return conflict("the backup from %s is older than the current state, and restoring it would change %d "+
+	if changed := report.Plan.Changed; m.Cluster == cluster.ID && changed.Count > 0 {
+		return conflict("restoring the backup from %s would change %d current "+
 			"records: %s. All keys are preserved, so data encrypted since the backup remains decryptable. "+
-			"Rehearse the backup to review the changes, or force the restore to proceed", m.CreatedAt.Format(time.RFC3339), report.ChangedCount,
-			summarizeNames(report.Changed))
+			"Rehearse the backup to review the changes, or force the restore to proceed", m.CreatedAt.Format(time.RFC3339), changed.Count,
+			summarizeNames(changed.Lines))
 	}
-	if m.Cluster != cluster.ID {
+	if m.Cluster != cluster.ID && !report.Plan.Resumes {
 		for _, t := range view.Tenants() {
 			if v := view.Tenant(t.ID); len(v.Applications())+len(v.Objects()) > 0 {
 				return conflict("this cluster is in use: tenant %s has applications or keys, which would remain "+

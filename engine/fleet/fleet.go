@@ -80,8 +80,6 @@ type Config struct {
 	// CheckKey verifies a resident or adopted version of the named tenant on this node with a test operation. It is
 	// required for backups.
 	CheckKey func(ctx context.Context, tenantName string, v *keys.Version) error
-	// Restored is called after a backup has replaced the state.
-	Restored func()
 }
 
 // Fleet implements the cluster administration use cases. It is safe for concurrent use.

@@ -73,7 +73,7 @@ func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup,
 		c.AffectAll()
 		run := f.newRun(&BackupTarget{Name: s.Target})
 		run.Restore, run.Backup, run.Bytes, run.Index, run.Digest = true, s.Manifest.ID, s.Manifest.Bytes, s.Manifest.Index, s.Report.Digest
-		if err := f.replaceState(ctx, c, s.state); err != nil {
+		if err := c.Traced(ctx, func(ctx context.Context) error { return s.state.Rebuild(ctx, f.now().UnixMilli()) }); err != nil {
 			return err
 		}
 		c.SkipLease()
@@ -81,11 +81,6 @@ func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup,
 		_, err := f.replica.Propose(ctx, command.RecordBackup{Run: *run})
 		return err
 	})
-}
-
-// replaceState restores the state from a backup, and keeps what that changed for the call's audit record.
-func (f *Fleet) replaceState(ctx context.Context, c *usecase.Call, state LoadedState) error {
-	return c.Traced(ctx, func(ctx context.Context) error { return state.Restore(ctx, f.now().UnixMilli()) })
 }
 
 // Age returns the time elapsed between the creation of the backup and now.

@@ -137,7 +137,7 @@ func (c *Checker) context(k *Key, unreadable bool, used string) []Issue {
 		fix += " with an algorithm policy that allows it"
 	}
 	if unreadable {
-		fails, fix = "encryption and decryption fail", fix+", "+rewrap(record.Versions+1)
+		fails, fix = "encryption and decryption fail", fix+", "+rewrap(record.NextVersion())
 	}
 	list := []Issue{{KindContext, k.Name, fmt.Sprintf("%s: the context uses %s%s", fails, k.Algorithm.Name, used), fix}}
 	if record.Transit != nil && record.Transit.Derived {

@@ -162,7 +162,7 @@ func (s *Service) write(
 			return nil, errTooLarge
 		}
 		v := directory.SecretVersion{
-			SecretRef: ref.in(c), Number: record.Versions + 1, CreatedAt: s.base.Now().UnixMilli(), CreatedBy: app.ID,
+			SecretRef: ref.in(c), Number: record.NextVersion(), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: app.ID,
 		}
 		if err := s.config.Encrypt(ctx, &v, data.Reveal()); err != nil {
 			return nil, err
@@ -186,7 +186,7 @@ func (ref Ref) findForWrite(tenant usecase.TenantView, cas *uint32) (*directory.
 	case record == nil:
 		record = &directory.Secret{}
 	case record.Removed:
-		record = &directory.Secret{Versions: record.Versions, RemovedThrough: record.RemovedThrough}
+		record = &directory.Secret{Versions: record.Versions, RemovedThrough: record.RemovedThrough, Reserved: record.Reserved}
 	}
 	switch {
 	case cas == nil && record.RequireCAS:

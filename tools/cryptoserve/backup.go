@@ -182,12 +182,21 @@ func backupReportView(r wire.BackupReport) table {
 		}
 	}
 	view = append(view, []any{"problems", r.ProblemsFound}).addAll("", r.Problems).addExcludedKeys(r.ExcludedKeys)
+	if r.FinalizesVersion != 0 {
+		view = append(view, []any{"finalized by restore", fmt.Sprintf("cluster protocol version %d; nodes cannot be "+
+			"rolled back to an earlier release afterward", r.FinalizesVersion)})
+	}
+	if r.AddedFound > 0 {
+		view = append(view, []any{"added by restore", fmt.Sprintf("%d records", r.AddedFound)}).addAll("", r.Added)
+	}
+	if r.SkippedFound > 0 {
+		view = append(view, []any{"not restorable", fmt.Sprintf("%d records", r.SkippedFound)}).addAll("", r.Skipped)
+	}
 	if r.ChangedFound > 0 {
 		view = append(view, []any{"changed by restore", fmt.Sprintf("%d current records", r.ChangedFound)}).addAll("", r.Changed)
 	}
 	if r.KeptFound > 0 {
-		view = append(view, []any{"preserved by restore", fmt.Sprintf("%d current keys and restrictions (the "+
-			"backup lacks them or has a less restrictive version)", r.KeptFound)}).addAll("", r.Kept)
+		view = append(view, []any{"preserved by restore", fmt.Sprintf("%d current records and deletions", r.KeptFound)}).addAll("", r.Kept)
 	}
 	if r.Before != "" {
 		view = append(view, []any{"previous state", "saved in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})
@@ -292,24 +301,25 @@ func scheduleView(s wire.BackupSchedule) table {
 	}
 }
 
-var errRestoreArguments = errors.New("a restore replaces the cluster state; to proceed, add --confirm with the " +
+var errRestoreArguments = errors.New("a restore changes the cluster state; to proceed, add --confirm with the " +
 	"same backup ID")
 
 func (a *app) backupRestoreCommand() *cobra.Command {
 	var req wire.RestoreBackupRequest
 	var confirm string
 	cmd := &cobra.Command{
-		Use: "restore BACKUP", Short: "Restore the cluster state from a backup",
-		Long: `Replace the state on all nodes with a backup. The command sends the request to the leader,
-which first verifies the backup and backs up the current state.
+		Use: "restore BACKUP", Short: "Restore a backup into the running cluster",
+		Long: `Bring back the records that the cluster has lost, and apply the restrictions in the backup.
+The node first verifies the backup and backs up the current state. The cluster keeps serving.
+'backup rehearse' prints the same plan. If a restore is interrupted, repeat it.
 
-Afterward all users, including you, must log in again with the accounts in the backup. Key
-versions destroyed since the backup stay destroyed.
+With --force, the restore also withdraws access that was granted after the backup, and disables
+newer users and applications. Keys are never rolled back, and destroyed keys stay destroyed.
 
 To restore a lost cluster's backup into a running replacement cluster, add --new-cluster.
 The replacement's HSM must hold the lost cluster's keys. If no node is left to send the
 request to, use 'cryptoserved restore' instead.`,
-		Example: "  cryptoserve backup restore B --confirm B --reason 'contexts were deleted by mistake'",
+		Example: "  cryptoserve backup restore B --confirm B --reason 'policies were deleted by mistake'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case req.Reason == "":
@@ -323,7 +333,7 @@ request to, use 'cryptoserved restore' instead.`,
 			}
 			restore := withArgs((*client.Client).RestoreBackup, args[0], req)
 			report, err := callLongRunning(cmd, a, "restoring the backup", restore)
-			if errors.Is(err, client.ErrNotLeader) && a.redirectToLeader(cmd.Context()) {
+			if errors.Is(err, client.ErrNotLeader) && a.redirectToLeader(cmd.Context()) { // before 1.3.0, only the leader restores
 				report, err = callLongRunning(cmd, a, "restoring the backup", restore)
 			}
 			if _, unreachable := errors.AsType[*client.ConnectError](err); unreachable && a.leader != "" {
@@ -334,7 +344,10 @@ request to, use 'cryptoserved restore' instead.`,
 				return err
 			}
 			a.warnUnusableKeys(report.ExcludedKeys)
-			a.note("restore complete; log in again with an account from the backup")
+			if report.SkippedFound > 0 {
+				a.note("warning: %d records or restrictions could not be restored; keep the backup", report.SkippedFound)
+			}
+			a.note("restore complete")
 			return a.print(report, backupReportView(report))
 		},
 	}
@@ -342,8 +355,7 @@ request to, use 'cryptoserved restore' instead.`,
 	flags.StringVar(&req.Target, "target", "", "`name` of the backup target (default: search all targets)")
 	flags.StringVar(&req.Reason, "reason", "", "reason `text` to record in the node's log (required)")
 	flags.StringVar(&confirm, "confirm", "", "repeat the backup `id` to confirm (default: prompt on a terminal)")
-	flags.BoolVar(&req.Force, "force", false, "restore even if the current state is newer, the backup was "+
-		"restored before, or its records are inconsistent")
+	flags.BoolVar(&req.Force, "force", false, "restore even if that changes current records, or if the backup is inconsistent")
 	flags.BoolVar(&req.NewCluster, "new-cluster", false, "restore a backup from another cluster that no longer exists")
 	return cmd
 }

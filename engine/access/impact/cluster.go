@@ -171,9 +171,13 @@ func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 	}
 	rehearsed := slices.ContainsFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && r.Rehearse && r.Succeeded() })
 	p := newPlan(id,
-		volatileEffect("undone", "All changes made %s are reverted, for all tenants. Keys created and permissions "+
-			"restricted since then are kept.", when),
+		volatileEffect("undone", "Lost records come back. If forced, the restore withdraws the access granted %s, "+
+			"for all tenants. Keys and revocations are kept.", when),
 		effect("The current state is backed up first."))
+	if !f.Cluster.Cluster().Since5() {
+		p.Effects = append(p.Effects, effect("The restore first finalizes cluster protocol version 5, so nodes "+
+			"cannot be rolled back to an earlier release afterward."))
+	}
 	if !rehearsed {
 		p.Effects = append(p.Effects, effect("This backup has not been rehearsed. Run a rehearsal first; it tests "+
 			"the backup and changes nothing."))

@@ -79,6 +79,7 @@ type Tenant interface {
 
 // Cluster is the part of the cluster state that plans read.
 type Cluster interface {
+	Cluster() *directory.Cluster
 	Member(id string) *directory.Member
 	BackupRuns() []*directory.BackupRun
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int

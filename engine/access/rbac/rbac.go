@@ -179,19 +179,8 @@ func WithinPrefixGrant(s *Subject, app *directory.Application, a Action, name st
 // CheckAlgorithm reports whether a context's algorithm policy allows an algorithm. If the algorithm violates a policy
 // whose enforcement level is "warn", it is allowed, and the returned warning describes the violation.
 func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed bool) {
-	var violation string
-	switch {
-	case row.SecurityBits < c.MinimumBits:
-		violation = "is weaker than the context's policy requires"
-	case c.QuantumSafe && !row.QuantumSafe:
-		violation = "is not quantum-safe, which the context's policy requires"
-	case len(c.Ciphers) != 0 && !slices.Contains(c.Ciphers, row.Cipher()):
-		violation = "uses a cipher that the context's policy does not allow"
-	case len(c.Modes) != 0 && !slices.Contains(c.Modes, row.Mode()):
-		violation = "uses a mode that the context's policy does not allow"
-	case row.Name != c.Algorithm && !policyListsAlgorithm(c, row.Name):
-		violation = "is not listed in the context's policy"
-	default:
+	violation := c.AlgorithmViolation(row)
+	if violation == "" {
 		return "", true
 	}
 	switch c.Enforcement {
@@ -202,13 +191,4 @@ func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed
 	default:
 		return "", false
 	}
-}
-
-// policyListsAlgorithm reports whether the named algorithm is in a context's list of allowed algorithms. If that list
-// is empty, the result is true only if the context restricts algorithms by cipher or mode instead.
-func policyListsAlgorithm(c *directory.Context, name algs.Name) bool {
-	if len(c.Allowed) == 0 {
-		return len(c.Ciphers)+len(c.Modes) != 0
-	}
-	return slices.Contains(c.Allowed, name)
 }

@@ -147,6 +147,9 @@ var kinds = [...]kind{
 	132: kindOf[EnrollKMIPClient](4),
 	133: kindOf[RenewKMIPCertificate](4),
 	134: kindOf[WaiveStandbys](5),
+	135: kindOf[BeginRestore](5),
+	136: kindOf[RestoreRecords](5),
+	137: kindOf[FinishRestore](5),
 }
 
 // kind describes one command type.

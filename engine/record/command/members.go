@@ -1,6 +1,8 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import (
+	"cryptoserve/engine/record/directory"
+)
 
 // Tick is the log entry that the leader appends periodically to renew the members' leases. A member may serve from its
 // local state only while it holds a lease; see package fence. A Tick changes no records. A Tick with an empty Refreshes
@@ -120,4 +122,8 @@ type RecordBackup struct {
 type ResetMembers struct {
 	Survivor string `cbor:"1,keyasint"`
 	At       int64  `cbor:"2,keyasint"`
+	// History is a random ID for the history that starts here; see package stamp. Index is the last log index of the
+	// previous one. The command finalizes protocol version 5, which the survivor must support.
+	History uint64 `cbor:"3,keyasint,omitempty" since:"5"`
+	Index   uint64 `cbor:"4,keyasint,omitempty" since:"5"`
 }

@@ -1,6 +1,10 @@
 package directory
 
-import "slices"
+import (
+	"slices"
+
+	"cryptoserve/engine/record/stamp"
+)
 
 // Grant lets an application use one context of its tenant.
 type Grant struct {
@@ -58,6 +62,11 @@ type Application struct {
 	// KMIPCertificate is the latest certificate of a KMIP client. It is always for the key in Certificate, and requires
 	// cluster protocol version 4.
 	KMIPCertificate *KMIPCertificate `cbor:"23,keyasint,omitempty"`
+	// Rekeyed is the latest replacement of the key or certificate, and Contained the latest revocation of all tokens.
+	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
+	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // KMIPCertificate is a client certificate that is stored for renewal and expiry warnings. It is not used to
@@ -130,4 +139,6 @@ type RefreshFamily struct {
 	// the predecessor again, which means that the client did not save its successor.
 	PreviousExpiresAt int64 `cbor:"11,keyasint,omitempty"`
 	Unsaved           bool  `cbor:"12,keyasint,omitempty"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

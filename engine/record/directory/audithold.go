@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 	"unicode/utf8"
+
+	"cryptoserve/engine/record/stamp"
 )
 
 // AuditHold is a legal hold. It preserves all audit records of all nodes in the interval [From, To) beyond the
@@ -17,6 +19,8 @@ type AuditHold struct {
 	To     int64  `cbor:"6,keyasint,omitempty"` // 0 is open-ended and includes future records
 	By     string `cbor:"7,keyasint"`           // ID of the user who placed it
 	At     int64  `cbor:"8,keyasint"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // AuditHoldsMax is the per-tenant limit on legal holds.

@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+
+	"cryptoserve/engine/record/stamp"
 )
 
 // Limits on client keys.
@@ -23,6 +25,8 @@ type ClientKey struct {
 	CreatedBy string `cbor:"5,keyasint,omitempty"`
 	// Serial is the value of Application.ClientKeysAdded after this key was added. The state machine assigns it.
 	Serial uint64 `cbor:"6,keyasint,omitempty"`
+	// Born is the write that added the key. The state machine assigns it.
+	Born stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 }
 
 // ClientKeyID returns the ID of a client key: "ck_" and the first 96 bits of the public key's SHA-256 hash, in hex.

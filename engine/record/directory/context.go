@@ -7,6 +7,8 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/classify"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // Derivation selects how a context's data keys are derived from the master key. The zero value is invalid.
@@ -73,7 +75,14 @@ type Context struct {
 	// Transit is set if the context was created or imported through the Vault-compatible API. It requires protocol
 	// version 4.
 	Transit *TransitKey `cbor:"25,keyasint,omitempty"`
+	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
+	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
+
+// NextVersion returns the number of the next version of the context's own key.
+func (c *Context) NextVersion() uint32 { return keys.NextNumber(c.Versions, c.Reserved) }
 
 // ClientKeySecondsMax is the maximum value of ClientKeySeconds.
 const ClientKeySecondsMax = 3600

@@ -5,6 +5,8 @@
 // numbers are persisted and must never be changed or reused.
 package directory
 
+import "cryptoserve/engine/record/stamp"
+
 // Status indicates whether a record may be used. The zero value is unknown and is treated as disabled.
 type Status uint8
 
@@ -93,4 +95,6 @@ type Tenant struct {
 	// FirstUser preserves the ID of the tenant's first user after that user is deleted. Dual control treats the first
 	// user specially; see CommonController.
 	FirstUser string `cbor:"7,keyasint,omitempty"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

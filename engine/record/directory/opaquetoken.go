@@ -1,5 +1,7 @@
 package directory
 
+import "cryptoserve/engine/record/stamp"
+
 // Limits on opaque tokens.
 const (
 	IssuedTokensMax = 100  // tokens and secret IDs that users have issued, per application
@@ -49,6 +51,8 @@ type OpaqueToken struct {
 	IssuerKey *IssuerKey `cbor:"14,keyasint,omitempty"`
 	// Serial is the value of Application.TokensIssued after a user issued this token. The state machine assigns it.
 	Serial uint64 `cbor:"15,keyasint,omitempty"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // Expires reports whether the token has an expiry.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/stamp"
 )
 
 // Passkey limits. A credential ID has at most 1023 bytes (WebAuthn Level 3, section 4). passkeyKeyMax is the maximum
@@ -39,6 +40,8 @@ type Passkey struct {
 	UsedAt    int64  `cbor:"10,keyasint,omitempty"`
 	// Answers lists the recently signed challenges, so that each is single-use across the cluster.
 	Answers []PasskeyAssertion `cbor:"11,keyasint,omitempty"`
+	// Born is the write that added the passkey. The state machine assigns it.
+	Born stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 }
 
 // PasskeyAssertion records when a challenge was signed.

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"unicode/utf8"
+
+	"cryptoserve/engine/record/stamp"
 )
 
 // Policy is a CEL rule that a tenant's operations must satisfy; see package rules. Its name is unique in the tenant.
@@ -24,6 +26,8 @@ type Policy struct {
 	Status     Status   `cbor:"9,keyasint"`
 	CreatedAt  int64    `cbor:"10,keyasint"`
 	UpdatedAt  int64    `cbor:"11,keyasint"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // Policy size limits.

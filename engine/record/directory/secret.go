@@ -9,6 +9,9 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // Limits on stored secrets.
@@ -36,6 +39,8 @@ type SecretStore struct {
 	PrunedThrough int64 `cbor:"7,keyasint,omitempty"`
 	// MergedIDs are the IDs of other stores with this name whose contents a restore added to this one.
 	MergedIDs []string `cbor:"8,keyasint,omitempty"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // SecretRef identifies a secret.
@@ -67,6 +72,10 @@ type Secret struct {
 	RemovedThrough uint32 `cbor:"11,keyasint,omitempty"`
 	// Object is set if and only if the store is a KMIP store. Labels, RequireCAS and Removed are then unused.
 	Object *Object `cbor:"12,keyasint,omitempty"`
+	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
+	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // Current returns the number of the newest version, or 0 if the secret is nil or has no versions.
@@ -76,6 +85,9 @@ func (s *Secret) Current() uint32 {
 	}
 	return s.Versions
 }
+
+// NextVersion returns the number of the secret's next version.
+func (s *Secret) NextVersion() uint32 { return keys.NextNumber(s.Versions, s.Reserved) }
 
 // SecretVersion is one value of a secret. Destroying the version deletes this record.
 type SecretVersion struct {
@@ -94,6 +106,10 @@ type SecretVersion struct {
 	Reason string `cbor:"11,keyasint,omitempty"`
 	// KMIP means that the value is the material of a KMIP object. The state machine assigns it.
 	KMIP bool `cbor:"12,keyasint,omitempty"`
+	// SealedPath is the path that the value was encrypted for, if a restore had to give it another one.
+	SealedPath string `cbor:"40,keyasint,omitempty" since:"5"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 var secretStoreName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$`)

@@ -1,6 +1,10 @@
 package directory
 
-import "slices"
+import (
+	"slices"
+
+	"cryptoserve/engine/record/stamp"
+)
 
 // Role is a set of permissions in a tenant (viewer to owner) or on the appliance (operator, auditor, backup).
 type Role string
@@ -66,6 +70,11 @@ type User struct {
 	// Service marks an account for automation. It authenticates only with credentials that an administrator issued,
 	// and is never an approver. Controls includes its creator and everyone who has issued it a credential.
 	Service bool `cbor:"16,keyasint,omitempty"`
+	// Rekeyed is the latest change of the password, and Contained the latest incident response for this user.
+	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
+	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // Has reports whether the user has a role.
@@ -105,6 +114,8 @@ type Session struct {
 	// IssuedBy is the ID of the user who issued a service user's credential, and Label is that user's note on it.
 	IssuedBy string `cbor:"10,keyasint,omitempty"`
 	Label    string `cbor:"11,keyasint,omitempty"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // NoExpiry is the ExpiresAt of a credential that does not expire: 9999-12-31T00:00:00Z in Unix milliseconds.
@@ -133,6 +144,8 @@ type Invitation struct {
 	CreatedBy string   `cbor:"6,keyasint"`
 	CreatedAt int64    `cbor:"7,keyasint"`
 	ExpiresAt int64    `cbor:"8,keyasint"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // DeviceState is the state of a device login.

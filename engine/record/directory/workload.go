@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+
+	"cryptoserve/engine/record/stamp"
 )
 
 // Limits of workload identity records. Lengths are in characters.
@@ -32,6 +34,8 @@ type WorkloadIssuer struct {
 	UpdatedAt int64  `cbor:"9,keyasint"`
 	// KeysRevoked is set if an incident response removed the static keys. No token is accepted until keys are set again.
 	KeysRevoked bool `cbor:"10,keyasint,omitempty"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // IssuerKey is a public key that verifies an issuer's tokens.
@@ -69,6 +73,8 @@ type WorkloadBinding struct {
 	Claims    []ClaimCondition `cbor:"6,keyasint,omitempty"`
 	CreatedBy string           `cbor:"7,keyasint,omitempty"`
 	CreatedAt int64            `cbor:"8,keyasint"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // ClaimCondition requires a claim to have a value.

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/stamp"
 )
 
 // Purpose is the one kind of operation that a named key may be used for (SP 800-57 part 1, section 5.2). The zero value
@@ -122,6 +123,10 @@ type Object struct {
 	RotationDays   uint16 `cbor:"13,keyasint,omitempty"`
 	// Adopted means that every version is an adopted key pair. It requires cluster protocol version 4.
 	Adopted bool `cbor:"20,keyasint,omitempty"`
+	// Reserved is the highest version number that a recovery has set aside; see NextNumber.
+	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // DescriptionMax is the maximum length of a description, in characters.

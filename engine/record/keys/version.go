@@ -8,6 +8,7 @@ import (
 	"regexp"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/stamp"
 )
 
 // DEKBits is the size of a data key in ciphertext format 4, which derives a separate key for each message from the data
@@ -74,6 +75,11 @@ type Version struct {
 	// require cluster protocol version 4.
 	TransitFormat bool `cbor:"23,keyasint,omitempty"`
 	WithHMACKey   bool `cbor:"24,keyasint,omitempty"`
+	// Shadowed means that a restore brought the version back after its number was used again. It still decrypts and
+	// verifies, but the number refers to the other version.
+	Shadowed bool `cbor:"40,keyasint,omitempty" since:"5"`
+
+	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
 // HMACKeyBytes is the size of a version's second key, with which the Vault-compatible API computes HMACs.

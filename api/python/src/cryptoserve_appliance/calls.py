@@ -1267,7 +1267,7 @@ def rehearse_backup(backup: str, body: wire.RehearseBackupRequest) -> Request[wi
 
 
 def restore_backup(backup: str, body: wire.RestoreBackupRequest) -> Request[wire.BackupReport]:
-    """Replaces the replicated state with a backup."""
+    """Restores a backup in place."""
     return Request("POST", f"/api/v1/backups/{one(backup)}/restore", body)
 
 

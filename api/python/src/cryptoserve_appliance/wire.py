@@ -2275,6 +2275,11 @@ class BackupReport(TypedDict):
     kept_found: NotRequired[int]
     changed: NotRequired[list[str]]
     changed_found: NotRequired[int]
+    added: NotRequired[list[str]]
+    added_found: NotRequired[int]
+    skipped: NotRequired[list[str]]
+    skipped_found: NotRequired[int]
+    finalizes_version: NotRequired[int]
     tokens: NotRequired[str]
     excluded_keys: NotRequired[list[ExcludedKey]]
 

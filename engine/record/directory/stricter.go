@@ -3,8 +3,6 @@ package directory
 import (
 	"cmp"
 	"slices"
-
-	"cryptoserve/engine/crypto/algs"
 )
 
 // StricterBound returns the smaller of two limits, where 0 means unlimited.
@@ -109,53 +107,4 @@ func WeakerRoles(a, b []Role) []Role {
 		}
 	}
 	return list
-}
-
-// Stricter returns a copy of c in which each restriction, such as the status, algorithm policy and rotation period, is
-// the stricter of its values in c and o.
-func (c *Context) Stricter(o *Context) *Context {
-	next := *c
-	if o.Status != Enabled {
-		next.Status = o.Status
-	}
-	next.Enforcement = stricterEnforcement(c.Enforcement, o.Enforcement)
-	next.Allowed = intersectAllowed(c.Allowed, o.Allowed)
-	next.Ciphers, next.Modes = intersectAllowed(c.Ciphers, o.Ciphers), intersectAllowed(c.Modes, o.Modes)
-	next.MinimumBits = max(c.MinimumBits, o.MinimumBits)
-	next.QuantumSafe = c.QuantumSafe || o.QuantumSafe
-	next.MinimumVersion = max(c.MinimumVersion, min(o.MinimumVersion, c.Versions))
-	next.RotationDays, next.RotateAfter = StricterBound(c.RotationDays, o.RotationDays), StricterBound(c.RotateAfter, o.RotateAfter)
-	next.SelfService = c.SelfService && o.SelfService
-	next.Consistency = max(c.Consistency, o.Consistency)
-	next.ClientKeySeconds = min(c.ClientKeySeconds, o.ClientKeySeconds)
-	if c.Transit != nil && o.Transit != nil {
-		t := *c.Transit
-		t.DeletionAllowed = t.DeletionAllowed && o.Transit.DeletionAllowed
-		t.Deleted = o.Transit.Deleted // a restore keeps the current destruction schedule of the key's versions
-		next.Transit = &t
-	}
-	return &next
-}
-
-func stricterEnforcement(a, b Enforcement) Enforcement {
-	for _, e := range []Enforcement{EnforceAll, EnforceWarn} {
-		if a == e || b == e {
-			return e
-		}
-	}
-	return a
-}
-
-// intersectAllowed returns the intersection of two allowlists, where an empty list allows everything. If the lists are
-// disjoint, an empty result would allow everything, so it returns b instead. In a restore, b is the list from the
-// current state.
-func intersectAllowed[T algs.Name | string](a, b []T) []T {
-	if len(a) == 0 || len(b) == 0 {
-		return slices.Concat(a, b)
-	}
-	both := slices.DeleteFunc(slices.Clone(a), func(x T) bool { return !slices.Contains(b, x) })
-	if len(both) == 0 {
-		return b
-	}
-	return both
 }

@@ -1,0 +1,124 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
+)
+
+// This file decides whether a record that a state lacks was deleted or lost.
+
+// deletedRecord is the tombstone of a tenant, a secret store or a key version, or of a record whose stamps cannot show
+// its deletion. Tombstones were introduced in protocol version 4.
+type deletedRecord struct {
+	Tenant string `cbor:"1,keyasint"`
+	// Version is the ID of a key version or secret store, or the result of tombstoneID. It is empty for the whole tenant.
+	Version string `cbor:"2,keyasint,omitempty"`
+	At      int64  `cbor:"3,keyasint"` // when the keys were destroyed
+}
+
+// markDeleted records the deletion of a key version or secret store or, if id is empty, of a tenant.
+func markDeleted(txn *memdb.Txn, tenant, id string, at int64) {
+	if !since4(txn) {
+		return
+	}
+	if id == "" {
+		dropAll(txn, tableDeleted, indexID+"_prefix", tenant)
+	}
+	put(txn, tableDeleted, &deletedRecord{Tenant: tenant, Version: id, At: at})
+}
+
+func markedDeleted(txn *memdb.Txn, tenant, id string) bool {
+	return first[deletedRecord](txn, tableDeleted, indexID, tenant, id) != nil
+}
+
+// markIfUnseen gives a dropped record a tombstone if the state cannot tell that it saw the record's creation. That is
+// so for records from before protocol version 5 and for those from an unfinished restore, so their number is bounded.
+func markIfUnseen(txn *memdb.Txn, t *table, record any) {
+	h, born := historyOf(txn), t.stampsOf(record).Born
+	if h != nil && (born.IsZero() || born.History != h.Now.History && !h.Seen.Covers(born)) {
+		put(txn, tableDeleted, &deletedRecord{Tenant: t.tenantOf(record), Version: tombstoneID(t, record)})
+	}
+}
+
+func tombstoneID(t *table, record any) string {
+	born := t.stampsOf(record).Born
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %d %d", t.number, t.id(record), born.History, born.Count))
+	return "#" + hex.EncodeToString(sum[:16])
+}
+
+// side is one of the two states that a restore compares.
+type side struct {
+	*View
+	other           *side
+	seen, unstamped stamp.Vector
+	// hadOther means that this state has a record of creating the other state's backup.
+	hadOther bool
+}
+
+// saw reports whether the state has seen a write that the other state has.
+func (s *side) saw(write stamp.Stamp) bool {
+	if write.IsZero() {
+		return s.seen.Covers(s.other.unstamped...)
+	}
+	return s.seen.Covers(write)
+}
+
+// deleted reports whether the state deleted a record that only the other state has. If not, it never had the record.
+//
+// The rule is that a state deleted the record if it saw the record's creation. There are two refinements. Key material
+// also needs a trace of its destruction, so that even a disk rollback that went unnoticed cannot cost a key. And for a
+// record without stamps, a trace is enough. The second result is false if nothing shows what happened.
+func (s *side) deleted(t *table, record any) (deleted, certain bool) {
+	tenant, born := t.tenantOf(record), t.stampsOf(record).Born
+	switch {
+	case markedDeleted(s.txn, tenant, tombstoneID(t, record)),
+		s.Tenant(tenant).Record() == nil && markedDeleted(s.txn, tenant, ""):
+		return true, true
+	case !born.IsZero():
+		return s.saw(born) && (!t.class.holdsKeys() || t.traceIn(s, record)), true
+	case s.other.saw(born): // it saw all of this state's writes before version 5, and later deletions leave a tombstone
+		return false, true
+	case t.traceIn(s, record):
+		return true, true
+	case t.class.holdsKeys(): // keys left no trace before protocol version 4
+		return s.hadOther, true
+	default:
+		return s.saw(born), s.saw(born)
+	}
+}
+
+// order says how the two states' versions of a record are related.
+type order uint8
+
+const (
+	backupOlder order = iota // the cluster has seen all changes in the backup's version
+	backupNewer              // the backup has changes that the cluster lost, and has seen the cluster's
+	diverged                 // each has changes that the other lacks
+	rolledBack               // they differ only by what an earlier restore rolled back
+)
+
+// lostChanges reports whether the backup has changes that the cluster has not seen.
+func (o order) lostChanges() bool { return o == backupNewer || o == diverged }
+
+// orderOf compares the latest writes of two versions of a record or field. s is the cluster.
+func (s *side) orderOf(current, backup stamp.Stamp) order {
+	switch {
+	case s.saw(backup), current == backup && !backup.IsZero():
+		return backupOlder
+	case s.other.saw(current):
+		return backupNewer
+	default:
+		return diverged
+	}
+}
+
+func allDestroyed(versions []*keys.Version) bool {
+	return !slices.ContainsFunc(versions, func(v *keys.Version) bool { return v.State != keys.Destroyed })
+}

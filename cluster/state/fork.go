@@ -1,0 +1,117 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
+)
+
+// A fork is a recovery that continues from a state whose later writes may have been lost: a site restore, a promotion
+// or a forced new cluster. It starts a new history, and changes nothing that clients compare.
+type fork struct {
+	from    *View
+	history uint64
+	at      int64
+	// waitFrom is when new waiting periods start, if that is after "at".
+	waitFrom int64
+}
+
+// A fork reserves between minReserved and maxReserved version numbers. The size depends on the new history, so that two
+// sites that are rebuilt from one backup do not use the same numbers either.
+const (
+	minReserved = 10_000
+	maxReserved = 1_000_000
+)
+
+// reserve returns the new value of a key's or secret's Reserved field.
+func (f *fork) reserve(newest, reserved uint32) uint32 {
+	last := uint64(max(newest, reserved))
+	block := minReserved + f.history%(maxReserved-minReserved)
+	return uint32(max(last, min(last+block, math.MaxInt32-maxVersions))) //nolint:gosec // no greater than a uint32
+}
+
+// minAllowance is the least number of messages that a fork assumes to have been lost from a key version's count.
+const minAllowance = 1 << 26
+
+// charge returns a key version's message count plus an allowance for the messages in the lost writes: a quarter of the
+// count, and at least minAllowance. A rotation would change the key's HMACs and convergent ciphertexts, so the allowance
+// takes at most half of what is left before one is due. The margin between keys.RotateAt and the limit covers the rest.
+func charge(leased uint64) uint64 {
+	return leased + min(max(minAllowance, leased/4), (max(leased, keys.RotateAt)-leased)/2)
+}
+
+// chargeVersion charges a key version that has a message limit and may encrypt again.
+func (f *fork) chargeVersion(v *keys.Version) {
+	c := f.from.Tenant(v.Tenant).Context(v.Context)
+	if (v.State == keys.Active || v.State == keys.Suspended) && (v.Leased > 0 || v.Object == "" && c != nil && c.CountsMessages()) {
+		v.Leased = charge(v.Leased)
+	}
+}
+
+// deadline returns the earliest time at which anything that the recovery touches may be destroyed.
+func (f *fork) deadline() int64 { return max(f.at, f.waitFrom) + directory.DefaultDestroyWait }
+
+// forkHistory starts a new history in place. "before" is the history so far.
+func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {
+	insert(txn, tableHistory, &history{Now: stamp.Stamp{History: id}, Seen: before.vector(), Unstamped: before.Unstamped})
+	f := &fork{from: ViewInTxn(txn, 0), history: id, at: at}
+	for _, t := range tables {
+		if !t.changesAtFork() {
+			continue
+		}
+		for record := range allRecords(f.from.txn, t.name) {
+			if next := t.afterFork(f, record); !bytes.Equal(encodedRecord(next), encodedRecord(record)) {
+				insert(txn, t.name, next)
+			}
+		}
+	}
+}
+
+// CopyInto returns the state of a new cluster that is rebuilt from the backup at the given time, in Unix milliseconds.
+// It has the local records of the given state, which must have no tenants, and all other records of the backup.
+//
+// If there are many imported keys, they are stored in a temporary file from newScratch. If newScratch is nil, they stay
+// in memory.
+func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, error)) (*View, error) {
+	own := historyOf(empty.txn)
+	if own == nil || len(empty.Tenants()) > 0 {
+		return nil, errNotEmpty
+	}
+	db := New()
+	txn := db.Txn(true)
+	f, legacy := &fork{from: b.view, history: own.Now.History, at: at}, &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
+	var err error
+	for _, t := range tables {
+		if t.class == classLocal {
+			for record := range allRecords(empty.txn, t.name) {
+				store(txn, t.name, record)
+			}
+		}
+		if !t.class.restored() {
+			continue
+		}
+		for record := range allRecords(b.view.txn, t.name) {
+			switch next := t.fromBackup(f, b.withCheckValues(record)); {
+			case next == nil:
+			case t.name != tableLegacy || newScratch == nil:
+				store(txn, t.name, next)
+			default:
+				encoded, wrong := encodeItem(legacyTableNumber, next)
+				err = cmp.Or(err, wrong, legacy.add(encoded))
+			}
+		}
+	}
+	if err := cmp.Or(err, legacy.finish()); err != nil {
+		return nil, err
+	}
+	b.copyAuditMemberships(txn, at)
+	editHistory(txn, func(h *history) { h.Seen, h.Unstamped = b.history().vector(), b.history().Unstamped })
+	txn.Commit()
+	return NewView(db, empty.applied), b.view.DiskKeyError()
+}

@@ -1,0 +1,127 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/stamp"
+)
+
+// history records which writes a state has seen; see package stamp. The record exists from protocol version 5 on.
+type history struct {
+	// Now is the latest write of the state's own history. Seen holds the other histories that it includes.
+	Now  stamp.Stamp  `cbor:"1,keyasint"`
+	Seen stamp.Vector `cbor:"2,keyasint,omitempty"`
+	// Unstamped includes every write before protocol version 5 that has had an effect on this state.
+	Unstamped stamp.Vector `cbor:"3,keyasint,omitempty"`
+	// Restore is the count at which the unfinished in-place restore began, or 0. Restoring is its backup's digest.
+	Restore   uint64   `cbor:"4,keyasint,omitempty"`
+	Restoring [32]byte `cbor:"5,keyasint,omitzero"`
+	// Contained is the count of the latest revocation of all credentials of a user or application.
+	Contained uint64 `cbor:"6,keyasint,omitempty"`
+}
+
+func historyOf(txn *memdb.Txn) *history { return first[history](txn, tableHistory, indexID, "") }
+
+// editHistory stores a modified copy of the history record, which must exist, and returns it.
+func editHistory(txn *memdb.Txn, edit func(*history)) *history {
+	next := *historyOf(txn)
+	edit(&next)
+	insert(txn, tableHistory, &next)
+	return &next
+}
+
+// newStamp returns the stamp of a new write, or zero before protocol version 5.
+func newStamp(txn *memdb.Txn) stamp.Stamp {
+	if historyOf(txn) == nil {
+		return stamp.Stamp{}
+	}
+	return editHistory(txn, func(h *history) { h.Now.Count++ }).Now
+}
+
+// containmentStamp is like newStamp for a write that revokes all credentials of a user or application. A restore brings
+// back no credential that such a write would have revoked.
+func containmentStamp(txn *memdb.Txn) stamp.Stamp {
+	s := newStamp(txn)
+	if !s.IsZero() {
+		editHistory(txn, func(h *history) { h.Contained = s.Count })
+	}
+	return s
+}
+
+// vector returns all writes that the state has seen.
+func (h *history) vector() stamp.Vector {
+	if h.Now.IsZero() {
+		return h.Seen
+	}
+	return h.Seen.With(h.Now)
+}
+
+// historyID derives the ID of a history from values that no other history has.
+func historyID(parts ...any) uint64 {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", fmt.Sprintln(parts...)))
+	return binary.BigEndian.Uint64(sum[:]) | 1 // never 0
+}
+
+// historyBefore5 describes a state that has no history record. Its writes are counted by log index.
+func historyBefore5(c *directory.Cluster, index uint64) *history {
+	if c == nil {
+		return &history{}
+	}
+	v := stamp.Vector{{History: historyID("log", c.ID, c.TimesForced), Count: index}}
+	return &history{Seen: v, Unstamped: v}
+}
+
+// startHistory begins the first history of a cluster that has just been finalized at protocol version 5.
+func startHistory(txn *memdb.Txn) {
+	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
+	h := historyBefore5(cluster, math.MaxUint64) // no write without a stamp can follow
+	id := []any{"finalized", cluster.ID, cluster.TimesForced}
+	for _, m := range activeMembers(txn) { // distinguishes two sites that were forced from the same cluster
+		id = append(id, m.ID)
+	}
+	h.Now.History = historyID(id...)
+	insert(txn, tableHistory, h)
+}
+
+// stampNewClientKeys stamps the client keys that "old", which may be nil, does not have.
+func stampNewClientKeys(old, next *directory.Application, now stamp.Stamp) {
+	next.ClientKeys = slices.Clone(next.ClientKeys)
+	for i, k := range next.ClientKeys {
+		if old == nil || old.ClientKey(k.ID) == nil || old.ClientKey(k.ID).Serial != k.Serial {
+			next.ClientKeys[i].Born = now
+		}
+	}
+}
+
+// stamped returns a record as it must be stored in place of old, which may be nil. It ignores the stamps in the record,
+// which may come from a command.
+func (k *recordKind[R]) stamped(txn *memdb.Txn, old, record any) any {
+	now := newStamp(txn)
+	if now.IsZero() {
+		return record
+	}
+	next, set := *record.(*R), stamp.Set{Born: now}
+	if old != nil {
+		set = stamp.Set{Born: k.stampsOf(old).Born, Changed: now}
+	}
+	*k.recovery.stamps(&next) = set
+	if a, ok := any(&next).(*directory.Application); ok {
+		before, _ := old.(*directory.Application)
+		stampNewClientKeys(before, a, now)
+	}
+	return &next
+}
+
+func (k *recordKind[R]) stampsOf(record any) stamp.Set {
+	if k.recovery.stamps == nil {
+		return stamp.Set{}
+	}
+	return *k.recovery.stamps(record.(*R))
+}

@@ -1,0 +1,257 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/stamp"
+)
+
+// planner computes the steps of an in-place restore. It tries each step on a private copy of the cluster's state, with
+// the code that the state machine runs.
+type planner struct {
+	directory.RestoreOptions
+	cluster, backup *side
+	source          *Backup
+	txn             *memdb.Txn // the cluster's state after the steps so far
+	result          *View      // a view of txn
+	fork            *fork
+	now             stamp.Stamp // stamps the changes that the restore makes
+
+	plan directory.RestorePlan
+	emit func(step command.RestoreStep, size int) error // nil for a rehearsal
+	err  error
+
+	gone    map[recordKey]bool // owners of keys that are in the backup and do not come back
+	spared  map[string]bool    // caches spares
+	masters map[uint32]uint32  // maps the numbers of the backup's imported master keys to the cluster's
+}
+
+// plan plans the restore that has begun in a state. txn must be a private copy of that state.
+func (b *Backup) plan(
+	current *View, txn *memdb.Txn, o directory.RestoreOptions, emit func(command.RestoreStep, int) error,
+) (directory.RestorePlan, error) {
+	here, there := historyOf(txn), b.history()
+	p := &planner{
+		RestoreOptions: o, source: b, txn: txn, result: &View{txn: txn}, emit: emit,
+		cluster: &side{View: current, seen: here.vector(), unstamped: here.Unstamped},
+		backup:  &side{View: b.view, seen: there.vector(), unstamped: there.Unstamped},
+		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
+		now:     stamp.Stamp{History: here.Now.History, Count: here.Restore},
+		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{},
+	}
+	p.cluster.other, p.backup.other = p.backup, p.cluster
+	for _, r := range current.BackupRuns() { // a released version kept no other record of what it has seen
+		if r.Succeeded() && !r.Rehearse && r.Digest == b.Digest && historyOf(b.view.txn) == nil {
+			p.cluster.seen, p.cluster.hadOther = p.cluster.seen.With(there.Seen...), p.cluster.hadOther || !r.Restore
+		}
+	}
+	byClass := func(a, b table) int { return cmp.Compare(a.class, b.class) }
+	for _, t := range slices.SortedStableFunc(slices.Values(tables), byClass) {
+		if t.class.restored() {
+			t.planRestore(p)
+		}
+	}
+	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
+}
+
+func (p *planner) hasTenant(id string) bool { return p.result.Tenant(id).Record() != nil }
+
+// spares reports whether the restore leaves the records of a tenant alone, because the backup lacks the tenant and the
+// tenant has keys or secrets of its own.
+func (p *planner) spares(tenant string) bool {
+	spared, known := p.spared[tenant]
+	if t := p.cluster.Tenant(tenant); !known {
+		spared = p.backup.Tenant(tenant).Record() == nil && (len(t.Versions())+len(t.LegacyMasters()) > 0 || t.hasSecretStores())
+		p.spared[tenant] = spared
+	}
+	return spared
+}
+
+// deletedHere reports whether the cluster deleted a record that only the backup has. In doubt, access counts as revoked.
+func (p *planner) deletedHere(t *table, record any) bool {
+	if !t.hasStamps {
+		return false
+	}
+	deleted, certain := p.cluster.deleted(t, record)
+	return deleted || !certain && p.cluster.Tenant(t.tenantOf(record)).Record() != nil
+}
+
+func (p *planner) staysDeleted(t *table, record any) {
+	p.leaveOut(t, record)
+	if t.class != classCredential || t.name == tableBindings {
+		p.note(&p.plan.Kept, t, record, "remains deleted")
+	}
+}
+
+// leaveOut records that a record of the backup does not come back, and so neither do the keys that it owns.
+func (p *planner) leaveOut(t *table, record any) {
+	if t.class == classKeyOwner {
+		p.gone[keyOf(t.name, record)] = true
+	}
+}
+
+// isGone reports whether a key owner in the backup does not come back. The cluster may have another with its name.
+func (p *planner) isGone(table string, id ...string) bool {
+	key := recordKey{table: table}
+	for _, part := range id {
+		key.id += part + "\x00"
+	}
+	return p.gone[key]
+}
+
+func (p *planner) orderOf(current, backup stamp.Set) order {
+	o := p.cluster.orderOf(current.Last(), backup.Last())
+	if o == backupOlder && current.RolledBack && current.Last() == backup.Last() && p.backup.saw(current.Last()) {
+		return rolledBack
+	}
+	return o
+}
+
+// applies reports whether the restore takes restrictions from the backup's version of a record.
+func (p *planner) applies(o order) bool { return o.lostChanges() || p.RollBack }
+
+// step applies writes to the planner's state and emits them, or reports that the state machine would not accept them.
+func (p *planner) step(writes ...write) bool {
+	encoded, size := encodeStep(writes)
+	if w := writes[0]; w.table.name == tableLegacy { // there can be too many to store again
+		if !admissible(p.txn, w) || !consistent(p.txn, w.table, w.next) {
+			return false
+		}
+	} else if size > maxStepBytes || !applyStep(p.txn, writes) {
+		return false
+	}
+	if p.emit != nil && p.err == nil {
+		p.err = p.emit(encoded, size)
+	}
+	return true
+}
+
+// adding returns the write that takes a lost record from the backup. Its "next" is nil if the record is never copied.
+func (p *planner) adding(table string, record any) write {
+	t := tablesByName[table]
+	return write{table: t, next: t.fromBackup(p.fork, record)}
+}
+
+// add restores a lost record, together with any further writes, and reports whether it could.
+func (p *planner) add(table string, record any, with ...write) bool {
+	return p.addAs("is restored", p.adding(table, record), with...)
+}
+
+// addAs is like add. The text completes the sentence "the record ..." in the plan; if it is empty, the plan omits it.
+func (p *planner) addAs(text string, w write, with ...write) bool {
+	if w.next == nil {
+		return false
+	}
+	const maxRenames = 100
+	for n, first := 2, w.next; n < maxRenames && conflicts(p.txn, w.table, w.next); n++ {
+		if next := w.table.renamed(first, n); next != nil {
+			if w.next = next; n == 2 {
+				text += "; it is renamed, because a current record has its name"
+			}
+		}
+	}
+	if find(p.txn, w.table, w.next) != nil || !p.step(append(with, w)...) {
+		p.leaveOut(w.table, w.next)
+		p.note(&p.plan.Skipped, w.table, w.next, "is not restored, because it is invalid or conflicts with a current record")
+		return false
+	}
+	p.note(&p.plan.Added, w.table, w.next, text)
+	return true
+}
+
+// changing returns the write that replaces a current record, with the stamps that say why. Its "next" is nil if there is
+// nothing to write.
+func (p *planner) changing(table string, current, next any, backup stamp.Set, o order) write {
+	t := tablesByName[table]
+	set := t.stampsOf(current)
+	unchanged := bytes.Equal(encodedRecord(t.withStamps(next, set)), encodedRecord(current))
+	if unchanged && (!set.RolledBack || !o.lostChanges()) { // a lost change must end the chance to undo a rollback
+		return write{table: t, old: current}
+	}
+	switch o {
+	case backupOlder:
+		set.RolledBack = true
+	case rolledBack:
+		set.RolledBack = backup.RolledBack
+	case backupNewer:
+		set.Changed, set.RolledBack = cmp.Or(backup.Changed, p.now), false
+	case diverged:
+		set.Changed, set.RolledBack = p.now, false
+	}
+	return write{table: t, old: current, next: t.withStamps(next, set)}
+}
+
+// change applies a write from "changing", together with any further writes. It returns false if the write is needed but
+// impossible. The text completes the sentence "the record ..." in the plan.
+func (p *planner) change(text string, w write, with ...write) bool {
+	switch {
+	case w.next == nil:
+	case p.step(append(with, w)...):
+		p.note(&p.plan.Changed, w.table, w.next, text)
+	default:
+		p.note(&p.plan.Skipped, w.table, w.old, "is not changed, because the result would be invalid or leave "+
+			"the tenant without an owner or the appliance without an operator")
+		return false
+	}
+	return true
+}
+
+// merged applies the result of combining two versions of a record.
+func (p *planner) merged(table string, current, next, backup any, o order, with ...write) bool {
+	set := tablesByName[table].stampsOf(backup)
+	w := p.changing(table, current, next, set, o)
+	if w.next == nil && w.table.stampsOf(current).Last() != set.Last() {
+		p.note(&p.plan.Kept, w.table, current, "keeps its current state")
+	}
+	return p.change(mergeTexts[o], w, with...)
+}
+
+var mergeTexts = [...]string{
+	backupOlder: "reverts to the backup where that is stricter",
+	backupNewer: "takes the restrictions that were lost",
+	diverged:    "takes the restrictions that were lost",
+	rolledBack:  "returns to its state before an earlier restore",
+}
+
+// revoke applies the consequence of a deletion that only the backup knows.
+func (p *planner) revoke(table string, current, next any, text string) bool {
+	return p.change("was deleted before the backup and "+text, p.changing(table, current, next, stamp.Set{}, diverged))
+}
+
+// dropRevoked is the "revoked" function of credentials.
+func dropRevoked[R any](table string) func(*planner, *R) {
+	return func(p *planner, r *R) {
+		if t := tablesByName[table]; p.step(write{table: t, old: r}) {
+			p.note(&p.plan.Changed, t, r, "was revoked before the backup and is revoked")
+		}
+	}
+}
+
+// note adds a line about a record to a list of the plan, unless the text is empty. The text must contain no names.
+func (p *planner) note(list *directory.Listing, t *table, record any, text string) {
+	if text == "" {
+		return
+	}
+	if list.Count++; list.Count > directory.ListingMax {
+		return
+	}
+	tenant, noun, name := t.describe(record)
+	if t.name == tableTenants {
+		tenant = ""
+	}
+	list.Lines = append(list.Lines, p.source.names.describe(tenant, tenantName(tenant, p.result, p.backup.View), noun+" %s "+text, name))
+}
+
+// deadline returns when a record of a tenant may be destroyed if the restore schedules that.
+func (p *planner) deadline(tenant string) int64 {
+	return max(p.fork.deadline(), max(p.At, p.WaitFrom)+p.result.Tenant(tenant).Record().EffectiveSettings().DestructionDelay())
+}
+
+// differs reports whether two records have different contents.
+func (*planner) differs(a, b any) bool { return !bytes.Equal(encodedRecord(a), encodedRecord(b)) }

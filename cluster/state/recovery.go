@@ -1,0 +1,214 @@
+package state
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/stamp"
+)
+
+// recoveryClass says what recovery does with a kind of record. An in-place restore handles the classes in this order, so
+// that a record follows those that it refers to.
+type recoveryClass uint8
+
+const (
+	// classLocal describes one cluster, such as its members. No restore copies it.
+	classLocal recoveryClass = iota + 1
+	// classEphemeral is used once, within minutes. No restore copies it, because it may have been used since.
+	classEphemeral
+	classMasterKey
+	// classKeyOwner groups key material: a tenant, context, named key, secret store or secret.
+	classKeyOwner
+	classKey
+	// classAccess grants or restricts access: a user, application, policy, issuer or legal hold.
+	classAccess
+	// classCredential is revoked by deleting its record. A restore deletes no other class.
+	classCredential
+	// classTombstone records a deletion or revocation.
+	classTombstone
+)
+
+func (c recoveryClass) restored() bool  { return c >= classMasterKey }
+func (c recoveryClass) holdsKeys() bool { return c == classKeyOwner || c == classKey }
+
+// recovery declares how records of type R are recovered. The functions of an in-place restore get the planner's
+// records, which they must not modify, and call the planner to write.
+type recovery[R any] struct {
+	class recoveryClass
+	// stamps points to a record's stamps. It is nil if records are neither deleted individually nor changed by users.
+	stamps func(*R) *stamp.Set
+	// same reports whether two records with one primary key are the same record. It is needed if the key is a name,
+	// which can be used again.
+	same func(a, b *R) bool
+	// trace reports whether a state that lacks a record shows that it deleted it; see side.deleted.
+	trace func(in *side, r *R) bool
+
+	// lost and deleted handle a record that only the backup has. By default, a deleted record stays deleted.
+	lost, deleted func(p *planner, backup *R)
+	// both handles a record that differs between the cluster and the backup.
+	both func(p *planner, current, backup *R, o order)
+	// revoked and newer handle a record that only the cluster has: one that the backup's state has deleted, and one that
+	// it never had. By default, a newer record is left alone.
+	revoked, newer func(p *planner, current *R)
+
+	// rename gives a lost record its nth alternative name, if the cluster has another record with its name.
+	rename func(r *R, n int)
+	// admits, if set, is a further condition for a restore to write a record. old is nil if there is none yet.
+	admits func(txn *memdb.Txn, old, next *R) bool
+	// replaced, if set, applies the side effects of a restore's change to a record.
+	replaced func(txn *memdb.Txn, old, next *R)
+
+	// copied, if set, edits the copy of a record that a restore takes from a backup, or returns false to leave it out.
+	copied func(r *R, at int64) bool
+	// forked, if set, edits a record whose later writes may have been lost, so that they cannot conflict with new ones.
+	forked func(f *fork, r *R)
+}
+
+// validate returns an error unless the declaration says what to do in every case that can occur.
+func (r *recovery[R]) validate() error {
+	switch {
+	case r.class == 0:
+		return errors.New("a recovery class is required")
+	case r.class.restored() != (r.lost != nil) || r.class.restored() != (r.both != nil):
+		return errors.New(`exactly the classes that a restore copies need "lost" and "both"`)
+	case (r.stamps != nil) != (r.revoked != nil):
+		return errors.New(`"stamps" and "revoked" must be declared together`)
+	case r.stamps != nil && r.class.holdsKeys() && r.trace == nil:
+		return errors.New(`key material needs "trace"`)
+	}
+	return nil
+}
+
+// ignore is a recovery function that does nothing.
+func ignore[R any](*planner, *R) {}
+
+// keepCurrent is the "both" function of records that never change, or whose changes are not worth recovering.
+func keepCurrent[R any](*planner, *R, *R, order) {}
+
+// addLost is the "lost" function of records that come back as they are.
+func addLost[R any](table string) func(*planner, *R) {
+	return func(p *planner, r *R) { p.add(table, r) }
+}
+
+// planRestore calls the recovery functions for every record of the kind.
+func (k *recordKind[R]) planRestore(p *planner) {
+	t, r := tablesByName[k.name], &k.recovery
+	for record := range allRecords(p.backup.txn, k.name) {
+		if p.err != nil {
+			return
+		}
+		if tenant := t.tenantOf(record); tenant == "" || k.name == tableTenants || p.hasTenant(tenant) ||
+			r.class == classMasterKey || r.class == classTombstone {
+			k.planFromBackup(p, t, record.(*R))
+		}
+	}
+	if r.stamps == nil {
+		return
+	}
+	for record := range allRecords(p.cluster.txn, k.name) {
+		if then := find(p.backup.txn, t, record); p.err == nil && (then == nil || !k.isSame(record, then)) {
+			k.planFromCluster(p, t, record.(*R))
+		}
+	}
+}
+
+func (k *recordKind[R]) planFromBackup(p *planner, t *table, backup *R) {
+	r := &k.recovery
+	if current, _ := find(p.txn, t, backup).(*R); current != nil && k.isSame(current, backup) {
+		if !bytes.Equal(encodedRecord(current), encodedRecord(backup)) {
+			r.both(p, current, backup, p.orderOf(k.stampsOf(current), k.stampsOf(backup)))
+		}
+		return
+	}
+	switch {
+	case !p.deletedHere(t, backup):
+		r.lost(p, backup)
+	case r.deleted != nil:
+		r.deleted(p, backup)
+	default:
+		p.staysDeleted(t, backup)
+	}
+}
+
+func (k *recordKind[R]) planFromCluster(p *planner, t *table, before *R) {
+	r := &k.recovery
+	current, _ := find(p.txn, t, before).(*R)
+	if current == nil || k.name != tableTenants && p.spares(t.tenantOf(before)) {
+		return
+	}
+	switch deleted, _ := p.backup.deleted(t, before); {
+	case deleted:
+		r.revoked(p, current)
+	case r.newer != nil:
+		r.newer(p, current)
+	case r.class != classCredential:
+		p.note(&p.plan.Kept, t, current, "is newer than the backup and is kept")
+	}
+}
+
+// isSame reports whether two records with one primary key are versions of the same record.
+func (k *recordKind[R]) isSame(a, b any) bool {
+	if k.recovery.same == nil {
+		return true
+	}
+	return k.recovery.same(a.(*R), b.(*R))
+}
+
+func (k *recordKind[R]) traceIn(s *side, record any) bool {
+	return k.recovery.trace != nil && k.recovery.trace(s, record.(*R))
+}
+
+// renamed returns a copy of a record with its nth alternative name, or nil if it has none.
+func (k *recordKind[R]) renamed(record any, n int) any {
+	if k.recovery.rename == nil {
+		return nil
+	}
+	next := *record.(*R)
+	k.recovery.rename(&next, n)
+	return &next
+}
+
+func (k *recordKind[R]) admits(txn *memdb.Txn, old, next any) bool {
+	before, _ := old.(*R)
+	return k.recovery.admits == nil || k.recovery.admits(txn, before, next.(*R))
+}
+
+func (k *recordKind[R]) afterReplace(txn *memdb.Txn, old, next any) {
+	if k.recovery.replaced != nil {
+		k.recovery.replaced(txn, old.(*R), next.(*R))
+	}
+}
+
+// withStamps returns a copy of a record with the given stamps.
+func (k *recordKind[R]) withStamps(record any, set stamp.Set) any {
+	next := *record.(*R)
+	if k.recovery.stamps != nil {
+		*k.recovery.stamps(&next) = set
+	}
+	return &next
+}
+
+// fromBackup returns a record as a restore takes it from a backup, or nil if it is left out.
+func (k *recordKind[R]) fromBackup(f *fork, record any) any {
+	next := k.afterFork(f, record).(*R)
+	if k.recovery.copied != nil && !k.recovery.copied(next, f.at) {
+		return nil
+	}
+	return next
+}
+
+// afterFork returns a copy of a record that is safe to use although its later writes may have been lost.
+func (k *recordKind[R]) afterFork(f *fork, record any) any {
+	next := *record.(*R)
+	if at := k.deadlineOf(&next); at != nil && *at != 0 { // the cancellation may be among the lost writes
+		*at = max(*at, f.deadline())
+	}
+	if k.recovery.forked != nil {
+		k.recovery.forked(f, &next)
+	}
+	return &next
+}
+
+func (k *recordKind[R]) changesAtFork() bool { return k.recovery.forked != nil || k.deadline != nil }

@@ -1,0 +1,307 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/stamp"
+)
+
+func applicationRecovery() recovery[directory.Application] {
+	return recovery[directory.Application]{
+		class:  classAccess,
+		stamps: func(r *directory.Application) *stamp.Set { return &r.Stamps },
+		lost: func(p *planner, r *directory.Application) {
+			if p.containedHere(r.CreatedBy) {
+				p.addDisabled(r, "is restored as disabled, because its creator's access was revoked")
+				return
+			}
+			next := p.withValidReferences(r)
+			next.ClientKeys = slices.DeleteFunc(slices.Clone(r.ClientKeys), func(k directory.ClientKey) bool { return p.containedHere(k.CreatedBy) })
+			p.add(tableApplications, next)
+		},
+		deleted: func(p *planner, r *directory.Application) {
+			p.addDisabled(r, "was deleted after the backup and is restored as disabled")
+		},
+		both: mergeApplication,
+		revoked: func(p *planner, r *directory.Application) {
+			next := disabledApplication(r)
+			if len(r.ClientKeys) > 0 || r.Status == directory.Enabled {
+				next.ClientKeys, next.Contained = nil, p.now
+			}
+			p.revoke(tableApplications, r, next, "is disabled")
+		},
+		newer: func(p *planner, r *directory.Application) {
+			if p.RollBack && !p.usesOnlyNewerKMIPStores(r) {
+				p.change("is newer than the backup and is disabled",
+					p.changing(tableApplications, r, disabledApplication(r), stamp.Set{}, backupOlder))
+			}
+		},
+		rename: func(r *directory.Application, n int) { r.Name = fmt.Sprintf("%.240s-%d", r.Name, n) },
+		copied: func(r *directory.Application, at int64) bool {
+			r.NotBefore = max(r.NotBefore, at) // its access tokens may have been revoked since the backup
+			return true
+		},
+	}
+}
+
+func disabledApplication(a *directory.Application) *directory.Application {
+	next := *a
+	if a.Status == directory.Enabled {
+		next.Status, next.DisabledByAdmin = directory.Disabled, true
+	}
+	return &next
+}
+
+// addDisabled restores an application as disabled. Its client keys, tokens and bindings do not come back.
+func (p *planner) addDisabled(a *directory.Application, text string) {
+	next := disabledApplication(p.withValidReferences(a))
+	next.ClientKeys, next.Contained, next.Stamps = nil, p.now, stamp.Set{Born: a.Stamps.Born, Changed: p.now}
+	p.addAs(text, p.adding(tableApplications, next))
+}
+
+// withValidReferences returns a copy of an application of the backup without grants for deleted contexts and stores,
+// whose names may have been used again, and without a certificate that another application has now.
+func (p *planner) withValidReferences(a *directory.Application) *directory.Application {
+	next := *a
+	next.Grants = slices.DeleteFunc(slices.Clone(a.Grants), func(g directory.Grant) bool {
+		return p.isGone(tableContexts, a.Tenant, g.Context) || p.result.Tenant(a.Tenant).Context(g.Context) == nil
+	})
+	next.SecretGrants = slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g directory.SecretGrant) bool {
+		return p.isGone(tableSecretStores, a.Tenant, g.Store) || secretStoreOf(p.txn, a.Tenant, g.Store) == nil
+	})
+	if certificateInUse(p.txn, a.Certificate, a, true) {
+		next.Certificate, next.KMIPCertificate = nil, nil
+	}
+	return &next
+}
+
+// usesOnlyNewerKMIPStores reports whether an application is a KMIP client without access to anything in the backup.
+// Disabling it would protect nothing, and would make its data unreadable.
+func (p *planner) usesOnlyNewerKMIPStores(a *directory.Application) bool {
+	return a.KMIPCertificate != nil && len(a.SecretGrants) > 0 && len(a.Grants)+len(a.PrefixGrants) == 0 &&
+		!slices.ContainsFunc(a.SecretGrants, func(g directory.SecretGrant) bool {
+			s := secretStoreOf(p.txn, a.Tenant, g.Store)
+			return s == nil || !s.KMIP || !p.newerThanBackup(tableSecretStores, s)
+		})
+}
+
+// newerThanBackup reports whether the backup's state never had a record.
+func (p *planner) newerThanBackup(table string, record any) bool {
+	t := tablesByName[table]
+	if then := find(p.backup.txn, t, record); then != nil && t.isSame(record, then) {
+		return false
+	}
+	deleted, _ := p.backup.deleted(t, record)
+	return !deleted
+}
+
+func mergeApplication(p *planner, current, backup *directory.Application, o order) {
+	if !p.applies(o) {
+		return
+	}
+	next, then := *current, p.withValidReferences(backup)
+	if o != diverged {
+		next.Team, next.Description = backup.Team, backup.Description
+	}
+	if o == rolledBack {
+		next.Status, next.DisabledByAdmin, next.RevokedByAdmin = backup.Status, backup.DisabledByAdmin, backup.RevokedByAdmin
+		next.Grants, next.PrefixGrants, next.SecretGrants = then.Grants, then.PrefixGrants, then.SecretGrants
+	} else {
+		if backup.Status != directory.Enabled {
+			next.Status, next.DisabledByAdmin = backup.Status, current.DisabledByAdmin || backup.DisabledByAdmin
+		}
+		p.narrowGrants(&next, then)
+	}
+	if o.lostChanges() {
+		p.mergeCredentials(&next, then, o)
+	}
+	if !p.merged(tableApplications, current, &next, backup, o) {
+		p.change("is disabled instead", p.changing(tableApplications, current, disabledApplication(current), backup.Stamps, o))
+	}
+}
+
+// mergeCredentials applies the lost revocations and replacements of an application's credentials.
+func (p *planner) mergeCredentials(next, backup *directory.Application, o order) {
+	if p.cluster.orderOf(next.Rekeyed, backup.Rekeyed) == backupNewer {
+		next.KeyID, next.PublicKey, next.SealedKey, next.Rekeyed = backup.KeyID, backup.PublicKey, sealedKeyOf(next, backup), backup.Rekeyed
+		next.Certificate, next.KMIPCertificate, next.Proved = backup.Certificate, backup.KMIPCertificate, backup.Proved
+	}
+	next.ClientKeys = mergeMembers(p, next.ClientKeys, backup.ClientKeys, o, func(k directory.ClientKey) (string, stamp.Stamp, bool) {
+		return k.ID, k.Born, k.Serial <= backup.ClientKeysAdded
+	})
+	next.ClientKeys = slices.DeleteFunc(next.ClientKeys, func(k directory.ClientKey) bool {
+		return p.cluster.Application(next.ID).ClientKey(k.ID) == nil && p.containedHere(k.CreatedBy)
+	})
+	next.NotBefore, next.Contained = max(next.NotBefore, backup.NotBefore), p.laterContainment(next.Contained, backup.Contained)
+	next.ClientKeysAdded, next.TokensIssued = max(next.ClientKeysAdded, backup.ClientKeysAdded), max(next.TokensIssued, backup.TokensIssued)
+	switch {
+	case o == backupNewer:
+		next.CreatedBy = backup.CreatedBy
+	case next.CreatedBy != backup.CreatedBy && !p.containedHere(backup.CreatedBy): // the former owner must not regain it
+		*next = *disabledApplication(next)
+	}
+}
+
+// sealedKeyOf returns the sealed form of the backup's key, preferring a copy that the cluster has re-encrypted.
+func sealedKeyOf(current, backup *directory.Application) []byte {
+	if current.KeyID == backup.KeyID {
+		return current.SealedKey
+	}
+	return backup.SealedKey
+}
+
+// narrowGrants restricts an application to what its version in the backup also allows, except in contexts that are
+// newer than the backup.
+func (p *planner) narrowGrants(next, backup *directory.Application) {
+	before, tenant := *next, p.result.Tenant(next.Tenant)
+	// A grant without a budget has the tenant's default, which a budget from the backup would replace.
+	hasDefault := tenant.Record().EffectiveSettings().Budget != nil
+	if patterns := backup.PatternGrants(); !patterns.Equal(before.PatternGrants()) {
+		patterns.Prefixes = slices.Clone(patterns.Prefixes)
+		for i := range patterns.Prefixes {
+			if hasDefault {
+				patterns.Prefixes[i].Budget = nil
+			}
+		}
+		if patterns = patterns.Intersect(before.PatternGrants()); !patterns.Equal(before.PatternGrants()) {
+			next.PrefixGrants, next.SecretGrants = patterns.Prefixes, patterns.Secrets
+		}
+	}
+	grants := []directory.Grant{}
+	for _, g := range before.Grants {
+		if c := tenant.Context(g.Context); c != nil && !p.newerThanBackup(tableContexts, c) {
+			limit, _ := backup.EffectiveGrant(g.Context)
+			if g.Budget != nil && (!g.Encrypt || !limit.Encrypt) && (!g.Decrypt || !limit.Decrypt) {
+				own, _ := before.EffectiveGrant(g.Context) // dropping the grant would lift its budget from a prefix grant
+				g.Encrypt, g.Decrypt = own.Encrypt, own.Decrypt
+			}
+			g.Encrypt, g.Decrypt, g.Compromised = g.Encrypt && limit.Encrypt, g.Decrypt && limit.Decrypt, g.Compromised && limit.Compromised
+			if g.Budget != nil || !hasDefault {
+				g.Budget = limit.Budget.Stricter(g.Budget)
+			}
+			if !g.Encrypt && !g.Decrypt {
+				continue
+			}
+		}
+		grants = append(grants, g)
+	}
+	if !sameGrants(grants, before.Grants) {
+		next.Grants, next.RevokedByAdmin = grants, updatedAdminRevocations(before.RevokedByAdmin, before.Grants, grants)
+	}
+}
+
+// mayRestoreCredential reports whether a lost credential of an application may come back. It may not if the cluster has
+// since revoked all credentials of the application or of the user who issued it.
+func (p *planner) mayRestoreCredential(t *table, record any, application, issuer string) bool {
+	a := p.result.Application(application)
+	if a != nil && (a.Contained.IsZero() || p.backup.saw(a.Contained)) && !p.containedHere(issuer) {
+		return true
+	}
+	p.note(&p.plan.Kept, t, record, "is not restored, because the access of its application or issuer was revoked")
+	return false
+}
+
+func tokenRecovery() recovery[directory.OpaqueToken] {
+	issued := func(r *directory.OpaqueToken, _ int64) bool { return !r.Kind.FromLogin() }
+	return recovery[directory.OpaqueToken]{
+		class:  classCredential,
+		stamps: func(r *directory.OpaqueToken) *stamp.Set { return &r.Stamps },
+		trace: func(in *side, r *directory.OpaqueToken) bool {
+			a := in.Application(r.Application)
+			return a != nil && issued(r, 0) && r.Serial <= a.TokensIssued
+		},
+		lost: func(p *planner, r *directory.OpaqueToken) {
+			if issued(r, 0) && p.mayRestoreCredential(tablesByName[tableTokens], r, r.Application, r.CreatedBy) {
+				p.add(tableTokens, r)
+			}
+		},
+		both:    keepCurrent[directory.OpaqueToken],
+		revoked: dropRevoked[directory.OpaqueToken](tableTokens),
+		copied:  issued, // some clients cannot obtain another token, unless they obtained it by a login
+	}
+}
+
+func refreshRecovery() recovery[directory.RefreshFamily] {
+	r := signInRecovery(tableRefresh, func(r *directory.RefreshFamily) *stamp.Set { return &r.Stamps })
+	revoke := func(p *planner, current *directory.RefreshFamily) { // the mark also revokes the family's access tokens
+		next := *current
+		next.Revoked = true
+		p.revoke(tableRefresh, current, &next, "is revoked")
+	}
+	r.revoked = revoke
+	r.both = func(p *planner, current, backup *directory.RefreshFamily, _ order) {
+		if backup.Revoked {
+			revoke(p, current)
+		}
+	}
+	return r
+}
+
+func revokedTokenRecovery() recovery[directory.RevokedToken] {
+	return recovery[directory.RevokedToken]{
+		class: classTombstone,
+		lost: func(p *planner, r *directory.RevokedToken) {
+			if r.ExpiresAt > p.At && p.result.Application(r.Application) != nil {
+				p.addAs("", p.adding(tableRevoked, r))
+			}
+		},
+		both: keepCurrent[directory.RevokedToken],
+	}
+}
+
+func bindingRecovery() recovery[directory.WorkloadBinding] {
+	return recovery[directory.WorkloadBinding]{
+		class:  classCredential,
+		stamps: func(r *directory.WorkloadBinding) *stamp.Set { return &r.Stamps },
+		lost: func(p *planner, r *directory.WorkloadBinding) {
+			if p.mayRestoreCredential(tablesByName[tableBindings], r, r.Application, r.CreatedBy) {
+				p.add(tableBindings, r)
+			}
+		},
+		both:    keepCurrent[directory.WorkloadBinding],
+		revoked: dropRevoked[directory.WorkloadBinding](tableBindings),
+		admits: func(txn *memdb.Txn, _, next *directory.WorkloadBinding) bool {
+			return !slices.ContainsFunc(all[directory.WorkloadBinding](txn, tableBindings, indexIssuer, next.Tenant, next.Issuer),
+				func(other *directory.WorkloadBinding) bool {
+					return other.Application != next.Application && other.Overlaps(next)
+				})
+		},
+	}
+}
+
+func issuerRecovery() recovery[directory.WorkloadIssuer] {
+	withKeys := func(i *directory.WorkloadIssuer, keys []directory.IssuerKey) *directory.WorkloadIssuer {
+		next := *i
+		next.Keys, next.KeysRevoked = keys, len(keys) == 0
+		return &next
+	}
+	trusted := func(p *planner, i *directory.WorkloadIssuer) *directory.WorkloadIssuer {
+		if i.HasKeysFrom(i.UpdatedBy) && p.containedHere(i.UpdatedBy) {
+			return withKeys(i, nil)
+		}
+		return i
+	}
+	return recovery[directory.WorkloadIssuer]{
+		class:  classAccess,
+		stamps: func(r *directory.WorkloadIssuer) *stamp.Set { return &r.Stamps },
+		lost:   func(p *planner, r *directory.WorkloadIssuer) { p.add(tableIssuers, trusted(p, r)) },
+		both: func(p *planner, current, backup *directory.WorkloadIssuer, o order) {
+			next := current
+			switch {
+			case o == backupNewer:
+				next = trusted(p, backup)
+			case o == diverged && (!current.UsesDiscovery() || !backup.UsesDiscovery()):
+				next = withKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), func(k directory.IssuerKey) bool { return !backup.Trusts(&k) }))
+			}
+			p.merged(tableIssuers, current, next, backup, cmp.Or(o, diverged))
+		},
+		revoked: func(p *planner, r *directory.WorkloadIssuer) {
+			p.revoke(tableIssuers, r, withKeys(r, nil), "loses its keys")
+		},
+	}
+}

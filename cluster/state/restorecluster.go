@@ -1,0 +1,37 @@
+package state
+
+import "cryptoserve/engine/record/directory"
+
+func masterKeyRecovery() recovery[directory.MasterKey] {
+	return recovery[directory.MasterKey]{
+		class: classMasterKey,
+		lost: func(p *planner, r *directory.MasterKey) {
+			p.addAs("is restored", p.adding(tableMasterKeys, p.source.withCheckValues(r)))
+		},
+		both: keepCurrent[directory.MasterKey],
+		copied: func(r *directory.MasterKey, _ int64) bool {
+			r.Holders, r.RotateKeys = nil, false // the holders are members of the backup's cluster
+			return r.ActiveAt != 0
+		},
+	}
+}
+
+func custodiansRecovery() recovery[directory.Custodians] {
+	return recovery[directory.Custodians]{
+		class: classMasterKey, lost: addLost[directory.Custodians](tableCustodians), both: keepCurrent[directory.Custodians],
+	}
+}
+
+// tombstoneRecovery passes on the deletions that the backup knows. A record whose destruction the restore only schedules
+// then exists beside its tombstone, and takes precedence.
+func tombstoneRecovery() recovery[deletedRecord] {
+	return recovery[deletedRecord]{
+		class: classTombstone,
+		lost: func(p *planner, r *deletedRecord) {
+			if r.Version == "" || p.hasTenant(r.Tenant) {
+				p.addAs("", p.adding(tableDeleted, r))
+			}
+		},
+		both: keepCurrent[deletedRecord],
+	}
+}

@@ -1,0 +1,349 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
+)
+
+// A restore never rolls a key back. It adds lost versions for decryption, and applies the restrictions that were lost.
+// The active version changes only if such a restriction makes it unusable.
+
+func contextRecovery() recovery[directory.Context] {
+	return recovery[directory.Context]{
+		class:  classKeyOwner,
+		stamps: func(r *directory.Context) *stamp.Set { return &r.Stamps },
+		same: func(a, b *directory.Context) bool {
+			return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt
+		},
+		trace: func(in *side, r *directory.Context) bool {
+			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Name))
+		},
+		lost: func(p *planner, r *directory.Context) {
+			current := p.result.Tenant(r.Tenant).Context(r.Name)
+			if current == nil {
+				p.addKey(tableContexts, r, r.Tenant, r.ActiveKey)
+				return
+			}
+			next := *current
+			p.shareName(tableContexts, current, &next, contextNumbers(&next), contextNumbers(r))
+		},
+		both:    mergeContext,
+		revoked: ignore[directory.Context], // its versions are scheduled for destruction
+		forked:  func(f *fork, r *directory.Context) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
+	}
+}
+
+func namedKeyRecovery() recovery[keys.Object] {
+	return recovery[keys.Object]{
+		class:  classKeyOwner,
+		stamps: func(r *keys.Object) *stamp.Set { return &r.Stamps },
+		same:   func(a, b *keys.Object) bool { return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt },
+		trace: func(in *side, r *keys.Object) bool {
+			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Context))
+		},
+		lost:    restoreNamedKey,
+		both:    mergeNamedKey,
+		revoked: ignore[keys.Object], // its versions are scheduled for destruction
+		forked:  func(f *fork, r *keys.Object) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
+	}
+}
+
+func versionRecovery() recovery[keys.Version] {
+	return recovery[keys.Version]{
+		class:  classKey,
+		stamps: func(r *keys.Version) *stamp.Set { return &r.Stamps },
+		trace:  func(in *side, r *keys.Version) bool { return markedDeleted(in.txn, r.Tenant, r.ID) },
+		lost:   restoreVersion,
+		both:   mergeVersion,
+		revoked: func(p *planner, r *keys.Version) {
+			next := *r
+			p.scheduleVersion(&next)
+			p.revoke(tableVersions, r, &next, "is scheduled for destruction")
+		},
+		forked: (*fork).chargeVersion,
+	}
+}
+
+func anyMarkedDeleted(in *side, versions []*keys.Version) bool {
+	return slices.ContainsFunc(versions, func(v *keys.Version) bool { return markedDeleted(in.txn, v.Tenant, v.ID) })
+}
+
+// keyNumbers points to the fields that contexts and named keys have in common.
+type keyNumbers struct {
+	tenant                    string
+	active                    *string
+	newest, reserved, minimum *uint32
+}
+
+func contextNumbers(c *directory.Context) keyNumbers {
+	return keyNumbers{c.Tenant, &c.ActiveKey, &c.Versions, &c.Reserved, &c.MinimumVersion}
+}
+
+func namedKeyNumbers(o *keys.Object) keyNumbers {
+	return keyNumbers{o.Tenant, &o.ActiveKey, &o.Versions, &o.Reserved, &o.MinimumVersion}
+}
+
+// addKey restores a lost context or named key together with its active version.
+func (p *planner) addKey(table string, record any, tenant, active string) {
+	var with []write
+	if v := p.backup.Tenant(tenant).Version(active); v != nil && p.result.Tenant(tenant).Version(active) == nil {
+		with = append(with, p.addingVersion(v, true))
+	}
+	if p.add(table, record, with...) && len(with) > 0 {
+		p.note(&p.plan.Added, with[0].table, with[0].next, "is restored")
+	}
+}
+
+// shareName makes room in a key for the versions of a lost key with the same name.
+func (p *planner) shareName(table string, current, next any, here, there keyNumbers) {
+	p.raiseNumbers(here.newest, here.reserved, *there.newest, *there.reserved)
+	*here.reserved = max(*here.reserved, 1) // version numbers are not consecutive
+	if w := p.bookkeeping(table, current, next); w.next != nil {
+		p.step(w)
+	}
+	p.note(&p.plan.Kept, tablesByName[table], current, "keeps its current settings, and decrypts with the versions of a lost key of the same name")
+}
+
+// bookkeeping returns the write for an update that users did not make and would not notice; see "changing".
+func (p *planner) bookkeeping(table string, current, next any) write {
+	w := p.changing(table, current, next, stamp.Set{}, backupOlder)
+	if w.next != nil {
+		w.next = next
+	}
+	return w
+}
+
+// raiseNumbers makes a key or secret continue above every number that the backup's state has used, or may have since.
+func (p *planner) raiseNumbers(newest, reserved *uint32, newestThere, reservedThere uint32) {
+	if max(newestThere, reservedThere) > max(*newest, *reserved) {
+		*reserved = p.fork.reserve(newestThere, reservedThere)
+	}
+	*newest = max(*newest, newestThere)
+}
+
+// mergeNumbers merges the version numbers of a key. If the backup shows that the active version may no longer be used,
+// it returns the writes that activate the backup's later version instead, and that version.
+func (p *planner) mergeNumbers(here, there keyNumbers, o order) (writes []write, activated *keys.Version) {
+	p.raiseNumbers(here.newest, here.reserved, *there.newest, *there.reserved)
+	active, later := p.result.Tenant(here.tenant).Version(*here.active), p.backup.Tenant(here.tenant).Version(*there.active)
+	if active == nil || later == nil {
+		return nil, nil
+	}
+	minimum := *here.minimum
+	if o.lostChanges() {
+		minimum = max(minimum, *there.minimum)
+	}
+	if then := p.backup.Tenant(here.tenant).Version(active.ID); then != nil && active.Allows(keys.Protect, false) &&
+		later.Number > active.Number && later.Allows(keys.Protect, false) &&
+		(active.Number < minimum || !p.restrictedVersion(active, then).Allows(keys.Protect, false)) {
+		if activate := p.activating(later); activate.next != nil {
+			retired := p.restrictedVersion(active, then)
+			if retired.State == keys.Active {
+				retired.State, retired.DeactivatedAt = keys.Deactivated, p.At
+			}
+			writes = []write{p.changing(tableVersions, active, retired, then.Stamps, diverged), activate}
+			active, activated, *here.active = later, later, later.ID
+		}
+	}
+	*here.minimum = max(*here.minimum, min(minimum, active.Number))
+	return writes, activated
+}
+
+// activating returns the write that makes a version of the backup active. Its "next" is nil if that is impossible.
+func (p *planner) activating(v *keys.Version) write {
+	t := tablesByName[tableVersions]
+	current := p.result.Tenant(v.Tenant).Version(v.ID)
+	switch {
+	case current == nil && !p.deletedHere(t, v) && !isRetired(p.txn, v):
+		return p.addingVersion(v, true)
+	case current == nil || current.State != keys.Deactivated || current.DestroyAt != 0:
+		return write{}
+	}
+	next := *current
+	next.State, next.DeactivatedAt, next.Leased = keys.Active, 0, charge(max(current.Leased, v.Leased))
+	return p.changing(tableVersions, current, &next, v.Stamps, diverged)
+}
+
+// mergedKey applies a merged context or named key. "numbered" is the record with only its version numbers merged.
+func (p *planner) mergedKey(table string, current, numbered, next, backup any, o order, activation []write) {
+	if len(activation) > 0 {
+		if p.change("continues with the backup's newer version, because its active version was withdrawn",
+			p.changing(table, current, next, stamp.Set{}, diverged), activation...) {
+			return
+		}
+		next = numbered
+	}
+	if w := p.bookkeeping(table, current, numbered); w.next != nil && p.step(w) {
+		current = w.next
+	}
+	p.merged(table, current, next, backup, o)
+}
+
+func mergeContext(p *planner, current, backup *directory.Context, o order) {
+	numbered, next := *current, *current
+	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
+	activation, activated := p.mergeNumbers(contextNumbers(&next), contextNumbers(backup), o)
+	if activated != nil {
+		next.Algorithm, next.Format = backup.Algorithm, backup.Format
+		if !next.AllowsOwnAlgorithm() {
+			next.SetAlgorithmPolicy(backup)
+		}
+	}
+	if p.applies(o) {
+		p.restrictContext(&next, backup, o)
+	}
+	if changed := next; p.differs(&numbered, &changed) {
+		next.Revision++
+	}
+	p.mergedKey(tableContexts, current, &numbered, &next, backup, o, activation)
+}
+
+// restrictContext applies a backup's settings to a context. It leaves the rotation settings alone, because a shorter
+// period could cause a rotation.
+func (p *planner) restrictContext(next, backup *directory.Context, o order) {
+	before := *next
+	if o != diverged {
+		next.Description, next.Layers = backup.Description, backup.Layers
+	}
+	if o == rolledBack {
+		next.SetAlgorithmPolicy(backup)
+		next.Status, next.SelfService = backup.Status, backup.SelfService
+		next.Consistency, next.ClientKeySeconds = backup.Consistency, backup.ClientKeySeconds
+	} else {
+		next.NarrowAlgorithmPolicy(backup)
+		next.Status, next.SelfService = stricterStatus(next.Status, backup.Status), next.SelfService && backup.SelfService
+		next.Consistency, next.ClientKeySeconds = max(next.Consistency, backup.Consistency), min(next.ClientKeySeconds, backup.ClientKeySeconds)
+	}
+	if !next.AllowsOwnAlgorithm() || next.Validate() != nil {
+		next.SetAlgorithmPolicy(&before)
+		p.note(&p.plan.Skipped, tablesByName[tableContexts], next, "keeps its algorithm policy, because the backup's would not allow its current algorithm")
+	}
+	if next.Transit != nil && backup.Transit != nil {
+		t := editTransitKey(next)
+		t.DeletionAllowed = backup.Transit.DeletionAllowed && (t.DeletionAllowed || o == rolledBack)
+		t.Deleted = t.Deleted || o.lostChanges() && backup.Transit.Deleted && next.ActiveKey == backup.ActiveKey
+	}
+}
+
+func restoreNamedKey(p *planner, r *keys.Object) {
+	t := tablesByName[tableObjects]
+	switch current := p.result.Tenant(r.Tenant).Object(r.Name); {
+	case p.isGone(tableContexts, r.Tenant, r.Context):
+		p.staysDeleted(t, r)
+	case current == nil:
+		p.addKey(tableObjects, r, r.Tenant, r.ActiveKey)
+	case current.Context != r.Context || current.Algorithm != r.Algorithm || current.Protection != r.Protection:
+		p.leaveOut(t, r)
+		p.note(&p.plan.Skipped, t, r, "is not restored, because a key of another kind has its name")
+	default:
+		next := *current
+		p.shareName(tableObjects, current, &next, namedKeyNumbers(&next), namedKeyNumbers(r))
+	}
+}
+
+func mergeNamedKey(p *planner, current, backup *keys.Object, o order) {
+	numbered, next := *current, *current
+	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
+	activation, _ := p.mergeNumbers(namedKeyNumbers(&next), namedKeyNumbers(backup), o)
+	if p.applies(o) {
+		next.Disabled = backup.Disabled || next.Disabled && o != rolledBack
+	}
+	p.mergedKey(tableObjects, current, &numbered, &next, backup, o, activation)
+}
+
+// addingVersion returns the write that adds a lost version, as its key's active version or only for decryption.
+func (p *planner) addingVersion(v *keys.Version, active bool) write {
+	next, tenant := *v, p.result.Tenant(v.Tenant)
+	if !active && (v.State == keys.Active || v.State == keys.PreActivation) {
+		next.State, next.DeactivatedAt = keys.Deactivated, p.At
+	}
+	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name {
+		p.scheduleVersion(&next)
+	}
+	if v.State != keys.Destroyed && isRetired(p.txn, v) {
+		next = *v.Destroy(p.At)
+		p.note(&p.plan.Kept, tablesByName[tableVersions], v, "is destroyed, because its master key was retired")
+	}
+	next.Shadowed = tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil
+	return p.adding(tableVersions, &next)
+}
+
+func restoreVersion(p *planner, v *keys.Version) {
+	if !p.isGone(tableContexts, v.Tenant, v.Context) && !p.isGone(tableObjects, v.Tenant, v.Object) {
+		p.addAs("is restored", p.addingVersion(v, false))
+	}
+}
+
+// scheduleVersion schedules the destruction of a version, which the cluster may have used since the backup's state
+// destroyed it.
+func (p *planner) scheduleVersion(v *keys.Version) {
+	if v.State == keys.Destroyed || v.DestroyAt != 0 {
+		return
+	}
+	if !v.State.MayBecome(keys.Destroyed) {
+		v.State, v.DeactivatedAt = keys.Deactivated, p.At
+	}
+	v.DestroyAt, v.Reason = p.deadline(v.Tenant), cmp.Or(v.Reason, restoredDestruction)
+}
+
+// restoredDestruction is the reason for a destruction that a restore schedules.
+const restoredDestruction = "destroyed in a restored backup"
+
+// restrictedVersion returns a copy of a version with the restrictions that only the backup knows. A destruction and a
+// compromise cannot be reversed, so they apply even if the stamps suggest that the cluster has seen them.
+func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version {
+	next, lost := *current, p.orderOf(current.Stamps, backup.Stamps).lostChanges()
+	switch {
+	case current.State == keys.Destroyed || current.State == keys.Compromised || current.State == backup.State:
+	case backup.State == keys.Compromised, lost && backup.State == keys.Suspended && current.DestroyAt == 0:
+		next.State, next.Reason = backup.State, backup.Reason
+	case lost && backup.State == keys.Deactivated && current.State == keys.Active && activeKey(p.backup.txn, backup) == backup.ID:
+		next.State, next.DeactivatedAt, next.Reason = backup.State, backup.DeactivatedAt, backup.Reason // not by a rotation
+	}
+	if backup.State == keys.Destroyed || lost && backup.DestroyAt != 0 {
+		p.scheduleVersion(&next)
+	}
+	return &next
+}
+
+func mergeVersion(p *planner, current, backup *keys.Version, _ order) {
+	t := tablesByName[tableVersions]
+	if counted := *current; backup.Leased > current.Leased {
+		if counted.Leased = charge(backup.Leased); p.step(write{t, current, &counted}) {
+			current = &counted
+			p.note(&p.plan.Kept, t, current, "is charged an allowance for messages that were lost from its count")
+		}
+	}
+	next := p.restrictedVersion(current, backup)
+	text := "becomes " + next.State.String()
+	if next.DestroyAt != current.DestroyAt {
+		text = "is scheduled for destruction, as in the backup"
+	}
+	if next.State != keys.Active && current.State == keys.Active {
+		text += "; rotate its key to encrypt again"
+	}
+	w := p.changing(tableVersions, current, next, backup.Stamps, diverged)
+	if w.next == nil && (current.State != backup.State || current.DestroyAt != 0 && backup.DestroyAt == 0) {
+		p.note(&p.plan.Kept, t, current, "remains "+versionCondition(current))
+	}
+	p.change(text, w)
+}
+
+func versionCondition(v *keys.Version) string {
+	if v.DestroyAt != 0 {
+		return "scheduled for destruction"
+	}
+	return v.State.String()
+}
+
+// stricterStatus returns Enabled only if both statuses are Enabled.
+func stricterStatus(a, b directory.Status) directory.Status {
+	if a == directory.Enabled {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,184 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+)
+
+var restoreSuperseded = rejection(fault.Conflict, "another restore or a recovery has started since")
+
+func beginRestore(txn *memdb.Txn, c command.BeginRestore) command.Outcome {
+	if !since5(txn) {
+		return restoreSuperseded // unreachable: the proposer checks the version
+	}
+	id := newStamp(txn).Count
+	editHistory(txn, func(h *history) { h.Restore, h.Restoring, h.Unstamped = id, c.Digest, h.Unstamped.With(c.Unstamped...) })
+	return command.Outcome{Total: id}
+}
+
+func restoring(txn *memdb.Txn, id uint64) bool {
+	h := historyOf(txn)
+	return h != nil && id != 0 && h.Restore == id
+}
+
+func restoreRecords(txn *memdb.Txn, c command.RestoreRecords) (out command.Outcome) {
+	if !restoring(txn, c.Restore) {
+		return restoreSuperseded
+	}
+	current := historyOf(txn).Contained == c.Contained
+	for _, step := range c.Steps {
+		if writes := decodeStep(txn, step); !current || writes == nil || !applyStep(txn, writes) {
+			out.Total++
+		}
+	}
+	return out
+}
+
+func finishRestore(txn *memdb.Txn, c command.FinishRestore) command.Outcome {
+	if !restoring(txn, c.Restore) {
+		return restoreSuperseded
+	}
+	editHistory(txn, func(h *history) {
+		h.Restore, h.Restoring = 0, [32]byte{}
+		for _, s := range c.Seen {
+			if s.History == h.Now.History { // the backup is ahead only if this cluster's disks were rolled back
+				h.Now.Count = max(h.Now.Count, s.Count)
+			} else {
+				h.Seen = h.Seen.With(s)
+			}
+		}
+	})
+	return accepted
+}
+
+// write replaces the record "old" with "next". Either may be nil.
+type write struct {
+	table     *table
+	old, next any
+}
+
+func (w write) record() any {
+	if w.next == nil {
+		return w.old
+	}
+	return w.next
+}
+
+func encodeStep(writes []write) (step command.RestoreStep, size int) {
+	const overhead = 24
+	for _, w := range writes {
+		encoded := command.RestoreWrite{Table: w.table.number, Old: encodedRecord(w.old), New: encodedRecord(w.next)}
+		step.Writes, size = append(step.Writes, encoded), size+len(encoded.Old)+len(encoded.New)+overhead
+	}
+	return step, size
+}
+
+// decodeStep returns the writes of a step, or nil if the step is malformed or a record is not as the step expects.
+func decodeStep(txn *memdb.Txn, step command.RestoreStep) (writes []write) {
+	for _, encoded := range step.Writes {
+		at := slices.IndexFunc(tables, func(t table) bool { return t.number == encoded.Table })
+		if at < 0 || !tables[at].class.restored() || len(encoded.New) == 0 && tables[at].class != classCredential {
+			return nil
+		}
+		w, data := write{table: &tables[at]}, encoded.New
+		if len(data) == 0 {
+			data = encoded.Old
+		}
+		record, err := w.table.decode(data)
+		if err != nil {
+			return nil
+		}
+		if w.old = find(txn, w.table, record); !bytes.Equal(encodedRecord(w.old), encoded.Old) {
+			return nil
+		}
+		if len(encoded.New) > 0 {
+			w.next = record
+		}
+		writes = append(writes, w)
+	}
+	return writes
+}
+
+// applyStep applies all the writes, or none if they would leave the state inconsistent. Quotas do not apply.
+func applyStep(txn *memdb.Txn, writes []write) bool {
+	if w := writes[0]; len(writes) == 1 {
+		if !admissible(txn, w) || !consistent(txn, w.table, w.next) && consistent(txn, w.table, w.old) {
+			return false
+		}
+		swap(txn, w.table.name, w.old, w.next)
+	} else if !applyTogether(txn, writes) {
+		return false
+	}
+	for _, w := range writes {
+		switch {
+		case w.next == nil:
+			markIfUnseen(txn, w.table, w.old)
+		case w.old != nil:
+			w.table.afterReplace(txn, w.old, w.next)
+		}
+	}
+	return true
+}
+
+// applyTogether applies writes to records that refer to each other. A record that was inconsistent may stay so.
+func applyTogether(txn *memdb.Txn, writes []write) bool {
+	checked := slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return !consistent(txn, w.table, w.old) })
+	done := 0
+	for ; done < len(writes) && admissible(txn, writes[done]); done++ {
+		swap(txn, writes[done].table.name, writes[done].old, writes[done].next)
+	}
+	if done == len(writes) && !slices.ContainsFunc(checked, func(w write) bool { return !consistent(txn, w.table, w.next) }) {
+		return true
+	}
+	for _, w := range slices.Backward(writes[:done]) {
+		swap(txn, w.table.name, w.next, w.old)
+	}
+	return false
+}
+
+// admissible checks the conditions that involve the other records of a table, and the master keys.
+func admissible(txn *memdb.Txn, w write) bool {
+	if w.next == nil {
+		return true
+	}
+	return !conflicts(txn, w.table, w.next) && w.table.admits(txn, w.old, w.next) &&
+		(w.old != nil || w.table.class != classKey || !underRetiredMasterKey(txn, w.table, w.next))
+}
+
+func underRetiredMasterKey(txn *memdb.Txn, t *table, record any) bool {
+	return slices.ContainsFunc(t.generationsOf(record), func(g uint32) bool { return generationRetired(txn, g) })
+}
+
+// conflicts reports whether another record has one of a record's unique secondary keys.
+func conflicts(txn *memdb.Txn, t *table, record any) bool {
+	for name, index := range t.indexes {
+		indexer, single := index.Indexer.(memdb.SingleIndexer)
+		if name == indexID || !index.Unique || !single {
+			continue
+		}
+		if indexed, key, _ := indexer.FromObject(record); indexed {
+			// As an index argument, the encoded key gets its final zero byte back.
+			other, _ := txn.First(t.name, name, string(key[:len(key)-1]))
+			if other != nil && !slices.Equal(t.id(other), t.id(record)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// consistent reports whether a record, which may be nil, passes its kind's consistency check. The verdicts of those
+// checks are therefore part of the cluster protocol.
+func consistent(txn *memdb.Txn, t *table, record any) bool {
+	if record == nil {
+		return true
+	}
+	c := &consistencyChecker{view: &View{txn: txn}, report: &Report{}}
+	t.runCheck(c, record)
+	return c.report.Found == 0
+}

@@ -1,0 +1,276 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/stamp"
+)
+
+// Where the cluster and the backup disagree about access, the stricter one wins. The exception is an undo, which lifts
+// only what an earlier restore imposed; see stamp.Set.
+
+func tenantRecovery() recovery[directory.Tenant] {
+	return recovery[directory.Tenant]{
+		class:  classKeyOwner,
+		stamps: func(r *directory.Tenant) *stamp.Set { return &r.Stamps },
+		trace:  func(in *side, r *directory.Tenant) bool { return markedDeleted(in.txn, r.ID, "") },
+		lost:   restoreTenant,
+		both:   mergeTenant,
+		revoked: func(p *planner, r *directory.Tenant) {
+			next := *r
+			next.Status, next.DeleteAt = directory.Disabled, cmp.Or(r.DeleteAt, p.deadline(r.ID))
+			p.revoke(tableTenants, r, &next, "is disabled and scheduled for deletion")
+		},
+		rename: func(r *directory.Tenant, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
+		admits: func(txn *memdb.Txn, old, next *directory.Tenant) bool {
+			elsewhere := func(u *directory.User) bool { return u.Tenant != next.ID && !u.Service }
+			return old == nil || old.Status != directory.Enabled || next.Status == directory.Enabled ||
+				len(operators(txn)) == 0 || slices.ContainsFunc(operators(txn), elsewhere)
+		},
+	}
+}
+
+// restoreTenant gives a lost tenant its name back, because its users log in with it. A replacement cluster usually has a
+// first tenant of the same name.
+func restoreTenant(p *planner, r *directory.Tenant) {
+	t, other := tablesByName[tableTenants], p.result.TenantNamed(r.Name)
+	for n := 2; other != nil && p.backup.Tenant(other.ID).Record() == nil; n++ {
+		if next := t.renamed(other, n).(*directory.Tenant); p.result.TenantNamed(next.Name) == nil && p.backup.TenantNamed(next.Name) == nil {
+			if p.add(tableTenants, r, write{t, other, next}) {
+				p.note(&p.plan.Changed, t, next, "has this new name, because a tenant in the backup has its name")
+			}
+			return
+		}
+	}
+	p.add(tableTenants, r)
+}
+
+func mergeTenant(p *planner, current, backup *directory.Tenant, o order) {
+	if !p.applies(o) {
+		return
+	}
+	next, now := *current, current.EffectiveSettings()
+	settings := now.Stricter(backup.EffectiveSettings())
+	next.Status, next.FirstUser = stricterStatus(current.Status, backup.Status), cmp.Or(current.FirstUser, backup.FirstUser)
+	if o == rolledBack {
+		next.Status, *settings = backup.Status, *backup.EffectiveSettings()
+	}
+	if o.lostChanges() && backup.DeleteAt != 0 {
+		next.DeleteAt = cmp.Or(next.DeleteAt, p.deadline(next.ID))
+	}
+	if settings.Revision = now.Revision; !settings.Equal(now) && !settings.Equal(withRevision(now.Stricter(now), now.Revision)) {
+		next.Settings = withRevision(settings, now.Revision+1)
+	}
+	if !p.merged(tableTenants, current, &next, backup, o) { // it has the last operators
+		next.Status, next.DeleteAt = current.Status, current.DeleteAt
+		p.merged(tableTenants, current, &next, backup, o)
+	}
+}
+
+func withRevision(s *directory.Settings, revision uint32) *directory.Settings {
+	s.Revision = revision
+	return s
+}
+
+func userRecovery() recovery[directory.User] {
+	return recovery[directory.User]{
+		class:  classAccess,
+		stamps: func(r *directory.User) *stamp.Set { return &r.Stamps },
+		lost:   addLost[directory.User](tableUsers),
+		deleted: func(p *planner, r *directory.User) {
+			next := *r
+			next.Status, next.Contained, next.Stamps = directory.Disabled, p.now, stamp.Set{Born: r.Stamps.Born, Changed: p.now}
+			p.addAs("was deleted after the backup and is restored as disabled", p.adding(tableUsers, &next))
+		},
+		both:    mergeUser,
+		revoked: func(p *planner, r *directory.User) { p.revoke(tableUsers, r, disabledCopy(r), "is disabled") },
+		newer: func(p *planner, r *directory.User) {
+			if p.RollBack {
+				p.change("is newer than the backup and is disabled", p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
+			}
+		},
+		rename: func(r *directory.User, n int) { r.Name = fmt.Sprintf("%.15s-restored-%d", r.Name, n) },
+		admits: func(txn *memdb.Txn, old, next *directory.User) bool {
+			roles := next.Roles
+			if next.Status != directory.Enabled {
+				roles = nil
+			}
+			return old == nil || checkLastRoleHolder(txn, old, roles...).Refused == 0
+		},
+		replaced: func(txn *memdb.Txn, old, next *directory.User) {
+			if next.Revision != old.Revision {
+				withdrawApprovals(txn, old)
+				dropInvitationsOf(txn, old)
+				revokeAllPending(txn, old)
+			}
+			// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
+			if next.Password != old.Password || next.Contained != old.Contained || next.Status != directory.Enabled && !next.Stamps.RolledBack {
+				revokeSessions(txn, old.ID, [32]byte{})
+			}
+		},
+	}
+}
+
+func disabledCopy(u *directory.User) *directory.User {
+	next := *u
+	if u.Status == directory.Enabled {
+		next.Status, next.Revision = directory.Disabled, u.Revision+1
+	}
+	return &next
+}
+
+func mergeUser(p *planner, current, backup *directory.User, o order) {
+	if !p.applies(o) {
+		return
+	}
+	next := *current
+	if o.lostChanges() {
+		if p.cluster.orderOf(current.Rekeyed, backup.Rekeyed) == backupNewer {
+			next.Password, next.PasswordBy, next.Rekeyed = backup.Password, backup.PasswordBy, backup.Rekeyed
+		}
+		next.Contained, next.Controls = p.laterContainment(current.Contained, backup.Contained), directory.AddControls(current.Controls, backup.Controls)
+		next.Passkeys = mergeMembers(p, current.Passkeys, backup.Passkeys, o,
+			func(k directory.Passkey) (string, stamp.Stamp, bool) { return k.ID, k.Born, true })
+	}
+	credentials := next
+	next.Status, next.Roles = stricterStatus(current.Status, backup.Status), directory.WeakerRoles(current.Roles, backup.Roles)
+	switch {
+	case o == rolledBack:
+		next.Status, next.Roles = backup.Status, backup.Roles
+	case len(next.Roles) == 0:
+		next.Status, next.Roles = directory.Disabled, current.Roles
+	}
+	if next.Status != current.Status || !slices.Equal(next.Roles, current.Roles) {
+		next.Revision++
+	}
+	if !p.merged(tableUsers, current, &next, backup, o) { // the last owner or operator
+		p.change(mergeTexts[o], p.changing(tableUsers, current, &credentials, backup.Stamps, o))
+	}
+}
+
+// laterContainment combines the Contained stamps of two versions of a user or application.
+func (p *planner) laterContainment(current, backup stamp.Stamp) stamp.Stamp {
+	switch {
+	case backup.IsZero() || backup == current || p.cluster.saw(backup):
+		return current
+	case current.IsZero() || p.backup.saw(current):
+		return backup
+	default:
+		return p.now
+	}
+}
+
+// mergeMembers merges the passkeys or client keys of a record that has lost changes. "describe" returns a member's ID and
+// creation, and whether the backup's state once had it if it has no stamp.
+func mergeMembers[M any](p *planner, current, backup []M, o order, describe func(M) (string, stamp.Stamp, bool)) []M {
+	has := func(list []M, m M) bool {
+		id, _, _ := describe(m)
+		return slices.ContainsFunc(list, func(other M) bool { otherID, _, _ := describe(other); return otherID == id })
+	}
+	merged := slices.DeleteFunc(slices.Clone(current), func(m M) bool {
+		_, born, had := describe(m)
+		return !has(backup, m) && (born.IsZero() && had || !born.IsZero() && p.backup.saw(born))
+	})
+	for _, m := range backup {
+		if o == backupNewer && !has(current, m) { // otherwise, a change in the cluster may have revoked it
+			merged = append(merged, m)
+		}
+	}
+	return merged
+}
+
+// containedHere reports whether the cluster has deleted a user, or revoked what they issued, since the backup's state.
+func (p *planner) containedHere(user string) bool {
+	if u := p.cluster.User(user); u != nil {
+		return !u.Contained.IsZero() && !p.backup.saw(u.Contained)
+	}
+	u := p.backup.User(user)
+	return u != nil && p.deletedHere(tablesByName[tableUsers], u)
+}
+
+// signInRecovery is for sessions, invitations and refresh tokens. They are never taken from a backup, because they
+// may have been used or revoked since, and their holders can get new ones.
+func signInRecovery[R any](table string, stamps func(*R) *stamp.Set) recovery[R] {
+	return recovery[R]{
+		class: classCredential, stamps: stamps, lost: ignore[R], both: keepCurrent[R], revoked: dropRevoked[R](table),
+		copied: func(*R, int64) bool { return false },
+	}
+}
+
+func policyRecovery() recovery[directory.Policy] {
+	add := func(p *planner, r *directory.Policy) {
+		if current := p.result.Tenant(r.Tenant).Policy(r.Name); current == nil {
+			p.add(tablePolicies, r)
+		} else if !p.deletedHere(tablesByName[tablePolicies], r) {
+			p.addBesidePolicy(current, r)
+		}
+	}
+	return recovery[directory.Policy]{
+		class:  classAccess,
+		stamps: func(r *directory.Policy) *stamp.Set { return &r.Stamps },
+		same:   func(a, b *directory.Policy) bool { return a.Stamps.Born == b.Stamps.Born },
+		lost:   add, deleted: add, // a policy only restricts
+		both: func(p *planner, current, backup *directory.Policy, o order) {
+			switch next := *backup; {
+			case !p.applies(o):
+			case o == rolledBack, current.Status != directory.Enabled && backup.Status == directory.Enabled:
+				p.merged(tablePolicies, current, &next, backup, o)
+			case o.lostChanges():
+				p.addBesidePolicy(current, backup)
+			default:
+				p.note(&p.plan.Kept, tablesByName[tablePolicies], current, "keeps its current definition")
+			}
+		},
+		revoked: func(p *planner, r *directory.Policy) {
+			p.note(&p.plan.Kept, tablesByName[tablePolicies], r, "was deleted before the backup, but is kept")
+		},
+	}
+}
+
+// addBesidePolicy puts a lost definition of a policy in force beside the current one, because neither is known to be the
+// stricter.
+func (p *planner) addBesidePolicy(current, lost *directory.Policy) {
+	next, sameRule := *lost, *lost
+	sameRule.Stamps, sameRule.CreatedAt, sameRule.UpdatedAt = current.Stamps, current.CreatedAt, current.UpdatedAt
+	next.Name = fmt.Sprintf("%.40s-restored-%d", lost.Name, lost.UpdatedAt)
+	if lost.Status == directory.Enabled && p.differs(&sameRule, current) && p.result.Tenant(lost.Tenant).Policy(next.Name) == nil {
+		p.addAs("is restored under this name, because the current policy differs", p.adding(tablePolicies, &next))
+	}
+}
+
+func auditHoldRecovery() recovery[directory.AuditHold] {
+	return recovery[directory.AuditHold]{
+		class:  classAccess,
+		stamps: func(r *directory.AuditHold) *stamp.Set { return &r.Stamps },
+		lost:   addLost[directory.AuditHold](tableAuditHolds),
+		both:   keepCurrent[directory.AuditHold],
+		revoked: func(p *planner, r *directory.AuditHold) {
+			p.note(&p.plan.Kept, tablesByName[tableAuditHolds], r, "was released before the backup, but is kept")
+		},
+		rename: func(r *directory.AuditHold, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
+	}
+}
+
+// approvalRecovery takes only decided requests from a backup. A pending one may have been decided since.
+func approvalRecovery() recovery[directory.Approval] {
+	decided := func(r *directory.Approval, _ int64) bool { return r.State != directory.ApprovalPending }
+	return recovery[directory.Approval]{
+		class: classAccess,
+		lost: func(p *planner, r *directory.Approval) {
+			if p.cluster.Tenant(r.Tenant).Record() == nil { // otherwise, the cluster has evicted it or has its own history
+				p.addAs("", p.adding(tableApprovals, r))
+			}
+		},
+		both: func(p *planner, current, backup *directory.Approval, _ order) {
+			if !decided(current, 0) && decided(backup, 0) {
+				p.change("was decided before the backup", write{tablesByName[tableApprovals], current, backup})
+			}
+		},
+		copied: decided,
+	}
+}
