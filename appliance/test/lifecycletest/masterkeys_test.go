@@ -61,8 +61,14 @@ func (w *world) beginRotation(r rotation) {
 	})
 }
 
-// finishRotation waits until the new master key is active, and verifies that it was never used before.
+// finishRotation waits until the new master key is active and protects all stored keys.
 func (w *world) finishRotation(r rotation) {
+	w.awaitActivation(r)
+	w.awaitRewrap()
+}
+
+// awaitActivation waits until the new master key is active, and verifies that it was never used before.
+func (w *world) awaitActivation(r rotation) {
 	w.startAll()
 	if w.deriveOnly && len(w.members) > 1 {
 		generated := func(list wire.MasterKeys) bool { return newest(list).KCV != "" }
@@ -77,7 +83,6 @@ func (w *world) finishRotation(r rotation) {
 		w.t.Fatalf("the new master key of generation %d is an old one: check value %s", key.Generation, key.KCV)
 	}
 	w.seenKeys[key.KCV] = key.Generation
-	w.awaitRewrap()
 }
 
 // awaitRewrap waits until all stored keys and secrets are encrypted under an active master key.

@@ -20,10 +20,11 @@ func useStandby(w *world) {
 	r := w.newRotation(clusterWide, w.oneIn(2))
 	before := w.hsmObjects(primary[0], standby)
 	w.beginRotation(r)
-	w.finishRotation(r)
-	if w.deriveOnly { // the rotation has not waited for the standby's copy
+	w.awaitActivation(r)
+	if w.deriveOnly { // the activation has not waited for the standby's copy
 		w.replicateHSMObjects(before, primary[0], standby)
 	}
+	w.awaitRewrap() // waits for the standby
 	restoreInPlace(w)
 	w.awaitStandby(standby)
 
