@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-memdb"
 
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
@@ -62,6 +63,26 @@ type side struct {
 	hadOther bool
 }
 
+// recall looks in the cluster's backup runs for proof that it has seen a backup from before protocol version 5. Those
+// versions kept no other record of that.
+func (s *side) recall(b *Backup) {
+	here, there, runs := s.Cluster(), b.view.Cluster(), s.BackupRuns()
+	seen := false
+	for _, r := range runs {
+		if r.Succeeded() && !r.Rehearse && r.Digest == b.Digest {
+			seen, s.hadOther = true, s.hadOther || !r.Restore
+		}
+	}
+	// The run of an old backup has been evicted.
+	oldest := slices.IndexFunc(runs, func(r *directory.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore })
+	if oldest >= 0 && there != nil && here.ID == there.ID && here.TimesForced == there.TimesForced && runs[oldest].Index > b.Index {
+		seen = true
+	}
+	if seen {
+		s.seen = s.seen.With(b.history().Seen...)
+	}
+}
+
 // saw reports whether the state has seen a write that the other state has.
 func (s *side) saw(write stamp.Stamp) bool {
 	if write.IsZero() {
@@ -83,14 +104,15 @@ func (s *side) deleted(t *table, record any) (deleted, certain bool) {
 		return true, true
 	case !born.IsZero():
 		return s.saw(born) && (!t.class.holdsKeys() || t.traceIn(s, record)), true
+	case t.class.holdsKeys() && t.traceIn(s, record):
+		return true, true
 	case s.other.saw(born): // it saw all of this state's writes before version 5, and later deletions leave a tombstone
 		return false, true
-	case t.traceIn(s, record):
-		return true, true
 	case t.class.holdsKeys(): // keys left no trace before protocol version 4
 		return s.hadOther, true
 	default:
-		return s.saw(born), s.saw(born)
+		deleted = s.saw(born) || t.traceIn(s, record)
+		return deleted, deleted
 	}
 }
 

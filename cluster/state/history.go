@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/hashicorp/go-memdb"
@@ -81,13 +80,12 @@ func historyBefore5(c *directory.Cluster, index uint64) *history {
 // startHistory begins the first history of a cluster that has just been finalized at protocol version 5.
 func startHistory(txn *memdb.Txn) {
 	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
-	h := historyBefore5(cluster, math.MaxUint64) // no write without a stamp can follow
 	id := []any{"finalized", cluster.ID, cluster.TimesForced}
 	for _, m := range activeMembers(txn) { // distinguishes two sites that were forced from the same cluster
 		id = append(id, m.ID)
 	}
-	h.Now.History = historyID(id...)
-	insert(txn, tableHistory, h)
+	start := stamp.Stamp{History: historyID(id...)}
+	insert(txn, tableHistory, &history{Now: start, Unstamped: stamp.Vector{start}})
 }
 
 // stampNewClientKeys stamps the client keys that "old", which may be nil, does not have.

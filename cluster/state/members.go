@@ -155,14 +155,14 @@ func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome 
 			return rejection(fault.Conflict, "an active member has a program that does not know the version; upgrade it or remove it first")
 		}
 	}
-	setVersion(txn, c.Version)
+	setProtocolVersion(txn, c.Version)
 	if since5(txn) && historyOf(txn) == nil {
 		startHistory(txn)
 	}
 	return accepted
 }
 
-func setVersion(txn *memdb.Txn, version uint32) {
+func setProtocolVersion(txn *memdb.Txn, version uint32) {
 	began := !since3(txn) && version >= 3
 	replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""), func(n *directory.Cluster) {
 		n.CommandVersion = version
@@ -195,7 +195,7 @@ func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
 	}
 	if c.History != 0 {
 		before := cmp.Or(historyOf(txn), historyBefore5(first[directory.Cluster](txn, tableCluster, indexID, ""), c.Index))
-		setVersion(txn, max(finalizedVersion(txn), 5))
+		setProtocolVersion(txn, max(finalizedVersion(txn), 5))
 		forkHistory(txn, before, c.History, c.At)
 	}
 	endAuditMembership(txn, c.At, func(m *directory.Member) bool { return m.ID != c.Survivor })

@@ -46,10 +46,8 @@ func (b *Backup) plan(
 		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{},
 	}
 	p.cluster.other, p.backup.other = p.backup, p.cluster
-	for _, r := range current.BackupRuns() { // a released version kept no other record of what it has seen
-		if r.Succeeded() && !r.Rehearse && r.Digest == b.Digest && historyOf(b.view.txn) == nil {
-			p.cluster.seen, p.cluster.hadOther = p.cluster.seen.With(there.Seen...), p.cluster.hadOther || !r.Restore
-		}
+	if historyOf(b.view.txn) == nil {
+		p.cluster.recall(b)
 	}
 	byClass := func(a, b table) int { return cmp.Compare(a.class, b.class) }
 	for _, t := range slices.SortedStableFunc(slices.Values(tables), byClass) {
@@ -206,7 +204,7 @@ func (p *planner) change(text string, w write, with ...write) bool {
 func (p *planner) merged(table string, current, next, backup any, o order, with ...write) bool {
 	set := tablesByName[table].stampsOf(backup)
 	w := p.changing(table, current, next, set, o)
-	if w.next == nil && w.table.stampsOf(current).Last() != set.Last() {
+	if w.next == nil && (set.Last().IsZero() || w.table.stampsOf(current).Last() != set.Last()) {
 		p.note(&p.plan.Kept, w.table, current, "keeps its current state")
 	}
 	return p.change(mergeTexts[o], w, with...)

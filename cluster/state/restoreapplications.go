@@ -137,7 +137,10 @@ func (p *planner) mergeCredentials(next, backup *directory.Application, o order)
 	next.ClientKeys = slices.DeleteFunc(next.ClientKeys, func(k directory.ClientKey) bool {
 		return p.cluster.Application(next.ID).ClientKey(k.ID) == nil && p.containedHere(k.CreatedBy)
 	})
-	next.NotBefore, next.Contained = max(next.NotBefore, backup.NotBefore), p.laterContainment(next.Contained, backup.Contained)
+	if next.KeyID == backup.KeyID { // otherwise, the key may have been replaced to correct a cutoff from a wrong clock
+		next.NotBefore = max(next.NotBefore, backup.NotBefore)
+	}
+	next.Contained = p.laterContainment(next.Contained, backup.Contained)
 	next.ClientKeysAdded, next.TokensIssued = max(next.ClientKeysAdded, backup.ClientKeysAdded), max(next.TokensIssued, backup.TokensIssued)
 	switch {
 	case o == backupNewer:

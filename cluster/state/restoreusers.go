@@ -41,10 +41,8 @@ func restoreTenant(p *planner, r *directory.Tenant) {
 	t, other := tablesByName[tableTenants], p.result.TenantNamed(r.Name)
 	for n := 2; other != nil && p.backup.Tenant(other.ID).Record() == nil; n++ {
 		if next := t.renamed(other, n).(*directory.Tenant); p.result.TenantNamed(next.Name) == nil && p.backup.TenantNamed(next.Name) == nil {
-			if p.add(tableTenants, r, write{t, other, next}) {
-				p.note(&p.plan.Changed, t, next, "has this new name, because a tenant in the backup has its name")
-			}
-			return
+			p.change("has this new name, because a tenant in the backup has its name", write{t, other, next})
+			break
 		}
 	}
 	p.add(tableTenants, r)

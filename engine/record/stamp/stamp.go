@@ -15,9 +15,8 @@ import (
 
 // Stamp is a position in a history. The zero value stands for any write before protocol version 5.
 type Stamp struct {
-	_       struct{} `cbor:",toarray"`
-	History uint64
-	Count   uint64
+	History uint64 `cbor:"1,keyasint"`
+	Count   uint64 `cbor:"2,keyasint"`
 }
 
 // IsZero reports whether s is the zero value.
