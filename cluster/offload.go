@@ -129,8 +129,8 @@ func (u cancelableLoader) LoadFrame(encoded []byte) (records uint64, leave bool,
 }
 
 // updateLayout runs the given function in a transaction that moves records between memory and disk without changing
-// their content. It returns false and changes nothing if a restore has replaced db or an imported key could not be read
-// from disk.
+// their content. It returns false and changes nothing if a snapshot has replaced db or an imported key could not be
+// read from disk.
 func (f *fsm) updateLayout(db *memdb.MemDB, how func(*memdb.Txn)) bool {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()

@@ -59,7 +59,7 @@ func (n *Node) endSolo() {
 	n.fence.SetSolo(false)
 }
 
-// renewSoloLease gives a single-node cluster its unlimited lease back after a restore, because installing a snapshot
+// renewSoloLease gives a single-node cluster its unlimited lease back after Rebuild, because installing a snapshot
 // ends every lease. This is safe because the node performed the restore itself and already serves the restored state.
 func (n *Node) renewSoloLease() {
 	n.soloMu.Lock()

@@ -80,7 +80,7 @@ func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 		return err
 	}
 	m.remaining.Store(int64(out.Granted) - 1) //nolint:gosec // at most budgetBlock is granted
-	// Rotate even if nothing was granted, because a restore can reactivate a version that has no messages left.
+	// Rotate even if nothing was granted, because an earlier rotation may have failed and left no messages.
 	if out.Total >= keys.RotateAt {
 		e.rotateByCount(ctx, v)
 	}

@@ -140,8 +140,8 @@ func startingAfter(
 }
 
 // keysToReseal yields every stored key that is encrypted under an older master key than its tenant's active master key,
-// together with the derive.Owner needed to decrypt it. It skips keys under a retired master key: restoring an old
-// backup can bring such keys back, but no node can decrypt them.
+// together with the derive.Owner needed to decrypt it. It skips keys under a retired master key, which no node
+// can decrypt. Before 1.3.0, restoring an old backup could bring such keys back.
 func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
 	view := e.store.View()
 	retired := map[uint32]bool{}

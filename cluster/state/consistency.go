@@ -20,8 +20,8 @@ type Report struct {
 	Digest  [32]byte // computed from the records, for comparison with the backup manifest
 	Records uint64
 	Tables  []TableCount
-	// Problems describes up to maxProblems inconsistent records, which a restore would copy into the cluster. Found is
-	// the total number of inconsistencies.
+	// Problems describes up to maxProblems inconsistent records, which a site restore would copy into the cluster.
+	// Found is the total number of inconsistencies.
 	Problems []string
 	Found    int
 }

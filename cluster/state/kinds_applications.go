@@ -146,7 +146,7 @@ func bindingKind() recordKind[directory.WorkloadBinding] {
 
 func tokenKind() recordKind[directory.OpaqueToken] {
 	return recordKind[directory.OpaqueToken]{
-		number: 36, name: tableTokens, recovery: tokenRecovery(), // refilled by merger.restoreTokens
+		number: 36, name: tableTokens, recovery: tokenRecovery(),
 		id: func(r *directory.OpaqueToken) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[directory.OpaqueToken]{
 			indexOwner: {unique: true, of: func(r *directory.OpaqueToken) []string {

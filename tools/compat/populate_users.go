@@ -182,7 +182,7 @@ func (m *populator) singleUseOperations() {
 			object{"reason": "a drill", "force": true}, object{"backup": b["id"], "problems_found": 0})
 		m.last().partial = true // as for the rehearsal
 	}
-	// A restore revokes all tokens and sessions, so log in again.
+	// Before 1.3.0, a restore revokes all tokens and sessions, so log in again.
 	m.record("user", "signs in after a restore", "", http.MethodPost, loginPath, object{"username": "user-viewer", "password": password},
 		object{"user": object{"name": "user-viewer"}})
 	m.repeatAfterRestore()

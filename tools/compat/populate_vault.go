@@ -24,8 +24,8 @@ func (m *populator) vault(method, path string, body any) object {
 	return data
 }
 
-// recordTransit records a transit operation whose response must contain want. A new ciphertext or a restore can add a
-// key version, so nothing else is compared.
+// recordTransit records a transit operation whose response must contain want. A new ciphertext or, before 1.3.0, a
+// restore can add a key version, so nothing else is compared.
 func (m *populator) recordTransit(operation, key string, body, want object) {
 	m.record("transit", operation+" "+key, "vault", http.MethodPost, transitPath+operation+"/"+key, body, object{"data": want})
 	m.last().partial = true

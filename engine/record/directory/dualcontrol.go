@@ -6,7 +6,7 @@ import "slices"
 const dualControlGraceMillis = 24 * 60 * 60 * 1000
 
 // DualControl evaluates dual control for operations that expose every tenant's data. Examples are a join, which
-// transfers the master key to a new node, and a restore, which can bring back any state. If dual control is enabled,
+// transfers the master key to a new node, and a restore, which can change any tenant. If dual control is enabled,
 // such an operation requires two operators whenever two independent operators exist.
 type DualControl struct {
 	Cluster *Cluster

@@ -249,7 +249,7 @@ type BackupRun struct {
 	// Restore is set if the run was a restore.
 	Restore bool `cbor:"14,keyasint,omitempty"`
 	// AskedBy is the operator whose restore request awaits a second approver. Forced means that the restore would
-	// discard newer records.
+	// withdraw newer access.
 	AskedBy string `cbor:"15,keyasint,omitempty"`
 	Forced  bool   `cbor:"16,keyasint,omitempty"`
 	// Triggered marks an automatic backup outside the schedule. Mounted means that the target directory was on a
