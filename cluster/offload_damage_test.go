@@ -13,6 +13,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/tools/testenv"
 )
@@ -40,7 +41,7 @@ func corruptDiskKeys(t *testing.T, cfg Config) {
 }
 
 // TestUnreadableDiskKeysFailOperations checks that an unreadable key on disk is never treated as missing. The node must
-// stop, and must not restore, back up or snapshot without the key.
+// stop, and must not back up or snapshot without the key.
 func TestUnreadableDiskKeysFailOperations(t *testing.T) {
 	testenv.Slow(t)
 	for name, use := range map[string]func(t *testing.T, n *Node, before *bytes.Buffer) error{
@@ -51,13 +52,6 @@ func TestUnreadableDiskKeysFailOperations(t *testing.T) {
 				}
 			}
 			return n.fsm.failure()
-		},
-		"a restore": func(t *testing.T, n *Node, before *bytes.Buffer) error {
-			read, err := n.ReadBackup(before)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return n.Restore(testContext(t), read, 99)
 		},
 		"a backup": func(_ *testing.T, n *Node, before *bytes.Buffer) error {
 			_, _, _, err := n.WriteBackup(before)

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/tools/testenv"
@@ -230,14 +231,16 @@ func TestBackupOfImportedKeys(t *testing.T) {
 		if r := read.Report(); r.Digest != digest || r.Found != 0 || len(read.View().LegacyKeysInMemory()) != 0 {
 			t.Fatalf("%+v", r)
 		}
-		if lost, _ := read.Losses(n.View()); len(lost) != 0 {
-			t.Errorf("a restore loses %v", lost)
+		if plan, err := read.Plan(n.View(), directory.RestoreOptions{At: 99}); err != nil || plan.Added.Count+plan.Changed.Count != 0 {
+			t.Errorf("restoring the current state: %+v, %v", plan, err)
 		}
-		if merged, err := read.MergeInto(n.View(), 99, n.newScratch); err != nil || len(merged.LegacyKeysInMemory()) != 0 {
-			t.Errorf("a restore takes all into memory, or %v", err)
-		}
-		if err := n.Restore(testContext(t), read, 99); err != nil {
+		rebuilt := newSite(t, testConfig(t, t.TempDir()))
+		defer mustClose(t, rebuilt)
+		if err := rebuilt.Rebuild(testContext(t), read, 99); err != nil {
 			t.Fatal(err)
+		}
+		if v := rebuilt.View(); v.CountLegacyKeys() != n.View().CountLegacyKeys() || len(v.LegacyKeysInMemory()) > importedKeys/2 {
+			t.Errorf("the rebuilt site has %d imported keys, %d of them in memory", v.CountLegacyKeys(), len(v.LegacyKeysInMemory()))
 		}
 		awaitOffload(t, n)
 	})

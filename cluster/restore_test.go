@@ -2,10 +2,9 @@ package cluster
 
 import (
 	"bytes"
-	"context"
 	"errors"
+	"fmt"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,35 +32,70 @@ func takeBackup(t testing.TB, n *Node) *state.Backup {
 	return s
 }
 
-// TestRestoreSurvivesRestart checks that a restored node has the backup's state and accepts writes, and that the state
+func clusterAt5(id string) command.CreateCluster {
+	c := statetest.NewCluster()
+	c.Cluster.ID, c.Cluster.CommandVersion = id, 5
+	return c
+}
+
+// newSite opens a node with a new cluster and no tenants.
+func newSite(t testing.TB, cfg Config) *Node {
+	t.Helper()
+	n := mustOpen(t, cfg)
+	mustPropose(t, n, clusterAt5("cls_new"))
+	return n
+}
+
+// restore forces an in-place restore through a node. If "before" is not nil, it is called before each proposal.
+func restore(t testing.TB, n *Node, b *state.Backup, before func()) error {
+	return b.Restore(n.View, directory.RestoreOptions{At: 99, RollBack: true}, func(c command.Command) (command.Outcome, error) {
+		if before != nil {
+			before()
+		}
+		return n.Propose(testContext(t), c)
+	})
+}
+
+// lostSite returns the backup of another cluster, whose tenant "ten-lost" has the given number of contexts and versions.
+func lostSite(t testing.TB, contexts, versions int) *state.Backup {
+	t.Helper()
+	db := state.New()
+	statetest.MustApply(t, db, state.Apply, clusterAt5("cls_lost"), statetest.NewTenant("ten-lost"))
+	for i := range contexts {
+		name := fmt.Sprintf("context-%d", i)
+		statetest.MustApply(t, db, state.Apply, statetest.NewContext("ten-lost", name, statetest.KeyID(name, 1)))
+		for v := 2; v <= versions; v++ {
+			statetest.MustApply(t, db, state.Apply,
+				command.RotateContext{Version: statetest.NewVersion("ten-lost", name, uint32(v), statetest.KeyID(name, v))})
+		}
+	}
+	b, err := state.NewBackup(state.NewView(db, 1), "cls_lost", 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// TestRestoreSurvivesRestart checks that a rebuilt site has the backup's state and accepts writes, and that the state
 // survives a restart both before and after further writes.
 func TestRestoreSurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
-		n := mustOpen(t, cfg)
-		mustPropose(t, n, statetest.Seed()...)
-		s := takeBackup(t, n)
-		if lost, _ := s.Losses(n.View()); len(lost) != 0 {
-			t.Errorf("losses of nothing: %q", lost)
-		}
-		mustPropose(t, n, statetest.NewTenant("ten-late"))
-		if lost, _ := s.Losses(n.View()); len(lost) != 1 {
-			t.Errorf("losses of a tenant without keys: %q", lost)
-		}
+		n, b := newSite(t, cfg), lostSite(t, 2, 2)
 		epoch := n.Epoch()
 		ctx, trace := command.WithTrace(testContext(t))
-		late := command.Write{Old: n.View().Tenant("ten-late").Record()}
-		if err := n.Restore(ctx, s, 99); err != nil {
+		if err := n.Rebuild(ctx, b, 99); err != nil {
 			t.Fatal(err)
 		}
-		if trace.Index == 0 || !slices.Contains(trace.Writes, late) {
-			t.Errorf("the trace lacks the removed tenant: %+v", trace)
+		isTenant := func(w command.Write) bool { _, ok := w.New.(*directory.Tenant); return ok }
+		if trace.Index == 0 || !slices.ContainsFunc(trace.Writes, isTenant) {
+			t.Errorf("the trace lacks the restored tenant: %+v", trace)
 		}
-		if n.Expired(n.Lease()) {
-			t.Fatal("a node that is alone has no lease after a restore")
+		if n.Expired(n.Lease()) || len(n.View().Tenant("ten-lost").Versions()) != 4 || n.Epoch() == epoch {
+			t.Fatal("the node has no lease, the state is not that of the backup, or the epoch did not change")
 		}
-		if n.View().Tenant("ten-late").Record() != nil || n.View().Tenant("ten-a").Record() == nil || n.Epoch() == epoch {
-			t.Fatal("the state is not that of the backup, or the epoch did not change")
+		if err := n.Rebuild(testContext(t), b, 99); err == nil {
+			t.Fatal("a cluster with tenants was rebuilt")
 		}
 		_, restored := n.Digest()
 		mustClose(t, n)
@@ -86,14 +120,14 @@ func TestRestoreSurvivesRestart(t *testing.T) {
 // TestRestoreKeepsDestroyedKeys checks that keys destroyed after the backup stay destroyed.
 func TestRestoreKeepsDestroyedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := mustOpen(t, testConfig(t, t.TempDir()))
+		n := newSite(t, testConfig(t, t.TempDir()))
 		defer mustClose(t, n)
-		mustPropose(t, n, statetest.Seed()...)
+		mustPropose(t, n, statetest.Seed()[1:]...)
 		first := n.View().Tenant("ten-a").Versions()[0]
 		mustPropose(t, n, command.RotateContext{Version: statetest.NewVersion(first.Tenant, first.Context, first.Number+1, statetest.KeyID(first.Context, 77))})
-		s := takeBackup(t, n)
+		b := takeBackup(t, n)
 		mustPropose(t, n, statetest.Destruction(first.Tenant, first.ID), command.DestroyVersion{Tenant: first.Tenant, Key: first.ID, At: 1100})
-		if err := n.Restore(testContext(t), s, 99); err != nil {
+		if err := restore(t, n, b, nil); err != nil {
 			t.Fatal(err)
 		}
 		if v := n.View().Tenant("ten-a").Version(first.ID); v.State != keys.Destroyed || len(v.Salt) != 0 {
@@ -102,76 +136,113 @@ func TestRestoreKeepsDestroyedKeys(t *testing.T) {
 	})
 }
 
-// TestRestoreOnAllNodes checks that a restore reaches all nodes, is rejected on followers, and preserves member
-// removals acknowledged while it runs. It uses real time because Restore waits for a lock, during which the synctest
-// clock does not advance.
-func TestRestoreOnAllNodes(t *testing.T) {
-	testenv.Slow(t)
-	g := newTestCluster(t, 3)
-	leader := g.leader()
-	s := takeBackup(t, leader)
-	mustPropose(t, leader, statetest.NewTenant("ten-late"))
-	for _, n := range g.nodes {
-		if n != leader {
-			if err := n.Restore(testContext(t), s, 99); !errors.Is(err, fault.NotLeader) {
-				t.Fatalf("on a follower: %v", err)
-			}
-		}
-	}
-	// Writes continue during the restore. Those acknowledged after it must survive; earlier ones may be lost.
-	ctx, stop := context.WithTimeout(testContext(t), 20*time.Second)
-	defer stop()
-	var wait sync.WaitGroup
-	for range 4 {
-		wait.Go(func() {
-			for ctx.Err() == nil {
-				_, _ = leader.Propose(ctx, statetest.NewSchedule(0))
-			}
-		})
-	}
-	restorer := restoreOnLeader(t, g, s)
-	stop()
-	wait.Wait()
-	mustPropose(t, restorer, statetest.NewTenant("ten-after"))
-	for id, n := range g.nodes {
-		g.awaitReady(n)
-		v := n.View()
-		if v.Tenant("ten-late").Record() != nil || v.Tenant("ten-after").Record() == nil || len(v.Members()) != 3 {
-			t.Errorf("%s has another state", id)
-		}
-	}
-	g.assertEqualDigests()
-}
-
-// restoreOnLeader restores a backup and returns the node that did so. On a busy host leadership may change midway, in
-// which case it retries, as an operator would.
-func restoreOnLeader(t *testing.T, g *testCluster, s *state.Backup) *Node {
+func clusterOfThreeAt5(t testing.TB, adapt func(*Config)) *testCluster {
 	t.Helper()
-	for ctx := testContext(t); ; {
-		leader := g.leader()
-		err := leader.Restore(ctx, s, 99)
-		if err == nil {
-			return leader
-		}
-		if ctx.Err() != nil || !errors.Is(err, fault.NotLeader) && !errors.Is(err, fault.LedgerUnavailable) {
+	g := newTestClusterWith(t, 3, adapt)
+	mustPropose(t, g.leader(), command.FinaliseVersion{Version: 5})
+	for _, n := range g.nodes {
+		if err := n.Barrier(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return g
+}
+
+// TestRestoreOnAllNodes checks that a follower can restore, that the result reaches all nodes, and that no node installs
+// a backup as a snapshot.
+func TestRestoreOnAllNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, b := clusterOfThreeAt5(t, func(*Config) {}), lostSite(t, 2, 2)
+		if err := g.leader().Rebuild(testContext(t), b, 99); !errors.Is(err, fault.Conflict) {
+			t.Fatalf("rebuilding a running cluster: %v", err)
+		}
+		if err := restore(t, g.follower(), b, nil); err != nil {
+			t.Fatal(err)
+		}
+		g.assertEqualDigests()
+		for id, n := range g.nodes {
+			if v := n.View(); len(v.Tenant("ten-lost").Versions()) != 4 || v.Tenant("ten-a").Record() == nil || len(v.Members()) != 3 {
+				t.Errorf("%s has another state", id)
+			}
+		}
+	})
 }
 
 // TestRestoreKeepsRemovedMember checks that a member removed after the backup stays removed.
 func TestRestoreKeepsRemovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newTestCluster(t, 3)
+		g := clusterOfThreeAt5(t, func(*Config) {})
 		leader := g.leader()
-		s := takeBackup(t, leader)
+		b := takeBackup(t, leader)
 		gone := g.follower().cfg.NodeID
 		mustPropose(t, leader, command.RemoveMember{ID: gone, At: 9})
-		if err := leader.Restore(testContext(t), s, 99); err != nil && !errors.Is(err, fault.LedgerUnavailable) {
+		if err := restore(t, leader, b, nil); err != nil {
 			t.Fatal(err)
 		}
 		if m := leader.View().Member(gone); m == nil || m.Status != directory.MemberRemoved {
 			t.Fatalf("%+v", m)
 		}
 	})
+}
+
+// TestInvariant15RestoreSurvivesLeaderLoss kills the leader at 20 points of a restore: at four stages of each of its
+// five commands. After the node has rejoined, all digests must be equal, and repeating the restore must complete it.
+func TestInvariant15RestoreSurvivesLeaderLoss(t *testing.T) {
+	testenv.Slow(t)
+	const contexts, versions, commands, hop = 25, 50, 5, 2 * time.Millisecond
+	b := lostSite(t, contexts, versions)
+	for point := range 4 * commands {
+		t.Run(fmt.Sprint(point), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := clusterOfThreeAt5(t, func(*Config) {})
+				leader, via, killed := g.leader(), g.leader(), make(chan struct{})
+				if point%2 == 1 {
+					via = g.follower()
+				}
+				g.net.Delay(hop)
+				proposed := 0
+				err := restore(t, via, b, func() {
+					if proposed++; proposed == point/4+1 {
+						time.AfterFunc(time.Duration(point%4)*hop+hop/2, func() {
+							g.net.Port(leader.cfg.NodeID).Kill()
+							_ = leader.raft.Shutdown().Error()
+							close(killed)
+						})
+					}
+				})
+				if err == nil && proposed < commands {
+					t.Fatalf("the restore took only %d commands, so some points are not tested", proposed)
+				}
+				<-killed
+				_ = leader.Close() // it has no peers to hand over to
+				g.net.Delay(0)
+				g.awaitReady(g.start(nodeNumber(leader), false))
+				g.assertEqualDigests()
+				if r := takeBackup(t, g.leader()).Report(); len(r.Problems) > 1 { // the fixture's cluster ID differs
+					t.Errorf("the interrupted restore left inconsistent records: %q", r.Problems)
+				}
+				again := g.follower()
+				if err := errors.Join(again.Barrier(testContext(t)), restore(t, again, b, nil)); err != nil {
+					t.Fatal(err)
+				}
+				g.assertEqualDigests()
+				if got := len(again.View().Tenant("ten-lost").Versions()); got != contexts*versions {
+					t.Errorf("%d key versions after the repeated restore, want %d", got, contexts*versions)
+				}
+			})
+		})
+	}
+}
+
+// BenchmarkRestore restores 100,000 lost key versions into three nodes, while the cluster reserves messages for a key.
+func BenchmarkRestore(b *testing.B) {
+	lost := lostSite(b, 1000, 100)
+	for b.Loop() {
+		b.StopTimer()
+		g := clusterOfThreeAt5(b, func(c *Config) { c.ElectionTimeout = 2 * time.Second })
+		b.StartTimer()
+		if err := restore(b, g.follower(), lost, func() { mustPropose(b, g.leader(), statetest.LeaseOne) }); err != nil {
+			b.Fatal(err)
+		}
+	}
 }

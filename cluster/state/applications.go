@@ -144,7 +144,7 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	}
 	next := *a
 	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = c.KeyID, c.PublicKey, c.SealedKey, c.Certificate
-	next.KMIPCertificate, next.Rekeyed = c.KMIPCertificate, newStamp(txn)
+	next.KMIPCertificate = c.KMIPCertificate
 	if c.NotBefore > 0 && since4(txn) {
 		next.NotBefore = c.NotBefore
 	}
@@ -156,7 +156,7 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 			return out
 		}
 	}
-	if !c.KeepClientKeys {
+	if next.Rekeyed = newStamp(txn); !c.KeepClientKeys {
 		next.Contained = containmentStamp(txn)
 	}
 	reclaimCertificate(txn, &next, c.Unproved)

@@ -157,7 +157,9 @@ func oneOfEachType() []command.Command {
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{},
 		command.EnrollKMIPClient{}, command.RenewKMIPCertificate{},
 		command.CreateIssuer{}, command.SetIssuerKeys{}, command.DeleteIssuer{}, command.CreateBinding{}, command.DeleteBinding{},
-	}, statetest.MembershipCommands(), []command.Command{command.DropJoinInvitation{}})
+	}, statetest.MembershipCommands(), []command.Command{
+		command.DropJoinInvitation{}, command.BeginRestore{}, command.RestoreRecords{}, command.FinishRestore{},
+	})
 }
 
 // TestApplyKnowsEveryType checks that apply handles every command type that can be decoded.

@@ -54,7 +54,7 @@ func TestSiteRestoreRestoresCustodians(t *testing.T) {
 		} else {
 			mustApply(t, current, statetest.NewCluster())
 		}
-		if got := mustMerge(s, NewView(current, 3), 10).Custodians(); got == nil || got.ID != want {
+		if got := mustRestore(s, NewView(current, 3), 10).Custodians(); got == nil || got.ID != want {
 			t.Errorf("got %+v, want %s", got, want)
 		}
 	}

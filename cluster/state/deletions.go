@@ -58,9 +58,13 @@ func tombstoneID(t *table, record any) string {
 type side struct {
 	*View
 	other           *side
+	isBackup        bool
 	seen, unstamped stamp.Vector
 	// hadOther means that this state has a record of creating the other state's backup.
 	hadOther bool
+	// rewound is the ID of the other state's history if this state is ahead of it there. The other state's disks were
+	// then rolled back, and it has given the same stamps to other writes.
+	rewound uint64
 }
 
 // recall looks in the cluster's backup runs for proof that it has seen a backup from before protocol version 5. Those
@@ -75,7 +79,8 @@ func (s *side) recall(b *Backup) {
 	}
 	// The run of an old backup has been evicted.
 	oldest := slices.IndexFunc(runs, func(r *directory.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore })
-	if oldest >= 0 && there != nil && here.ID == there.ID && here.TimesForced == there.TimesForced && runs[oldest].Index > b.Index {
+	if len(runs) >= directory.MaxBackupRuns && oldest >= 0 && there != nil &&
+		here.ID == there.ID && here.TimesForced == there.TimesForced && runs[oldest].Index > b.Index {
 		seen = true
 	}
 	if seen {
@@ -91,11 +96,18 @@ func (s *side) saw(write stamp.Stamp) bool {
 	return s.seen.Covers(write)
 }
 
+// sawChange is like saw, for a change to a record that both states have. In doubt, the change counts as unseen, so that
+// the other state's restriction stays.
+func (s *side) sawChange(write stamp.Stamp) bool {
+	return s.saw(write) && (write.IsZero() || write.History != s.rewound)
+}
+
 // deleted reports whether the state deleted a record that only the other state has. If not, it never had the record.
 //
-// The rule is that a state deleted the record if it saw the record's creation. There are two refinements. Key material
-// also needs a trace of its destruction, so that even a disk rollback that went unnoticed cannot cost a key. And for a
-// record without stamps, a trace is enough. The second result is false if nothing shows what happened.
+// The rule is that a state deleted the record if it saw the record's creation; markIfUnseen covers the records for which
+// it cannot tell. Key material also needs a trace of its destruction, so that even a disk rollback that went unnoticed
+// cannot cost a key. A record from before protocol version 5 has no stamp, so the traces that those versions left
+// decide. The second result is false if nothing shows what happened.
 func (s *side) deleted(t *table, record any) (deleted, certain bool) {
 	tenant, born := t.tenantOf(record), t.stampsOf(record).Born
 	switch {
@@ -134,7 +146,7 @@ func (s *side) orderOf(current, backup stamp.Stamp) order {
 	switch {
 	case s.saw(backup), current == backup && !backup.IsZero():
 		return backupOlder
-	case s.other.saw(current):
+	case s.other.sawChange(current):
 		return backupNewer
 	default:
 		return diverged

@@ -30,7 +30,7 @@ func TestFutureDatedTimes(t *testing.T) {
 		mustApply(t, db, command.SetApplicationKey{
 			Tenant: "ten-a", Application: app, KeyID: "new", PublicKey: statetest.Fill(32, 9), NotBefore: now,
 		})
-		for name, v := range map[string]*View{"rotation": NewView(db, 60), "restore": mustMerge(b, NewView(db, 60), now)} {
+		for name, v := range map[string]*View{"rotation": NewView(db, 60), "restore": mustRestore(b, NewView(db, 60), now)} {
 			if got := v.Application(app).NotBefore; (got == now) != corrected {
 				t.Errorf("version %d: after the %s, tokens are revoked until %d", version, name, got)
 			}

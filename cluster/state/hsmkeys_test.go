@@ -98,7 +98,7 @@ func TestKeyDeletionsFollowDestruction(t *testing.T) {
 	if !deleting(db, resident) || deleting(db, twice) || deleting(db, adoptedBlob) {
 		t.Fatalf("deletions: %v", NewView(db, 0).KeyDeletions())
 	}
-	if after := mustMerge(backup, NewView(db, 0), 9000); len(after.KeyDeletions()) != 1 ||
+	if after := mustRestore(backup, NewView(db, 0), 9000); len(after.KeyDeletions()) != 1 ||
 		after.LabelInUse(keys.ResidentLabel(resident)) {
 		t.Error("a restore undid the deletion")
 	}

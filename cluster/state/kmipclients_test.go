@@ -93,19 +93,25 @@ func TestRestoreReportsThatAnApplicationKeepsItsKey(t *testing.T) {
 		Tenant: "ten-a", Application: "app-array", KeyID: "kid-2", Certificate: statetest.Fill(32, 71), KMIPCertificate: kmipCertificate(3),
 	}
 	for _, c := range []struct {
-		since command.Command
-		team  string // in the backup; the current one is empty
-		want  string
+		since       command.Command
+		description string // in the backup; the current one is empty
+		want        string
 	}{
-		{rekey, "", "keeps its current key and settings"},
-		{renewal(70), "", "keeps its current key and settings"},
-		{rekey, "storage", "reverts to its state in the backup, but keeps its current key and certificate"},
+		{rekey, "", ""},
+		{renewal(70), "", ""},
+		{rekey, "storage", "reverts to the backup where that is stricter"},
 	} {
 		db, earlier := world(t), world(t)
 		mustApply(t, db, afterVersion4(t, enrollArray, c.since)...)
-		mustApply(t, earlier, afterVersion4(t, enrollment(func(e *command.EnrollKMIPClient) { e.Application.Team = c.team }))...)
-		if lost, _ := takeBackup(t, earlier).Losses(NewView(db, 60)); len(lost) != 1 || !strings.HasSuffix(lost[0], c.want) {
+		mustApply(t, earlier, afterVersion4(t, enrollment(func(e *command.EnrollKMIPClient) { e.Application.Description = c.description }))...)
+		b := takeBackup(t, earlier)
+		mustApply(t, db, command.RecordBackup{Run: directory.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}})
+		if lost, _ := changedBy(b, NewView(db, 60)); (len(lost) == 0) != (c.want == "") || !strings.HasSuffix(strings.Join(lost, ""), c.want) {
 			t.Errorf("%T: got %q, want %q", c.since, lost, c.want)
+		}
+		now, after := tenantA(db).Application("app-array"), tenantA(restoredDB(t, b, db)).Application("app-array")
+		if after.KeyID != now.KeyID || !reflect.DeepEqual(after.KMIPCertificate, now.KMIPCertificate) {
+			t.Errorf("%T: the restore replaced the key or certificate: %+v", c.since, after)
 		}
 	}
 }

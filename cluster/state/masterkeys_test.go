@@ -152,7 +152,7 @@ func TestRestoreBringsMasterKeys(t *testing.T) {
 	mustApply(t, old, beginSecond, makeSecond, activateSecond)
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
-	after := mustMerge((&Backup{view: NewView(old, 9)}), NewView(db, 1), 100)
+	after := mustRestore((&Backup{view: NewView(old, 9)}), NewView(db, 1), 100)
 	if m := after.MasterKeys(); len(m) != 1 || after.Generation("") != 2 || len(m[0].Holders) != 0 || !m[0].Generated() {
 		t.Errorf("%+v", m)
 	}
@@ -220,13 +220,13 @@ func TestMasterKeyOfATenant(t *testing.T) {
 	}
 	old := db.Snapshot()
 	mustApply(t, db, deletion(100, 0), command.DeleteTenant{Tenant: "ten-a", At: 100}, retire)
-	backup := &Backup{Cluster: NewView(old, 9).Cluster().ID, Index: 9, view: NewView(old, 9)}
-	if mustMerge(backup, NewView(db, 1), 110).Tenant("ten-a").Record() != nil {
+	backup := &Backup{Cluster: NewView(old, 9).Cluster().ID, Index: 9, Digest: [32]byte{1}, view: NewView(old, 9)}
+	if mustRestore(backup, NewView(db, 1), 110).Tenant("ten-a").Record() != nil {
 		t.Error("the deleted tenant is back")
 	}
 	// Without a record of the deletion, as before version 4, the tenant returns with those keys destroyed.
 	edit(db, func(txn *memdb.Txn) { dropAll(txn, tableDeleted, indexID) })
-	restored := mustMerge(backup, NewView(db, 1), 110)
+	restored := mustRestore(backup, NewView(db, 1), 110)
 	if restored.Tenant("ten-a").Record() == nil || restored.Generation("ten-a") != 3 {
 		t.Errorf("after a restore ten-a has the generation %d", restored.Generation("ten-a"))
 	}

@@ -7,7 +7,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/record/keys"
 )
 
 // joinedMember returns the ID of the cluster member in world.
@@ -113,18 +112,6 @@ func TestResetMembers(t *testing.T) {
 	v := NewView(db, 0)
 	if m := v.Member(joinedMember()); m.Status != directory.MemberRemoved || m.RemovedAt != 60 || v.Member(statetest.JoinNodeID(3)).Status != directory.MemberActive {
 		t.Fatalf("%+v", m)
-	}
-}
-
-func TestResetMembersDistrustsMessageCounts(t *testing.T) {
-	db := finalizedAt(t, 4)
-	txn := db.Txn(true)
-	put(txn, tableMembers, &directory.Member{ID: "survivor", Status: directory.MemberActive, Standby: true})
-	txn.Commit()
-	mustApply(t, db, statetest.LeaseOne, command.ResetMembers{Survivor: "survivor", At: 60})
-	v := first[keys.Version](db.Txn(false), tableVersions, indexID, statetest.LeaseOne.Key)
-	if v.Leased < keys.RotateAt || v.Leased >= keys.GCMRandomNonceLimit {
-		t.Errorf("%d messages are reserved, so the key does not rotate or cannot encrypt until it has", v.Leased)
 	}
 }
 

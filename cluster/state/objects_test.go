@@ -291,7 +291,7 @@ func TestRestoreOfKMIPObjects(t *testing.T) {
 			if got := describeShed(restoreConsistently(t, backup, NewView(here, 60))); got != c.overHere {
 				t.Errorf("got %q, want %q", got, c.overHere)
 			}
-			if lost, _ := backup.Losses(NewView(here, 60)); c.there == nil && strings.Contains(strings.Join(lost, "\n"), "KMIP") {
+			if lost, _ := changedBy(backup, NewView(here, 60)); c.there == nil && strings.Contains(strings.Join(lost, "\n"), "KMIP") {
 				t.Errorf("reported as lost: %q", lost)
 			}
 			if got := describeShed(restoreConsistently(t, takeBackup(t, here), NewView(there, 60))); got != c.overThere {
@@ -321,7 +321,7 @@ func TestRestoreOmitsAStoreOfAnotherKind(t *testing.T) {
 	if got, grants := describeShed(after), after.Tenant("ten-a").Application(statetest.AppID("ten-a")).SecretGrants; got != "" || len(grants) > 0 {
 		t.Errorf("restored the objects %q and the grants %v", got, grants)
 	}
-	if notes, _ := backup.PreservedSafeguards(NewView(here, 60)); !strings.Contains(strings.Join(notes, "\n"), "another kind") {
+	if notes, _ := keptBy(backup, NewView(here, 60)); !strings.Contains(strings.Join(notes, "\n"), "another kind") {
 		t.Errorf("the report is %q", notes)
 	}
 }
@@ -331,8 +331,8 @@ func TestRestoreOfAKMIPObjectUnderARetiredMasterKey(t *testing.T) {
 	edit(here, func(txn *memdb.Txn) {
 		put(txn, tableMasterKeys, &directory.MasterKey{Generation: 1, ActiveAt: 1, RetiredAt: 2})
 	})
-	if got := describeShed(restoreConsistently(t, takeBackup(t, there), NewView(here, 60))); got != "a destroyed erased" {
-		t.Errorf("got %q, want a tombstone", got)
+	if got := describeShed(restoreConsistently(t, takeBackup(t, there), NewView(here, 60))); got != "" {
+		t.Errorf("got %q, want no object", got)
 	}
 }
 

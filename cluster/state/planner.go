@@ -16,9 +16,9 @@ import (
 // the code that the state machine runs.
 type planner struct {
 	directory.RestoreOptions
-	cluster, backup *side
+	cluster, backup *side // the two states before this plan; they decide what was lost or deleted
 	source          *Backup
-	txn             *memdb.Txn // the cluster's state after the steps so far
+	txn             *memdb.Txn // the cluster's state after the steps so far; it decides what is left to write
 	result          *View      // a view of txn
 	fork            *fork
 	now             stamp.Stamp // stamps the changes that the restore makes
@@ -40,12 +40,15 @@ func (b *Backup) plan(
 	p := &planner{
 		RestoreOptions: o, source: b, txn: txn, result: &View{txn: txn}, emit: emit,
 		cluster: &side{View: current, seen: here.vector(), unstamped: here.Unstamped},
-		backup:  &side{View: b.view, seen: there.vector(), unstamped: there.Unstamped},
+		backup:  &side{View: b.view, isBackup: true, seen: there.vector(), unstamped: there.Unstamped},
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     stamp.Stamp{History: here.Now.History, Count: here.Restore},
 		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{},
 	}
 	p.cluster.other, p.backup.other = p.backup, p.cluster
+	if there.vector().Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {
+		p.backup.rewound = here.Now.History
+	}
 	if historyOf(b.view.txn) == nil {
 		p.cluster.recall(b)
 	}

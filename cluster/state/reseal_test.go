@@ -83,7 +83,7 @@ func TestStoredKeysAreResealed(t *testing.T) {
 		t.Errorf("the last key left the second master key at %d, and the third at %d", m[0].LeftAt, m[1].LeftAt)
 	}
 	// Restoring an earlier backup must not bring back the old ciphertexts.
-	restored := mustMerge((&Backup{Cluster: view.Cluster().ID, view: NewView(old, 9)}), NewView(db, 1), 100).MasterNeeds(100)
+	restored := mustRestore((&Backup{Cluster: view.Cluster().ID, view: NewView(old, 9)}), NewView(db, 1), 100).MasterNeeds(100)
 	if sealed(restored[1]) != 0 {
 		t.Errorf("after a restore %d keys need the first master key again", sealed(restored[1]))
 	}

@@ -1,149 +1,313 @@
 package state
 
 import (
-	"bytes"
+	"errors"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-memdb"
+
 	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
 
-// mustMerge restores a backup in memory and panics on error.
-func mustMerge(b *Backup, current *View, at int64) *View {
-	v, err := b.MergeInto(current, at, nil)
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
+var appA = statetest.AppID("ten-a")
 
-// restoredOnto restores a fully populated state onto a new cluster with a different ID.
-func restoredOnto(t *testing.T, at int64) (before, after *View) {
+// stampedWorld is like world, but every record has stamps, and nothing needs approval.
+func stampedWorld(t *testing.T) *memdb.MemDB {
 	t.Helper()
-	before, records := backedUp(t)
-	s, err := ReadBackup(bytes.NewReader(records), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	db := New()
-	c := statetest.NewCluster()
-	c.Cluster.ID, c.Cluster.CAKey = "cls_new", statetest.Fill(48, 9)
-	applyAll(t, db, c, statetest.NewTenant("ten-new"))
-	current := NewView(db, 3)
-	was := current.Digest()
-	after = mustMerge(s, current, at)
-	if current.Digest() != was || s.View().Digest() != before.Digest() {
-		t.Fatal("a state was changed")
-	}
-	if again := mustMerge(s, current, at); again.Digest() != after.Digest() {
-		t.Fatal("two restores of one backup differ")
-	}
-	return before, after
+	db, commands := New(), statetest.World()
+	commands[0] = statetest.Changed(statetest.NewCluster(), func(c *command.CreateCluster) { c.Cluster.CommandVersion = 5 })
+	mustApply(t, db, slices.Concat(commands[:1], statetest.FullTenant("ten-a", 1))...)
+	mustApply(t, db, noApprovals, keylessApplication("app-keyless"))
+	return db
 }
 
-// TestInvariant06RestoreKeepsKeys checks that a restore keeps every key version in the backup, with everything needed
-// to derive or decrypt its key, regardless of the cluster ID.
-func TestInvariant06RestoreKeepsKeys(t *testing.T) {
-	before, after := restoredOnto(t, 5000)
-	for _, id := range []string{"ten-a", "ten-b"} {
-		for _, v := range before.Tenant(id).Versions() {
-			got := after.Tenant(id).Version(v.ID)
-			if got == nil {
-				t.Fatalf("%s is gone", v.ID)
+func keylessApplication(id string) command.CreateApplication {
+	c := statetest.NewApplication("ten-a", id, statetest.Orchard)
+	c.Application.PublicKey = nil
+	return c
+}
+
+func tokenOf(application, name string) command.CreateOpaqueToken {
+	c := statetest.NewOpaqueToken("ten-a", name)
+	c.Token.Application = application
+	return c
+}
+
+func hasToken(db *memdb.MemDB, name string) bool {
+	return NewView(db, 0).OpaqueToken(tokenOf("", name).Token.Hash) != nil
+}
+
+// rebuiltFrom returns a site that was rebuilt from a backup.
+func rebuiltFrom(t *testing.T, b *Backup, id string) *memdb.MemDB {
+	t.Helper()
+	db, c := New(), statetest.NewCluster()
+	c.Cluster.ID, c.Cluster.CommandVersion = id, 5
+	mustApply(t, db, c)
+	return restoredDB(t, b, db)
+}
+
+func rotateOrchard(db *memdb.MemDB, id int) command.RotateContext {
+	number := tenantA(db).Context(statetest.Orchard).NextVersion()
+	v := statetest.NewVersion("ten-a", statetest.Orchard, 1, statetest.KeyID(statetest.Orchard, id))
+	v.Number = number
+	return command.RotateContext{Version: v}
+}
+
+func writeSecret(db *memdb.MemDB, path string, createdAt int64) command.PutSecret {
+	c := statetest.NewSecret("ten-a", path, 1)
+	if s := secretOf(db.Txn(false), c.Version.SecretRef); s != nil {
+		c.Version.Number, c.Replaces = s.NextVersion(), s.Current()
+	}
+	c.Version.CreatedAt = createdAt
+	return c
+}
+
+func TestInvariant16TwoRestoresReviveNothing(t *testing.T) {
+	db := stampedWorld(t)
+	older := takeBackup(t, db)
+	mustApply(t, db, keylessApplication("deleted"), keylessApplication("disabled"), keylessApplication("contained"),
+		tokenOf("deleted", "a"), tokenOf("contained", "b"), statetest.User("ten-a", 30, directory.Admin))
+	newer := takeBackup(t, db)
+	mustApply(t, db, command.DeleteApplication{Tenant: "ten-a", Application: "deleted"},
+		command.SetApplicationStatus{Tenant: "ten-a", Application: "disabled", Status: directory.Disabled},
+		command.ContainApplication{Tenant: "ten-a", Application: "contained", NotBefore: 70},
+		command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 30), Left: true, NotBefore: 70},
+		command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Heir: statetest.UserID("ten-a", 2)})
+	db = restoredDB(t, newer, restoredDB(t, older, db))
+	tenant := tenantA(db)
+	if tenant.Application("deleted").Status == directory.Enabled || tenant.Application("disabled").Status == directory.Enabled ||
+		tenant.User(statetest.UserID("ten-a", 30)).Status == directory.Enabled {
+		t.Error("a deleted or disabled identity is enabled again")
+	}
+	if hasToken(db, "a") || hasToken(db, "b") {
+		t.Error("a revoked token is back")
+	}
+	if owner := tenant.Application(appA).CreatedBy; owner != statetest.UserID("ten-a", 2) {
+		t.Errorf("the application that was handed over belongs to %s", owner)
+	}
+}
+
+func TestInvariant16RebuiltSiteLearnsRevocationsAndKeepsItsOwnTokens(t *testing.T) {
+	db := stampedWorld(t)
+	mustApply(t, db, tokenOf("app-keyless", "revoked there"), tokenOf("app-keyless", "revoked here"))
+	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
+	revoke := func(name string) command.Command {
+		return command.RevokeOpaqueToken{Hash: tokenOf("", name).Token.Hash}
+	}
+	mustApply(t, db, revoke("revoked there"), tokenOf("app-keyless", "lost"))
+	mustApply(t, site, revoke("revoked here"), tokenOf("app-keyless", "new")) // has the serial number of "lost"
+	site = restoredDB(t, takeBackup(t, db), site)
+	for name, want := range map[string]bool{"revoked there": false, "revoked here": false, "lost": true, "new": true} {
+		if hasToken(site, name) != want {
+			t.Errorf("token %q: valid is %v, want %v", name, !want, want)
+		}
+	}
+}
+
+func TestInvariant16NewerBackupDestroysOnlyAfterAWaitingPeriod(t *testing.T) {
+	db, first := stampedWorld(t), statetest.OrchardKey(1, 2)
+	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
+	mustApply(t, db, rotateOrchard(db, 77), statetest.Destruction("ten-a", first), command.DestroyVersion{Tenant: "ten-a", Key: first, At: 1100})
+	tenant := tenantA(restoredDB(t, takeBackup(t, db), site))
+	if v := tenant.Version(first); len(v.Salt) == 0 || v.DestroyAt < directory.DefaultDestroyWait {
+		t.Errorf("the version that the rebuilt site used is %s and due at %d", v.State, v.DestroyAt)
+	}
+	if active := tenant.Version(tenant.Context(statetest.Orchard).ActiveKey); !active.Allows(keys.Protect, false) {
+		t.Errorf("the context cannot encrypt: its active version is %s", active.State)
+	}
+}
+
+func TestInvariant16ANumberNeverNamesTwoValues(t *testing.T) {
+	db := stampedWorld(t)
+	mustApply(t, db, writeSecret(db, "kept", 20))
+	older := takeBackup(t, db)
+	sites := []*memdb.MemDB{db, rebuiltFrom(t, older, "cls_one"), rebuiltFrom(t, older, "cls_two")}
+	for i, site := range sites {
+		mustApply(t, site, rotateOrchard(site, 77+i), writeSecret(site, "kept", int64(30+i)), writeSecret(site, "twice", int64(40+i)))
+	}
+	active := tenantA(sites[1]).Context(statetest.Orchard).ActiveKey
+	tenant := tenantA(restoredDB(t, takeBackup(t, sites[2]), restoredDB(t, takeBackup(t, db), sites[1])))
+	for i := range sites {
+		v := tenant.Version(statetest.KeyID(statetest.Orchard, 77+i))
+		if v == nil || tenant.VersionNumbered(statetest.Orchard, "", v.Number) != v {
+			t.Errorf("the key version of site %d is lost or shares its number: %+v", i, v)
+		}
+	}
+	if got := tenant.Context(statetest.Orchard).ActiveKey; got != active {
+		t.Errorf("the active version changed from %s to %s", active, got)
+	}
+	var values []int64
+	for v := range tenant.SecretVersionsIn("") {
+		if values = append(values, v.CreatedAt); v.Path == "twice" && v.CreatedAt != 41 {
+			t.Errorf("the secret that both sites created has the value of site %d", v.CreatedAt-40)
+		}
+	}
+	if slices.Sort(values); !slices.Equal(values, []int64{20, 20, 30, 31, 32, 40, 41, 42}) {
+		t.Errorf("secret versions by creation time: %v", values)
+	}
+}
+
+func TestInvariant16RestoreKeepsKeysWorking(t *testing.T) {
+	db := stampedWorld(t)
+	change := func(id int, edit func(*directory.Context)) command.Command {
+		c, v := *tenantA(db).Context(statetest.Orchard), rotateOrchard(db, id).Version
+		edit(&c)
+		c.Revision, v.Algorithm = c.Revision+1, c.Algorithm
+		return command.ChangeContext{Context: c, Version: &v}
+	}
+	mustApply(t, db, change(76, func(c *directory.Context) { c.MinimumBits = 256 }))
+	b := takeBackup(t, db)
+	mustApply(t, db, change(77, func(c *directory.Context) { c.MinimumBits, c.Algorithm = 0, algs.AES128GCM }),
+		command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 4},
+		statetest.Destruction("ten-a", statetest.KeyID(statetest.Orchard, 76)))
+	before := tenantA(db).Context(statetest.Orchard)
+	after := tenantA(restoredDB(t, b, db)).Context(statetest.Orchard)
+	if after.ActiveKey != before.ActiveKey || after.MinimumVersion != 4 || !after.AllowsOwnAlgorithm() {
+		t.Errorf("after the restore: %+v", after)
+	}
+	if skipped := mustPlan(b, NewView(db, 60)).Skipped.Lines; len(skipped) != 1 || !strings.Contains(skipped[0], "algorithm policy") {
+		t.Errorf("the plan skips %q, want the algorithm policy", skipped)
+	}
+}
+
+func TestInvariant16RecoveryChargesTheBudgetInsteadOfRotating(t *testing.T) {
+	for _, leased := range []uint64{1, keys.RotateAt / 2, keys.RotateAt - 4} {
+		db, id := stampedWorld(t), statetest.OrchardKey(1, 2)
+		mustApply(t, db, command.LeaseUsage{Key: id, Count: leased},
+			statetest.Changed(statetest.NewMember("node-1"), func(c *command.AddMember) { c.Member.CommandVersion = 5 }))
+		b := takeBackup(t, db)
+		if got := tenantA(restoredDB(t, b, db)).Version(id).Leased; got != leased {
+			t.Errorf("an in-place restore changed the count from %d to %d", leased, got)
+		}
+		site := rebuiltFrom(t, b, "cls_new")
+		mustApply(t, db, command.ResetMembers{Survivor: "node-1", At: 60, History: 7})
+		for _, recovered := range []*memdb.MemDB{site, db} {
+			if got := tenantA(recovered).Version(id).Leased; got <= leased || got >= keys.RotateAt {
+				t.Errorf("the count went from %d to %d, want more, but less than %d", leased, got, keys.RotateAt)
 			}
-			same := *got
-			same.Leased = v.Leased
-			if a, b := encodedRecord(&same), encodedRecord(v); !bytes.Equal(a, b) {
-				t.Errorf("%s came back changed", v.ID)
+		}
+	}
+}
+
+func TestRestoreIsUndoneByTheBackupBeforeIt(t *testing.T) {
+	db := stampedWorld(t)
+	b := takeBackup(t, db)
+	grant := directory.PatternGrants{Secrets: []directory.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}}
+	mustApply(t, db, setPatterns(grant), keylessApplication("newer"), tokenOf("newer", "a"), keylessApplication("revoked"),
+		statetest.NewBinding("ten-a", "two", "ns:other:*"), rolesOf(5, directory.Admin))
+	before := takeBackup(t, db)
+	db = restoredDB(t, b, db)
+	if tenant := tenantA(db); len(tenant.Application(appA).SecretGrants) > 0 || tenant.Application("newer").Status == directory.Enabled ||
+		tenant.User(statetest.UserID("ten-a", 5)).Administers() {
+		t.Fatal("the forced restore left newer access in place")
+	}
+	mustApply(t, db, command.SetApplicationStatus{Tenant: "ten-a", Application: "revoked", Status: directory.Disabled})
+	db = restoredDB(t, before, db)
+	tenant := tenantA(db)
+	if len(tenant.Application(appA).SecretGrants) != 1 || tenant.Application("newer").Status != directory.Enabled || !hasToken(db, "a") ||
+		tenant.Binding("binding-two") == nil || !tenant.User(statetest.UserID("ten-a", 5)).Administers() {
+		t.Error("the undo did not bring all access back")
+	}
+	if tenant.Application("revoked").Status == directory.Enabled {
+		t.Error("the undo enabled an application that was disabled in between")
+	}
+}
+
+func TestInterruptedRestoreRevivesNothingWhenRepeated(t *testing.T) {
+	db := stampedWorld(t)
+	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
+	mustApply(t, db, tokenOf("app-keyless", "lost"))
+	b, interrupted := takeBackup(t, db), errors.New("interrupted")
+	err := b.Restore(func() *View { return NewView(site, 0) }, directory.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
+		if _, last := c.(command.FinishRestore); last {
+			return command.Outcome{}, interrupted
+		}
+		return proposeTo(site)(c)
+	})
+	if !errors.Is(err, interrupted) || !hasToken(site, "lost") || !mustPlan(b, NewView(site, 0)).Resumes {
+		t.Fatalf("the restore did not stop before its last command: %v", err)
+	}
+	mustApply(t, site, command.RevokeOpaqueToken{Hash: tokenOf("", "lost").Token.Hash})
+	if hasToken(restoredDB(t, b, site), "lost") {
+		t.Error("the repeated restore revived a token that was revoked in between")
+	}
+}
+
+// A revocation between planning and applying must win, and a second restore must end the first.
+func TestRestoreYieldsToConcurrentWrites(t *testing.T) {
+	db := stampedWorld(t)
+	older := takeBackup(t, db)
+	mustApply(t, db, tokenOf("app-keyless", "lost"))
+	b := takeBackup(t, db)
+	for want, concurrent := range map[fault.Kind]command.Command{
+		0:              command.ContainApplication{Tenant: "ten-a", Application: "app-keyless", NotBefore: 70},
+		fault.Conflict: older.begin(),
+	} {
+		site := rebuiltFrom(t, older, "cls_new")
+		err := b.Restore(func() *View { return NewView(site, 0) }, directory.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
+			if _, planned := c.(command.RestoreRecords); planned && concurrent != nil {
+				mustApply(t, site, concurrent)
+				concurrent = nil
 			}
+			return proposeTo(site)(c)
+		})
+		if (err == nil) != (want == 0) || err != nil && !errors.Is(err, want) || concurrent != nil || hasToken(site, "lost") {
+			t.Errorf("error %v, want %v; the token is back: %v", err, want, hasToken(site, "lost"))
 		}
 	}
-	for _, table := range []string{
-		tableTenants, tableContexts, tableUsers, tableObjects, tableMasters, tableLegacy, tablePolicies, tableUsage,
+}
+
+func TestRecoveryDeclarationsAreComplete(t *testing.T) {
+	for name, edit := range map[string]func(*recovery[keys.Version]){
+		"no class":   func(r *recovery[keys.Version]) { r.class = 0 },
+		"no lost":    func(r *recovery[keys.Version]) { r.lost = nil },
+		"no both":    func(r *recovery[keys.Version]) { r.both = nil },
+		"no revoked": func(r *recovery[keys.Version]) { r.revoked = nil },
+		"no trace":   func(r *recovery[keys.Version]) { r.trace = nil },
 	} {
-		a, b := encodedTable(before, table), encodedTable(after, table)
-		if len(a) == 0 || !bytes.Equal(a, b) {
-			t.Errorf("table %s differs", table)
+		r := versionRecovery()
+		if edit(&r); r.validate() == nil {
+			t.Errorf("%s: the declaration is accepted", name)
 		}
 	}
 }
 
-func encodedTable(v *View, table string) (b []byte) {
-	for r := range allRecords(v.txn, table) {
-		b = append(b, encodedRecord(r)...)
-	}
-	return b
-}
-
-// TestRestoreKeepsTheClusterItself checks that the restoring cluster keeps its own ID, CA and CA key.
-func TestRestoreKeepsTheClusterItself(t *testing.T) {
-	_, after := restoredOnto(t, 5000)
-	if c := after.Cluster(); c == nil || c.ID != "cls_new" || !bytes.Equal(c.CAKey, statetest.Fill(48, 9)) {
-		t.Fatalf("%+v", c)
-	}
-	if after.Tenant("ten-new").Record() != nil {
-		t.Error("a tenant that the backup does not know is left")
-	}
-	if after.Applied() != 3 {
-		t.Errorf("at %d", after.Applied())
+// After a disk rollback, the cluster gives its writes the stamps of those that it lost.
+func TestRestoreAfterADiskRollbackRevivesNothing(t *testing.T) {
+	db := stampedWorld(t)
+	mustApply(t, db, addKey(1))
+	rolledBack := db.Snapshot()
+	mustApply(t, db, tokenOf("app-keyless", "lost"), addKey(2), addKey(3), addKey(4), tokenOf("app-keyless", "lost later"),
+		tokenOf("app-keyless", "lost last"))
+	mustApply(t, rolledBack, removeKey(1), command.ContainApplication{Tenant: "ten-a", Application: "app-keyless", NotBefore: 70})
+	after := restoredDB(t, takeBackup(t, db), rolledBack)
+	if tenantA(after).Application(appA).ClientKey(clientKeyID(1)) != nil || hasToken(after, "lost last") {
+		t.Error("a client key or token that was revoked after the rollback is back")
 	}
 }
 
-// TestRestoreKeepsRevocations checks that a restore drops sessions, refresh tokens, invitations, device logins and
-// pending requests, because they may have been revoked since the backup.
-func TestRestoreKeepsRevocations(t *testing.T) {
-	before, after := restoredOnto(t, 5000)
-	for _, table := range []string{tableSessions, tableRefresh, tableInvitations, tableDevices, tableImports} {
-		if len(encodedTable(before, table)) == 0 || len(encodedTable(after, table)) != 0 {
-			t.Errorf("table %s is not emptied", table)
-		}
+func TestRestoreBlocksOnlyTheVersionsThatTheBackupBlocked(t *testing.T) {
+	db := stampedWorld(t)
+	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
+	for _, id := range []int{76, 77} {
+		mustApply(t, db, rotateOrchard(db, id))
+		mustApply(t, site, rotateOrchard(site, id+10))
 	}
-	if a := before.Tenant("ten-a").Approval(statetest.ApprovalOne); a == nil || a.State != directory.ApprovalPending {
-		t.Fatal("no request waits: the test shows nothing")
+	mustApply(t, site, command.SetMinimumVersion{
+		Tenant: "ten-a", Context: statetest.Orchard, Minimum: tenantA(site).Context(statetest.Orchard).Versions,
+	})
+	tenant := tenantA(restoredDB(t, takeBackup(t, site), db))
+	if got := tenant.Context(statetest.Orchard).MinimumVersion; got != 3 {
+		t.Errorf("the minimum version is %d, want 3: the first that the backup's site never had", got)
 	}
-	if after.Tenant("ten-a").Approval(statetest.ApprovalOne) != nil {
-		t.Error("a request waits again")
-	}
-	for _, a := range after.Tenant("ten-a").Applications() {
-		if a.NotBefore != 5000 {
-			t.Errorf("tokens of %s that were issued before the restore are good", a.ID)
-		}
-	}
-	_, later := restoredOnto(t, 0)
-	for _, a := range later.Tenant("ten-a").Applications() {
-		if a.NotBefore != before.Application(a.ID).NotBefore {
-			t.Error("a moment before which tokens are refused went back")
-		}
-	}
-}
-
-// TestRestoreUsesUpBudgets checks that a restore exhausts the budget of usage-counted keys, because their usage since
-// the backup is unknown.
-func TestRestoreUsesUpBudgets(t *testing.T) {
-	db := New()
-	counted, drawn := statetest.NewContext("ten-a", "counted", statetest.KeyID("counted", 1)), statetest.NewContext("ten-a", "drawn", statetest.KeyID("drawn", 1))
-	counted.Context.Format = 3
-	drawn.Context.Format = 3
-	applyAll(t, db, statetest.NewCluster(), statetest.NewTenant("ten-a"), counted, drawn, statetest.NewContext("ten-a", "free", statetest.KeyID("free", 1)))
-	txn := db.Txn(true)
-	v := *first[keys.Version](txn, tableVersions, indexID, statetest.KeyID("drawn", 1))
-	v.Leased = keys.GCMRandomNonceLimit
-	put(txn, tableVersions, &v)
-	txn.Commit()
-	s, err := ReadBackup(bytes.NewReader(recordsOf(t, NewView(db, 5))), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	after := mustMerge(s, NewView(New(), 0), 1)
-	for name, want := range map[string]uint64{
-		"counted": keys.GCMRandomNonceLimit - budgetAfterRestore, "drawn": keys.GCMRandomNonceLimit, "free": 0,
-	} {
-		if got := after.Tenant("ten-a").Version(statetest.KeyID(name, 1)).Leased; got != want {
-			t.Errorf("%s: %d drawn, not %d", name, got, want)
-		}
-	}
-	if keys.GCMRandomNonceLimit-budgetAfterRestore < keys.RotateAt {
-		t.Error("a restored context does not rotate with its first message")
+	if v := tenant.Version(statetest.KeyID(statetest.Orchard, 86)); v.Allows(keys.Process, false) {
+		t.Errorf("a lost version below the backup's minimum is %s", v.State)
 	}
 }

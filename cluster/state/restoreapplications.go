@@ -106,7 +106,7 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 	}
 	next, then := *current, p.withValidReferences(backup)
 	if o != diverged {
-		next.Team, next.Description = backup.Team, backup.Description
+		next.Description = backup.Description // but not the team, which policies read
 	}
 	if o == rolledBack {
 		next.Status, next.DisabledByAdmin, next.RevokedByAdmin = backup.Status, backup.DisabledByAdmin, backup.RevokedByAdmin
@@ -127,7 +127,12 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 
 // mergeCredentials applies the lost revocations and replacements of an application's credentials.
 func (p *planner) mergeCredentials(next, backup *directory.Application, o order) {
-	if p.cluster.orderOf(next.Rekeyed, backup.Rekeyed) == backupNewer {
+	rekeyed := p.cluster.orderOf(next.Rekeyed, backup.Rekeyed)
+	if rekeyed == diverged && next.KeyID != backup.KeyID {
+		p.note(&p.plan.Skipped, tablesByName[tableApplications], next, "keeps the current key, although the backup has "+
+			"another that may be newer; rotate it")
+	}
+	if rekeyed == backupNewer {
 		next.KeyID, next.PublicKey, next.SealedKey, next.Rekeyed = backup.KeyID, backup.PublicKey, sealedKeyOf(next, backup), backup.Rekeyed
 		next.Certificate, next.KMIPCertificate, next.Proved = backup.Certificate, backup.KMIPCertificate, backup.Proved
 	}
@@ -201,8 +206,9 @@ func (p *planner) narrowGrants(next, backup *directory.Application) {
 // mayRestoreCredential reports whether a lost credential of an application may come back. It may not if the cluster has
 // since revoked all credentials of the application or of the user who issued it.
 func (p *planner) mayRestoreCredential(t *table, record any, application, issuer string) bool {
-	a := p.result.Application(application)
-	if a != nil && (a.Contained.IsZero() || p.backup.saw(a.Contained)) && !p.containedHere(issuer) {
+	a, then := p.result.Application(application), p.backup.Application(application)
+	if a != nil && then != nil && (a.Contained.IsZero() || a.Contained == then.Contained || p.backup.sawChange(a.Contained)) &&
+		!p.containedHere(issuer) {
 		return true
 	}
 	p.note(&p.plan.Kept, t, record, "is not restored, because the access of its application or issuer was revoked")
@@ -298,7 +304,7 @@ func issuerRecovery() recovery[directory.WorkloadIssuer] {
 			switch {
 			case o == backupNewer:
 				next = trusted(p, backup)
-			case o == diverged && (!current.UsesDiscovery() || !backup.UsesDiscovery()):
+			case o == diverged && !backup.Stamps.Last().IsZero() && (!current.UsesDiscovery() || !backup.UsesDiscovery()):
 				next = withKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), func(k directory.IssuerKey) bool { return !backup.Trusts(&k) }))
 			}
 			p.merged(tableIssuers, current, next, backup, cmp.Or(o, diverged))

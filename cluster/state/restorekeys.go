@@ -91,6 +91,10 @@ func namedKeyNumbers(o *keys.Object) keyNumbers {
 func (p *planner) addKey(table string, record any, tenant, active string) {
 	var with []write
 	if v := p.backup.Tenant(tenant).Version(active); v != nil && p.result.Tenant(tenant).Version(active) == nil {
+		if v.State != keys.Destroyed && isRetired(p.txn, v) { // a key cannot exist without its active version
+			p.note(&p.plan.Skipped, tablesByName[tableVersions], v, "is restored as destroyed, because its master key was retired")
+			v = v.Destroy(p.At)
+		}
 		with = append(with, p.addingVersion(v, true))
 	}
 	if p.add(table, record, with...) && len(with) > 0 {
@@ -126,18 +130,22 @@ func (p *planner) raiseNumbers(newest, reserved *uint32, newestThere, reservedTh
 }
 
 // mergeNumbers merges the version numbers of a key. If the backup shows that the active version may no longer be used,
-// it returns the writes that activate the backup's later version instead, and that version.
-func (p *planner) mergeNumbers(here, there keyNumbers, o order) (writes []write, activated *keys.Version) {
+// it returns the writes that activate the backup's later version instead.
+func (p *planner) mergeNumbers(here, there keyNumbers, o order, mayActivate bool) (writes []write) {
 	p.raiseNumbers(here.newest, here.reserved, *there.newest, *there.reserved)
 	active, later := p.result.Tenant(here.tenant).Version(*here.active), p.backup.Tenant(here.tenant).Version(*there.active)
 	if active == nil || later == nil {
-		return nil, nil
+		return nil
 	}
 	minimum := *here.minimum
-	if o.lostChanges() {
-		minimum = max(minimum, *there.minimum)
+	// The two sides may have used different ranges of numbers, so block only the versions that the backup has blocked.
+	for v := range p.backup.Tenant(here.tenant).VersionsBelow(later.Context, later.Object, max(*there.minimum, 1)) {
+		if o.lostChanges() && p.cluster.Tenant(here.tenant).Version(v.ID) != nil {
+			minimum = max(minimum, v.Number+1)
+			break
+		}
 	}
-	if then := p.backup.Tenant(here.tenant).Version(active.ID); then != nil && active.Allows(keys.Protect, false) &&
+	if then := p.backup.Tenant(here.tenant).Version(active.ID); mayActivate && then != nil && active.Allows(keys.Protect, false) &&
 		later.Number > active.Number && later.Allows(keys.Protect, false) &&
 		(active.Number < minimum || !p.restrictedVersion(active, then).Allows(keys.Protect, false)) {
 		if activate := p.activating(later); activate.next != nil {
@@ -146,11 +154,11 @@ func (p *planner) mergeNumbers(here, there keyNumbers, o order) (writes []write,
 				retired.State, retired.DeactivatedAt = keys.Deactivated, p.At
 			}
 			writes = []write{p.changing(tableVersions, active, retired, then.Stamps, diverged), activate}
-			active, activated, *here.active = later, later, later.ID
+			active, *here.active = later, later.ID
 		}
 	}
 	*here.minimum = max(*here.minimum, min(minimum, active.Number))
-	return writes, activated
+	return writes
 }
 
 // activating returns the write that makes a version of the backup active. Its "next" is nil if that is impossible.
@@ -186,12 +194,12 @@ func (p *planner) mergedKey(table string, current, numbered, next, backup any, o
 func mergeContext(p *planner, current, backup *directory.Context, o order) {
 	numbered, next := *current, *current
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
-	activation, activated := p.mergeNumbers(contextNumbers(&next), contextNumbers(backup), o)
-	if activated != nil {
+	switched := *current
+	switched.Algorithm, switched.Format = backup.Algorithm, backup.Format
+	mayActivate := switched.AllowsOwnAlgorithm() && switched.Validate() == nil
+	activation := p.mergeNumbers(contextNumbers(&next), contextNumbers(backup), o, mayActivate)
+	if len(activation) > 0 {
 		next.Algorithm, next.Format = backup.Algorithm, backup.Format
-		if !next.AllowsOwnAlgorithm() {
-			next.SetAlgorithmPolicy(backup)
-		}
 	}
 	if p.applies(o) {
 		p.restrictContext(&next, backup, o)
@@ -207,7 +215,7 @@ func mergeContext(p *planner, current, backup *directory.Context, o order) {
 func (p *planner) restrictContext(next, backup *directory.Context, o order) {
 	before := *next
 	if o != diverged {
-		next.Description, next.Layers = backup.Description, backup.Layers
+		next.Description = backup.Description // but not the classification, which policies read
 	}
 	if o == rolledBack {
 		next.SetAlgorithmPolicy(backup)
@@ -248,7 +256,7 @@ func restoreNamedKey(p *planner, r *keys.Object) {
 func mergeNamedKey(p *planner, current, backup *keys.Object, o order) {
 	numbered, next := *current, *current
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
-	activation, _ := p.mergeNumbers(namedKeyNumbers(&next), namedKeyNumbers(backup), o)
+	activation := p.mergeNumbers(namedKeyNumbers(&next), namedKeyNumbers(backup), o, true)
 	if p.applies(o) {
 		next.Disabled = backup.Disabled || next.Disabled && o != rolledBack
 	}
@@ -264,16 +272,34 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name {
 		p.scheduleVersion(&next)
 	}
-	if v.State != keys.Destroyed && isRetired(p.txn, v) {
-		next = *v.Destroy(p.At)
-		p.note(&p.plan.Kept, tablesByName[tableVersions], v, "is destroyed, because its master key was retired")
+	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && blockedIn(p.backup.View, v) && !blockedIn(p.result, v) {
+		next.State, next.Reason = keys.Suspended, "blocked in a restored backup"
 	}
 	next.Shadowed = tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil
 	return p.adding(tableVersions, &next)
 }
 
+// blockedIn reports whether a version's key is disabled in a state, or has a higher minimum version.
+func blockedIn(in *View, v *keys.Version) bool {
+	c, o := in.Tenant(v.Tenant).Context(v.Context), in.Tenant(v.Tenant).Object(v.Object)
+	if c == nil || c.Status != directory.Enabled {
+		return c != nil
+	}
+	if o != nil {
+		return o.Disabled || v.Number < o.MinimumVersion
+	}
+	return v.Number < c.MinimumVersion
+}
+
+// retiredMasterKey completes the line of the plan for key material that cannot be decrypted.
+const retiredMasterKey = "is not restored, because its master key was retired"
+
 func restoreVersion(p *planner, v *keys.Version) {
-	if !p.isGone(tableContexts, v.Tenant, v.Context) && !p.isGone(tableObjects, v.Tenant, v.Object) {
+	switch {
+	case p.isGone(tableContexts, v.Tenant, v.Context) || p.isGone(tableObjects, v.Tenant, v.Object):
+	case v.State != keys.Destroyed && isRetired(p.txn, v):
+		p.note(&p.plan.Skipped, tablesByName[tableVersions], v, retiredMasterKey)
+	default:
 		p.addAs("is restored", p.addingVersion(v, false))
 	}
 }

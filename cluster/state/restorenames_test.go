@@ -23,8 +23,8 @@ func TestBackupReportsWithholdNames(t *testing.T) {
 		for _, pair := range [][2]*memdb.MemDB{{bare, full}, {full, bare}, {broken, full}} {
 			b, current := backupOf(pair[0]), NewView(pair[1], 60)
 			b.LimitNames(visible)
-			kept, _ := b.PreservedSafeguards(current)
-			lost, _ := b.Losses(current)
+			kept, _ := keptBy(b, current)
+			lost, _ := changedBy(b, current)
 			lines = slices.Concat(lines, kept, lost, b.Report().Problems, b.KeysUnder(1))
 		}
 		return lines
@@ -58,7 +58,7 @@ func TestOperatorAuditScopeSurvivesRestore(t *testing.T) {
 	mustApply(t, db, statetest.NewTenant("ten-c"))
 	before := backupOf(db)
 	mustApply(t, db, restrict)
-	after := mustMerge(before, NewView(db, 60), 5000)
+	after := mustRestore(before, NewView(db, 60), 5000)
 	if got := after.Tenant("ten-c").Record().EffectiveSettings().OperatorScope(); got != directory.ApplianceScope {
 		t.Errorf("the restore reset the scope to %s", got)
 	}

@@ -23,7 +23,7 @@ func (p *planner) restoreObject(backup *directory.Secret) {
 		p.addAs("", p.adding(tableSecrets, backup)) // a tombstone
 		return
 	case underRetiredMasterKey(p.txn, t, v):
-		p.note(&p.plan.Kept, tablesByName[tableSecrets], backup, "remains destroyed, because its master key was retired")
+		p.note(&p.plan.Skipped, tablesByName[tableSecrets], backup, retiredMasterKey)
 		return
 	}
 	next, material := p.withFreeNames(backup), *v
@@ -62,6 +62,11 @@ func (p *planner) destroyedObject(s *directory.Secret, material *directory.Secre
 // restriction.
 func (p *planner) mergeObject(current, backup *directory.Secret, o order) {
 	now, then := current.Object, backup.Object
+	if current.Stamps.Last().IsZero() && backup.Stamps.Last().IsZero() && o == diverged { // revisions predate stamps
+		if o = backupOlder; then.Revision > now.Revision {
+			o = backupNewer
+		}
+	}
 	next, object := *current, *now
 	if o == backupNewer && !now.Destroyed() && !then.Erased {
 		object = *withRevocationOf(then, now)

@@ -46,6 +46,16 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 	return s != nil && (own == nil || !sameStore(own, s)) && markedDeleted(in.txn, tenant, s.ID)
 }
 
+// deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
+// is exempt if it was created later, on a site that kept using the store.
+func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
+	if !storeMarkedDeleted(in, r.Tenant, r.Store) {
+		return false
+	}
+	id := secretStoreOf(in.other.txn, r.Tenant, r.Store).ID
+	return !stamps.Born.IsZero() || createdAt <= first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id).At
+}
+
 func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
 	next := *current
 	added := slices.DeleteFunc(storeIDs(backup), func(id string) bool { return slices.Contains(storeIDs(current), id) })
@@ -61,7 +71,8 @@ func secretRecovery() recovery[directory.Secret] {
 		stamps: func(r *directory.Secret) *stamp.Set { return &r.Stamps },
 		same:   sameSecret,
 		trace: func(in *side, r *directory.Secret) bool {
-			return storeMarkedDeleted(in, r.Tenant, r.Store) || pruned(in.View, r) && in.saw(r.Stamps.Born)
+			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
+				pruned(in.View, r) && (in.isBackup || in.saw(r.Stamps.Born)) // see restoreObject
 		},
 		lost: func(p *planner, r *directory.Secret) {
 			switch {
@@ -177,10 +188,11 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 // secretVersionErased reports whether a state has used a version's number, and not for another value.
 func secretVersionErased(in *side, v *directory.SecretVersion) bool {
 	s, of := secretOf(in.txn, v.SecretRef), secretOf(in.other.txn, v.SecretRef)
-	if s == nil || of == nil || !sameSecret(s, of) {
-		return storeMarkedDeleted(in, v.Tenant, v.Store) || v.KMIP && of != nil && pruned(in.View, of) && in.saw(v.Stamps.Born)
+	if storeMarkedDeleted(in, v.Tenant, v.Store) {
+		return deletedWithStore(in, v.SecretRef, v.Stamps, v.CreatedAt)
 	}
-	return v.Number <= s.Versions && (s.Reserved == 0 || in.saw(v.Stamps.Born)) && secretVersionOf(in.txn, v.SecretRef, v.Number) == nil
+	return s != nil && of != nil && sameSecret(s, of) && v.Number <= s.Versions && (s.Reserved == 0 || in.saw(v.Stamps.Born)) &&
+		secretVersionOf(in.txn, v.SecretRef, v.Number) == nil
 }
 
 func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
@@ -188,7 +200,7 @@ func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 	switch s, of := secretOf(p.txn, v.SecretRef), secretOf(p.backup.txn, v.SecretRef); {
 	case v.KMIP || p.isGone(tableSecretStores, v.Tenant, v.Store): // the material comes back with its object
 	case underRetiredMasterKey(p.txn, t, v):
-		p.note(&p.plan.Kept, t, v, "remains destroyed, because its master key was retired")
+		p.note(&p.plan.Skipped, t, v, retiredMasterKey)
 	case s == nil || of == nil:
 		p.note(&p.plan.Skipped, t, v, "is not restored, because its secret is missing")
 	case sameSecret(s, of) && secretVersionOf(p.txn, v.SecretRef, v.Number) == nil:

@@ -13,8 +13,8 @@ import (
 var restoreSuperseded = rejection(fault.Conflict, "another restore or a recovery has started since")
 
 func beginRestore(txn *memdb.Txn, c command.BeginRestore) command.Outcome {
-	if !since5(txn) {
-		return restoreSuperseded // unreachable: the proposer checks the version
+	if historyOf(txn) == nil {
+		return restoreSuperseded // unreachable: the proposer checks the protocol version
 	}
 	id := newStamp(txn).Count
 	editHistory(txn, func(h *history) { h.Restore, h.Restoring, h.Unstamped = id, c.Digest, h.Unstamped.With(c.Unstamped...) })

@@ -128,12 +128,19 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 	}
 	next := *current
 	if o.lostChanges() {
-		if p.cluster.orderOf(current.Rekeyed, backup.Rekeyed) == backupNewer {
+		switch rekeyed := p.cluster.orderOf(current.Rekeyed, backup.Rekeyed); {
+		case rekeyed == backupNewer:
 			next.Password, next.PasswordBy, next.Rekeyed = backup.Password, backup.PasswordBy, backup.Rekeyed
+		case rekeyed != diverged || current.Password == backup.Password:
+		case backup.Password == "" && !backup.Rekeyed.IsZero(): // the current one may have been set with the revoked one
+			next.Password, next.PasswordBy, next.Rekeyed = "", "", p.now
+		default:
+			p.note(&p.plan.Skipped, tablesByName[tableUsers], current, "keeps the current password, although the backup "+
+				"has another that may be newer; reset it")
 		}
 		next.Contained, next.Controls = p.laterContainment(current.Contained, backup.Contained), directory.AddControls(current.Controls, backup.Controls)
 		next.Passkeys = mergeMembers(p, current.Passkeys, backup.Passkeys, o,
-			func(k directory.Passkey) (string, stamp.Stamp, bool) { return k.ID, k.Born, true })
+			func(k directory.Passkey) (string, stamp.Stamp, bool) { return k.ID, k.Born, o == backupNewer })
 	}
 	credentials := next
 	next.Status, next.Roles = stricterStatus(current.Status, backup.Status), directory.WeakerRoles(current.Roles, backup.Roles)
@@ -156,7 +163,7 @@ func (p *planner) laterContainment(current, backup stamp.Stamp) stamp.Stamp {
 	switch {
 	case backup.IsZero() || backup == current || p.cluster.saw(backup):
 		return current
-	case current.IsZero() || p.backup.saw(current):
+	case current.IsZero() || p.backup.sawChange(current):
 		return backup
 	default:
 		return p.now
@@ -185,7 +192,8 @@ func mergeMembers[M any](p *planner, current, backup []M, o order, describe func
 // containedHere reports whether the cluster has deleted a user, or revoked what they issued, since the backup's state.
 func (p *planner) containedHere(user string) bool {
 	if u := p.cluster.User(user); u != nil {
-		return !u.Contained.IsZero() && !p.backup.saw(u.Contained)
+		then := p.backup.User(user)
+		return !u.Contained.IsZero() && (then == nil || then.Contained != u.Contained) && !p.backup.sawChange(u.Contained)
 	}
 	u := p.backup.User(user)
 	return u != nil && p.deletedHere(tablesByName[tableUsers], u)

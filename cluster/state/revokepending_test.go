@@ -35,7 +35,7 @@ var permissionsByTable = map[string]string{
 	tableMasters: "none", tableLegacy: "none", tablePolicies: "none", tableUsage: "none", tableBackupRuns: "none", tableOutcomes: "none",
 	tableSecretStores: "none", tableSecrets: "none", tableSecretVersions: "none",
 	tableCustodians: "none: a share opens a backup, not a node",
-	tableAuditLogs:  "none", tableAuditMemberships: "none",
+	tableAuditLogs:  "none", tableAuditMemberships: "none", tableHistory: "none",
 	tableAuditHolds: "none: it takes one away, and somebody else releases it",
 	tableMembers:    "none of a person's: an operator removes it",
 }

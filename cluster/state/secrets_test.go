@@ -121,8 +121,8 @@ func TestRestoreOfSecrets(t *testing.T) {
 		versions          uint32
 	}{
 		"newer version": {[]command.Command{writeDB(3)}, "1 2 3", "1 2 3", 3},
-		"deleted":       {[]command.Command{command.SetSecretDeleted{Secret: ref, Deleted: true, At: 40}}, "1 2d", "1 2", 2},
-		"scheduled":     {[]command.Command{destroyDB(1)}, "1x 2", "1 2", 2},
+		"deleted":       {[]command.Command{command.SetSecretDeleted{Secret: ref, Deleted: true, At: 40}}, "1 2d", "1 2d", 2},
+		"scheduled":     {[]command.Command{destroyDB(1)}, "1x 2", "1x 2", 2},
 		"erased":        {[]command.Command{writeDB(3), destroyDB(1, 3), shredDue}, "2", "1x 2", 3},
 		"store deleted": {emptyCellar, "", "1x 2x", 0},
 		"store name reused": {
@@ -141,7 +141,7 @@ func TestRestoreOfSecrets(t *testing.T) {
 			if got := describeDB(after); got != c.forward || versions != c.versions {
 				t.Errorf("versions %q of %d, want %q of %d", got, versions, c.forward, c.versions)
 			}
-			if lost, _ := older.Losses(NewView(db, 60)); strings.Contains(strings.Join(lost, "\n"), "secret") {
+			if lost, _ := changedBy(older, NewView(db, 60)); strings.Contains(strings.Join(lost, "\n"), "secret") {
 				t.Errorf("reported as lost: %q", lost)
 			}
 			if got := describeDB(restoreConsistently(t, takeBackup(t, db), before)); got != c.backward {

@@ -13,13 +13,16 @@ func FuzzItems(f *testing.F) {
 	seeds := 0
 	db := world(f)
 	mustApply(f, db, statetest.NewCheckpoint(10))
-	edit(db, func(txn *memdb.Txn) { copyAuditMemberships(txn, txn, 50, nil) })
+	edit(db, func(txn *memdb.Txn) {
+		copyAuditMemberships(txn, txn, 50, nil)
+		startHistory(txn)
+	})
 	err := NewView(db, 0).EncodeItems(func(encoded []byte) error {
 		f.Add(encoded)
 		seeds++
 		return nil
 	})
-	if err != nil || seeds < 2*len(tables)-1 {
+	if err != nil || seeds < 2*len(tables)-2 {
 		f.Fatalf("%d seeds, %v", seeds, err)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

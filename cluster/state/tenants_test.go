@@ -94,7 +94,7 @@ func TestDeleteTenantLeavesNothing(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, deletion(10, 5))
 	before := countRecordsContaining(t, db, "ten-a")
-	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableOutcomes, tableMasterKeys, tableCustodians, tableAuditLogs, tableAuditMemberships, tableDeleted, tableKeyDeletions}
+	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableOutcomes, tableMasterKeys, tableCustodians, tableAuditLogs, tableAuditMemberships, tableDeleted, tableKeyDeletions, tableHistory}
 	for _, table := range tables {
 		if before[table.name] == 0 && !slices.Contains(ofNoTenant, table.name) {
 			t.Errorf("everything has no record in %s: this test would not see one that stays", table.name)

@@ -89,13 +89,13 @@ func TestRestoreKeepsTransitRestrictions(t *testing.T) {
 	db := hsmWorld(t, 4)
 	mustApply(t, db, statetest.NewTenant("ten-c"), importedTransitKey(4, 5))
 	before := backupOf(db)
-	restored := mustMerge(before, NewView(db, 60), 5000).Tenant("ten-c")
-	if v := restored.VersionNumbered("K", "", 5); v.Leased < keys.RotateAt || !v.HasHMACKey() {
-		t.Errorf("the restore trusts the message count, or lost the HMAC key: %+v", v)
+	restored := mustRestore(before, NewView(db, 60), 5000).Tenant("ten-c")
+	if v := restored.VersionNumbered("K", "", 5); v.Leased != 0 || !v.HasHMACKey() {
+		t.Errorf("the restore changed a message count that it knows, or lost the HMAC key: %+v", v)
 	}
 	mustApply(t, db, command.DeleteTransitKey{Tenant: "ten-c", Name: "K", At: 100, Wait: 100},
 		command.ChangeSettings{Tenant: "ten-c", Settings: directory.Settings{Revision: 1, ForbidTransitFormat: true}})
-	restored = mustMerge(before, NewView(db, 60), 5000).Tenant("ten-c")
+	restored = mustRestore(before, NewView(db, 60), 5000).Tenant("ten-c")
 	if !restored.Context("K").TransitDeleted() || restored.VersionNumbered("K", "", 5).DestroyAt != 200 ||
 		!restored.Record().EffectiveSettings().ForbidTransitFormat {
 		t.Errorf("the restore undid a deletion or a setting: %+v", restored.Context("K").Transit)

@@ -107,7 +107,7 @@ func TestRestoreOfWorkloads(t *testing.T) {
 		db := world(t)
 		mustApply(t, db, revocation)
 		current := NewView(db, 99)
-		restored := mustMerge(backup, current, 5000)
+		restored := mustRestore(backup, current, 5000)
 		for _, table := range []string{tableIssuers, tableBindings} {
 			if !bytes.Equal(encodedTable(current, table), encodedTable(restored, table)) {
 				t.Errorf("after removing the %s, a restore changed table %s", name, table)
@@ -121,7 +121,7 @@ func TestRestoreOfWorkloads(t *testing.T) {
 	cluster := statetest.NewCluster()
 	cluster.Cluster.ID = "cls_new"
 	applyAll(t, db, cluster, statetest.NewTenant("ten-new"), taken)
-	tenant := mustMerge(backup, NewView(db, 3), 5000).Tenant("ten-a")
+	tenant := mustRestore(backup, NewView(db, 3), 5000).Tenant("ten-a")
 	if tenant.Issuer("issuer-ten-a") != nil || tenant.Binding("binding-one") != nil {
 		t.Error("the restore took over an audience")
 	}

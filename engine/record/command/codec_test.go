@@ -116,6 +116,9 @@ func emptyField(v reflect.Value) string {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
+			if FieldVersion(v.Type().Field(i)) != 0 && v.Type().PkgPath() != reflect.TypeFor[Tick]().PkgPath() {
+				continue // the state machine assigns the newer fields of records
+			}
 			if missing := emptyField(v.Field(i)); missing != "" {
 				return v.Type().Field(i).Name + "." + missing
 			}

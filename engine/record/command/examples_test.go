@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // examples has one fully filled command of each type: the golden files are their encodings.
@@ -372,6 +373,9 @@ var examples = [len(kinds)]Command{
 	}},
 	133: RenewKMIPCertificate{Tenant: tenantID, Application: applicationID, Key: fill(32, 43), Certificate: fullKMIPCertificate},
 	134: WaiveStandbys{Generation: 2, Standbys: []string{"node_2"}},
+	135: BeginRestore{Digest: [32]byte(fill(32, 44)), Unstamped: stamp.Vector{{History: 3, Count: 9}}},
+	136: RestoreRecords{Restore: 7, Contained: 5, Steps: []RestoreStep{{Writes: []RestoreWrite{{Table: 4, Old: fill(3, 1), New: fill(3, 2)}}}}},
+	137: FinishRestore{Restore: 7, Seen: stamp.Vector{{History: 3, Count: 9}}},
 }
 
 var fullSecretVersion = directory.SecretVersion{
@@ -404,6 +408,7 @@ var fullPatterns = directory.PatternGrants{
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
+	"ResetMembers-history": ResetMembers{Survivor: "node_2", At: 1760000000090, History: 7, Index: 90},
 	"CreateSecretStore-kmip": func() Command {
 		c := example[CreateSecretStore]()
 		c.Store.KMIP, c.Store.PrunedThrough, c.Store.MergedIDs = true, 1760000000089, []string{"store_3"}

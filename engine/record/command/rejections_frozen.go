@@ -14,6 +14,10 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"a standby does not have the master key yet",
 		"a standby does not have the master key yet; see 'cryptoserve cluster master-key'",
 	},
+	{
+		"another restore or a recovery has started since",
+		"another restore or a recovery has started since this restore began",
+	},
 	{"a context with this name exists already", "a context with this name already exists; choose another name"},
 	{
 		"forbidding the transit format requires cluster protocol version 4",

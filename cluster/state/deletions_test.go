@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/go-memdb"
@@ -24,9 +25,12 @@ func worldAtProtocol(t *testing.T, version uint32) *memdb.MemDB {
 	return db
 }
 
+// backupIndex gives each backup a higher log index than the previous one.
+var backupIndex atomic.Uint64
+
 func takeBackup(t *testing.T, db *memdb.MemDB) *Backup {
 	t.Helper()
-	b, err := ReadBackup(bytes.NewReader(recordsOf(t, NewView(db, 50))), nil)
+	b, err := ReadBackup(bytes.NewReader(recordsOf(t, NewView(db, 50+backupIndex.Add(1)))), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +40,7 @@ func takeBackup(t *testing.T, db *memdb.MemDB) *Backup {
 // restoreConsistently restores b and checks that the result has no dangling references.
 func restoreConsistently(t *testing.T, b *Backup, current *View) *View {
 	t.Helper()
-	after := mustMerge(b, current, 5000)
+	after := mustRestore(b, current, 5000)
 	if r := (&Backup{Cluster: after.Cluster().ID, view: after}).Report(); r.Found != 0 {
 		t.Errorf("the restored state is inconsistent: %q", r.Problems)
 	}
@@ -53,7 +57,7 @@ func eraseOrchard(t *testing.T, db *memdb.MemDB) {
 		for _, v := range tenantA(db).Versions() {
 			put(txn, tableVersions, v.Destroy(100))
 		}
-		dropGrants(txn, tenantA(db).Context(statetest.Orchard))
+		replace(txn, tableApplications, tenantA(db).Application(statetest.AppID("ten-a")), func(n *directory.Application) { n.Grants = nil })
 		dropLegacy(txn, "ten-a", 1)
 		eraseLegacyMaster(txn, tenantA(db).LegacyMaster(1), tenantA(db).Contexts(), "ten-a")
 	})
@@ -63,17 +67,19 @@ func eraseOrchard(t *testing.T, db *memdb.MemDB) {
 func TestInvariant06RestoreKeepsDeletedKeysDestroyed(t *testing.T) {
 	const importedID = "key_orchard_a1b2c3d4"
 	newKey, newNamed := statetest.KeyID(statetest.Orchard, 77), statetest.KeyID("other", 78)
+	again := statetest.NewContext("ten-a", statetest.Orchard, newKey)
+	again.Context.CreatedAt++
 	reimport := statetest.NewLegacy("ten-a", statetest.Orchard, importedID, 3)
 	reimport.Masters, reimport.Import = []keys.LegacyMaster{statetest.NewMaster("ten-a", 3)}, statetest.ImportHSM
 	for name, since := range map[string][]command.Command{
 		"context deleted":     nil,
-		"context name reused": {statetest.NewContext("ten-a", statetest.Orchard, newKey)},
+		"context name reused": {again},
 		"key name reused": {
 			statetest.NewContext("ten-a", "other", statetest.KeyID("other", 1)),
-			statetest.NewKey("ten-a", "other", statetest.Press, newNamed),
+			statetest.Changed(statetest.NewKey("ten-a", "other", statetest.Press, newNamed), func(c *command.CreateKey) { c.Object.CreatedAt++ }),
 		},
 		"imported again": {
-			statetest.NewContext("ten-a", statetest.Orchard, newKey),
+			again,
 			statetest.HSMImport("ten-a", statetest.ImportHSM, 1, statetest.ExpiryTime), reimport,
 		},
 		"tenant deleted": {deletion(10, 5), command.DeleteTenant{Tenant: "ten-a", At: 15}},

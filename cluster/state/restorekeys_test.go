@@ -1,7 +1,6 @@
 package state
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-memdb"
@@ -12,26 +11,6 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// backupOf returns the current state of db as a Backup.
-func backupOf(db *memdb.MemDB) *Backup {
-	v := NewView(db, 50)
-	return &Backup{Cluster: v.Cluster().ID, Index: 50, view: v}
-}
-
-// restoreOver returns a new database with the result of restoring b over db.
-func restoreOver(db *memdb.MemDB, b *Backup, at int64) *memdb.MemDB {
-	after := mustMerge(b, NewView(db, 60), at)
-	next := New()
-	edit(next, func(txn *memdb.Txn) {
-		for _, t := range tables {
-			for record := range allRecords(after.txn, t.name) {
-				put(txn, t.name, record)
-			}
-		}
-	})
-	return next
-}
-
 // canDecrypt reports whether v has the key version's context and key material, and allows decryption with it.
 func canDecrypt(v *View, want *keys.Version) bool {
 	got := v.Tenant(want.Tenant).Version(want.ID)
@@ -39,7 +18,7 @@ func canDecrypt(v *View, want *keys.Version) bool {
 		return false
 	}
 	same := *got
-	same.State, same.DeactivatedAt, same.Leased = want.State, want.DeactivatedAt, want.Leased
+	same.State, same.DeactivatedAt, same.Leased, same.Stamps = want.State, want.DeactivatedAt, want.Leased, want.Stamps
 	return string(encodedRecord(&same)) == string(encodedRecord(want))
 }
 
@@ -86,7 +65,7 @@ func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 	}
 	db = restoreOver(db, old, 5000)
 	check(db, "after the mistaken restore")
-	if c := NewView(db, 0).Tenant("ten-a").Context(statetest.Orchard); c.ActiveKey != statetest.OrchardKey(1, 2) || c.Versions != 3 {
+	if c := NewView(db, 0).Tenant("ten-a").Context(statetest.Orchard); c.ActiveKey != statetest.KeyID(statetest.Orchard, 9001) || c.Versions != 3 {
 		t.Errorf("%+v", c)
 	}
 	since(db, rotation(4, 9003), press(3, 9004))
@@ -94,29 +73,6 @@ func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 	check(db, "after it was undone")
 	since(db, rotation(5, 9005), press(4, 9006))
 	check(db, "later")
-}
-
-// TestRestoreNamesWhatItChanges checks that the operator is told which keys are kept, how much they were used, and what
-// is lost.
-func TestRestoreNamesWhatItChanges(t *testing.T) {
-	db := world(t)
-	backup := backupOf(db)
-	newer := statetest.KeyID(statetest.Orchard, 9001)
-	mustApply(t, db, command.RotateContext{Version: statetest.NewVersion("ten-a", statetest.Orchard, 3, newer)},
-		command.MergeUsage{Usage: []keys.Usage{{Key: newer, Tenant: "ten-a", Protected: 1204}}}, statetest.User("ten-a", 30, directory.Admin))
-	now := NewView(db, 60)
-	kept, _ := backup.PreservedSafeguards(now)
-	changed, count := backup.Losses(now)
-	text := strings.Join(append(kept, changed...), "\n")
-	user := now.Tenant("ten-a").User(statetest.UserID("ten-a", 30))
-	for _, want := range []string{newer + " (version 3 of", "deactivated", "1204 times", "user " + user.Name + " is dropped", "context orchard reverts"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("nothing says %q:\n%s", want, text)
-		}
-	}
-	if count != len(changed) {
-		t.Errorf("%d of %d", len(changed), count)
-	}
 }
 
 // TestRestoreKeepsGrantsOfNewerContexts checks that a restore keeps the grants on contexts created after the backup.
@@ -128,7 +84,7 @@ func TestRestoreKeepsGrantsOfNewerContexts(t *testing.T) {
 	mustApply(t, db, statetest.NewContext("ten-a", "newer", statetest.KeyID("newer", 1)), command.ChangeApplication{
 		Tenant: "ten-a", Application: statetest.AppID("ten-a"), Before: grants, Grants: append(grants[:len(grants):len(grants)], directory.Grant{Context: "newer", Decrypt: true}),
 	})
-	after := mustMerge(backup, NewView(db, 60), 5000)
+	after := mustRestore(backup, NewView(db, 60), 5000)
 	if g, ok := app(after).Grant("newer"); !ok || !g.Decrypt || g.Encrypt {
 		t.Errorf("%+v", app(after).Grants)
 	}
@@ -153,14 +109,14 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 		put(txn, tableLegacy, &legacy.Keys[0])
 		put(txn, tableUsage, &keys.Usage{Key: keys.LegacyUse(1, "own"), Tenant: "ten-new", Processed: 5})
 	})
-	after := mustMerge(backup, NewView(db, 3), 5000)
+	after := mustRestore(backup, NewView(db, 3), 5000)
 	tenant := after.Tenant("ten-new")
 	key := tenant.LegacyKey("old-key")
 	if key == nil || tenant.LegacyMaster(key.Master) == nil || string(tenant.LegacyMaster(key.Master).KCV) != string(master.KCV) ||
 		tenant.Usage(keys.LegacyUse(key.Master, "own")) == nil {
 		t.Fatalf("the imported keys are gone: %+v, %+v", key, tenant.LegacyMasters())
 	}
-	if m := after.Tenant("ten-a").LegacyMaster(1); m == nil || string(m.KCV) == string(master.KCV) {
+	if m := after.Tenant("ten-a").LegacyMaster(after.Tenant("ten-a").LegacyKey("key_orchard_a1b2c3d4").Master); m == nil || string(m.KCV) == string(master.KCV) {
 		t.Errorf("the backup's imported master key is %+v", m)
 	}
 	if name := tenant.Record().Name; name != backup.View().Tenant("ten-a").Record().Name+"-2" || after.TenantNamed(name).ID != "ten-new" {
@@ -168,25 +124,5 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 	}
 	if r := (&Backup{Cluster: "cls_new", view: after}).Report(); r.Found != 0 {
 		t.Errorf("%q", r.Problems)
-	}
-}
-
-// TestRestoreEndsTokensOfNewerTenants checks that revoked access stays revoked in a tenant that is not in the backup,
-// although the restore clears the revocation records.
-func TestRestoreEndsTokensOfNewerTenants(t *testing.T) {
-	db := world(t)
-	backup := backupOf(db)
-	later := statetest.NewApplication("ten-late", "app-later", "late")
-	later.Application.Name, later.Application.NotBefore = "later", 7000
-	mustApply(t, db, statetest.NewTenant("ten-late"), statetest.NewContext("ten-late", "late", statetest.KeyID("late", 1)),
-		statetest.NewApplication("ten-late", "app-late", "late"), later)
-	if lost, _ := backup.Losses(NewView(db, 60)); strings.Contains(strings.Join(lost, "\n"), "app-late") {
-		t.Errorf("a loss is announced: %q", lost)
-	}
-	after := mustMerge(backup, NewView(db, 60), 5000)
-	for id, want := range map[string]int64{"app-late": 5000, "app-later": 7000} {
-		if app := after.Application(id); app == nil || app.NotBefore != want {
-			t.Errorf("%s after the restore: %+v", id, app)
-		}
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-memdb"
-
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -19,15 +17,14 @@ func restoredAfter(t *testing.T, before, since []command.Command) (*View, []stri
 	t.Helper()
 	db := world(t)
 	mustApply(t, db, before...)
-	old := NewView(db, 50)
-	backup := &Backup{Cluster: old.Cluster().ID, Index: 50, view: NewView(db, 50)}
+	backup := backupOf(db)
 	mustApply(t, db, since...)
 	current := NewView(db, 60)
-	kept, count := backup.PreservedSafeguards(current)
+	kept, count := keptBy(backup, current)
 	if count != len(kept) {
 		t.Fatalf("%d of %d are told", len(kept), count)
 	}
-	return mustMerge(backup, current, 5000), kept
+	return mustRestore(backup, current, 5000), kept
 }
 
 // TestRestoreKeepsTheStricter checks that a restore keeps the stricter of the backed-up and current safeguards, and
@@ -47,31 +44,31 @@ func TestRestoreKeepsTheStricter(t *testing.T) {
 	}{
 		"approval rules": {[]command.Command{noApprovals}, []command.Command{statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2))}, func(v *TenantView) bool {
 			return v.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) == 2
-		}, "approval rules"},
+		}, "keeps its current state"},
 		"approval rules of the backup": {nil, []command.Command{noApprovals}, func(v *TenantView) bool {
 			return v.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) == 2
 		}, ""},
-		"a user who was disabled":     {nil, []command.Command{statusOf(3, directory.Disabled)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "is disabled"},
+		"a user who was disabled":     {nil, []command.Command{statusOf(3, directory.Disabled)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "keeps its current state"},
 		"a user who was deleted":      {nil, []command.Command{deletionOf(3)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "restored as disabled"},
-		"a role that was taken away":  {nil, []command.Command{rolesOf(2, directory.Viewer)}, func(v *TenantView) bool { return slices.Equal(user(2)(v).Roles, []directory.Role{directory.Viewer}) }, "does not regain roles"},
+		"a role that was taken away":  {nil, []command.Command{rolesOf(2, directory.Viewer)}, func(v *TenantView) bool { return slices.Equal(user(2)(v).Roles, []directory.Role{directory.Viewer}) }, "keeps its current state"},
 		"a role that was given":       {[]command.Command{rolesOf(3, directory.Viewer)}, []command.Command{rolesOf(3, directory.Owner)}, func(v *TenantView) bool { return slices.Equal(user(3)(v).Roles, []directory.Role{directory.Viewer}) }, ""},
 		"a password that was changed": {nil, []command.Command{ownPassword(3)}, func(v *TenantView) bool { return user(3)(v).Password == "$own" }, ""},
 		"an application that was disabled": {nil, []command.Command{command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled}},
-			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "is disabled"},
+			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "keeps its current state"},
 		"an application that was deleted": {nil, []command.Command{command.DeleteApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a")}},
 			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "restored as disabled"},
 		"a grant that was taken away": {nil, []command.Command{grants(true, false)}, func(v *TenantView) bool {
 			g, _ := app(v).Grant(statetest.Orchard)
 			return g.Encrypt && !g.Decrypt
-		}, "does not regain permissions"},
+		}, "keeps its current state"},
 		"a context that was disabled": {nil, []command.Command{command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: directory.Disabled}},
 			func(v *TenantView) bool { return v.Context(statetest.Orchard).Status == directory.Disabled }, "context " + statetest.Orchard},
 		"a version that was compromised": {nil, []command.Command{command.SetVersionState{Tenant: "ten-a", Key: statetest.OrchardKey(1, 1), State: keys.Compromised, At: 60}},
-			func(v *TenantView) bool { return v.Version(statetest.OrchardKey(1, 1)).State == keys.Compromised }, "is compromised"},
+			func(v *TenantView) bool { return v.Version(statetest.OrchardKey(1, 1)).State == keys.Compromised }, "remains compromised"},
 		"an imported master key that was destroyed": {nil, []command.Command{noApprovals, command.DestroyLegacy{Tenant: "ten-a", Master: 1, At: 60, Reason: "over"}},
 			func(v *TenantView) bool { return v.LegacyMaster(1) == nil && len(slices.Collect(v.LegacyKeys())) == 0 }, "remains destroyed"},
 		"a minimum version": {nil, []command.Command{command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 2}},
-			func(v *TenantView) bool { return v.Context(statetest.Orchard).MinimumVersion == 2 }, "minimum version"},
+			func(v *TenantView) bool { return v.Context(statetest.Orchard).MinimumVersion == 2 }, "keeps its current state"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			after, kept := restoredAfter(t, c.before, c.since)
@@ -126,38 +123,5 @@ func TestRestoreLocksNobodyOut(t *testing.T) {
 	after, kept := restoredAfter(t, nil, since)
 	if u := after.Tenant("ten-a").User(statetest.UserID("ten-a", 30)); u == nil || u.Status != directory.Enabled || len(owners) == 0 {
 		t.Errorf("no owner is left: %+v, %q", u, kept)
-	}
-}
-
-// TestRestoreOfWhatARestoreDropped checks that records dropped by an earlier restore are not treated as deleted and can
-// be restored unchanged.
-func TestRestoreOfWhatARestoreDropped(t *testing.T) {
-	db := world(t)
-	newcomer := statetest.User("ten-a", 30, directory.Admin)
-	newcomer.User.CreatedAt = 200
-	mustApply(t, db, newcomer)
-	backup := &Backup{Cluster: NewView(db, 0).Cluster().ID, view: NewView(db, 50)}
-	mustApply(t, db, deletionOf(30))
-	edit(db, func(txn *memdb.Txn) {
-		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-2", Backup: "backup-old", At: 100})
-		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-3", Backup: "backup-old", At: 300, Restore: true})
-	})
-	if u := mustMerge(backup, NewView(db, 60), 5000).Tenant("ten-a").User(statetest.UserID("ten-a", 30)); u.Status != directory.Enabled {
-		t.Errorf("%+v", u)
-	}
-}
-
-// TestRestoreReportsALoweredMinimumVersion covers a minimum version that is above every version in the backup.
-func TestRestoreReportsALoweredMinimumVersion(t *testing.T) {
-	after, kept := restoredAfter(t, nil, []command.Command{
-		command.RotateContext{Version: statetest.NewVersion("ten-a", statetest.Orchard, 3, statetest.OrchardKey(9, 9))},
-		command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 3},
-	})
-	if got := after.Tenant("ten-a").Context(statetest.Orchard).MinimumVersion; got != 2 {
-		t.Errorf("minimum version = %d, want 2", got)
-	}
-	report := strings.Join(kept, "\n")
-	if !strings.Contains(report, "minimum version 2, not its current 3") || strings.Contains(report, "status, minimum version") {
-		t.Errorf("report = %q", kept)
 	}
 }
