@@ -133,9 +133,11 @@ lifecycle: deps ## Run random key, backup and node operations against a model: f
 drills: deps ## Execute the runbooks on a three-node cluster
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/drills
 
+# OMIT is a pattern of tests to leave out.
 e2e-install: image ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian skopeo
-	VERSION='$(VERSION)' $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e ./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
+	VERSION='$(VERSION)' $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -skip '$(OMIT)' -tags e2e ./appliance/test/installtest \
+		-args -packages '$(abspath $(PACKAGES))'
 
 PICTURES ?= dist/pictures
 

@@ -37,14 +37,22 @@ $python -m zipfile --extract "$work"/*.whl "$work/wheel"
 cmp ../../LICENSE "$(find "$work/wheel" -name LICENSE)"
 $python -m venv --without-pip --system-site-packages "$work/venv"
 "$work/venv/bin/python" -m pip install --quiet --no-index --no-deps "$work"/*.whl
-"$work/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}"
 
-if ! command -v micromamba >/dev/null; then
-	echo "micromamba is not in PATH, so Pydantic 2 and SQLAlchemy 2 were NOT tested" >&2
-	[ "${CI:-}" != true ]
-	exit
-fi
-micromamba create --quiet --yes --prefix "$work/conda" --override-channels --channel conda-forge \
-	python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx pip pytest pyyaml alembic greenlet psycopg
-"$work/conda/bin/python" -m pip install --quiet --no-index --no-deps --root-user-action ignore "$work"/*.whl
-"$work/conda/bin/python" -m pytest -p no:cacheprovider "${@:2}"
+# The tests mostly wait, so run both environments concurrently.
+conda_tests() {
+	if ! command -v micromamba >/dev/null; then
+		echo "micromamba is not in PATH, so Pydantic 2 and SQLAlchemy 2 were NOT tested"
+		[ "${CI:-}" != true ]
+		return
+	fi
+	micromamba create --quiet --yes --prefix "$work/conda" --override-channels --channel conda-forge \
+		python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx pip pytest pyyaml alembic greenlet psycopg
+	"$work/conda/bin/python" -m pip install --quiet --no-index --no-deps --root-user-action ignore "$work"/*.whl
+	"$work/conda/bin/python" -m pytest -p no:cacheprovider "$@"
+}
+conda_tests "${@:2}" >"$work/conda.log" 2>&1 &
+status=0
+"$work/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}" || status=$?
+wait $! || status=$?
+cat "$work/conda.log"
+exit "$status"
