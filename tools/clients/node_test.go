@@ -145,12 +145,12 @@ func shell(t *testing.T, dir, script string) string {
 	return run(t, dir, "bash", "-euo", "pipefail", "-c", script)
 }
 
-// post sends a request that the client under test cannot send itself.
-func post(t *testing.T, path string, body any) {
+// post sends a request that the client under test cannot send itself, and returns the response.
+func post(t *testing.T, path string, body any) string {
 	t.Helper()
 	encoded, err := json.Marshal(body)
 	check(t, err)
-	run(t, "", "curl", "--silent", "--show-error", "--fail-with-body", "--cacert", os.Getenv("VAULT_CACERT"),
+	return run(t, "", "curl", "--silent", "--show-error", "--fail-with-body", "--cacert", os.Getenv("VAULT_CACERT"),
 		"--header", "X-Vault-Token: "+os.Getenv("VAULT_TOKEN"), "--data", string(encoded), os.Getenv("VAULT_ADDR")+"/v1/"+path)
 }
 

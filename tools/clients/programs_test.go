@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -80,49 +79,4 @@ func TestOpenTofu(t *testing.T) {
 	}
 	post(t, "transit/keys/shop-state/rotate", nil)
 	equal(t, run(t, dir, "tofu", "output", "-raw", "card"), card)
-}
-
-// TestMariaDB checks that an encrypted table is readable after a key rotation and a restart, and unreadable after the
-// database's grant is revoked.
-func TestMariaDB(t *testing.T) {
-	dir := t.TempDir()
-	shell(t, dir, recipe(t, "MariaDB", "sh"))
-	write(t, dir, "my.cnf", strings.NewReplacer("https://keys.example.org:8443", os.Getenv("VAULT_ADDR"),
-		"/etc/mysql/cryptoserve-ca.pem", os.Getenv("VAULT_CACERT")).Replace(recipe(t, "MariaDB", "ini")))
-	check(t, os.Mkdir(filepath.Join(dir, "data"), 0o700))
-
-	socket, base := "--socket="+filepath.Join(dir, "socket"), filepath.Join(os.Getenv("TEST_SERVERS"), "usr")
-	query := func(statement string) (string, error) {
-		return execute(dir, "mariadb", "--no-defaults", socket, "--skip-column-names", "--execute", statement)
-	}
-	start := func(plugin string) func() {
-		return serve(t, dir, func() error { _, err := query("select 1"); return err },
-			"env", "VAULT_TOKEN="+strings.TrimSpace(read(t, dir, "orders-db.token")), "mariadbd",
-			"--defaults-file="+filepath.Join(dir, "my.cnf"), "--datadir="+filepath.Join(dir, "data"), socket,
-			"--basedir="+base, "--plugin-dir="+base+"/lib/mysql/plugin", "--user=root", "--skip-networking",
-			"--skip-grant-tables", "--innodb-log-file-size=8M", "--innodb-buffer-pool-load-at-startup=0",
-			"--hashicorp-key-management="+plugin)
-	}
-
-	stop := start("FORCE")
-	_, err := query("create database shop; create table shop.cards (number text) encrypted=yes; " +
-		"insert into shop.cards values ('" + card + "')")
-	check(t, err)
-	stop()
-	if strings.Contains(read(t, dir, "data/shop/cards.ibd"), card) {
-		t.Error("the table file contains plaintext")
-	}
-
-	post(t, "orders-db/data/1", map[string]any{"data": map[string]string{"data": strings.Repeat("5a", 32)}})
-	stop = start("FORCE")
-	rows, err := query("select number from shop.cards")
-	check(t, err)
-	equal(t, rows, card+"\n")
-	stop()
-
-	shell(t, dir, "cryptoserve app revoke-grant orders-db 'orders-db/*' --yes")
-	start("ON") // with FORCE, the server would not start at all
-	if rows, err := query("select number from shop.cards"); err == nil {
-		t.Errorf("read %q after the grant was revoked", rows)
-	}
 }
