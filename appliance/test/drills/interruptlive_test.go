@@ -11,30 +11,24 @@ import (
 	"time"
 )
 
-// sessionEnded is the error that an operator gets after a restore, which revokes all sessions.
-const sessionEnded = "HTTP 401"
-
-// interruptLiveRestore interrupts the restore of a running cluster.
+// interruptLiveRestore interrupts the restore of a running cluster, and repeats it with the same session.
 func (s *site) interruptLiveRestore(leads *host) {
 	s.t.Helper()
 	s.mustRun("cryptoserve backup create --output json")
 	restore := fmt.Sprintf("cryptoserve backup restore %[1]s --confirm %[1]s --force --reason drill", field(s.t, s.output, "backup"))
 	s.mustRun(fmt.Sprintf("cryptoserve user create newcomer --role viewer --password-file <(printf '%s')", password))
 	s.encryptSamples("after the backup")
-	// The restore first backs up the current state, and then writes the restored state as a snapshot.
-	for _, step := range []string{"backups", filepath.Join("raft", "snapshots")} {
-		before := count(leads, step)
-		s.killDuring(leads, restore, func() bool { return count(leads, step) > before })
+	// The restore first backs up the current state. Its writes to the Raft log begin when that backup is complete.
+	for _, files := range []string{"backups/*", "backups/backup_*.csbackup"} {
+		before := count(leads, files)
+		s.killDuring(leads, restore, func() bool { return count(leads, files) > before })
 	}
-	if !strings.Contains(s.output, sessionEnded) { // else it took place
-		s.mustRun(restore)
-	}
-	s.signInAgain("rescuer")
+	s.mustRun(restore)
 	s.awaitHealthy()
-	s.mustRun("cryptoserve user list")
-	if strings.Contains(s.output, "newcomer") {
-		s.t.Errorf("the restore did not take place:\n%s", s.output)
-	}
+	s.requireUserStatus("newcomer", "disabled")
+	s.until(func() bool {
+		return s.tryRun("cryptoserve cluster digest") == nil && strings.Contains(s.output, "equal")
+	})
 }
 
 // interruptRemoval kills the leader when a node removal starts, and again after it is committed but before the node has
@@ -71,14 +65,12 @@ func (s *site) killDuring(m *host, command string, there func() bool) {
 	<-ended
 	s.launch(m, "serve", "--config", m.config())
 	s.awaitReady(m)
-	s.until(func() bool {
-		return s.tryRun("cryptoserve cluster status") == nil || strings.Contains(s.output, sessionEnded)
-	})
+	s.until(func() bool { return s.tryRun("cryptoserve cluster status") == nil })
 }
 
-// count returns the number of files in a directory of a host.
-func count(m *host, folder string) int {
-	list, _ := os.ReadDir(filepath.Join(m.dir, folder)) // it may not be there yet
+// count returns the number of a host's files that match a pattern.
+func count(m *host, pattern string) int {
+	list, _ := filepath.Glob(filepath.Join(m.dir, pattern)) // the patterns are valid
 	return len(list)
 }
 

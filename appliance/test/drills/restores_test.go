@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// password is the password of the user who logs in after a restore.
+// password is the password of the user who logs in after a site restore.
 const password = "a long enough password"
 
 // siteLoss recovers a site from a backup and a copy of an HSM.
@@ -56,13 +56,10 @@ func undoRestore(s *site) *outcome {
 	s.encryptSamples("after the backup")
 	o := &outcome{began: time.Now(), served: true}
 	s.mustRun(fmt.Sprintf("cryptoserve backup restore %[1]s --confirm %[1]s --force --reason 'a slip'", older))
-	s.signInAgain("alice")
-	s.mustRun("cryptoserve user list")
-	if strings.Contains(s.output, "newcomer") {
-		s.t.Fatal("the restore changed nothing")
-	}
-	o.symptom = "a user is missing"
+	s.requireUserStatus("newcomer", "disabled")
+	o.symptom = "a user is disabled"
 	s.encryptSamples("after the mistake")
+	s.signIn("alice")
 	s.mustRun("cryptoserve backup list --runs")
 	made := madeBefore.FindStringSubmatch(s.output)
 	if made == nil {
@@ -72,13 +69,9 @@ func undoRestore(s *site) *outcome {
 	if err := s.tryRun(runbookCommands(s.t, "undo-restore")[1]); err == nil || !strings.Contains(s.output, "requires a second approver") {
 		s.t.Fatalf("the first operator is told %q, %v", s.output, err)
 	}
-	s.signInAgain("bob")
+	s.signIn("bob")
 	s.followRunbook("undo-restore", s.target)
-	s.signInAgain("bob")
-	s.mustRun("cryptoserve user list")
-	if !strings.Contains(s.output, "newcomer") {
-		s.t.Errorf("who came after the backup is still missing:\n%s", s.output)
-	}
+	s.requireUserStatus("newcomer", "active")
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	return o
@@ -90,24 +83,43 @@ func (s *site) addRescuer() {
 	s.mustRun(fmt.Sprintf("cryptoserve user create rescuer --role owner --role operator --password-file <(printf '%s')", password))
 }
 
-// signInAgain obtains a new operator session and application tokens, because a restore revokes all existing ones.
-func (s *site) signInAgain(name string) {
+// requireUserStatus checks whether a user is active or disabled.
+func (s *site) requireUserStatus(name, want string) {
+	s.t.Helper()
+	s.mustRun("cryptoserve user show --output json " + name)
+	if got := field(s.t, s.output, "status"); got != want {
+		s.t.Fatalf("user %s is %s, want %s", name, got, want)
+	}
+}
+
+// signIn makes a user the operator who runs the following commands.
+func (s *site) signIn(name string) {
 	s.t.Helper()
 	s.mustRun(fmt.Sprintf("cryptoserve login --user %s --password-stdin < <(printf '%s')", name, password))
+	s.saveSession()
+}
+
+// signInAgain obtains a new operator session and application tokens, because a rebuilt site accepts no earlier ones.
+func (s *site) signInAgain(name string) {
+	s.t.Helper()
+	s.signIn(name)
 	s.renewTokens()
+}
+
+// saveSession uses the session of the latest login for the following commands.
+func (s *site) saveSession() {
+	s.t.Helper()
+	credentials, err := os.ReadFile(filepath.Join(s.dir, "credentials.json"))
+	s.must(err)
+	s.write(s.hosts[0], "owner.token", field(s.t, string(credentials), "token"))
 }
 
 // renewTokens saves the session of the latest login and obtains new application tokens.
 func (s *site) renewTokens() {
 	s.t.Helper()
-	first := s.hosts[0]
-	credentials, err := os.ReadFile(filepath.Join(s.dir, "credentials.json"))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.write(first, "owner.token", field(s.t, string(credentials), "token"))
+	s.saveSession()
 	s.mustRun("cryptoserve app rotate demo --output json")
-	s.write(first, "app.token", field(s.t, s.output, "access_token"))
+	s.write(s.hosts[0], "app.token", field(s.t, s.output, "access_token"))
 }
 
 // field returns a string field of a JSON object.
