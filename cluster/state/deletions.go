@@ -49,8 +49,8 @@ func markIfUnseen(txn *memdb.Txn, t *table, record any) {
 }
 
 func tombstoneID(t *table, record any) string {
-	born := t.stampsOf(record).Born
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %d %d", t.number, t.id(record), born.History, born.Count))
+	born, at := t.birthOf(record)
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %d %d %d", t.number, t.id(record), born.History, born.Count, at))
 	return "#" + hex.EncodeToString(sum[:16])
 }
 
@@ -85,6 +85,17 @@ func (s *side) recall(b *Backup) {
 	}
 	if seen {
 		s.seen = s.seen.With(b.history().Seen...)
+	}
+}
+
+// recallSources is the converse of recall: it looks in a backup's runs for the older backups, from before protocol version
+// 5, that the cluster was rebuilt or restored from.
+func (s *side) recallSources() {
+	for _, r := range s.BackupRuns() {
+		source := historyBefore5(s.Cluster(), r.Index).Seen
+		if r.Succeeded() && !r.Rehearse && !r.Restore && len(source) > 0 && slices.Contains(s.other.unstamped, source[0]) {
+			s.seen = s.seen.With(source...)
+		}
 	}
 }
 

@@ -273,6 +273,7 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 		}
 	}
 	if schedule {
+		newStamp(txn) // the record has no stamps, but a restore must notice that a write was lost
 		return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt = c.At + c.Wait })
 	}
 	dropLegacy(txn, c.Tenant, c.Master)

@@ -130,6 +130,7 @@ type declaration interface {
 	stamped(txn *memdb.Txn, old, record any) any
 	withStamps(record any, set stamp.Set) any
 	isSame(a, b any) bool
+	birthOf(record any) (born stamp.Stamp, at int64)
 	traceIn(s *side, record any) bool
 	planRestore(p *planner)
 	renamed(record any, n int) any

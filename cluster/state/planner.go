@@ -27,6 +27,11 @@ type planner struct {
 	emit func(step command.RestoreStep, size int) error // nil for a rehearsal
 	err  error
 
+	// A change that is rejected at first is tried again at the end, because a later record may make it possible. For
+	// example, an owner can be disabled only after the lost successor is back.
+	retries []func()
+	retry   func() // plans the current record again; nil during the retries
+
 	gone    map[recordKey]bool // owners of keys that are in the backup and do not come back
 	spared  map[string]bool    // caches spares
 	masters map[uint32]uint32  // maps the numbers of the backup's imported master keys to the cluster's
@@ -52,11 +57,16 @@ func (b *Backup) plan(
 	if historyOf(b.view.txn) == nil {
 		p.cluster.recall(b)
 	}
+	p.backup.recallSources()
 	byClass := func(a, b table) int { return cmp.Compare(a.class, b.class) }
 	for _, t := range slices.SortedStableFunc(slices.Values(tables), byClass) {
 		if t.class.restored() {
 			t.planRestore(p)
 		}
+	}
+	p.retry = nil
+	for _, retry := range p.retries {
+		retry()
 	}
 	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
 }
@@ -108,7 +118,9 @@ func (p *planner) isGone(table string, id ...string) bool {
 
 func (p *planner) orderOf(current, backup stamp.Set) order {
 	o := p.cluster.orderOf(current.Last(), backup.Last())
-	if o == backupOlder && current.RolledBack && current.Last() == backup.Last() && p.backup.saw(current.Last()) {
+	// Only within one history does the same stamp imply the same contents, apart from rollbacks.
+	if o == backupOlder && (current.RolledBack || backup.RolledBack) && current.Last() == backup.Last() &&
+		p.source.history().Now.History == p.now.History {
 		return rolledBack
 	}
 	return o
@@ -195,6 +207,8 @@ func (p *planner) change(text string, w write, with ...write) bool {
 	case w.next == nil:
 	case p.step(append(with, w)...):
 		p.note(&p.plan.Changed, w.table, w.next, text)
+	case p.retry != nil:
+		p.retries = append(p.retries, p.retry)
 	default:
 		p.note(&p.plan.Skipped, w.table, w.old, "is not changed, because the result would be invalid or leave "+
 			"the tenant without an owner or the appliance without an operator")

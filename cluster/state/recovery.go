@@ -42,6 +42,10 @@ type recovery[R any] struct {
 	// same reports whether two records with one primary key are the same record. It is needed if the key is a name,
 	// which can be used again.
 	same func(a, b *R) bool
+	// createdAt distinguishes records that have the same name and no stamps. Key material that has "same" needs it.
+	createdAt func(*R) int64
+	// moved, if set, finds a record that a restore has given another primary key in one of the two states.
+	moved func(txn *memdb.Txn, r *R) *R
 	// trace reports whether a state that lacks a record shows that it deleted it; see side.deleted.
 	trace func(in *side, r *R) bool
 
@@ -77,6 +81,8 @@ func (r *recovery[R]) validate() error {
 		return errors.New(`"stamps" and "revoked" must be declared together`)
 	case r.stamps != nil && r.class.holdsKeys() && r.trace == nil:
 		return errors.New(`key material needs "trace"`)
+	case r.stamps != nil && r.class.holdsKeys() && r.same != nil && r.createdAt == nil:
+		return errors.New(`key material with a name needs "createdAt"`)
 	}
 	return nil
 }
@@ -101,22 +107,35 @@ func (k *recordKind[R]) planRestore(p *planner) {
 		}
 		if tenant := t.tenantOf(record); tenant == "" || k.name == tableTenants || p.hasTenant(tenant) ||
 			r.class == classMasterKey || r.class == classTombstone {
-			k.planFromBackup(p, t, record.(*R))
+			p.retry = func() { k.planFromBackup(p, t, record.(*R)) }
+			p.retry()
 		}
 	}
 	if r.stamps == nil {
 		return
 	}
 	for record := range allRecords(p.cluster.txn, k.name) {
-		if then := find(p.backup.txn, t, record); p.err == nil && (then == nil || !k.isSame(record, then)) {
-			k.planFromCluster(p, t, record.(*R))
+		if p.err == nil && k.counterpart(p.backup.txn, t, record.(*R)) == nil {
+			p.retry = func() { k.planFromCluster(p, t, record.(*R)) }
+			p.retry()
 		}
 	}
 }
 
+// counterpart returns a state's version of a record from the other state, or nil.
+func (k *recordKind[R]) counterpart(txn *memdb.Txn, t *table, record *R) *R {
+	if found, _ := find(txn, t, record).(*R); found != nil && k.isSame(found, record) {
+		return found
+	}
+	if k.recovery.moved == nil {
+		return nil
+	}
+	return k.recovery.moved(txn, record)
+}
+
 func (k *recordKind[R]) planFromBackup(p *planner, t *table, backup *R) {
 	r := &k.recovery
-	if current, _ := find(p.txn, t, backup).(*R); current != nil && k.isSame(current, backup) {
+	if current := k.counterpart(p.txn, t, backup); current != nil {
 		if !bytes.Equal(encodedRecord(current), encodedRecord(backup)) {
 			r.both(p, current, backup, p.orderOf(k.stampsOf(current), k.stampsOf(backup)))
 		}
@@ -154,6 +173,14 @@ func (k *recordKind[R]) isSame(a, b any) bool {
 		return true
 	}
 	return k.recovery.same(a.(*R), b.(*R))
+}
+
+// birthOf returns what distinguishes a record from the others that have had its primary key.
+func (k *recordKind[R]) birthOf(record any) (born stamp.Stamp, at int64) {
+	if born = k.stampsOf(record).Born; born.IsZero() && k.recovery.createdAt != nil {
+		at = k.recovery.createdAt(record.(*R))
+	}
+	return born, at
 }
 
 func (k *recordKind[R]) traceIn(s *side, record any) bool {

@@ -127,7 +127,7 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 
 // mergeCredentials applies the lost revocations and replacements of an application's credentials.
 func (p *planner) mergeCredentials(next, backup *directory.Application, o order) {
-	rekeyed := p.cluster.orderOf(next.Rekeyed, backup.Rekeyed)
+	rekeyed := p.rekeyOrder(next.Rekeyed, backup.Rekeyed)
 	if rekeyed == diverged && next.KeyID != backup.KeyID {
 		p.note(&p.plan.Skipped, tablesByName[tableApplications], next, "keeps the current key, although the backup has "+
 			"another that may be newer; rotate it")
@@ -150,9 +150,15 @@ func (p *planner) mergeCredentials(next, backup *directory.Application, o order)
 	switch {
 	case o == backupNewer:
 		next.CreatedBy = backup.CreatedBy
-	case next.CreatedBy != backup.CreatedBy && !p.containedHere(backup.CreatedBy): // the former owner must not regain it
-		*next = *disabledApplication(next)
+	case next.CreatedBy != backup.CreatedBy && (!p.containedHere(backup.CreatedBy) || p.rekeyedThere(next.CreatedBy)):
+		next.Status, next.DisabledByAdmin = directory.Disabled, true // the former owner must not regain it
 	}
+}
+
+// rekeyedThere reports whether the backup's state may have responded to an incident of a user, unknown to the cluster.
+func (p *planner) rekeyedThere(user string) bool {
+	u := p.backup.User(user)
+	return u == nil || !p.cluster.saw(u.Rekeyed)
 }
 
 // sealedKeyOf returns the sealed form of the backup's key, preferring a copy that the cluster has re-encrypted.
@@ -164,7 +170,7 @@ func sealedKeyOf(current, backup *directory.Application) []byte {
 }
 
 // narrowGrants restricts an application to what its version in the backup also allows, except in contexts that are
-// newer than the backup.
+// newer than the backup and have none of its keys.
 func (p *planner) narrowGrants(next, backup *directory.Application) {
 	before, tenant := *next, p.result.Tenant(next.Tenant)
 	// A grant without a budget has the tenant's default, which a budget from the backup would replace.
@@ -182,7 +188,8 @@ func (p *planner) narrowGrants(next, backup *directory.Application) {
 	}
 	grants := []directory.Grant{}
 	for _, g := range before.Grants {
-		if c := tenant.Context(g.Context); c != nil && !p.newerThanBackup(tableContexts, c) {
+		shared := p.backup.Tenant(next.Tenant).Context(g.Context) != nil && !p.isGone(tableContexts, next.Tenant, g.Context)
+		if c := tenant.Context(g.Context); c != nil && (shared || !p.newerThanBackup(tableContexts, c)) {
 			limit, _ := backup.EffectiveGrant(g.Context)
 			if g.Budget != nil && (!g.Encrypt || !limit.Encrypt) && (!g.Decrypt || !limit.Decrypt) {
 				own, _ := before.EffectiveGrant(g.Context) // dropping the grant would lift its budget from a prefix grant

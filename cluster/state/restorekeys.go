@@ -14,8 +14,9 @@ import (
 
 func contextRecovery() recovery[directory.Context] {
 	return recovery[directory.Context]{
-		class:  classKeyOwner,
-		stamps: func(r *directory.Context) *stamp.Set { return &r.Stamps },
+		class:     classKeyOwner,
+		stamps:    func(r *directory.Context) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *directory.Context) int64 { return r.CreatedAt },
 		same: func(a, b *directory.Context) bool {
 			return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt
 		},
@@ -39,9 +40,10 @@ func contextRecovery() recovery[directory.Context] {
 
 func namedKeyRecovery() recovery[keys.Object] {
 	return recovery[keys.Object]{
-		class:  classKeyOwner,
-		stamps: func(r *keys.Object) *stamp.Set { return &r.Stamps },
-		same:   func(a, b *keys.Object) bool { return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt },
+		class:     classKeyOwner,
+		stamps:    func(r *keys.Object) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *keys.Object) int64 { return r.CreatedAt },
+		same:      func(a, b *keys.Object) bool { return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt },
 		trace: func(in *side, r *keys.Object) bool {
 			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Context))
 		},
@@ -181,6 +183,9 @@ func (p *planner) mergedKey(table string, current, numbered, next, backup any, o
 	if len(activation) > 0 {
 		if p.change("continues with the backup's newer version, because its active version was withdrawn",
 			p.changing(table, current, next, stamp.Set{}, diverged), activation...) {
+			if w := activation[1]; w.old == nil {
+				p.note(&p.plan.Added, w.table, w.next, "is restored")
+			}
 			return
 		}
 		next = numbered
@@ -272,23 +277,34 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name {
 		p.scheduleVersion(&next)
 	}
-	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && blockedIn(p.backup.View, v) && !blockedIn(p.result, v) {
+	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && blocksOf(p.backup.View, v)&^blocksOf(p.result, v) != 0 {
 		next.State, next.Reason = keys.Suspended, "blocked in a restored backup"
 	}
 	next.Shadowed = tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil
 	return p.adding(tableVersions, &next)
 }
 
-// blockedIn reports whether a version's key is disabled in a state, or has a higher minimum version.
-func blockedIn(in *View, v *keys.Version) bool {
+// blocks is a set of the settings of a key that block a version. Each can be lifted separately.
+type blocks uint8
+
+const (
+	contextDisabled blocks = 1 << iota
+	keyDisabled
+	belowMinimum
+)
+
+func blocksOf(in *View, v *keys.Version) (found blocks) {
 	c, o := in.Tenant(v.Tenant).Context(v.Context), in.Tenant(v.Tenant).Object(v.Object)
-	if c == nil || c.Status != directory.Enabled {
-		return c != nil
+	if c != nil && c.Status != directory.Enabled {
+		found |= contextDisabled
 	}
-	if o != nil {
-		return o.Disabled || v.Number < o.MinimumVersion
+	if o != nil && o.Disabled {
+		found |= keyDisabled
 	}
-	return v.Number < c.MinimumVersion
+	if o != nil && v.Number < o.MinimumVersion || o == nil && c != nil && v.Number < c.MinimumVersion {
+		found |= belowMinimum
+	}
+	return found
 }
 
 // retiredMasterKey completes the line of the plan for key material that cannot be decrypted.

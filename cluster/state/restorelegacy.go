@@ -39,12 +39,15 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 		}
 	case current.Destroyed() && !backup.Destroyed():
 		p.note(&p.plan.Kept, t, current, "remains destroyed")
-	case backup.Destroyed() && !current.Destroyed() && !current.Scheduled():
-		next = *current
-		next.DestroyAt = p.deadline(current.Tenant)
-		p.revoke(tableMasters, current, &next, "is scheduled for destruction")
 	case !current.Destroyed():
 		p.masters[backup.Number] = current.Number
+		// Without stamps, any lost write may be the one that scheduled the destruction.
+		lostWrites := historyOf(p.backup.txn) != nil && !p.cluster.seen.Covers(p.backup.seen...)
+		if !current.Scheduled() && (backup.Destroyed() || backup.Scheduled() && lostWrites) {
+			next = *current
+			next.DestroyAt = p.deadline(current.Tenant)
+			p.revoke(tableMasters, current, &next, "is scheduled for destruction")
+		}
 	}
 }
 

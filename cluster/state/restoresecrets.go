@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-memdb"
+
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/stamp"
 )
@@ -13,10 +15,11 @@ import (
 
 func storeRecovery() recovery[directory.SecretStore] {
 	return recovery[directory.SecretStore]{
-		class:  classKeyOwner,
-		stamps: func(r *directory.SecretStore) *stamp.Set { return &r.Stamps },
-		same:   sameStore,
-		trace:  func(in *side, r *directory.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
+		class:     classKeyOwner,
+		stamps:    func(r *directory.SecretStore) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *directory.SecretStore) int64 { return r.CreatedAt },
+		same:      sameStore,
+		trace:     func(in *side, r *directory.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
 		lost: func(p *planner, r *directory.SecretStore) {
 			t := tablesByName[tableSecretStores]
 			switch current := secretStoreOf(p.txn, r.Tenant, r.Name); {
@@ -49,11 +52,12 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 // deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
 // is exempt if it was created later, on a site that kept using the store.
 func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
-	if !storeMarkedDeleted(in, r.Tenant, r.Store) {
+	s := secretStoreOf(in.other.txn, r.Tenant, r.Store)
+	if s == nil || !markedDeleted(in.txn, r.Tenant, s.ID) {
 		return false
 	}
-	id := secretStoreOf(in.other.txn, r.Tenant, r.Store).ID
-	return !stamps.Born.IsZero() || createdAt <= first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id).At
+	return !stamps.Born.IsZero() ||
+		storeMarkedDeleted(in, r.Tenant, r.Store) && createdAt <= first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, s.ID).At
 }
 
 func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
@@ -67,9 +71,10 @@ func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
 
 func secretRecovery() recovery[directory.Secret] {
 	return recovery[directory.Secret]{
-		class:  classKeyOwner,
-		stamps: func(r *directory.Secret) *stamp.Set { return &r.Stamps },
-		same:   sameSecret,
+		class:     classKeyOwner,
+		stamps:    func(r *directory.Secret) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *directory.Secret) int64 { return r.CreatedAt },
+		same:      sameSecret,
 		trace: func(in *side, r *directory.Secret) bool {
 			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
 				pruned(in.View, r) && (in.isBackup || in.saw(r.Stamps.Born)) // see restoreObject
@@ -110,7 +115,8 @@ func sameSecret(a, b *directory.Secret) bool {
 // secret's record, or readers would find the secret destroyed.
 func (p *planner) addingNewest(s *directory.Secret) []write {
 	t, v := tablesByName[tableSecretVersions], secretVersionOf(p.backup.txn, s.SecretRef, s.Versions)
-	if v == nil || secretVersionOf(p.txn, s.SecretRef, s.Versions) != nil || p.deletedHere(t, v) || underRetiredMasterKey(p.txn, t, v) {
+	if v == nil || secretVersionOf(p.txn, s.SecretRef, s.Versions) != nil || movedSecretVersion(p.txn, v) != nil ||
+		p.deletedHere(t, v) || underRetiredMasterKey(p.txn, t, v) {
 		return nil
 	}
 	p.note(&p.plan.Added, t, v, "is restored")
@@ -161,13 +167,13 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 
 func secretVersionRecovery() recovery[directory.SecretVersion] {
 	return recovery[directory.SecretVersion]{
-		class:  classKey,
-		stamps: func(r *directory.SecretVersion) *stamp.Set { return &r.Stamps },
-		same: func(a, b *directory.SecretVersion) bool {
-			return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt && a.KMIP == b.KMIP
-		},
-		trace: secretVersionErased,
-		lost:  restoreSecretVersion,
+		class:     classKey,
+		stamps:    func(r *directory.SecretVersion) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *directory.SecretVersion) int64 { return r.CreatedAt },
+		same:      sameSecretVersion,
+		moved:     movedSecretVersion,
+		trace:     secretVersionErased,
+		lost:      restoreSecretVersion,
 		both: func(p *planner, current, backup *directory.SecretVersion, o order) {
 			if next := *current; o.lostChanges() && !current.KMIP {
 				if next.DeletedAt = cmp.Or(next.DeletedAt, backup.DeletedAt); backup.DestroyAt != 0 {
@@ -185,14 +191,41 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 	}
 }
 
+func sameSecretVersion(a, b *directory.SecretVersion) bool {
+	return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt && a.KMIP == b.KMIP &&
+		cmp.Or(a.SealedPath, a.Path) == cmp.Or(b.SealedPath, b.Path)
+}
+
+// restoredSuffix separates the path of a secret from the time that restoreBeside appends.
+const restoredSuffix = ".restored-"
+
+// homesOf returns the secrets that a version can belong to: the one that it was written to, and those beside that one.
+func homesOf(txn *memdb.Txn, v *directory.SecretVersion) []*directory.Secret {
+	ref := v.SecretRef
+	ref.Path = cmp.Or(v.SealedPath, v.Path)
+	beside := scan[directory.Secret](txn, tableSecrets, indexID, directory.Span{Prefix: ref.Path + restoredSuffix}, v.Tenant, v.Store)
+	return slices.AppendSeq(listOf(secretOf(txn, ref)), beside)
+}
+
+func movedSecretVersion(txn *memdb.Txn, v *directory.SecretVersion) *directory.SecretVersion {
+	for _, s := range homesOf(txn, v) {
+		if found := secretVersionOf(txn, s.SecretRef, v.Number); found != nil && sameSecretVersion(found, v) {
+			return found
+		}
+	}
+	return nil
+}
+
 // secretVersionErased reports whether a state has used a version's number, and not for another value.
 func secretVersionErased(in *side, v *directory.SecretVersion) bool {
-	s, of := secretOf(in.txn, v.SecretRef), secretOf(in.other.txn, v.SecretRef)
-	if storeMarkedDeleted(in, v.Tenant, v.Store) {
-		return deletedWithStore(in, v.SecretRef, v.Stamps, v.CreatedAt)
+	if deleted := deletedWithStore(in, v.SecretRef, v.Stamps, v.CreatedAt); deleted || storeMarkedDeleted(in, v.Tenant, v.Store) {
+		return deleted
 	}
-	return s != nil && of != nil && sameSecret(s, of) && v.Number <= s.Versions && (s.Reserved == 0 || in.saw(v.Stamps.Born)) &&
-		secretVersionOf(in.txn, v.SecretRef, v.Number) == nil
+	of := secretOf(in.other.txn, v.SecretRef)
+	return of != nil && slices.ContainsFunc(homesOf(in.txn, v), func(s *directory.Secret) bool {
+		return sameSecret(s, of) && v.Number <= s.Versions && (s.Reserved == 0 || in.saw(v.Stamps.Born)) &&
+			secretVersionOf(in.txn, s.SecretRef, v.Number) == nil
+	})
 }
 
 func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
@@ -215,7 +248,7 @@ func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 func (p *planner) restoreBeside(v *directory.SecretVersion, of *directory.Secret) {
 	t, moved, secret := tablesByName[tableSecretVersions], *v, *of
 	moved.SealedPath = cmp.Or(v.SealedPath, v.Path)
-	moved.Path += ".restored-" + time.UnixMilli(of.CreatedAt).UTC().Format("20060102T150405.000")
+	moved.Path += restoredSuffix + time.UnixMilli(of.CreatedAt).UTC().Format("20060102T150405.000")
 	secret.SecretRef = moved.SecretRef
 	current := secretOf(p.txn, moved.SecretRef)
 	if find(p.txn, t, &moved) != nil || current != nil && p.deletedHere(t, &moved) ||

@@ -128,7 +128,7 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 	}
 	next := *current
 	if o.lostChanges() {
-		switch rekeyed := p.cluster.orderOf(current.Rekeyed, backup.Rekeyed); {
+		switch rekeyed := p.rekeyOrder(current.Rekeyed, backup.Rekeyed); {
 		case rekeyed == backupNewer:
 			next.Password, next.PasswordBy, next.Rekeyed = backup.Password, backup.PasswordBy, backup.Rekeyed
 		case rekeyed != diverged || current.Password == backup.Password:
@@ -156,6 +156,16 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 	if !p.merged(tableUsers, current, &next, backup, o) { // the last owner or operator
 		p.change(mergeTexts[o], p.changing(tableUsers, current, &credentials, backup.Stamps, o))
 	}
+}
+
+// rekeyOrder compares the Rekeyed stamps of two versions of a user or application. A lost replacement takes precedence
+// over a password or key without a stamp, because that may be the one that it replaced.
+func (p *planner) rekeyOrder(current, backup stamp.Stamp) order {
+	o := p.cluster.orderOf(current, backup)
+	if o == diverged && current.IsZero() && !backup.IsZero() {
+		return backupNewer
+	}
+	return o
 }
 
 // laterContainment combines the Contained stamps of two versions of a user or application.
