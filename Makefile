@@ -24,7 +24,7 @@ export GO FIPS140
 # With GOGC=400 the compiler, the linker and the tests need about 10% less CPU time.
 GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle drills sinks enterprise samba kubernetes workload clients clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle recovery drills sinks enterprise samba kubernetes workload clients clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -129,6 +129,11 @@ EXPLORE = $(if $(filter file,$(origin MINUTES)),0,$(MINUTES))
 lifecycle: deps ## Run random key, backup and node operations against a model: fixed seeds, one SEED, or new seeds for MINUTES
 	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle ./appliance/test/lifecycletest \
 		-args -scenario '$(SCENARIO)' -seed $(SEED) -minutes $(EXPLORE)
+
+STEPS ?= 1000000
+
+recovery: ## Check the rules of recovery in memory, for STEPS (1000000) random steps from SEED on
+	$(TEST) -count=1 -timeout 0 -v ./cluster/state/recoverytest -args -seed $(SEED) -steps $(STEPS)
 
 drills: deps ## Execute the runbooks on a three-node cluster
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/drills

@@ -282,6 +282,7 @@ var layers = []layer{
 	{path: "api/passkey/passkeytest", tests: true},
 	{path: "cluster/clustertest", tests: true},
 	{path: "cluster/state/statetest", tests: true},
+	{path: "cluster/state/recoverytest", tests: true},
 	{path: "appliance/cmd/cmdtest", tests: true},
 	{path: "appliance/test/browsertest", tests: true},
 	{path: "appliance/test/clustertest", tests: true},

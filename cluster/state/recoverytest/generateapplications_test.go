@@ -1,0 +1,177 @@
+package recoverytest
+
+import (
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+func (g *gen) application() *directory.Application {
+	return pick[directory.Application](g, "applications")
+}
+func (g *gen) issuer() *directory.WorkloadIssuer { return pick[directory.WorkloadIssuer](g, "issuers") }
+func (g *gen) family() *directory.RefreshFamily  { return pick[directory.RefreshFamily](g, "refresh") }
+
+func (g *gen) grants(tenant string) (grants []directory.Grant, patterns directory.PatternGrants) {
+	for _, c := range list[directory.Context](g, "contexts") {
+		if c.Tenant == tenant && g.IntN(3) == 0 {
+			encrypt := g.coin()
+			grants = append(grants, directory.Grant{Context: c.Name, Encrypt: encrypt, Decrypt: !encrypt || g.coin()})
+		}
+	}
+	if g.IntN(3) == 0 {
+		patterns.Prefixes = []directory.PrefixGrant{{Prefix: oneOf(g.world, "", "ap"), Encrypt: g.coin(), Decrypt: true, Manage: g.coin()}}
+	}
+	for _, s := range list[directory.SecretStore](g, "secretstores") {
+		if s.Tenant == tenant && g.coin() {
+			patterns.Secrets = append(patterns.Secrets, directory.SecretGrant{Store: s.Name, Path: "*", Read: true, Write: g.coin()})
+		}
+	}
+	return grants, patterns
+}
+
+func (g *gen) newApplication(tenant string) directory.Application {
+	a := statetest.NewApplication(tenant, g.id("app")).Application
+	a.Name, a.Environment, a.CreatedBy = oneOf(g.world, "shop", "mail"), "production", g.userOf(tenant)
+	a.KeyID, a.SealedKey = g.id("kid"), g.sealed(tenant)
+	return a
+}
+
+func createApplication(g *gen) command.Command {
+	a := g.newApplication(g.tenant())
+	grants, patterns := g.grants(a.Tenant)
+	a.Grants, a.PrefixGrants, a.SecretGrants = grants, patterns.Prefixes, patterns.Secrets
+	return command.CreateApplication{Application: a}
+}
+
+func changeApplication(g *gen) command.Command {
+	a := g.application()
+	grants, patterns := g.grants(a.Tenant)
+	return command.ChangeApplication{Tenant: a.Tenant, Application: a.ID, Grants: grants, Before: a.Grants, Patterns: &patterns}
+}
+
+func (g *gen) issuerKeys() []directory.IssuerKey {
+	return []directory.IssuerKey{{ID: g.id("jwk"), PublicKey: g.bytes()}}[:min(g.IntN(4), 1)]
+}
+
+func createIssuer(g *gen) command.Command {
+	c := statetest.NewIssuer(g.tenant())
+	c.Issuer.ID, c.Issuer.Keys, c.Issuer.UpdatedBy = g.id("issuer"), g.issuerKeys(), g.userOf(c.Issuer.Tenant)
+	return c
+}
+
+func createToken(g *gen) command.Command {
+	a := g.application()
+	t := directory.OpaqueToken{
+		Hash: g.hash(), ID: g.id("token"), Tenant: a.Tenant, Application: a.ID,
+		CreatedAt: g.now, ExpiresAt: g.now + year, NotAfter: g.now + 2*year,
+	}
+	parents := list(g, "tokens", func(t *directory.OpaqueToken) bool { return t.Application == a.ID && t.Kind == directory.TokenSecretID })
+	if len(parents) > 0 && g.coin() {
+		t.Kind, t.Parent, t.TTL = directory.TokenAppRole, parents[0].ID, year
+	} else {
+		t.Kind, t.CreatedBy = oneOf(g.world, directory.TokenIssued, directory.TokenSecretID), g.userOf(a.Tenant)
+	}
+	return command.CreateOpaqueToken{Token: t}
+}
+
+var applicationCommands = []generator{
+	createApplication, changeApplication, changeApplication, setApplicationStatus, setApplicationStatus,
+	createIssuer, createToken, createToken,
+	func(g *gen) command.Command {
+		a := g.application()
+		return command.DeleteApplication{Tenant: a.Tenant, Application: a.ID}
+	},
+	func(g *gen) command.Command {
+		a := g.application()
+		return command.SetApplicationKey{
+			Tenant: a.Tenant, Application: a.ID, KeyID: g.id("kid"), PublicKey: g.bytes(), SealedKey: g.sealed(a.Tenant),
+			KeepClientKeys: g.coin(),
+		}
+	},
+	func(g *gen) command.Command {
+		a := g.application()
+		if g.coin() {
+			return command.RevokeApplicationTokens{Tenant: a.Tenant, Application: a.ID, NotBefore: g.now}
+		}
+		return command.ContainApplication{Tenant: a.Tenant, Application: a.ID, NotBefore: g.now, Disable: g.coin()}
+	},
+	func(g *gen) command.Command {
+		a, public := g.application(), g.bytes()
+		return command.AddClientKey{Tenant: a.Tenant, Application: a.ID, Key: directory.ClientKey{
+			ID: directory.ClientKeyID(public), PublicKey: public, Name: g.id("client-key"), CreatedBy: g.userOf(a.Tenant),
+		}}
+	},
+	func(g *gen) command.Command {
+		a := pick(g, "applications", func(a *directory.Application) bool { return len(a.ClientKeys) > 0 })
+		return command.RemoveClientKey{Tenant: a.Tenant, Application: a.ID, Key: oneOf(g.world, a.ClientKeys...).ID}
+	},
+	func(g *gen) command.Command {
+		a := g.application()
+		return statetest.NewRefresh(a.Tenant, a.ID, g.id("family"), 1, g.now, g.now+day)
+	},
+	func(g *gen) command.Command {
+		f := g.family()
+		return command.RotateRefresh{
+			Family: f.ID, Presented: oneOf(g.world, f.Hash, f.Hash, g.hash()), Next: g.hash(), At: g.now, ExpiresAt: g.now + day,
+		}
+	},
+	func(g *gen) command.Command {
+		f := g.family()
+		return command.RevokeRefresh{Tenant: f.Tenant, Family: f.ID}
+	},
+	func(g *gen) command.Command {
+		a := g.application()
+		return command.RevokeAccess{At: g.now, Token: directory.RevokedToken{
+			Token: g.hash(), Tenant: a.Tenant, Application: a.ID, ExpiresAt: g.now + directory.MaxAccessTokenLifetime,
+		}}
+	},
+	func(g *gen) command.Command {
+		t := pick(g, "tokens", func(t *directory.OpaqueToken) bool { return t.TTL != 0 })
+		return command.RenewOpaqueToken{Hash: t.Hash, At: g.now, ExpiresAt: g.now + year}
+	},
+	func(g *gen) command.Command {
+		return command.RevokeOpaqueToken{Hash: pick[directory.OpaqueToken](g, "tokens").Hash}
+	},
+	func(g *gen) command.Command { return command.PurgeOpaqueTokens{Tenant: g.tenant(), Before: g.now} },
+	func(g *gen) command.Command {
+		i := g.issuer()
+		return command.SetIssuerKeys{Tenant: i.Tenant, Issuer: i.ID, Keys: g.issuerKeys(), By: g.userOf(i.Tenant), At: g.now}
+	},
+	func(g *gen) command.Command {
+		i := g.issuer()
+		g.require(g.coin())
+		return command.DeleteIssuer{Tenant: i.Tenant, Issuer: i.ID}
+	},
+	func(g *gen) command.Command {
+		a := g.application()
+		return command.CreateBinding{Binding: directory.WorkloadBinding{
+			ID: g.id("binding"), Tenant: a.Tenant, Application: a.ID, Issuer: g.issuer().ID, Subject: oneOf(g.world, "ns:a", "ns:b", "ns:*"),
+			CreatedBy: g.userOf(a.Tenant),
+		}}
+	},
+	func(g *gen) command.Command {
+		b := pick[directory.WorkloadBinding](g, "bindings")
+		return command.DeleteBinding{Tenant: b.Tenant, Binding: b.ID}
+	},
+	func(g *gen) command.Command {
+		store := g.store(true)
+		a := g.newApplication(store.Tenant)
+		a.Certificate, a.KMIPCertificate = statetest.Fill(32, oneOf[byte](g.world, 1, 2)), &directory.KMIPCertificate{DER: g.bytes()}
+		a.SecretGrants = []directory.SecretGrant{{Store: store.Name, Path: "*", Read: true, Write: true}}
+		return command.EnrollKMIPClient{Application: a}
+	},
+	func(g *gen) command.Command {
+		a := pick(g, "applications", func(a *directory.Application) bool { return a.KMIPCertificate != nil })
+		return command.RenewKMIPCertificate{
+			Tenant: a.Tenant, Application: a.ID, Key: a.Certificate, Certificate: directory.KMIPCertificate{DER: g.bytes()},
+		}
+	},
+	func(g *gen) command.Command {
+		a, put := g.application(), putSecret(g).(command.PutSecret)
+		return command.GuardedApplication{
+			Tenant: a.Tenant, Application: a.ID, Credential: command.Credential{KeyID: a.KeyID, IssuedAt: g.now},
+			Target: directory.Target{Store: put.Version.Store, Path: put.Version.Path}, Command: statetest.Encoded(put),
+		}
+	},
+}

@@ -1,0 +1,119 @@
+package recoverytest
+
+import (
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+func (g *gen) store(kmip bool) *directory.SecretStore {
+	return pick(g, "secretstores", func(s *directory.SecretStore) bool { return s.KMIP == kmip })
+}
+
+func (g *gen) secret() *directory.Secret {
+	return pick(g, "secrets", func(s *directory.Secret) bool { return s.Object == nil })
+}
+
+func (g *gen) secretVersion() *directory.SecretVersion {
+	return pick(g, "secretversions", func(v *directory.SecretVersion) bool { return !v.KMIP })
+}
+
+func (g *gen) object(destroyed bool) *directory.Secret {
+	return pick(g, "secrets", func(s *directory.Secret) bool {
+		return s.Object != nil && !s.Object.Erased && s.Object.Destroyed() == destroyed
+	})
+}
+
+func createStore(g *gen) command.Command {
+	c := oneOf(g.world, statetest.NewSecretStore, statetest.NewKMIPStore)(g.tenant(), g.id("store"))
+	if c.Store.CreatedAt = g.now; g.IntN(8) == 0 {
+		c.Store.Name = "attic" // of either kind
+	}
+	return c
+}
+
+func putSecret(g *gen) command.Command {
+	store := g.store(false)
+	c := statetest.NewSecret(store.Tenant, oneOf(g.world, "db", "tls"), 1)
+	v := &c.Version
+	v.Store, v.Sealed, v.CreatedAt, c.Checked = store.Name, g.sealed(store.Tenant), g.now, true
+	if s := g.site.view().Tenant(v.Tenant).Secret(v.Store, v.Path); s != nil {
+		v.Number, c.Replaces = s.NextVersion(), s.Current()
+	}
+	return c
+}
+
+// deleteStore first erases the store's contents, which random commands would rarely do.
+func deleteStore(g *gen) command.Command {
+	store := pick[directory.SecretStore](g, "secretstores")
+	g.require(g.coin())
+	for _, s := range list(g, "secrets", func(s *directory.Secret) bool { return s.Tenant == store.Tenant && s.Store == store.Name }) {
+		if store.KMIP {
+			g.submit(g.site, command.DestroyKMIPObject{Secret: s.SecretRef, At: g.now, Wait: day})
+		} else {
+			g.submit(g.site, command.ScheduleSecretDestruction{Secret: s.SecretRef, Newest: s.Versions, At: g.now, Wait: day})
+		}
+	}
+	g.submit(g.site, command.ShredSecrets{Tenant: store.Tenant, At: g.waitUntil(g.now + day)})
+	return command.DeleteSecretStore{Tenant: store.Tenant, Name: store.Name, At: g.now}
+}
+
+func createObject(g *gen) command.Command {
+	store := g.store(true)
+	c := statetest.NewKMIPObject(store.Tenant, g.id("object"), oneOf(g.world, "disk", "tape", "vm"))
+	v := &c.Objects[0].Version
+	v.Store, v.Sealed, v.CreatedAt = store.Name, g.sealed(store.Tenant), g.now
+	return c
+}
+
+func updateObject(g *gen) command.Command {
+	s := g.object(false)
+	o := s.Object.Clone()
+	switch g.IntN(3) {
+	case 0:
+		o.State = min(o.State+1, directory.ObjectCompromised)
+	case 1:
+		o.NotExtractable = !o.NotExtractable
+	default:
+		o.Names = []directory.ObjectName{{Value: oneOf(g.world, "disk", "tape", "vm")}}
+	}
+	return command.UpdateKMIPObject{Secret: s.SecretRef, Object: *o, At: g.now}
+}
+
+var secretCommands = []generator{
+	createStore, deleteStore, putSecret, putSecret, putSecret, createObject, createObject, updateObject, updateObject,
+	func(g *gen) command.Command {
+		return command.SetSecretMetadata{
+			Secret: g.secret().SecretRef, Labels: map[string]string{"team": g.id("team")}, RequireCAS: new(g.coin()), By: "user", At: g.now,
+		}
+	},
+	func(g *gen) command.Command {
+		v := g.secretVersion()
+		return command.SetSecretDeleted{Secret: v.SecretRef, Versions: []uint32{v.Number}, Deleted: v.DeletedAt == 0, At: g.now}
+	},
+	func(g *gen) command.Command {
+		v := g.secretVersion()
+		return command.ScheduleSecretDestruction{
+			Secret: v.SecretRef, Versions: []uint32{v.Number}, At: g.now, Wait: day, Cancel: v.DestroyAt != 0,
+		}
+	},
+	func(g *gen) command.Command {
+		s := g.secret()
+		return command.ScheduleSecretDestruction{Secret: s.SecretRef, Newest: s.Versions, At: g.now, Wait: day, Cancel: s.Removed}
+	},
+	func(g *gen) command.Command {
+		v := pick(g, "secretversions", func(v *directory.SecretVersion) bool { return v.DestroyAt != 0 })
+		return command.ShredSecrets{Tenant: v.Tenant, At: g.waitUntil(v.DestroyAt)}
+	},
+	func(g *gen) command.Command {
+		return command.DestroyKMIPObject{Secret: g.object(false).SecretRef, At: g.now, Wait: day}
+	},
+	func(g *gen) command.Command {
+		s := g.object(false)
+		return command.DestroyKMIPObjects{Tenant: s.Tenant, Store: s.Store, CreatedThrough: s.CreatedAt, At: g.now, Wait: day}
+	},
+	func(g *gen) command.Command {
+		return command.RecoverKMIPObject{Secret: g.object(true).SecretRef, At: g.now}
+	},
+	func(g *gen) command.Command { return command.MarkKMIPObjectRead{Secret: g.object(false).SecretRef} },
+}

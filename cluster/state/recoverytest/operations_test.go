@@ -1,0 +1,231 @@
+package recoverytest
+
+import (
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+
+	"cryptoserve/cluster/state"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+// fork starts a new site from a backup or a stale replica. The old site continues.
+func (w *world) fork(from *backup) {
+	w.forks++
+	var s *site
+	switch kind := w.IntN(8); {
+	case kind == 0:
+		s = w.newSite(5) // a replacement cluster, for an in-place restore
+		w.try(s, createTenant)
+		w.try(s, createOwner)
+		w.try(s, createContext)
+		w.restore(s, from, w.coin(), false)
+	case kind < 4:
+		s = w.newSite(5)
+		w.logf(s, "SITE RESTORE of %s", from.name)
+		copied, err := from.CopyInto(s.view(), w.now, nil)
+		w.must(err)
+		s.db, s.knowledge = w.reload(copied), from.knowledge
+		w.checkFork(s, from, true)
+	default:
+		s = from.clone(w.id("site"))
+		reset := command.ResetMembers{Survivor: oneOf(w, from.View().ActiveMembers()...).ID, At: w.now}
+		if from.since5() || w.releasedFork || w.coin() {
+			reset.History, reset.Index = w.Uint64()|1, s.index
+		} else {
+			w.releasedFork = true
+		}
+		w.logf(s, "FORCED from %s with history %d", from.name, reset.History)
+		if out, _ := w.apply(s, reset); out.Refused != 0 {
+			w.failf("ResetMembers: %s", out.Detail)
+		}
+		if reset.History != 0 {
+			w.checkFork(s, from, false)
+		}
+	}
+	w.sites = add(w, w.sites, s, maxSites)
+}
+
+func (w *world) restoreAny(s *site) {
+	b := oneOf(w, w.backups...)
+	if s.unfinished != nil && w.IntN(4) > 0 {
+		b = s.unfinished
+	}
+	switch n := w.IntN(8); {
+	case !masterKeysMatch(s.view(), b), !s.since5() && w.coin():
+	case n == 0:
+		w.restoreAndUndo(s, b)
+	default:
+		w.restore(s, b, w.coin(), n < 3)
+	}
+}
+
+// masterKeysMatch is the condition under which the engine starts a restore.
+func masterKeysMatch(v *state.View, b *backup) bool {
+	return !slices.ContainsFunc(b.MasterKeys(), func(m *directory.MasterKey) bool {
+		return m.ActiveAt != 0 && slices.ContainsFunc(v.MasterKeys(), func(o *directory.MasterKey) bool {
+			return o.Generation == m.Generation && (o.Tenant != m.Tenant || !o.Check.Equal(&m.Check))
+		})
+	})
+}
+
+func (w *world) finalize(s *site) {
+	if !s.since5() {
+		w.mustSubmit(s, command.FinaliseVersion{Version: 5})
+	}
+}
+
+var errInterrupted = errors.New("interrupted")
+
+// restore restores a backup in place and checks the result.
+func (w *world) restore(s *site, b *backup, rollBack, disturbed bool) {
+	w.now++
+	r := &restoration{world: w, site: s, backup: b, options: directory.RestoreOptions{At: w.now, RollBack: rollBack}}
+	if w.IntN(4) == 0 {
+		r.options.WaitFrom = w.now + day
+	}
+	r.rehearse()
+	w.finalize(s)
+	w.logf(s, "RESTORE of %s, roll back: %t", b.name, rollBack)
+	if disturbed {
+		r.runDisturbed()
+	} else {
+		r.run()
+	}
+}
+
+// restoration is one in-place restore.
+type restoration struct {
+	*world
+	site    *site
+	backup  *backup
+	options directory.RestoreOptions
+	plan    directory.RestorePlan
+}
+
+func (r *restoration) rehearse() {
+	var err error
+	r.plan, err = r.backup.Plan(r.site.view(), r.options)
+	r.must(err)
+}
+
+// restoreOn runs the restore on a site and returns its commands.
+func (r *restoration) restoreOn(s *site) (proposed []command.Command) {
+	r.must(r.backup.Restore(s.view, r.options, func(c command.Command) (command.Outcome, error) {
+		proposed = append(proposed, c)
+		out, _ := r.apply(s, c)
+		if _, records := c.(command.RestoreRecords); out.Refused != 0 || records && out.Total != 0 {
+			r.failf("the state machine did not accept the plan: %T: %+v", c, out)
+		}
+		return out, nil
+	}))
+	return proposed
+}
+
+// run runs the restore without concurrent writes.
+func (r *restoration) run() {
+	s := r.site
+	old := s.view()
+	before, replica := factsOf(old), &site{db: r.reload(old), index: s.index}
+	if !maps.Equal(quotaCounts(s), quotaCounts(replica)) {
+		r.failf("the quota counts are %v, but %v after a reload", quotaCounts(s), quotaCounts(replica))
+	}
+	proposed := r.restoreOn(s)
+	after := factsOf(s.view())
+	r.check(before, after, true)
+	r.checkPlan(before, after)
+
+	for _, c := range proposed {
+		r.apply(replica, c)
+	}
+	if replica.view().Digest() != after.digest { // which also shows that planning modified no shared record
+		r.failf("a second replica has another digest")
+	}
+	r.options.At += 1000
+	if again := r.restoreOn(s.clone("")); len(again) != 2 {
+		r.rehearse()
+		r.failf("a repeated restore writes again: %q %q", r.plan.Added.Lines, r.plan.Changed.Lines)
+	}
+}
+
+// runDisturbed splits the restore into single steps, as a large one is split into batches. It submits ordinary commands
+// in between, and may stop after any command.
+func (r *restoration) runDisturbed() {
+	s := r.site
+	before, left, writes := factsOf(s.view()), r.IntN(24), 2
+	propose := func(c command.Command) (command.Outcome, error) {
+		if left--; left < 0 {
+			return command.Outcome{}, errInterrupted
+		}
+		if writes > 0 && r.IntN(4) == 0 {
+			writes--
+			r.check(before, factsOf(s.view()), false)
+			r.logf(s, "RESTORE pauses")
+			for range 1 + r.IntN(3) {
+				r.ordinary(s)
+			}
+			before = factsOf(s.view())
+		}
+		out, _ := r.apply(s, c)
+		return out, out.Err("restore")
+	}
+	err := r.backup.Restore(s.view, r.options, func(c command.Command) (total command.Outcome, err error) {
+		batch, ok := c.(command.RestoreRecords)
+		if !ok {
+			return propose(c)
+		}
+		for steps := range slices.Chunk(batch.Steps, 1) {
+			batch.Steps = steps
+			out, err := propose(batch)
+			if err != nil {
+				return out, err
+			}
+			total.Total += out.Total
+		}
+		return total, nil
+	})
+	if !errors.Is(err, errInterrupted) {
+		r.must(err)
+	}
+	r.check(before, factsOf(s.view()), false)
+	s.unfinished = r.backup
+	if err != nil {
+		r.interrupted++
+		r.logf(s, "RESTORE is interrupted")
+		return
+	}
+	r.logf(s, "RESTORE ends")
+	s.sure = s.sure.union(r.backup.sure)
+}
+
+// restoreAndUndo rolls a site back and then restores the backup from before that. Every permit must return, except those
+// that a restore without a rollback withdraws too.
+func (w *world) restoreAndUndo(s *site, b *backup) {
+	w.undos++
+	w.finalize(s)
+	undo, plain := w.snapshot(s), s.clone("")
+	w.keep(s, undo)
+	(&restoration{world: w, backup: b, options: directory.RestoreOptions{At: w.now}}).restoreOn(plain)
+	w.restore(s, b, true, false)
+	w.restore(s, undo, true, false)
+	kept, after := factsOf(plain.view()), factsOf(s.view())
+	for _, p := range undo.facts.list {
+		if kept.permits[p] && !after.permits[p] && !p.endsWithUser() {
+			w.failf("the undo did not bring back %v", p)
+		}
+	}
+}
+
+// quotaCounts returns the nonzero counts, which are not part of the digest.
+func quotaCounts(s *site) map[[3]string]int64 {
+	counts := map[[3]string]int64{}
+	all, _ := s.db.Txn(false).Get("tallies", "id")
+	for record := all.Next(); record != nil; record = all.Next() {
+		if c := reflect.ValueOf(record).Elem(); c.FieldByName("n").Int() != 0 {
+			counts[[3]string{c.Field(0).String(), c.Field(1).String(), c.Field(2).String()}] = c.FieldByName("n").Int()
+		}
+	}
+	return counts
+}

@@ -1,0 +1,57 @@
+// Package recoverytest checks the rules of recovery against random sequences of commands, backups, forks and in-place
+// restores. It runs in memory, and a seed determines the whole run.
+//
+// The oracle does not read the stamps that the restore relies on. It reduces each record to the permits that it gives
+// (permits_test.go), and tracks which grants and revocations each state has causally seen (truth_test.go).
+package recoverytest
+
+import (
+	"flag"
+	"reflect"
+	"testing"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/tools/testenv"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 0, "seed of the first run; each further run uses the next one (0: the fixed seeds)")
+	stepCount = flag.Int("steps", 0, "number of steps in all runs together (0: the default)")
+)
+
+const (
+	defaultSteps = 16_000
+	stepsPerRun  = 400
+	maxFailures  = 40
+)
+
+func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
+	testenv.Sequential(t)
+	steps := *stepCount
+	if steps == 0 {
+		steps = defaultSteps
+	}
+	total, failures := tally{accepted: map[reflect.Type]int{}}, 0
+	for seed := max(*firstSeed, 1); total.steps < steps && failures < maxFailures; seed++ {
+		if failure := newWorld(seed, &total).run(); failure != "" {
+			t.Errorf("%s\nreplay: make recovery SEED=%d STEPS=1", failure, seed)
+			failures++
+		}
+	}
+	t.Logf("%d steps, with %d forks, %d completed restores, %d interrupted restores and %d undos",
+		total.steps, total.forks, total.restores, total.interrupted, total.undos)
+	if t.Failed() || steps < defaultSteps || *firstSeed != 0 {
+		return
+	}
+	for _, kind := range command.Kinds() {
+		if total.accepted[kind] == 0 {
+			t.Errorf("no %s was accepted; add it to a list of generators", kind.Name())
+		}
+	}
+}
+
+// tally counts what all runs have done.
+type tally struct {
+	steps, forks, restores, interrupted, undos int
+	accepted                                   map[reflect.Type]int
+}

@@ -1,0 +1,344 @@
+package recoverytest
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"cryptoserve/cluster/state"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// check checks a part of a restore, or a complete one, and adds it to the truth.
+func (r *restoration) check(before, after *facts, complete bool) {
+	s := r.site
+	knew := s.knowledge
+	r.compared = [...]*facts{before, r.backup.facts, after}
+	s.maybe = s.maybe.union(r.backup.maybe)
+	if complete {
+		r.restores++
+		s.sure, s.unfinished = s.sure.union(r.backup.sure), nil
+	}
+	event := r.newEvent(s)
+	r.checkValid(after)
+	r.checkNothingRemoved(before, after)
+	r.checkNothingRelaxed(before, after, knew)
+	r.checkRevocations(before, after, knew, event)
+	r.checkDeadlines(before, after)
+	r.checkKeys(before, after, r.backup)
+	r.checkPolicies(before, after)
+	if complete {
+		r.checkLostRecordsReturn(after, knew)
+	}
+	for _, p := range before.list {
+		if !after.permits[p] {
+			r.withdrawn[p] = append(r.withdrawn[p], event)
+		}
+	}
+}
+
+func (w *world) checkValid(f *facts) {
+	b, err := state.NewBackup(f.View, f.Cluster().ID, 1)
+	w.must(err)
+	f.digest = b.Digest
+	if report := b.Report(); report.Found > 0 {
+		w.failf("the state is inconsistent: %q", report.Problems)
+	}
+	for _, c := range recordsOf[directory.Context](f) {
+		if w.must(c.Validate()); !c.AllowsOwnAlgorithm() {
+			w.failf("context %s does not allow its own algorithm", c.Name)
+		}
+		if v := f.Tenant(c.Tenant).Version(c.ActiveKey); v.Algorithm != c.Algorithm {
+			w.failf("context %s has another algorithm than its active version", c.Name)
+		}
+	}
+	for _, v := range recordsOf[keys.Version](f) {
+		if v.State == keys.Active && numbersOf(f, v).active != v.ID {
+			w.failf("%s is active, but is not the active version of its key", v.ID)
+		}
+	}
+}
+
+func (r *restoration) checkNothingRemoved(before, after *facts) {
+	for _, d := range before.subjects {
+		p := permit{d.subject, exists}
+		revoked := d.credential && !r.backup.facts.has(d.subject) && anyIn(r.granted[p], r.backup.maybe)
+		if !after.has(d.subject) && !revoked && !p.endsWithUser() {
+			r.failf("%s was removed", d.subject)
+		}
+	}
+}
+
+// checkNothingRelaxed checks the permits that a restore adds.
+func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) {
+	for _, p := range after.list {
+		d := after.bySubject[p.subject]
+		switch {
+		case before.permits[p]:
+		case !r.backup.facts.permits[p] && !anyIn(r.withdrawn[p], knew.maybe):
+			r.failf("%v is in neither state", p)
+		case p.what == exists:
+			deleted := anyIn(r.revoked[p], knew.sure) && !anyIn(r.revoked[p], r.backup.maybe)
+			if deleted && !returnsDisabled(d) && r.stillRevoked(p, r.site.knowledge) {
+				r.failf("%s was deleted and has returned", p.subject)
+			}
+		case before.has(p.subject) && !strings.HasPrefix(p.what, credential) && !anyIn(r.withdrawn[p], knew.maybe):
+			r.failf("a restriction was relaxed: %v", p)
+		}
+	}
+	for _, a := range recordsOf[directory.Application](before) {
+		if after.Application(a.ID).NotBefore < a.NotBefore {
+			r.failf("the revoked access tokens of %s are valid again", a.ID)
+		}
+	}
+}
+
+func returnsDisabled(d *description) bool {
+	switch d.record.(type) {
+	case *directory.User, *directory.Application:
+		return true
+	default:
+		return false
+	}
+}
+
+// checkRevocations checks that every revocation that the site knows is in force.
+func (r *restoration) checkRevocations(before, after *facts, knew knowledge, event int) {
+	for _, p := range after.list {
+		switch {
+		case p.what == exists && after.has(p.subject) && !before.has(p.subject):
+			r.granted[p] = append(r.granted[p], event)
+		case p.what == exists, !r.stillRevoked(p, r.site.knowledge):
+		case r.cannotRevoke(p, after, knew):
+			r.granted[p] = append(r.granted[p], event)
+		default:
+			r.failf("a revocation was undone: %v", p)
+		}
+	}
+}
+
+// cannotRevoke lists the cases in which a revocation does not survive a restore.
+func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool {
+	d := after.bySubject[p.subject]
+	if p.subject != d.tenant && r.mayHaveDeleted(d.tenant, r.site.knowledge) {
+		return true // the tenant as a whole is disabled and scheduled for deletion
+	}
+	if p.what != usable && r.mayHaveDeleted(p.subject, r.site.knowledge) {
+		return true // a deleted record takes its restrictions with it; it is disabled, or its keys are scheduled
+	}
+	skipped := r.plan.Skipped.Count > 0
+	if anyIn(r.revoked[p], r.unstamped) && !d.material && !anyIn(r.revoked[p], knew.sure) && (r.releasedFork || r.backup.since5()) {
+		// Without stamps, nothing may show that the backup's state deleted a record, or which password or key is newer.
+		if strings.HasPrefix(p.what, credential) || !r.backup.facts.has(p.subject) {
+			return true
+		}
+	}
+	if skipped && strings.HasPrefix(p.what, credential) && anyIn(r.revoked[p], r.unstamped) {
+		return true // the plan asks for a new password or key
+	}
+	switch record := d.record.(type) {
+	case *directory.User, *directory.Tenant: // the last owner or operator remains, and the plan says so
+		return skipped && !strings.HasPrefix(p.what, credential)
+	case *directory.Application: // if both sides have changed it, it keeps its creator, who cannot enable it
+		return strings.HasPrefix(p.what, credential+"its creator") && record.DisabledByAdmin
+	case *directory.Context: // the active version and its algorithm remain allowed
+		return skipped && p.what == "allows short keys" || r.needsNoMinimum(p, after, d.tenant, record.Name, "", record.ActiveKey)
+	case *keys.LegacyMaster: // nothing shows whether its destruction was canceled or lost
+		return anyIn(r.revoked[p], r.unstamped)
+	case *keys.Object:
+		return r.needsNoMinimum(p, after, d.tenant, record.Context, record.Name, record.ActiveKey)
+	}
+	return false
+}
+
+// needsNoMinimum reports whether a key may allow a version number that the backup blocks. The number must not be below
+// that of the active version, or the backup's version with that number must be blocked in another way, or missing.
+func (r *restoration) needsNoMinimum(p permit, after *facts, tenant, context, object, active string) bool {
+	digit, ok := strings.CutPrefix(p.what, "allows version ")
+	if !ok {
+		return false
+	}
+	n, t := uint32(digit[0]-'0'), after.Tenant(tenant)
+	v := r.backup.facts.Tenant(tenant).VersionNumbered(context, object, n)
+	return n >= t.Version(active).Number || v == nil || !after.permits[permit{v.ID, "decrypts"}]
+}
+
+// checkDeadlines checks that a destruction has a cause and a full waiting period.
+func (r *restoration) checkDeadlines(before, after *facts) {
+	for _, d := range after.subjects {
+		old, p := before.bySubject[d.subject], permit{d.subject, usable}
+		switch {
+		case old != nil && old.deadline == d.deadline, old == nil && d.deadline == 0:
+		case d.deadline < max(r.options.At, r.options.WaitFrom)+directory.DefaultDestroyWait:
+			r.failf("%s has no full waiting period", d.subject)
+		case old != nil && old.deadline == 0 && !anyIn(r.revoked[p], r.backup.maybe) && !r.backup.facts.has(d.subject) &&
+			!r.mayHaveDeleted(d.tenant, r.backup.knowledge) && !anyIn(r.withdrawn[p], r.backup.maybe):
+			r.failf("%s is scheduled for destruction, although nobody destroyed it", d.subject)
+		}
+	}
+}
+
+type keyNumbers struct {
+	active        string
+	minimum, next uint32
+}
+
+func numbersOf(f *facts, v *keys.Version) keyNumbers {
+	if o := f.Tenant(v.Tenant).Object(v.Object); o != nil {
+		return keyNumbers{o.ActiveKey, o.MinimumVersion, o.NextVersion()}
+	}
+	c := f.Tenant(v.Tenant).Context(v.Context)
+	return keyNumbers{c.ActiveKey, c.MinimumVersion, c.NextVersion()}
+}
+
+func encrypts(f *facts, v *keys.Version) bool {
+	n := numbersOf(f, v)
+	return v.Allows(keys.Protect, false) && n.active == v.ID && v.Number >= n.minimum
+}
+
+// checkKeys checks that keys and secrets continue where they were. The backup is nil for a fork.
+func (w *world) checkKeys(before, after *facts, b *backup) {
+	for _, old := range recordsOf[keys.Version](before) {
+		t := after.Tenant(old.Tenant)
+		v := t.Version(old.ID)
+		if v == nil {
+			w.failf("%s was removed", old.ID)
+		}
+		was, is := numbersOf(before, old), numbersOf(after, old)
+		switch {
+		case before.Tenant(v.Tenant).VersionNumbered(v.Context, v.Object, v.Number).ID != t.VersionNumbered(v.Context, v.Object, v.Number).ID:
+			w.failf("the number of %s names another version", v.ID)
+		case is.minimum < was.minimum || is.next < was.next || v.Leased < old.Leased:
+			w.failf("the minimum version, next number or message count of %s went back", v.ID)
+		case was.active == v.ID && is.active != v.ID && t.Version(is.active).Number <= v.Number:
+			w.failf("the active version went back from %s to %s", v.ID, is.active)
+		case old.Leased < keys.RotateAt && v.Leased >= keys.RotateAt:
+			w.failf("the allowance makes %s rotate", v.ID)
+		case encrypts(before, old) && !encrypts(after, v) && (b == nil || !w.withdrew(b, v)):
+			w.failf("%s no longer encrypts", v.ID)
+		}
+	}
+	for _, old := range recordsOf[directory.SecretVersion](before) {
+		if v := after.Tenant(old.Tenant).SecretVersion(old.Store, old.Path, old.Number); v == nil || payload(v.Sealed) != payload(old.Sealed) {
+			w.failf("%s names another value", old.ID())
+		}
+	}
+}
+
+// withdrew reports whether a backup forbids encryption with a version for another reason than a rotation.
+func (w *world) withdrew(b *backup, v *keys.Version) bool {
+	then := b.facts.Tenant(v.Tenant).Version(v.ID)
+	if then == nil {
+		return w.mayHaveDeleted(v.ID, b.knowledge) || w.mayHaveDeleted(v.Tenant, b.knowledge)
+	}
+	n := numbersOf(b.facts, then)
+	return !then.Allows(keys.Process, false) || then.Number < n.minimum || n.active == v.ID && then.State != keys.Active
+}
+
+// checkPolicies checks that the policies in force stay in force, unless an undo disables one again.
+func (r *restoration) checkPolicies(before, after *facts) {
+	for _, old := range recordsOf[directory.Policy](before) {
+		p, then := after.Tenant(old.Tenant).Policy(old.Name), r.backup.facts.Tenant(old.Tenant).Policy(old.Name)
+		undone := old.Stamps.RolledBack && then != nil
+		if p == nil || old.Status == directory.Enabled && (p.Status != old.Status || p.Expression != old.Expression) && !undone {
+			r.failf("policy %s is no longer in force", old.Name)
+		}
+	}
+}
+
+func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
+	from := r.backup.facts
+	gone := func(subjects ...string) bool {
+		return slices.ContainsFunc(subjects, func(s string) bool { return r.mayHaveDeleted(s, knew) })
+	}
+	contextGone := func(t *state.TenantView, name string) bool {
+		return slices.ContainsFunc(t.ContextVersions(name), func(v *keys.Version) bool { return gone("context of " + v.ID) })
+	}
+	retired := func(generation uint32) bool {
+		return slices.ContainsFunc(after.MasterKeys(), func(m *directory.MasterKey) bool {
+			return m.Generation == generation && m.RetiredAt != 0
+		})
+	}
+	reported := func(text string) bool {
+		return slices.ContainsFunc(r.plan.Skipped.Lines, func(line string) bool { return strings.Contains(line, text) })
+	}
+	for _, d := range from.subjects {
+		if after.has(d.subject) || gone(d.tenant) {
+			continue
+		}
+		t, excused := from.Tenant(d.tenant), true
+		switch v := d.record.(type) {
+		case *directory.Tenant, *directory.User, *directory.Application:
+			excused = false
+		case *directory.AuditHold, *keys.LegacyMaster:
+			excused = gone(d.subject)
+		case *keys.LegacyKey:
+			excused = gone(d.subject, describe(t.LegacyMaster(v.Master)).subject) || contextGone(t, v.Context) ||
+				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}]
+		case *keys.Version:
+			excused = gone(v.ID, keyOf(from.View, v)) || contextGone(t, v.Context) || retired(v.MasterKey()) ||
+				reported("key "+v.Object+" is not restored, because a key of another kind")
+		case *directory.SecretVersion:
+			generation, _ := keys.SealedUnder(v.Sealed)
+			excused = gone(d.subject, t.SecretStore(v.Store).ID) || gone(t.SecretStore(v.Store).MergedIDs...) || retired(generation) ||
+				reported("store "+v.Store+" is not restored, because a store of another kind")
+		}
+		if !excused {
+			r.failf("%s was lost and has not returned; skipped: %q", d.subject, r.plan.Skipped.Lines)
+		}
+	}
+}
+
+// checkPlan compares the rehearsal with the restore.
+func (r *restoration) checkPlan(before, after *facts) {
+	added := slices.ContainsFunc(after.subjects, func(d *description) bool { return !before.has(d.subject) })
+	changed := slices.ContainsFunc(before.list, func(p permit) bool { return !after.permits[p] })
+	same := slices.Equal(before.records[:len(before.records)-1], after.records[:len(after.records)-1]) // all but the history
+	if added && r.plan.Added.Count == 0 || changed && r.plan.Changed.Count == 0 || same && r.plan.Added.Count+r.plan.Changed.Count > 0 {
+		r.failf("the restore added records: %t, and withdrew permits: %t, but the plan was %+v", added, changed, r.plan)
+	}
+	for _, d := range after.subjects {
+		if v, ok := d.record.(*keys.Version); ok && !before.has(v.ID) && r.plan.Added.Count <= directory.ListingMax &&
+			!slices.ContainsFunc(r.plan.Added.Lines, func(line string) bool { return strings.Contains(line, v.ID) }) {
+			r.failf("the plan does not list %s", v.ID)
+		}
+	}
+}
+
+// checkFork checks that a fork is a copy. A site restore leaves out the credentials that their holders can get again.
+func (w *world) checkFork(s *site, from *backup, siteRestore bool) {
+	after := factsOf(s.view())
+	w.checkValid(after)
+	w.checkKeys(from.facts, after, nil)
+	for _, p := range after.list {
+		if !from.facts.permits[p] {
+			w.failf("the fork added %v", p)
+		}
+	}
+	for _, p := range from.facts.list {
+		d := from.facts.bySubject[p.subject]
+		switch r := d.record.(type) {
+		case *directory.Session, *directory.Invitation, *directory.RefreshFamily, *directory.Approval:
+			if siteRestore && p.what == usable && after.permits[p] {
+				w.failf("the site restore copied %s", p.subject)
+			}
+			if siteRestore {
+				continue
+			}
+		case *directory.OpaqueToken:
+			if siteRestore && r.Kind.FromLogin() {
+				continue
+			}
+		}
+		if !after.permits[p] {
+			w.failf("the fork lost %v", p)
+		}
+		if at := after.bySubject[p.subject].deadline; at != 0 && at < w.now+directory.DefaultDestroyWait {
+			w.failf("%s has no full waiting period after the fork", p.subject)
+		}
+	}
+	if !reflect.DeepEqual(recordsOf[directory.Policy](from.facts), recordsOf[directory.Policy](after)) {
+		w.failf("the fork changed the policies")
+	}
+}

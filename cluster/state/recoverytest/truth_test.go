@@ -1,0 +1,148 @@
+package recoverytest
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// eventSet is a set of event numbers.
+type eventSet [16]uint64
+
+func (s eventSet) has(n int) bool { return s[n/64]&(1<<(n%64)) != 0 }
+
+func (s *eventSet) add(n int) { s[n/64] |= 1 << (n % 64) }
+
+func (s eventSet) union(o eventSet) eventSet {
+	for i := range s {
+		s[i] |= o[i]
+	}
+	return s
+}
+
+// knowledge is the causal past of a state. The two sets differ by the backups that were restored only in part.
+type knowledge struct{ sure, maybe eventSet }
+
+// truth records the events that have granted and revoked each permit, on any site.
+type truth struct {
+	pasts                       []eventSet       // by event number
+	granted, revoked, withdrawn map[permit][]int // a restore withdraws; a command revokes
+	unstamped                   eventSet         // the events before protocol version 5
+	numbers                     map[string]string
+}
+
+func newTruth() truth {
+	return truth{
+		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
+		numbers: map[string]string{},
+	}
+}
+
+// newEvent adds an event to the past of a site.
+func (t *truth) newEvent(s *site) int {
+	n := len(t.pasts)
+	t.pasts = append(t.pasts, s.maybe)
+	s.sure.add(n)
+	s.maybe.add(n)
+	return n
+}
+
+func anyIn(events []int, set eventSet) bool { return slices.ContainsFunc(events, set.has) }
+
+// stillRevoked reports whether a state knows of a revocation that nobody has knowingly reversed.
+func (t *truth) stillRevoked(p permit, k knowledge) bool {
+	return slices.ContainsFunc(t.revoked[p], func(revocation int) bool {
+		return k.sure.has(revocation) && !slices.ContainsFunc(t.granted[p], func(grant int) bool {
+			return k.maybe.has(grant) && t.pasts[grant].has(revocation)
+		})
+	})
+}
+
+// mayHaveDeleted reports whether a state may know that a subject was deleted.
+func (t *truth) mayHaveDeleted(subject string, k knowledge) bool {
+	return anyIn(t.revoked[permit{subject, exists}], k.maybe)
+}
+
+// observe records the effects of an ordinary command, which is nil if it was rejected.
+func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
+	event := w.newEvent(s)
+	if !s.since5() {
+		w.unstamped.add(event)
+	}
+	for _, change := range changes {
+		before, after := describe(change.Before), describe(change.After)
+		for _, what := range after.permits {
+			if p := (permit{after.subject, what}); !slices.Contains(before.permits, what) {
+				w.granted[p] = append(w.granted[p], event)
+			}
+		}
+		for _, what := range before.permits {
+			if p := (permit{before.subject, what}); !slices.Contains(after.permits, what) {
+				w.revoked[p] = append(w.revoked[p], event)
+			}
+		}
+		if p := (permit{before.subject, usable}); before.material && !after.material { // even if it was scheduled before
+			w.revoked[p] = append(w.revoked[p], event)
+		}
+		if change.Deleted() {
+			for _, id := range tombstonesOf(change.Before) {
+				w.revoked[permit{id, exists}] = append(w.revoked[permit{id, exists}], event)
+			}
+		}
+		if change.Created() {
+			w.checkNewNumber(s, change.After, after.subject)
+		}
+	}
+	var disabled string // disabling is a revocation even if a rollback has done it before
+	switch c := c.(type) {
+	case command.SetUserStatus:
+		if c.Status == directory.Disabled {
+			disabled = c.User
+		}
+	case command.SetApplicationStatus:
+		if c.Status == directory.Disabled {
+			disabled = c.Application
+		}
+	}
+	if p := (permit{disabled, usable}); disabled != "" {
+		w.revoked[p] = append(w.revoked[p], event)
+	}
+}
+
+// tombstonesOf returns the further subjects that are deleted with a record. A restore merges contexts and stores that
+// have the same name, and they are then deleted together.
+func tombstonesOf(record any) []string {
+	switch r := record.(type) {
+	case *keys.Version:
+		return []string{"context of " + r.ID}
+	case *directory.SecretStore:
+		return r.MergedIDs
+	default:
+		return nil
+	}
+}
+
+// checkNewNumber checks that no other site has given a new version's number to another value.
+func (w *world) checkNewNumber(s *site, record any, value string) {
+	var name string
+	switch v := record.(type) {
+	case *keys.Version:
+		if v.Imported { // it keeps the number that it has in its source
+			return
+		}
+		name = fmt.Sprint(keyOf(s.view(), v), " version ", v.Number)
+	case *directory.SecretVersion:
+		name = fmt.Sprint(v.SecretRef, s.view().Tenant(v.Tenant).Secret(v.Store, v.Path).CreatedAt, " version ", v.Number)
+	default:
+		return
+	}
+	if other := w.numbers[name]; other != "" && !w.releasedFork {
+		w.failf("%s names both %s and %s", name, other, value)
+	}
+	w.numbers[name] = value
+}
