@@ -213,7 +213,7 @@ var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no key versio
 // candidates returns the usable versions of the named key that p authorizes, newest first. If keyID is set, only that
 // version is considered.
 func (p *plan) candidates(keyID string) ([]*keys.Version, error) {
-	if keyID == "" && p.namedKey.Versions == 1 {
+	if keyID == "" && p.namedKey.Versions == 1 && p.namedKey.Reserved == 0 { // after a recovery, two versions can share a number
 		return p.processable([]*keys.Version{p.active})
 	}
 	if keyID != "" {

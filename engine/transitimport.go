@@ -27,7 +27,7 @@ type TransitImport struct {
 	Type                directory.TransitType
 	Derived, Convergent bool
 	DeletionAllowed     bool   // ignored if the key exists
-	Minimum             uint32 // takes effect only if the request adds versions
+	Minimum             uint32 // takes effect only if the request adds the newest version
 	// Versions have consecutive numbers, oldest first.
 	Versions []TransitImportVersion
 	DryRun   bool
@@ -177,31 +177,39 @@ func (e *Engine) planTransitUpdate(
 			"rename the key in Vault, or import it into another tenant", p.Type, p.Derived, p.Convergent)
 	}
 	res.Minimum = key.Minimum()
-	for len(versions) > 0 && versions[0].number <= key.Latest() {
-		v := &versions[0]
+	var missing []plainVersion
+	oldest := transitKeyInfo(tenant, key).Oldest
+	for i := range versions {
+		v := &versions[i]
 		stored := key.version(tenant, v.number)
 		if err := e.compareTransitVersion(ctx, stored, v); err != nil {
 			return res, nil, err
 		}
-		if stored == nil || stored.State == keys.Destroyed || stored.DestroyAt != 0 {
+		switch {
+		case stored == nil && v.number > oldest: // a newer version, or one whose number a recovery skipped
+			missing = append(missing, *v)
+		case stored == nil || stored.State == keys.Destroyed || stored.DestroyAt != 0:
 			res.Skipped = append(res.Skipped, v.number)
-		} else {
+		default:
 			res.Unchanged = append(res.Unchanged, v.number)
 		}
-		versions = versions[1:]
 	}
-	if len(versions) == 0 {
+	if len(missing) == 0 {
 		return res, nil, nil
 	}
 	if len(res.Unchanged) == 0 {
 		return res, nil, importConflictf("the import has no version in common with the existing key, so it may be a "+
-			"different key; import a backup that still contains version %d", key.Latest())
+			"different key; import a backup that still contains version %d", key.newestBelow(tenant, missing[0].number))
 	}
-	sealed, err := e.sealTransitVersions(ctx, key, versions)
+	sealed, err := e.sealTransitVersions(ctx, key, missing)
 	if err != nil {
 		return res, nil, err
 	}
-	minimum := min(in.Minimum, sealed[len(sealed)-1].Number)
-	res.Added, res.Minimum = versionNumbers(versions), max(res.Minimum, minimum)
+	last := &sealed[len(sealed)-1]
+	minimum := min(in.Minimum, last.Number)
+	if last.Number <= key.Latest() { // the import only fills a gap, so the active version stays
+		last.State, last.DeactivatedAt, minimum = keys.Deactivated, e.now().UnixMilli(), 0
+	}
+	res.Added, res.Minimum = versionNumbers(missing), max(res.Minimum, minimum)
 	return res, command.AddTransitVersions{Tenant: key.Context.Tenant, Name: in.Name, Versions: sealed, Minimum: minimum}, nil
 }

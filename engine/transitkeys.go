@@ -109,6 +109,14 @@ func (k TransitKey) version(tenant usecase.TenantView, number uint32) *keys.Vers
 	return tenant.VersionNumbered(k.Context.Name, k.objectName(), number)
 }
 
+// newestBelow returns the highest version number of the key that is below the given one, or 0.
+func (k TransitKey) newestBelow(tenant usecase.TenantView, number uint32) uint32 {
+	for v := range tenant.VersionsBelow(k.Context.Name, k.objectName(), number) {
+		return v.Number
+	}
+	return 0
+}
+
 // transitPropertiesOf returns the transit properties of a named key. They are zero for a native key.
 func (e *Engine) transitPropertiesOf(o *keys.Object) directory.TransitKey {
 	c := e.store.View().Tenant(o.Tenant).Context(o.Context)

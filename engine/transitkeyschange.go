@@ -17,8 +17,9 @@ import (
 
 const opTransitKey = "engine.transit-key"
 
-// maxApplicationRotations is the version number up to which an application can rotate a key. Together with its key
-// quota, it bounds the state that an application can create. It allows a daily rotation for 27 years.
+// maxApplicationRotations is the version number up to which an application can rotate a key, counted from the numbers
+// that a recovery has reserved. Together with its key quota, it bounds the state that an application can create. It
+// allows a daily rotation for 27 years.
 const maxApplicationRotations = 10_000
 
 // transitWrite is the input for building the command of an application's write to a transit key.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/hashicorp/go-memdb"
 
@@ -144,11 +145,17 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 	if c.Minimum > last.Number {
 		return transitKeyInvalid
 	}
-	if out := checkTransitVersions(txn, ctx, o, c.Versions, newest+1); out.Refused != 0 {
+	newer, out := checkGapVersions(txn, ctx, o, c.Versions, newest)
+	if out.Refused == 0 {
+		out = checkTransitVersions(txn, ctx, o, newer, newest+1)
+	}
+	if out.Refused != 0 {
 		return out
 	}
-	putVersions(txn, c.Versions)
-	deactivate(txn, previous, c.Versions[0].CreatedAt)
+	if putVersions(txn, c.Versions); len(newer) == 0 {
+		return accepted
+	}
+	deactivate(txn, previous, newer[0].CreatedAt)
 	if o != nil {
 		return replace(txn, tableObjects, o, func(n *keys.Object) {
 			n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)
@@ -157,6 +164,30 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 	return replace(txn, tableContexts, ctx, func(n *directory.Context) {
 		n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)
 	})
+}
+
+// checkGapVersions validates the leading versions of a list whose numbers a recovery has skipped, and returns the other
+// versions. The source of an import dictates the numbers, so such versions are added, but only for decryption. Numbers
+// are reserved only from protocol version 5 on.
+func checkGapVersions(
+	txn *memdb.Txn, ctx *directory.Context, o *keys.Object, list []keys.Version, newest uint32,
+) ([]keys.Version, command.Outcome) {
+	tenant, previous := (&View{txn: txn}).Tenant(ctx.Tenant), uint32(0)
+	for ; len(list) > 0; list = list[1:] {
+		v := list[0]
+		if !v.Imported || v.State != keys.Deactivated || v.Number <= previous || v.Number > min(newest, reservedOf(txn, &v)) ||
+			tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil {
+			break
+		}
+		if slices.ContainsFunc(list[1:], func(other keys.Version) bool { return other.ID == v.ID }) {
+			return nil, transitKeyInvalid
+		}
+		v.State, v.DeactivatedAt, previous = keys.Active, 0, v.Number
+		if out := checkTransitVersions(txn, ctx, o, []keys.Version{v}, v.Number); out.Refused != 0 {
+			return nil, out
+		}
+	}
+	return list, accepted
 }
 
 func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.Outcome {
