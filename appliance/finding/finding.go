@@ -53,6 +53,7 @@ var Kinds = []Kind{
 	{"backup-missing", Ticket},
 	{"keys-not-backed-up", Ticket},
 	{"backup-future-dated", Ticket},
+	{"restore-unfinished", Ticket},
 	{"backup-unscheduled", Notice},
 	{"backup-on-host", Notice},
 	{"certificate-ends", Ticket},

@@ -28,6 +28,14 @@ type history struct {
 
 func historyOf(txn *memdb.Txn) *history { return first[history](txn, tableHistory, indexID, "") }
 
+// UnfinishedRestore returns the state digest of the backup whose in-place restore has begun but not finished, if any.
+func (v *View) UnfinishedRestore() (digest [32]byte, found bool) {
+	if h := historyOf(v.txn); h != nil && h.Restore != 0 {
+		return h.Restoring, true
+	}
+	return digest, false
+}
+
 // editHistory stores a modified copy of the history record, which must exist, and returns it.
 func editHistory(txn *memdb.Txn, edit func(*history)) *history {
 	next := *historyOf(txn)

@@ -244,3 +244,24 @@ func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
 	}
 	return nil
 }
+
+// unfinishedRestore returns a notice if an in-place restore has begun but not finished. The state does not show whether
+// a node is still working on it.
+func unfinishedRestore(view usecase.View) []Notice {
+	digest, found := view.UnfinishedRestore()
+	if !found {
+		return nil
+	}
+	what, id := fmt.Sprintf("the backup with state digest %x", digest), "BACKUP" // if its run is no longer recorded
+	for _, r := range view.BackupRuns() {
+		if r.Restore && r.Digest == digest {
+			what, id = r.Backup, r.Backup
+		}
+	}
+	return []Notice{{
+		Code:   "restore-unfinished",
+		Detail: "The restore of " + what + " has not finished, so some of its records and revocations may be missing.",
+		NextStep: "Unless it is still running, repeat the restore with the same options: 'cryptoserve backup restore " +
+			id + "'.",
+	}}
+}

@@ -47,9 +47,9 @@ func (f *Fleet) Notices() []Notice {
 	return n.list
 }
 
-// collectNotices returns a notice for each of these conditions: access was recently recovered from a node's host, the
-// cluster has fewer than two operators, a tenant has fewer than two owners, or the certificate of a KMIP client expires
-// soon. It identifies a user by name if visible allows the user's tenant, and otherwise by ID.
+// collectNotices returns a notice for each of these conditions: a restore has not finished, access was recently recovered
+// from a node's host, the cluster has fewer than two operators, a tenant has fewer than two owners, or the certificate of
+// a KMIP client expires soon. It identifies a user by name if visible allows the user's tenant, and otherwise by ID.
 func collectNotices(view usecase.View, now int64, visible func(tenant string) bool) []Notice {
 	operators, recovered := 0, int64(0)
 	var alone, back, expiring []string
@@ -95,7 +95,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 			alone = append(alone, t.Name)
 		}
 	}
-	var list []Notice
+	list := unfinishedRestore(view)
 	if recovered != 0 {
 		list = append(list, Notice{
 			Code: "access-recovered", Names: back,

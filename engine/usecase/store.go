@@ -58,6 +58,8 @@ type View interface {
 	AuditMemberships() []*directory.AuditMembership
 	// BackupRuns returns the most recent backup runs, oldest first.
 	BackupRuns() []*directory.BackupRun
+	// UnfinishedRestore returns the state digest of the backup whose in-place restore has begun but not finished, if any.
+	UnfinishedRestore() (digest [32]byte, found bool)
 	AuditHolds() []*directory.AuditHold // legal holds of all tenants, sorted by ID
 	// Custodians returns the custodians' recovery key, under which the cluster's keys are wrapped for disaster recovery.
 	Custodians() *directory.Custodians

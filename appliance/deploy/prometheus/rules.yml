@@ -263,6 +263,14 @@ groups:
           summary: "A scheduled backup or rehearsal is overdue"
           description: "No node has completed the scheduled run."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservebackuplate
+      - alert: CryptoServeRestoreUnfinished
+        expr: cryptoserve_finding{code="restore-unfinished"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A restore has not finished"
+          description: "Some records and revocations from the backup may be missing until the restore is repeated."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoserverestoreunfinished
       - alert: CryptoServeCertificateEnds
         expr: cryptoserve_finding{code="certificate-ends"} == 1
         for: 10m

@@ -32,6 +32,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-missing"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-future-dated"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-late"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="restore-unfinished"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="kmip-certificate-expiring"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '1x15'}
@@ -75,6 +76,7 @@ tests:
           - {labels: '{alertname="CryptoServeBackupMissing"}', value: 1}
           - {labels: '{alertname="CryptoServeBackupFutureDated"}', value: 1}
           - {labels: '{alertname="CryptoServeBackupLate"}', value: 1}
+          - {labels: '{alertname="CryptoServeRestoreUnfinished"}', value: 1}
           - {labels: '{alertname="CryptoServeCertificateEnds"}', value: 1}
           - {labels: '{alertname="CryptoServeKMIPCertificateExpiring"}', value: 1}
           - {labels: '{alertname="CryptoServeConfigurationNotTaken"}', value: 1}
@@ -130,6 +132,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="keys-not-backed-up"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-future-dated"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-late"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="restore-unfinished"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="kmip-certificate-expiring"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '0x60'}
