@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 )
 
@@ -23,63 +24,75 @@ import (
 // that was written when the cluster was created, and fails if a majority of the members is reachable.
 func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Writer, log *slog.Logger) error {
 	check := func(n *node, view *cluster.View) error { return n.checkForceNew(ctx, view) }
-	recovered, err := forceNew(ctx, cfg, credentialFile, log, check)
+	recovered, effects, err := forceNew(ctx, cfg, credentialFile, log, check)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\nWrites that had "+
+	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\n%sWrites that had "+
 		"not reached this node are lost. Destroy the data directories of the removed nodes before they start again.\n",
-		recovered.Index, strings.Join(recovered.Removed, ", "))
+		recovered.Index, strings.Join(recovered.Removed, ", "), effects)
 	return err
 }
 
+// recoveryEffects returns the lines that describe what a site restore, a promotion or force-new has changed in the state
+// of the given cluster, which is the record from before the recovery.
+func recoveryEffects(before *directory.Cluster) string {
+	text := "reserved version numbers in every key and secret, so the next version number jumps\n" +
+		"charged message budgets for encryptions that may not have been counted; no key was rotated\n"
+	if !before.Since5() {
+		text += "finalized cluster protocol version 5, so nodes cannot be rolled back to an earlier release\n"
+	}
+	return text
+}
+
 // forceNew removes all other members from a stopped node's state. After it has verified the credential, it passes the
-// state to the "check" callback, and changes nothing if the callback returns an error.
+// state to the "check" callback, and changes nothing if the callback returns an error. It also returns the text of
+// recoveryEffects.
 func forceNew(
 	ctx context.Context, cfg Config, credentialFile string, log *slog.Logger, check func(*node, *cluster.View) error,
-) (_ *cluster.Recovered, err error) {
+) (_ *cluster.Recovered, effects string, err error) {
 	if err := cfg.Validate(); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if err := host.ForbidCoreDumps(); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	credential, err := host.ReadSecret(credentialFile, "credential")
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	defer credential.Destroy()
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.lock(); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if n.identity, err = cfg.Dir().ReadIdentity(); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if err := rejectSuperseded(cfg.Dir()); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if err := n.openAudit(); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if err := n.openKeys(ctx, secret.Bytes{}); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if err := n.openAuthority(); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	n.peers = n.newPeers()
 	key, err := n.storageKey(ctx, 1)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	defer key.Destroy()
 	if err := n.deriveStorageKeys(ctx); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if diverged, err := cluster.HasDiverged(cfg.Dir().RaftDir()); err != nil {
-		return nil, err
+		return nil, "", err
 	} else if diverged {
 		log.Warn("this node had stopped because its state differs from the majority's; it may lack keys and " +
 			"revocations, so prefer another node if one survives")
@@ -98,13 +111,14 @@ func forceNew(
 			if err := n.peers.SavePreviousCluster(view, credential.Reveal()); err != nil {
 				return err
 			}
+			effects = recoveryEffects(view.Cluster())
 			return begin()
 		})
 	})
 	if err != nil {
-		return nil, errors.Join(err, n.hsmOps.ForgetGenerations())
+		return nil, "", errors.Join(err, n.hsmOps.ForgetGenerations())
 	}
-	return recovered, nil
+	return recovered, effects, nil
 }
 
 // auditForceNew runs the "force" function and writes two audit records. The first is written when that function calls

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/tools/testenv"
 )
 
@@ -79,6 +81,19 @@ func TestInvariant03ForceNew(t *testing.T) {
 	})
 	if err == nil {
 		t.Error("it succeeded without a record")
+	}
+}
+
+func TestRecoveryEffects(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[uint32][]string{
+		4: {"reserved version numbers", "charged message budgets", "finalized cluster protocol version 5"},
+		5: {"reserved version numbers", "charged message budgets"},
+	} {
+		lines := slices.Collect(strings.Lines(recoveryEffects(&directory.Cluster{CommandVersion: version})))
+		if !slices.EqualFunc(lines, want, strings.HasPrefix) {
+			t.Errorf("at version %d, the lines are %q", version, lines)
+		}
 	}
 }
 

@@ -36,7 +36,7 @@ var errAlreadyPromoted = errors.New("this node is already the only member")
 // but first reports what may be lost, and fails if any primary node is reachable.
 func Promote(ctx context.Context, cfg Config, o PromoteOptions, out io.Writer, log *slog.Logger) error {
 	check := func(n *node, view *cluster.View) error { return n.checkPromotion(ctx, view, o, out) }
-	recovered, err := forceNew(ctx, cfg, o.CredentialFile, log, check)
+	recovered, effects, err := forceNew(ctx, cfg, o.CredentialFile, log, check)
 	var result string
 	switch {
 	case errors.Is(err, errAlreadyPromoted): // the previous attempt may have been interrupted
@@ -50,8 +50,8 @@ func Promote(ctx context.Context, cfg Config, o PromoteOptions, out io.Writer, l
 	if err := cfg.Dir().SetStandby(false); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "%s\nStart this node and repeat recent revocations. The removed nodes, including other "+
-		"standbys, can rejoin only with empty data directories.\n", result)
+	_, err = fmt.Fprintf(out, "%s\n%sStart this node and repeat recent revocations. The removed nodes, including other "+
+		"standbys, can rejoin only with empty data directories.\n", result, effects)
 	return err
 }
 

@@ -79,12 +79,13 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\nstart the node: "+
+	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\n%sstart the node: "+
 		"systemctl enable --now cryptoserve (without the package: cryptoserved serve --config FILE)\nthen log in "+
 		"with an account from the backup and join the other nodes\nclient keys, opaque tokens and workload bindings "+
 		"in the backup still work; for an application that has only refresh tokens, run: cryptoserve app client-key "+
 		"add APPLICATION --out-dir DIR\n",
-		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID)
+		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID,
+		recoveryEffects(s.Cluster))
 	if err == nil && len(s.Report.MissingMasterKeys) > 0 {
 		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed "+
 			"above. Restore again with a newer HSM copy, or see runbooks/site-loss.md in the manual")
