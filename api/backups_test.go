@@ -54,7 +54,7 @@ var backupOperations = map[string]operation{
 	},
 	"restoreBackup": {
 		setup: []string{createBackup, `POST /api/v1/contexts {"name":"new"}`, "POST " + carolPath + "/disable",
-			createPolicy},
+			`POST /api/v1/applications {"name":"newer","keyless":true}`, createPolicy},
 		request: "POST " + backupPath + `/restore {"target":"local","force":true,"reason":"lost"}`,
 		random:  backupFields, extraFields: `"new_cluster":true`,
 	},

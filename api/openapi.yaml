@@ -12290,7 +12290,7 @@ components:
       required: [reason]
       properties:
         target: { type: string, maxLength: 64, description: "The backup target. By default, all targets are searched." }
-        force: { type: boolean, description: Restores even if that changes current records, or if the backup is inconsistent. }
+        force: { type: boolean, description: "Restores even if that changes current records, or if the backup is inconsistent." }
         new_cluster: { type: boolean, description: Confirms that the backup comes from another cluster that no longer exists. }
         reason: { type: string, maxLength: 256 }
     BackupReport:

@@ -97,7 +97,7 @@ func TestActionPlans(t *testing.T) {
 		"kmip-object.destroy": {}, "kmip-object.destroy-all": {}, // see TestPlansAccountForKMIPObjects in package api
 		"cluster.orphan-delete":     {"", "permanently"},
 		"cluster.master-key-waive":  {"", "unusable"},
-		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "reverted"}, "settings.change": {"", "application"},
+		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "Lost records come back"}, "settings.change": {"", "application"},
 	}
 	outlived := []string{
 		"context.disable", "key.suspend", "key.deactivate", "key.compromise", "application.disable", "application.delete", "application.revoke-grant", "token.revoke-all",

@@ -79,8 +79,9 @@ func (b *backupState) Report() fleet.StateReport {
 		Problems: append(f.Problems, b.problems...), ProblemCount: f.Found + len(b.problems),
 	}
 }
-func (b *backupState) Losses() (names []string, count int) {
-	return b.state.Losses(b.ledger.Node.View())
+
+func (b *backupState) Plan(o directory.RestoreOptions) (directory.RestorePlan, error) {
+	return b.state.Plan(b.ledger.Node.View(), o)
 }
 func (b *backupState) Cluster() *directory.Cluster           { return b.state.View().Cluster() }
 func (b *backupState) HSMOnlyVersions() []keys.TenantVersion { return b.state.View().HSMOnlyVersions() }
@@ -105,8 +106,13 @@ func (b *backupState) Dependents(m *directory.MasterKey) (string, []string) {
 func (b *backupState) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
 	return b.state.View().MasterNeeds(at)
 }
-func (b *backupState) Restore(ctx context.Context, at int64) error {
-	return b.ledger.Restore(ctx, b.state, at)
+
+func (b *backupState) Restore(o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
+	return b.state.Restore(b.ledger.Node.View, o, propose)
+}
+
+func (b *backupState) Rebuild(ctx context.Context, at int64) error {
+	return b.ledger.Rebuild(ctx, b.state, at)
 }
 
 // backupFixture is a fixture with backups in a directory and in a bucket.
@@ -139,11 +145,14 @@ func newTargets(t *testing.T) ([]fleet.BackupTarget, string) {
 	return []fleet.BackupTarget{{Name: "local", Storage: dir}, {Name: "bucket", Storage: s3}}, path
 }
 
-func newBackupFixture(t *testing.T, targets []fleet.BackupTarget, path string) *backupFixture {
+func newBackupFixture(t *testing.T, targets []fleet.BackupTarget, path string, options ...option) *backupFixture {
 	k := &backupFixture{archive: &archive{}, targets: targets, path: path}
 	k.fixture = newFixture(t, func(c *engine.Config) {
 		k.archive.ledger = c.Ledger.(*spyStore)
 		c.Archive, c.Targets, c.Program, c.NodeID = k.archive, k.targets, "1.0.0", "node_1"
+		for _, o := range options {
+			o(c)
+		}
 	})
 	return k
 }
@@ -253,36 +262,36 @@ func TestBackupFailureIsRecorded(t *testing.T) {
 	}
 }
 
-// A restore that discards newer writes must be forced, and backs up the current state first.
+// A restore that changes current records must be forced, and backs up the current state first.
 func TestRestoreSameCluster(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
-	sealed := k.mustEncrypt("user-pii", "hello", "")
+	sealed, operator := k.mustEncrypt("user-pii", "hello", ""), k.operatorCall()
+	restore := func(id string, in fleet.RestoreSpec) (*fleet.Restored, error) {
+		return k.engine.RestoreBackup(t.Context(), operator, id, in)
+	}
 	run := k.create("bucket")
 	k.newTenant("late")
-	_, err := k.restore(run.Backup, fleet.RestoreSpec{})
-	k.wantRejected(err, fault.Conflict, "older than the current state")
-	_, err = k.restore(run.Backup, fleet.RestoreSpec{NewCluster: true, Force: true})
-	k.wantRejected(err, fault.Conflict, "omit new_cluster")
-	if k.store.View().TenantNamed("late") == nil {
-		t.Fatal("a refused restore changed something")
-	}
-	done, err := k.restore(run.Backup, fleet.RestoreSpec{Force: true, Reason: "test"})
+	late := k.newApplication(k.tenant, "late", "user-pii")
+	enabled := func() bool { return k.store.View().Application(late.ID).Status == directory.Enabled }
+	k.rejectsRestore(run.Backup, fleet.RestoreSpec{}, fault.Conflict, "would change")
+	k.rejectsRestore(run.Backup, fleet.RestoreSpec{NewCluster: true, Force: true}, fault.Conflict, "omit new_cluster")
+	done, err := restore(run.Backup, fleet.RestoreSpec{Force: true, Reason: "test"})
 	if err != nil || done.Before == "" || done.Replaced == 0 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	if k.store.View().TenantNamed("late") != nil {
-		t.Fatal("the newer tenant is still there")
+	if k.store.View().TenantNamed("late") == nil || enabled() {
+		t.Fatal("the newer tenant was removed, or the newer application is still enabled")
 	}
-	if _, err := k.decrypt("user-pii", sealed.Ciphertext, ""); !errors.Is(err, fault.Unauthenticated) {
+	if _, err := k.decrypt("user-pii", sealed.Ciphertext, ""); err != nil {
 		t.Fatalf("with a token from before the restore: %v", err)
 	}
-	k.wantDecrypts(sealed.Ciphertext, "")
-	_, err = k.restore(run.Backup, fleet.RestoreSpec{})
-	k.wantRejected(err, fault.Conflict, "already restored")
+	if again, err := restore(run.Backup, fleet.RestoreSpec{}); err != nil || again.Replaced != 0 {
+		t.Fatalf("repeating the restore: %+v, %v", again, err)
+	}
 	// The pre-restore state can itself be restored.
-	if _, err = k.restore(done.Before, fleet.RestoreSpec{Force: true}); err != nil || k.store.View().TenantNamed("late") == nil {
+	if _, err = restore(done.Before, fleet.RestoreSpec{Force: true}); err != nil || !enabled() {
 		t.Fatalf("the state before did not come back: %v", err)
 	}
 }
@@ -311,11 +320,20 @@ func TestRestoreNewCluster(t *testing.T) {
 		t.Fatalf("the cluster is %s now", id)
 	}
 	_, err = next.restore(run.Backup, fleet.RestoreSpec{NewCluster: true})
-	next.wantRejected(err, fault.Conflict, "already restored")
+	next.wantRejected(err, fault.Conflict, "in use")
 }
 
 // newEmptyCluster returns a new cluster with no tenants of its own.
 func newEmptyCluster(t *testing.T, id string, key secret.Bytes, targets []fleet.BackupTarget) *backupFixture {
+	t.Helper()
+	k := newEmptyNode(t, id, key, targets)
+	k.check(k.engine.CreateCluster(t.Context(), k.appliance(""), directory.Cluster{ID: id, MasterKCV: sharedHSM.MasterKCV()}))
+	k.tenant = k.newTenant("operators")
+	return k
+}
+
+// newEmptyNode returns a node that has no cluster record yet.
+func newEmptyNode(t testing.TB, id string, key secret.Bytes, targets []fleet.BackupTarget, options ...option) *backupFixture {
 	t.Helper()
 	w := &fixture{t: t, dir: t.TempDir(), hsm: &spyHSM{Token: sharedHSM}, store: &spyStore{}, audit: &spyAuditLog{}}
 	var err error
@@ -340,22 +358,22 @@ func newEmptyCluster(t *testing.T, id string, key secret.Bytes, targets []fleet.
 		}
 	})
 	k := &backupFixture{fixture: w, archive: &archive{ledger: w.store}, targets: targets}
-	w.engine, err = engine.New(engine.Config{
+	config := engine.Config{
 		Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now, Archive: k.archive, Targets: targets, Program: "1.0.0", NodeID: "node_9",
-	})
+	}
+	for _, o := range options {
+		o(&config)
+	}
+	w.engine, err = engine.New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.engine.Close)
-	if err := w.engine.CreateCluster(t.Context(), w.appliance(""), directory.Cluster{ID: id, MasterKCV: sharedHSM.MasterKCV()}); err != nil {
-		t.Fatal(err)
-	}
-	w.tenant = w.newTenant("operators")
 	return k
 }
 
 // Restore rejects a different master key, modified, truncated or foreign files, and commands that the cluster does not
-// support yet.
+// support yet, before it changes anything.
 func TestRestoreRefusals(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
@@ -375,17 +393,13 @@ func TestRestoreRefusals(t *testing.T) {
 	edited := bytes.Clone(whole)
 	edited[len(edited)-100] ^= 1
 	replace(edited)
-	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "damaged")
+	k.rejectsRestore(run.Backup, force, fault.Conflict, "damaged")
 	replace(whole[:len(whole)-200])
-	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "damaged")
+	k.rejectsRestore(run.Backup, force, fault.Conflict, "damaged")
 	replace([]byte("something else"))
-	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "not a backup")
+	k.rejectsRestore(run.Backup, force, fault.Conflict, "not a backup")
 	replace(bytes.Replace(whole, []byte("cryptoserve-backup/1 "), []byte("cryptoserve-backup/2 "), 1))
-	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "newer version")
+	k.rejectsRestore(run.Backup, force, fault.Conflict, "newer version")
 
 	state, err := k.archive.Take()
 	if err != nil {
@@ -404,23 +418,19 @@ func TestRestoreRefusals(t *testing.T) {
 		replace(out.Bytes())
 	}
 	rewrite(secret.New(bytes.Repeat([]byte{7}, 32)), func(m *backup.Manifest) { m.MasterKCV = backup.Hex{1, 2, 3, 4, 5, 6, 7, 8} })
-	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "0102030405060708")
+	k.rejectsRestore(run.Backup, force, fault.Conflict, "0102030405060708")
 	key, err := derive.Key(t.Context(), sharedHSM, 1, derive.Backup)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rewrite(key, func(m *backup.Manifest) { m.Commands = command.LatestVersion() + 1 })
-	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "9.0.0")
+	k.rejectsRestore(run.Backup, force, fault.Conflict, "9.0.0")
 	rewrite(key, func(m *backup.Manifest) { m.MasterKCV = backup.Hex{1, 2, 3, 4, 5, 6, 7, 8} })
-	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "0102030405060708")
+	k.rejectsRestore(run.Backup, force, fault.Conflict, "0102030405060708")
+	k.rejectsRestore(newEmptyCluster(t, "cluster_2", key, targets).create("local").Backup, force, fault.Conflict, "belongs to cluster cluster_2")
 	rewrite(key, func(m *backup.Manifest) { m.StateDigest = bytes.Repeat([]byte{1}, 32) })
-	_, err = k.restore(run.Backup, force)
-	k.wantRejected(err, fault.Conflict, "manifest does not match")
-	_, err = k.restore("backup_20260101t000000z_0123456789abcdef", force)
-	k.wantRejected(err, fault.NotFound, "")
+	k.rejectsRestore(run.Backup, force, fault.Conflict, "manifest does not match")
+	k.rejectsRestore("backup_20260101t000000z_0123456789abcdef", force, fault.NotFound, "")
 	for _, r := range k.store.View().BackupRuns() {
 		if r.Restore {
 			t.Errorf("a restore took place: %+v", r)

@@ -213,6 +213,7 @@ type fixture struct {
 	// passwords counts password comparisons. onPassword, if set, runs before each one.
 	passwords  atomic.Int64
 	onPassword func()
+	issuedAt   int64 // when the applications' access tokens were issued, in Unix seconds
 }
 
 func (w *fixture) verifyPassword(ctx context.Context, encoded string, pass []byte) (password.Result, error) {
@@ -357,7 +358,13 @@ func subject(app *directory.Application) *rbac.Subject {
 }
 
 // call returns a call by the fixture's application.
-func (w *fixture) call() *usecase.Call { return callOf(subject(w.app)) }
+func (w *fixture) call() *usecase.Call { return w.applicationCall(w.app) }
+
+func (w *fixture) applicationCall(app *directory.Application) *usecase.Call {
+	s := subject(app)
+	s.IssuedAt = w.issuedAt
+	return callOf(s)
+}
 
 func callOf(s *rbac.Subject) *usecase.Call {
 	return &usecase.Call{Subject: s, RequestID: "r1", Source: "127.0.0.1:1", Start: time.Now()}

@@ -90,13 +90,16 @@ func member(n int) string { return fmt.Sprintf("node_%d", n) }
 func (c *clusterFixture) addMember(n int) { c.addMemberWith(n, spki(c.t, nodeKey(member(n)).Public())) }
 
 // addMemberWith is addMember for a node with this key.
-func (c *clusterFixture) addMemberWith(n int, nodeKey []byte) {
+func (c *clusterFixture) addMemberWith(n int, nodeKey []byte, edits ...func(*directory.Join)) {
 	c.t.Helper()
 	j := directory.Join{
 		ID: "join_" + member(n), Invitation: "joincode_" + member(n), Hash: joincode.Secret{byte(n)}.Hash(), Node: member(n),
 		Name: fmt.Sprintf("host-%d", n), Address: fmt.Sprintf("192.0.2.%d:8444", n), Method: directory.JoinShared,
 		NodeKey: nodeKey, Check: c.giver.KeyCheckValues(), CommandVersion: command.LatestVersion(),
 		State: directory.JoinWaiting, CreatedAt: 10, ExpiresAt: 20,
+	}
+	for _, edit := range edits {
+		edit(&j)
 	}
 	for _, cmd := range []command.Command{
 		command.CreateJoinInvitation{Invitation: directory.JoinInvitation{ID: j.Invitation, Hash: j.Hash, CreatedAt: 1, ExpiresAt: 15}},

@@ -174,7 +174,7 @@ func (s *changingSite) createCluster(backup *state.Backup) {
 	if backup == nil {
 		s.apply(statetest.NewTenant("ten-b"), statetest.User("ten-b", 1, directory.Owner, directory.Operator))
 	} else {
-		merged, err := backup.MergeInto(s.view(), time.Now().UnixMilli(), nil)
+		merged, err := backup.CopyInto(s.view(), time.Now().UnixMilli(), nil)
 		check(s.t, err)
 		s.db = state.New()
 		txn := s.db.Txn(true)

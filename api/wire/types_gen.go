@@ -3510,7 +3510,7 @@ type RehearseBackupRequest struct {
 type RestoreBackupRequest struct {
 	// The backup target. By default, all targets are searched.
 	Target string `json:"target,omitempty"`
-	// Restores even if that changes current records.
+	// Restores even if that changes current records, or if the backup is inconsistent.
 	Force bool `json:"force,omitempty"`
 	// Confirms that the backup comes from another cluster that no longer exists.
 	NewCluster bool   `json:"new_cluster,omitempty"`

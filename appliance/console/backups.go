@@ -84,7 +84,7 @@ func backupReportSections(r *wire.BackupReport) []section {
 		{"Backup", mono(r.Backup)}, {"Created", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)}, {"HSMs that can decrypt the backup", text(r.Tokens)},
 	}}}
 	if r.Before != "" {
-		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed or removed", countCell(r.Replaced)})
+		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed", countCell(r.Replaced)})
 	}
 	parts = append(parts, excludedKeySections(r.ExcludedKeys)...)
 	if r.FinalizesVersion != 0 {

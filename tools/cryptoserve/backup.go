@@ -310,11 +310,12 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore BACKUP", Short: "Restore a backup into the running cluster",
 		Long: `Bring back the records that the cluster has lost, and apply the restrictions in the backup.
-The node first verifies the backup and backs up the current state. The cluster keeps serving.
-'backup rehearse' prints the same plan. If a restore is interrupted, repeat it.
+The node first verifies the backup and backs up the current state. The cluster keeps
+serving. 'backup rehearse' prints the same plan. If a restore is interrupted, repeat it.
 
-With --force, the restore also withdraws access that was granted after the backup, and disables
-newer users and applications. Keys are never rolled back, and destroyed keys stay destroyed.
+With --force, the restore also withdraws access that was granted after the backup, and
+disables newer users and applications. Keys are never rolled back, and destroyed keys stay
+destroyed.
 
 To restore a lost cluster's backup into a running replacement cluster, add --new-cluster.
 The replacement's HSM must hold the lost cluster's keys. If no node is left to send the

@@ -21,7 +21,7 @@ import (
 // TestDaemon runs the sessions of testdata/daemon against a real node with a SoftHSM2 token.
 func TestDaemon(t *testing.T) { runDaemon(t, "daemon") }
 
-// TestDaemonRestore uses a separate node because a restore revokes all sessions.
+// TestDaemonRestore uses a separate node because a forced restore disables the applications of other scripts.
 func TestDaemonRestore(t *testing.T) { runDaemon(t, "daemonrestore") }
 
 func runDaemon(t *testing.T, scripts string) {

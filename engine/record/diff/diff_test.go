@@ -60,6 +60,9 @@ var fields = []struct {
 	{directory.Custodians{}, "PrivateKey Commitments Keys.Transfer Keys.Proof", "MadeAt PublicKey"},
 }
 
+// recoveryFields are ignored in every record type. The state machine maintains them for restores.
+const recoveryFields = "Stamps Rekeyed Contained Passkeys.Born ClientKeys.Born Reserved Shadowed SealedPath"
+
 // fill sets every leaf of v to a first value, except that the leaf with the given path gets value number n. It returns
 // the paths of all leaves.
 func fill(v reflect.Value, path, vary string, n int) (paths []string) {
@@ -124,7 +127,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 				if !slices.Equal(changes, Of([]command.Write{{Old: base, New: third}, {New: third}, {Old: third}})) {
 					t.Errorf("%T.%s is secret, but the log depends on it: %v", c.record, path, changes)
 				}
-			case recorded == covers(c.ignored, path):
+			case recorded == covers(c.ignored+" "+recoveryFields, path):
 				t.Errorf("%T.%s: recorded: %v; listed as ignored: %v", c.record, path, recorded, recorded)
 			}
 		}
