@@ -88,7 +88,7 @@ func (w *fixture) deterministicOutputs() (all string) {
 
 // No recovery rotates a key, immediately or when a node next leases a message budget, and none brings a budget near the
 // level that raises CryptoServeKeyBudgetLow.
-func TestInvariant16RecoveryKeepsDeterministicOutputs(t *testing.T) {
+func TestRecoveryKeepsDeterministicOutputs(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		run     func(k *backupFixture, backup string) *backupFixture

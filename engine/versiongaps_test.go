@@ -43,7 +43,7 @@ func (w *fixture) wantSecret(app *directory.Application, ref secrets.Ref, versio
 	}
 }
 
-func TestInvariant16RebuiltSiteReusesNoVersionNumber(t *testing.T) {
+func TestRebuiltSiteReusesNoVersionNumber(t *testing.T) {
 	t.Parallel()
 	ctx, lost := t.Context(), newRecoveryFixture(t)
 	database := lost.secretWriter("first")
