@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -58,8 +59,13 @@ func openReleased(t *testing.T, version string) {
 	for i := range m.Requests {
 		q := &m.Requests[i]
 		counts[q.Kind]++
+		if version == "v4" && strings.HasSuffix(q.Path, "/restore") {
+			finalizeWithoutStandby(t, m, client, stop.url, q)
+		}
 		if err := m.Check(t.Context(), client, stop.url, q); err != nil {
-			differences = append(differences, "stored "+q.Kind+" "+q.Name+": "+err.Error())
+			for difference := range strings.SplitSeq(err.Error(), "; .") { // so that a declared one hides no other
+				differences = append(differences, "stored "+q.Kind+" "+q.Name+": "+strings.TrimPrefix(difference, "."))
+			}
 		}
 	}
 	if differences, err = compat.Undeclared(differences); err != nil {
@@ -72,6 +78,20 @@ func openReleased(t *testing.T, version string) {
 	verifyAudit(t, dir)
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		compat.Report(t, "node of "+version, kind, counts[kind])
+	}
+}
+
+// finalizeWithoutStandby requires that a restore stops for the archived standby, which has not been upgraded. It then
+// finalizes the upgrade explicitly, which does not wait for a standby.
+func finalizeWithoutStandby(t *testing.T, m *compat.Manifest, client *http.Client, url string, restore *compat.Request) {
+	t.Helper()
+	status, answer, err := m.Send(t.Context(), client, url, restore)
+	if err != nil || status != http.StatusConflict || !strings.Contains(string(answer), "do not support: standby") {
+		t.Fatalf("restore with an outdated standby: status %d, %v: %s", status, err, answer)
+	}
+	finalize := &compat.Request{As: restore.As, Method: http.MethodPost, Path: "/api/v1/cluster/finalise", Body: []byte(`{"version": 5}`)}
+	if status, answer, err := m.Send(t.Context(), client, url, finalize); err != nil || status != http.StatusOK {
+		t.Fatalf("finalize: status %d, %v: %s", status, err, answer)
 	}
 }
 

@@ -61,13 +61,7 @@ func TestCompatCustodianRecovery(t *testing.T) {
 		if err != nil || len(backups) != 1 {
 			t.Fatalf("backups: %v, %v", backups, err)
 		}
-		dir := t.TempDir()
-		config := filepath.Join(t.TempDir(), configFile)
-		store := filepath.Join(lost, keyStoreDir) // another HSM, which is not lost
-		moved := strings.NewReplacer(store, store, lost, dir).Replace(read(t, lost, configFile))
-		if err := os.WriteFile(config, []byte(moved), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		config := relocatedConfig(t, lost, t.TempDir())
 		var shares string
 		for _, n := range []int{5, 1, 3} {
 			shares += read(t, lost, ceremonyDir, fmt.Sprintf("share-%d.txt", n))
@@ -75,15 +69,46 @@ func TestCompatCustodianRecovery(t *testing.T) {
 		u := newUser(t)
 		u.run(shares, daemon, "recover", "--config", config, backups[0])
 		u.run("", daemon, "restore", "--config", config, backups[0])
-		url := serve(t, daemon, "serve", "--config", config)
-
-		u.login(cli, url, lost, "user-owner")
-		m.Tokens["application"] = accessToken(t, u.run("", cli, "app", "rotate", "everything", "--output", "json"))
-		checked := replay(t, m, lost, url, func(q *Request) bool {
-			return q.As == "application" && q.Kind == "ciphertext" && strings.Contains(q.Path, "decrypt") ||
-				q.AwaitsKeyStore || usesVaultToken(q)
-		})
+		checked := u.useRebuiltSite(cli, serve(t, daemon, "serve", "--config", config), lost, m)
 		Report(t, "backup and shares of "+version, "requests after custodian recovery", checked)
+	})
+}
+
+// TestCompatSiteRestore rebuilds a site from a release's backup, configuration file and HSM.
+func TestCompatSiteRestore(t *testing.T) {
+	t.Parallel()
+	daemon, cli := buildCurrent(t)
+	eachRelease(t, "v2", func(t *testing.T, version string) {
+		lost, m := unpacked(t, version)
+		dir, u := t.TempDir(), newUser(t)
+		u.run("", "sh", "-c", `cp -a "$0"/token* "$0"/backups "$1"`, lost, dir)
+		config := relocatedConfig(t, lost, dir)
+		u.run("", daemon, "restore", "--config", config)
+		checked := u.useRebuiltSite(cli, serve(t, daemon, "serve", "--config", config), lost, m)
+		Report(t, "backup and HSM of "+version, "requests after a site restore", checked)
+	})
+}
+
+// relocatedConfig returns the path of a lost node's configuration file, rewritten for another data directory.
+func relocatedConfig(t *testing.T, lost, dir string) string {
+	t.Helper()
+	config := filepath.Join(t.TempDir(), configFile)
+	store := filepath.Join(lost, keyStoreDir) // another HSM, which is not lost
+	moved := strings.NewReplacer(store, store, lost, dir).Replace(read(t, lost, configFile))
+	if err := os.WriteFile(config, []byte(moved), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return config
+}
+
+// useRebuiltSite replays the requests that a site restore must preserve, and returns their number.
+func (u user) useRebuiltSite(cli, url, lost string, m *Manifest) int {
+	u.t.Helper()
+	u.login(cli, url, lost, "user-owner")
+	m.Tokens["application"] = accessToken(u.t, u.run("", cli, "app", "rotate", "everything", "--output", "json"))
+	return replay(u.t, m, lost, url, func(q *Request) bool {
+		return q.As == "application" && q.Kind == "ciphertext" && strings.Contains(q.Path, "decrypt") ||
+			q.AwaitsKeyStore || usesVaultToken(q)
 	})
 }
 
