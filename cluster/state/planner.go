@@ -93,6 +93,11 @@ func (p *planner) deletedHere(t *table, record any) bool {
 	return deleted || !certain && p.cluster.Tenant(t.tenantOf(record)).Record() != nil
 }
 
+func (p *planner) certainlyDeletedHere(t *table, record any) bool {
+	deleted, _ := p.cluster.deleted(t, record)
+	return deleted
+}
+
 func (p *planner) staysDeleted(t *table, record any) {
 	p.leaveOut(t, record)
 	if t.class != classCredential || t.name == tableBindings {

@@ -8,7 +8,13 @@ func masterKeyRecovery() recovery[directory.MasterKey] {
 		lost: func(p *planner, r *directory.MasterKey) {
 			p.addAs("is restored", p.adding(tableMasterKeys, p.source.withCheckValues(r)))
 		},
-		both: keepCurrent[directory.MasterKey],
+		both: func(p *planner, current, backup *directory.MasterKey, _ order) {
+			// Lost keys may depend on it, so its rotation can no longer be canceled.
+			if next := *current; current.Pending() && current.Generated() && backup.ActiveAt != 0 {
+				next.ActiveAt = backup.ActiveAt
+				p.change("was activated before the backup and is activated", write{tablesByName[tableMasterKeys], current, &next})
+			}
+		},
 		copied: func(r *directory.MasterKey, _ int64) bool {
 			r.Holders, r.RotateKeys = nil, false // the holders are members of the backup's cluster
 			return r.ActiveAt != 0

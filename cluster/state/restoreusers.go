@@ -264,7 +264,14 @@ func auditHoldRecovery() recovery[directory.AuditHold] {
 		class:  classAccess,
 		stamps: func(r *directory.AuditHold) *stamp.Set { return &r.Stamps },
 		lost:   addLost[directory.AuditHold](tableAuditHolds),
-		both:   keepCurrent[directory.AuditHold],
+		deleted: func(p *planner, r *directory.AuditHold) {
+			if t := tablesByName[tableAuditHolds]; p.certainlyDeletedHere(t, r) {
+				p.staysDeleted(t, r)
+			} else { // in doubt, the audit records are kept
+				p.add(tableAuditHolds, r)
+			}
+		},
+		both: keepCurrent[directory.AuditHold],
 		revoked: func(p *planner, r *directory.AuditHold) {
 			p.note(&p.plan.Kept, tablesByName[tableAuditHolds], r, "was released before the backup, but is kept")
 		},

@@ -103,6 +103,8 @@ type restoration struct {
 	backup  *backup
 	options directory.RestoreOptions
 	plan    directory.RestorePlan
+	// planOutdated means that other commands were applied after the rehearsal.
+	planOutdated bool
 }
 
 func (r *restoration) rehearse() {
@@ -160,7 +162,7 @@ func (r *restoration) runDisturbed() {
 			return command.Outcome{}, errInterrupted
 		}
 		if writes > 0 && r.IntN(4) == 0 {
-			writes--
+			writes, r.planOutdated = writes-1, true
 			r.check(before, factsOf(s.view()), false)
 			r.logf(s, "RESTORE pauses")
 			for range 1 + r.IntN(3) {
@@ -189,7 +191,8 @@ func (r *restoration) runDisturbed() {
 	if !errors.Is(err, errInterrupted) {
 		r.must(err)
 	}
-	r.check(before, factsOf(s.view()), false)
+	after := factsOf(s.view())
+	r.check(before, after, false)
 	s.unfinished = r.backup
 	if err != nil {
 		r.interrupted++
@@ -197,7 +200,9 @@ func (r *restoration) runDisturbed() {
 		return
 	}
 	r.logf(s, "RESTORE ends")
+	knew := s.knowledge
 	s.sure = s.sure.union(r.backup.sure)
+	r.checkRevocations(after, after, knew, r.newEvent(s))
 }
 
 // restoreAndUndo rolls a site back and then restores the backup from before that. Every permit must return, except those

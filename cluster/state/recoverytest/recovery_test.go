@@ -22,7 +22,7 @@ var (
 const (
 	defaultSteps = 16_000
 	stepsPerRun  = 400
-	maxFailures  = 40
+	maxFailures  = 5
 )
 
 func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {

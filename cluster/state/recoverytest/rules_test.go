@@ -53,6 +53,11 @@ func (w *world) checkValid(f *facts) {
 			w.failf("context %s has another algorithm than its active version", c.Name)
 		}
 	}
+	for _, m := range f.MasterKeys() {
+		if m.Pending() && len(f.MasterNeeds(w.now)[m.Generation]) > 0 {
+			w.failf("keys depend on master key generation %d, whose rotation can still be canceled", m.Generation)
+		}
+	}
 	for _, v := range recordsOf[keys.Version](f) {
 		if v.State == keys.Active && numbersOf(f, v).active != v.ID {
 			w.failf("%s is active, but is not the active version of its key", v.ID)
@@ -64,6 +69,9 @@ func (r *restoration) checkNothingRemoved(before, after *facts) {
 	for _, d := range before.subjects {
 		p := permit{d.subject, exists}
 		revoked := d.credential && !r.backup.facts.has(d.subject) && anyIn(r.granted[p], r.backup.maybe)
+		if _, token := d.record.(*directory.OpaqueToken); token && r.releasedFork && anyIn(r.granted[p], r.unstamped) {
+			continue // both sides may have issued its serial number
+		}
 		if !after.has(d.subject) && !revoked && !p.endsWithUser() {
 			r.failf("%s was removed", d.subject)
 		}
@@ -80,7 +88,10 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 			r.failf("%v is in neither state", p)
 		case p.what == exists:
 			deleted := anyIn(r.revoked[p], knew.sure) && !anyIn(r.revoked[p], r.backup.maybe)
-			if deleted && !returnsDisabled(d) && r.stillRevoked(p, r.site.knowledge) {
+			// The deletion of a tenant also deletes its tombstones, and the tenant as a whole is scheduled for deletion.
+			deleted = deleted && (d.subject == d.tenant || !r.mayHaveDeleted(d.tenant, knew))
+			_, hold := d.record.(*directory.AuditHold)
+			if deleted && !returnsDisabled(d) && (!hold || !anyIn(r.revoked[p], r.unstamped)) && r.stillRevoked(p, r.site.knowledge) {
 				r.failf("%s was deleted and has returned", p.subject)
 			}
 		case before.has(p.subject) && !strings.HasPrefix(p.what, credential) && !anyIn(r.withdrawn[p], knew.maybe):
@@ -127,8 +138,8 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	if p.what != usable && r.mayHaveDeleted(p.subject, r.site.knowledge) {
 		return true // a deleted record takes its restrictions with it; it is disabled, or its keys are scheduled
 	}
-	skipped := r.plan.Skipped.Count > 0
-	if anyIn(r.revoked[p], r.unstamped) && !d.material && !anyIn(r.revoked[p], knew.sure) && (r.releasedFork || r.backup.since5()) {
+	skipped := r.plan.Skipped.Count > 0 || r.planOutdated
+	if anyIn(r.revoked[p], r.unstamped) && !anyIn(r.revoked[p], knew.sure) && (r.releasedFork || r.backup.since5() && !d.material) {
 		// Without stamps, nothing may show that the backup's state deleted a record, or which password or key is newer.
 		if strings.HasPrefix(p.what, credential) || !r.backup.facts.has(p.subject) {
 			return true
@@ -173,10 +184,22 @@ func (r *restoration) checkDeadlines(before, after *facts) {
 		case d.deadline < max(r.options.At, r.options.WaitFrom)+directory.DefaultDestroyWait:
 			r.failf("%s has no full waiting period", d.subject)
 		case old != nil && old.deadline == 0 && !anyIn(r.revoked[p], r.backup.maybe) && !r.backup.facts.has(d.subject) &&
-			!r.mayHaveDeleted(d.tenant, r.backup.knowledge) && !anyIn(r.withdrawn[p], r.backup.maybe):
+			!r.mayHaveDeleted(d.tenant, r.backup.knowledge) && !anyIn(r.withdrawn[p], r.backup.maybe) && !r.storeDeletedThere(d, before):
 			r.failf("%s is scheduled for destruction, although nobody destroyed it", d.subject)
 		}
 	}
+}
+
+func (r *restoration) storeDeletedThere(d *description, before *facts) bool {
+	v, ok := d.record.(*directory.SecretVersion)
+	return ok && r.storeDeleted(before.Tenant(v.Tenant).SecretStore(v.Store), r.backup.knowledge)
+}
+
+// storeDeleted reports whether a state may know that a store was deleted, alone or after a restore merged it.
+func (t *truth) storeDeleted(s *directory.SecretStore, k knowledge) bool {
+	return slices.ContainsFunc(append([]string{s.ID}, s.MergedIDs...), func(id string) bool {
+		return t.mayHaveDeleted(id, k) || t.mayHaveDeleted("merged "+id, k)
+	})
 }
 
 type keyNumbers struct {
@@ -281,7 +304,7 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 				reported("key "+v.Object+" is not restored, because a key of another kind")
 		case *directory.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
-			excused = gone(d.subject, t.SecretStore(v.Store).ID) || gone(t.SecretStore(v.Store).MergedIDs...) || retired(generation) ||
+			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||
 				reported("store "+v.Store+" is not restored, because a store of another kind")
 		}
 		if !excused {

@@ -116,15 +116,16 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 
 // tombstonesOf returns the further subjects that are deleted with a record. A restore merges contexts and stores that
 // have the same name, and they are then deleted together.
-func tombstonesOf(record any) []string {
+func tombstonesOf(record any) (subjects []string) {
 	switch r := record.(type) {
 	case *keys.Version:
 		return []string{"context of " + r.ID}
 	case *directory.SecretStore:
-		return r.MergedIDs
-	default:
-		return nil
+		for _, id := range r.MergedIDs {
+			subjects = append(subjects, "merged "+id)
+		}
 	}
+	return subjects
 }
 
 // checkNewNumber checks that no other site has given a new version's number to another value.
