@@ -164,14 +164,15 @@ openssl x509 -req -in node-1.csr -copy_extensions copy -CA company-ca.pem -CAkey
 	s.decrypt(node, s.messages)
 }
 
-// restoreInPlace undoes a change with a backup. The first operator's request must wait for the second.
+// restoreInPlace undoes a change with a backup, through a follower. The first operator's request must wait for the
+// second. Sessions and the application's credentials stay valid.
 func (s *site) restoreInPlace() {
 	saved := s.backUp()
 	s.alice("cryptoserve app create mistake --grant user-pii --save; cryptoserve context rotate user-pii")
 	s.encrypt(s.nodes[1], "after-backup")
 	restore := s.line(backups, "backup restore", "BACKUP", saved.id, "TEXT", "drill") + " --force"
 	for leader := s.leader(); ; {
-		s.login(leader)
+		s.login(s.nodes[(slices.Index(s.nodes, leader)+1)%len(s.nodes)])
 		if out, err := s.desk.try(asUser("alice", restore)); err == nil {
 			s.t.Fatalf("one operator restored a backup alone:\n%s", out)
 		}
@@ -184,18 +185,13 @@ func (s *site) restoreInPlace() {
 			s.t.Fatalf("%s: %v\n%s", restore, err, out)
 		}
 	}
-	s.resume(s.nodes[2], s.messages)
-	if list := s.alice("cryptoserve app list"); strings.Contains(list, "mistake") {
-		s.t.Errorf("the restore kept an application that is newer than the backup:\n%s", list)
+	for _, m := range s.nodes {
+		s.awaitReady(m.fqdn())
+		s.decrypt(m, s.messages)
 	}
-}
-
-// resume takes the steps that follow any restore, and decrypts the messages.
-func (s *site) resume(node *host, messages []string) {
-	s.awaitReady(node.fqdn())
-	s.login(node)
-	s.alice("cryptoserve app rotate till --out-dir apps")
-	s.decrypt(node, messages)
+	if app := query[wire.Application](s, "cryptoserve app show mistake"); app.Status != "disabled" {
+		s.t.Errorf("an application that is newer than the backup is %s, want disabled", app.Status)
+	}
 }
 
 func (s *site) rotateMasterKey() {
@@ -261,7 +257,11 @@ func (s *site) prepare(m *host, config string, from backup) {
 
 // finishRecovery follows "After the restore" and requires the data of the backup to decrypt.
 func (s *site) finishRecovery(m *host, from backup) {
-	s.resume(s.nodes[0], from.messages)
+	node := s.nodes[0] // its DNS name now points to m
+	s.awaitReady(node.fqdn())
+	s.login(node)
+	s.alice("cryptoserve app rotate till --out-dir apps")
+	s.decrypt(node, from.messages)
 	s.alice("cryptoserve support bundle --out bundle-" + m.name + ".json")
 	m.collectDiagnostics()
 	s.secrets.addPINs(m)

@@ -515,11 +515,7 @@ func TestConsoleForcedRestore(t *testing.T) {
 	restore := regexp.MustCompile(`/console/do/restore-backup/[^"]+`).FindString(text)
 	fields := []string{"reason", "undo a mistake", "confirm", filepath.Base(restore)}
 	restored := func() bool {
-		resp, _ := b.signIn(url.Values{"username": {"owner"}, "password": {d.file("owner.password")}}) // a restore revokes all sessions
-		if len(resp.Cookies()) != 1 {
-			t.Fatalf("sign-in failed: %s", resp.Status)
-		}
-		_, text := browse(t, d, resp.Cookies()[0].Value).open("/console/contexts/invoices", nil)
+		_, text := b.open("/console/contexts/invoices", nil)
 		return strings.Contains(text, "before the backup")
 	}
 	if _, rejection := b.submit(restore, fields...); !strings.Contains(rejection, "force the restore") || restored() {

@@ -253,17 +253,15 @@ func TestKMSPlugin(t *testing.T) {
 	}
 
 	awaitHealthy()
-	for _, m := range requestOK[wire.Cluster](owner, http.MethodGet, "/api/v1/cluster", nil).Members {
-		if m.Now != nil && m.Now.Leader { // only the leader restores, and it needs the backup in its own target
-			owner = nodes[m.Name].retrying(ownerToken)
-		}
-	}
 	backup := postCreated[wire.BackupRun](owner, "/api/v1/backups", struct{}{}).Backup
 	cli("context", "rotate", "kubernetes")
 	c.restartPlugin()
 	c.restart()
-	writeUnderActiveKey()
+	rotated := writeUnderActiveKey()
 	cli("backup", "restore", backup, "--confirm", backup, "--force", "--reason", "test")
+	if key := activeKey(); key != rotated { // KMS v2 forbids a return to an earlier key ID
+		t.Errorf("the restore changed the active key from %s to %s", rotated, key)
+	}
 	c.restart()
 	c.write()
 	c.requireSecrets("after restoring a backup from before the last rotation")
