@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/hashicorp/go-memdb"
+
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
@@ -67,6 +69,22 @@ func versionRecovery() recovery[keys.Version] {
 			p.revoke(tableVersions, r, &next, "is scheduled for destruction")
 		},
 		forked: (*fork).chargeVersion,
+		admits: numberIsCounted,
+	}
+}
+
+// numberIsCounted rejects a lost version if a concurrent write has kept its key from making room for its number. An active
+// version is written together with its key.
+func numberIsCounted(txn *memdb.Txn, old, next *keys.Version) bool {
+	tenant := (&View{txn: txn}).Tenant(next.Tenant)
+	c, o := tenant.Context(next.Context), tenant.Object(next.Object)
+	switch {
+	case old != nil || next.State == keys.Active:
+		return true
+	case next.Object != "":
+		return o == nil || next.Number <= o.Versions
+	default:
+		return c == nil || next.Number <= c.Versions
 	}
 }
 

@@ -140,7 +140,9 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 		}
 		next.Contained, next.Controls = p.laterContainment(current.Contained, backup.Contained), directory.AddControls(current.Controls, backup.Controls)
 		next.Passkeys = mergeMembers(p, current.Passkeys, backup.Passkeys, o,
-			func(k directory.Passkey) (string, stamp.Stamp, bool) { return k.ID, k.Born, o == backupNewer })
+			func(k directory.Passkey) (string, stamp.Stamp, bool) {
+				return k.ID, k.Born, o == backupNewer || p.backup.saw(stamp.Stamp{})
+			})
 	}
 	credentials := next
 	next.Status, next.Roles = stricterStatus(current.Status, backup.Status), directory.WeakerRoles(current.Roles, backup.Roles)

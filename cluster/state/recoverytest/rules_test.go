@@ -152,7 +152,8 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	case *directory.User, *directory.Tenant: // the last owner or operator remains, and the plan says so
 		return skipped && !strings.HasPrefix(p.what, credential)
 	case *directory.Application: // if both sides have changed it, it keeps its creator, who cannot enable it
-		return strings.HasPrefix(p.what, credential+"its creator") && record.DisabledByAdmin
+		return strings.HasPrefix(p.what, credential+"its creator") && record.DisabledByAdmin ||
+			skipped && record.Status == directory.Disabled // the merged record would be invalid, so it is disabled instead
 	case *directory.Context: // the active version and its algorithm remain allowed
 		return skipped && p.what == "allows short keys" || r.needsNoMinimum(p, after, d.tenant, record.Name, "", record.ActiveKey)
 	case *keys.LegacyMaster: // nothing shows whether its destruction was canceled or lost
