@@ -77,11 +77,14 @@ func (s *side) recall(b *Backup) {
 			seen, s.hadOther = true, s.hadOther || !r.Restore
 		}
 	}
-	// The run of an old backup has been evicted.
-	oldest := slices.IndexFunc(runs, func(r *directory.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore })
-	if len(runs) >= directory.MaxBackupRuns && oldest >= 0 && there != nil &&
-		here.ID == there.ID && here.TimesForced == there.TimesForced && runs[oldest].Index > b.Index {
-		seen = true
+	// The run of an old backup may have been evicted. Triggered runs have their own limit.
+	evicted := func(runs []*directory.BackupRun, limit int) bool {
+		oldest := slices.IndexFunc(runs, func(r *directory.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore })
+		return len(runs) >= limit && oldest >= 0 && runs[oldest].Index > b.Index
+	}
+	triggered := slices.DeleteFunc(slices.Clone(runs), func(r *directory.BackupRun) bool { return !r.Triggered })
+	if there != nil && here.ID == there.ID && here.TimesForced == there.TimesForced {
+		seen = seen || evicted(runs, directory.MaxBackupRuns) || evicted(triggered, directory.MaxTriggeredRuns)
 	}
 	if seen {
 		s.seen = s.seen.With(b.history().Seen...)

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/hashicorp/go-memdb"
@@ -89,8 +90,24 @@ func (p *planner) deletedHere(t *table, record any) bool {
 	if !t.hasStamps {
 		return false
 	}
+	tenant := t.tenantOf(record)
+	if t.stampsOf(record).Born.IsZero() && !t.class.holdsKeys() && markedDeleted(p.cluster.txn, tenant, p.arrivalID()) {
+		return markedDeleted(p.cluster.txn, tenant, tombstoneID(t, record))
+	}
 	deleted, certain := p.cluster.deleted(t, record)
-	return deleted || !certain && p.cluster.Tenant(t.tenantOf(record)).Record() != nil
+	return deleted || !certain && p.cluster.Tenant(tenant).Record() != nil
+}
+
+// arrivalID marks, in the table of tombstones, a tenant without stamps that this backup brought to this cluster. The
+// cluster then never had the tenant's records before protocol version 5, so there is no doubt about them.
+func (p *planner) arrivalID() string {
+	return fmt.Sprintf("+%x/%x", p.now.History, p.source.Digest[:16])
+}
+
+// skipKey reports key material that cannot be restored.
+func (p *planner) skipKey(t *table, record any, text string) {
+	p.leaveOut(t, record)
+	p.note(&p.plan.Skipped, t, record, text)
 }
 
 func (p *planner) certainlyDeletedHere(t *table, record any) bool {

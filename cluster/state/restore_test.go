@@ -311,3 +311,29 @@ func TestRestoreBlocksOnlyTheVersionsThatTheBackupBlocked(t *testing.T) {
 		t.Errorf("a lost version below the backup's minimum is %s", v.State)
 	}
 }
+
+// Neither cluster's records have stamps, and the restore stops just after it has added the tenant.
+func TestInterruptedRestoreOfAnOldTenantIsCompleted(t *testing.T) {
+	b, own, cluster := takeBackup(t, worldAtProtocol(t, 4)), New(), statetest.NewCluster()
+	cluster.Cluster.ID = "cls_new"
+	mustApply(t, own, cluster, statetest.NewTenant("ten-own"))
+	db, interrupted := finalized(NewView(own, 2)), errors.New("interrupted")
+	err := b.Restore(func() *View { return NewView(db, 0) }, directory.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
+		records, ok := c.(command.RestoreRecords)
+		if !ok {
+			return proposeTo(db)(c)
+		}
+		records.Steps = records.Steps[:1+slices.IndexFunc(records.Steps, func(s command.RestoreStep) bool {
+			return s.Writes[0].Table == tablesByName[tableTenants].number
+		})]
+		mustApply(t, db, records)
+		return command.Outcome{}, interrupted
+	})
+	if !errors.Is(err, interrupted) || tenantA(db).Record() == nil {
+		t.Fatalf("the restore did not stop after the first tenant: %v", err)
+	}
+	tenant := tenantA(restoredDB(t, b, db))
+	if tenant.Application(appA).Status != directory.Enabled || tenant.Binding("binding-one") == nil {
+		t.Error("the repeated restore took the tenant's lost records for deleted")
+	}
+}

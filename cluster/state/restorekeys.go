@@ -268,8 +268,7 @@ func restoreNamedKey(p *planner, r *keys.Object) {
 	case current == nil:
 		p.addKey(tableObjects, r, r.Tenant, r.ActiveKey)
 	case current.Context != r.Context || current.Algorithm != r.Algorithm || current.Protection != r.Protection:
-		p.leaveOut(t, r)
-		p.note(&p.plan.Skipped, t, r, "is not restored, because a key of another kind has its name")
+		p.skipKey(t, r, "is not restored, because a key of another kind has its name")
 	default:
 		next := *current
 		p.shareName(tableObjects, current, &next, namedKeyNumbers(&next), namedKeyNumbers(r))
@@ -332,7 +331,7 @@ func restoreVersion(p *planner, v *keys.Version) {
 	switch {
 	case p.isGone(tableContexts, v.Tenant, v.Context) || p.isGone(tableObjects, v.Tenant, v.Object):
 	case v.State != keys.Destroyed && isRetired(p.txn, v):
-		p.note(&p.plan.Skipped, tablesByName[tableVersions], v, retiredMasterKey)
+		p.skipKey(tablesByName[tableVersions], v, retiredMasterKey)
 	default:
 		p.addAs("is restored", p.addingVersion(v, false))
 	}

@@ -28,8 +28,7 @@ func storeRecovery() recovery[directory.SecretStore] {
 			case current.KMIP == r.KMIP:
 				mergeStore(p, current, r, diverged)
 			default: // the store cannot be renamed, because its values are encrypted under its name
-				p.leaveOut(t, r)
-				p.note(&p.plan.Skipped, t, r, "is not restored, because a store of another kind has its name; delete that "+
+				p.skipKey(t, r, "is not restored, because a store of another kind has its name; delete that "+
 					"store and restore again")
 			}
 		},
@@ -161,6 +160,8 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 	text := ""
 	if next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS {
 		text = mergeTexts[diverged]
+	} else if o == diverged && next.Versions > current.Versions {
+		text = "gets a newer current version from the backup; its own versions stay readable by number"
 	}
 	p.change(text, w, newest...)
 }
@@ -233,7 +234,7 @@ func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 	switch s, of := secretOf(p.txn, v.SecretRef), secretOf(p.backup.txn, v.SecretRef); {
 	case v.KMIP || p.isGone(tableSecretStores, v.Tenant, v.Store): // the material comes back with its object
 	case underRetiredMasterKey(p.txn, t, v):
-		p.note(&p.plan.Skipped, t, v, retiredMasterKey)
+		p.skipKey(t, v, retiredMasterKey)
 	case s == nil || of == nil:
 		p.note(&p.plan.Skipped, t, v, "is not restored, because its secret is missing")
 	case sameSecret(s, of) && secretVersionOf(p.txn, v.SecretRef, v.Number) == nil:

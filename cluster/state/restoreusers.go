@@ -45,6 +45,9 @@ func restoreTenant(p *planner, r *directory.Tenant) {
 			break
 		}
 	}
+	if r.Stamps.Born.IsZero() && !markedDeleted(p.txn, r.ID, p.arrivalID()) {
+		p.step(write{table: tablesByName[tableDeleted], next: &deletedRecord{Tenant: r.ID, Version: p.arrivalID()}})
+	}
 	p.add(tableTenants, r)
 }
 

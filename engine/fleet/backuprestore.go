@@ -176,7 +176,11 @@ func (f *Fleet) prepareRestore(
 	}
 	before, err := f.backUp(ctx, home, f.newRun(home))
 	if err != nil {
-		return "", fault.Wrap(fault.Of(err), opBackup, "nothing was restored because the current state could "+
+		done := ""
+		if finalize != 0 {
+			done = fmt.Sprintf("cluster protocol version %d was finalized, but ", finalize)
+		}
+		return "", fault.Wrap(fault.Of(err), opBackup, done+"nothing was restored because the current state could "+
 			"not be backed up first: "+errorDetail(err), err)
 	}
 	return before.Backup, nil
