@@ -54,27 +54,6 @@ func (w *world) pickBackup(suitable func(*backup) bool) *backup {
 	return pick(w, list)
 }
 
-// restoreInPlace restores a backup into the running cluster. The state of every key version must survive that.
-func restoreInPlace(w *world) {
-	held := masterKeysOf(w.masterKeys(), anyKey)
-	b := w.pickBackup(func(b *backup) bool { return b.site == w.site && held[b.encryptedUnder] != 0 })
-	w.note("restore %s", b.id)
-	w.operator("restore "+b.id, func(c *client.Client) error {
-		return errOf(c.RestoreBackup(w.ctx, b.id, wire.RestoreBackupRequest{Force: true, Reason: "test"}))
-	})
-	clear(w.appTokens)
-	// A deleted context may return, and a context that is disabled in the backup may be disabled again.
-	for _, restored := range w.observe().contexts {
-		c, old := w.model.context(restored.contextID), b.model.context(restored.contextID)
-		switch {
-		case c == nil:
-			w.model.contexts = append(w.model.contexts, restored)
-		case old != nil && old.disabled:
-			c.disabled = c.disabled || restored.disabled
-		}
-	}
-}
-
 // restoreSite restores a backup on a new host, with a surviving HSM or an older copy, and discards the old cluster.
 func restoreSite(w *world) {
 	b := w.pickBackup(func(*backup) bool { return true })
@@ -127,6 +106,7 @@ func (w *world) replaceSite(n *node, b *backup, report string, lost []uint32) {
 		w.retire(generation, wire.RetireMasterKeyRequest{Abandon: true})
 	}
 	w.startAll()
+	w.startHistory()
 	w.growCluster()
 }
 

@@ -41,7 +41,7 @@ func (w *world) rotateResidentKey(c *keyContext) {
 		w.t.Fatalf("%s has the new version %v and the new HSM objects %v, want one each", key.Name, v, created)
 	}
 	v.object, v.site = filepath.Base(created[0]), w.site
-	w.model.versions = append(w.model.versions, v)
+	w.addVersions(v)
 	w.encryptWithKey(c, key.Name)
 }
 

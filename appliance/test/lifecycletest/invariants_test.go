@@ -77,10 +77,16 @@ func (w *world) checkKeyStates() {
 	w.t.Helper()
 	actual := w.observe()
 	for _, c := range w.model.contexts {
-		if got := actual.context(c.contextID); got == nil || *got != *c {
+		if got := actual.context(c.contextID); got == nil || got.disabled != c.disabled {
 			w.t.Fatalf("context %v is missing or has the wrong status (expected disabled: %t)", c, c.disabled)
 		}
 	}
+	for _, c := range actual.contexts {
+		if w.model.context(c.contextID) == nil {
+			w.t.Fatalf("the deleted context %v has returned", c)
+		}
+	}
+	w.adoptVersions(actual)
 	for _, want := range w.model.versions {
 		got := actual.version(want.id)
 		switch {
@@ -88,11 +94,10 @@ func (w *world) checkKeyStates() {
 			w.t.Fatalf("key version %v is lost, want %s", want, want.state)
 		case got != nil && got.state != want.state:
 			w.t.Fatalf("key version %v is %s, want %s", want, got.state, want.state)
-		case got != nil:
-			want.active = got.active
+		case got != nil && got.active != want.active:
+			w.t.Fatalf("key version %v has active = %t, want %t", want, got.active, want.active)
 		}
 	}
-	w.adoptVersions(actual)
 }
 
 // checkSamples verifies that a node decrypts exactly the samples that the model allows.
@@ -156,7 +161,7 @@ func (w *world) observe() *model {
 				continue
 			}
 			id := contextID{tenant, found.Name}
-			actual.contexts = append(actual.contexts, &keyContext{id, found.Status == "disabled"})
+			actual.contexts = append(actual.contexts, &keyContext{contextID: id, disabled: found.Status == "disabled"})
 			var versions []wire.Version
 			w.admin(tenant, "list versions", func(c *client.Client) (err error) {
 				versions, err = c.ContextVersions(w.ctx, id.name)
@@ -167,8 +172,10 @@ func (w *world) observe() *model {
 				return err
 			})
 			for _, v := range versions {
-				seen := &version{id: v.KeyID, context: id, key: v.Key, state: stateOf(v), active: v.Active && v.State == "active"}
-				actual.versions = append(actual.versions, seen)
+				actual.versions = append(actual.versions, &version{
+					id: v.KeyID, context: id, key: v.Key, number: v.Version, state: stateOf(v),
+					active: v.Active && v.State == "active",
+				})
 			}
 		}
 	}
@@ -188,10 +195,32 @@ func stateOf(v wire.Version) versionState {
 // adoptVersions adds new versions to the model. The cluster also creates versions on its own, after a master key
 // rotation with RotateKeys.
 func (w *world) adoptVersions(actual *model) {
-	for _, v := range actual.versions {
-		if w.model.version(v.id) == nil {
-			v.state, v.generation = live, activeGeneration(w.masterKeys(), v.context.tenant)
-			w.model.versions = append(w.model.versions, v)
+	added := filter(actual.versions, func(v *version) bool { return w.model.version(v.id) == nil })
+	for _, v := range added {
+		v.state, v.generation = live, activeGeneration(w.masterKeys(), v.context.tenant)
+	}
+	w.addVersions(added...)
+}
+
+// addVersions adds versions to the model, where they supersede the active versions of their keys.
+func (w *world) addVersions(added ...*version) {
+	for _, v := range added {
+		for _, old := range filter(w.model.versions, v.sameKey) {
+			old.active = false
+		}
+		w.seenVersions[v.id] = true
+		if v.key == "" { // two sites may each create a named key with the same name
+			w.claim(fmt.Sprintf("version %d of %v (%d)", v.number, v.context, w.model.context(v.context).born), v.id)
 		}
 	}
+	w.model.versions = append(w.model.versions, added...)
+}
+
+// claim verifies that a version number names only one value, on all sites of the run.
+func (w *world) claim(number, value string) {
+	w.t.Helper()
+	if earlier, used := w.claims[number]; used && earlier != value {
+		w.t.Fatalf("%s names both %s and %s", number, earlier, value)
+	}
+	w.claims[number] = value
 }

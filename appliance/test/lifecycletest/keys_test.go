@@ -154,7 +154,8 @@ func (w *world) createContext(id contextID) {
 	w.admin(id.tenant, "create "+id.String(), func(c *client.Client) error {
 		return ignore(errOf(c.CreateContext(w.ctx, request)), "conflict")
 	})
-	c := &keyContext{contextID: id}
+	w.serial++
+	c := &keyContext{contextID: id, born: w.serial}
 	w.model.contexts = append(w.model.contexts, c)
 	delete(w.appTokens, id.tenant) // the application has no grant for the new context
 	w.encrypt(c)
@@ -178,7 +179,7 @@ func (w *world) setDisabled(c *keyContext, disabled bool) {
 	}
 	w.note("%s", what)
 	w.admin(c.tenant, what, func(api *client.Client) error { return errOf(set(api, w.ctx, c.name)) })
-	c.disabled = disabled
+	c.disabled, c.rolledBack = disabled, false
 }
 
 func (w *world) scheduleDestruction(v *version, days int) {

@@ -14,6 +14,7 @@ type model struct {
 	contexts []*keyContext
 	versions []*version // includes the versions of deleted contexts
 	secrets  []*secretVersion
+	reserved []string // the tenants whose secret has not been written since a recovery reserved version numbers
 }
 
 // contextID identifies a context. Names are reused after a deletion.
@@ -28,7 +29,9 @@ func (id contextID) adoptedKey() string  { return id.name + "-adopted" }
 
 type keyContext struct {
 	contextID
-	disabled bool
+	born       int // distinguishes the contexts that have had one name
+	disabled   bool
+	rolledBack bool // only a restore has disabled it
 }
 
 type versionState string
@@ -43,9 +46,10 @@ type version struct {
 	id         string
 	context    contextID
 	key        string // the named key; empty for the context's own key
+	number     uint32
 	state      versionState
 	generation uint32 // of the master key under which it was created
-	active     bool   // as last observed
+	active     bool
 
 	// For a resident key:
 	object string // the name of its SoftHSM2 object file
@@ -54,6 +58,10 @@ type version struct {
 }
 
 func (v *version) String() string { return v.id + " of " + v.context.String() }
+
+func (v *version) sameKey(other *version) bool {
+	return v.context == other.context && v.key == other.key
+}
 
 // sample is a ciphertext that an application has stored. Samples are not part of the model: they survive a restore.
 type sample struct{ plaintext, ciphertext []byte }
@@ -68,6 +76,7 @@ type backup struct {
 	model    model
 	site     int  // the value of world.site when it was created
 	shares   bool // custodians can recover its master keys
+	undoes   bool // it is the pre-restore backup of the latest restore
 	// encryptedUnder is the check value of the master key that encrypts the file.
 	encryptedUnder string
 	listed         masterKeys // not retired
@@ -82,7 +91,10 @@ type hsmCopy struct {
 }
 
 func (m *model) clone() model {
-	return model{cloneAll(m.contexts), cloneAll(m.versions), cloneAll(m.secrets)}
+	return model{
+		contexts: cloneAll(m.contexts), versions: cloneAll(m.versions), secrets: cloneAll(m.secrets),
+		reserved: slices.Clone(m.reserved),
+	}
 }
 
 func (m *model) context(id contextID) *keyContext {

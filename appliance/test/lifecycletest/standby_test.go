@@ -25,7 +25,8 @@ func useStandby(w *world) {
 		w.replicateHSMObjects(before, primary[0], standby)
 	}
 	w.awaitRewrap() // waits for the standby
-	restoreInPlace(w)
+	w.checkInvariants()
+	w.restore(w.pickReadableBackup())
 	w.awaitStandby(standby)
 
 	// An earlier site restore may have lost resident keys, which the standby's HSM then lacks too.
@@ -60,6 +61,8 @@ func useStandby(w *world) {
 	w.succeed(w.launch(standby, "", args...))
 	w.members = []*node{standby}
 	w.startAll()
+	w.startHistory()
+	w.writeSecret(standby, pick(w, tenants))
 }
 
 // switchOver makes the given nodes the only voters, and verifies that the previous voters have stopped serving.

@@ -42,7 +42,11 @@ func (s *secretVersion) String() string {
 type vaultData struct {
 	Ciphertext string `json:"ciphertext"`
 	Plaintext  []byte `json:"plaintext"`
-	Data       struct {
+	Version    uint32 `json:"version"`
+	Metadata   struct {
+		Version uint32 `json:"version"`
+	} `json:"metadata"`
+	Data struct {
 		Value []byte `json:"value"`
 	} `json:"data"`
 }
@@ -85,23 +89,33 @@ func (w *world) createSecretStore(tenant string) {
 	})
 }
 
-// writeSecret adds a version to a tenant's secret. Check-and-set verifies that no version number is reused or skipped.
+// writeSecret adds a version to a tenant's secret. Its number must be the next one, unless a recovery has reserved that.
 func (w *world) writeSecret(n *node, tenant string) {
-	s := &secretVersion{tenant: tenant, number: 1, value: []byte(w.uniqueName("secret"))}
+	s, path := &secretVersion{tenant: tenant, value: []byte(w.uniqueName("secret"))}, secretStore+"/data/"+secretPath
+	var newest uint32
 	for _, earlier := range w.model.secrets {
 		if earlier.tenant == tenant {
-			s.number = earlier.number + 1
+			newest = max(newest, earlier.number)
 		}
 	}
-	w.note("write %v on %s", s, n.name)
-	w.eventually("write "+s.String(), func() error {
-		_, err := w.vault(n, tenant, secretStore+"/data/"+secretPath,
-			map[string]any{"data": map[string]any{"value": s.value}, "options": map[string]any{"cas": s.number - 1}})
-		if err != nil && strings.Contains(err.Error(), "check-and-set") {
-			return w.checkSecret(n, s) // an earlier attempt may have taken effect
+	w.eventually("write the secret of "+tenant, func() error {
+		data, err := w.vault(n, tenant, path,
+			map[string]any{"data": map[string]any{"value": s.value}, "options": map[string]any{"cas": newest}})
+		if s.number = data.Version; err == nil || !strings.Contains(err.Error(), "check-and-set") {
+			return err
 		}
-		return err
+		if data, err = w.vault(n, tenant, path, nil); err != nil { // an earlier attempt may have taken effect
+			return err
+		}
+		s.number = data.Metadata.Version
+		return w.checkSecret(n, s)
 	})
+	w.note("wrote %v on %s", s, n.name)
+	if reserved := slices.Contains(w.model.reserved, tenant); s.number <= newest || reserved != (s.number > newest+1) {
+		w.t.Fatalf("%v follows version %d; numbers were reserved: %t", s, newest, reserved)
+	}
+	w.model.reserved = filter(w.model.reserved, func(other string) bool { return other != tenant })
+	w.claim(s.String(), string(s.value))
 	w.eventually("encrypt with the transit key of "+tenant, func() error {
 		data, err := w.vault(n, tenant, "transit/encrypt/"+transitKey, map[string]any{"plaintext": s.value})
 		s.ciphertext = data.Ciphertext

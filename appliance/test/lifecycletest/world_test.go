@@ -52,6 +52,9 @@ type world struct {
 	seenKeys   masterKeys // every master key that was ever active
 	custodians bool       // the cluster has custodians
 
+	seenVersions map[string]bool   // the ID of every key version that was ever in the model
+	claims       map[string]string // see claim
+
 	choices  []int // of the current step
 	serial   int   // for unique names
 	history  []string
@@ -62,7 +65,7 @@ func newWorld(t *testing.T, s scenario) *world {
 	return &world{
 		scenario: s, t: t, ctx: t.Context(), dir: t.TempDir(), roots: x509.NewCertPool(), choices: []int{0},
 		sessions: map[string]string{}, appTokens: map[string]string{}, samples: map[string][]sample{},
-		seenKeys: masterKeys{}, executed: map[string]int{},
+		seenKeys: masterKeys{}, executed: map[string]int{}, seenVersions: map[string]bool{}, claims: map[string]string{},
 	}
 }
 
