@@ -9,12 +9,19 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	"cryptoserve/appliance/test/programs"
 )
 
 // roundMarker is the line that the test daemon prints after each round of periodic tasks.
 const roundMarker = "lifecycle: round done"
+
+// The test daemon prints restoreMarker before each log command of an in-place restore, and then waits for restorePause.
+const (
+	restoreMarker = "lifecycle: restore command"
+	restorePause  = 30 * time.Millisecond
+)
 
 // patch replaces the only match of a pattern in the source of a package.
 type patch struct{ pkg, pattern, replacement string }
@@ -23,7 +30,7 @@ func constant(pkg, name, value string) patch {
 	return patch{pkg, `(?m)^((?:const |\t)` + name + ` += ).*$`, "${1}" + value}
 }
 
-// patches shorten intervals and waiting periods. They must not change any logic.
+// patches shorten intervals and waiting periods, and report progress. They must not change any logic.
 var patches = []patch{
 	constant("appliance", "periodicInterval", "100 * time.Millisecond"),
 	constant("appliance/internal/joiner", "pollInterval", "100 * time.Millisecond"),
@@ -33,6 +40,10 @@ var patches = []patch{
 	constant("cluster/state", "masterKeyDrainMillis", "500"),
 	{"appliance", `(?s)(func \(n \*node\) runMasterKeyRotation\(.*?NewTicker\()time\.Second`, "${1}100 * time.Millisecond"},
 	{"appliance", `func \(n \*node\) runPeriodicRound\(.*\{`, `${0} defer println("` + roundMarker + `");`},
+	{
+		"engine/fleet", `(?s)func \(f \*Fleet\) restore\(.*?propose := func\([^{]*\{`,
+		fmt.Sprintf(`${0} println(%q); time.Sleep(%d);`, restoreMarker, restorePause),
+	},
 }
 
 // buildDaemon builds cryptoserved with the patches and an adjustable clock. Both are applied as a build overlay, so the

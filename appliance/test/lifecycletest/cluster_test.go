@@ -26,7 +26,8 @@ const credentialFile = "force-new.credential"
 
 // node is a host with its own data directory, HSM and clock.
 type node struct {
-	name, api   string
+	name        string
+	api, kmip   string // addresses
 	dir         string // the data directory, which also holds the HSM and its PIN files
 	config      string
 	faultDir    string // see hsmtest.FaultsIn
@@ -43,7 +44,7 @@ type node struct {
 
 // newNode prepares a host without data or HSM.
 func (w *world) newNode() *node {
-	n := &node{name: fmt.Sprint("node-", len(w.hosts)+1), api: programs.FreeAddress(w.t)}
+	n := &node{name: fmt.Sprint("node-", len(w.hosts)+1), api: programs.FreeAddress(w.t), kmip: programs.FreeAddress(w.t)}
 	host := filepath.Join(w.dir, n.name)
 	n.dir, n.faultDir = filepath.Join(host, "data"), filepath.Join(host, "faults")
 	n.config, n.clockFile = filepath.Join(host, "config.yaml"), filepath.Join(host, "clock")
@@ -80,6 +81,7 @@ listen: %q
 audit: {segment_bytes: 4194304}
 keys: {destroy_minimum: 0s}
 vault: {enabled: true}
+kmip: {listen: %q}
 fips: {mode: preferred} # logins use PBKDF2, which is much cheaper than Argon2id
 backup: {targets: [{name: share, directory: %q}]}
 hsm:
@@ -88,7 +90,7 @@ hsm:
   probe_interval: 200ms
   wait: 20s
   stores: [%s]
-`, n.dir, n.api, w.backupDir(), hsmtest.Shim(w.t, library, hsmtest.FaultsIn(n.faultDir)), profile,
+`, n.dir, n.api, n.kmip, w.backupDir(), hsmtest.Shim(w.t, library, hsmtest.FaultsIn(n.faultDir)), profile,
 		w.storeConfig(n, library))
 	if !dev {
 		config += fmt.Sprintf("  softhsm_dir: %q\n  pin_file: %q\n  so_pin_file: %q\n",

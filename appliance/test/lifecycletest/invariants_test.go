@@ -25,14 +25,35 @@ func (w *world) checkInvariants() {
 	w.checkKeyStates()
 	w.checkResidentKeys()
 	w.checkAdoptedKeys()
+	w.checkTenants()
 	for _, n := range w.running() {
-		w.eventually(n.name+" decrypts", func() error {
-			if err := w.checkSamples(n); err != nil {
-				return fmt.Errorf("%w; %s", err, w.describe(n))
-			}
-			return nil
-		})
+		for _, check := range []func(*node) error{w.checkSamples, w.checkLookups, w.checkKMIPObjects, w.checkCredentials} {
+			w.eventually("check "+n.name, func() error {
+				if err := check(n); err != nil {
+					return fmt.Errorf("%w; %s", err, w.describe(n))
+				}
+				return nil
+			})
+		}
 	}
+	if len(w.members) > 1 && len(w.running()) == len(w.members) {
+		w.checkDigests()
+	}
+}
+
+// checkDigests verifies that all nodes have the same state. They must all be running.
+func (w *world) checkDigests() {
+	w.t.Helper()
+	w.operator("compare the state digests", func(c *client.Client) error {
+		digests, err := c.ClusterDigest(w.ctx)
+		switch {
+		case err != nil || digests.Agreement == "equal":
+			return err
+		case digests.Agreement == "unknown":
+			return pending("%+v", digests)
+		}
+		return fmt.Errorf("the nodes have diverged: %+v", digests)
+	})
 }
 
 // checkNothingIsLost ends a run. It makes every surviving version usable again and restarts the cluster, so that

@@ -230,7 +230,7 @@ func (w *world) destroy(versions []*version) {
 	}
 }
 
-// deleteContext destroys the versions of a context, deletes the applications of its tenant, and deletes the context.
+// deleteContext destroys the versions of a context, deletes the applications that use contexts, and deletes the context.
 func (w *world) deleteContext(c *keyContext) {
 	w.setDisabled(c, true)
 	w.awaitRound() // an automatic rotation may be in progress
@@ -242,7 +242,7 @@ func (w *world) deleteContext(c *keyContext) {
 		if err != nil {
 			return err
 		}
-		for _, a := range applications {
+		for _, a := range filter(applications, func(a wire.Application) bool { return len(a.Grants) > 0 }) {
 			if err := api.DeleteApplication(w.ctx, a.ID); err != nil {
 				return err
 			}

@@ -120,7 +120,7 @@ type step struct {
 }
 
 // extraSteps is the number of freely drawn operations in a plan, on top of those that the weights guarantee.
-const extraSteps = 6
+const extraSteps = 1
 
 // plan generates the steps of a run: a shuffled deck that holds each supported operation according to its weight.
 func plan(s scenario) *rapid.Generator[[]step] {

@@ -37,6 +37,9 @@ type rotation struct {
 
 func (w *world) newRotation(owner string, rotateKeys bool) rotation {
 	w.note("rotate the master key of %s, rotate keys: %t", cmp.Or(owner, "the cluster"), rotateKeys)
+	if rotateKeys {
+		w.model.expectKeyRotation(owner)
+	}
 	request := wire.RotateMasterKeyRequest{Tenant: owner, RotateKeys: rotateKeys}
 	return rotation{request, newest(w.masterKeys()).Generation, w.hsmObjects(w.members...)}
 }

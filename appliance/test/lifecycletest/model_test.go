@@ -9,12 +9,17 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// model is the expected key state of the cluster. A backup holds a copy of it.
+// model is the expected state of the cluster. A backup holds a copy of it.
 type model struct {
 	contexts []*keyContext
 	versions []*version // includes the versions of deleted contexts
 	secrets  []*secretVersion
 	reserved []string // the tenants whose secret has not been written since a recovery reserved version numbers
+
+	lookups      []*lookup
+	objects      []*kmipObject
+	credentials  []*credential
+	spareTenants []*spareTenant
 }
 
 // contextID identifies a context. Names are reused after a deletion.
@@ -93,7 +98,8 @@ type hsmCopy struct {
 func (m *model) clone() model {
 	return model{
 		contexts: cloneAll(m.contexts), versions: cloneAll(m.versions), secrets: cloneAll(m.secrets),
-		reserved: slices.Clone(m.reserved),
+		reserved: slices.Clone(m.reserved), lookups: cloneAll(m.lookups), objects: cloneAll(m.objects),
+		credentials: cloneAll(m.credentials), spareTenants: cloneAll(m.spareTenants),
 	}
 }
 

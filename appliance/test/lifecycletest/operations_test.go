@@ -18,9 +18,9 @@ type operation struct {
 }
 
 var operations = []*operation{
-	{name: "encrypt", weight: 3, run: encrypt},
+	{name: "encrypt", weight: 1, run: encrypt},
 	{name: "create context", weight: 2, run: createContext},
-	{name: "rotate context", weight: 3, run: rotateContext},
+	{name: "rotate context", weight: 2, run: rotateContext},
 	{name: "rotate named key", weight: 2, run: rotateNamedKey},
 	{name: "disable context", weight: 2, run: disableContext},
 	{name: "enable context", weight: 1, run: enableContext},
@@ -32,22 +32,29 @@ var operations = []*operation{
 	{name: "destroy resident key", weight: 1, run: destroyResidentKey, only: residentKeys},
 	{name: "adopt key", weight: storeKeys / 2, run: adoptKey, needsAllNodes: true},
 
+	{name: "revoke access", weight: 2, run: revokeAccess},
+	{name: "replace KMIP object", weight: 1, run: replaceKMIPObject},
+	{name: "delete tenant", weight: 1, run: deleteTenant},
+
 	{name: "rotate cluster master key", weight: 2, run: rotateClusterMasterKey},
 	{name: "rotate tenant master key", weight: 2, run: rotateTenantMasterKey},
 	{name: "retire cluster master key", weight: 1, run: retireClusterMasterKey, needsAllNodes: true},
 	{name: "retire tenant master key", weight: 1, run: retireTenantMasterKey, needsAllNodes: true},
 
-	{name: "back up", weight: 3, run: backUp},
+	{name: "back up", weight: 2, run: backUp},
 	{name: "copy HSM", weight: 1, run: copyHSM},
-	{name: "restore in place", weight: 3, run: restoreInPlace},
-	{name: "restore site", weight: 2, run: restoreSite},
+	{name: "restore in place", weight: 2, run: restoreInPlace},
+	{name: "restore site", weight: 1, run: restoreSite},
+	{name: "restore site, then a newer backup", weight: 1, run: restoreNewerBackup},
+	{name: "kill the serving node in a restore", weight: 1, run: killServingNodeInRestore, needsAllNodes: true},
+	{name: "kill the leader in a restore", weight: 1, run: killLeaderInRestore, needsAllNodes: true, only: threeNodes},
 	{name: "set custodians", weight: 1, run: setCustodians, only: fullProfile},
 	{name: "custodian recovery", weight: 1, run: recoverWithCustodians, only: recoverable},
 
 	{name: "join", weight: 1, run: replaceNode, needsAllNodes: true, only: threeNodes},
 	{name: "stop", weight: 1, run: stopNodes, needsAllNodes: true},
 	{name: "cluster shutdown", weight: 1, run: shutDownCluster, needsAllNodes: true, only: threeNodes},
-	{name: "kill", weight: 2, run: killNodes, needsAllNodes: true},
+	{name: "kill", weight: 1, run: killNodes, needsAllNodes: true},
 	{name: "clock jump", weight: 2, run: jumpClock, needsAllNodes: true},
 	{name: "HSM outage", weight: 1, run: interruptHSM, needsAllNodes: true},
 	{name: "HSM error during rotation", weight: 1, run: failRotation, needsAllNodes: true},

@@ -21,6 +21,36 @@ func restoreInPlace(w *world) {
 	}
 }
 
+// restoreNewerBackup rebuilds the site from a backup, uses the new site, and then restores a later backup of the lost
+// site in place.
+func restoreNewerBackup(w *world) {
+	c := w.enabledContext()
+	active := func(v *version) bool { return v.context == c.contextID && v.key == "" && v.active }
+	w.rotateContext(c)
+	shared := find(w.model.versions, active)
+	backUp(w)
+	older := w.backups[len(w.backups)-1]
+
+	w.destroySecret()
+	w.rotateContext(c)
+	if w.oneIn(2) {
+		w.destroy([]*version{shared})
+	}
+	revokeAccess(w)
+	replaceKMIPObject(w)
+	deleteTenant(w)
+	w.awaitRound() // erases the secret version and the KMIP object
+	backUp(w)
+	newer := w.backups[len(w.backups)-1]
+
+	if !w.restoreWith(older, w.copyHSM(pick(w, w.running()))) {
+		w.t.Fatal("the surviving HSM lacks a master key")
+	}
+	pick(w, []func(*keyContext){w.encrypt, w.rotateContext})(w.model.context(c.contextID))
+	w.issueCredential()
+	w.restore(newer)
+}
+
 // pickReadableBackup picks a backup whose master key is not retired.
 func (w *world) pickReadableBackup() *backup {
 	held := masterKeysOf(w.masterKeys(), anyKey)
@@ -58,6 +88,9 @@ func (w *world) restore(b *backup) (report wire.BackupReport) {
 	clear(w.appTokens) // the applications may be newer than the backup, and thus disabled
 	w.model.restoreContexts(b, w.observe())
 	w.model.restoreKeys(&b.model)
+	w.model.restoreCredentials(&b.model)
+	w.model.restoreObjects(&b.model)
+	w.model.restoreTenants(&b.model)
 	w.checkNoRotation()
 	return report
 }

@@ -28,6 +28,7 @@ func useStandby(w *world) {
 	w.checkInvariants()
 	w.restore(w.pickReadableBackup())
 	w.awaitStandby(standby)
+	w.checkDigests()
 
 	// An earlier site restore may have lost resident keys, which the standby's HSM then lacks too.
 	lacksKeys := slices.ContainsFunc(w.model.versions, func(v *version) bool { return v.lost && v.state == live })

@@ -41,6 +41,7 @@ func (s *secretVersion) String() string {
 // vaultData holds the response fields that the test uses.
 type vaultData struct {
 	Ciphertext string `json:"ciphertext"`
+	HMAC       string `json:"hmac"`
 	Plaintext  []byte `json:"plaintext"`
 	Version    uint32 `json:"version"`
 	Metadata   struct {
@@ -54,6 +55,10 @@ type vaultData struct {
 // vault sends a GET request, or a POST request if there is a body, as the tenant's application.
 func (w *world) vault(n *node, tenant, path string, body map[string]any) (vaultData, error) {
 	w.application(n, tenant)
+	return w.vaultAs(n, w.appTokens[tenant], path, body)
+}
+
+func (w *world) vaultAs(n *node, token, path string, body map[string]any) (vaultData, error) {
 	method, encoded := http.MethodGet, []byte(nil)
 	if body != nil {
 		var err error
@@ -63,7 +68,7 @@ func (w *world) vault(n *node, tenant, path string, body map[string]any) (vaultD
 	}
 	request, err := http.NewRequestWithContext(w.ctx, method, "https://"+n.api+"/v1/"+path, bytes.NewReader(encoded))
 	w.must(err)
-	request.Header.Set("X-Vault-Token", w.appTokens[tenant])
+	request.Header.Set("X-Vault-Token", token)
 	response, err := n.http.Do(request)
 	if err != nil {
 		return vaultData{}, pending("%v", err)

@@ -4,6 +4,7 @@ package lifecycletest
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -45,6 +46,8 @@ type world struct {
 	sessions  map[string]string // by tenant
 	appTokens map[string]string // by tenant
 
+	kmipCertificate tls.Certificate // of the only KMIP client
+
 	model      model
 	samples    map[string][]sample // by key ID
 	backups    []*backup           // the oldest first
@@ -69,7 +72,7 @@ func newWorld(t *testing.T, s scenario) *world {
 	}
 }
 
-// setUp creates a cluster with two tenants, each with a user and a context.
+// setUp creates a cluster with two tenants, each with a user and a context, and one of each record that steps revoke.
 func (w *world) setUp() {
 	w.history = append(w.history, "     setup")
 	w.must(os.Mkdir(w.backupDir(), 0o700))
@@ -112,7 +115,12 @@ func (w *world) setUp() {
 		})
 		w.createSecretStore(tenant)
 		w.createContext(contextID{tenant, contextNames[0]})
+		w.addLookups(tenant)
 	}
+	w.issueCredential()
+	w.enrollKMIPClient()
+	w.createKMIPObject()
+	w.createSpareTenant()
 	w.growCluster()
 	copyHSM(w)
 	w.checkInvariants()
@@ -270,7 +278,7 @@ func (w *world) application(n *node, tenant string) *client.Client {
 		w.admin(tenant, "create an application", func(c *client.Client) error {
 			request := wire.CreateApplicationRequest{
 				Name: w.uniqueName("app"), Grants: grants,
-				PrefixGrants: []wire.PrefixGrant{{Pattern: transitKey + "*", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1}},
+				PrefixGrants: []wire.PrefixGrant{{Pattern: transitKey + "*", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 2}},
 				SecretGrants: []wire.SecretGrant{{Store: secretStore, Path: secretPath, Read: true, Write: true}},
 			}
 			issued, err := c.CreateApplication(w.ctx, request)
