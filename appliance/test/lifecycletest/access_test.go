@@ -132,14 +132,15 @@ func (w *world) useAccount(n *node, c *credential, valid bool) (accepted bool, e
 }
 
 // restoreCredentials adds the lost credentials, keeps the revocations of both states, and rolls back the credentials that
-// are newer than the backup.
-func (m *model) restoreCredentials(b *model) {
+// are newer than the backup. Only a backup of the same site undoes a rollback.
+func (m *model) restoreCredentials(b *model, sameSite bool) {
 	for _, c := range m.credentials {
-		c.rolledBack = true
+		newer := find(b.credentials, func(old *credential) bool { return old.name == c.name }) == nil
+		c.rolledBack = newer || c.rolledBack && !sameSite
 	}
 	for _, old := range cloneAll(b.credentials) {
 		if c := find(m.credentials, func(c *credential) bool { return c.name == old.name }); c != nil {
-			c.revoked, c.rolledBack = c.revoked || old.revoked, old.rolledBack
+			c.revoked, c.rolledBack = c.revoked || old.revoked, c.rolledBack || old.rolledBack
 		} else {
 			m.credentials = append(m.credentials, old)
 		}

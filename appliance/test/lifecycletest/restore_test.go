@@ -88,7 +88,7 @@ func (w *world) restore(b *backup) (report wire.BackupReport) {
 	clear(w.appTokens) // the applications may be newer than the backup, and thus disabled
 	w.model.restoreContexts(b, w.observe())
 	w.model.restoreKeys(&b.model)
-	w.model.restoreCredentials(&b.model)
+	w.model.restoreCredentials(&b.model, b.site == w.site)
 	w.model.restoreObjects(&b.model)
 	w.model.restoreTenants(&b.model)
 	w.checkNoRotation()
@@ -104,7 +104,7 @@ func (m *model) restoreContexts(b *backup, actual *model) {
 		case old.disabled:
 			c.disabled, c.rolledBack = true, c.rolledBack || !c.disabled
 		case c.rolledBack && (b.undoes || !got.disabled):
-			// Any backup that has the context's latest change undoes a rollback. The model does not track changes.
+			// Any backup of this site that has the context's latest change undoes a rollback. The model does not track changes.
 			c.disabled, c.rolledBack = false, false
 		}
 	}
