@@ -13,7 +13,6 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/tools/testenv"
 )
