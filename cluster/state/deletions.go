@@ -155,6 +155,14 @@ const (
 // lostChanges reports whether the backup has changes that the cluster has not seen.
 func (o order) lostChanges() bool { return o == backupNewer || o == diverged }
 
+// forward returns the order to use for a kind of record that a restore never rolls back.
+func (o order) forward() order {
+	if o.lostChanges() {
+		return o
+	}
+	return backupNewer
+}
+
 // orderOf compares the latest writes of two versions of a record or field. s is the cluster.
 func (s *side) orderOf(current, backup stamp.Stamp) order {
 	switch {

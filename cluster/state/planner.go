@@ -240,13 +240,13 @@ func (p *planner) change(text string, w write, with ...write) bool {
 }
 
 // merged applies the result of combining two versions of a record.
-func (p *planner) merged(table string, current, next, backup any, o order, with ...write) bool {
+func (p *planner) merged(table string, current, next, backup any, o order) bool {
 	set := tablesByName[table].stampsOf(backup)
 	w := p.changing(table, current, next, set, o)
 	if w.next == nil && (set.Last().IsZero() || w.table.stampsOf(current).Last() != set.Last()) {
 		p.note(&p.plan.Kept, w.table, current, "keeps its current state")
 	}
-	return p.change(mergeTexts[o], w, with...)
+	return p.change(mergeTexts[o], w)
 }
 
 var mergeTexts = [...]string{
@@ -257,8 +257,8 @@ var mergeTexts = [...]string{
 }
 
 // revoke applies the consequence of a deletion that only the backup knows.
-func (p *planner) revoke(table string, current, next any, text string) bool {
-	return p.change("was deleted before the backup and "+text, p.changing(table, current, next, stamp.Set{}, diverged))
+func (p *planner) revoke(table string, current, next any, text string) {
+	p.change("was deleted before the backup and "+text, p.changing(table, current, next, stamp.Set{}, diverged))
 }
 
 // dropRevoked is the "revoked" function of credentials.

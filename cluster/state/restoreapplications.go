@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -314,7 +313,7 @@ func issuerRecovery() recovery[directory.WorkloadIssuer] {
 			case o == diverged && !backup.Stamps.Last().IsZero() && (!current.UsesDiscovery() || !backup.UsesDiscovery()):
 				next = withKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), func(k directory.IssuerKey) bool { return !backup.Trusts(&k) }))
 			}
-			p.merged(tableIssuers, current, next, backup, cmp.Or(o, diverged))
+			p.merged(tableIssuers, current, next, backup, o.forward())
 		},
 		revoked: func(p *planner, r *directory.WorkloadIssuer) {
 			p.revoke(tableIssuers, r, withKeys(r, nil), "loses its keys")

@@ -93,7 +93,7 @@ func (p *planner) mergeObject(current, backup *directory.Secret, o order) {
 		p.destroyObject(current, merged)
 		return
 	}
-	p.merged(tableSecrets, current, merged, backup, max(o, backupNewer))
+	p.merged(tableSecrets, current, merged, backup, o.forward())
 }
 
 func (p *planner) revokeObject(current *directory.Secret) {

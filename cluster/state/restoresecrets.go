@@ -152,7 +152,7 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 	if next.Removed {
 		next.RemovedThrough = next.Versions
 	}
-	w := p.changing(tableSecrets, current, &next, backup.Stamps, max(o, backupNewer))
+	w := p.changing(tableSecrets, current, &next, backup.Stamps, o.forward())
 	var newest []write
 	if next.Versions > current.Versions {
 		newest = p.addingNewest(&next)

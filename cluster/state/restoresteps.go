@@ -62,13 +62,6 @@ type write struct {
 	old, next any
 }
 
-func (w write) record() any {
-	if w.next == nil {
-		return w.old
-	}
-	return w.next
-}
-
 func encodeStep(writes []write) (step command.RestoreStep, size int) {
 	const overhead = 24
 	for _, w := range writes {
