@@ -70,5 +70,6 @@ func (l *Lock) Close() error {
 	if l == nil || l.file == nil {
 		return nil
 	}
+	l.unlock()
 	return l.file.Close()
 }

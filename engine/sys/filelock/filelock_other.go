@@ -5,3 +5,5 @@ package filelock
 func open(string) (*Lock, error) { return &Lock{}, nil }
 
 func (*Lock) try() error { return nil }
+
+func (*Lock) unlock() {}

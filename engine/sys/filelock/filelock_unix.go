@@ -26,3 +26,7 @@ func (l *Lock) try() error {
 		}
 	}
 }
+
+// unlock releases the lock now. Closing the file does not, while a child process that is being started has a copy of the
+// descriptor.
+func (l *Lock) unlock() { _ = syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN) }
