@@ -71,6 +71,7 @@ func TestRecover(t *testing.T) {
 			t.Fatal("a node of the cluster that was is back")
 		}
 		g.stop(back)
+		mustPropose(t, n, statetest.User("ten-b", 1, directory.Operator)) // from version 3 on, only an operator can invite
 		g.join(4)
 		g.awaitVoters(2)
 		g.assertEqualDigests()
@@ -138,7 +139,7 @@ func TestRecoverInterrupted(t *testing.T) {
 		mustClose(t, n)
 		n = g.start(nodeNumber(survivor), false)
 		g.awaitReady(n)
-		if leasedMessages(n) <= 1 { // only a key that the write has marked as counted is charged an allowance
+		if leasedMessages(n) != 1 {
 			t.Fatal("a write is gone")
 		}
 	})

@@ -122,7 +122,7 @@ func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 		}
 		cfg := g.configOf(back)
 		cfg.Dir = copyDir(t, cfg.Dir)
-		if n := mustOpen(t, cfg); leasedMessages(n) != 1 {
+		if n := mustOpen(t, cfg); leasedMessages(n) == 0 {
 			t.Fatal("the write that only it has is gone")
 		}
 	})

@@ -138,7 +138,7 @@ func TestSnapshotOfEveryTable(t *testing.T) {
 	statetest.MustApply(t, f.db, state.Apply, command.FinaliseVersion{Version: 4}, statetest.NewTenant("ten-c"),
 		command.ScheduleTenantDeletion{Tenant: "ten-c", At: 70, Wait: 10}, command.DeleteTenant{Tenant: "ten-c", At: 80},
 		command.DeleteOrphanedKey{Label: "cs-key-0123456789abcdef01234567"},
-		command.ResetMembers{Survivor: statetest.JoinNodeID(4), At: 90})
+		command.ResetMembers{Survivor: statetest.JoinNodeID(4), At: 90, History: 7, Index: 2})
 	f.publish(effects{applied: 3})
 	restored := roundTrip(t, f)
 	before, after := tablesOf(t, f.view.Load()), tablesOf(t, restored.view.Load())
