@@ -45,8 +45,9 @@ new_net() { : >"$1" && unshare --net="$1" ip link set lo up; }
 
 supervisor() { # NAME: the process that keeps the node, if it runs
   local pid
+  # Do not match setsid or unshare: while they start the next program, the command line is empty.
   pid=$(cat "$S/nodes/$1/pid" 2>/dev/null) &&
-    [[ $(tr '\0' ' ' 2>/dev/null <"/proc/$pid/cmdline") == *" _run "*" $1 " ]] && echo "$pid"
+    [[ $(tr '\0' ' ' 2>/dev/null <"/proc/$pid/cmdline") == "$BASH "*" _run "*" $1 " ]] && echo "$pid"
 }
 
 leader() { # NAME: the node's PID 1 as seen from outside
