@@ -69,6 +69,8 @@ var specialTriggers = map[string]map[int]trigger{
 	"messageKey":     {204: withoutMessageKeys},
 	"openMessageKey": {204: withoutMessageKeys},
 
+	"waiveStandbys": {404: replaceInBody(`"generation":2`, `"generation":99`)},
+
 	"whoAmI": {403: asApplication},
 	"logout": {403: asApplication},
 	"login": {

@@ -189,6 +189,7 @@ func TestRestoreKeepsRemovedMember(t *testing.T) {
 // five commands. After the node has rejoined, all digests must be equal, and repeating the restore must complete it.
 func TestInvariant15RestoreSurvivesLeaderLoss(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Sequential(t) // TestRestoreOnAllNodes runs the same code under the race detector
 	const contexts, versions, commands, hop = 25, 50, 5, 2 * time.Millisecond
 	b := lostSite(t, contexts, versions)
 	for point := range 4 * commands {
