@@ -157,7 +157,7 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 		}
 	}
 	if next.Rekeyed = newStamp(txn); !c.KeepClientKeys {
-		next.Contained = containmentStamp(txn)
+		next.Contained = outdatePlans(txn)
 	}
 	reclaimCertificate(txn, &next, c.Unproved)
 	put(txn, tableApplications, &next)
@@ -202,7 +202,7 @@ func revokeApplicationTokens(txn *memdb.Txn, c command.RevokeApplicationTokens) 
 		return rejection(fault.Malformed, "the revocation has no valid time")
 	}
 	replace(txn, tableApplications, a, func(n *directory.Application) {
-		n.NotBefore, n.ClientKeys, n.Contained = max(a.NotBefore, c.NotBefore), nil, containmentStamp(txn)
+		n.NotBefore, n.ClientKeys, n.Contained = max(a.NotBefore, c.NotBefore), nil, outdatePlans(txn)
 	})
 	revokeFamiliesAt(txn, a.ID, c.NotBefore)
 	dropBindings(txn, a)

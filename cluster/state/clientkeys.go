@@ -21,6 +21,7 @@ func appendClientKey(txn *memdb.Txn, a *directory.Application, k directory.Clien
 	case !a.HasRoomForClientKey(k.ID):
 		return rejection(fault.Conflict, "the application has too many client keys")
 	}
+	k.Born = newStamp(txn)
 	a.AddClientKey(k)
 	return accepted
 }

@@ -41,16 +41,62 @@ func markedDeleted(txn *memdb.Txn, tenant, id string) bool {
 
 // markIfUnseen gives a dropped record a tombstone if the state cannot tell that it saw the record's creation. That is
 // so for records from before protocol version 5 and for those from an unfinished restore, so their number is bounded.
+// A context or named key always gets one, like its versions, because another site may have only other versions of it.
 func markIfUnseen(txn *memdb.Txn, t *table, record any) {
-	h, born := historyOf(txn), t.stampsOf(record).Born
-	if h != nil && (born.IsZero() || born.History != h.Now.History && !h.Seen.Covers(born)) {
+	h := historyOf(txn)
+	if h != nil && (!h.saw(t.stampsOf(record).Born) || t.name == tableContexts || t.name == tableObjects) {
 		put(txn, tableDeleted, &deletedRecord{Tenant: t.tenantOf(record), Version: tombstoneID(t, record)})
 	}
 }
 
+// member is a credential within a record: a passkey or a client key.
+type member struct {
+	id   string
+	born stamp.Stamp
+}
+
+func passkeyMember(k directory.Passkey) member     { return member{k.ID, k.Born} }
+func clientKeyMember(k directory.ClientKey) member { return member{k.ID, k.Born} }
+
+// membersOf returns the members of a record, which may be nil, and the record's ID.
+func membersOf(record any) (id string, members []member) {
+	switch r := record.(type) {
+	case *directory.User:
+		for _, k := range r.Passkeys {
+			members = append(members, passkeyMember(k))
+		}
+		return r.ID, members
+	case *directory.Application:
+		for _, k := range r.ClientKeys {
+			members = append(members, clientKeyMember(k))
+		}
+		return r.ID, members
+	}
+	return "", nil
+}
+
+// markUnseenMembers is markIfUnseen for the members that a write removes from a record. old may be nil.
+func markUnseenMembers(txn *memdb.Txn, t *table, old, next any) {
+	id, before := membersOf(old)
+	_, after := membersOf(next)
+	for _, m := range before {
+		if h := historyOf(txn); h != nil && !h.saw(m.born) && !slices.Contains(after, m) {
+			put(txn, tableDeleted, &deletedRecord{Tenant: t.tenantOf(old), Version: m.tombstoneID(id)})
+		}
+	}
+}
+
+func (m member) tombstoneID(record string) string {
+	return hashedID("%q %q %d %d", record, m.id, m.born.History, m.born.Count)
+}
+
 func tombstoneID(t *table, record any) string {
 	born, at := t.birthOf(record)
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %d %d %d", t.number, t.id(record), born.History, born.Count, at))
+	return hashedID("%d %q %d %d %d", t.number, t.id(record), born.History, born.Count, at)
+}
+
+func hashedID(format string, args ...any) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, format, args...))
 	return "#" + hex.EncodeToString(sum[:16])
 }
 
@@ -60,6 +106,9 @@ type side struct {
 	other           *side
 	isBackup        bool
 	seen, unstamped stamp.Vector
+	// sawAll means that this state has seen the other's latest write. It has then also seen the part of an unfinished
+	// restore that the other has, although neither has seen the stamps of that part.
+	sawAll bool
 	// hadOther means that this state has a record of creating the other state's backup.
 	hadOther bool
 	// rewound is the ID of the other state's history if this state is ahead of it there. The other state's disks were
@@ -105,15 +154,15 @@ func (s *side) recallSources() {
 // saw reports whether the state has seen a write that the other state has.
 func (s *side) saw(write stamp.Stamp) bool {
 	if write.IsZero() {
-		return s.seen.Covers(s.other.unstamped...)
+		return s.sawAll || s.seen.Covers(s.other.unstamped...)
 	}
-	return s.seen.Covers(write)
+	return s.sawAll || s.seen.Covers(write)
 }
 
 // sawChange is like saw, for a change to a record that both states have. In doubt, the change counts as unseen, so that
 // the other state's restriction stays.
 func (s *side) sawChange(write stamp.Stamp) bool {
-	return s.saw(write) && (write.IsZero() || write.History != s.rewound)
+	return s.saw(write) && (write.IsZero() || s.rewound == 0 || write.History != s.rewound && write.History != restoresOf(s.rewound))
 }
 
 // deleted reports whether the state deleted a record that only the other state has. If not, it never had the record.

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hashicorp/go-memdb"
 
@@ -22,7 +21,7 @@ type history struct {
 	// Restore is the count at which the unfinished in-place restore began, or 0. Restoring is its backup's digest.
 	Restore   uint64   `cbor:"4,keyasint,omitempty"`
 	Restoring [32]byte `cbor:"5,keyasint,omitzero"`
-	// Contained is the count of the latest revocation of all credentials of a user or application.
+	// Contained is the count of the latest write that outdates the whole plan of a restore; see outdatePlans.
 	Contained uint64 `cbor:"6,keyasint,omitempty"`
 }
 
@@ -52,14 +51,35 @@ func newStamp(txn *memdb.Txn) stamp.Stamp {
 	return editHistory(txn, func(h *history) { h.Now.Count++ }).Now
 }
 
-// containmentStamp is like newStamp for a write that revokes all credentials of a user or application. A restore brings
-// back no credential that such a write would have revoked.
-func containmentStamp(txn *memdb.Txn) stamp.Stamp {
+// outdatePlans is like newStamp for a write after which a running restore must plan again, although its steps still find
+// their records unchanged. Such a write revokes all credentials of a user or application, including the lost ones, or
+// takes the number of a master key generation.
+func outdatePlans(txn *memdb.Txn) stamp.Stamp {
 	s := newStamp(txn)
 	if !s.IsZero() {
 		editHistory(txn, func(h *history) { h.Contained = s.Count })
 	}
 	return s
+}
+
+// saw reports whether the stamps show that the state has seen a write.
+func (h *history) saw(write stamp.Stamp) bool {
+	return !write.IsZero() && (write.History == h.Now.History || h.Seen.Covers(write))
+}
+
+// restoreStamp returns the stamp of all changes that the unfinished restore makes. It belongs to a separate history and
+// counts as seen only when the restore ends, because a copy of the state from before then lacks some of those changes.
+func (h *history) restoreStamp() stamp.Stamp {
+	return stamp.Stamp{History: restoresOf(h.Now.History), Count: h.Restore}
+}
+
+func restoresOf(history uint64) uint64 { return historyID("restores", history) }
+
+// endRestore ends the unfinished restore, if there is one.
+func (h *history) endRestore() {
+	if h.Restore != 0 {
+		h.Seen, h.Restore, h.Restoring = h.Seen.With(h.restoreStamp()), 0, [32]byte{}
+	}
 }
 
 // vector returns all writes that the state has seen.
@@ -96,16 +116,6 @@ func startHistory(txn *memdb.Txn) {
 	insert(txn, tableHistory, &history{Now: start, Unstamped: stamp.Vector{start}})
 }
 
-// stampNewClientKeys stamps the client keys that "old", which may be nil, does not have.
-func stampNewClientKeys(old, next *directory.Application, now stamp.Stamp) {
-	next.ClientKeys = slices.Clone(next.ClientKeys)
-	for i, k := range next.ClientKeys {
-		if old == nil || old.ClientKey(k.ID) == nil || old.ClientKey(k.ID).Serial != k.Serial {
-			next.ClientKeys[i].Born = now
-		}
-	}
-}
-
 // stamped returns a record as it must be stored in place of old, which may be nil. It ignores the stamps in the record,
 // which may come from a command.
 func (k *recordKind[R]) stamped(txn *memdb.Txn, old, record any) any {
@@ -118,10 +128,6 @@ func (k *recordKind[R]) stamped(txn *memdb.Txn, old, record any) any {
 		set = stamp.Set{Born: k.stampsOf(old).Born, Changed: now}
 	}
 	*k.recovery.stamps(&next) = set
-	if a, ok := any(&next).(*directory.Application); ok {
-		before, _ := old.(*directory.Application)
-		stampNewClientKeys(before, a, now)
-	}
 	return &next
 }
 

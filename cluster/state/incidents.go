@@ -78,7 +78,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 		next := *a
 		if c.NotBefore > 0 {
 			next.NotBefore, next.ClientKeys = max(a.NotBefore, c.NotBefore), nil
-			next.Contained = containmentStamp(txn)
+			next.Contained = outdatePlans(txn)
 			revokeFamiliesAt(txn, a.ID, c.NotBefore)
 			dropBindings(txn, a)
 			dropTokens(txn, a)
@@ -97,7 +97,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	changeUser(txn, u, func(n *directory.User) {
 		n.Password, n.PasswordBy, n.Passkeys = "", "", nil
 		if n.Rekeyed = newStamp(txn); c.NotBefore > 0 || c.Left {
-			n.Contained = containmentStamp(txn)
+			n.Contained = outdatePlans(txn)
 		}
 		if c.Left {
 			n.Status = directory.Disabled

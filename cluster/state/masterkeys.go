@@ -113,6 +113,7 @@ func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 	case c.Tenant != "" && !tenantExists(txn, c.Tenant):
 		return tenantNotFound
 	}
+	outdatePlans(txn)
 	put(txn, tableMasterKeys, &directory.MasterKey{Generation: next, Maker: c.Maker, BeganAt: c.At, RotateKeys: c.RotateKeys, Tenant: c.Tenant})
 	return accepted
 }

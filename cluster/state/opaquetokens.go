@@ -82,7 +82,7 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	for _, old := range obsolete {
 		drop(txn, tableTokens, old)
 	}
-	if t.Serial = 0; !t.Kind.FromLogin() {
+	if t.Serial = 0; !t.Kind.FromLogin() && historyOf(txn) == nil {
 		t.Serial = app.TokensIssued + 1
 		amend(txn, tableApplications, app, func(n *directory.Application) { n.TokensIssued = t.Serial })
 	}

@@ -48,10 +48,10 @@ func (b *Backup) plan(
 		cluster: &side{View: current, seen: here.vector(), unstamped: here.Unstamped},
 		backup:  &side{View: b.view, isBackup: true, seen: there.vector(), unstamped: there.Unstamped},
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
-		now:     stamp.Stamp{History: here.Now.History, Count: here.Restore},
+		now:     here.restoreStamp(),
 		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{},
 	}
-	p.cluster.other, p.backup.other = p.backup, p.cluster
+	p.cluster.other, p.backup.other, p.cluster.sawAll = p.backup, p.cluster, here.vector().Covers(there.vector()...)
 	if there.vector().Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {
 		p.backup.rewound = here.Now.History
 	}
@@ -101,7 +101,14 @@ func (p *planner) deletedHere(t *table, record any) bool {
 // arrivalID marks, in the table of tombstones, a tenant without stamps that this backup brought to this cluster. The
 // cluster then never had the tenant's records before protocol version 5, so there is no doubt about them.
 func (p *planner) arrivalID() string {
-	return fmt.Sprintf("+%x/%x", p.now.History, p.source.Digest[:16])
+	return fmt.Sprintf("+%x/%x", p.fork.history, p.source.Digest[:16])
+}
+
+// mark adds a tombstone.
+func (p *planner) mark(tenant, id string) {
+	if !markedDeleted(p.txn, tenant, id) {
+		p.step(write{table: tablesByName[tableDeleted], next: &deletedRecord{Tenant: tenant, Version: id}})
+	}
 }
 
 // skipKey reports key material that cannot be restored.
@@ -120,6 +127,10 @@ func (p *planner) staysDeleted(t *table, record any) {
 	if t.class != classCredential || t.name == tableBindings {
 		p.note(&p.plan.Kept, t, record, "remains deleted")
 	}
+}
+
+func (p *planner) keepNewer(t *table, record any) {
+	p.note(&p.plan.Kept, t, record, "is newer than the backup and is kept")
 }
 
 // leaveOut records that a record of the backup does not come back, and so neither do the keys that it owns.
@@ -142,7 +153,7 @@ func (p *planner) orderOf(current, backup stamp.Set) order {
 	o := p.cluster.orderOf(current.Last(), backup.Last())
 	// Only within one history does the same stamp imply the same contents, apart from rollbacks.
 	if o == backupOlder && (current.RolledBack || backup.RolledBack) && current.Last() == backup.Last() &&
-		p.source.history().Now.History == p.now.History {
+		p.source.history().Now.History == p.fork.history {
 		return rolledBack
 	}
 	return o
@@ -209,6 +220,11 @@ func (p *planner) changing(table string, current, next any, backup stamp.Set, o 
 	if unchanged && (!set.RolledBack || !o.lostChanges()) { // a lost change must end the chance to undo a rollback
 		return write{table: t, old: current}
 	}
+	return write{table: t, old: current, next: t.withStamps(next, p.mergedStamps(set, backup, o))}
+}
+
+// mergedStamps returns the stamps of a record that the restore has combined with its version in the backup.
+func (p *planner) mergedStamps(set, backup stamp.Set, o order) stamp.Set {
 	switch o {
 	case backupOlder:
 		set.RolledBack = true
@@ -219,7 +235,7 @@ func (p *planner) changing(table string, current, next any, backup stamp.Set, o 
 	case diverged:
 		set.Changed, set.RolledBack = p.now, false
 	}
-	return write{table: t, old: current, next: t.withStamps(next, set)}
+	return set
 }
 
 // change applies a write from "changing", together with any further writes. It returns false if the write is needed but
@@ -237,6 +253,21 @@ func (p *planner) change(text string, w write, with ...write) bool {
 		return false
 	}
 	return true
+}
+
+// absorbing calls "merge" for a current record. If that applies lost changes, the record gets a new stamp even if it
+// already had their restrictions. Otherwise, a third site that has lifted the record's own restrictions would regard
+// the lost ones as lifted too.
+func (p *planner) absorbing(t *table, current any, backup stamp.Set, o order, merge func()) {
+	retries, skipped := len(p.retries), p.plan.Skipped.Count
+	merge()
+	if !t.hasStamps || !o.lostChanges() || p.cluster.sawAll || len(p.retries) != retries || p.plan.Skipped.Count != skipped {
+		return
+	}
+	now, set := find(p.txn, t, current), t.stampsOf(current)
+	if next := p.mergedStamps(set, backup, o); now != nil && t.stampsOf(now) == set && next != set {
+		p.step(write{t, now, t.withStamps(now, next)})
+	}
 }
 
 // merged applies the result of combining two versions of a record.

@@ -137,7 +137,8 @@ func (k *recordKind[R]) planFromBackup(p *planner, t *table, backup *R) {
 	r := &k.recovery
 	if current := k.counterpart(p.txn, t, backup); current != nil {
 		if !bytes.Equal(encodedRecord(current), encodedRecord(backup)) {
-			r.both(p, current, backup, p.orderOf(k.stampsOf(current), k.stampsOf(backup)))
+			o := p.orderOf(k.stampsOf(current), k.stampsOf(backup))
+			p.absorbing(t, current, k.stampsOf(backup), o, func() { r.both(p, current, backup, o) })
 		}
 		return
 	}
@@ -159,11 +160,11 @@ func (k *recordKind[R]) planFromCluster(p *planner, t *table, before *R) {
 	}
 	switch deleted, _ := p.backup.deleted(t, before); {
 	case deleted:
-		r.revoked(p, current)
+		p.absorbing(t, current, stamp.Set{}, diverged, func() { r.revoked(p, current) })
 	case r.newer != nil:
 		r.newer(p, current)
 	case r.class != classCredential:
-		p.note(&p.plan.Kept, t, current, "is newer than the backup and is kept")
+		p.keepNewer(t, current)
 	}
 }
 

@@ -32,6 +32,8 @@ var (
 	errNotEmpty     = errors.New("cluster: only a new cluster without tenants can be rebuilt from a backup")
 	errRestoreRaces = fault.New(fault.Conflict, opRestore, "the restore is incomplete, because other writes keep "+
 		"changing the same records; repeat it")
+	errRestoreRotation = fault.New(fault.Conflict, opRestore, "the restore is incomplete, because a master key rotation "+
+		"took a generation number that the backup needs; cancel the rotation and repeat the restore")
 )
 
 // Plan returns what restoring the backup would do to a state. It changes neither.
@@ -59,6 +61,9 @@ func (b *Backup) Restore(
 	}
 	for range restorePasses {
 		view := current()
+		if directory.ConflictingGeneration(view.MasterKeys(), b.MasterKeys()) != 0 {
+			return errRestoreRotation
+		}
 		batch := &restoreBatch{propose: propose}
 		batch.Restore, batch.Contained = begun.Total, historyOf(view.txn).Contained
 		if _, err = b.plan(view, view.fork(), o, batch.add); err == nil {

@@ -135,9 +135,10 @@ func (p *planner) mergeCredentials(next, backup *directory.Application, o order)
 		next.KeyID, next.PublicKey, next.SealedKey, next.Rekeyed = backup.KeyID, backup.PublicKey, sealedKeyOf(next, backup), backup.Rekeyed
 		next.Certificate, next.KMIPCertificate, next.Proved = backup.Certificate, backup.KMIPCertificate, backup.Proved
 	}
-	next.ClientKeys = mergeMembers(p, next.ClientKeys, backup.ClientKeys, o, func(k directory.ClientKey) (string, stamp.Stamp, bool) {
-		return k.ID, k.Born, k.Serial <= backup.ClientKeysAdded
-	})
+	next.ClientKeys = mergeMembers(p, next.Tenant, next.ID, next.ClientKeys, backup.ClientKeys, o,
+		func(k directory.ClientKey) (member, bool) {
+			return clientKeyMember(k), k.Serial <= backup.ClientKeysAdded
+		})
 	next.ClientKeys = slices.DeleteFunc(next.ClientKeys, func(k directory.ClientKey) bool {
 		return p.cluster.Application(next.ID).ClientKey(k.ID) == nil && p.containedHere(k.CreatedBy)
 	})

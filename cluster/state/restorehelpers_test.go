@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/stamp"
 )
 
 // backupOf returns the current state of db as a Backup.
@@ -70,6 +71,14 @@ func restoreOver(db *memdb.MemDB, b *Backup, at int64) *memdb.MemDB {
 func restoredDB(t *testing.T, b *Backup, db *memdb.MemDB) *memdb.MemDB {
 	t.Helper()
 	return restoreConsistently(t, b, NewView(db, 60)).db.Snapshot()
+}
+
+// encodedContents returns the records of a table without their stamps.
+func encodedContents(v *View, table string) (encoded []byte) {
+	for record := range allRecords(v.txn, table) {
+		encoded = append(encoded, encodedRecord(tablesByName[table].withStamps(record, stamp.Set{}))...)
+	}
+	return encoded
 }
 
 func mustPlan(b *Backup, current *View) directory.RestorePlan {

@@ -111,8 +111,12 @@ func namedKeyNumbers(o *keys.Object) keyNumbers {
 func (p *planner) addKey(table string, record any, tenant, active string) {
 	var with []write
 	if v := p.backup.Tenant(tenant).Version(active); v != nil && p.result.Tenant(tenant).Version(active) == nil {
-		if v.State != keys.Destroyed && isRetired(p.txn, v) { // a key cannot exist without its active version
-			p.note(&p.plan.Skipped, tablesByName[tableVersions], v, "is restored as destroyed, because its master key was retired")
+		switch t := tablesByName[tableVersions]; { // a key cannot exist without its active version
+		case v.State == keys.Destroyed:
+		case p.deletedHere(t, v):
+			v = v.Destroy(p.At)
+		case isRetired(p.txn, v):
+			p.note(&p.plan.Skipped, t, v, "is restored as destroyed, because its master key was retired")
 			v = v.Destroy(p.At)
 		}
 		with = append(with, p.addingVersion(v, true))
@@ -330,6 +334,9 @@ const retiredMasterKey = "is not restored, because its master key was retired"
 func restoreVersion(p *planner, v *keys.Version) {
 	switch {
 	case p.isGone(tableContexts, v.Tenant, v.Context) || p.isGone(tableObjects, v.Tenant, v.Object):
+		if v.State == keys.Destroyed { // another backup may have the version in a key that can be restored
+			p.mark(v.Tenant, tombstoneID(tablesByName[tableVersions], v))
+		}
 	case v.State != keys.Destroyed && isRetired(p.txn, v):
 		p.skipKey(tablesByName[tableVersions], v, retiredMasterKey)
 	default:

@@ -51,12 +51,11 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 // deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
 // is exempt if it was created later, on a site that kept using the store.
 func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
-	s := secretStoreOf(in.other.txn, r.Tenant, r.Store)
-	if s == nil || !markedDeleted(in.txn, r.Tenant, s.ID) {
-		return false
-	}
-	return !stamps.Born.IsZero() ||
-		storeMarkedDeleted(in, r.Tenant, r.Store) && createdAt <= first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, s.ID).At
+	s, own := secretStoreOf(in.other.txn, r.Tenant, r.Store), secretStoreOf(in.txn, r.Tenant, r.Store)
+	return s != nil && slices.ContainsFunc(storeIDs(s), func(id string) bool {
+		mark := first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id)
+		return mark != nil && (!stamps.Born.IsZero() || createdAt <= mark.At && (own == nil || !slices.Contains(storeIDs(own), id)))
+	})
 }
 
 func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
@@ -100,6 +99,7 @@ func secretRecovery() recovery[directory.Secret] {
 		newer:   ignore[directory.Secret], // its versions are reported
 		forked: func(f *fork, r *directory.Secret) {
 			if r.Object == nil {
+				r.Erasures = erasedVersions(f.from.txn, r)
 				r.Reserved = f.reserve(r.Versions, r.Reserved)
 			}
 		},
@@ -138,9 +138,21 @@ func (p *planner) scheduleSecretVersion(v *directory.SecretVersion) {
 	}
 }
 
-func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
+// withNumbersOf returns a copy of a secret that makes room for the versions of a secret in the backup, and knows which of
+// them were erased.
+func (p *planner) withNumbersOf(current, backup *directory.Secret) *directory.Secret {
 	next := *current
-	p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved)
+	if p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved); next.Reserved != 0 {
+		next.Erasures = current.ErasedNumbers().With(erasedVersions(p.backup.txn, backup)...)
+	}
+	if next.Removed {
+		next.RemovedThrough = next.Versions
+	}
+	return &next
+}
+
+func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
+	next := *p.withNumbersOf(current, backup)
 	if o == backupNewer {
 		next.Labels, next.Removed = backup.Labels, backup.Removed
 		next.CreatedAt, next.CreatedBy, next.UpdatedAt = backup.CreatedAt, backup.CreatedBy, backup.UpdatedAt
@@ -173,8 +185,12 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 		createdAt: func(r *directory.SecretVersion) int64 { return r.CreatedAt },
 		same:      sameSecretVersion,
 		moved:     movedSecretVersion,
-		trace:     secretVersionErased,
-		lost:      restoreSecretVersion,
+		trace: func(in *side, r *directory.SecretVersion) bool {
+			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
+				numberErased(in, r) && (!in.isBackup || in.saw(r.Stamps.Born) || sharesLaterVersion(in, r)) // see keepSecretVersion
+		},
+		newer: keepSecretVersion,
+		lost:  restoreSecretVersion,
 		both: func(p *planner, current, backup *directory.SecretVersion, o order) {
 			if next := *current; o.lostChanges() && !current.KMIP {
 				if next.DeletedAt = cmp.Or(next.DeletedAt, backup.DeletedAt); backup.DestroyAt != 0 {
@@ -217,16 +233,33 @@ func movedSecretVersion(txn *memdb.Txn, v *directory.SecretVersion) *directory.S
 	return nil
 }
 
-// secretVersionErased reports whether a state has used a version's number, and not for another value.
-func secretVersionErased(in *side, v *directory.SecretVersion) bool {
-	if deleted := deletedWithStore(in, v.SecretRef, v.Stamps, v.CreatedAt); deleted || storeMarkedDeleted(in, v.Tenant, v.Store) {
-		return deleted
-	}
+// numberErased reports whether a state has erased the version with the number of one of the other state's versions.
+func numberErased(in *side, v *directory.SecretVersion) bool {
 	of := secretOf(in.other.txn, v.SecretRef)
-	return of != nil && slices.ContainsFunc(homesOf(in.txn, v), func(s *directory.Secret) bool {
-		return sameSecret(s, of) && v.Number <= s.Versions && (s.Reserved == 0 || in.saw(v.Stamps.Born)) &&
-			secretVersionOf(in.txn, s.SecretRef, v.Number) == nil
+	return of != nil && !storeMarkedDeleted(in, v.Tenant, v.Store) && slices.ContainsFunc(homesOf(in.txn, v), func(s *directory.Secret) bool {
+		return sameSecret(s, of) && s.ErasedNumbers().Contains(v.Number) && secretVersionOf(in.txn, s.SecretRef, v.Number) == nil
 	})
+}
+
+// sharesLaterVersion reports whether both states have the same later version of a secret that no recovery has touched.
+// They then had the same earlier versions too.
+func sharesLaterVersion(in *side, v *directory.SecretVersion) bool {
+	here, there := secretOf(in.txn, v.SecretRef), secretOf(in.other.txn, v.SecretRef)
+	return here != nil && there != nil && here.Reserved == 0 && there.Reserved == 0 &&
+		slices.ContainsFunc(secretVersionsNumbered(in.txn, v.SecretRef, nil), func(later *directory.SecretVersion) bool {
+			other := secretVersionOf(in.other.txn, v.SecretRef, later.Number)
+			return later.Number > v.Number && other != nil && sameSecretVersion(later, other)
+		})
+}
+
+// keepSecretVersion reports a version that only the cluster has. Before protocol version 5, two sites could give one
+// number to different values, so the backup's erasure of that number does not prove that it erased this value.
+func keepSecretVersion(p *planner, v *directory.SecretVersion) {
+	if t := tablesByName[tableSecretVersions]; v.Stamps.Born.IsZero() && !p.cluster.saw(v.Stamps.Born) && numberErased(p.backup, v) {
+		p.note(&p.plan.Skipped, t, v, "is kept, although the backup has erased a version with its number; destroy it if that is the same value")
+	} else {
+		p.keepNewer(t, v)
+	}
 }
 
 func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
@@ -247,24 +280,28 @@ func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 // restoreBeside restores a version under another path, because the cluster has given its name or number to another
 // value. "of" is its secret in the backup.
 func (p *planner) restoreBeside(v *directory.SecretVersion, of *directory.Secret) {
-	t, moved, secret := tablesByName[tableSecretVersions], *v, *of
+	t, moved := tablesByName[tableSecretVersions], *v
 	moved.SealedPath = cmp.Or(v.SealedPath, v.Path)
 	moved.Path += restoredSuffix + time.UnixMilli(of.CreatedAt).UTC().Format("20060102T150405.000")
-	secret.SecretRef = moved.SecretRef
 	current := secretOf(p.txn, moved.SecretRef)
 	if find(p.txn, t, &moved) != nil || current != nil && p.deletedHere(t, &moved) ||
 		current != nil && v.Number <= current.Versions && p.cluster.saw(v.Stamps.Born) {
 		return
 	}
-	w := p.adding(tableSecrets, &secret)
+	var secret *directory.Secret
 	switch {
 	case directory.CheckSecretPath(v.Store, moved.Path) != nil || current != nil && !sameSecret(current, of):
 		p.note(&p.plan.Skipped, t, v, "is not restored, because another value has its name and number")
 		return
 	case current != nil:
-		next := *current
-		p.raiseNumbers(&next.Versions, &next.Reserved, of.Versions, of.Reserved)
-		w.old, w.next = current, &next
+		secret = p.withNumbersOf(current, of)
+	default:
+		secret = p.adding(tableSecrets, of).next.(*directory.Secret)
+		secret.SecretRef = moved.SecretRef
 	}
-	p.addAs("is restored under this path, because another value has its name and number", p.addingSecretVersion(&moved, &secret), w)
+	w := write{table: tablesByName[tableSecrets], next: secret}
+	if current != nil {
+		w.old = current
+	}
+	p.addAs("is restored under this path, because another value has its name and number", p.addingSecretVersion(&moved, secret), w)
 }

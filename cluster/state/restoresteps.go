@@ -17,7 +17,10 @@ func beginRestore(txn *memdb.Txn, c command.BeginRestore) command.Outcome {
 		return restoreSuperseded // unreachable: the proposer checks the protocol version
 	}
 	id := newStamp(txn).Count
-	editHistory(txn, func(h *history) { h.Restore, h.Restoring, h.Unstamped = id, c.Digest, h.Unstamped.With(c.Unstamped...) })
+	editHistory(txn, func(h *history) {
+		h.endRestore()
+		h.Restore, h.Restoring, h.Unstamped = id, c.Digest, h.Unstamped.With(c.Unstamped...)
+	})
 	return command.Outcome{Total: id}
 }
 
@@ -30,6 +33,7 @@ func restoreRecords(txn *memdb.Txn, c command.RestoreRecords) (out command.Outco
 	if !restoring(txn, c.Restore) {
 		return restoreSuperseded
 	}
+	newStamp(txn) // the steps bring their own stamps, but two different states must not have the same count
 	current := historyOf(txn).Contained == c.Contained
 	for _, step := range c.Steps {
 		if writes := decodeStep(txn, step); !current || writes == nil || !applyStep(txn, writes) {
@@ -44,7 +48,7 @@ func finishRestore(txn *memdb.Txn, c command.FinishRestore) command.Outcome {
 		return restoreSuperseded
 	}
 	editHistory(txn, func(h *history) {
-		h.Restore, h.Restoring = 0, [32]byte{}
+		h.endRestore()
 		for _, s := range c.Seen {
 			if s.History == h.Now.History { // the backup is ahead only if this cluster's disks were rolled back
 				h.Now.Count = max(h.Now.Count, s.Count)
@@ -112,6 +116,7 @@ func applyStep(txn *memdb.Txn, writes []write) bool {
 		case w.next == nil:
 			markIfUnseen(txn, w.table, w.old)
 		case w.old != nil:
+			markUnseenMembers(txn, w.table, w.old, w.next)
 			w.table.afterReplace(txn, w.old, w.next)
 		}
 	}

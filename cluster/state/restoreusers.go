@@ -45,8 +45,8 @@ func restoreTenant(p *planner, r *directory.Tenant) {
 			break
 		}
 	}
-	if r.Stamps.Born.IsZero() && !markedDeleted(p.txn, r.ID, p.arrivalID()) {
-		p.step(write{table: tablesByName[tableDeleted], next: &deletedRecord{Tenant: r.ID, Version: p.arrivalID()}})
+	if r.Stamps.Born.IsZero() {
+		p.mark(r.ID, p.arrivalID())
 	}
 	p.add(tableTenants, r)
 }
@@ -142,9 +142,9 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 				"has another that may be newer; reset it")
 		}
 		next.Contained, next.Controls = p.laterContainment(current.Contained, backup.Contained), directory.AddControls(current.Controls, backup.Controls)
-		next.Passkeys = mergeMembers(p, current.Passkeys, backup.Passkeys, o,
-			func(k directory.Passkey) (string, stamp.Stamp, bool) {
-				return k.ID, k.Born, o == backupNewer || p.backup.saw(stamp.Stamp{})
+		next.Passkeys = mergeMembers(p, current.Tenant, current.ID, current.Passkeys, backup.Passkeys, o,
+			func(k directory.Passkey) (member, bool) {
+				return passkeyMember(k), o == backupNewer || p.backup.saw(stamp.Stamp{})
 			})
 	}
 	credentials := next
@@ -185,16 +185,19 @@ func (p *planner) laterContainment(current, backup stamp.Stamp) stamp.Stamp {
 	}
 }
 
-// mergeMembers merges the passkeys or client keys of a record that has lost changes. "describe" returns a member's ID and
-// creation, and whether the backup's state once had it if it has no stamp.
-func mergeMembers[M any](p *planner, current, backup []M, o order, describe func(M) (string, stamp.Stamp, bool)) []M {
+// mergeMembers merges the passkeys or client keys of a record that has lost changes. The second result of "describe" is
+// whether the backup's state once had the member, if that has no stamp.
+func mergeMembers[M any](p *planner, tenant, record string, current, backup []M, o order, describe func(M) (member, bool)) []M {
 	has := func(list []M, m M) bool {
-		id, _, _ := describe(m)
-		return slices.ContainsFunc(list, func(other M) bool { otherID, _, _ := describe(other); return otherID == id })
+		this, _ := describe(m)
+		return slices.ContainsFunc(list, func(other M) bool { that, _ := describe(other); return that.id == this.id })
 	}
 	merged := slices.DeleteFunc(slices.Clone(current), func(m M) bool {
-		_, born, had := describe(m)
-		return !has(backup, m) && (born.IsZero() && had || !born.IsZero() && p.backup.saw(born))
+		this, had := describe(m)
+		if !this.born.IsZero() {
+			had = p.backup.saw(this.born)
+		}
+		return !has(backup, m) && (had || markedDeleted(p.backup.txn, tenant, this.tombstoneID(record)))
 	})
 	for _, m := range backup {
 		if o == backupNewer && !has(current, m) { // otherwise, a change in the cluster may have revoked it

@@ -86,10 +86,29 @@ func shredSecrets(txn *memdb.Txn, c command.ShredSecrets) command.Outcome {
 		if v.KMIP {
 			buryKMIPObject(txn, secretOf(txn, v.SecretRef))
 		} else {
+			recordErasure(txn, v)
 			trimRemovedSecret(txn, v.SecretRef)
 		}
 	}
 	return accepted
+}
+
+// recordErasure adds a version to its secret's erased numbers, if a recovery has made the secret keep them.
+func recordErasure(txn *memdb.Txn, v *directory.SecretVersion) {
+	if s := secretOf(txn, v.SecretRef); s != nil && s.Reserved != 0 {
+		amend(txn, tableSecrets, s, func(n *directory.Secret) {
+			n.Erasures = s.Erasures.With(directory.NumberRange{First: v.Number, Last: v.Number})
+		})
+	}
+}
+
+// erasedVersions returns the numbers of a secret's versions that the state knows to be erased.
+func erasedVersions(txn *memdb.Txn, s *directory.Secret) directory.Numbers {
+	var present []uint32
+	for _, v := range secretVersionsNumbered(txn, s.SecretRef, nil) {
+		present = append(present, v.Number)
+	}
+	return s.ErasedNumbers().Without(present)
 }
 
 // trimRemovedSecret drops the labels of a removed secret once no version is left whose destruction could be canceled.

@@ -84,7 +84,7 @@ func secretForWrite(
 	}
 	next = &directory.Secret{SecretRef: r, CreatedAt: at, CreatedBy: by}
 	if old = secretOf(txn, r); old != nil && old.Removed {
-		next.Versions, next.RemovedThrough, next.Reserved = old.Versions, old.RemovedThrough, old.Reserved
+		next.Versions, next.RemovedThrough, next.Reserved, next.Erasures = old.Versions, old.RemovedThrough, old.Reserved, old.Erasures
 	} else if old != nil {
 		*next = *old
 	}

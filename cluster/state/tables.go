@@ -129,7 +129,9 @@ func put(txn *memdb.Txn, table string, record any) {
 	if old == nil {
 		adjustRecordCounts(txn, table, record, 1)
 	}
-	insert(txn, table, t.stamped(txn, old, record))
+	next := t.stamped(txn, old, record)
+	insert(txn, table, next)
+	markUnseenMembers(txn, t, old, next)
 }
 
 // recount is like put for a change that affects the quota counts. old is nil for a new record.

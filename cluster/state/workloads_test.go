@@ -109,7 +109,7 @@ func TestRestoreOfWorkloads(t *testing.T) {
 		current := NewView(db, 99)
 		restored := mustRestore(backup, current, 5000)
 		for _, table := range []string{tableIssuers, tableBindings} {
-			if !bytes.Equal(encodedTable(current, table), encodedTable(restored, table)) {
+			if !bytes.Equal(encodedContents(current, table), encodedContents(restored, table)) {
 				t.Errorf("after removing the %s, a restore changed table %s", name, table)
 			}
 		}

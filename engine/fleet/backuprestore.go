@@ -236,15 +236,10 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 // generation with the same number in this cluster. This happens if the cluster rotated its master key before the
 // restore. An HSM holds only one key per generation, so RestoreSpec.Force does not override this check.
 func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
-	here := f.replica.View().MasterKeys()
-	for _, m := range state.MasterKeys() {
-		i := slices.IndexFunc(here, func(o *directory.MasterKey) bool { return o.Generation == m.Generation })
-		if m.ActiveAt == 0 || i < 0 || here[i].Tenant == m.Tenant && here[i].Check.Equal(&m.Check) {
-			continue
-		}
+	if generation := directory.ConflictingGeneration(f.replica.View().MasterKeys(), state.MasterKeys()); generation != 0 {
 		return fault.New(fault.Conflict, opBackup, fmt.Sprintf("master key generation %d in the backup has a "+
 			"different key or tenant than in this cluster, because this cluster rotated its master key before "+
-			"the restore; recreate the cluster and restore the backup before rotating", m.Generation))
+			"the restore; recreate the cluster and restore the backup before rotating", generation))
 	}
 	return nil
 }

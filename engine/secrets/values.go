@@ -103,8 +103,7 @@ func (ref Ref) findVersion(tenant usecase.TenantView, number uint32) (Value, *di
 		return Value{}, nil, ErrNoSecret
 	}
 	stored := tenant.SecretVersion(ref.Store, ref.Path, number)
-	if stored == nil && number <= record.Reserved && number != record.Versions {
-		// A recovery skipped the number. A version that was erased before the recovery looks the same.
+	if stored == nil && number != record.Versions && !record.ErasedNumbers().Contains(number) { // a recovery skipped it
 		return Value{}, nil, ErrNoSecret
 	}
 	value := Value{Version: versionOf(number, stored), Labels: record.Labels}

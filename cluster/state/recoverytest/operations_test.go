@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 
-	"cryptoserve/cluster/state"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 )
@@ -54,21 +53,12 @@ func (w *world) restoreAny(s *site) {
 		b = s.unfinished
 	}
 	switch n := w.IntN(8); {
-	case !masterKeysMatch(s.view(), b), !s.since5() && w.coin():
+	case directory.ConflictingGeneration(s.view().MasterKeys(), b.MasterKeys()) != 0, !s.since5() && w.coin():
 	case n == 0:
 		w.restoreAndUndo(s, b)
 	default:
 		w.restore(s, b, w.coin(), n < 3)
 	}
-}
-
-// masterKeysMatch is the condition under which the engine starts a restore.
-func masterKeysMatch(v *state.View, b *backup) bool {
-	return !slices.ContainsFunc(b.MasterKeys(), func(m *directory.MasterKey) bool {
-		return m.ActiveAt != 0 && slices.ContainsFunc(v.MasterKeys(), func(o *directory.MasterKey) bool {
-			return o.Generation == m.Generation && (o.Tenant != m.Tenant || !o.Check.Equal(&m.Check))
-		})
-	})
 }
 
 func (w *world) finalize(s *site) {
@@ -164,7 +154,9 @@ func (r *restoration) runDisturbed() {
 		if writes > 0 && r.IntN(4) == 0 {
 			writes, r.planOutdated = writes-1, true
 			r.check(before, factsOf(s.view()), false)
-			r.logf(s, "RESTORE pauses")
+			if r.logf(s, "RESTORE pauses"); r.IntN(4) == 0 {
+				r.backUp(s)
+			}
 			for range 1 + r.IntN(3) {
 				r.ordinary(s)
 			}
@@ -188,7 +180,7 @@ func (r *restoration) runDisturbed() {
 		}
 		return total, nil
 	})
-	if !errors.Is(err, errInterrupted) {
+	if !errors.Is(err, errInterrupted) && directory.ConflictingGeneration(s.view().MasterKeys(), r.backup.MasterKeys()) == 0 {
 		r.must(err)
 	}
 	after := factsOf(s.view())

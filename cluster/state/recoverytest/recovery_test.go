@@ -17,7 +17,7 @@ var (
 const (
 	defaultSteps = 16_000
 	stepsPerRun  = 400
-	maxFailures  = 5
+	maxFailures  = 20
 )
 
 func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
@@ -28,7 +28,8 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 	}
 	total, failures := tally{accepted: map[reflect.Type]int{}}, 0
 	for seed := max(*firstSeed, 1); total.steps < steps && failures < maxFailures; seed++ {
-		if failure := newWorld(seed, &total).run(); failure != "" {
+		w := newWorld(seed, &total)
+		if failure := w.report(w.run); failure != "" {
 			t.Errorf("%s\nreplay: make recovery SEED=%d STEPS=1", failure, seed)
 			failures++
 		}

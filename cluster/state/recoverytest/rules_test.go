@@ -1,6 +1,7 @@
 package recoverytest
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -34,6 +35,9 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	for _, p := range before.list {
 		if !after.permits[p] {
 			r.withdrawn[p] = append(r.withdrawn[p], event)
+			if r.leftNoTrace(p, before.bySubject[p.subject], knew) { // so it was only rolled back, and an undo may lift that
+				r.granted[p] = append(r.granted[p], event)
+			}
 		}
 	}
 }
@@ -105,6 +109,15 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 	}
 }
 
+func isKey(d *description) bool {
+	switch d.record.(type) {
+	case *directory.Context, *keys.Object:
+		return true
+	default:
+		return false
+	}
+}
+
 func returnsDisabled(d *description) bool {
 	switch d.record.(type) {
 	case *directory.User, *directory.Application:
@@ -138,15 +151,22 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	if p.what != usable && r.mayHaveDeleted(p.subject, r.site.knowledge) {
 		return true // a deleted record takes its restrictions with it; it is disabled, or its keys are scheduled
 	}
-	skipped := r.plan.Skipped.Count > 0 || r.planOutdated
-	if anyIn(r.revoked[p], r.unstamped) && !anyIn(r.revoked[p], knew.sure) && (r.releasedFork || r.backup.since5() && !d.material) {
-		// Without stamps, nothing may show that the backup's state deleted a record, or which password or key is newer.
-		if strings.HasPrefix(p.what, credential) || !r.backup.facts.has(p.subject) {
-			return true
-		}
+	if isKey(d) && !r.backup.facts.has(p.subject) && !r.stillRevoked(p, knew) {
+		return true // a restore gave its versions, but not its settings, to another key of the same name in the backup's state
 	}
-	if skipped && strings.HasPrefix(p.what, credential) && anyIn(r.revoked[p], r.unstamped) {
-		return true // the plan asks for a new password or key
+	skipped := r.plan.Skipped.Count > 0 || r.planOutdated
+	if r.leftNoTrace(p, d, knew) {
+		return true
+	}
+	_, secret := d.record.(*directory.SecretVersion)
+	if skipped && (strings.HasPrefix(p.what, credential) || secret && !r.backup.facts.has(p.subject)) && anyIn(r.revoked[p], r.unstamped) {
+		return true // the plan asks for a new password or key, or to compare the secret's value
+	}
+	if _, name, ok := strings.Cut(p.what, " in "); ok || strings.HasPrefix(p.what, "manages ") {
+		c := after.Tenant(d.tenant).Context(cmp.Or(name, strings.TrimPrefix(p.what, "manages ")))
+		if c != nil && !anyIn(r.granted[permit{describe(c).subject, exists}], r.backup.maybe) && !r.stillRevoked(p, knew) {
+			return true // the backup's state revoked the grant for another context with this name
+		}
 	}
 	switch record := d.record.(type) {
 	case *directory.User, *directory.Tenant: // the last owner or operator remains, and the plan says so
@@ -162,6 +182,13 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 		return r.needsNoMinimum(p, after, d.tenant, record.Context, record.Name, record.ActiveKey)
 	}
 	return false
+}
+
+// leftNoTrace reports whether the backup's state may have revoked a permit before protocol version 5 in a way that nothing
+// shows: by deleting a record, or by replacing a password or key.
+func (r *restoration) leftNoTrace(p permit, d *description, knew knowledge) bool {
+	return anyIn(r.revoked[p], r.unstamped) && !r.stillRevoked(p, knew) && (r.releasedFork || r.backup.since5() && !d.material) &&
+		(strings.HasPrefix(p.what, credential) || !r.backup.facts.has(p.subject))
 }
 
 // needsNoMinimum reports whether a key may allow a version number that the backup blocks. The number must not be below
@@ -277,7 +304,8 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		return slices.ContainsFunc(subjects, func(s string) bool { return r.mayHaveDeleted(s, knew) })
 	}
 	contextGone := func(t *state.TenantView, name string) bool {
-		return slices.ContainsFunc(t.ContextVersions(name), func(v *keys.Version) bool { return gone("context of " + v.ID) })
+		return gone(describe(t.Context(name)).subject) ||
+			slices.ContainsFunc(t.ContextVersions(name), func(v *keys.Version) bool { return gone("context of " + v.ID) })
 	}
 	retired := func(generation uint32) bool {
 		return slices.ContainsFunc(after.MasterKeys(), func(m *directory.MasterKey) bool {
@@ -306,7 +334,8 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		case *directory.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||
-				reported("store "+v.Store+" is not restored, because a store of another kind")
+				reported("store "+v.Store+" is not restored, because a store of another kind") ||
+				r.releasedFork && v.Stamps.Born.IsZero() && gone(r.values[v.ID()]...) // nothing shows which value had the erased number
 		}
 		if !excused {
 			r.failf("%s was lost and has not returned; skipped: %q", d.subject, r.plan.Skipped.Lines)

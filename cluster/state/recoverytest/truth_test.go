@@ -34,12 +34,13 @@ type truth struct {
 	granted, revoked, withdrawn map[permit][]int // a restore withdraws; a command revokes
 	unstamped                   eventSet         // the events before protocol version 5
 	numbers                     map[string]string
+	values                      map[string][]string // the values that each version number of a secret has had
 }
 
 func newTruth() truth {
 	return truth{
 		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
-		numbers: map[string]string{},
+		numbers: map[string]string{}, values: map[string][]string{},
 	}
 }
 
@@ -138,6 +139,7 @@ func (w *world) checkNewNumber(s *site, record any, value string) {
 		}
 		name = fmt.Sprint(keyOf(s.view(), v), " version ", v.Number)
 	case *directory.SecretVersion:
+		w.values[v.ID()] = append(w.values[v.ID()], value)
 		name = fmt.Sprint(v.SecretRef, s.view().Tenant(v.Tenant).Secret(v.Store, v.Path).CreatedAt, " version ", v.Number)
 	default:
 		return

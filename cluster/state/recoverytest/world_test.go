@@ -96,8 +96,8 @@ func newWorld(seed uint64, total *tally) *world {
 	return w
 }
 
-// run returns a report of the first violation, or "".
-func (w *world) run() (failure string) {
+// report calls play, and returns a report of the first violation, or "".
+func (w *world) report(play func()) (failure string) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -107,6 +107,12 @@ func (w *world) run() (failure string) {
 			failure = fmt.Sprintf("seed %d: panic: %v\n%s%s", w.seed, r, debug.Stack(), w.lastSteps())
 		}
 	}()
+	play()
+	return ""
+}
+
+// run takes random steps.
+func (w *world) run() {
 	first := w.newSite(uint32(4 + min(w.IntN(3), 1)))
 	w.populate(first)
 	w.sites = []*site{first}
@@ -124,7 +130,6 @@ func (w *world) run() (failure string) {
 			w.ordinary(s)
 		}
 	}
-	return ""
 }
 
 // lastSteps lists the last steps, or all of them if a single run is replayed.

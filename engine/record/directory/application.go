@@ -50,8 +50,8 @@ type Application struct {
 	// RevokedByAdmin lists the grants that an administrator revoked. The creator cannot grant them again.
 	RevokedByAdmin []Grant `cbor:"18,keyasint,omitempty"`
 	// ClientKeys verify the access tokens that clients sign, oldest first. NotBefore does not apply to those tokens.
-	// ClientKeysAdded counts all keys ever added, so that a restore can tell a removed key from one that was never
-	// seen. Both fields require cluster protocol version 4.
+	// ClientKeysAdded counts the keys that were added without a stamp, so that a restore can tell a removed key from one
+	// that was never seen. Both fields require cluster protocol version 4.
 	ClientKeys      []ClientKey `cbor:"19,keyasint,omitempty"`
 	ClientKeysAdded uint64      `cbor:"20,keyasint,omitempty"`
 	// TokensIssued is like ClientKeysAdded for the opaque tokens that users issue.

@@ -23,7 +23,7 @@ type ClientKey struct {
 	CreatedAt int64  `cbor:"4,keyasint"`
 	// CreatedBy is the ID of the user who added the key, or empty if the appliance added it.
 	CreatedBy string `cbor:"5,keyasint,omitempty"`
-	// Serial is the value of Application.ClientKeysAdded after this key was added. The state machine assigns it.
+	// Serial is the value of Application.ClientKeysAdded after this key was added, or 0 if it has a stamp.
 	Serial uint64 `cbor:"6,keyasint,omitempty"`
 	// Born is the write that added the key. The state machine assigns it.
 	Born stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
@@ -54,9 +54,12 @@ func (a *Application) HasRoomForClientKey(id string) bool {
 // AddClientKey adds a client key unless the application already has it. It does not modify the previous list, which
 // other copies of the record share.
 func (a *Application) AddClientKey(k ClientKey) {
-	if a.ClientKey(k.ID) == nil {
+	if a.ClientKey(k.ID) != nil {
+		return
+	}
+	if k.Serial = 0; k.Born.IsZero() {
 		a.ClientKeysAdded++
 		k.Serial = a.ClientKeysAdded
-		a.ClientKeys = append(slices.Clip(a.ClientKeys), k)
 	}
+	a.ClientKeys = append(slices.Clip(a.ClientKeys), k)
 }

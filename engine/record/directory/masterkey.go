@@ -147,3 +147,16 @@ func (m *MasterKey) With(h MasterHolder) *MasterKey {
 	slices.SortFunc(next.Holders, func(a, b MasterHolder) int { return strings.Compare(a.Node, b.Node) })
 	return next
 }
+
+// ConflictingGeneration returns a generation that a backup has activated and that a cluster has with another key or
+// tenant, or 0 if there is none. An HSM holds only one key per generation, so the cluster cannot restore that backup.
+func ConflictingGeneration(cluster, backup []*MasterKey) uint32 {
+	for _, m := range backup {
+		for _, other := range cluster {
+			if m.ActiveAt != 0 && other.Generation == m.Generation && (other.Tenant != m.Tenant || !other.Check.Equal(&m.Check)) {
+				return m.Generation
+			}
+		}
+	}
+	return 0
+}

@@ -49,7 +49,7 @@ type OpaqueToken struct {
 	// application's KeyID for its certificate. IssuerKey is the static key that verified a workload's JWT.
 	Parent    string     `cbor:"13,keyasint,omitempty"`
 	IssuerKey *IssuerKey `cbor:"14,keyasint,omitempty"`
-	// Serial is the value of Application.TokensIssued after a user issued this token. The state machine assigns it.
+	// Serial is the value of Application.TokensIssued after a user issued this token, or 0 if it has a stamp.
 	Serial uint64 `cbor:"15,keyasint,omitempty"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`

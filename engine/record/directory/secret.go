@@ -74,6 +74,8 @@ type Secret struct {
 	Object *Object `cbor:"12,keyasint,omitempty"`
 	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
+	// Erasures is kept once Reserved is set, because a missing version may then never have existed; see ErasedNumbers.
+	Erasures Numbers `cbor:"41,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
@@ -88,6 +90,14 @@ func (s *Secret) Current() uint32 {
 
 // NextVersion returns the number of the secret's next version.
 func (s *Secret) NextVersion() uint32 { return keys.NextNumber(s.Versions, s.Reserved) }
+
+// ErasedNumbers tells an erased version from one that never existed here. It says nothing about versions that exist.
+func (s *Secret) ErasedNumbers() Numbers {
+	if s.Reserved == 0 && s.Versions > 0 {
+		return Numbers{{1, s.Versions}}
+	}
+	return s.Erasures
+}
 
 // SecretVersion is one value of a secret. Destroying the version deletes this record.
 type SecretVersion struct {

@@ -1,0 +1,257 @@
+package recoverytest
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// TestRareHistories checks the rules on histories that random runs reach only once in many thousand steps.
+func TestRareHistories(t *testing.T) {
+	for name, play := range map[string]func(*scenario){
+		"a secret that a restore skipped is not erased":            (*scenario).skippedSecret,
+		"a secret that was erased before a fork stays erased":      (*scenario).erasedBeforeFork,
+		"a number that a release used twice destroys no value":     (*scenario).reusedNumber,
+		"a deleted store stays empty after it was merged":          (*scenario).mergedStore,
+		"a deleted context does not return with a later version":   (*scenario).deletedContext,
+		"a passkey without a stamp stays removed":                  (*scenario).removedPasskey,
+		"a restriction is passed on although it changed no record": (*scenario).absorbedRestriction,
+		"a fork from the middle of a restore misses no revocation": (*scenario).forkInRestore,
+		"a version that is erased during a restore stays erased":   (*scenario).erasedInRestore,
+		"a serial number that two sites used revokes no token":     (*scenario).reusedSerial,
+		"a rotation does not take a generation from a restore":     (*scenario).rotationInRestore,
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(1, &tally{accepted: map[reflect.Type]int{}})
+			if failure := w.report(func() { play(&scenario{world: w}) }); failure != "" {
+				t.Error(failure)
+			}
+		})
+	}
+}
+
+// scenario plays a fixed history in one tenant. Every restore checks the rules.
+type scenario struct {
+	*world
+	tenant string
+}
+
+func (c *scenario) do(s *site, generate ...generator) {
+	for _, g := range generate {
+		c.now++
+		c.mustSubmit(s, g(&gen{world: c.world, site: s, txn: s.db.Txn(false)}))
+	}
+}
+
+func (c *scenario) start(version uint32) *site {
+	s := c.newSite(version)
+	c.do(s, createTenant, createOwner)
+	c.tenant = s.view().Tenants()[0].ID
+	return s
+}
+
+// promote forks a site. If released is set, it does so as release 1.2.0 did.
+func (c *scenario) promote(from *site, released bool) *site {
+	s := from.clone(c.id("site"))
+	reset := command.ResetMembers{Survivor: s.view().ActiveMembers()[0].ID, At: c.now}
+	if c.releasedFork = c.releasedFork || released; !released {
+		reset.History, reset.Index = c.Uint64()|1, s.index
+	}
+	c.apply(s, reset)
+	return s
+}
+
+func (c *scenario) merge(into, from *site) { c.restore(into, c.snapshot(from), false, false) }
+
+func (c *scenario) createStore(s *site) {
+	c.mustSubmit(s, statetest.NewSecretStore(c.tenant, c.id("store")))
+}
+
+func (c *scenario) write(s *site) {
+	c.do(s, func(g *gen) command.Command {
+		put := statetest.NewSecret(c.tenant, "db", 1)
+		put.Version.Sealed, put.Version.CreatedAt = g.sealed(c.tenant), g.now
+		if old := s.view().Tenant(c.tenant).Secret(statetest.Cellar, "db"); old != nil {
+			put.Version.Number, put.Replaces = old.NextVersion(), old.Current()
+		}
+		return put
+	})
+}
+
+func (c *scenario) erase(s *site, number uint32) {
+	c.mustSubmit(s, statetest.SecretDestruction(c.tenant, "db", number))
+	c.mustSubmit(s, command.ShredSecrets{Tenant: c.tenant, At: statetest.ExpiryTime})
+}
+
+// rotateMasterKey gives the tenant a new master key.
+func (c *scenario) rotateMasterKey(s *site) {
+	c.do(s, func(g *gen) command.Command {
+		begin := rotateMasterKey(g).(command.BeginMasterKey)
+		begin.Tenant = c.tenant
+		return begin
+	}, rotateMasterKey, rotateMasterKey)
+}
+
+func (c *scenario) owner(s *site) string { return s.view().Tenant(c.tenant).Users()[0].ID }
+
+// application creates an application and returns a function that sets its status.
+func (c *scenario) application(s *site) func(*site, directory.Status) {
+	c.do(s, createApplication)
+	id := s.view().Tenant(c.tenant).Applications()[0].ID
+	return func(s *site, status directory.Status) {
+		c.mustSubmit(s, command.SetApplicationStatus{Tenant: c.tenant, Application: id, Status: status})
+	}
+}
+
+func (c *scenario) skippedSecret() {
+	a := c.start(5)
+	c.createStore(a)
+	c.rotateMasterKey(a)
+	b := c.promote(a, false)
+	c.rotateMasterKey(b)
+	c.mustSubmit(b, command.RetireMasterKey{Generation: 2, By: c.owner(b), At: c.now + day})
+	c.write(a)
+	c.merge(b, a)
+	c.merge(a, b)
+}
+
+func (c *scenario) erasedBeforeFork() {
+	a := c.start(4)
+	c.createStore(a)
+	c.write(a)
+	b := c.promote(a, true)
+	c.erase(a, 1)
+	c.merge(c.promote(a, false), b)
+}
+
+func (c *scenario) reusedNumber() {
+	a := c.start(4)
+	c.createStore(a)
+	b := c.promote(a, true)
+	c.write(a)
+	c.erase(a, 1)
+	c.write(b)
+	c.merge(b, a)
+}
+
+func (c *scenario) mergedStore() {
+	a := c.start(5)
+	b := c.promote(a, false)
+	c.createStore(a)
+	c.write(a)
+	c.createStore(b)
+	c.merge(b, a)
+	c.erase(a, 1)
+	c.mustSubmit(a, command.DeleteSecretStore{Tenant: c.tenant, Name: statetest.Cellar, At: c.now})
+	c.merge(a, b)
+}
+
+func (c *scenario) deletedContext() {
+	a := c.start(5)
+	before := c.promote(a, false)
+	c.do(a, createContext)
+	b := c.promote(a, false)
+	c.do(a, deleteContext)
+	c.do(b, func(g *gen) command.Command {
+		return command.RotateContext{Version: g.contextVersion(g.context(), g.context().NextVersion())}
+	})
+	c.must(c.restoreSteps(before, c.snapshot(b), 1, func() {})) // the context comes back with its active version only
+	if got := list[keys.Version](&gen{world: c.world, txn: before.db.Txn(false)}, "versions"); len(got) != 1 {
+		c.failf("the first step restored %d key versions, want 1", len(got))
+	}
+	c.merge(a, before)
+}
+
+func (c *scenario) removedPasskey() {
+	a := c.start(4)
+	c.mustSubmit(a, command.AddPasskey{Tenant: c.tenant, User: c.owner(a), Passkey: directory.Passkey{
+		ID: "passkey", Name: "phone", RelyingParty: "example.org", Credential: []byte{1}, PublicKey: []byte{1},
+	}})
+	b := c.promote(a, false)
+	c.mustSubmit(b, command.RemovePasskey{Tenant: c.tenant, User: c.owner(b), Passkey: "passkey"})
+	c.merge(a, b)
+}
+
+func (c *scenario) absorbedRestriction() {
+	a := c.start(5)
+	setStatus := c.application(a)
+	b := c.promote(a, false)
+	setStatus(a, directory.Disabled)
+	third := c.promote(a, false)
+	setStatus(third, directory.Enabled)
+	setStatus(b, directory.Disabled)
+	c.merge(a, b)
+	c.merge(third, a)
+}
+
+func (c *scenario) forkInRestore() {
+	a := c.start(5)
+	setStatus := c.application(a)
+	b := c.promote(a, false)
+	setStatus(a, directory.Enabled)
+	setStatus(b, directory.Disabled)
+	var standby *site
+	from := c.snapshot(b)
+	c.must(c.restoreSteps(a, from, 100, func() { standby = c.promote(a, false) }))
+	a.knowledge = knowledge{a.sure.union(from.sure), a.maybe.union(from.maybe)}
+	c.merge(standby, a)
+}
+
+func (c *scenario) erasedInRestore() {
+	a := c.start(5)
+	c.createStore(a)
+	c.write(a)
+	b := c.promote(a, false)
+	c.must(c.restoreSteps(a, c.snapshot(b), 100, func() { c.erase(a, 1) }))
+	c.merge(a, b)
+}
+
+func (c *scenario) reusedSerial() {
+	a := c.start(4)
+	c.application(a)
+	b := c.promote(a, false)
+	for _, s := range []*site{a, b} {
+		c.do(s, createToken)
+	}
+	c.merge(a, b)
+}
+
+func (c *scenario) rotationInRestore() {
+	a := c.start(5)
+	b := c.promote(a, false)
+	c.rotateMasterKey(a)
+	c.do(a, createContext)
+	err := c.restoreSteps(b, c.snapshot(a), 100, func() { c.do(b, rotateMasterKey) })
+	if c.checkValid(factsOf(b.view())); !errors.Is(err, fault.Conflict) {
+		c.failf("the restore returned %v, want a conflict", err)
+	}
+}
+
+// restoreSteps restores a backup without checking the rules, and stops after the given number of steps. It calls
+// "meanwhile" between the planning and the first step.
+func (c *scenario) restoreSteps(s *site, b *backup, steps int, meanwhile func()) error {
+	err := b.Restore(s.view, directory.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
+		batch, ok := proposal.(command.RestoreRecords)
+		if ok {
+			meanwhile()
+			meanwhile = func() {}
+		}
+		if ok && len(batch.Steps) > steps {
+			batch.Steps = batch.Steps[:steps]
+			c.apply(s, batch)
+			return command.Outcome{}, errInterrupted
+		}
+		out, _ := c.apply(s, proposal)
+		return out, out.Err("restore")
+	})
+	if errors.Is(err, errInterrupted) {
+		return nil
+	}
+	return err
+}
