@@ -83,14 +83,16 @@ test: deps ## Run the short tests; needs no privileges
 test-integration: deps netdeps opensc ## Run the slow tests too; those that lack a privilege skip, or fail if CI is set
 	$(INMEMORY) $(TIER) ./...
 
-# CI runs `make test` and then this target, with the same TEST_DEFERRED, so that no test runs twice.
+# CI runs `make test` and then this target, with the same TEST_DEFERRED, so that no test runs twice. Packages start in the
+# given order. The system tests take longest, and would otherwise run alone at the end.
 test-deferred: deps netdeps opensc ## Run only the tests that `make test` skipped or shortened, and listed in the file TEST_DEFERRED
 	@test -s "$${TEST_DEFERRED:?set it to the absolute path of a new file, and run make test first}" || \
 		{ echo "$$TEST_DEFERRED lists no tests; run make test with the same TEST_DEFERRED first" >&2; exit 1; }
-	$(INMEMORY) $(TIER) -exec '$(CURDIR)/tools/deferred.sh' $$(cut -f 1 "$$TEST_DEFERRED" | sort -u)
+	$(INMEMORY) $(TIER) -exec '$(CURDIR)/tools/deferred.sh' ./appliance/test/systemtest $$(cut -f 1 "$$TEST_DEFERRED" | sort -u)
 
+# By default, every process that is built with the race detector sleeps for a second when it exits.
 test-race: deps netdeps opensc ## Run the tests of concurrent packages with the race detector, except those that are marked as sequential
-	packages=$$(tools/concurrent.sh); $(INMEMORY) TEST_SKIP_SEQUENTIAL=1 $(TIER) -race $$packages
+	packages=$$(tools/concurrent.sh); $(INMEMORY) TEST_SKIP_SEQUENTIAL=1 GORACE="atexit_sleep_ms=0 $${GORACE:-}" $(TIER) -race $$packages
 
 test-tokens: deps ## Run the HSM conformance suite on other PKCS#11 modules, such as NSS and a software TPM; needs Debian 12
 	@sh hsm/hsmtest/testdata/tokens/run.sh
@@ -138,12 +140,13 @@ recovery: ## Check the rules of recovery in memory, for STEPS (1000000) random s
 drills: deps ## Execute the runbooks on a three-node cluster
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/drills
 
-# OMIT is a pattern of tests to leave out.
-e2e-install: image ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
+# OMIT is a pattern of tests to leave out. Only TestImage needs the image.
+e2e-install: $(if $(findstring Image,$(OMIT)),deb,image) ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian skopeo
 	VERSION='$(VERSION)' $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -skip '$(OMIT)' -tags e2e ./appliance/test/installtest \
 		-args -packages '$(abspath $(PACKAGES))'
 
+# If PICTURES is empty, no screenshots are taken.
 PICTURES ?= dist/pictures
 
 e2e: deps ## Test the quick start and the console in a browser, and save screenshots in PICTURES (dist/pictures)
@@ -151,7 +154,7 @@ e2e: deps ## Test the quick start and the console in a browser, and save screens
 		/usr/lib/python3/dist-packages/wheel:python3-wheel /usr/share/python-wheels:python3-venv
 	$(TEST) -count=1 -tags e2e ./appliance/test/doctest
 	@tools/axe.sh .cache/axe
-	@mkdir -p '$(PICTURES)'
+	$(if $(PICTURES),@mkdir -p '$(PICTURES)')
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e ./appliance/test/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
 
 sinks: ## Test audit forwarding against rsyslog, which it installs

@@ -145,6 +145,7 @@ func (f *fixture) wrapLegacyKeys() {
 
 func TestImportDefaultsToHostProtection(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	// Each request generates an RSA-3072 key, which has no upper bound on a busy host.
 	f := newFixture(t, func(c *api.Config) { c.Limits.KeyTimeout, c.Limits.WriteTimeout = time.Hour, time.Hour })

@@ -301,6 +301,7 @@ func TestRanges(t *testing.T) {
 // stays usable.
 func TestRangeOfALongStream(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
@@ -400,6 +401,7 @@ func TestBadStreams(t *testing.T) {
 // waiting for the rest of the body. Waiting would take an hour with these limits.
 func TestStreamsThatFailEarly(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t, func(c *api.Config) {
@@ -660,6 +662,7 @@ func TestStreamsAreBounded(t *testing.T) {
 // against the request memory limit.
 func TestUnsegmentedStreamsCountAgainstMemory(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.CryptoBodyBytes, c.Limits.RequestMemory = 1<<20, 8<<20 })
 	frame := func(size int) response {

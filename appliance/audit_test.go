@@ -21,6 +21,7 @@ import (
 // removed after the hold is released.
 func TestLegalHoldOutlastsRetention(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	n := newDevNode(t, func(c *Config) {
 		c.Audit = AuditConfig{Durability: "relaxed", SegmentBytes: 640 << 10, Keep: 24 * time.Hour}
 	})

@@ -14,6 +14,7 @@ import (
 // A wrong clock shows in the status on every start, including the first one without guard state, until it is corrected.
 func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	n := newDevNode(t, func(*Config) {})
 	cfg := n.cfg
 	reported := func(n *node) bool {

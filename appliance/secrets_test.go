@@ -28,6 +28,7 @@ import (
 // application names appear only in the audit log, and credentials only in the development credential files.
 func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	n := newDevNode(t)
 	cfg, dir := n.cfg, n.cfg.DataDir

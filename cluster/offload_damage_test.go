@@ -43,6 +43,7 @@ func corruptDiskKeys(t *testing.T, cfg Config) {
 // stop, and must not back up or snapshot without the key.
 func TestUnreadableDiskKeysFailOperations(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	for name, use := range map[string]func(t *testing.T, n *Node, before *bytes.Buffer) error{
 		"a lookup": func(_ *testing.T, n *Node, _ *bytes.Buffer) error {
 			for i := range importedKeys {

@@ -126,6 +126,7 @@ func TestImportedKeysOnDisk(t *testing.T) {
 // imports have paused.
 func TestSmallImportsShareASnapshot(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := nodeWithImportedKeys(t, testConfig(t, t.TempDir()))
 		bring := func(name string, keys int) {
@@ -212,6 +213,7 @@ func TestInvariant02FlippedByteOfAnImportedKey(t *testing.T) {
 // TestBackupOfImportedKeys reads and restores a backup with more imported keys than a node keeps in memory.
 func TestBackupOfImportedKeys(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := nodeWithImportedKeys(t, testConfig(t, t.TempDir()))
 		awaitOffload(t, n)

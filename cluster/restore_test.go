@@ -193,6 +193,9 @@ func TestInvariant15RestoreSurvivesLeaderLoss(t *testing.T) {
 	const contexts, versions, commands, hop = 25, 50, 5, 2 * time.Millisecond
 	b := lostSite(t, contexts, versions)
 	for point := range 4 * commands {
+		if testenv.Quick() && point%3 != 0 { // the rest still covers each stage and each command
+			continue
+		}
 		t.Run(fmt.Sprint(point), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := clusterOfThreeAt5(t, func(*Config) {})

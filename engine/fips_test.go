@@ -180,6 +180,7 @@ func derivation(row algs.Row) *kdf.Params {
 
 // FIPS mode "preferred" rejects nothing, defaults to approved algorithms, and returns warnings.
 func TestPreferredWarnsAndChooses(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Preferred })
 	ctx := t.Context()

@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 func (w *fixture) inventory(c *usecase.Call, after string) (cursors []string, list []inventory.Key) {
@@ -125,6 +126,7 @@ func TestFIPSCheckMatchesEnforcement(t *testing.T) {
 }
 
 func TestFIPSCheck(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()

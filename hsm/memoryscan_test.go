@@ -206,6 +206,7 @@ func newKnownDonor(tb testing.TB) (*fixture, *maskedKey) {
 // transferred data or in the token files. TestMasterKeyIsInTheModuleOnly covers the module's memory during a call.
 func TestTransferHidesTheMasterKey(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	giver, key := newKnownDonor(t)
 	joiner := durableFixture(t, giver.cfg.Module, giver.store, joinerLabel)
 	giver.loadInProcess(t)

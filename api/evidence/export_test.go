@@ -148,6 +148,7 @@ func TestExportOfOneTenant(t *testing.T) {
 // records of its tile.
 func TestExportAfterRetention(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 9000})
 	a.sign(t)

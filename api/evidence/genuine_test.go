@@ -43,7 +43,11 @@ import (
 func TestGenuineExportsAreNeverTampered(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	const seeds, steps = 21, 7 // 21 × 7 × 7 = 1,029 cases
+	const steps = 7
+	seeds, least := 21, 200 // 21 × 7 × 7 = 1,029 cases
+	if testenv.Quick() {
+		seeds, least = 6, 40
+	}
 	verdicts := map[Verdict]int{}
 	for seed := range uint64(seeds) {
 		synctest.Test(t, func(t *testing.T) {
@@ -73,7 +77,7 @@ func TestGenuineExportsAreNeverTampered(t *testing.T) {
 		})
 	}
 	t.Log(verdicts)
-	if verdicts[Verified] < 200 || verdicts[Incomplete] < 200 {
+	if verdicts[Verified] < least || verdicts[Incomplete] < least {
 		t.Errorf("the cases are one-sided: %v", verdicts)
 	}
 }

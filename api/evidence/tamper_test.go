@@ -21,8 +21,15 @@ import (
 
 var (
 	editSeed = flag.Uint64("edit-seed", 0, "seed of the edits of TestEachEditIsFound; 0 takes another each time")
-	edits    = flag.Int("edits", 1000, "how many edits TestEachEditIsFound makes")
+	edits    = flag.Int("edits", defaultEdits(), "how many edits TestEachEditIsFound makes")
 )
+
+func defaultEdits() int {
+	if testenv.Quick() {
+		return 250
+	}
+	return 1000
+}
 
 // exported holds the original files of an export and applies random edits to them.
 type exported struct {

@@ -18,6 +18,7 @@ import (
 	"github.com/ovh/kmip-go/ttlv"
 
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/tools/testenv"
 )
 
 // TestOASIS runs the mandatory test cases of the profiles Symmetric Key Lifecycle (SKLC), Symmetric Key Foundry for
@@ -26,6 +27,7 @@ import (
 // No case is excluded, but the module lacks these cases for KMIP 1.2, and those of SASED for KMIP 1.1. The cases of a
 // neighboring version run in their place. Further cases cover opaque objects, key pairs and message extensions.
 func TestOASIS(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	const all = `^(SKLC|SKFF|SASED)[-_]M[-_]`
 	root, node := oasisDirectory(t), enginetest.New(t)
 	for i, suite := range []struct {

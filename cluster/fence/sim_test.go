@@ -87,6 +87,8 @@ func TestSimulation(t *testing.T) {
 		seeds = 30
 	case testenv.Race(): // ten times slower, and each simulated cluster runs in a single goroutine
 		seeds = 150
+	case testenv.Quick():
+		seeds = 300
 	}
 	sum := simulate(rule{}, 0, uint64(seeds))
 	if sum.stale > 0 || len(sum.illegal) > 0 || sum.unknown > 0 {

@@ -331,6 +331,7 @@ func (m *model) checkLinearizable() porcupine.CheckResult {
 // TestModel checks that no acknowledged write is lost when nodes are rolled back while others stop, freeze or are
 // partitioned.
 func TestModel(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	seeds := 250
 	if testenv.Short(t) {
 		seeds = 25

@@ -114,6 +114,7 @@ var indexQueries = []Query{
 
 // Searches return the same results with and without indexes.
 func TestIndexFindsWhatTheRecordsHave(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	x := newIndexedLog(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
 	check(t, err)
@@ -170,6 +171,7 @@ func TestClockThatJumpedHidesNothing(t *testing.T) {
 // A search finds every record however the index is corrupted, and the index is rebuilt.
 func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	x := newIndexedLog(t, 75, nil)
 	paths := x.indexes(t)
 	path := paths[1]
@@ -361,6 +363,7 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 
 // Usage totals match the records for indexed, unindexed, and open segments.
 func TestUsage(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	x := newIndexedLog(t, 400, nil)
 	want := usagePage{q: &UsageQuery{Tenant: "tenant-1", Limit: 1000}, usageTotals: usageTotals{}}
 	for n := 1; n <= 400; n++ {

@@ -13,6 +13,7 @@ import (
 // changes nothing.
 func TestRetentionWorkerCPUBudget(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()

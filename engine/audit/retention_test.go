@@ -335,6 +335,7 @@ func lastOf(t *testing.T, dir string) uint64 {
 // A modified segment is evidence, so retention does not remove it.
 func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)

@@ -58,6 +58,7 @@ func enterShare(t *testing.T, digits string) (*Share, error) {
 
 // TestEnoughSharesOpenTheKey types shares as they were printed.
 func TestEnoughSharesOpenTheKey(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	c := threeOfFive()
 	text, err := Encode(c.Custodians)
 	if err != nil {

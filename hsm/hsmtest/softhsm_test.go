@@ -14,7 +14,7 @@ func TestSoftHSM(t *testing.T) {
 	t.Parallel()
 	Conformance(t, func(t *testing.T) hsm.Config {
 		c := SoftHSM(t)
-		if path.Base(t.Name()) == "TokenKeys" { // it tests key generation, so undo PreloadRSAKeys
+		if path.Base(t.Name()) == "TokenKeys" && !testenv.Quick() { // it tests key generation, so undo PreloadRSAKeys
 			c.Env = append(c.Env, "LD_PRELOAD=")
 		}
 		return c

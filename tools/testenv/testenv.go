@@ -65,6 +65,19 @@ func Sequential(tb testing.TB) {
 	}
 }
 
+// Quick reports whether this is a quick run, as `.ci/run` is and `.ci/run full` is not. A test that repeats the same
+// check for many seeds or cases then uses fewer of them.
+func Quick() bool { return os.Getenv("TEST_QUICK") != "" }
+
+// HeavyUnderRace excludes a test from `make test-race` in a quick run only. Use it for a test that takes long under the
+// race detector, if cheaper tests run the same concurrent code.
+func HeavyUnderRace(tb testing.TB) {
+	tb.Helper()
+	if Quick() {
+		Sequential(tb)
+	}
+}
+
 // Race reports whether the test binary was built with the race detector.
 func Race() bool {
 	info, ok := debug.ReadBuildInfo()

@@ -61,6 +61,19 @@ func TestSequentialSkipsOnlyOnRequest(t *testing.T) {
 	}
 }
 
+func TestHeavyUnderRaceSkipsOnlyInAQuickRaceRun(t *testing.T) {
+	for _, quick := range []string{"", "1"} {
+		for _, race := range []string{"", "1"} {
+			t.Setenv("TEST_QUICK", quick)
+			t.Setenv("TEST_SKIP_SEQUENTIAL", race)
+			r := &recorder{TB: t}
+			if HeavyUnderRace(r); (r.outcome != "") != (quick != "" && race != "") {
+				t.Errorf("got %q with TEST_QUICK=%s TEST_SKIP_SEQUENTIAL=%s", r.outcome, quick, race)
+			}
+		}
+	}
+}
+
 func TestSelectFlag(t *testing.T) {
 	original := flag.CommandLine
 	defer func() { flag.CommandLine = original }()

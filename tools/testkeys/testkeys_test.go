@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 func TestKeys(t *testing.T) {
@@ -37,6 +39,7 @@ var mayGenerate = map[string]string{
 }
 
 func TestTestsUseFixedKeys(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	root, found := os.DirFS("../.."), map[string]bool{}
 	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {

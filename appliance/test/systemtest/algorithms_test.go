@@ -39,6 +39,7 @@ func newKey(owner *caller, algorithm, protection string) string {
 func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node")
 	d := dev(t, dir)
 	app, owner := d.as("app.token"), d.as("owner.token")

@@ -57,6 +57,7 @@ var missing = map[string]string{
 // indistinguishable from nonexistent ones.
 func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	document, err := apitest.Load()
 	if err != nil {
@@ -272,7 +273,11 @@ func createUsers(t *testing.T, d *daemon) []walker {
 	}
 	for i, r := range directory.Roles {
 		add(owner, "default", theirs, r)
-		for _, other := range directory.Roles[:i] {
+		others := directory.Roles[:i]
+		if testenv.Quick() { // only pairs of neighbors
+			others = others[max(i-1, 0):]
+		}
+		for _, other := range others {
 			add(owner, "default", theirs, r, other)
 		}
 	}

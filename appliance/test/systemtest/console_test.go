@@ -146,6 +146,7 @@ const hostile = `<script>alert(1)</script>'"&{{.}}=cmd()`
 // and user input must always be escaped.
 func TestConsoleEveryPage(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	owner := d.as("owner.token")
 	postCreated[wire.Context](owner, "/api/v1/contexts", wire.CreateContextRequest{Name: "hostile", Description: hostile})

@@ -24,6 +24,7 @@ import (
 // TestHSMUnavailable removes the SoftHSM2 token directory while the daemon is running, and then restores it.
 func TestHSMUnavailable(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	t.Parallel()
 	faults := map[string]struct {
 		away, back func(t *testing.T, token string)

@@ -152,6 +152,7 @@ func (f *freshHost) requireSignIn(r *wire.FirstRunRecord, owner int) {
 func TestFirstRun(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
+	t.Parallel()
 	f := newFreshHost(t)
 	d, _ := f.serve("unprovisioned")
 	access := f.access()

@@ -185,6 +185,7 @@ func TestTreeResumesAfterRestart(t *testing.T) {
 
 func TestDamagedTreeIsRebuilt(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	w := newFixture(t)
 	w.append(3000)
 	head := w.grown()
@@ -216,6 +217,7 @@ func TestDamagedTreeIsRebuilt(t *testing.T) {
 // TestTreeResumesAfterFullDisk has the files of the tree refuse what is written, at the end of a tile and in the middle of a run of records.
 func TestTreeResumesAfterFullDisk(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	w := newFixture(t)
 	w.append(300)
 	// Nor can the head be saved.
@@ -243,6 +245,7 @@ func TestTreeResumesAfterFullDisk(t *testing.T) {
 // TestTreeOutlivesRemoval removes the oldest records by rule. The tree stays the same one, also when it is made again or for the first time.
 func TestTreeOutlivesRemoval(t *testing.T) {
 	testenv.Slow(t)
+	testenv.HeavyUnderRace(t)
 	w := newFixture(t)
 	w.append(8000)
 	w.grown()

@@ -151,6 +151,7 @@ func TestWrongCircumstances(t *testing.T) {
 
 // TestFailuresLookTheSame compares the whole error but its cause, which no answer shows.
 func TestFailuresLookTheSame(t *testing.T) {
+	testenv.HeavyUnderRace(t)
 	for _, name := range encrypting {
 		p := keyPair(t, name)
 		key := mustPrivate(t, name, p.private)

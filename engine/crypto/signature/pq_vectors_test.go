@@ -237,7 +237,7 @@ func TestVectorsSLHDSASign(t *testing.T) {
 	budget := map[string]int{"SLH-DSA-SHA2-128f": 3, "SLH-DSA-SHA2-192f": 2, "SLH-DSA-SHA2-256f": 2, "SLH-DSA-SHAKE-128f": 2}
 	for _, g := range prompt.TestGroups {
 		set, name := g.ParameterSet, algs.Name(g.ParameterSet)
-		if slowsDown(name) {
+		if slowsDown(name) || testenv.Quick() && signsSlowly(name) && set != "SLH-DSA-SHA2-128s" {
 			continue
 		}
 		if signed[set] == nil {
