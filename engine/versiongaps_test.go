@@ -105,6 +105,20 @@ func TestSecretWithVersionGap(t *testing.T) {
 	}
 }
 
+func TestErasedSecretVersionIsNotAGap(t *testing.T) {
+	t.Parallel()
+	ctx, lost := t.Context(), newRecoveryFixture(t)
+	database := lost.secretWriter("first")
+	lost.check(second(lost.engine.WriteSecret(ctx, lost.applicationCall(database), storedSecret, []byte("second"), nil)))
+	lost.check(second(lost.engine.DestroySecret(ctx, lost.applicationCall(database), storedSecret, secrets.Destruction{Versions: []uint32{1}})))
+	lost.clock.Store(int64(8 * day))
+	lost.mustRunTasks()
+	k := lost.rebuildSite(lost.create("local").Backup)
+	if _, err := k.engine.ReadSecret(ctx, k.applicationCall(database), storedSecret, 1); !errors.Is(err, secrets.ErrUnreadable) {
+		t.Errorf("reading the erased version: %v, want %v", err, secrets.ErrUnreadable)
+	}
+}
+
 func TestTransitKeyWithVersionGap(t *testing.T) {
 	t.Parallel()
 	ctx, lost := t.Context(), newRecoveryFixture(t)

@@ -91,8 +91,8 @@ func (m member) tombstoneID(record string) string {
 }
 
 func tombstoneID(t *table, record any) string {
-	born, at := t.birthOf(record)
-	return hashedID("%d %q %d %d %d", t.number, t.id(record), born.History, born.Count, at)
+	id, born, at := t.birthOf(record)
+	return hashedID("%d %q %d %d %d", t.number, id, born.History, born.Count, at)
 }
 
 func hashedID(format string, args ...any) string {

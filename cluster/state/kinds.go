@@ -130,7 +130,7 @@ type declaration interface {
 	stamped(txn *memdb.Txn, old, record any) any
 	withStamps(record any, set stamp.Set) any
 	isSame(a, b any) bool
-	birthOf(record any) (born stamp.Stamp, at int64)
+	birthOf(record any) (id []string, born stamp.Stamp, at int64)
 	traceIn(s *side, record any) bool
 	planRestore(p *planner)
 	renamed(record any, n int) any

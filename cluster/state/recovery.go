@@ -46,6 +46,8 @@ type recovery[R any] struct {
 	createdAt func(*R) int64
 	// moved, if set, finds a record that a restore has given another primary key in one of the two states.
 	moved func(txn *memdb.Txn, r *R) *R
+	// unmove gives a copy of such a record its first primary key again.
+	unmove func(*R)
 	// trace reports whether a state that lacks a record shows that it deleted it; see side.deleted.
 	trace func(in *side, r *R) bool
 
@@ -79,6 +81,8 @@ func (r *recovery[R]) validate() error {
 		return errors.New(`exactly the classes that a restore copies need "lost" and "both"`)
 	case (r.stamps != nil) != (r.revoked != nil):
 		return errors.New(`"stamps" and "revoked" must be declared together`)
+	case (r.moved != nil) != (r.unmove != nil):
+		return errors.New(`"moved" and "unmove" must be declared together`)
 	case r.stamps != nil && r.class.holdsKeys() && r.trace == nil:
 		return errors.New(`key material needs "trace"`)
 	case r.stamps != nil && r.class.holdsKeys() && r.same != nil && r.createdAt == nil:
@@ -176,12 +180,16 @@ func (k *recordKind[R]) isSame(a, b any) bool {
 	return k.recovery.same(a.(*R), b.(*R))
 }
 
-// birthOf returns what distinguishes a record from the others that have had its primary key.
-func (k *recordKind[R]) birthOf(record any) (born stamp.Stamp, at int64) {
-	if born = k.stampsOf(record).Born; born.IsZero() && k.recovery.createdAt != nil {
-		at = k.recovery.createdAt(record.(*R))
+// birthOf returns a record's first primary key, and what distinguishes it from the other records that have had that key.
+func (k *recordKind[R]) birthOf(record any) (id []string, born stamp.Stamp, at int64) {
+	r := *record.(*R)
+	if k.recovery.unmove != nil {
+		k.recovery.unmove(&r)
 	}
-	return born, at
+	if born = k.stampsOf(record).Born; born.IsZero() && k.recovery.createdAt != nil {
+		at = k.recovery.createdAt(&r)
+	}
+	return k.id(&r), born, at
 }
 
 func (k *recordKind[R]) traceIn(s *side, record any) bool {

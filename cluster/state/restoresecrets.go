@@ -185,6 +185,7 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 		createdAt: func(r *directory.SecretVersion) int64 { return r.CreatedAt },
 		same:      sameSecretVersion,
 		moved:     movedSecretVersion,
+		unmove:    func(r *directory.SecretVersion) { r.Path = cmp.Or(r.SealedPath, r.Path) },
 		trace: func(in *side, r *directory.SecretVersion) bool {
 			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
 				numberErased(in, r) && (!in.isBackup || in.saw(r.Stamps.Born) || sharesLaterVersion(in, r)) // see keepSecretVersion

@@ -194,7 +194,9 @@ func (r *restoration) runDisturbed() {
 	r.logf(s, "RESTORE ends")
 	knew := s.knowledge
 	s.sure = s.sure.union(r.backup.sure)
-	r.checkRevocations(after, after, knew, r.newEvent(s))
+	event := r.newEvent(s)
+	r.checkRevocations(after, after, knew, event)
+	r.noteLeftOut(after, event)
 }
 
 // restoreAndUndo rolls a site back and then restores the backup from before that. Every permit must return, except those

@@ -31,6 +31,7 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	r.checkPolicies(before, after)
 	if complete {
 		r.checkLostRecordsReturn(after, knew)
+		r.noteLeftOut(after, event)
 	}
 	for _, p := range before.list {
 		if !after.permits[p] {
@@ -109,12 +110,14 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 	}
 }
 
-func isKey(d *description) bool {
-	switch d.record.(type) {
-	case *directory.Context, *keys.Object:
-		return true
-	default:
-		return false
+// noteLeftOut records the keys of the backup that a finished restore did not bring back, because of a name conflict or a
+// deletion. A state cannot keep the restrictions of a record that it does not have.
+func (r *restoration) noteLeftOut(after *facts, event int) {
+	for _, d := range r.backup.facts.subjects {
+		_, context := d.record.(*directory.Context)
+		if _, named := d.record.(*keys.Object); (context || named || d.material) && !after.has(d.subject) {
+			r.leftOut[d.subject] = append(r.leftOut[d.subject], event)
+		}
 	}
 }
 
@@ -150,9 +153,6 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	}
 	if p.what != usable && r.mayHaveDeleted(p.subject, r.site.knowledge) {
 		return true // a deleted record takes its restrictions with it; it is disabled, or its keys are scheduled
-	}
-	if isKey(d) && !r.backup.facts.has(p.subject) && !r.stillRevoked(p, knew) {
-		return true // a restore gave its versions, but not its settings, to another key of the same name in the backup's state
 	}
 	skipped := r.plan.Skipped.Count > 0 || r.planOutdated
 	if r.leftNoTrace(p, d, knew) {

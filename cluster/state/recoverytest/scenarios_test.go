@@ -18,6 +18,7 @@ func TestRareHistories(t *testing.T) {
 		"a secret that a restore skipped is not erased":            (*scenario).skippedSecret,
 		"a secret that was erased before a fork stays erased":      (*scenario).erasedBeforeFork,
 		"a number that a release used twice destroys no value":     (*scenario).reusedNumber,
+		"a value that a restore moved is erased with the original": (*scenario).movedValue,
 		"a deleted store stays empty after it was merged":          (*scenario).mergedStore,
 		"a deleted context does not return with a later version":   (*scenario).deletedContext,
 		"a passkey without a stamp stays removed":                  (*scenario).removedPasskey,
@@ -137,6 +138,18 @@ func (c *scenario) reusedNumber() {
 	c.write(a)
 	c.erase(a, 1)
 	c.write(b)
+	c.merge(b, a)
+}
+
+func (c *scenario) movedValue() {
+	a := c.start(4)
+	c.createStore(a)
+	b := c.promote(a, true)
+	c.write(a)
+	c.write(b)
+	c.finalize(a)
+	c.merge(b, a)
+	c.erase(a, 1)
 	c.merge(b, a)
 }
 

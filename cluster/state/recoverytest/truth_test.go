@@ -35,12 +35,13 @@ type truth struct {
 	unstamped                   eventSet         // the events before protocol version 5
 	numbers                     map[string]string
 	values                      map[string][]string // the values that each version number of a secret has had
+	leftOut                     map[string][]int    // the restores that did not bring a subject back
 }
 
 func newTruth() truth {
 	return truth{
 		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
-		numbers: map[string]string{}, values: map[string][]string{},
+		numbers: map[string]string{}, values: map[string][]string{}, leftOut: map[string][]int{},
 	}
 }
 
@@ -57,8 +58,12 @@ func anyIn(events []int, set eventSet) bool { return slices.ContainsFunc(events,
 
 // stillRevoked reports whether a state knows of a revocation that nobody has knowingly reversed.
 func (t *truth) stillRevoked(p permit, k knowledge) bool {
+	grants := t.granted[p]
+	if p.what != exists {
+		grants = slices.Concat(grants, t.leftOut[p.subject])
+	}
 	return slices.ContainsFunc(t.revoked[p], func(revocation int) bool {
-		return k.sure.has(revocation) && !slices.ContainsFunc(t.granted[p], func(grant int) bool {
+		return k.sure.has(revocation) && !slices.ContainsFunc(grants, func(grant int) bool {
 			return k.maybe.has(grant) && t.pasts[grant].has(revocation)
 		})
 	})
