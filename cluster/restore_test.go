@@ -168,6 +168,43 @@ func TestRestoreOnAllNodes(t *testing.T) {
 	})
 }
 
+// TestRestoreWithUnreachableFollower checks that a restore, including the finalization that may precede it, needs only
+// a quorum, and that the third node catches up.
+func TestRestoreWithUnreachableFollower(t *testing.T) {
+	for _, finalized := range []uint32{4, 5} {
+		t.Run(fmt.Sprint("version ", finalized), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newTestCluster(t, 3)
+				leader, absent := g.leader(), g.follower()
+				via := g.other(leader, absent)
+				mustPropose(t, absent, command.FinaliseVersion{Version: finalized})
+				g.net.Isolate(absent.cfg.NodeID)
+				if err := via.Barrier(testContext(t)); err != nil {
+					t.Fatal(err)
+				}
+				if finalized < 5 {
+					mustPropose(t, via, command.FinaliseVersion{Version: 5}) // as Fleet.RestoreBackup does
+				}
+				if err := restore(t, via, lostSite(t, 2, 2), nil); err != nil {
+					t.Fatal(err)
+				}
+				if _, unfinished := via.View().UnfinishedRestore(); unfinished {
+					t.Fatal("the restore is unfinished")
+				}
+				if absent.View().Tenant("ten-lost").Record() != nil || !absent.Expired(absent.Lease()) {
+					t.Fatal("the unreachable node received the restore, or still serves without it")
+				}
+				g.net.Heal()
+				g.awaitVoters(3)
+				g.assertEqualDigests()
+				if got := len(absent.View().Tenant("ten-lost").Versions()); got != 4 {
+					t.Errorf("the returned node has %d restored key versions, want 4", got)
+				}
+			})
+		})
+	}
+}
+
 // TestRestoreKeepsRemovedMember checks that a member removed after the backup stays removed.
 func TestRestoreKeepsRemovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
