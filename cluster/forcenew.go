@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -72,18 +70,14 @@ func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err err
 			r.Removed = append(r.Removed, m.ID)
 		}
 	}
-	var random [8]byte
-	rand.Read(random[:])
-	reset := command.ResetMembers{
-		Survivor: cfg.NodeID, At: time.Now().UnixMilli(), History: binary.BigEndian.Uint64(random[:]) | 1, Index: last.Index,
-	}
+	reset := command.ResetMembers{Survivor: cfg.NodeID, At: time.Now().UnixMilli(), History: newHistoryID(), Index: last.Index}
 	if err := n.applyUnlogged(&raft.Log{Index: r.Index, Term: last.Term, Type: raft.LogCommand}, reset); err != nil {
 		return nil, err
 	}
 	if err := n.writeRecoverySnapshot(s, r.Index, last.Term); err != nil {
 		return nil, err
 	}
-	return r, storage.ClearDiverged(cfg.Dir)
+	return r, errors.Join(storage.ClearDiverged(cfg.Dir), storage.ClearFork(cfg.Dir))
 }
 
 // replay loads the latest snapshot, applies all later entries and returns the index and term of the last one.

@@ -135,6 +135,9 @@ func (n *Node) submit(ctx context.Context, data []byte, fenced bool) (uint64, co
 	case "":
 		return 0, command.Outcome{}, &submitError{err: errNoLeader}
 	case n.cfg.NodeID:
+		if err := n.startPendingHistories(ctx); err != nil {
+			return 0, command.Outcome{}, &submitError{err: err}
+		}
 		index, outcome, err := n.raftApply(ctx, data)
 		if err != nil {
 			return 0, command.Outcome{}, &submitError{err: err, mayBeLogged: mayBeLogged(err)}
@@ -194,14 +197,15 @@ func mayBeLogged(err error) bool {
 }
 
 // mayForward reports whether the given member may forward a command to the leader. A member may not forward commands
-// that create the cluster, add or reset members, renew leases (Tick), or report on behalf of another member.
+// that create the cluster, add or reset members, start a history, renew leases (Tick), or report on behalf of another
+// member.
 func mayForward(from string, once command.Once) bool {
 	inside, ok := state.Innermost(once)
 	if !ok {
 		return false
 	}
 	switch c := inside.(type) {
-	case command.CreateCluster, command.AddMember, command.ResetMembers, command.Tick:
+	case command.CreateCluster, command.AddMember, command.ResetMembers, command.StartHistory, command.Tick:
 		return false
 	case command.UpdateMember:
 		return c.ID == from
@@ -250,6 +254,9 @@ func (n *Node) servePropose(ctx context.Context, from string, c proposeRequest) 
 	}
 	if before := n.View().StoredOutcome(once.ID); before != nil {
 		return leaderResponse{Code: resultOK, Index: before.Index, Outcome: before}
+	}
+	if err := n.startPendingHistories(ctx); err != nil {
+		return leaderResponse{Code: resultNotLeader, Detail: err.Error()}
 	}
 	index, outcome, err := n.raftApply(ctx, c.Data)
 	switch {

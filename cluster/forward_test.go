@@ -84,6 +84,9 @@ func TestForwards(t *testing.T) {
 				t.Errorf("%T: %+v", c, r)
 			}
 		}
+		if mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(command.StartHistory{History: 7, At: 9})}) {
+			t.Error("a follower may start a history")
+		}
 		self := command.UpdateMember{ID: follower.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: command.LatestVersion()}
 		if !mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(self)}) {
 			t.Error("a member may not speak of itself")

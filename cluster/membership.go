@@ -46,6 +46,9 @@ func (n *Node) reconcileLoop() {
 		}
 		n.lag.sample(n.View().Applied(), time.Now())
 		n.updateConnections(&r, r.hadLease && !before)
+		if err := n.reconcileForks(); err != nil {
+			n.cfg.raftLog().Warn("failed to delete the fork marker", "error", err.Error())
+		}
 		if err := n.reconcile(n.ctx, &r); err != nil && n.ctx.Err() == nil {
 			n.cfg.raftLog().Warn("failed to reconcile Raft membership", "error", err.Error())
 		}

@@ -66,6 +66,7 @@ type Node struct {
 	blockage            atomic.Pointer[Blockage] // non-nil if the rollback check blocks any voter
 	resumed             atomic.Bool              // an operator overrode the rollback check; see Resume
 	shutdown            atomic.Bool              // see PlanShutdown
+	forks               pendingForks
 
 	comparisons comparisons
 	divergedAt  atomic.Uint64 // see DigestStatus.DivergedAt
@@ -118,6 +119,9 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	divergedAt, err := storage.Diverged(cfg.Dir)
 	if err != nil {
+		return nil, err
+	}
+	if n.forks.own, err = storage.PendingFork(cfg.Dir); err != nil {
 		return nil, err
 	}
 	if n.storage, err = storage.Open(n.storageConfig()); err != nil {

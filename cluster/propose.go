@@ -82,6 +82,9 @@ func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (com
 	if err := errors.Join(context.Cause(ctx), n.stoppedErr()); err != nil {
 		return command.Outcome{}, unavailable(err)
 	}
+	if err := n.startPendingHistories(ctx); err != nil {
+		return command.Outcome{}, n.raftError(err)
+	}
 	data, err := n.fsm.keys.SealCommand(encoded)
 	if err != nil {
 		return command.Outcome{}, unavailable(err)

@@ -142,7 +142,8 @@ func blockedNodes(states map[string]guardResponse) (ids []string, all *Blockage)
 // Resume overrides the startup rollback check, so that a quorum of blocked nodes can elect a leader. It returns the
 // names of the nodes that it unblocked. Membership is unchanged, and only a node with the newest log among the
 // reachable nodes can win the election. Committed entries are lost only if one of the reachable nodes was rolled back.
-// If a rollback was detected, acceptLoss must be set.
+// If a rollback was detected, acceptLoss must be set. The cluster then starts a new history before its next write at
+// protocol version 5.
 //
 // The "begin" callback runs after all checks and before anything changes. If it returns an error, Resume aborts. Other
 // errors are fault.Conflict (nothing changed) and fault.Unavailable (safe to retry).
@@ -173,6 +174,15 @@ func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) 
 	}
 	ctx, cancel = context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
+	if acceptLoss {
+		request := forkMessage{newHistoryID()}
+		for id := range states { // a quorum must store the request before any node can elect a leader
+			if _, err := n.callFork(ctx, id, request); err != nil {
+				return nil, fault.Wrap(fault.Unavailable, opResume,
+					n.withNames(id)+" could not record the data loss: check its log and run the command again", err)
+			}
+		}
+	}
 	for i, id := range blocked {
 		var err error
 		if id == n.cfg.NodeID {

@@ -29,6 +29,7 @@ const (
 	methodNodes       = "nodes"
 	methodGuard       = "guard"
 	methodResume      = "resume"
+	methodFork        = "fork"
 )
 
 // resultCode is the result of a request to the leader.
@@ -147,6 +148,8 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 		response, err = decodeAndHandle(request, func(c resumeRequest) (struct{}, error) {
 			return struct{}{}, n.serveResume(from, c)
 		})
+	case methodFork:
+		response, err = decodeAndHandle(request, n.serveFork)
 	default:
 		return nil, fmt.Errorf(frozenUnknownMethod+"; the node may need an upgrade", method)
 	}

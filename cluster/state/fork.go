@@ -7,13 +7,16 @@ import (
 
 	"github.com/hashicorp/go-memdb"
 
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
 
-// A fork is a recovery that continues from a state whose later writes may have been lost: a site restore, a promotion
-// or a forced new cluster. It starts a new history, and changes nothing that clients compare.
+// A fork is a recovery that continues from a state whose later writes may have been lost: a site restore, a promotion,
+// a forced new cluster or a resume that accepts data loss. It starts a new history, and changes nothing that clients
+// compare.
 type fork struct {
 	from    *View
 	history uint64
@@ -71,6 +74,18 @@ func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {
 			}
 		}
 	}
+}
+
+// forkOnce ignores a history that the state has seen, because starting it again would reuse its stamps.
+func forkOnce(txn *memdb.Txn, c command.StartHistory) command.Outcome {
+	before := historyOf(txn)
+	if before == nil || c.History == 0 || c.At <= 0 {
+		return rejection(fault.Malformed, "a new history needs an ID, a time and cluster protocol version 5")
+	}
+	if !before.includes(c.History) {
+		forkHistory(txn, before, c.History, c.At)
+	}
+	return accepted
 }
 
 // CopyInto returns the state of a new cluster that is rebuilt from the backup at the given time, in Unix milliseconds.

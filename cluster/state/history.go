@@ -35,6 +35,16 @@ func (v *View) UnfinishedRestore() (digest [32]byte, found bool) {
 	return digest, false
 }
 
+// HasHistory reports whether the state has seen the start of the history with the given ID.
+func (v *View) HasHistory(id uint64) bool {
+	h := historyOf(v.txn)
+	return h != nil && h.includes(id)
+}
+
+func (h *history) includes(id uint64) bool {
+	return h.Now.History == id || h.Seen.Covers(stamp.Stamp{History: id})
+}
+
 // editHistory stores a modified copy of the history record, which must exist, and returns it.
 func editHistory(txn *memdb.Txn, edit func(*history)) *history {
 	next := *historyOf(txn)

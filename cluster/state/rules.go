@@ -128,6 +128,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(restoreRecords, changesAndRevokes),
 		ruleFor(finishRestore, noEffects),
 		ruleFor(resetMembers, changesAndRevokes|changesCluster),
+		ruleFor(forkOnce, changesPermissions),
 		ruleFor(dropImport, noEffects),
 		ruleFor(destroyLegacy, changesAndRevokes|removesKeys),
 		ruleFor(cancelLegacyDestruction, changesPermissions),

@@ -31,16 +31,19 @@ func MarkDiverged(dir string, index uint64) error {
 }
 
 // Diverged returns the index that MarkDiverged recorded, or 0 if dir is not marked. A damaged marker yields 1.
-func Diverged(dir string) (uint64, error) {
-	text, err := os.ReadFile(filepath.Join(dir, divergedFile))
+func Diverged(dir string) (uint64, error) { return readMarker(dir, divergedFile) }
+
+// readMarker returns the decimal number in a file, 0 if the file does not exist, or 1 if it is damaged.
+func readMarker(dir, name string) (uint64, error) {
+	text, err := os.ReadFile(filepath.Join(dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
 	if err != nil {
 		return 0, err
 	}
-	index, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64) // the index is only displayed
-	return max(index, 1), nil
+	number, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64) // any content counts as a marker
+	return max(number, 1), nil
 }
 
 // ClearDiverged undoes MarkDiverged.

@@ -91,6 +91,10 @@ copy of its disk.`,
 			if err := a.print(resumed, view); err != nil {
 				return err
 			}
+			if request.AcceptDataLoss {
+				a.note("writes may have been lost: repeat recent revocations. If the cluster is not finalized at protocol " +
+					"version 5, new writes can reuse lost version numbers until you run 'cryptoserve cluster finalise 5'")
+			}
 			return a.awaitResumed(cmd.Context(), socket)
 		},
 	}

@@ -36,6 +36,18 @@ func (w *world) fork(from *backup) {
 		} else {
 			w.releasedFork = true
 		}
+		if kind == 4 && from.since5() { // a resume with data loss keeps the members
+			start := command.StartHistory{History: reset.History, At: w.now}
+			w.logf(s, "RESUMED from %s with history %d", from.name, start.History)
+			if out, _ := w.apply(s, start); out.Refused != 0 {
+				w.failf("StartHistory: %s", out.Detail)
+			}
+			w.checkFork(s, from, false)
+			if _, changes := w.apply(s, start); len(changes) > 0 {
+				w.failf("StartHistory started the same history twice")
+			}
+			break
+		}
 		w.logf(s, "FORCED from %s with history %d", from.name, reset.History)
 		if out, _ := w.apply(s, reset); out.Refused != 0 {
 			w.failf("ResetMembers: %s", out.Detail)

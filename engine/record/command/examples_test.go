@@ -376,6 +376,7 @@ var examples = [len(kinds)]Command{
 	135: BeginRestore{Digest: [32]byte(fill(32, 44)), Unstamped: stamp.Vector{{History: 3, Count: 9}}},
 	136: RestoreRecords{Restore: 7, Contained: 5, Steps: []RestoreStep{{Writes: []RestoreWrite{{Table: 4, Old: fill(3, 1), New: fill(3, 2)}}}}},
 	137: FinishRestore{Restore: 7, Seen: stamp.Vector{{History: 3, Count: 9}}},
+	138: StartHistory{History: 7, At: 1760000000114},
 }
 
 var fullSecretVersion = directory.SecretVersion{

@@ -150,6 +150,7 @@ var kinds = [...]kind{
 	135: kindOf[BeginRestore](5),
 	136: kindOf[RestoreRecords](5),
 	137: kindOf[FinishRestore](5),
+	138: kindOf[StartHistory](5),
 }
 
 // kind describes one command type.

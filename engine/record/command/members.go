@@ -119,6 +119,9 @@ type RecordBackup struct {
 }
 
 // ResetMembers removes every member except Survivor, which forces a new cluster after permanent quorum loss.
+//
+// No release has written it to a Raft log: the survivor applies it in memory and stores only the resulting snapshot, and
+// a leader rejects it from a peer. Its result may therefore change without a protocol version, as long as that holds.
 type ResetMembers struct {
 	Survivor string `cbor:"1,keyasint"`
 	At       int64  `cbor:"2,keyasint"`
@@ -126,4 +129,11 @@ type ResetMembers struct {
 	// previous one. The command finalizes protocol version 5, which the survivor must support.
 	History uint64 `cbor:"3,keyasint,omitempty" since:"5"`
 	Index   uint64 `cbor:"4,keyasint,omitempty" since:"5"`
+}
+
+// StartHistory starts a new history after a quorum has resumed without some committed writes; see package stamp. It does
+// nothing if the state has already seen that history.
+type StartHistory struct {
+	History uint64 `cbor:"1,keyasint"` // random ID
+	At      int64  `cbor:"2,keyasint"`
 }

@@ -18,6 +18,10 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"another restore or a recovery has started since",
 		"another restore or a recovery has started since this restore began",
 	},
+	{
+		"a new history needs an ID, a time and cluster protocol version 5",
+		"a new history requires an ID, a time and cluster protocol version 5",
+	},
 	{"a context with this name exists already", "a context with this name already exists; choose another name"},
 	{
 		"forbidding the transit format requires cluster protocol version 4",

@@ -1,9 +1,9 @@
 // Package stamp orders the writes of clusters that have diverged, without a clock.
 //
 // A history is an unbroken sequence of writes. A new cluster starts one, and so does every recovery that may have lost
-// writes: a site restore, a promotion and a forced new cluster. A Stamp names one write, and a Vector says which writes
-// a state has seen. If a state lacks a record although it has seen the write that created it, the record was deleted.
-// Otherwise, it was lost.
+// writes: a site restore, a promotion, a forced new cluster and a resume that accepts data loss. A Stamp names one
+// write, and a Vector says which writes a state has seen. If a state lacks a record although it has seen the write that
+// created it, the record was deleted. Otherwise, it was lost.
 //
 // Only the state machine assigns stamps, from cluster protocol version 5 on.
 package stamp
