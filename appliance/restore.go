@@ -17,6 +17,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
@@ -61,6 +62,9 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 		return err
 	}
 	s, err := n.engine.ReadSiteBackup(ctx, id, file)
+	if rejected, ok := errors.AsType[*fault.Error](err); ok && rejected.Kind == fault.Conflict {
+		return errors.New(rejected.Detail) // the cause only repeats the detail
+	}
 	if err != nil {
 		return err
 	}

@@ -2,12 +2,16 @@ package appliance
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/tools/testenv"
 )
@@ -32,6 +36,14 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	if err := Restore(t.Context(), old.cfg, "", &out, log); err == nil {
 		t.Error("a node was restored over another one")
+	}
+	whole, err := os.ReadFile(filepath.Join(cfg.Backup.Targets[0].Directory, backup.FileName(id)))
+	truncated := filepath.Join(t.TempDir(), "truncated")
+	if err != nil || os.WriteFile(truncated, whole[:len(whole)-1], 0o600) != nil {
+		t.Fatal("cannot copy the backup:", err)
+	}
+	if text := fmt.Sprint(Restore(t.Context(), cfg, truncated, &out, log)); strings.LastIndex(text, "the backup is damaged") != 0 {
+		t.Errorf("the error must start with the problem and state it once: %s", text)
 	}
 	if err := Restore(t.Context(), cfg, "", &out, log); err != nil { // an empty path selects the newest backup
 		t.Fatal(err)

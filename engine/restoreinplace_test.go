@@ -136,7 +136,9 @@ func TestUnfinishedRestoreIsReported(t *testing.T) {
 	}
 	k.store.onPropose = nil
 	k.check(second(k.restore(backup, fleet.RestoreSpec{Force: true})))
-	if n := k.noticeOf("restore-unfinished"); n != nil {
-		t.Errorf("after the restore, the finding is %+v", n)
+	for _, n := range k.engine.Notices() { // without waiting for the cache to expire
+		if n.Code == "restore-unfinished" {
+			t.Errorf("after the restore, the finding is %+v", n)
+		}
 	}
 }

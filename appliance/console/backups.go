@@ -143,7 +143,7 @@ var backupOperations = []*operation{
 		fields: func(*request, string) ([]field, error) {
 			return []field{
 				reasonField(true),
-				{Name: "force", Label: "Force the restore even if the current state is newer or this backup was restored before", Kind: checkboxField},
+				{Name: "force", Label: "Force the restore even if it changes current records, such as disabling newer users", Kind: checkboxField},
 			}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {

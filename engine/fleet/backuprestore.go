@@ -201,30 +201,32 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 		return conflict("the backup requires cluster protocol version %d, but this cluster uses version %d; run "+
 			"'cryptoserve cluster finalise %d' first", m.Commands, cluster.ProtocolVersion(), m.Commands)
 	case m.Cluster != cluster.ID && !in.NewCluster:
-		return conflict("the backup belongs to cluster %s, but this is cluster %s; set new_cluster if the "+
+		return conflict("the backup belongs to cluster %s, but this is cluster %s; set new_cluster (--new-cluster) if the "+
 			"original cluster no longer exists and this one replaces it",
 			m.Cluster, cluster.ID)
 	case m.Cluster == cluster.ID && in.NewCluster:
-		return conflict("the backup belongs to this cluster; omit new_cluster")
+		return conflict("the backup belongs to this cluster; omit new_cluster (--new-cluster)")
 	case in.Force:
 		return nil
 	case len(report.MissingMasterKeys) > 0:
-		return conflict("%s. Load the missing keys into the HSM, or force the restore without them",
+		return conflict("%s. Load the missing keys into the HSM, or force the restore (--force) without them",
 			strings.Join(report.MissingMasterKeys, ". "))
 	case report.ProblemCount > 0:
-		return conflict("the backup has %d inconsistent records (first: %s); use another backup or force the restore", report.ProblemCount, report.Problems[0])
+		return conflict("the backup has %d inconsistent records (first: %s); use another backup or force the restore (--force)",
+			report.ProblemCount, report.Problems[0])
 	}
 	if changed := report.Plan.Changed; m.Cluster == cluster.ID && changed.Count > 0 {
 		return conflict("restoring the backup from %s would change %d current "+
 			"records: %s. All keys are preserved, so data encrypted since the backup remains decryptable. "+
-			"Rehearse the backup to review the changes, or force the restore to proceed", m.CreatedAt.Format(time.RFC3339), changed.Count,
+			"Rehearse the backup to review the changes, or force the restore (--force)", m.CreatedAt.Format(time.RFC3339), changed.Count,
 			summarizeNames(changed.Lines))
 	}
 	if m.Cluster != cluster.ID && !report.Plan.Resumes {
 		for _, t := range view.Tenants() {
 			if v := view.Tenant(t.ID); len(v.Applications())+len(v.Objects()) > 0 {
 				return conflict("this cluster is in use: tenant %s has applications or keys, which would remain "+
-					"alongside those from the backup; force the restore to proceed", t.Name)
+					"alongside those from the backup. Users and applications that are newer than the backup would be "+
+					"disabled. Rehearse the backup to review the changes, or force the restore (--force)", t.Name)
 			}
 		}
 	}
@@ -243,6 +245,8 @@ func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
 	return nil
 }
 
+const codeRestoreUnfinished = "restore-unfinished"
+
 // unfinishedRestore returns a notice if an in-place restore has begun but not finished. The state does not show whether
 // a node is still working on it.
 func unfinishedRestore(view usecase.View) []Notice {
@@ -257,7 +261,7 @@ func unfinishedRestore(view usecase.View) []Notice {
 		}
 	}
 	return []Notice{{
-		Code:   "restore-unfinished",
+		Code:   codeRestoreUnfinished,
 		Detail: "The restore of " + what + " has not finished, so some of its records and revocations may be missing.",
 		NextStep: "Unless it is still running, repeat the restore with the same options: 'cryptoserve backup restore " +
 			id + "'.",

@@ -28,7 +28,7 @@ func lostAdvice(generation uint32, protects bool, tenant string) string {
 	advice := "Restore the key from an HSM backup; the nodes find it automatically. If no copy exists, "
 	if protects {
 		advice = "Do not restart any node: cached keys and the data directory may depend on this key. " + advice +
-			"run '" + rotateCommand(tenant) + " --rotate-keys', then "
+			"run '" + rotateCommand(tenant) + " --rotate-keys', which also changes HMACs and convergent ciphertexts, then "
 	}
 	return advice + fmt.Sprintf("run 'cryptoserve cluster retire-master-key %d --abandon --yes'.", generation)
 }

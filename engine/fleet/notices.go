@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -41,10 +42,20 @@ func (f *Fleet) Notices() []Notice {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now, epoch := f.now(), f.replica.Epoch()
-	if age := now.Sub(n.at).Abs(); age >= noticeMaxAge || epoch != n.epoch && age >= noticeMinAge {
+	if age := now.Sub(n.at).Abs(); age >= noticeMaxAge || epoch != n.epoch && age >= noticeMinAge || f.restoreEnded(n.list) {
 		n.list, n.epoch, n.at = n.relevant(collectNotices(f.replica.View(), now.UnixMilli(), allNames)), epoch, now
 	}
 	return n.list
+}
+
+// restoreEnded reports whether the notices name an unfinished restore that has finished since. Finishing a restore
+// changes no permission, so the epoch does not show it.
+func (f *Fleet) restoreEnded(list []Notice) bool {
+	if !slices.ContainsFunc(list, func(n Notice) bool { return n.Code == codeRestoreUnfinished }) {
+		return false
+	}
+	_, unfinished := f.replica.View().UnfinishedRestore()
+	return !unfinished
 }
 
 // collectNotices returns a notice for each of these conditions: a restore has not finished, access was recently recovered

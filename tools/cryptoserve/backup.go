@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,13 +119,13 @@ func backupsView(list []wire.Backup) table {
 		}
 		rehearsed := b.RehearsedAt
 		if b.RehearsalFailed != "" {
-			rehearsed = "failed: " + b.RehearsalFailed
+			rehearsed = "failed"
 		}
 		target := b.Target
 		if b.Node != "" {
 			target += " on " + b.Node
 		}
-		view = append(view, []any{b.ID, target, made, b.Bytes, index, cluster, rehearsed, b.Problem})
+		view = append(view, []any{b.ID, target, made, b.Bytes, index, cluster, rehearsed, cmp.Or(b.Problem, b.RehearsalFailed)})
 	}
 	return view
 }
@@ -146,17 +147,18 @@ func (a *app) backupRehearseCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rehearse BACKUP", Short: "Test a backup without restoring it",
 		Long: `Check that a backup can be restored. The node authenticates all of the backup's data,
-recomputes the state digest and checks that the records are consistent. Nothing is
-changed.
+recomputes the state digest and checks that the records are consistent. It then lists what
+a forced restore would add, change and preserve. Nothing is changed.
 
-The exit code is 1 if records are inconsistent or the node's HSM lacks a master key that
-the backup needs. Resident and adopted keys, which backups do not contain, are tested on the
-node and listed, but do not affect the exit code.`,
+The exit code is 5 if the backup is damaged or the node's HSM cannot decrypt it. It is 1 if
+records are inconsistent or need a master key that the HSM lacks. Resident and adopted keys,
+which backups do not contain, are tested on the node and listed, but do not affect the exit
+code.`,
 		Example: "  cryptoserve backup rehearse backup_20260304t050607z_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			report, err := callLongRunning(cmd, a, "reading the backup", withArgs((*client.Client).RehearseBackup, args[0], req))
 			if err != nil {
-				return err
+				return withBackupIDHint(err)
 			}
 			a.warnUnusableKeys(report.ExcludedKeys)
 			if err = a.print(report, backupReportView(report)); err == nil && report.ProblemsFound > 0 {
@@ -167,6 +169,15 @@ node and listed, but do not affect the exit code.`,
 	}
 	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of the backup target (default: search all targets)")
 	return cmd
+}
+
+// withBackupIDHint explains what the BACKUP argument is if the node did not find the backup.
+func withBackupIDHint(err error) error {
+	if !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	return &hintError{err: err, hint: "name an ID from 'cryptoserve backup list'; to use a file, first copy it into a " +
+		"backup target as ID.csbackup"}
 }
 
 func backupReportView(r wire.BackupReport) table {
@@ -313,6 +324,9 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 The node first verifies the backup and backs up the current state. The cluster keeps
 serving. 'backup rehearse' prints the same plan. If a restore is interrupted, repeat it.
 
+BACKUP is an ID from 'backup list'. To restore a file, first copy it into a backup target
+as ID.csbackup.
+
 With --force, the restore also withdraws access that was granted after the backup, and
 disables newer users and applications. Keys are never rolled back, and destroyed keys stay
 destroyed.
@@ -341,8 +355,12 @@ request to, use 'cryptoserved restore' instead.`,
 				return &hintError{err: err, hint: "run the command on the leader's host, or move leadership to a " +
 					"node that you can reach with 'cryptoserve cluster transfer NODE'"}
 			}
+			if errors.Is(err, client.ErrConflict) {
+				return &hintError{err: err, hint: "'cryptoserve backup rehearse " + args[0] + "' tests this backup and " +
+					"prints the plan; 'cryptoserve backup list' shows the other backups"}
+			}
 			if err != nil {
-				return err
+				return withBackupIDHint(err)
 			}
 			a.warnUnusableKeys(report.ExcludedKeys)
 			if report.SkippedFound > 0 {

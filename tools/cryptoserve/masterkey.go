@@ -31,7 +31,7 @@ node has it. Service continues during the rotation, and existing data can still 
 decrypted.
 
 With --rotate-keys, every context and named key is rotated afterward, so that the old
-master key cannot decrypt new data.
+master key cannot decrypt new data. That also changes HMACs and convergent ciphertexts.
 
 --tenant creates or rotates a dedicated master key, which protects only that tenant's new
 keys. Each master key is rotated separately: after losing a node, run the command for the
