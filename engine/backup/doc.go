@@ -5,7 +5,7 @@
 //
 //	file     = head || seal (61) || body || trailer (40)
 //	head     = "cryptoserve-backup/1 " || length of manifest in decimal || "\n" || manifest
-//	manifest = JSON, see Manifest; `head -n 20 FILE` displays it
+//	manifest = JSON, see Manifest; `sed '/^}/q' FILE` displays it
 //	seal     = the empty string, encrypted (package seal) with the associated data lp("cryptoserve/backup-manifest/1") || head
 //	body     = a stream of frames (package seal) with the associated data lp("cryptoserve/backup/1") || SHA-256(head || seal)
 //	trailer  = uint64 length of all preceding bytes || SHA-256 of all preceding bytes
