@@ -114,6 +114,7 @@ type side struct {
 	// rewound is the ID of the other state's history if this state is ahead of it there. The other state's disks were
 	// then rolled back, and it has given the same stamps to other writes.
 	rewound uint64
+	shared  map[directory.SecretRef]uint32 // caches sharedThrough
 }
 
 // recall looks in the cluster's backup runs for proof that it has seen a backup from before protocol version 5. Those
@@ -210,6 +211,15 @@ func (o order) forward() order {
 		return o
 	}
 	return backupNewer
+}
+
+// partial returns the order to use for a merge that leaves out some of the backup's restrictions. The result must not
+// get the backup's stamp, or a repeated restore would no longer report them.
+func (o order) partial() order {
+	if o == backupNewer {
+		return diverged
+	}
+	return o
 }
 
 // orderOf compares the latest writes of two versions of a record or field. s is the cluster.

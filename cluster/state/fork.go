@@ -11,7 +11,6 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/record/stamp"
 )
 
 // A fork is a recovery that continues from a state whose later writes may have been lost: a site restore, a promotion,
@@ -62,7 +61,7 @@ func (f *fork) deadline() int64 { return max(f.at, f.waitFrom) + directory.Defau
 
 // forkHistory starts a new history in place. "before" is the history so far.
 func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {
-	insert(txn, tableHistory, &history{Now: stamp.Stamp{History: id}, Seen: before.vector(), Unstamped: before.Unstamped})
+	insert(txn, tableHistory, before.forked(id))
 	f := &fork{from: ViewInTxn(txn, 0), history: id, at: at}
 	for _, t := range tables {
 		if !t.changesAtFork() {
@@ -126,7 +125,7 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 		return nil, err
 	}
 	b.copyAuditMemberships(txn, at)
-	editHistory(txn, func(h *history) { h.Seen, h.Unstamped = b.history().vector(), b.history().Unstamped })
+	insert(txn, tableHistory, b.history().forked(own.Now.History))
 	txn.Commit()
 	return NewView(db, empty.applied), b.view.DiskKeyError()
 }

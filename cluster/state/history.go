@@ -100,6 +100,15 @@ func (h *history) vector() stamp.Vector {
 	return h.Seen.With(h.Now)
 }
 
+// forked returns a new history that continues this one. An unfinished restore stays unfinished, so that status reports it.
+func (h *history) forked(id uint64) *history {
+	next := &history{Now: stamp.Stamp{History: id}, Seen: h.vector(), Unstamped: h.Unstamped}
+	if h.Restore != 0 {
+		next.Now.Count, next.Restore, next.Restoring = 1, 1, h.Restoring
+	}
+	return next
+}
+
 // historyID derives the ID of a history from values that no other history has.
 func historyID(parts ...any) uint64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", fmt.Sprintln(parts...)))

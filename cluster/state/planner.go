@@ -31,25 +31,28 @@ type planner struct {
 	// A change that is rejected at first is tried again at the end, because a later record may make it possible. For
 	// example, an owner can be disabled only after the lost successor is back.
 	retries []func()
-	retry   func() // plans the current record again; nil during the retries
+	retry   func()   // plans the current record again; nil during the retries
+	last    []func() // plans the steps that must follow all others
 
-	gone    map[recordKey]bool // owners of keys that are in the backup and do not come back
-	spared  map[string]bool    // caches spares
-	masters map[uint32]uint32  // maps the numbers of the backup's imported master keys to the cluster's
+	gone    map[recordKey]bool                        // owners of keys that are in the backup and do not come back
+	spared  map[string]bool                           // caches spares
+	erased  map[directory.SecretRef]directory.Numbers // caches the backup's erasedVersions
+	masters map[uint32]uint32                         // maps the numbers of the backup's imported master keys to the cluster's
 }
 
 // plan plans the restore that has begun in a state. txn must be a private copy of that state.
 func (b *Backup) plan(
 	current *View, txn *memdb.Txn, o directory.RestoreOptions, emit func(command.RestoreStep, int) error,
 ) (directory.RestorePlan, error) {
-	here, there := historyOf(txn), b.history()
+	here, there, shared := historyOf(txn), b.history(), map[directory.SecretRef]uint32{}
 	p := &planner{
 		RestoreOptions: o, source: b, txn: txn, result: &View{txn: txn}, emit: emit,
-		cluster: &side{View: current, seen: here.vector(), unstamped: here.Unstamped},
-		backup:  &side{View: b.view, isBackup: true, seen: there.vector(), unstamped: there.Unstamped},
+		cluster: &side{View: current, seen: here.vector(), unstamped: here.Unstamped, shared: shared},
+		backup:  &side{View: b.view, isBackup: true, seen: there.vector(), unstamped: there.Unstamped, shared: shared},
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     here.restoreStamp(),
 		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{},
+		erased: map[directory.SecretRef]directory.Numbers{},
 	}
 	p.cluster.other, p.backup.other, p.cluster.sawAll = p.backup, p.cluster, here.vector().Covers(there.vector()...)
 	if there.vector().Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {
@@ -68,6 +71,9 @@ func (b *Backup) plan(
 	p.retry = nil
 	for _, retry := range p.retries {
 		retry()
+	}
+	for _, plan := range p.last {
+		plan()
 	}
 	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
 }
@@ -207,8 +213,23 @@ func (p *planner) addAs(text string, w write, with ...write) bool {
 		p.note(&p.plan.Skipped, w.table, w.next, "is not restored, because it is invalid or conflicts with a current record")
 		return false
 	}
-	p.note(&p.plan.Added, w.table, w.next, text)
+	p.noteAdded(w, text)
 	return true
+}
+
+func (p *planner) noteAdded(w write, text string) {
+	if at := w.table.deadlineOf(w.next); text != "" && at != nil && *at != 0 {
+		text += "; it is scheduled for destruction"
+	}
+	p.note(&p.plan.Added, w.table, w.next, text)
+}
+
+// amend applies an update that users did not make and would not notice, and returns the resulting record.
+func (p *planner) amend(table string, current, next any) any {
+	if p.differs(current, next) && p.step(write{tablesByName[table], current, next}) {
+		return next
+	}
+	return current
 }
 
 // changing returns the write that replaces a current record, with the stamps that say why. Its "next" is nil if there is

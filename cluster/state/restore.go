@@ -33,7 +33,7 @@ var (
 	errRestoreRaces = fault.New(fault.Conflict, opRestore, "the restore is incomplete, because other writes keep "+
 		"changing the same records; repeat it")
 	errRestoreRotation = fault.New(fault.Conflict, opRestore, "the restore is incomplete, because a master key rotation "+
-		"took a generation number that the backup needs; cancel the rotation and repeat the restore")
+		"took a generation number that the backup needs; recreate the cluster and restore the backup before rotating")
 )
 
 // Plan returns what restoring the backup would do to a state. It changes neither.

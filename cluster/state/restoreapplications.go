@@ -120,7 +120,7 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 		p.mergeCredentials(&next, then, o)
 	}
 	if !p.merged(tableApplications, current, &next, backup, o) {
-		p.change("is disabled instead", p.changing(tableApplications, current, disabledApplication(current), backup.Stamps, o))
+		p.change("is disabled instead", p.changing(tableApplications, current, disabledApplication(current), backup.Stamps, o.partial()))
 	}
 }
 
@@ -311,7 +311,13 @@ func issuerRecovery() recovery[directory.WorkloadIssuer] {
 			switch {
 			case o == backupNewer:
 				next = trusted(p, backup)
-			case o == diverged && !backup.Stamps.Last().IsZero() && (!current.UsesDiscovery() || !backup.UsesDiscovery()):
+			case o != diverged || current.UsesDiscovery() && backup.UsesDiscovery():
+			case backup.Stamps.Last().IsZero():
+				if current.UsesDiscovery() || slices.ContainsFunc(current.Keys, func(k directory.IssuerKey) bool { return !backup.Trusts(&k) }) {
+					p.note(&p.plan.Skipped, tablesByName[tableIssuers], current, "keeps the current keys, although the backup "+
+						"has others that may be newer; check them")
+				}
+			default:
 				next = withKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), func(k directory.IssuerKey) bool { return !backup.Trusts(&k) }))
 			}
 			p.merged(tableIssuers, current, next, backup, o.forward())

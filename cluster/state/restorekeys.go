@@ -110,19 +110,20 @@ func namedKeyNumbers(o *keys.Object) keyNumbers {
 // addKey restores a lost context or named key together with its active version.
 func (p *planner) addKey(table string, record any, tenant, active string) {
 	var with []write
+	text := "is restored"
 	if v := p.backup.Tenant(tenant).Version(active); v != nil && p.result.Tenant(tenant).Version(active) == nil {
 		switch t := tablesByName[tableVersions]; { // a key cannot exist without its active version
 		case v.State == keys.Destroyed:
 		case p.deletedHere(t, v):
-			v = v.Destroy(p.At)
+			v, text = v.Destroy(p.At), "remains destroyed"
 		case isRetired(p.txn, v):
 			p.note(&p.plan.Skipped, t, v, "is restored as destroyed, because its master key was retired")
-			v = v.Destroy(p.At)
+			v, text = v.Destroy(p.At), ""
 		}
 		with = append(with, p.addingVersion(v, true))
 	}
 	if p.add(table, record, with...) && len(with) > 0 {
-		p.note(&p.plan.Added, with[0].table, with[0].next, "is restored")
+		p.noteAdded(with[0], text)
 	}
 }
 
@@ -130,19 +131,8 @@ func (p *planner) addKey(table string, record any, tenant, active string) {
 func (p *planner) shareName(table string, current, next any, here, there keyNumbers) {
 	p.raiseNumbers(here.newest, here.reserved, *there.newest, *there.reserved)
 	*here.reserved = max(*here.reserved, 1) // version numbers are not consecutive
-	if w := p.bookkeeping(table, current, next); w.next != nil {
-		p.step(w)
-	}
+	p.amend(table, current, next)
 	p.note(&p.plan.Kept, tablesByName[table], current, "keeps its current settings, and decrypts with the versions of a lost key of the same name")
-}
-
-// bookkeeping returns the write for an update that users did not make and would not notice; see "changing".
-func (p *planner) bookkeeping(table string, current, next any) write {
-	w := p.changing(table, current, next, stamp.Set{}, backupOlder)
-	if w.next != nil {
-		w.next = next
-	}
-	return w
 }
 
 // raiseNumbers makes a key or secret continue above every number that the backup's state has used, or may have since.
@@ -206,16 +196,13 @@ func (p *planner) mergedKey(table string, current, numbered, next, backup any, o
 		if p.change("continues with the backup's newer version, because its active version was withdrawn",
 			p.changing(table, current, next, stamp.Set{}, diverged), activation...) {
 			if w := activation[1]; w.old == nil {
-				p.note(&p.plan.Added, w.table, w.next, "is restored")
+				p.noteAdded(w, "is restored")
 			}
 			return
 		}
 		next = numbered
 	}
-	if w := p.bookkeeping(table, current, numbered); w.next != nil && p.step(w) {
-		current = w.next
-	}
-	p.merged(table, current, next, backup, o)
+	p.merged(table, p.amend(table, current, numbered), next, backup, o)
 }
 
 func mergeContext(p *planner, current, backup *directory.Context, o order) {
@@ -295,7 +282,7 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	if !active && (v.State == keys.Active || v.State == keys.PreActivation) {
 		next.State, next.DeactivatedAt = keys.Deactivated, p.At
 	}
-	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name {
+	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name && !p.undeletedThere(c) {
 		p.scheduleVersion(&next)
 	}
 	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && blocksOf(p.backup.View, v)&^blocksOf(p.result, v) != 0 {
@@ -303,6 +290,12 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	}
 	next.Shadowed = tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil
 	return p.adding(tableVersions, &next)
+}
+
+// undeletedThere reports whether the backup's state has seen the deletion of a transit key and canceled it.
+func (p *planner) undeletedThere(c *directory.Context) bool {
+	now, then := p.cluster.Tenant(c.Tenant).Context(c.Name), p.backup.Tenant(c.Tenant).Context(c.Name)
+	return now != nil && then != nil && !then.TransitDeleted() && p.backup.sawChange(now.Stamps.Last())
 }
 
 // blocks is a set of the settings of a key that block a version. Each can be lifted separately.

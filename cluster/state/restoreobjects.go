@@ -96,6 +96,14 @@ func (p *planner) mergeObject(current, backup *directory.Secret, o order) {
 	p.merged(tableSecrets, current, merged, backup, o.forward())
 }
 
+// keepObject reports an object that only the cluster has, if the backup's state may have erased it without a trace. Other
+// secrets are reported by version.
+func (p *planner) keepObject(current *directory.Secret) {
+	if pruned(p.backup.View, current) && !current.Object.Destroyed() && current.Stamps.Born.IsZero() && !p.cluster.saw(current.Stamps.Born) {
+		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, "is kept, although it may have been erased before the backup")
+	}
+}
+
 func (p *planner) revokeObject(current *directory.Secret) {
 	if current.Object != nil && !current.Object.Destroyed() {
 		p.destroyObject(current, current)

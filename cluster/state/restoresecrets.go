@@ -24,7 +24,10 @@ func storeRecovery() recovery[directory.SecretStore] {
 			t := tablesByName[tableSecretStores]
 			switch current := secretStoreOf(p.txn, r.Tenant, r.Name); {
 			case current == nil:
-				p.add(tableSecretStores, r)
+				next := *r
+				if next.PrunedThrough = 0; p.add(tableSecretStores, &next) {
+					p.takePruningLast(r)
+				}
 			case current.KMIP == r.KMIP:
 				mergeStore(p, current, r, diverged)
 			default: // the store cannot be renamed, because its values are encrypted under its name
@@ -53,18 +56,30 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
 	s, own := secretStoreOf(in.other.txn, r.Tenant, r.Store), secretStoreOf(in.txn, r.Tenant, r.Store)
 	return s != nil && slices.ContainsFunc(storeIDs(s), func(id string) bool {
+		outlived := in.isBackup && own != nil && slices.Contains(storeIDs(own), id)
 		mark := first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id)
-		return mark != nil && (!stamps.Born.IsZero() || createdAt <= mark.At && (own == nil || !slices.Contains(storeIDs(own), id)))
+		return mark != nil && (!stamps.Born.IsZero() || createdAt <= mark.At && !outlived)
 	})
 }
 
 func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
 	next := *current
 	added := slices.DeleteFunc(storeIDs(backup), func(id string) bool { return slices.Contains(storeIDs(current), id) })
-	next.MergedIDs, next.PrunedThrough = slices.Concat(current.MergedIDs, added), max(current.PrunedThrough, backup.PrunedThrough)
-	if w := p.bookkeeping(tableSecretStores, current, &next); w.next != nil {
-		p.step(w)
-	}
+	next.MergedIDs = slices.Concat(current.MergedIDs, added)
+	p.amend(tableSecretStores, current, &next)
+	p.takePruningLast(backup)
+}
+
+// takePruningLast takes a store's PrunedThrough after its objects. If the restore is interrupted, the objects that are
+// still missing would otherwise seem to have been erased.
+func (p *planner) takePruningLast(backup *directory.SecretStore) {
+	p.last = append(p.last, func() {
+		if current := secretStoreOf(p.txn, backup.Tenant, backup.Name); current != nil {
+			next := *current
+			next.PrunedThrough = max(current.PrunedThrough, backup.PrunedThrough)
+			p.amend(tableSecretStores, current, &next)
+		}
+	})
 }
 
 func secretRecovery() recovery[directory.Secret] {
@@ -75,15 +90,19 @@ func secretRecovery() recovery[directory.Secret] {
 		same:      sameSecret,
 		trace: func(in *side, r *directory.Secret) bool {
 			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
-				pruned(in.View, r) && (in.isBackup || in.saw(r.Stamps.Born)) // see restoreObject
+				pruned(in.View, r) && in.saw(r.Stamps.Born) // see restoreObject and keepObject
 		},
 		lost: func(p *planner, r *directory.Secret) {
 			switch {
 			case p.isGone(tableSecretStores, r.Tenant, r.Store):
 			case r.Object != nil:
 				p.restoreObject(r)
-			case secretOf(p.txn, r.SecretRef) == nil: // otherwise, its versions get another path
+			case secretOf(p.txn, r.SecretRef) == nil:
 				p.addAs("", p.adding(tableSecrets, r), p.addingNewest(r)...)
+			case len(p.erasedThere(r)) > 0: // its versions get another path, and so do its erasures
+				if w := p.besideSecret(r); w.next != nil && p.differs(w.old, w.next) {
+					p.step(w)
+				}
 			}
 		},
 		both: func(p *planner, current, backup *directory.Secret, o order) {
@@ -95,8 +114,8 @@ func secretRecovery() recovery[directory.Secret] {
 				p.mergeSecret(current, backup, o)
 			}
 		},
-		revoked: (*planner).revokeObject,  // the versions of other secrets are scheduled for destruction
-		newer:   ignore[directory.Secret], // its versions are reported
+		revoked: (*planner).revokeObject, // the versions of other secrets are scheduled for destruction
+		newer:   (*planner).keepObject,
 		forked: func(f *fork, r *directory.Secret) {
 			if r.Object == nil {
 				r.Erasures = erasedVersions(f.from.txn, r)
@@ -118,8 +137,9 @@ func (p *planner) addingNewest(s *directory.Secret) []write {
 		p.deletedHere(t, v) || underRetiredMasterKey(p.txn, t, v) {
 		return nil
 	}
-	p.note(&p.plan.Added, t, v, "is restored")
-	return []write{p.addingSecretVersion(v, s)}
+	w := p.addingSecretVersion(v, s)
+	p.noteAdded(w, "is restored")
+	return []write{w}
 }
 
 // addingSecretVersion returns the write that adds a lost version to a secret. If the secret has been removed since, the
@@ -143,26 +163,56 @@ func (p *planner) scheduleSecretVersion(v *directory.SecretVersion) {
 func (p *planner) withNumbersOf(current, backup *directory.Secret) *directory.Secret {
 	next := *current
 	if p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved); next.Reserved != 0 {
-		next.Erasures = current.ErasedNumbers().With(erasedVersions(p.backup.txn, backup)...)
+		next.Erasures = current.ErasedNumbers().With(p.erasedThere(backup)...)
 	}
-	if next.Removed {
+	if backup.RemovedThrough >= current.RemovedThrough && backup.Versions > current.Versions {
+		next.Removed = false // the backup's state wrote it after the removal
+	} else if next.Removed {
 		next.RemovedThrough = next.Versions
 	}
 	return &next
 }
 
+func (p *planner) erasedThere(backup *directory.Secret) directory.Numbers {
+	if _, known := p.erased[backup.SecretRef]; !known {
+		p.erased[backup.SecretRef] = erasedVersions(p.backup.txn, backup)
+	}
+	return p.erased[backup.SecretRef]
+}
+
+// removedThrough returns how far a secret follows its removal in the backup. A removal hides versions, so it must end below
+// the first one that stays usable.
+func (p *planner) removedThrough(current, backup *directory.Secret) uint32 {
+	if backup.RemovedThrough <= current.RemovedThrough {
+		return current.RemovedThrough
+	}
+	for _, v := range secretVersionsNumbered(p.txn, current.SecretRef, nil) {
+		if v.Number > current.RemovedThrough && v.Number <= backup.RemovedThrough && v.DestroyAt == 0 && !p.schedules(v) {
+			return v.Number - 1
+		}
+	}
+	return backup.RemovedThrough
+}
+
+// schedules reports whether the restore will schedule the destruction of a version that the cluster has.
+func (p *planner) schedules(v *directory.SecretVersion) bool {
+	if then := movedSecretVersion(p.backup.txn, v); then != nil {
+		return then.DestroyAt != 0 && p.orderOf(v.Stamps, then.Stamps).lostChanges()
+	}
+	deleted, _ := p.backup.deleted(tablesByName[tableSecretVersions], v)
+	return deleted
+}
+
 func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
-	next := *p.withNumbersOf(current, backup)
+	next := *current
 	if o == backupNewer {
-		next.Labels, next.Removed = backup.Labels, backup.Removed
+		next.Labels, next.Removed = backup.Labels, false
 		next.CreatedAt, next.CreatedBy, next.UpdatedAt = backup.CreatedAt, backup.CreatedBy, backup.UpdatedAt
 	}
+	next = *p.withNumbersOf(&next, backup)
 	if o.lostChanges() {
-		next.RequireCAS, next.RemovedThrough = next.RequireCAS || backup.RequireCAS, max(next.RemovedThrough, backup.RemovedThrough)
+		next.RequireCAS, next.RemovedThrough = next.RequireCAS || backup.RequireCAS, p.removedThrough(&next, backup)
 		next.Removed = next.Removed || backup.Removed && next.RemovedThrough == next.Versions
-	}
-	if next.Removed {
-		next.RemovedThrough = next.Versions
 	}
 	w := p.changing(tableSecrets, current, &next, backup.Stamps, o.forward())
 	var newest []write
@@ -187,11 +237,17 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 		moved:     movedSecretVersion,
 		unmove:    func(r *directory.SecretVersion) { r.Path = cmp.Or(r.SealedPath, r.Path) },
 		trace: func(in *side, r *directory.SecretVersion) bool {
-			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
-				numberErased(in, r) && (!in.isBackup || in.saw(r.Stamps.Born) || sharesLaterVersion(in, r)) // see keepSecretVersion
+			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || numberErased(in, r) && (!in.isBackup || !erasureInDoubt(in, r))
 		},
 		newer: keepSecretVersion,
 		lost:  restoreSecretVersion,
+		deleted: func(p *planner, r *directory.SecretVersion) {
+			if t := tablesByName[tableSecretVersions]; erasureInDoubt(p.cluster, r) {
+				p.note(&p.plan.Skipped, t, r, "is not restored, because the cluster has erased a version with its number")
+			} else {
+				p.staysDeleted(t, r)
+			}
+		},
 		both: func(p *planner, current, backup *directory.SecretVersion, o order) {
 			if next := *current; o.lostChanges() && !current.KMIP {
 				if next.DeletedAt = cmp.Or(next.DeletedAt, backup.DeletedAt); backup.DestroyAt != 0 {
@@ -242,21 +298,32 @@ func numberErased(in *side, v *directory.SecretVersion) bool {
 	})
 }
 
-// sharesLaterVersion reports whether both states have the same later version of a secret that no recovery has touched.
-// They then had the same earlier versions too.
-func sharesLaterVersion(in *side, v *directory.SecretVersion) bool {
-	here, there := secretOf(in.txn, v.SecretRef), secretOf(in.other.txn, v.SecretRef)
-	return here != nil && there != nil && here.Reserved == 0 && there.Reserved == 0 &&
-		slices.ContainsFunc(secretVersionsNumbered(in.txn, v.SecretRef, nil), func(later *directory.SecretVersion) bool {
-			other := secretVersionOf(in.other.txn, v.SecretRef, later.Number)
-			return later.Number > v.Number && other != nil && sameSecretVersion(later, other)
-		})
+// erasureInDoubt reports whether only its number suggests that a state has erased a version. Before protocol version 5,
+// two sites could give one number to different values. In doubt, the cluster stays as it is, and the plan says so.
+func erasureInDoubt(in *side, v *directory.SecretVersion) bool {
+	return v.Stamps.Born.IsZero() && !in.saw(v.Stamps.Born) && numberErased(in, v) && v.Number > in.sharedThrough(v.SecretRef) &&
+		!markedDeleted(in.txn, v.Tenant, tombstoneID(tablesByName[tableSecretVersions], v))
 }
 
-// keepSecretVersion reports a version that only the cluster has. Before protocol version 5, two sites could give one
-// number to different values, so the backup's erasure of that number does not prove that it erased this value.
+// sharedThrough returns the number of the newest version of a secret that both states have, or 0. They then had the same
+// earlier versions too, unless a recovery has combined two histories in the secret.
+func (s *side) sharedThrough(r directory.SecretRef) uint32 {
+	through, known := s.shared[r]
+	here, there := secretOf(s.txn, r), secretOf(s.other.txn, r)
+	if known || here == nil || there == nil || here.Reserved != 0 || there.Reserved != 0 {
+		return through
+	}
+	for _, v := range secretVersionsNumbered(s.txn, r, nil) {
+		if other := secretVersionOf(s.other.txn, r, v.Number); other != nil && sameSecretVersion(v, other) {
+			through = v.Number
+		}
+	}
+	s.shared[r] = through
+	return through
+}
+
 func keepSecretVersion(p *planner, v *directory.SecretVersion) {
-	if t := tablesByName[tableSecretVersions]; v.Stamps.Born.IsZero() && !p.cluster.saw(v.Stamps.Born) && numberErased(p.backup, v) {
+	if t := tablesByName[tableSecretVersions]; erasureInDoubt(p.backup, v) && !p.cluster.saw(v.Stamps.Born) {
 		p.note(&p.plan.Skipped, t, v, "is kept, although the backup has erased a version with its number; destroy it if that is the same value")
 	} else {
 		p.keepNewer(t, v)
@@ -281,28 +348,30 @@ func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 // restoreBeside restores a version under another path, because the cluster has given its name or number to another
 // value. "of" is its secret in the backup.
 func (p *planner) restoreBeside(v *directory.SecretVersion, of *directory.Secret) {
-	t, moved := tablesByName[tableSecretVersions], *v
-	moved.SealedPath = cmp.Or(v.SealedPath, v.Path)
-	moved.Path += restoredSuffix + time.UnixMilli(of.CreatedAt).UTC().Format("20060102T150405.000")
-	current := secretOf(p.txn, moved.SecretRef)
-	if find(p.txn, t, &moved) != nil || current != nil && p.deletedHere(t, &moved) ||
-		current != nil && v.Number <= current.Versions && p.cluster.saw(v.Stamps.Born) {
-		return
+	t, moved, w := tablesByName[tableSecretVersions], *v, p.besideSecret(of)
+	secret, _ := w.next.(*directory.Secret)
+	if secret != nil {
+		moved.SealedPath, moved.Path = cmp.Or(v.SealedPath, v.Path), secret.Path
 	}
-	var secret *directory.Secret
-	switch {
-	case directory.CheckSecretPath(v.Store, moved.Path) != nil || current != nil && !sameSecret(current, of):
+	if secret == nil || find(p.txn, t, &moved) != nil {
 		p.note(&p.plan.Skipped, t, v, "is not restored, because another value has its name and number")
 		return
-	case current != nil:
-		secret = p.withNumbersOf(current, of)
-	default:
-		secret = p.adding(tableSecrets, of).next.(*directory.Secret)
-		secret.SecretRef = moved.SecretRef
-	}
-	w := write{table: tablesByName[tableSecrets], next: secret}
-	if current != nil {
-		w.old = current
 	}
 	p.addAs("is restored under this path, because another value has its name and number", p.addingSecretVersion(&moved, secret), w)
+}
+
+// besideSecret returns the write that creates or updates a secret of the backup under another path. Its "next" is nil if
+// that path cannot be used.
+func (p *planner) besideSecret(of *directory.Secret) write {
+	ref, w := of.SecretRef, write{table: tablesByName[tableSecrets]}
+	ref.Path += restoredSuffix + time.UnixMilli(of.CreatedAt).UTC().Format("20060102T150405.000")
+	switch current := secretOf(p.txn, ref); {
+	case directory.CheckSecretPath(ref.Store, ref.Path) != nil:
+	case current == nil:
+		w = p.adding(tableSecrets, of)
+		w.next.(*directory.Secret).SecretRef = ref
+	case sameSecret(current, of):
+		w.old, w.next = current, p.withNumbersOf(current, of)
+	}
+	return w
 }

@@ -69,7 +69,7 @@ func mergeTenant(p *planner, current, backup *directory.Tenant, o order) {
 	}
 	if !p.merged(tableTenants, current, &next, backup, o) { // it has the last operators
 		next.Status, next.DeleteAt = current.Status, current.DeleteAt
-		p.merged(tableTenants, current, &next, backup, o)
+		p.merged(tableTenants, current, &next, backup, o.partial())
 	}
 }
 
@@ -159,7 +159,7 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 		next.Revision++
 	}
 	if !p.merged(tableUsers, current, &next, backup, o) { // the last owner or operator
-		p.change(mergeTexts[o], p.changing(tableUsers, current, &credentials, backup.Stamps, o))
+		p.change(mergeTexts[o], p.changing(tableUsers, current, &credentials, backup.Stamps, o.partial()))
 	}
 }
 

@@ -2,6 +2,7 @@ package recoverytest
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -26,11 +27,12 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	r.checkNothingRemoved(before, after)
 	r.checkNothingRelaxed(before, after, knew)
 	r.checkRevocations(before, after, knew, event)
-	r.checkDeadlines(before, after)
+	r.checkDeadlines(before, after, knew)
 	r.checkKeys(before, after, r.backup)
 	r.checkPolicies(before, after)
 	if complete {
 		r.checkLostRecordsReturn(after, knew)
+		r.checkNothingHidden(before, after)
 		r.noteLeftOut(after, event)
 	}
 	for _, p := range before.list {
@@ -158,9 +160,8 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	if r.leftNoTrace(p, d, knew) {
 		return true
 	}
-	_, secret := d.record.(*directory.SecretVersion)
-	if skipped && (strings.HasPrefix(p.what, credential) || secret && !r.backup.facts.has(p.subject)) && anyIn(r.revoked[p], r.unstamped) {
-		return true // the plan asks for a new password or key, or to compare the secret's value
+	if skipped && strings.HasPrefix(p.what, credential) && anyIn(r.revoked[p], r.unstamped) {
+		return true // the plan asks for a new password or key
 	}
 	if _, name, ok := strings.Cut(p.what, " in "); ok || strings.HasPrefix(p.what, "manages ") {
 		c := after.Tenant(d.tenant).Context(cmp.Or(name, strings.TrimPrefix(p.what, "manages ")))
@@ -176,6 +177,8 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 			skipped && record.Status == directory.Disabled // the merged record would be invalid, so it is disabled instead
 	case *directory.Context: // the active version and its algorithm remain allowed
 		return skipped && p.what == "allows short keys" || r.needsNoMinimum(p, after, d.tenant, record.Name, "", record.ActiveKey)
+	case *directory.SecretVersion: // its number may have named another value
+		return anyIn(r.revoked[p], r.unstamped) && !r.backup.facts.has(p.subject) && r.reports(versionName(record)+" is kept, although")
 	case *keys.LegacyMaster: // nothing shows whether its destruction was canceled or lost
 		return anyIn(r.revoked[p], r.unstamped)
 	case *keys.Object:
@@ -204,7 +207,7 @@ func (r *restoration) needsNoMinimum(p permit, after *facts, tenant, context, ob
 }
 
 // checkDeadlines checks that a destruction has a cause and a full waiting period.
-func (r *restoration) checkDeadlines(before, after *facts) {
+func (r *restoration) checkDeadlines(before, after *facts, knew knowledge) {
 	for _, d := range after.subjects {
 		old, p := before.bySubject[d.subject], permit{d.subject, usable}
 		switch {
@@ -214,8 +217,62 @@ func (r *restoration) checkDeadlines(before, after *facts) {
 		case old != nil && old.deadline == 0 && !anyIn(r.revoked[p], r.backup.maybe) && !r.backup.facts.has(d.subject) &&
 			!r.mayHaveDeleted(d.tenant, r.backup.knowledge) && !anyIn(r.withdrawn[p], r.backup.maybe) && !r.storeDeletedThere(d, before):
 			r.failf("%s is scheduled for destruction, although nobody destroyed it", d.subject)
+		case old == nil && r.backup.facts.bySubject[d.subject].deadline == 0 && !r.removedHere(d, knew):
+			r.failf("%s is restored with a deadline, although nobody destroyed it", d.subject)
 		}
 	}
+}
+
+// removedHere reports whether the site may have removed the secret or transit key of a lost version, as far as the backup
+// can show.
+func (r *restoration) removedHere(d *description, knew knowledge) bool {
+	var name string
+	switch v := d.record.(type) {
+	case *keys.Version:
+		name = v.Tenant + " " + v.Context
+	case *directory.SecretVersion:
+		if name = secretName(v.SecretRef); v.KMIP {
+			return v.Stamps.Born.IsZero() // its tombstone may have been evicted
+		}
+	}
+	return slices.ContainsFunc(r.removals[name], func(event int) bool {
+		return knew.maybe.has(event) && (!r.backup.sure.has(event) || r.canceledThere(d))
+	})
+}
+
+// canceledThere reports whether the backup's version of a secret or transit key does not show a removal. Unless the stamps
+// order the two versions, nothing shows whether the removal was canceled there or is unknown.
+func (r *restoration) canceledThere(d *description) bool {
+	v, secret := d.record.(*directory.SecretVersion)
+	if !secret {
+		return true
+	}
+	now, then := r.compared[0].Tenant(v.Tenant).Secret(v.Store, v.Path), r.backup.facts.Tenant(v.Tenant).Secret(v.Store, v.Path)
+	return now == nil || then == nil || then.RemovedThrough < now.RemovedThrough
+}
+
+// checkNothingHidden checks that a removal hides only the versions that are scheduled for destruction.
+func (r *restoration) checkNothingHidden(before, after *facts) {
+	hidden := func(f *facts, v *directory.SecretVersion) bool {
+		t := f.Tenant(v.Tenant)
+		v = t.SecretVersion(v.Store, v.Path, v.Number)
+		return v != nil && v.DestroyAt == 0 && v.Number <= t.Secret(v.Store, v.Path).RemovedThrough
+	}
+	for _, v := range recordsOf[directory.SecretVersion](after) {
+		if hidden(after, v) && !hidden(before, v) {
+			r.failf("%s is hidden, although nobody destroyed it", payload(v.Sealed))
+		}
+	}
+}
+
+// reports returns whether the plan lists a line with the text as not restorable, or may have been outdated.
+func (r *restoration) reports(text string) bool {
+	return r.planOutdated || slices.ContainsFunc(r.plan.Skipped.Lines, func(line string) bool { return strings.Contains(line, text) })
+}
+
+// versionName returns the name of a secret version in a plan.
+func versionName(v *directory.SecretVersion) string {
+	return fmt.Sprintf("%s/%s v%d", v.Store, v.Path, v.Number)
 }
 
 func (r *restoration) storeDeletedThere(d *description, before *facts) bool {
@@ -312,9 +369,6 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 			return m.Generation == generation && m.RetiredAt != 0
 		})
 	}
-	reported := func(text string) bool {
-		return slices.ContainsFunc(r.plan.Skipped.Lines, func(line string) bool { return strings.Contains(line, text) })
-	}
 	for _, d := range from.subjects {
 		if after.has(d.subject) || gone(d.tenant) {
 			continue
@@ -330,12 +384,12 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}]
 		case *keys.Version:
 			excused = gone(v.ID, keyOf(from.View, v)) || contextGone(t, v.Context) || retired(v.MasterKey()) ||
-				reported("key "+v.Object+" is not restored, because a key of another kind")
+				r.reports("key "+v.Object+" is not restored, because a key of another kind")
 		case *directory.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||
-				reported("store "+v.Store+" is not restored, because a store of another kind") ||
-				r.releasedFork && v.Stamps.Born.IsZero() && gone(r.values[v.ID()]...) // nothing shows which value had the erased number
+				r.reports("store "+v.Store+" is not restored, because a store of another kind") ||
+				r.releasedFork && gone(r.values[v.ID()]...) && r.reports(versionName(v)+" is not restored, because the cluster has erased")
 		}
 		if !excused {
 			r.failf("%s was lost and has not returned; skipped: %q", d.subject, r.plan.Skipped.Lines)

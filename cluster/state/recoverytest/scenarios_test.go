@@ -3,6 +3,7 @@ package recoverytest
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 
 	"cryptoserve/cluster/state/statetest"
@@ -15,18 +16,22 @@ import (
 // TestRareHistories checks the rules on histories that random runs reach only once in many thousand steps.
 func TestRareHistories(t *testing.T) {
 	for name, play := range map[string]func(*scenario){
-		"a secret that a restore skipped is not erased":            (*scenario).skippedSecret,
-		"a secret that was erased before a fork stays erased":      (*scenario).erasedBeforeFork,
-		"a number that a release used twice destroys no value":     (*scenario).reusedNumber,
-		"a value that a restore moved is erased with the original": (*scenario).movedValue,
-		"a deleted store stays empty after it was merged":          (*scenario).mergedStore,
-		"a deleted context does not return with a later version":   (*scenario).deletedContext,
-		"a passkey without a stamp stays removed":                  (*scenario).removedPasskey,
-		"a restriction is passed on although it changed no record": (*scenario).absorbedRestriction,
-		"a fork from the middle of a restore misses no revocation": (*scenario).forkInRestore,
-		"a version that is erased during a restore stays erased":   (*scenario).erasedInRestore,
-		"a serial number that two sites used revokes no token":     (*scenario).reusedSerial,
-		"a rotation does not take a generation from a restore":     (*scenario).rotationInRestore,
+		"a secret that a restore skipped is not erased":                (*scenario).skippedSecret,
+		"a secret that was erased before a fork stays erased":          (*scenario).erasedBeforeFork,
+		"a number that a release used twice destroys no value":         (*scenario).reusedNumber,
+		"a value that a restore moved is erased with the original":     (*scenario).movedValue,
+		"a secret that was removed and written again is usable":        (*scenario).rewrittenSecret,
+		"a removal on another site hides no version that it missed":    (*scenario).missedByRemoval,
+		"a transit key whose deletion was canceled keeps its versions": (*scenario).undeletedTransitKey,
+		"evicted tombstones cost no KMIP object":                       (*scenario).evictedTombstones,
+		"a deleted store stays empty after it was merged":              (*scenario).mergedStore,
+		"a deleted context does not return with a later version":       (*scenario).deletedContext,
+		"a passkey without a stamp stays removed":                      (*scenario).removedPasskey,
+		"a restriction is passed on although it changed no record":     (*scenario).absorbedRestriction,
+		"a fork from the middle of a restore misses no revocation":     (*scenario).forkInRestore,
+		"a version that is erased during a restore stays erased":       (*scenario).erasedInRestore,
+		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
+		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(1, &tally{accepted: map[reflect.Type]int{}})
@@ -90,6 +95,12 @@ func (c *scenario) erase(s *site, number uint32) {
 	c.mustSubmit(s, command.ShredSecrets{Tenant: c.tenant, At: statetest.ExpiryTime})
 }
 
+func (c *scenario) remove(s *site) {
+	removal := statetest.SecretDestruction(c.tenant, "db")
+	removal.Newest = s.view().Tenant(c.tenant).Secret(statetest.Cellar, "db").Versions
+	c.mustSubmit(s, removal)
+}
+
 // rotateMasterKey gives the tenant a new master key.
 func (c *scenario) rotateMasterKey(s *site) {
 	c.do(s, func(g *gen) command.Command {
@@ -151,6 +162,74 @@ func (c *scenario) movedValue() {
 	c.merge(b, a)
 	c.erase(a, 1)
 	c.merge(b, a)
+}
+
+func (c *scenario) rewrittenSecret() {
+	for _, released := range []bool{false, true} {
+		a := c.start(4)
+		c.createStore(a)
+		c.write(a)
+		c.remove(a)
+		b := c.promote(a, released)
+		c.write(a)
+		c.merge(b, a)
+	}
+}
+
+func (c *scenario) missedByRemoval() {
+	a := c.start(5)
+	c.createStore(a)
+	c.write(a)
+	b := c.promote(a, false)
+	c.write(b)
+	c.remove(b)
+	c.write(b)
+	c.write(a)
+	c.merge(a, b)
+}
+
+func (c *scenario) undeletedTransitKey() {
+	a := c.start(5)
+	c.do(a, func(g *gen) command.Command {
+		key := g.newContext()
+		key.Format, key.Transit = directory.FormatTransit, &directory.TransitKey{Type: directory.TransitAES256, DeletionAllowed: true}
+		v := g.contextVersion(&key, 1)
+		key.ActiveKey = v.ID
+		return command.CreateTransitKey{Context: key, Versions: []keys.Version{v}}
+	})
+	key := a.view().Tenant(c.tenant).Contexts()[0]
+	c.mustSubmit(a, command.DeleteTransitKey{Tenant: c.tenant, Name: key.Name, At: c.now, Wait: day})
+	b := c.promote(a, false)
+	c.mustSubmit(a, command.ScheduleDestruction{Tenant: c.tenant, Key: key.ActiveKey, At: c.now, Cancel: true})
+	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
+	if c.merge(b, a); b.view().Tenant(c.tenant).VersionNumbered(key.Name, "", 2).DestroyAt != 0 {
+		c.failf("the lost version is scheduled for destruction")
+	}
+}
+
+func (c *scenario) evictedTombstones() {
+	a := c.start(4)
+	c.mustSubmit(a, statetest.NewKMIPStore(c.tenant, "store"))
+	b := c.promote(a, true)
+	for _, s := range []*site{a, a, a, b} {
+		c.do(s, func(g *gen) command.Command {
+			create := statetest.NewKMIPObject(c.tenant, g.id("object"))
+			create.Objects[0].Version.Sealed, create.Objects[0].Version.CreatedAt = g.sealed(c.tenant), g.now
+			return create
+		})
+	}
+	store, txn := *a.view().Tenant(c.tenant).SecretStore(statetest.Shed), a.db.Txn(true)
+	store.PrunedThrough = c.now + 1 // a real eviction takes 50,000 erasures
+	c.must(txn.Insert("secretstores", &store))
+	txn.Commit()
+	c.finalize(b)
+	for _, steps := range []int{2, 100} {
+		c.must(c.restoreSteps(b, c.snapshot(a), steps, func() {}))
+	}
+	objects := recordsOf[directory.Secret](factsOf(b.view()))
+	if len(objects) != 4 || slices.ContainsFunc(objects, func(s *directory.Secret) bool { return s.Object.Destroyed() }) {
+		c.failf("some of the %d objects are destroyed, want 4 usable ones", len(objects))
+	}
 }
 
 func (c *scenario) mergedStore() {

@@ -3,6 +3,7 @@ package recoverytest
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-memdb"
 
@@ -35,6 +36,7 @@ type truth struct {
 	unstamped                   eventSet         // the events before protocol version 5
 	numbers                     map[string]string
 	values                      map[string][]string // the values that each version number of a secret has had
+	removals                    map[string][]int    // the removals of a whole secret or transit key, by tenant and name
 	leftOut                     map[string][]int    // the restores that did not bring a subject back
 }
 
@@ -42,6 +44,7 @@ func newTruth() truth {
 	return truth{
 		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
 		numbers: map[string]string{}, values: map[string][]string{}, leftOut: map[string][]int{},
+		removals: map[string][]int{},
 	}
 }
 
@@ -106,6 +109,12 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 	}
 	var disabled string // disabling is a revocation even if a rollback has done it before
 	switch c := c.(type) {
+	case command.ScheduleSecretDestruction:
+		if name := secretName(c.Secret); len(c.Versions) == 0 && !c.Cancel {
+			w.removals[name] = append(w.removals[name], event)
+		}
+	case command.DeleteTransitKey:
+		w.removals[c.Tenant+" "+c.Name] = append(w.removals[c.Tenant+" "+c.Name], event)
 	case command.SetUserStatus:
 		if c.Status == directory.Disabled {
 			disabled = c.User
@@ -118,6 +127,12 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 	if p := (permit{disabled, usable}); disabled != "" {
 		w.revoked[p] = append(w.revoked[p], event)
 	}
+}
+
+// secretName identifies a secret together with those that a restore has put beside it.
+func secretName(r directory.SecretRef) string {
+	path, _, _ := strings.Cut(r.Path, ".restored-")
+	return r.Tenant + " " + r.Store + "/" + path
 }
 
 // tombstonesOf returns the further subjects that are deleted with a record. A restore merges contexts and stores that
