@@ -244,11 +244,16 @@ func TestOldestTombstoneIsPruned(t *testing.T) {
 			t.Errorf("got %q, want only the newer tombstone", got)
 		}
 		for _, restored := range []*View{
-			restoreConsistently(t, older, NewView(db, 60)), restoreConsistently(t, takeBackup(t, db), before),
+			restoreConsistently(t, older, NewView(db, 60)),
+			restoreConsistently(t, takeBackup(t, db), NewView(rebuiltFrom(t, older, "cls_new"), 60)),
 		} {
 			if got := describeShed(restored); !strings.HasSuffix(got, "a destroyed") {
 				t.Errorf("restored %q, want a to be destroyed and recoverable", got)
 			}
+		}
+		// If an earlier release rebuilt the site, nothing shows that the backup's state ever had the object.
+		if plan := mustPlan(takeBackup(t, db), before); plan.Skipped.Count != 1 || plan.Changed.Count != 0 {
+			t.Errorf("the plan is %+v, want the object to be kept and reported", plan)
 		}
 	}
 }

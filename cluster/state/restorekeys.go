@@ -195,6 +195,8 @@ func (p *planner) mergedKey(table string, current, numbered, next, backup any, o
 	if len(activation) > 0 {
 		if p.change("continues with the backup's newer version, because its active version was withdrawn",
 			p.changing(table, current, next, stamp.Set{}, diverged), activation...) {
+			withdrawn := activation[0]
+			p.note(&p.plan.Changed, withdrawn.table, withdrawn.next, versionChange(withdrawn.old.(*keys.Version), withdrawn.next.(*keys.Version)))
 			if w := activation[1]; w.old == nil {
 				p.noteAdded(w, "is restored")
 			}
@@ -378,10 +380,7 @@ func mergeVersion(p *planner, current, backup *keys.Version, _ order) {
 		}
 	}
 	next := p.restrictedVersion(current, backup)
-	text := "becomes " + next.State.String()
-	if next.DestroyAt != current.DestroyAt {
-		text = "is scheduled for destruction, as in the backup"
-	}
+	text := versionChange(current, next)
 	if next.State != keys.Active && current.State == keys.Active {
 		text += "; rotate its key to encrypt again"
 	}
@@ -391,6 +390,15 @@ func mergeVersion(p *planner, current, backup *keys.Version, _ order) {
 	}
 	p.change(text, w)
 }
+
+func versionChange(current, next *keys.Version) string {
+	if next.DestroyAt != current.DestroyAt {
+		return scheduledAsInBackup
+	}
+	return "becomes " + next.State.String()
+}
+
+const scheduledAsInBackup = "is scheduled for destruction, as in the backup"
 
 func versionCondition(v *keys.Version) string {
 	if v.DestroyAt != 0 {

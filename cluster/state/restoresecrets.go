@@ -253,7 +253,11 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 				if next.DeletedAt = cmp.Or(next.DeletedAt, backup.DeletedAt); backup.DestroyAt != 0 {
 					p.scheduleSecretVersion(&next)
 				}
-				p.merged(tableSecretVersions, current, &next, backup, o)
+				if next.DestroyAt == current.DestroyAt {
+					p.merged(tableSecretVersions, current, &next, backup, o)
+				} else {
+					p.change(scheduledAsInBackup, p.changing(tableSecretVersions, current, &next, backup.Stamps, o))
+				}
 			}
 		},
 		revoked: func(p *planner, r *directory.SecretVersion) {

@@ -405,10 +405,25 @@ func (r *restoration) checkPlan(before, after *facts) {
 	if added && r.plan.Added.Count == 0 || changed && r.plan.Changed.Count == 0 || same && r.plan.Added.Count+r.plan.Changed.Count > 0 {
 		r.failf("the restore added records: %t, and withdrew permits: %t, but the plan was %+v", added, changed, r.plan)
 	}
+	lists := func(name, text string) bool {
+		return max(r.plan.Added.Count, r.plan.Changed.Count) > directory.ListingMax ||
+			slices.ContainsFunc(slices.Concat(r.plan.Added.Lines, r.plan.Changed.Lines), func(line string) bool {
+				return strings.Contains(line, name) && strings.Contains(line, text)
+			})
+	}
 	for _, d := range after.subjects {
-		if v, ok := d.record.(*keys.Version); ok && !before.has(v.ID) && r.plan.Added.Count <= directory.ListingMax &&
-			!slices.ContainsFunc(r.plan.Added.Lines, func(line string) bool { return strings.Contains(line, v.ID) }) {
-			r.failf("the plan does not list %s", v.ID)
+		name, old := "", before.bySubject[d.subject]
+		if v, ok := d.record.(*keys.Version); ok {
+			name = v.ID
+		} else if v, ok := d.record.(*directory.SecretVersion); ok && !v.KMIP {
+			name = versionName(v)
+		}
+		switch {
+		case name == "":
+		case old == nil && !lists(name, "is restored"):
+			r.failf("the plan does not list %s", name)
+		case d.deadline != 0 && (old == nil || old.deadline == 0) && !lists(name, "scheduled for destruction"):
+			r.failf("the plan does not say that %s is scheduled for destruction", name)
 		}
 	}
 }
