@@ -104,7 +104,7 @@ func (h *history) vector() stamp.Vector {
 func (h *history) forked(id uint64) *history {
 	next := &history{Now: stamp.Stamp{History: id}, Seen: h.vector(), Unstamped: h.Unstamped}
 	if h.Restore != 0 {
-		next.Now.Count, next.Restore, next.Restoring = 1, 1, h.Restoring
+		next.Now.Count, next.Restore, next.Restoring = h.Now.Count+1, h.Now.Count+1, h.Restoring // another ID ends its commands
 	}
 	return next
 }

@@ -135,6 +135,13 @@ func (p *planner) staysDeleted(t *table, record any) {
 	}
 }
 
+// noteCancellation reports a destruction whose cancellation was lost. A restore relaxes nothing, so it stays scheduled.
+func (p *planner) noteCancellation(table string, current, backup any, o order) {
+	if t := tablesByName[table]; o == backupNewer && *t.deadlineOf(current) != 0 && *t.deadlineOf(backup) == 0 {
+		p.note(&p.plan.Skipped, t, current, "remains scheduled for destruction, although the backup shows a cancellation; cancel it again")
+	}
+}
+
 func (p *planner) keepNewer(t *table, record any) {
 	p.note(&p.plan.Kept, t, record, "is newer than the backup and is kept")
 }

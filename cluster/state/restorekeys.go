@@ -249,8 +249,19 @@ func (p *planner) restrictContext(next, backup *directory.Context, o order) {
 	if next.Transit != nil && backup.Transit != nil {
 		t := editTransitKey(next)
 		t.DeletionAllowed = backup.Transit.DeletionAllowed && (t.DeletionAllowed || o == rolledBack)
-		t.Deleted = t.Deleted || o.lostChanges() && backup.Transit.Deleted && next.ActiveKey == backup.ActiveKey
+		t.Deleted = t.Deleted || o.lostChanges() && backup.Transit.Deleted && !p.keepsVersionOf(next)
 	}
+}
+
+// keepsVersionOf reports whether the restore leaves any version of a transit key without a deadline. The key must then
+// not count as deleted.
+func (p *planner) keepsVersionOf(c *directory.Context) bool {
+	return slices.ContainsFunc(all[keys.Version](p.txn, tableVersions, indexContext, c.Tenant, c.Name), func(v *keys.Version) bool {
+		if then := p.backup.Tenant(c.Tenant).Version(v.ID); then != nil {
+			v = p.restrictedVersion(v, then)
+		}
+		return cmp.Or(v.Object, c.Name) == c.Name && v.State != keys.Destroyed && v.DestroyAt == 0
+	})
 }
 
 func restoreNamedKey(p *planner, r *keys.Object) {
@@ -284,7 +295,7 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	if !active && (v.State == keys.Active || v.State == keys.PreActivation) {
 		next.State, next.DeactivatedAt = keys.Deactivated, p.At
 	}
-	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name && !p.undeletedThere(c) {
+	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name {
 		p.scheduleVersion(&next)
 	}
 	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && blocksOf(p.backup.View, v)&^blocksOf(p.result, v) != 0 {
@@ -292,12 +303,6 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	}
 	next.Shadowed = tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil
 	return p.adding(tableVersions, &next)
-}
-
-// undeletedThere reports whether the backup's state has seen the deletion of a transit key and canceled it.
-func (p *planner) undeletedThere(c *directory.Context) bool {
-	now, then := p.cluster.Tenant(c.Tenant).Context(c.Name), p.backup.Tenant(c.Tenant).Context(c.Name)
-	return now != nil && then != nil && !then.TransitDeleted() && p.backup.sawChange(now.Stamps.Last())
 }
 
 // blocks is a set of the settings of a key that block a version. Each can be lifted separately.
@@ -371,8 +376,11 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 	return &next
 }
 
-func mergeVersion(p *planner, current, backup *keys.Version, _ order) {
+func mergeVersion(p *planner, current, backup *keys.Version, o order) {
 	t := tablesByName[tableVersions]
+	if backup.State != keys.Destroyed {
+		p.noteCancellation(tableVersions, current, backup, o)
+	}
 	if counted := *current; backup.Leased > current.Leased {
 		if counted.Leased = charge(backup.Leased); p.step(write{t, current, &counted}) {
 			current = &counted

@@ -52,11 +52,11 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 }
 
 // deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
-// is exempt if it was created later, on a site that kept using the store.
+// is exempt if it was created later, or if a state knows of the deletion and has kept using the store.
 func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
 	s, own := secretStoreOf(in.other.txn, r.Tenant, r.Store), secretStoreOf(in.txn, r.Tenant, r.Store)
 	return s != nil && slices.ContainsFunc(storeIDs(s), func(id string) bool {
-		outlived := in.isBackup && own != nil && slices.Contains(storeIDs(own), id)
+		outlived := own != nil && slices.Contains(storeIDs(own), id) || !in.isBackup && markedDeleted(in.other.txn, r.Tenant, id)
 		mark := first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id)
 		return mark != nil && (!stamps.Born.IsZero() || createdAt <= mark.At && !outlived)
 	})
@@ -220,10 +220,13 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 		newest = p.addingNewest(&next)
 	}
 	text := ""
-	if next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS {
+	switch v := secretVersionOf(p.backup.txn, backup.SecretRef, next.Versions); {
+	case o == diverged && next.Versions > current.Versions && !next.Removed:
+		if text = "gets a newer current version from the backup; its own versions stay readable by number"; v == nil || v.DestroyAt != 0 {
+			text += "; that version was destroyed, so write the secret again"
+		}
+	case next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS:
 		text = mergeTexts[diverged]
-	} else if o == diverged && next.Versions > current.Versions {
-		text = "gets a newer current version from the backup; its own versions stay readable by number"
 	}
 	p.change(text, w, newest...)
 }
@@ -250,6 +253,7 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 		},
 		both: func(p *planner, current, backup *directory.SecretVersion, o order) {
 			if next := *current; o.lostChanges() && !current.KMIP {
+				p.noteCancellation(tableSecretVersions, current, backup, o)
 				if next.DeletedAt = cmp.Or(next.DeletedAt, backup.DeletedAt); backup.DestroyAt != 0 {
 					p.scheduleSecretVersion(&next)
 				}

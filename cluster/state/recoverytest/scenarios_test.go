@@ -16,22 +16,23 @@ import (
 // TestRareHistories checks the rules on histories that random runs reach only once in many thousand steps.
 func TestRareHistories(t *testing.T) {
 	for name, play := range map[string]func(*scenario){
-		"a secret that a restore skipped is not erased":                (*scenario).skippedSecret,
-		"a secret that was erased before a fork stays erased":          (*scenario).erasedBeforeFork,
-		"a number that a release used twice destroys no value":         (*scenario).reusedNumber,
-		"a value that a restore moved is erased with the original":     (*scenario).movedValue,
-		"a secret that was removed and written again is usable":        (*scenario).rewrittenSecret,
-		"a removal on another site hides no version that it missed":    (*scenario).missedByRemoval,
-		"a transit key whose deletion was canceled keeps its versions": (*scenario).undeletedTransitKey,
-		"evicted tombstones cost no KMIP object":                       (*scenario).evictedTombstones,
-		"a deleted store stays empty after it was merged":              (*scenario).mergedStore,
-		"a deleted context does not return with a later version":       (*scenario).deletedContext,
-		"a passkey without a stamp stays removed":                      (*scenario).removedPasskey,
-		"a restriction is passed on although it changed no record":     (*scenario).absorbedRestriction,
-		"a fork from the middle of a restore misses no revocation":     (*scenario).forkInRestore,
-		"a version that is erased during a restore stays erased":       (*scenario).erasedInRestore,
-		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
-		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
+		"a secret that a restore skipped is not erased":             (*scenario).skippedSecret,
+		"a secret that was erased before a fork stays erased":       (*scenario).erasedBeforeFork,
+		"a number that a release used twice destroys no value":      (*scenario).reusedNumber,
+		"a value that a restore moved is erased with the original":  (*scenario).movedValue,
+		"a secret that was removed and written again is usable":     (*scenario).rewrittenSecret,
+		"a removal on another site hides no version that it missed": (*scenario).missedByRemoval,
+		"a lost cancellation of a deletion is reported":             (*scenario).undeletedTransitKey,
+		"evicted tombstones cost no KMIP object":                    (*scenario).evictedTombstones,
+		"a store that outlived its deletion gets its lost values":   (*scenario).outlivedStore,
+		"a deleted store stays empty after it was merged":           (*scenario).mergedStore,
+		"a deleted context does not return with a later version":    (*scenario).deletedContext,
+		"a passkey without a stamp stays removed":                   (*scenario).removedPasskey,
+		"a restriction is passed on although it changed no record":  (*scenario).absorbedRestriction,
+		"a fork from the middle of a restore misses no revocation":  (*scenario).forkInRestore,
+		"a version that is erased during a restore stays erased":    (*scenario).erasedInRestore,
+		"a serial number that two sites used revokes no token":      (*scenario).reusedSerial,
+		"a rotation does not take a generation from a restore":      (*scenario).rotationInRestore,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(1, &tally{accepted: map[reflect.Type]int{}})
@@ -202,9 +203,11 @@ func (c *scenario) undeletedTransitKey() {
 	b := c.promote(a, false)
 	c.mustSubmit(a, command.ScheduleDestruction{Tenant: c.tenant, Key: key.ActiveKey, At: c.now, Cancel: true})
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
-	if c.merge(b, a); b.view().Tenant(c.tenant).VersionNumbered(key.Name, "", 2).DestroyAt != 0 {
-		c.failf("the lost version is scheduled for destruction")
+	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 1 {
+		c.failf("the plan does not ask to repeat the cancellation: %+v", plan)
 	}
+	c.merge(b, a)
 }
 
 func (c *scenario) evictedTombstones() {
@@ -229,6 +232,19 @@ func (c *scenario) evictedTombstones() {
 	objects := recordsOf[directory.Secret](factsOf(b.view()))
 	if len(objects) != 4 || slices.ContainsFunc(objects, func(s *directory.Secret) bool { return s.Object.Destroyed() }) {
 		c.failf("some of the %d objects are destroyed, want 4 usable ones", len(objects))
+	}
+}
+
+func (c *scenario) outlivedStore() {
+	a := c.start(4)
+	c.createStore(a)
+	b := c.promote(a, true)
+	rebuilt := c.promote(b, false)
+	c.write(b)
+	c.mustSubmit(a, command.DeleteSecretStore{Tenant: c.tenant, Name: statetest.Cellar, At: c.now + 1})
+	c.merge(rebuilt, a)
+	if c.merge(rebuilt, b); rebuilt.view().Tenant(c.tenant).SecretVersion(statetest.Cellar, "db", 1) == nil {
+		c.failf("the value was not restored")
 	}
 }
 
