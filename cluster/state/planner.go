@@ -138,8 +138,16 @@ func (p *planner) staysDeleted(t *table, record any) {
 // noteCancellation reports a destruction whose cancellation was lost. A restore relaxes nothing, so it stays scheduled.
 func (p *planner) noteCancellation(table string, current, backup any, o order) {
 	if t := tablesByName[table]; o == backupNewer && *t.deadlineOf(current) != 0 && *t.deadlineOf(backup) == 0 {
-		p.note(&p.plan.Skipped, t, current, "remains scheduled for destruction, although the backup shows a cancellation; cancel it again")
+		p.note(&p.plan.Skipped, t, current, lostCancellation)
 	}
+}
+
+const lostCancellation = "remains scheduled for destruction, although the backup shows a cancellation; cancel it again"
+
+// joinsDeletion stamps and reports a lost version that got a deadline, because the cluster has deleted its key or secret.
+func (p *planner) joinsDeletion(table string, record any, set *stamp.Set) {
+	set.Changed = p.now
+	p.note(&p.plan.Skipped, tablesByName[table], record, "belongs to a deleted key or secret and is scheduled for destruction; cancel that to keep it")
 }
 
 func (p *planner) keepNewer(t *table, record any) {

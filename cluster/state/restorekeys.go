@@ -32,6 +32,9 @@ func contextRecovery() recovery[directory.Context] {
 				return
 			}
 			next := *current
+			if current.TransitDeleted() && !r.TransitDeleted() && p.result.Tenant(r.Tenant).Version(r.ActiveKey) == nil {
+				editTransitKey(&next).Deleted = false // the deletion was of another key, whose versions keep their deadlines
+			}
 			p.shareName(tableContexts, current, &next, contextNumbers(&next), contextNumbers(r))
 		},
 		both:    mergeContext,
@@ -296,7 +299,9 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 		next.State, next.DeactivatedAt = keys.Deactivated, p.At
 	}
 	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name {
-		p.scheduleVersion(&next)
+		if p.scheduleVersion(&next); next.DestroyAt != v.DestroyAt {
+			p.joinsDeletion(tableVersions, &next, &next.Stamps)
+		}
 	}
 	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && blocksOf(p.backup.View, v)&^blocksOf(p.result, v) != 0 {
 		next.State, next.Reason = keys.Suspended, "blocked in a restored backup"

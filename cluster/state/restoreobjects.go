@@ -67,6 +67,9 @@ func (p *planner) mergeObject(current, backup *directory.Secret, o order) {
 			o = backupNewer
 		}
 	}
+	if o == backupNewer && now.Destroyed() && !now.Erased && !then.Destroyed() {
+		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, lostCancellation)
+	}
 	next, object := *current, *now
 	if o == backupNewer && !now.Destroyed() && !then.Erased {
 		object = *withRevocationOf(then, now)

@@ -52,11 +52,13 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 }
 
 // deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
-// is exempt if it was created later, or if a state knows of the deletion and has kept using the store.
+// is exempt if it was created later, or if a state knows of the deletion and has kept using the store, unless the cluster
+// has seen the record.
 func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
 	s, own := secretStoreOf(in.other.txn, r.Tenant, r.Store), secretStoreOf(in.txn, r.Tenant, r.Store)
 	return s != nil && slices.ContainsFunc(storeIDs(s), func(id string) bool {
 		outlived := own != nil && slices.Contains(storeIDs(own), id) || !in.isBackup && markedDeleted(in.other.txn, r.Tenant, id)
+		outlived = outlived && (in.isBackup || !in.saw(stamp.Stamp{}))
 		mark := first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id)
 		return mark != nil && (!stamps.Born.IsZero() || createdAt <= mark.At && !outlived)
 	})
@@ -146,8 +148,9 @@ func (p *planner) addingNewest(s *directory.Secret) []write {
 // version goes the way of the others.
 func (p *planner) addingSecretVersion(v *directory.SecretVersion, s *directory.Secret) write {
 	next := *v
-	if v.Number <= s.RemovedThrough {
+	if v.Number <= s.RemovedThrough && v.DestroyAt == 0 {
 		p.scheduleSecretVersion(&next)
+		p.joinsDeletion(tableSecretVersions, &next, &next.Stamps)
 	}
 	return p.adding(tableSecretVersions, &next)
 }
@@ -223,7 +226,7 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 	switch v := secretVersionOf(p.backup.txn, backup.SecretRef, next.Versions); {
 	case o == diverged && next.Versions > current.Versions && !next.Removed:
 		if text = "gets a newer current version from the backup; its own versions stay readable by number"; v == nil || v.DestroyAt != 0 {
-			text += "; that version was destroyed, so write the secret again"
+			text += "; that version is destroyed or scheduled for destruction, so write the secret again"
 		}
 	case next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS:
 		text = mergeTexts[diverged]

@@ -55,6 +55,7 @@ func mergeTenant(p *planner, current, backup *directory.Tenant, o order) {
 	if !p.applies(o) {
 		return
 	}
+	p.noteCancellation(tableTenants, current, backup, o)
 	next, now := *current, current.EffectiveSettings()
 	settings := now.Stricter(backup.EffectiveSettings())
 	next.Status, next.FirstUser = stricterStatus(current.Status, backup.Status), cmp.Or(current.FirstUser, backup.FirstUser)

@@ -356,8 +356,8 @@ request to, use 'cryptoserved restore' instead.`,
 					"node that you can reach with 'cryptoserve cluster transfer NODE'"}
 			}
 			if errors.Is(err, client.ErrConflict) {
-				return &hintError{err: err, hint: "'cryptoserve backup rehearse " + args[0] + "' tests this backup and " +
-					"prints the plan; 'cryptoserve backup list' shows the other backups"}
+				return &hintError{err: err, hint: "follow the advice in the error; 'cryptoserve backup rehearse " + args[0] +
+					"' tests this backup and prints the plan"}
 			}
 			if err != nil {
 				return withBackupIDHint(err)

@@ -25,6 +25,8 @@ func TestRareHistories(t *testing.T) {
 		"a lost cancellation of a deletion is reported":             (*scenario).undeletedTransitKey,
 		"evicted tombstones cost no KMIP object":                    (*scenario).evictedTombstones,
 		"a store that outlived its deletion gets its lost values":   (*scenario).outlivedStore,
+		"a lost key is not deleted with an older key of its name":   (*scenario).reusedTransitName,
+		"a value stays erased in a store that outlived it":          (*scenario).deletedBetweenBackups,
 		"a deleted store stays empty after it was merged":           (*scenario).mergedStore,
 		"a deleted context does not return with a later version":    (*scenario).deletedContext,
 		"a passkey without a stamp stays removed":                   (*scenario).removedPasskey,
@@ -189,22 +191,50 @@ func (c *scenario) missedByRemoval() {
 	c.merge(a, b)
 }
 
-func (c *scenario) undeletedTransitKey() {
-	a := c.start(5)
-	c.do(a, func(g *gen) command.Command {
+func (c *scenario) createTransitKey(s *site) *directory.Context {
+	c.do(s, func(g *gen) command.Command {
 		key := g.newContext()
-		key.Format, key.Transit = directory.FormatTransit, &directory.TransitKey{Type: directory.TransitAES256, DeletionAllowed: true}
+		key.Name, key.Format = "pear", directory.FormatTransit
+		key.Transit = &directory.TransitKey{Type: directory.TransitAES256, DeletionAllowed: true}
 		v := g.contextVersion(&key, 1)
 		key.ActiveKey = v.ID
 		return command.CreateTransitKey{Context: key, Versions: []keys.Version{v}}
 	})
-	key := a.view().Tenant(c.tenant).Contexts()[0]
+	return s.view().Tenant(c.tenant).Context("pear")
+}
+
+func (c *scenario) reusedTransitName() {
+	a := c.start(5)
+	c.mustSubmit(a, command.DeleteTransitKey{Tenant: c.tenant, Name: c.createTransitKey(a).Name, At: c.now, Wait: day})
+	b := c.promote(a, false)
+	c.do(a, deleteContext)
+	key := c.createTransitKey(a)
+	if c.merge(b, a); b.view().Tenant(c.tenant).Version(key.ActiveKey).DestroyAt != 0 {
+		c.failf("the new key is scheduled for destruction")
+	}
+}
+
+func (c *scenario) deletedBetweenBackups() {
+	a := c.start(4)
+	c.createStore(a)
+	rebuilt := c.promote(a, false)
+	c.write(a)
+	older := c.snapshot(a)
+	c.erase(a, 1)
+	c.mustSubmit(a, command.DeleteSecretStore{Tenant: c.tenant, Name: statetest.Cellar, At: c.now})
+	c.merge(rebuilt, a)
+	c.restore(rebuilt, older, false, false)
+}
+
+func (c *scenario) undeletedTransitKey() {
+	a := c.start(5)
+	key := c.createTransitKey(a)
 	c.mustSubmit(a, command.DeleteTransitKey{Tenant: c.tenant, Name: key.Name, At: c.now, Wait: day})
 	b := c.promote(a, false)
 	c.mustSubmit(a, command.ScheduleDestruction{Tenant: c.tenant, Key: key.ActiveKey, At: c.now, Cancel: true})
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
 	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
-	if c.must(err); plan.Skipped.Count != 1 {
+	if c.must(err); plan.Skipped.Count != 2 {
 		c.failf("the plan does not ask to repeat the cancellation: %+v", plan)
 	}
 	c.merge(b, a)
