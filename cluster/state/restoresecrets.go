@@ -243,7 +243,8 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 		moved:     movedSecretVersion,
 		unmove:    func(r *directory.SecretVersion) { r.Path = cmp.Or(r.SealedPath, r.Path) },
 		trace: func(in *side, r *directory.SecretVersion) bool {
-			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || numberErased(in, r) && (!in.isBackup || !erasureInDoubt(in, r))
+			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
+				numberErased(in, r) && (!erasureInDoubt(in, r) || !in.isBackup && beganInOneStore(in, r))
 		},
 		newer: keepSecretVersion,
 		lost:  restoreSecretVersion,
@@ -316,6 +317,13 @@ func erasureInDoubt(in *side, v *directory.SecretVersion) bool {
 		!markedDeleted(in.txn, v.Tenant, tombstoneID(tablesByName[tableSecretVersions], v))
 }
 
+// beganInOneStore reports whether a version's store was created by the same write in both states. Secrets without stamps
+// cannot be told from those of an earlier store with the same name.
+func beganInOneStore(in *side, v *directory.SecretVersion) bool {
+	here, there := secretStoreOf(in.txn, v.Tenant, v.Store), secretStoreOf(in.other.txn, v.Tenant, v.Store)
+	return here != nil && there != nil && here.ID == there.ID
+}
+
 // sharedThrough returns the number of the newest version of a secret that both states have, or 0. They then had the same
 // earlier versions too, unless a recovery has combined two histories in the secret.
 func (s *side) sharedThrough(r directory.SecretRef) uint32 {
@@ -349,7 +357,7 @@ func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 		p.skipKey(t, v, retiredMasterKey)
 	case s == nil || of == nil:
 		p.note(&p.plan.Skipped, t, v, "is not restored, because its secret is missing")
-	case sameSecret(s, of) && secretVersionOf(p.txn, v.SecretRef, v.Number) == nil:
+	case sameSecret(s, of) && secretVersionOf(p.txn, v.SecretRef, v.Number) == nil && !numberErased(p.cluster, v):
 		p.addAs("is restored", p.addingSecretVersion(v, s))
 	default:
 		p.restoreBeside(v, of)

@@ -61,7 +61,16 @@ func (w *world) checkValid(f *facts) {
 		}
 	}
 	for _, m := range f.MasterKeys() {
-		if m.Pending() && len(f.MasterNeeds(w.now)[m.Generation]) > 0 {
+		needs := 0
+		for _, n := range f.MasterNeeds(w.now)[m.Generation] {
+			needs += n
+		}
+		for _, a := range recordsOf[directory.Application](f) { // it is restored even if its signing key is unusable
+			if generation, _ := keys.SealedUnder(a.SealedKey); generation == m.Generation && (m.RetiredAt != 0 || w.unusable[a.KeyID]) {
+				needs, w.unusable[a.KeyID] = needs-1, true
+			}
+		}
+		if m.Pending() && needs > 0 {
 			w.failf("keys depend on master key generation %d, whose rotation can still be canceled", m.Generation)
 		}
 	}

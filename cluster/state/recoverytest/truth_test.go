@@ -37,6 +37,7 @@ type truth struct {
 	numbers                     map[string]string
 	values                      map[string][]string // the values that each version number of a secret has had
 	removals                    map[string][]int    // the removals of a whole secret or transit key, by tenant and name
+	unusable                    map[string]bool     // the signing keys that were restored after their master key was retired
 	leftOut                     map[string][]int    // the restores that did not bring a subject back
 }
 
@@ -44,7 +45,7 @@ func newTruth() truth {
 	return truth{
 		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
 		numbers: map[string]string{}, values: map[string][]string{}, leftOut: map[string][]int{},
-		removals: map[string][]int{},
+		removals: map[string][]int{}, unusable: map[string]bool{},
 	}
 }
 
