@@ -263,7 +263,7 @@ func (p *planner) keepsVersionOf(c *directory.Context) bool {
 		if then := p.backup.Tenant(c.Tenant).Version(v.ID); then != nil {
 			v = p.restrictedVersion(v, then)
 		}
-		return cmp.Or(v.Object, c.Name) == c.Name && v.State != keys.Destroyed && v.DestroyAt == 0
+		return ofTransitKey(c, v) && v.State != keys.Destroyed && v.DestroyAt == 0
 	})
 }
 
@@ -298,7 +298,7 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	if !active && (v.State == keys.Active || v.State == keys.PreActivation) {
 		next.State, next.DeactivatedAt = keys.Deactivated, p.At
 	}
-	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && cmp.Or(v.Object, c.Name) == c.Name {
+	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && ofTransitKey(c, v) {
 		if p.scheduleVersion(&next); next.DestroyAt != v.DestroyAt {
 			p.joinsDeletion(tableVersions, &next, &next.Stamps)
 		}

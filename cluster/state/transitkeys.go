@@ -239,7 +239,7 @@ func editTransitKey(ctx *directory.Context) *directory.TransitKey {
 }
 
 func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcome {
-	ctx, o, out := transitKeyOf(txn, c.Tenant, c.Name)
+	ctx, _, out := transitKeyOf(txn, c.Tenant, c.Name)
 	switch {
 	case out.Refused != 0:
 		return out
@@ -249,7 +249,7 @@ func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcom
 		return rejection(fault.KeyState, "the transit key does not allow deletion; set deletion_allowed first")
 	}
 	for _, v := range all[keys.Version](txn, tableVersions, indexContext, c.Tenant, c.Name) {
-		if v.State == keys.Destroyed || v.DestroyAt != 0 || v.Object != "" && (o == nil || v.Object != o.Name) {
+		if v.State == keys.Destroyed || v.DestroyAt != 0 || !ofTransitKey(ctx, v) {
 			continue
 		}
 		replace(txn, tableVersions, v, func(n *keys.Version) {
@@ -260,6 +260,12 @@ func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcom
 		})
 	}
 	return replace(txn, tableContexts, ctx, func(n *directory.Context) { editTransitKey(n).Deleted = true })
+}
+
+// ofTransitKey reports whether a version in the context of a transit key belongs to that key, and not to a named key that
+// only shares the context.
+func ofTransitKey(c *directory.Context, v *keys.Version) bool {
+	return v.Object == "" || v.Object == c.Name && !c.Transit.Type.Symmetric()
 }
 
 // undeleteTransitKey makes a deleted transit key visible again after the destruction of its version v was canceled.
