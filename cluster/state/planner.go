@@ -144,10 +144,10 @@ func (p *planner) noteCancellation(table string, current, backup any, o order) {
 
 const lostCancellation = "remains scheduled for destruction, although the backup shows a cancellation; cancel it again"
 
-// joinsDeletion stamps and reports a lost version that got a deadline, because the cluster has deleted its key or secret.
+// joinsDeletion stamps and reports a lost version that got a deadline, because the cluster has deleted what holds it.
 func (p *planner) joinsDeletion(table string, record any, set *stamp.Set) {
 	set.Changed = p.now
-	p.note(&p.plan.Skipped, tablesByName[table], record, "belongs to a deleted key or secret and is scheduled for destruction; cancel that to keep it")
+	p.note(&p.plan.Skipped, tablesByName[table], record, "belongs to a deleted key, secret or store and is scheduled for destruction; cancel that to keep it")
 }
 
 func (p *planner) keepNewer(t *table, record any) {

@@ -122,6 +122,7 @@ func (p *planner) addKey(table string, record any, tenant, active string) {
 		case isRetired(p.txn, v):
 			p.note(&p.plan.Skipped, t, v, "is restored as destroyed, because its master key was retired")
 			v, text = v.Destroy(p.At), ""
+			v.Reason = unrestorable
 		}
 		with = append(with, p.addingVersion(v, true))
 	}
@@ -339,7 +340,7 @@ const retiredMasterKey = "is not restored, because its master key was retired"
 func restoreVersion(p *planner, v *keys.Version) {
 	switch {
 	case p.isGone(tableContexts, v.Tenant, v.Context) || p.isGone(tableObjects, v.Tenant, v.Object):
-		if v.State == keys.Destroyed { // another backup may have the version in a key that can be restored
+		if wasDestroyed(v) { // another backup may have the version in a key that can be restored
 			p.mark(v.Tenant, tombstoneID(tablesByName[tableVersions], v))
 		}
 	case v.State != keys.Destroyed && isRetired(p.txn, v):
@@ -361,6 +362,12 @@ func (p *planner) scheduleVersion(v *keys.Version) {
 	v.DestroyAt, v.Reason = p.deadline(v.Tenant), cmp.Or(v.Reason, restoredDestruction)
 }
 
+// unrestorable is the reason of a version that a restore has stored as destroyed, only because it could not be decrypted.
+const unrestorable = "its master key was retired before it was restored"
+
+// wasDestroyed reports whether a version's state shows a destruction, which other sites must follow.
+func wasDestroyed(v *keys.Version) bool { return v.State == keys.Destroyed && v.Reason != unrestorable }
+
 // restoredDestruction is the reason for a destruction that a restore schedules.
 const restoredDestruction = "destroyed in a restored backup"
 
@@ -375,7 +382,7 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 	case lost && backup.State == keys.Deactivated && current.State == keys.Active && activeKey(p.backup.txn, backup) == backup.ID:
 		next.State, next.DeactivatedAt, next.Reason = backup.State, backup.DeactivatedAt, backup.Reason // not by a rotation
 	}
-	if backup.State == keys.Destroyed || lost && backup.DestroyAt != 0 {
+	if wasDestroyed(backup) || lost && backup.DestroyAt != 0 {
 		p.scheduleVersion(&next)
 	}
 	return &next

@@ -52,16 +52,31 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 }
 
 // deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
-// is exempt if it was created later, or if a state knows of the deletion and has kept using the store, unless the cluster
-// has seen the record.
+// is exempt if the state has kept using the store, unless the cluster has seen the record.
 func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
-	s, own := secretStoreOf(in.other.txn, r.Tenant, r.Store), secretStoreOf(in.txn, r.Tenant, r.Store)
-	return s != nil && slices.ContainsFunc(storeIDs(s), func(id string) bool {
-		outlived := own != nil && slices.Contains(storeIDs(own), id) || !in.isBackup && markedDeleted(in.other.txn, r.Tenant, id)
-		outlived = outlived && (in.isBackup || !in.saw(stamp.Stamp{}))
-		mark := first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id)
-		return mark != nil && (!stamps.Born.IsZero() || createdAt <= mark.At && !outlived)
+	own := secretStoreOf(in.txn, r.Tenant, r.Store)
+	return slices.ContainsFunc(storeDeletions(in, r, stamps, createdAt), func(id string) bool {
+		return !stamps.Born.IsZero() || own == nil || !slices.Contains(storeIDs(own), id) || !in.isBackup && in.saw(stamps.Born)
 	})
+}
+
+// storeDeletions returns the IDs of a record's store that a state has deleted. If the record has no stamps, it omits the
+// deletions from before the record was created, on a site that kept using the store.
+func storeDeletions(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) []string {
+	s := secretStoreOf(in.other.txn, r.Tenant, r.Store)
+	if s == nil {
+		return nil
+	}
+	return slices.DeleteFunc(storeIDs(s), func(id string) bool {
+		mark := first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id)
+		return mark == nil || stamps.Born.IsZero() && createdAt > mark.At
+	})
+}
+
+// mayBeErasedWithStore reports whether a version that deletedWithStore exempts may have been erased all the same. It comes
+// back with a deadline, so that it is neither usable nor lost.
+func (p *planner) mayBeErasedWithStore(v *directory.SecretVersion) bool {
+	return v.Stamps.Born.IsZero() && len(storeDeletions(p.cluster, v.SecretRef, v.Stamps, v.CreatedAt)) > 0
 }
 
 func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
@@ -148,7 +163,7 @@ func (p *planner) addingNewest(s *directory.Secret) []write {
 // version goes the way of the others.
 func (p *planner) addingSecretVersion(v *directory.SecretVersion, s *directory.Secret) write {
 	next := *v
-	if v.Number <= s.RemovedThrough && v.DestroyAt == 0 {
+	if v.DestroyAt == 0 && (v.Number <= s.RemovedThrough || p.mayBeErasedWithStore(v)) {
 		p.scheduleSecretVersion(&next)
 		p.joinsDeletion(tableSecretVersions, &next, &next.Stamps)
 	}

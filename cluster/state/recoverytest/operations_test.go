@@ -223,6 +223,10 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 	w.restore(s, undo, true, false)
 	kept, after := factsOf(plain.view()), factsOf(s.view())
 	for _, p := range undo.facts.list {
+		if key, ok := undo.facts.bySubject[p.subject].record.(*directory.Context); ok &&
+			kept.Tenant(key.Tenant).Context(key.Name).ActiveKey != key.ActiveKey {
+			continue // the change of its active version is not a rollback, and ends the chance to undo one
+		}
 		if kept.permits[p] && !after.permits[p] && !p.endsWithUser() {
 			w.failf("the undo did not bring back %v", p)
 		}

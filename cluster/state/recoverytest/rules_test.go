@@ -84,7 +84,8 @@ func (w *world) checkValid(f *facts) {
 func (r *restoration) checkNothingRemoved(before, after *facts) {
 	for _, d := range before.subjects {
 		p := permit{d.subject, exists}
-		revoked := d.credential && !r.backup.facts.has(d.subject) && anyIn(r.granted[p], r.backup.maybe)
+		revoked := d.credential && !r.backup.facts.has(d.subject) &&
+			(anyIn(r.granted[p], r.backup.maybe) || r.mayHaveDeleted(d.tenant, r.backup.knowledge))
 		if _, token := d.record.(*directory.OpaqueToken); token && r.releasedFork && anyIn(r.granted[p], r.unstamped) {
 			continue // both sides may have issued its serial number
 		}
@@ -106,6 +107,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 			deleted := anyIn(r.revoked[p], knew.sure) && !anyIn(r.revoked[p], r.backup.maybe)
 			// The deletion of a tenant also deletes its tombstones, and the tenant as a whole is scheduled for deletion.
 			deleted = deleted && (d.subject == d.tenant || !r.mayHaveDeleted(d.tenant, knew))
+			deleted = deleted && !r.returnsScheduled(d, knew)
 			_, hold := d.record.(*directory.AuditHold)
 			if deleted && !returnsDisabled(d) && (!hold || !anyIn(r.revoked[p], r.unstamped)) && r.stillRevoked(p, r.site.knowledge) {
 				r.failf("%s was deleted and has returned", p.subject)
@@ -121,15 +123,34 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 	}
 }
 
-// noteLeftOut records the keys of the backup that a finished restore did not bring back, because of a name conflict or a
-// deletion. A state cannot keep the restrictions of a record that it does not have.
+// noteLeftOut records the keys and approvals of the backup that a finished restore did not bring back, for example because
+// of a name conflict. A state cannot keep the restrictions of a record that it does not have.
 func (r *restoration) noteLeftOut(after *facts, event int) {
 	for _, d := range r.backup.facts.subjects {
-		_, context := d.record.(*directory.Context)
-		if _, named := d.record.(*keys.Object); (context || named || d.material) && !after.has(d.subject) {
-			r.leftOut[d.subject] = append(r.leftOut[d.subject], event)
+		switch d.record.(type) {
+		case *directory.Context, *keys.Object, *keys.Version, *keys.LegacyMaster, *directory.SecretVersion, *directory.Approval:
+			if !after.has(d.subject) {
+				r.leftOut[d.subject] = append(r.leftOut[d.subject], event)
+			}
 		}
 	}
+}
+
+// returnsScheduled reports whether a value without stamps has come back with a deadline, because nothing shows whether it
+// was in its store when that was deleted.
+func (r *restoration) returnsScheduled(d *description, knew knowledge) bool {
+	var ref directory.SecretRef
+	switch v := d.record.(type) {
+	case *directory.SecretVersion:
+		if v.Stamps.Born.IsZero() && v.DestroyAt != 0 {
+			ref = v.SecretRef
+		}
+	case *directory.Secret:
+		if v.Stamps.Born.IsZero() && v.Object.Destroyed() {
+			ref = v.SecretRef
+		}
+	}
+	return ref.Store != "" && r.storeDeleted(r.backup.facts.Tenant(ref.Tenant).SecretStore(ref.Store), knew)
 }
 
 func returnsDisabled(d *description) bool {
@@ -226,7 +247,7 @@ func (r *restoration) checkDeadlines(before, after *facts, knew knowledge) {
 		case old != nil && old.deadline == 0 && !anyIn(r.revoked[p], r.backup.maybe) && !r.backup.facts.has(d.subject) &&
 			!r.mayHaveDeleted(d.tenant, r.backup.knowledge) && !anyIn(r.withdrawn[p], r.backup.maybe) && !r.storeDeletedThere(d, before):
 			r.failf("%s is scheduled for destruction, although nobody destroyed it", d.subject)
-		case old == nil && r.backup.facts.bySubject[d.subject].deadline == 0 && !r.removedHere(d, knew):
+		case old == nil && r.backup.facts.bySubject[d.subject].deadline == 0 && !r.removedHere(d, knew) && !r.returnsScheduled(d, knew):
 			r.failf("%s is restored with a deadline, although nobody destroyed it", d.subject)
 		}
 	}

@@ -28,6 +28,7 @@ func TestRareHistories(t *testing.T) {
 		"a lost key is not deleted with an older key of its name":     (*scenario).reusedTransitName,
 		"a value stays erased in a store that outlived it":            (*scenario).deletedBetweenBackups,
 		"an erasure does not apply to a later store of the same name": (*scenario).recreatedStore,
+		"a key that a restore could not decrypt is not destroyed":     (*scenario).skippedKey,
 		"a deleted store stays empty after it was merged":             (*scenario).mergedStore,
 		"a deleted context does not return with a later version":      (*scenario).deletedContext,
 		"a passkey without a stamp stays removed":                     (*scenario).removedPasskey,
@@ -125,14 +126,18 @@ func (c *scenario) application(s *site) func(*site, directory.Status) {
 	}
 }
 
-func (c *scenario) skippedSecret() {
+func (c *scenario) skippedSecret() { c.underRetiredMasterKey(c.write) }
+
+func (c *scenario) skippedKey() { c.underRetiredMasterKey(func(s *site) { c.do(s, createContext) }) }
+
+func (c *scenario) underRetiredMasterKey(create func(*site)) {
 	a := c.start(5)
 	c.createStore(a)
 	c.rotateMasterKey(a)
 	b := c.promote(a, false)
 	c.rotateMasterKey(b)
 	c.mustSubmit(b, command.RetireMasterKey{Generation: 2, By: c.owner(b), At: c.now + day})
-	c.write(a)
+	create(a)
 	c.merge(b, a)
 	c.merge(a, b)
 }
