@@ -119,8 +119,10 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 	if o.lostChanges() {
 		p.mergeCredentials(&next, then, o)
 	}
-	if !p.merged(tableApplications, current, &next, backup, o) {
-		p.change("is disabled instead", p.changing(tableApplications, current, disabledApplication(current), backup.Stamps, o.partial()))
+	if !p.merged(tableApplications, current, &next, backup, o) { // another application has its new name or certificate
+		next.CreatedBy, next.Certificate, next.KMIPCertificate = current.CreatedBy, current.Certificate, current.KMIPCertificate
+		next.Proved, next.Status, next.DisabledByAdmin = current.Proved, directory.Disabled, true
+		p.change("is disabled instead", p.changing(tableApplications, current, &next, backup.Stamps, o.partial()))
 	}
 }
 

@@ -149,8 +149,9 @@ func (r *restoration) run() {
 	}
 	r.options.At += 1000
 	if again := r.restoreOn(s.clone("")); len(again) != 2 {
+		first := r.plan
 		r.rehearse()
-		r.failf("a repeated restore writes again: %q %q", r.plan.Added.Lines, r.plan.Changed.Lines)
+		r.failf("a repeated restore writes again: %q %q; the first skipped %q", r.plan.Added.Lines, r.plan.Changed.Lines, first.Skipped.Lines)
 	}
 }
 

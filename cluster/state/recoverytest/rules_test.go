@@ -195,7 +195,7 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	}
 	if _, name, ok := strings.Cut(p.what, " in "); ok || strings.HasPrefix(p.what, "manages ") {
 		c := after.Tenant(d.tenant).Context(cmp.Or(name, strings.TrimPrefix(p.what, "manages ")))
-		if c != nil && !anyIn(r.granted[permit{describe(c).subject, exists}], r.backup.maybe) && !r.stillRevoked(p, knew) {
+		if c != nil && !anyIn(r.granted[permit{describe(c).subject, exists}], r.backup.sure) && !r.stillRevoked(p, knew) {
 			return true // the backup's state revoked the grant for another context with this name
 		}
 	}
@@ -203,8 +203,7 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	case *directory.User, *directory.Tenant: // the last owner or operator remains, and the plan says so
 		return skipped && !strings.HasPrefix(p.what, credential)
 	case *directory.Application: // if both sides have changed it, it keeps its creator, who cannot enable it
-		return strings.HasPrefix(p.what, credential+"its creator") && record.DisabledByAdmin ||
-			skipped && record.Status == directory.Disabled // the merged record would be invalid, so it is disabled instead
+		return strings.HasPrefix(p.what, credential+"its creator") && record.DisabledByAdmin
 	case *directory.Context: // the active version and its algorithm remain allowed
 		return skipped && p.what == "allows short keys" || r.needsNoMinimum(p, after, d.tenant, record.Name, "", record.ActiveKey)
 	case *directory.SecretVersion: // its number may have named another value
@@ -263,6 +262,9 @@ func (r *restoration) removedHere(d *description, knew knowledge) bool {
 	case *directory.SecretVersion:
 		if name = secretName(v.SecretRef); v.KMIP {
 			return v.Stamps.Born.IsZero() // its tombstone may have been evicted
+		}
+		if r.releasedFork && v.SealedPath != "" && anyIn(r.removals[name], r.backup.maybe) {
+			return r.reports(versionName(v) + " belongs to a deleted") // its number was taken, and its other path was removed
 		}
 	}
 	return slices.ContainsFunc(r.removals[name], func(event int) bool {
@@ -419,7 +421,8 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||
 				r.reports("store "+v.Store+" is not restored, because a store of another kind") ||
-				r.releasedFork && gone(r.values[v.ID()]...) && r.reports(versionName(v)+" is not restored, because the cluster has erased")
+				r.releasedFork && gone(r.values[v.ID()]...) &&
+					(r.reports(versionName(v)+" is not restored, because the cluster has erased") || anyIn(r.leftOut[d.subject], knew.maybe))
 		}
 		if !excused {
 			r.failf("%s was lost and has not returned; skipped: %q", d.subject, r.plan.Skipped.Lines)
