@@ -119,10 +119,13 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 	if o.lostChanges() {
 		p.mergeCredentials(&next, then, o)
 	}
-	if !p.merged(tableApplications, current, &next, backup, o) { // another application has its new name or certificate
-		next.CreatedBy, next.Certificate, next.KMIPCertificate = current.CreatedBy, current.Certificate, current.KMIPCertificate
-		next.Proved, next.Status, next.DisabledByAdmin = current.Proved, directory.Disabled, true
-		p.change("is disabled instead", p.changing(tableApplications, current, &next, backup.Stamps, o.partial()))
+	if !p.merged(tableApplications, current, &next, backup, o) { // its new owner may have another application of its name
+		next.CreatedBy, next.Status, next.DisabledByAdmin = current.CreatedBy, directory.Disabled, true
+		for _, instead := range []*directory.Application{&next, disabledApplication(current)} {
+			if p.change("is disabled instead", p.changing(tableApplications, current, instead, backup.Stamps, o.partial())) {
+				break
+			}
+		}
 	}
 }
 

@@ -32,8 +32,10 @@ func contextRecovery() recovery[directory.Context] {
 				return
 			}
 			next := *current
-			if current.TransitDeleted() && !r.TransitDeleted() && p.result.Tenant(r.Tenant).Version(r.ActiveKey) == nil {
+			known := func(v *keys.Version) bool { return p.result.Tenant(r.Tenant).Version(v.ID) != nil }
+			if current.TransitDeleted() && !r.TransitDeleted() && !slices.ContainsFunc(p.backup.Tenant(r.Tenant).ContextVersions(r.Name), known) {
 				editTransitKey(&next).Deleted = false // the deletion was of another key, whose versions keep their deadlines
+				p.note(&p.plan.Changed, tablesByName[tableContexts], current, "is no longer deleted, because a lost key has its name")
 			}
 			p.shareName(tableContexts, current, &next, contextNumbers(&next), contextNumbers(r))
 		},
@@ -390,6 +392,10 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 
 func mergeVersion(p *planner, current, backup *keys.Version, o order) {
 	t := tablesByName[tableVersions]
+	if current.State == keys.Destroyed && !wasDestroyed(current) && backup.State != keys.Destroyed {
+		p.note(&p.plan.Skipped, t, current, "is not restored, because an earlier restore stored it as destroyed")
+		return
+	}
 	if backup.State != keys.Destroyed {
 		p.noteCancellation(tableVersions, current, backup, o)
 	}

@@ -52,11 +52,12 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 }
 
 // deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
-// is exempt if the state has kept using the store, unless the cluster has seen the record.
+// is exempt if a state has kept using the store, unless the cluster has seen the record.
 func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
 	own := secretStoreOf(in.txn, r.Tenant, r.Store)
 	return slices.ContainsFunc(storeDeletions(in, r, stamps, createdAt), func(id string) bool {
-		return !stamps.Born.IsZero() || own == nil || !slices.Contains(storeIDs(own), id) || !in.isBackup && in.saw(stamps.Born)
+		outlived := own != nil && slices.Contains(storeIDs(own), id) || !in.isBackup && markedDeleted(in.other.txn, r.Tenant, id)
+		return !stamps.Born.IsZero() || !outlived || !in.isBackup && in.saw(stamps.Born)
 	})
 }
 

@@ -16,27 +16,28 @@ import (
 // TestRareHistories checks the rules on histories that random runs reach only once in many thousand steps.
 func TestRareHistories(t *testing.T) {
 	for name, play := range map[string]func(*scenario){
-		"a secret that a restore skipped is not erased":               (*scenario).skippedSecret,
-		"a secret that was erased before a fork stays erased":         (*scenario).erasedBeforeFork,
-		"a number that a release used twice destroys no value":        (*scenario).reusedNumber,
-		"a value that a restore moved is erased with the original":    (*scenario).movedValue,
-		"a secret that was removed and written again is usable":       (*scenario).rewrittenSecret,
-		"a removal on another site hides no version that it missed":   (*scenario).missedByRemoval,
-		"a lost cancellation of a deletion is reported":               (*scenario).undeletedTransitKey,
-		"evicted tombstones cost no KMIP object":                      (*scenario).evictedTombstones,
-		"a store that outlived its deletion gets its lost values":     (*scenario).outlivedStore,
-		"a lost key is not deleted with an older key of its name":     (*scenario).reusedTransitName,
-		"a value stays erased in a store that outlived it":            (*scenario).deletedBetweenBackups,
-		"an erasure does not apply to a later store of the same name": (*scenario).recreatedStore,
-		"a key that a restore could not decrypt is not destroyed":     (*scenario).skippedKey,
-		"a deleted store stays empty after it was merged":             (*scenario).mergedStore,
-		"a deleted context does not return with a later version":      (*scenario).deletedContext,
-		"a passkey without a stamp stays removed":                     (*scenario).removedPasskey,
-		"a restriction is passed on although it changed no record":    (*scenario).absorbedRestriction,
-		"a fork from the middle of a restore misses no revocation":    (*scenario).forkInRestore,
-		"a version that is erased during a restore stays erased":      (*scenario).erasedInRestore,
-		"a serial number that two sites used revokes no token":        (*scenario).reusedSerial,
-		"a rotation does not take a generation from a restore":        (*scenario).rotationInRestore,
+		"a secret that a restore skipped is not erased":                (*scenario).skippedSecret,
+		"a secret that was erased before a fork stays erased":          (*scenario).erasedBeforeFork,
+		"a number that a release used twice destroys no value":         (*scenario).reusedNumber,
+		"a value that a restore moved is erased with the original":     (*scenario).movedValue,
+		"a secret that was removed and written again is usable":        (*scenario).rewrittenSecret,
+		"a removal on another site hides no version that it missed":    (*scenario).missedByRemoval,
+		"a lost cancellation of a deletion is reported":                (*scenario).undeletedTransitKey,
+		"evicted tombstones cost no KMIP object":                       (*scenario).evictedTombstones,
+		"a store that outlived its deletion gets its lost values":      (*scenario).outlivedStore,
+		"a lost key is not deleted with an older key of its name":      (*scenario).reusedTransitName,
+		"a value stays erased in a store that outlived it":             (*scenario).deletedBetweenBackups,
+		"an erasure does not apply to a later store of the same name":  (*scenario).recreatedStore,
+		"a key that a restore could not decrypt is not destroyed":      (*scenario).skippedKey,
+		"a transit key that was merged and then deleted stays deleted": (*scenario).mergedTransitKey,
+		"a deleted store stays empty after it was merged":              (*scenario).mergedStore,
+		"a deleted context does not return with a later version":       (*scenario).deletedContext,
+		"a passkey without a stamp stays removed":                      (*scenario).removedPasskey,
+		"a restriction is passed on although it changed no record":     (*scenario).absorbedRestriction,
+		"a fork from the middle of a restore misses no revocation":     (*scenario).forkInRestore,
+		"a version that is erased during a restore stays erased":       (*scenario).erasedInRestore,
+		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
+		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(1, &tally{accepted: map[reflect.Type]int{}})
@@ -231,6 +232,19 @@ func (c *scenario) recreatedStore() {
 	c.createStore(a)
 	c.write(a)
 	c.merge(rebuilt, a)
+}
+
+func (c *scenario) mergedTransitKey() {
+	a := c.start(5)
+	b := c.promote(a, false)
+	key := c.createTransitKey(a)
+	c.createTransitKey(b)
+	c.merge(b, a)
+	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
+	c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: key.Name, At: c.now, Wait: day})
+	if c.merge(b, a); !b.view().Tenant(c.tenant).Context(key.Name).TransitDeleted() {
+		c.failf("the key is no longer deleted")
+	}
 }
 
 func (c *scenario) deletedBetweenBackups() {
