@@ -46,12 +46,16 @@ func (g *testCluster) reopen(i int) *Node {
 
 func numberOf(n *Node) int { return int(n.cfg.NodeID[len(n.cfg.NodeID)-1] - '0') }
 
-// awaitAgreement waits until every node has seen all members agree.
+// awaitAgreement waits until every node has seen all members agree. A member that has just restarted or installed a
+// snapshot can miss a comparison, so it requests further ones.
 func (g *testCluster) awaitAgreement() {
 	g.t.Helper()
-	since := time.Now()
-	g.leader().Digests(testContext(g.t))
+	since, due := time.Now(), time.Now()
 	eventually(g.t, "all nodes see equal digests", func() bool {
+		if !time.Now().Before(due) {
+			g.leader().Digests(testContext(g.t))
+			due = time.Now().Add(2 * time.Second)
+		}
 		for _, n := range g.nodes {
 			if s := n.Status().Digests; s.AgreedAt.Before(since) || len(s.Differing) > 0 || s.DivergedAt != 0 {
 				return false
