@@ -74,7 +74,7 @@ func storeDeletions(in *side, r directory.SecretRef, stamps stamp.Set, createdAt
 	})
 }
 
-// mayBeErasedWithStore reports whether a version that deletedWithStore exempts may have been erased all the same. It comes
+// mayBeErasedWithStore reports whether a version that deletedWithStore exempts may have been erased anyway. It comes
 // back with a deadline, so that it is neither usable nor lost.
 func (p *planner) mayBeErasedWithStore(v *directory.SecretVersion) bool {
 	return v.Stamps.Born.IsZero() && len(storeDeletions(p.cluster, v.SecretRef, v.Stamps, v.CreatedAt)) > 0
