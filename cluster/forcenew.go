@@ -32,13 +32,19 @@ type Recovered struct {
 func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
 
 // RecoverIf is like Recover, but first passes the node's latest state to the "check" callback. If the callback returns
-// an error, nothing is changed.
+// an error, RecoverIf changes nothing and returns that error.
 func RecoverIf(cfg Config, check func(*View) error) (*Recovered, error) {
-	r, err := forceNewCluster(cfg, check)
-	if err != nil {
+	var rejected error
+	r, err := forceNewCluster(cfg, func(v *View) error {
+		if check != nil {
+			rejected = check(v)
+		}
+		return rejected
+	})
+	if err != nil && rejected == nil {
 		return nil, fmt.Errorf("cluster: failed to force a new cluster from %s: %w", cfg.Dir, err)
 	}
-	return r, nil
+	return r, err
 }
 
 func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err error) {
@@ -59,10 +65,8 @@ func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err err
 	if err != nil {
 		return nil, err
 	}
-	if check != nil {
-		if err := check(n.View()); err != nil {
-			return nil, err
-		}
+	if err := check(n.View()); err != nil {
+		return nil, err
 	}
 	r := &Recovered{Index: last.Index + 1}
 	for _, m := range n.View().ActiveMembers() {

@@ -46,6 +46,10 @@ func TestRecover(t *testing.T) {
 			mustClose(t, n)
 		}
 		mustClose(t, survivor)
+		dryRun := errors.New("nothing was changed")
+		if _, err := RecoverIf(g.configOf(survivor), func(*View) error { return dryRun }); err == nil || err.Error() != dryRun.Error() {
+			t.Fatalf("got %v, want only the error of the check", err)
+		}
 		for range 2 { // Recover can be repeated
 			r, err := Recover(g.configOf(survivor))
 			if err != nil || r.Index == 0 {
