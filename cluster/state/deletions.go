@@ -49,7 +49,7 @@ func markIfUnseen(txn *memdb.Txn, t *table, record any) {
 	}
 }
 
-// member is a credential within a record: a passkey or a client key.
+// member is a credential within a record: a passkey, a client key, or the record's own password or key.
 type member struct {
 	id   string
 	born stamp.Stamp
@@ -57,22 +57,27 @@ type member struct {
 
 func passkeyMember(k directory.Passkey) member     { return member{k.ID, k.Born} }
 func clientKeyMember(k directory.ClientKey) member { return member{k.ID, k.Born} }
+func ownMember(rekeyed stamp.Stamp) member         { return member{born: rekeyed} }
 
 // membersOf returns the members of a record, which may be nil, and the record's ID.
 func membersOf(record any) (id string, members []member) {
+	var rekeyed stamp.Stamp
 	switch r := record.(type) {
 	case *directory.User:
 		for _, k := range r.Passkeys {
 			members = append(members, passkeyMember(k))
 		}
-		return r.ID, members
+		id, rekeyed = r.ID, r.Rekeyed
 	case *directory.Application:
 		for _, k := range r.ClientKeys {
 			members = append(members, clientKeyMember(k))
 		}
-		return r.ID, members
+		id, rekeyed = r.ID, r.Rekeyed
 	}
-	return "", nil
+	if !rekeyed.IsZero() { // see rekeyOrder for the others
+		members = append(members, ownMember(rekeyed))
+	}
+	return id, members
 }
 
 // markUnseenMembers is markIfUnseen for the members that a write removes from a record. old may be nil.

@@ -120,9 +120,9 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 		p.mergeCredentials(&next, then, o)
 	}
 	if !p.merged(tableApplications, current, &next, backup, o) { // its new owner may have another application of its name
-		next.CreatedBy, next.Status, next.DisabledByAdmin = current.CreatedBy, directory.Disabled, true
-		for _, instead := range []*directory.Application{&next, disabledApplication(current)} {
-			if p.change("is disabled instead", p.changing(tableApplications, current, instead, backup.Stamps, o.partial())) {
+		for _, instead := range []directory.Application{next, *current} { // the merged record may also be too large
+			instead.CreatedBy, instead.Status, instead.DisabledByAdmin = current.CreatedBy, directory.Disabled, true
+			if p.change("is disabled instead", p.changing(tableApplications, current, &instead, backup.Stamps, o.partial())) {
 				break
 			}
 		}
@@ -131,7 +131,7 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 
 // mergeCredentials applies the lost revocations and replacements of an application's credentials.
 func (p *planner) mergeCredentials(next, backup *directory.Application, o order) {
-	rekeyed := p.rekeyOrder(next.Rekeyed, backup.Rekeyed)
+	rekeyed := p.rekeyOrder(next.Tenant, next.ID, next.Rekeyed, backup.Rekeyed)
 	if rekeyed == diverged && next.KeyID != backup.KeyID {
 		p.note(&p.plan.Skipped, tablesByName[tableApplications], next, "keeps the current key, although the backup has "+
 			"another that may be newer; rotate it")

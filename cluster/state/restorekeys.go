@@ -122,9 +122,9 @@ func (p *planner) addKey(table string, record any, tenant, active string) {
 		case p.deletedHere(t, v):
 			v, text = v.Destroy(p.At), "remains destroyed"
 		case isRetired(p.txn, v):
-			p.note(&p.plan.Skipped, t, v, "is restored as destroyed, because its master key was retired")
-			v, text = v.Destroy(p.At), ""
-			v.Reason = unrestorable
+			p.skipKey(tablesByName[table], record, "is not restored, because the master key of its active version was "+
+				"retired; if it holds other versions or keys, create it again and repeat the restore")
+			return
 		}
 		with = append(with, p.addingVersion(v, true))
 	}
@@ -177,7 +177,10 @@ func (p *planner) mergeNumbers(here, there keyNumbers, o order, mayActivate bool
 			active, *here.active = later, later.ID
 		}
 	}
-	*here.minimum = max(*here.minimum, min(minimum, active.Number))
+	if *here.minimum = max(*here.minimum, min(minimum, active.Number)); *here.minimum < minimum {
+		p.note(&p.plan.Skipped, tablesByName[tableVersions], active, "is below the backup's minimum version, but stays the "+
+			"active one; rotate its key, then raise the minimum version")
+	}
 	return writes
 }
 
@@ -342,7 +345,7 @@ const retiredMasterKey = "is not restored, because its master key was retired"
 func restoreVersion(p *planner, v *keys.Version) {
 	switch {
 	case p.isGone(tableContexts, v.Tenant, v.Context) || p.isGone(tableObjects, v.Tenant, v.Object):
-		if wasDestroyed(v) { // another backup may have the version in a key that can be restored
+		if v.State == keys.Destroyed { // another backup may have the version in a key that can be restored
 			p.mark(v.Tenant, tombstoneID(tablesByName[tableVersions], v))
 		}
 	case v.State != keys.Destroyed && isRetired(p.txn, v):
@@ -364,12 +367,6 @@ func (p *planner) scheduleVersion(v *keys.Version) {
 	v.DestroyAt, v.Reason = p.deadline(v.Tenant), cmp.Or(v.Reason, restoredDestruction)
 }
 
-// unrestorable is the reason of a version that a restore has stored as destroyed, only because it could not be decrypted.
-const unrestorable = "its master key was retired before it was restored"
-
-// wasDestroyed reports whether a version's state shows a destruction, which other sites must follow.
-func wasDestroyed(v *keys.Version) bool { return v.State == keys.Destroyed && v.Reason != unrestorable }
-
 // restoredDestruction is the reason for a destruction that a restore schedules.
 const restoredDestruction = "destroyed in a restored backup"
 
@@ -384,7 +381,7 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 	case lost && backup.State == keys.Deactivated && current.State == keys.Active && activeKey(p.backup.txn, backup) == backup.ID:
 		next.State, next.DeactivatedAt, next.Reason = backup.State, backup.DeactivatedAt, backup.Reason // not by a rotation
 	}
-	if wasDestroyed(backup) || lost && backup.DestroyAt != 0 {
+	if backup.State == keys.Destroyed || lost && backup.DestroyAt != 0 {
 		p.scheduleVersion(&next)
 	}
 	return &next
@@ -392,10 +389,6 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 
 func mergeVersion(p *planner, current, backup *keys.Version, o order) {
 	t := tablesByName[tableVersions]
-	if current.State == keys.Destroyed && !wasDestroyed(current) && backup.State != keys.Destroyed {
-		p.note(&p.plan.Skipped, t, current, "is not restored, because an earlier restore stored it as destroyed")
-		return
-	}
 	if backup.State != keys.Destroyed {
 		p.noteCancellation(tableVersions, current, backup, o)
 	}

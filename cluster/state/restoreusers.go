@@ -132,7 +132,7 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 	}
 	next := *current
 	if o.lostChanges() {
-		switch rekeyed := p.rekeyOrder(current.Rekeyed, backup.Rekeyed); {
+		switch rekeyed := p.rekeyOrder(current.Tenant, current.ID, current.Rekeyed, backup.Rekeyed); {
 		case rekeyed == backupNewer:
 			next.Password, next.PasswordBy, next.Rekeyed = backup.Password, backup.PasswordBy, backup.Rekeyed
 		case rekeyed != diverged || current.Password == backup.Password:
@@ -166,12 +166,17 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 
 // rekeyOrder compares the Rekeyed stamps of two versions of a user or application. A lost replacement takes precedence
 // over a password or key without a stamp, because that may be the one that it replaced.
-func (p *planner) rekeyOrder(current, backup stamp.Stamp) order {
-	o := p.cluster.orderOf(current, backup)
-	if o == diverged && current.IsZero() && !backup.IsZero() {
+func (p *planner) rekeyOrder(tenant, record string, current, backup stamp.Stamp) order {
+	switch o := p.cluster.orderOf(current, backup); {
+	case o != diverged:
+		return o
+	case markedDeleted(p.cluster.txn, tenant, ownMember(backup).tombstoneID(record)):
+		return backupOlder
+	case markedDeleted(p.backup.txn, tenant, ownMember(current).tombstoneID(record)), current.IsZero() && !backup.IsZero():
 		return backupNewer
+	default:
+		return diverged
 	}
-	return o
 }
 
 // laterContainment combines the Contained stamps of two versions of a user or application.

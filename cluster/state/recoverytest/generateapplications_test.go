@@ -86,7 +86,7 @@ var applicationCommands = []generator{
 		a := g.application()
 		return command.SetApplicationKey{
 			Tenant: a.Tenant, Application: a.ID, KeyID: g.id("kid"), PublicKey: g.bytes(), SealedKey: g.sealed(a.Tenant),
-			KeepClientKeys: g.coin(),
+			KeepClientKeys: g.coin(), Certificate: oneOf(g.world, nil, nil, statetest.Fill(32, 1), statetest.Fill(32, 2)),
 		}
 	},
 	func(g *gen) command.Command {

@@ -107,7 +107,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 			deleted := anyIn(r.revoked[p], knew.sure) && !anyIn(r.revoked[p], r.backup.maybe)
 			// The deletion of a tenant also deletes its tombstones, and the tenant as a whole is scheduled for deletion.
 			deleted = deleted && (d.subject == d.tenant || !r.mayHaveDeleted(d.tenant, knew))
-			deleted = deleted && !r.returnsScheduled(d, knew)
+			deleted = deleted && !r.returnsScheduled(d, knew) && !r.outlivedItsMaster(d, knew)
 			_, hold := d.record.(*directory.AuditHold)
 			if deleted && !returnsDisabled(d) && (!hold || !anyIn(r.revoked[p], r.unstamped)) && r.stillRevoked(p, r.site.knowledge) {
 				r.failf("%s was deleted and has returned", p.subject)
@@ -151,6 +151,13 @@ func (r *restoration) returnsScheduled(d *description, knew knowledge) bool {
 		}
 	}
 	return ref.Store != "" && r.storeDeleted(r.backup.facts.Tenant(ref.Tenant).SecretStore(ref.Store), knew)
+}
+
+// outlivedItsMaster reports whether an imported key was destroyed with its master key on another site, while this site
+// still has that master key: scheduled for destruction, or after a cancellation.
+func (r *restoration) outlivedItsMaster(d *description, knew knowledge) bool {
+	k, ok := d.record.(*keys.LegacyKey)
+	return ok && r.mayHaveDeleted(describe(r.compared[2].Tenant(k.Tenant).LegacyMaster(k.Master)).subject, knew)
 }
 
 func returnsDisabled(d *description) bool {
@@ -232,7 +239,10 @@ func (r *restoration) needsNoMinimum(p permit, after *facts, tenant, context, ob
 	}
 	n, t := uint32(digit[0]-'0'), after.Tenant(tenant)
 	v := r.backup.facts.Tenant(tenant).VersionNumbered(context, object, n)
-	return n >= t.Version(active).Number || v == nil || !after.permits[permit{v.ID, "decrypts"}]
+	if v == nil || !after.permits[permit{v.ID, "decrypts"}] || n >= t.Version(active).Number {
+		return true
+	}
+	return r.planOutdated && t.Version(active).CreatedAt >= r.options.At // it was rotated since
 }
 
 // checkDeadlines checks that a destruction has a cause and a full waiting period.
@@ -388,12 +398,13 @@ func (r *restoration) checkPolicies(before, after *facts) {
 }
 
 func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
+	const activeRetired = " is not restored, because the master key of its active version was retired"
 	from := r.backup.facts
 	gone := func(subjects ...string) bool {
 		return slices.ContainsFunc(subjects, func(s string) bool { return r.mayHaveDeleted(s, knew) })
 	}
 	contextGone := func(t *state.TenantView, name string) bool {
-		return gone(describe(t.Context(name)).subject) ||
+		return gone(describe(t.Context(name)).subject) || r.reports("context "+name+activeRetired) ||
 			slices.ContainsFunc(t.ContextVersions(name), func(v *keys.Version) bool { return gone("context of " + v.ID) })
 	}
 	retired := func(generation uint32) bool {
@@ -416,7 +427,7 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}]
 		case *keys.Version:
 			excused = gone(v.ID, keyOf(from.View, v)) || contextGone(t, v.Context) || retired(v.MasterKey()) ||
-				r.reports("key "+v.Object+" is not restored, because a key of another kind")
+				r.reports("key "+v.Object+" is not restored, because a key of another kind") || r.reports("key "+v.Object+activeRetired)
 		case *directory.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||

@@ -29,12 +29,17 @@ func TestRareHistories(t *testing.T) {
 		"a value stays erased in a store that outlived it":             (*scenario).deletedBetweenBackups,
 		"an erasure does not apply to a later store of the same name":  (*scenario).recreatedStore,
 		"a key that a restore could not decrypt is not destroyed":      (*scenario).skippedKey,
+		"a site that retired a master key costs no other site a key":   (*scenario).retiredOnAnotherSite,
+		"a key under a retired master key keeps its other versions":    (*scenario).partlyRetiredKey,
+		"an application that cannot change owner loses its old key":    (*scenario).conflictingHandOver,
 		"a transit key that was merged and then deleted stays deleted": (*scenario).mergedTransitKey,
 		"a deleted store stays empty after it was merged":              (*scenario).mergedStore,
 		"a deleted context does not return with a later version":       (*scenario).deletedContext,
 		"a passkey without a stamp stays removed":                      (*scenario).removedPasskey,
 		"a restriction is passed on although it changed no record":     (*scenario).absorbedRestriction,
 		"a fork from the middle of a restore misses no revocation":     (*scenario).forkInRestore,
+		"a key that is replaced during a restore stays replaced":       (*scenario).rekeyedInRestore,
+		"a minimum version that cannot be raised is reported":          (*scenario).blockedActiveVersion,
 		"a version that is erased during a restore stays erased":       (*scenario).erasedInRestore,
 		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
 		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
@@ -132,15 +137,71 @@ func (c *scenario) skippedSecret() { c.underRetiredMasterKey(c.write) }
 func (c *scenario) skippedKey() { c.underRetiredMasterKey(func(s *site) { c.do(s, createContext) }) }
 
 func (c *scenario) underRetiredMasterKey(create func(*site)) {
-	a := c.start(5)
-	c.createStore(a)
-	c.rotateMasterKey(a)
-	b := c.promote(a, false)
-	c.rotateMasterKey(b)
-	c.mustSubmit(b, command.RetireMasterKey{Generation: 2, By: c.owner(b), At: c.now + day})
+	a, b := c.retireOnOneSite()
 	create(a)
 	c.merge(b, a)
 	c.merge(a, b)
+}
+
+// retireOnOneSite returns a site, and a fork of it that has retired the site's master key.
+func (c *scenario) retireOnOneSite() (a, retired *site) {
+	a = c.start(5)
+	c.createStore(a)
+	c.rotateMasterKey(a)
+	retired = c.promote(a, false)
+	c.rotateMasterKey(retired)
+	c.mustSubmit(retired, command.RetireMasterKey{Generation: 2, By: c.owner(retired), At: c.now + day})
+	return a, retired
+}
+
+func (c *scenario) retiredOnAnotherSite() {
+	a, retired := c.retireOnOneSite()
+	third := c.promote(a, false)
+	id := c.createTransitKey(a).ActiveKey
+	c.merge(retired, a)
+	c.merge(third, retired)
+	if c.merge(third, a); !third.view().Tenant(c.tenant).Version(id).Allows(keys.Protect, false) {
+		c.failf("the key does not encrypt")
+	}
+}
+
+func (c *scenario) partlyRetiredKey() {
+	a, retired := c.retireOnOneSite()
+	key := c.createTransitKey(a)
+	var other keys.Version
+	c.do(a, func(g *gen) command.Command {
+		other = g.contextVersion(key, 2)
+		other.Generation = 1
+		return command.RotateContext{Version: other}
+	}, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 3)} })
+	c.merge(retired, a)
+	c.createTransitKey(retired)
+	if c.merge(retired, a); !retired.view().Tenant(c.tenant).Version(other.ID).Allows(keys.Process, false) {
+		c.failf("the version under the other master key does not decrypt")
+	}
+}
+
+// conflictingHandOver loses a hand-over and a new certificate. The cluster has given both the name and the certificate to
+// another application of the new owner.
+func (c *scenario) conflictingHandOver() {
+	a := c.start(5)
+	c.application(a)
+	old := a.view().Tenant(c.tenant).Applications()[0]
+	heir := statetest.NewUser(c.tenant, "heir")
+	heir.User.Roles = []directory.Role{directory.Owner, directory.Operator}
+	c.mustSubmit(a, heir)
+	b, certificate := c.promote(a, false), statetest.Fill(32, 1)
+	c.mustSubmit(a, command.ContainPerson{Tenant: c.tenant, User: old.CreatedBy, NotBefore: c.now, Heir: heir.User.ID})
+	c.mustSubmit(a, command.SetApplicationKey{Tenant: c.tenant, Application: old.ID, KeyID: "new", Certificate: certificate})
+	c.do(b, func(g *gen) command.Command {
+		rival := g.newApplication(c.tenant)
+		rival.Name, rival.CreatedBy, rival.Certificate = old.Name, heir.User.ID, certificate
+		return command.CreateApplication{Application: rival}
+	})
+	c.merge(b, a)
+	if got := b.view().Application(old.ID); !got.DisabledByAdmin || got.KeyID != "new" || got.NotBefore == old.NotBefore {
+		c.failf("the application lacks a lost revocation: %+v", got)
+	}
 }
 
 func (c *scenario) erasedBeforeFork() {
@@ -372,6 +433,36 @@ func (c *scenario) forkInRestore() {
 	c.must(c.restoreSteps(a, from, 100, func() { standby = c.promote(a, false) }))
 	a.knowledge = knowledge{a.sure.union(from.sure), a.maybe.union(from.maybe)}
 	c.merge(standby, a)
+}
+
+func (c *scenario) rekeyedInRestore() {
+	a := c.start(5)
+	c.application(a)
+	b, id := c.promote(a, false), a.view().Tenant(c.tenant).Applications()[0].ID
+	rekey := func(g *gen) command.Command {
+		return command.SetApplicationKey{Tenant: c.tenant, Application: id, KeyID: g.id("kid"), PublicKey: g.bytes(), SealedKey: g.sealed(c.tenant)}
+	}
+	c.do(a, rekey, createToken)
+	c.must(c.restoreSteps(b, c.snapshot(a), 1, func() {})) // the key comes back, but not the token
+	b.maybe = b.maybe.union(a.maybe)
+	c.do(b, rekey)
+	if c.merge(a, b); a.view().Application(id).KeyID != b.view().Application(id).KeyID {
+		c.failf("the replaced key still works")
+	}
+}
+
+func (c *scenario) blockedActiveVersion() {
+	a := c.start(5)
+	key := c.createTransitKey(a)
+	b := c.promote(a, false)
+	c.mustSubmit(b, command.SetVersionState{Tenant: c.tenant, Key: key.ActiveKey, State: keys.Deactivated, At: c.now})
+	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
+	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: key.Name, Minimum: 2})
+	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 1 {
+		c.failf("the plan does not ask to raise the minimum version: %+v", plan)
+	}
+	c.merge(b, a)
 }
 
 func (c *scenario) erasedInRestore() {
