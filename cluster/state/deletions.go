@@ -57,7 +57,7 @@ type member struct {
 
 func passkeyMember(k directory.Passkey) member     { return member{k.ID, k.Born} }
 func clientKeyMember(k directory.ClientKey) member { return member{k.ID, k.Born} }
-func ownMember(rekeyed stamp.Stamp) member         { return member{born: rekeyed} }
+func rekeyMember(at stamp.Stamp) member            { return member{born: at} }
 
 // membersOf returns the members of a record, which may be nil, and the record's ID.
 func membersOf(record any) (id string, members []member) {
@@ -74,8 +74,8 @@ func membersOf(record any) (id string, members []member) {
 		}
 		id, rekeyed = r.ID, r.Rekeyed
 	}
-	if !rekeyed.IsZero() { // see rekeyOrder for the others
-		members = append(members, ownMember(rekeyed))
+	if !rekeyed.IsZero() { // rekeyOrder needs no tombstone for one without a stamp
+		members = append(members, rekeyMember(rekeyed))
 	}
 	return id, members
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/hashicorp/go-memdb"
@@ -123,7 +124,7 @@ func (p *planner) addKey(table string, record any, tenant, active string) {
 			v, text = v.Destroy(p.At), "remains destroyed"
 		case isRetired(p.txn, v):
 			p.skipKey(tablesByName[table], record, "is not restored, because the master key of its active version was "+
-				"retired; if it holds other versions or keys, create it again and repeat the restore")
+				"retired; for its other versions and keys, create it again with its restrictions and grants, and repeat the restore")
 			return
 		}
 		with = append(with, p.addingVersion(v, true))
@@ -178,8 +179,10 @@ func (p *planner) mergeNumbers(here, there keyNumbers, o order, mayActivate bool
 		}
 	}
 	if *here.minimum = max(*here.minimum, min(minimum, active.Number)); *here.minimum < minimum {
-		p.note(&p.plan.Skipped, tablesByName[tableVersions], active, "is below the backup's minimum version, but stays the "+
-			"active one; rotate its key, then raise the minimum version")
+		p.last = append(p.last, func() { // the other changes to the key count as applied; see absorbing
+			p.note(&p.plan.Skipped, tablesByName[tableVersions], active, fmt.Sprintf("is still the active version, so the "+
+				"backup's minimum version does not apply; rotate its key, then raise the minimum version to %d", minimum))
+		})
 	}
 	return writes
 }
@@ -275,11 +278,20 @@ func (p *planner) keepsVersionOf(c *directory.Context) bool {
 
 func restoreNamedKey(p *planner, r *keys.Object) {
 	t := tablesByName[tableObjects]
+	context, gone := p.backup.Tenant(r.Tenant).Context(r.Context), p.isGone(tableContexts, r.Tenant, r.Context)
 	switch current := p.result.Tenant(r.Tenant).Object(r.Name); {
-	case p.isGone(tableContexts, r.Tenant, r.Context):
+	case gone && p.deletedHere(tablesByName[tableContexts], context):
 		p.staysDeleted(t, r)
+	case gone:
+		p.skipKey(t, r, "is not restored, because its context is not")
 	case current == nil:
-		p.addKey(tableObjects, r, r.Tenant, r.ActiveKey)
+		next := *r
+		if active := p.backup.Tenant(r.Tenant).Version(r.ActiveKey); active != nil && !r.Disabled &&
+			blocksOf(p.backup.View, active)&^blocksOf(p.result, active)&contextDisabled != 0 {
+			next.Disabled = true
+			p.note(&p.plan.Kept, t, r, "remains unusable: it is disabled, because its context is disabled in the backup")
+		}
+		p.addKey(tableObjects, &next, r.Tenant, r.ActiveKey)
 	case current.Context != r.Context || current.Algorithm != r.Algorithm || current.Protection != r.Protection:
 		p.skipKey(t, r, "is not restored, because a key of another kind has its name")
 	default:

@@ -170,9 +170,9 @@ func (p *planner) rekeyOrder(tenant, record string, current, backup stamp.Stamp)
 	switch o := p.cluster.orderOf(current, backup); {
 	case o != diverged:
 		return o
-	case markedDeleted(p.cluster.txn, tenant, ownMember(backup).tombstoneID(record)):
+	case markedDeleted(p.cluster.txn, tenant, rekeyMember(backup).tombstoneID(record)):
 		return backupOlder
-	case markedDeleted(p.backup.txn, tenant, ownMember(current).tombstoneID(record)), current.IsZero() && !backup.IsZero():
+	case markedDeleted(p.backup.txn, tenant, rekeyMember(current).tombstoneID(record)), current.IsZero() && !backup.IsZero():
 		return backupNewer
 	default:
 		return diverged

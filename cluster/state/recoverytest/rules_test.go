@@ -157,7 +157,11 @@ func (r *restoration) returnsScheduled(d *description, knew knowledge) bool {
 // still has that master key: scheduled for destruction, or after a cancellation.
 func (r *restoration) outlivedItsMaster(d *description, knew knowledge) bool {
 	k, ok := d.record.(*keys.LegacyKey)
-	return ok && r.mayHaveDeleted(describe(r.compared[2].Tenant(k.Tenant).LegacyMaster(k.Master)).subject, knew)
+	if !ok {
+		return false
+	}
+	m := r.compared[2].Tenant(k.Tenant).LegacyMaster(k.Master)
+	return !m.Destroyed() && (m.Scheduled() || !r.stillRevoked(permit{describe(m).subject, usable}, knew))
 }
 
 func returnsDisabled(d *description) bool {
@@ -398,19 +402,21 @@ func (r *restoration) checkPolicies(before, after *facts) {
 }
 
 func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
-	const activeRetired = " is not restored, because the master key of its active version was retired"
 	from := r.backup.facts
 	gone := func(subjects ...string) bool {
 		return slices.ContainsFunc(subjects, func(s string) bool { return r.mayHaveDeleted(s, knew) })
-	}
-	contextGone := func(t *state.TenantView, name string) bool {
-		return gone(describe(t.Context(name)).subject) || r.reports("context "+name+activeRetired) ||
-			slices.ContainsFunc(t.ContextVersions(name), func(v *keys.Version) bool { return gone("context of " + v.ID) })
 	}
 	retired := func(generation uint32) bool {
 		return slices.ContainsFunc(after.MasterKeys(), func(m *directory.MasterKey) bool {
 			return m.Generation == generation && m.RetiredAt != 0
 		})
+	}
+	activeRetired := func(t *state.TenantView, key, active string) bool {
+		return retired(t.Version(active).MasterKey()) && r.reports(key+" is not restored, because the master key of its active")
+	}
+	contextGone := func(t *state.TenantView, name string) bool {
+		return gone(describe(t.Context(name)).subject) || activeRetired(t, "context "+name, t.Context(name).ActiveKey) ||
+			slices.ContainsFunc(t.ContextVersions(name), func(v *keys.Version) bool { return gone("context of " + v.ID) })
 	}
 	for _, d := range from.subjects {
 		if after.has(d.subject) || gone(d.tenant) {
@@ -427,7 +433,8 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}]
 		case *keys.Version:
 			excused = gone(v.ID, keyOf(from.View, v)) || contextGone(t, v.Context) || retired(v.MasterKey()) ||
-				r.reports("key "+v.Object+" is not restored, because a key of another kind") || r.reports("key "+v.Object+activeRetired)
+				r.reports("key "+v.Object+" is not restored, because a key of another kind") ||
+				v.Object != "" && activeRetired(t, "key "+v.Object, numbersOf(from, v).active)
 		case *directory.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||

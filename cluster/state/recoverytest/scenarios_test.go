@@ -31,6 +31,7 @@ func TestRareHistories(t *testing.T) {
 		"a key that a restore could not decrypt is not destroyed":      (*scenario).skippedKey,
 		"a site that retired a master key costs no other site a key":   (*scenario).retiredOnAnotherSite,
 		"a key under a retired master key keeps its other versions":    (*scenario).partlyRetiredKey,
+		"a key of a disabled context stays unusable under its name":    (*scenario).keyOfDisabledContext,
 		"an application that cannot change owner loses its old key":    (*scenario).conflictingHandOver,
 		"a transit key that was merged and then deleted stays deleted": (*scenario).mergedTransitKey,
 		"a deleted store stays empty after it was merged":              (*scenario).mergedStore,
@@ -174,10 +175,27 @@ func (c *scenario) partlyRetiredKey() {
 		other.Generation = 1
 		return command.RotateContext{Version: other}
 	}, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 3)} })
+	c.do(a, createKey)
+	plan, err := c.snapshot(a).Plan(retired.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 2 {
+		c.failf("the plan does not list the context and its key as not restorable: %+v", plan)
+	}
 	c.merge(retired, a)
 	c.createTransitKey(retired)
 	if c.merge(retired, a); !retired.view().Tenant(c.tenant).Version(other.ID).Allows(keys.Process, false) {
 		c.failf("the version under the other master key does not decrypt")
+	}
+}
+
+func (c *scenario) keyOfDisabledContext() {
+	a := c.start(5)
+	b := c.promote(a, false)
+	context := c.createTransitKey(a)
+	c.createTransitKey(b)
+	c.do(a, createKey)
+	c.mustSubmit(a, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: directory.Disabled})
+	if c.merge(b, a); !b.view().Tenant(c.tenant).Objects()[0].Disabled {
+		c.failf("the key is usable in the enabled context of the same name")
 	}
 }
 
@@ -454,15 +472,24 @@ func (c *scenario) rekeyedInRestore() {
 func (c *scenario) blockedActiveVersion() {
 	a := c.start(5)
 	key := c.createTransitKey(a)
+	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: key.Name, Minimum: 1})
 	b := c.promote(a, false)
 	c.mustSubmit(b, command.SetVersionState{Tenant: c.tenant, Key: key.ActiveKey, State: keys.Deactivated, At: c.now})
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: key.Name, Minimum: 2})
+	setStatus := func(s *site, status directory.Status) {
+		c.mustSubmit(s, command.SetContextStatus{Tenant: c.tenant, Name: key.Name, Status: status})
+	}
+	setStatus(a, directory.Disabled)
+	setStatus(b, directory.Disabled)
+	third := c.promote(b, false)
+	setStatus(third, directory.Enabled)
 	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 1 {
 		c.failf("the plan does not ask to raise the minimum version: %+v", plan)
 	}
 	c.merge(b, a)
+	c.merge(third, b) // the report must not keep the other restriction from being passed on
 }
 
 func (c *scenario) erasedInRestore() {
