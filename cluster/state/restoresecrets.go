@@ -267,6 +267,7 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 		deleted: func(p *planner, r *directory.SecretVersion) {
 			if t := tablesByName[tableSecretVersions]; erasureInDoubt(p.cluster, r) {
 				p.note(&p.plan.Skipped, t, r, "is not restored, because the cluster has erased a version with its number")
+				p.mark(r.Tenant, doubtID(r))
 			} else {
 				p.staysDeleted(t, r)
 			}
@@ -329,8 +330,15 @@ func numberErased(in *side, v *directory.SecretVersion) bool {
 // erasureInDoubt reports whether only its number suggests that a state has erased a version. Before protocol version 5,
 // two sites could give one number to different values. In doubt, the cluster stays as it is, and the plan says so.
 func erasureInDoubt(in *side, v *directory.SecretVersion) bool {
-	return v.Stamps.Born.IsZero() && !in.saw(v.Stamps.Born) && numberErased(in, v) && v.Number > in.sharedThrough(v.SecretRef) &&
+	return v.Stamps.Born.IsZero() && (!in.saw(v.Stamps.Born) || markedDeleted(in.txn, v.Tenant, doubtID(v))) &&
+		numberErased(in, v) && v.Number > in.sharedThrough(v.SecretRef) &&
 		!markedDeleted(in.txn, v.Tenant, tombstoneID(tablesByName[tableSecretVersions], v))
+}
+
+// doubtID marks, in the table of tombstones, a version that a restore has left out in doubt. The state has seen the
+// version since, but never had it.
+func doubtID(v *directory.SecretVersion) string {
+	return "?" + tombstoneID(tablesByName[tableSecretVersions], v)
 }
 
 // beganInOneStore reports whether a version's store was created by the same write in both states. Secrets without stamps

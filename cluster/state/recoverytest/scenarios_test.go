@@ -19,6 +19,7 @@ func TestRareHistories(t *testing.T) {
 		"a secret that a restore skipped is not erased":                (*scenario).skippedSecret,
 		"a secret that was erased before a fork stays erased":          (*scenario).erasedBeforeFork,
 		"a number that a release used twice destroys no value":         (*scenario).reusedNumber,
+		"a value that a restore left out in doubt is not destroyed":    (*scenario).leftOutInDoubt,
 		"a value that a restore moved is erased with the original":     (*scenario).movedValue,
 		"a secret that was removed and written again is usable":        (*scenario).rewrittenSecret,
 		"a removal on another site hides no version that it missed":    (*scenario).missedByRemoval,
@@ -239,6 +240,23 @@ func (c *scenario) reusedNumber() {
 	c.erase(a, 1)
 	c.write(b)
 	c.merge(b, a)
+}
+
+func (c *scenario) leftOutInDoubt() {
+	a := c.start(4)
+	c.createStore(a)
+	c.write(a)
+	b := c.promote(a, true)
+	c.write(a)
+	c.write(b)
+	c.finalize(a)
+	c.erase(a, 2)
+	from := c.snapshot(b)
+	c.restore(a, from, false, false)
+	rebuilt := c.promote(from.site, false)
+	if c.merge(rebuilt, a); rebuilt.view().Tenant(c.tenant).SecretVersion(statetest.Cellar, "db", 2).DestroyAt != 0 {
+		c.failf("the value is scheduled for destruction")
+	}
 }
 
 func (c *scenario) movedValue() {
