@@ -1,9 +1,14 @@
 """Basic application usage against a real node."""
 
 import asyncio
+import socket
 from pathlib import Path
 
-from cryptoserve_appliance import AsyncCryptoServe, CryptoServe
+import httpx
+
+from cryptoserve_appliance import AsyncCryptoServe, CryptoServe, files, run
+
+from .conftest import Node
 
 
 def test_round_trip(signed_in: Path) -> None:
@@ -11,6 +16,13 @@ def test_round_trip(signed_in: Path) -> None:
     crypto = CryptoServe(app_name="intake", team="web", environment="test", contexts=["user-pii"])
     sealed = crypto.encrypt(b"hello", context="user-pii", associated_data=b"row 7")
     assert crypto.decrypt(sealed, context="user-pii", associated_data=b"row 7") == b"hello"
+
+
+def test_requests_are_not_delayed(node: Node) -> None:
+    """Nagle's algorithm is off with every supported httpx version."""
+    with httpx.Client(verify=run.trust(files.Place([node.url], node.ca))) as client:
+        connection = client.get(node.url + "/health/live").extensions["network_stream"].get_extra_info("socket")
+        assert connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
 
 
 def test_round_trip_awaited(signed_in: Path) -> None:

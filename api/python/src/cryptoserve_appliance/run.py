@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import socket
 import ssl
 import time
 from concurrent import futures
@@ -28,12 +29,25 @@ BROKEN = (httpx.TransportError, ssl.SSLError)  # older httpx versions do not wra
 NOT_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError, httpx.UnsupportedProtocol)
 
 
+class _Undelayed(ssl.SSLSocket):
+    """A socket without Nagle's algorithm, which older httpcore versions leave on.
+
+    A request body would otherwise wait up to 40 ms for the acknowledgment of its headers.
+    """
+
+    def do_handshake(self, block: bool = False) -> None:
+        """Sets the option and performs the handshake."""
+        self.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        super().do_handshake(block)
+
+
 def trust(place: Place, cert: Optional[Certificate] = None) -> ssl.SSLContext:
     """Returns a TLS context that trusts the cluster's CAs and presents the client certificate, if any."""
     try:
         context = ssl.create_default_context(cadata=place.ca)
     except ssl.SSLError:
         raise CertificateError(f"{place.ca_source} contains no certificate in PEM format", sent=False) from None
+    context.sslsocket_class = _Undelayed
     if cert is not None:
         parts: Tuple[Any, ...] = tuple(cert) if isinstance(cert, (tuple, list)) else (cert,)
         certificate, key, password = (*parts, None, None)[:3]
