@@ -21,8 +21,14 @@ type violation struct {
 	Where []string `json:"where"`
 }
 
-// checkAccessibility runs axe with the WCAG 2.2 AA rules.
-const checkAccessibility = `axe.run({runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]}).then((r) =>
+// axeRules selects the WCAG 2.2 AA rules for each theme. The dark theme changes only colors, so it repeats only their rules.
+var axeRules = map[string]string{
+	"light": `["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]`,
+	"dark":  `["color-contrast", "link-in-text-block"]`,
+}
+
+// checkAccessibility runs axe with the given rules. It collects details only for violations, which is much faster.
+const checkAccessibility = `axe.run({runOnly: %s, resultTypes: ["violations"]}).then((r) =>
   r.violations.map((v) => ({id: v.id, help: v.help, where: v.nodes.map((n) => n.html + " " + n.failureSummary)})))`
 
 // wide returns what is wider than a screen, so that people would have to scroll to it.
@@ -96,6 +102,7 @@ func capturePage(b *browser, axe, name, path string) {
 	if status, err := chromedp.Run(b.ctx, chromedp.Evaluate[int](`performance.getEntriesByType("navigation")[0].responseStatus`)); err != nil || status != 200 {
 		b.t.Errorf("%s answers %d: %v", path, status, err)
 	}
+	b.do("load axe", chromedp.Evaluate[chromedp.Void](axe+";undefined"))
 	act := strings.HasPrefix(name, "do-")
 	for _, colours := range []string{"light", "dark"} {
 		for _, at := range []screen{desk, phone} {
@@ -111,8 +118,7 @@ func capturePage(b *browser, axe, name, path string) {
 		if act && colours == "dark" {
 			continue
 		}
-		b.do("load axe", chromedp.Evaluate[chromedp.Void](axe+";undefined"))
-		findings, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]violation](checkAccessibility, chromedp.EvalAwaitPromise))
+		findings, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]violation](fmt.Sprintf(checkAccessibility, axeRules[colours]), chromedp.EvalAwaitPromise))
 		if err != nil {
 			b.t.Fatalf("%s: axe: %v", path, err)
 		}
