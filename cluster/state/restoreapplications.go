@@ -155,15 +155,15 @@ func (p *planner) mergeCredentials(next, backup *directory.Application, o order)
 	switch {
 	case o == backupNewer:
 		next.CreatedBy = backup.CreatedBy
-	case next.CreatedBy != backup.CreatedBy && (!p.containedHere(backup.CreatedBy) || p.rekeyedThere(next.CreatedBy)):
+	case next.CreatedBy != backup.CreatedBy && (!p.containedHere(backup.CreatedBy) || p.containedThere(next.CreatedBy)):
 		next.Status, next.DisabledByAdmin = directory.Disabled, true // the former owner must not regain it
 	}
 }
 
-// rekeyedThere reports whether the backup's state may have responded to an incident of a user, unknown to the cluster.
-func (p *planner) rekeyedThere(user string) bool {
+// containedThere reports whether the backup's state may have responded to an incident of a user, unknown to the cluster.
+func (p *planner) containedThere(user string) bool {
 	u := p.backup.User(user)
-	return u == nil || !p.cluster.saw(u.Rekeyed)
+	return u == nil || !p.cluster.saw(u.Rekeyed) || !u.Contained.IsZero() && !p.cluster.saw(u.Contained)
 }
 
 // sealedKeyOf returns the sealed form of the backup's key, preferring a copy that the cluster has re-encrypted.

@@ -282,7 +282,8 @@ func (r *restoration) removedHere(d *description, knew knowledge) bool {
 		}
 	}
 	return slices.ContainsFunc(r.removals[name], func(event int) bool {
-		return knew.maybe.has(event) && (!r.backup.sure.has(event) || r.canceledThere(d))
+		unfinished := r.backup.maybe.has(event) && !r.backup.sure.has(event) // the backup has part of a restore that knew it
+		return unfinished || knew.maybe.has(event) && (!r.backup.sure.has(event) || r.canceledThere(d))
 	})
 }
 

@@ -34,6 +34,7 @@ func TestRareHistories(t *testing.T) {
 		"a key under a retired master key keeps its other versions":    (*scenario).partlyRetiredKey,
 		"a key of a disabled context stays unusable under its name":    (*scenario).keyOfDisabledContext,
 		"an application that cannot change owner loses its old key":    (*scenario).conflictingHandOver,
+		"a restored user does not undo the hand-over to an heir":       (*scenario).restoredFormerOwner,
 		"a transit key that was merged and then deleted stays deleted": (*scenario).mergedTransitKey,
 		"a deleted store stays empty after it was merged":              (*scenario).mergedStore,
 		"a deleted context does not return with a later version":       (*scenario).deletedContext,
@@ -221,6 +222,22 @@ func (c *scenario) conflictingHandOver() {
 	if got := b.view().Application(old.ID); !got.DisabledByAdmin || got.KeyID != "new" || got.NotBefore == old.NotBefore {
 		c.failf("the application lacks a lost revocation: %+v", got)
 	}
+}
+
+func (c *scenario) restoredFormerOwner() {
+	a := c.start(5)
+	setStatus := c.application(a)
+	owner, heir := c.owner(a), statetest.NewUser(c.tenant, "heir")
+	heir.User.Roles = []directory.Role{directory.Owner, directory.Operator}
+	c.mustSubmit(a, heir)
+	old, b := c.snapshot(a), c.promote(a, false)
+	c.mustSubmit(a, command.ContainPerson{Tenant: c.tenant, User: owner, Left: true, Heir: heir.User.ID})
+	c.mustSubmit(a, command.DeleteUser{Tenant: c.tenant, User: owner})
+	c.restore(a, old, false, false)
+	c.mustSubmit(b, command.ContainPerson{Tenant: c.tenant, User: heir.User.ID, NotBefore: c.now})
+	setStatus(b, directory.Disabled)
+	setStatus(b, directory.Enabled)
+	c.merge(b, a)
 }
 
 func (c *scenario) erasedBeforeFork() {
