@@ -30,7 +30,7 @@ func (p *planner) restoreObject(backup *directory.Secret) {
 	if next != backup {
 		text += "; it is renamed, because a current object has its name"
 	}
-	if backup.Stamps.Born.IsZero() && !p.backup.saw(stamp.Stamp{}) && pruned(p.cluster.View, backup) || p.mayBeErasedWithStore(v) {
+	if backup.Stamps.Born.IsZero() && !p.backup.saw(stamp.Stamp{}) && pruned(p.cluster.View, backup) || mayBeErasedWithStore(p.cluster, v) {
 		next, text = p.destroyedObject(next, &material), "may have been erased, and is restored as destroyed"
 	}
 	p.addAs(text, p.adding(tableSecrets, next), p.adding(tableSecretVersions, &material))

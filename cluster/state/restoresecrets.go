@@ -74,10 +74,10 @@ func storeDeletions(in *side, r directory.SecretRef, stamps stamp.Set, createdAt
 	})
 }
 
-// mayBeErasedWithStore reports whether a version that deletedWithStore exempts may have been erased anyway. It comes
-// back with a deadline, so that it is neither usable nor lost.
-func (p *planner) mayBeErasedWithStore(v *directory.SecretVersion) bool {
-	return v.Stamps.Born.IsZero() && len(storeDeletions(p.cluster, v.SecretRef, v.Stamps, v.CreatedAt)) > 0
+// mayBeErasedWithStore reports whether a state may have erased a version that deletedWithStore exempts. Such a version
+// comes back from a backup with a deadline, so that it is neither usable nor lost. If the cluster has it, it is reported.
+func mayBeErasedWithStore(in *side, v *directory.SecretVersion) bool {
+	return v.Stamps.Born.IsZero() && len(storeDeletions(in, v.SecretRef, v.Stamps, v.CreatedAt)) > 0
 }
 
 func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
@@ -164,7 +164,7 @@ func (p *planner) addingNewest(s *directory.Secret) []write {
 // version goes the way of the others.
 func (p *planner) addingSecretVersion(v *directory.SecretVersion, s *directory.Secret) write {
 	next := *v
-	if v.DestroyAt == 0 && (v.Number <= s.RemovedThrough || p.mayBeErasedWithStore(v)) {
+	if v.DestroyAt == 0 && (v.Number <= s.RemovedThrough || mayBeErasedWithStore(p.cluster, v)) {
 		p.scheduleSecretVersion(&next)
 		p.joinsDeletion(tableSecretVersions, &next, &next.Stamps)
 	}
@@ -366,9 +366,14 @@ func (s *side) sharedThrough(r directory.SecretRef) uint32 {
 }
 
 func keepSecretVersion(p *planner, v *directory.SecretVersion) {
-	if t := tablesByName[tableSecretVersions]; erasureInDoubt(p.backup, v) && !p.cluster.saw(v.Stamps.Born) {
+	switch t := tablesByName[tableSecretVersions]; {
+	case p.cluster.saw(v.Stamps.Born):
+		p.keepNewer(t, v)
+	case erasureInDoubt(p.backup, v):
 		p.note(&p.plan.Skipped, t, v, "is kept, although the backup has erased a version with its number; destroy it if that is the same value")
-	} else {
+	case mayBeErasedWithStore(p.backup, v):
+		p.note(&p.plan.Skipped, t, v, "is kept, although the backup shows a deletion of its store; destroy it if it was in that store")
+	default:
 		p.keepNewer(t, v)
 	}
 }

@@ -319,6 +319,9 @@ func (r *restoration) reports(text string) bool {
 
 // versionName returns the name of a secret version in a plan.
 func versionName(v *directory.SecretVersion) string {
+	if v.KMIP {
+		return v.Name()
+	}
 	return fmt.Sprintf("%s/%s v%d", v.Store, v.Path, v.Number)
 }
 

@@ -27,6 +27,7 @@ func TestRareHistories(t *testing.T) {
 		"evicted tombstones cost no KMIP object":                       (*scenario).evictedTombstones,
 		"a store that outlived its deletion gets its lost values":      (*scenario).outlivedStore,
 		"a lost key is not deleted with an older key of its name":      (*scenario).reusedTransitName,
+		"a value that may have been erased with its store is reported": (*scenario).erasedWithOutlivedStore,
 		"a value stays erased in a store that outlived it":             (*scenario).deletedBetweenBackups,
 		"an erasure does not apply to a later store of the same name":  (*scenario).recreatedStore,
 		"a key that a restore could not decrypt is not destroyed":      (*scenario).skippedKey,
@@ -373,6 +374,18 @@ func (c *scenario) deletedBetweenBackups() {
 	c.restore(rebuilt, older, false, false)
 }
 
+func (c *scenario) erasedWithOutlivedStore() {
+	a := c.start(4)
+	c.createStore(a)
+	outlived := c.promote(a, false)
+	c.write(a)
+	third := c.promote(a, false)
+	c.erase(a, 1)
+	c.mustSubmit(a, command.DeleteSecretStore{Tenant: c.tenant, Name: statetest.Cellar, At: c.now})
+	c.merge(outlived, a)
+	c.merge(third, outlived)
+}
+
 func (c *scenario) undeletedTransitKey() {
 	a := c.start(5)
 	key := c.createTransitKey(a)
@@ -484,7 +497,7 @@ func (c *scenario) forkInRestore() {
 	var standby *site
 	from := c.snapshot(b)
 	c.must(c.restoreSteps(a, from, 100, func() { standby = c.promote(a, false) }))
-	a.knowledge = knowledge{a.sure.union(from.sure), a.maybe.union(from.maybe)}
+	a.knowledge = a.with(from.knowledge)
 	c.merge(standby, a)
 }
 

@@ -29,6 +29,10 @@ func (s eventSet) union(o eventSet) eventSet {
 // knowledge is the causal past of a state. The two sets differ by the backups that were restored only in part.
 type knowledge struct{ sure, maybe eventSet }
 
+func (k knowledge) with(o knowledge) knowledge {
+	return knowledge{k.sure.union(o.sure), k.maybe.union(o.maybe)}
+}
+
 // truth records the events that have granted and revoked each permit, on any site.
 type truth struct {
 	pasts                       []eventSet       // by event number
