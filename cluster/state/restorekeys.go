@@ -39,6 +39,7 @@ func contextRecovery() recovery[directory.Context] {
 				p.note(&p.plan.Changed, tablesByName[tableContexts], current, "is no longer deleted, because a lost key has its name")
 			}
 			p.shareName(tableContexts, current, &next, contextNumbers(&next), contextNumbers(r))
+			p.noteLostBlocks(all[keys.Version](p.backup.txn, tableVersions, indexContext+"_prefix", r.Tenant, r.Name))
 		},
 		both:    mergeContext,
 		revoked: ignore[directory.Context], // its versions are scheduled for destruction
@@ -140,6 +141,20 @@ func (p *planner) shareName(table string, current, next any, here, there keyNumb
 	*here.reserved = max(*here.reserved, 1) // version numbers are not consecutive
 	p.amend(table, current, next)
 	p.note(&p.plan.Kept, tablesByName[table], current, "keeps its current settings, and decrypts with the versions of a lost key of the same name")
+}
+
+// noteLostBlocks reports those versions of a lost key that an earlier restore has added to a key with the same name, and
+// that the lost key's settings have blocked since.
+func (p *planner) noteLostBlocks(versions []*keys.Version) {
+	p.last = append(p.last, func() {
+		for _, v := range versions {
+			now := p.result.Tenant(v.Tenant).Version(v.ID)
+			if now != nil && now.Allows(keys.Process, false) && blocksOf(p.result, now) == 0 && blocksOf(p.backup.View, v) != 0 {
+				p.note(&p.plan.Skipped, tablesByName[tableVersions], now, "stays usable, although the backup blocks it by the "+
+					"settings of another context or key with the same name")
+			}
+		}
+	})
 }
 
 // raiseNumbers makes a key or secret continue above every number that the backup's state has used, or may have since.
@@ -283,20 +298,22 @@ func restoreNamedKey(p *planner, r *keys.Object) {
 	case gone && p.deletedHere(tablesByName[tableContexts], context):
 		p.staysDeleted(t, r)
 	case gone:
-		p.skipKey(t, r, "is not restored, because its context is not")
+		p.skipKey(t, r, "is not restored, because its context cannot be restored")
 	case current == nil:
 		next := *r
 		if active := p.backup.Tenant(r.Tenant).Version(r.ActiveKey); active != nil && !r.Disabled &&
 			blocksOf(p.backup.View, active)&^blocksOf(p.result, active)&contextDisabled != 0 {
 			next.Disabled = true
+		}
+		if p.addKey(tableObjects, &next, r.Tenant, r.ActiveKey); next.Disabled != r.Disabled && !p.isGone(tableObjects, r.Tenant, r.Name) {
 			p.note(&p.plan.Kept, t, r, "remains unusable: it is disabled, because its context is disabled in the backup")
 		}
-		p.addKey(tableObjects, &next, r.Tenant, r.ActiveKey)
 	case current.Context != r.Context || current.Algorithm != r.Algorithm || current.Protection != r.Protection:
 		p.skipKey(t, r, "is not restored, because a key of another kind has its name")
 	default:
 		next := *current
 		p.shareName(tableObjects, current, &next, namedKeyNumbers(&next), namedKeyNumbers(r))
+		p.noteLostBlocks(p.backup.Tenant(r.Tenant).ObjectVersions(r.Name))
 	}
 }
 

@@ -161,7 +161,8 @@ func (r *restoration) outlivedItsMaster(d *description, knew knowledge) bool {
 		return false
 	}
 	m := r.compared[2].Tenant(k.Tenant).LegacyMaster(k.Master)
-	return !m.Destroyed() && (m.Scheduled() || !r.stillRevoked(permit{describe(m).subject, usable}, knew))
+	master := describe(m).subject
+	return r.mayHaveDeleted(master, knew) && (m.Scheduled() || !r.stillRevoked(permit{master, usable}, knew))
 }
 
 func returnsDisabled(d *description) bool {
@@ -283,7 +284,7 @@ func (r *restoration) removedHere(d *description, knew knowledge) bool {
 	}
 	return slices.ContainsFunc(r.removals[name], func(event int) bool {
 		unfinished := r.backup.maybe.has(event) && !r.backup.sure.has(event) // the backup has part of a restore that knew it
-		return unfinished || knew.maybe.has(event) && (!r.backup.sure.has(event) || r.canceledThere(d))
+		return unfinished && r.reports(" belongs to a deleted") || knew.maybe.has(event) && (!r.backup.sure.has(event) || r.canceledThere(d))
 	})
 }
 

@@ -196,7 +196,13 @@ func (c *scenario) keyOfDisabledContext() {
 	context := c.createTransitKey(a)
 	c.createTransitKey(b)
 	c.do(a, createKey)
+	earlier := c.promote(b, false)
+	c.merge(earlier, a)
 	c.mustSubmit(a, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: directory.Disabled})
+	plan, err := c.snapshot(a).Plan(earlier.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 2 {
+		c.failf("the plan does not list the versions that an earlier restore added: %+v", plan)
+	}
 	if c.merge(b, a); !b.view().Tenant(c.tenant).Objects()[0].Disabled {
 		c.failf("the key is usable in the enabled context of the same name")
 	}
