@@ -229,7 +229,7 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 			continue // the change of its active version is not a rollback, and ends the chance to undo one
 		}
 		// The plain restore may have spared a last owner or operator from a lost revocation, which no undo reverses.
-		if kept.permits[p] && !after.permits[p] && !p.endsWithUser() && !w.stillRevoked(p, undo.knowledge.with(b.knowledge)) {
+		if kept.permits[p] && !after.permits[p] && !p.endsWithUser() && !w.stillRevoked(p, undo.with(b.knowledge)) {
 			w.failf("the undo did not bring back %v", p)
 		}
 	}

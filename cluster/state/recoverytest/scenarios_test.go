@@ -45,6 +45,7 @@ func TestRareHistories(t *testing.T) {
 		"a key that is replaced during a restore stays replaced":       (*scenario).rekeyedInRestore,
 		"a minimum version that cannot be raised is reported":          (*scenario).blockedActiveVersion,
 		"a version that is erased during a restore stays erased":       (*scenario).erasedInRestore,
+		"a store that is deleted during a restore leaves no grant":     (*scenario).storeDeletedInRestore,
 		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
 		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
 	} {
@@ -553,6 +554,23 @@ func (c *scenario) erasedInRestore() {
 	b := c.promote(a, false)
 	c.must(c.restoreSteps(a, c.snapshot(b), 100, func() { c.erase(a, 1) }))
 	c.merge(a, b)
+}
+
+func (c *scenario) storeDeletedInRestore() {
+	a := c.start(5)
+	c.createStore(a)
+	b := c.promote(a, false)
+	c.do(a, func(g *gen) command.Command {
+		reader := g.newApplication(c.tenant)
+		reader.SecretGrants = []directory.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}
+		return command.CreateApplication{Application: reader}
+	})
+	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
+		c.mustSubmit(b, command.DeleteSecretStore{Tenant: c.tenant, Name: statetest.Cellar, At: c.now})
+	}))
+	if grants := b.view().Tenant(c.tenant).Applications()[0].SecretGrants; len(grants) > 0 {
+		c.failf("a later store of the same name would be granted: %+v", grants)
+	}
 }
 
 func (c *scenario) reusedSerial() {
