@@ -159,6 +159,9 @@ func (w *world) reportsFault(n *node) error {
 		return err
 	}
 	blamed := slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool {
+		if r.Code == "hsm-key-unusable" { // lasts as long as a resident key is lost, whether or not the HSM works
+			return false
+		}
 		return strings.HasPrefix(r.Code, "hsm-") || strings.HasPrefix(r.Code, "master-key-")
 	})
 	if state.State == wire.StateOperational || !blamed {
