@@ -129,6 +129,7 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
 	}
 	dropContext(txn, before, versions)
+	outdatePlans(txn)
 	return accepted
 }
 

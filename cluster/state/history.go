@@ -62,8 +62,8 @@ func newStamp(txn *memdb.Txn) stamp.Stamp {
 }
 
 // outdatePlans is like newStamp for a write after which a running restore must plan again, although its steps still find
-// their records unchanged. Such a write revokes all credentials of a user or application, including the lost ones, or
-// takes the number of a master key generation.
+// their records unchanged. Such a write revokes all credentials of a user or application, including the lost ones,
+// frees a name that grants refer to, or takes the number of a master key generation.
 func outdatePlans(txn *memdb.Txn) stamp.Stamp {
 	s := newStamp(txn)
 	if !s.IsZero() {

@@ -35,6 +35,7 @@ type planner struct {
 	last    []func() // plans the steps that must follow all others
 
 	gone    map[recordKey]bool                        // owners of keys that are in the backup and do not come back
+	blocked map[string]bool                           // versions that noteLostBlocks has reported
 	spared  map[string]bool                           // caches spares
 	erased  map[directory.SecretRef]directory.Numbers // caches the backup's erasedVersions
 	masters map[uint32]uint32                         // maps the numbers of the backup's imported master keys to the cluster's
@@ -52,7 +53,7 @@ func (b *Backup) plan(
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     here.restoreStamp(),
 		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{},
-		erased: map[directory.SecretRef]directory.Numbers{},
+		erased: map[directory.SecretRef]directory.Numbers{}, blocked: map[string]bool{},
 	}
 	p.cluster.other, p.backup.other, p.cluster.sawAll = p.backup, p.cluster, here.vector().Covers(there.vector()...)
 	if there.vector().Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {

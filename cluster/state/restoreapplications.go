@@ -41,21 +41,11 @@ func applicationRecovery() recovery[directory.Application] {
 			}
 		},
 		rename: func(r *directory.Application, n int) { r.Name = fmt.Sprintf("%.240s-%d", r.Name, n) },
-		admits: grantsOnlyExistingStores,
 		copied: func(r *directory.Application, at int64) bool {
 			r.NotBefore = max(r.NotBefore, at) // its access tokens may have been revoked since the backup
 			return true
 		},
 	}
-}
-
-// grantsOnlyExistingStores rejects a new grant for a store that was deleted after the step was planned. It would apply to
-// the next store with that name. The consistency check does the same for contexts.
-func grantsOnlyExistingStores(txn *memdb.Txn, old, next *directory.Application) bool {
-	return !slices.ContainsFunc(next.SecretGrants, func(g directory.SecretGrant) bool {
-		had := old != nil && slices.ContainsFunc(old.SecretGrants, func(h directory.SecretGrant) bool { return h.Store == g.Store })
-		return !had && secretStoreOf(txn, next.Tenant, g.Store) == nil
-	})
 }
 
 func disabledApplication(a *directory.Application) *directory.Application {

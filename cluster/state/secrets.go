@@ -63,6 +63,7 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 	dropAll(txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name)
 	drop(txn, tableSecretStores, s)
 	dropSecretGrants(txn, s.Tenant, s.Name)
+	outdatePlans(txn)
 	for _, id := range storeIDs(s) {
 		markDeleted(txn, s.Tenant, id, c.At)
 	}

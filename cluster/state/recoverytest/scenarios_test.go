@@ -46,6 +46,8 @@ func TestRareHistories(t *testing.T) {
 		"a minimum version that cannot be raised is reported":          (*scenario).blockedActiveVersion,
 		"a version that is erased during a restore stays erased":       (*scenario).erasedInRestore,
 		"a store that is deleted during a restore leaves no grant":     (*scenario).storeDeletedInRestore,
+		"a lost minimum is reported for a disabled context":            (*scenario).blockedInDisabledContext,
+		"a context that is deleted during a restore leaves no grant":   (*scenario).contextDeletedInRestore,
 		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
 		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
 	} {
@@ -567,9 +569,44 @@ func (c *scenario) storeDeletedInRestore() {
 	})
 	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
 		c.mustSubmit(b, command.DeleteSecretStore{Tenant: c.tenant, Name: statetest.Cellar, At: c.now})
+		c.createStore(b)
 	}))
 	if grants := b.view().Tenant(c.tenant).Applications()[0].SecretGrants; len(grants) > 0 {
-		c.failf("a later store of the same name would be granted: %+v", grants)
+		c.failf("the new store of the same name is granted: %+v", grants)
+	}
+}
+
+func (c *scenario) contextDeletedInRestore() {
+	a := c.start(5)
+	context := c.createTransitKey(a)
+	b := c.promote(a, false)
+	c.do(a, func(g *gen) command.Command {
+		reader := g.newApplication(c.tenant)
+		reader.Grants = []directory.Grant{{Context: context.Name, Decrypt: true}}
+		return command.CreateApplication{Application: reader}
+	})
+	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
+		c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: context.Name, At: c.now, Wait: day})
+		c.do(b, deleteContext)
+		c.createTransitKey(b)
+	}))
+	if grants := b.view().Tenant(c.tenant).Applications()[0].Grants; len(grants) > 0 {
+		c.failf("the new context of the same name is granted: %+v", grants)
+	}
+}
+
+func (c *scenario) blockedInDisabledContext() {
+	a := c.start(5)
+	b := c.promote(a, false)
+	context := c.createTransitKey(a)
+	c.createTransitKey(b)
+	c.merge(b, a)
+	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(context, 2)} })
+	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: context.Name, Minimum: 2})
+	c.mustSubmit(b, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: directory.Disabled})
+	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 1 {
+		c.failf("the plan does not list the version that decrypts once the context is enabled: %+v", plan)
 	}
 }
 
