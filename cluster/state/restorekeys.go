@@ -149,7 +149,10 @@ func (p *planner) noteLostBlocks(versions []*keys.Version) {
 	p.last = append(p.last, func() {
 		for _, v := range versions {
 			now := p.result.Tenant(v.Tenant).Version(v.ID)
-			if now != nil && now.Allows(keys.Process, true) && blocksOf(p.backup.View, v)&^blocksOf(p.result, now) != 0 && !p.blocked[v.ID] {
+			if now == nil || !now.Allows(keys.Process, true) || p.blocked[v.ID] {
+				continue
+			}
+			if here := blocksOf(p.result, now); here&^contextDisabled == 0 && blocksOf(p.backup.View, v)&^here != 0 {
 				p.blocked[v.ID] = true
 				p.note(&p.plan.Skipped, tablesByName[tableVersions], now, "stays usable, although the backup blocks it by the "+
 					"settings of another context or key with the same name")

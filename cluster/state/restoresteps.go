@@ -38,9 +38,17 @@ func restoreRecords(txn *memdb.Txn, c command.RestoreRecords) (out command.Outco
 	for _, step := range c.Steps {
 		if writes := decodeStep(txn, step); !current || writes == nil || !applyStep(txn, writes) {
 			out.Total++
+			if current && slices.ContainsFunc(step.Writes, writesStore) {
+				outdatePlans(txn) // later steps may grant the store by its name, which another store may have taken
+				current = false
+			}
 		}
 	}
 	return out
+}
+
+func writesStore(w command.RestoreWrite) bool {
+	return w.Table == tablesByName[tableSecretStores].number
 }
 
 func finishRestore(txn *memdb.Txn, c command.FinishRestore) command.Outcome {

@@ -48,6 +48,7 @@ func TestRareHistories(t *testing.T) {
 		"a store that is deleted during a restore leaves no grant":     (*scenario).storeDeletedInRestore,
 		"a lost minimum is reported for a disabled context":            (*scenario).blockedInDisabledContext,
 		"a context that is deleted during a restore leaves no grant":   (*scenario).contextDeletedInRestore,
+		"a store that takes a lost store's name gets no grant":         (*scenario).storeNameTakenInRestore,
 		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
 		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
 	} {
@@ -205,6 +206,10 @@ func (c *scenario) keyOfDisabledContext() {
 	plan, err := c.snapshot(a).Plan(earlier.view(), directory.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 2 {
 		c.failf("the plan does not list the versions that an earlier restore added: %+v", plan)
+	}
+	plan, err = c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 0 {
+		c.failf("the plan lists a key that returns disabled as usable: %+v", plan)
 	}
 	if c.merge(b, a); !b.view().Tenant(c.tenant).Objects()[0].Disabled {
 		c.failf("the key is usable in the enabled context of the same name")
@@ -573,6 +578,25 @@ func (c *scenario) storeDeletedInRestore() {
 	}))
 	if grants := b.view().Tenant(c.tenant).Applications()[0].SecretGrants; len(grants) > 0 {
 		c.failf("the new store of the same name is granted: %+v", grants)
+	}
+}
+
+func (c *scenario) storeNameTakenInRestore() {
+	a := c.start(5)
+	b := c.promote(a, false)
+	c.createStore(a)
+	c.do(a, func(g *gen) command.Command {
+		reader := g.newApplication(c.tenant)
+		reader.SecretGrants = []directory.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}
+		return command.CreateApplication{Application: reader}
+	})
+	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
+		other := statetest.NewSecretStore(c.tenant, c.id("store"))
+		other.Store.KMIP = true
+		c.mustSubmit(b, other)
+	}))
+	if grants := b.view().Tenant(c.tenant).Applications()[0].SecretGrants; len(grants) > 0 {
+		c.failf("the KMIP store of the same name is granted: %+v", grants)
 	}
 }
 
