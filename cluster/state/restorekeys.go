@@ -152,7 +152,11 @@ func (p *planner) noteLostBlocks(versions []*keys.Version) {
 			if now == nil || !now.Allows(keys.Process, true) || p.blocked[v.ID] {
 				continue
 			}
-			if here := blocksOf(p.result, now); here&^contextDisabled == 0 && blocksOf(p.backup.View, v)&^here != 0 {
+			here := blocksOf(p.result, now)
+			if here&keyDisabled != 0 { // a named key of a disabled context is restored as disabled
+				here |= contextDisabled
+			}
+			if blocksOf(p.backup.View, v)&^here != 0 {
 				p.blocked[v.ID] = true
 				p.note(&p.plan.Skipped, tablesByName[tableVersions], now, "stays usable, although the backup blocks it by the "+
 					"settings of another context or key with the same name")

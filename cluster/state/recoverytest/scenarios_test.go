@@ -49,6 +49,7 @@ func TestRareHistories(t *testing.T) {
 		"a lost minimum is reported for a disabled context":            (*scenario).blockedInDisabledContext,
 		"a context that is deleted during a restore leaves no grant":   (*scenario).contextDeletedInRestore,
 		"a store that takes a lost store's name gets no grant":         (*scenario).storeNameTakenInRestore,
+		"a lost minimum is reported for a disabled key":                (*scenario).blockedInDisabledKey,
 		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
 		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
 	} {
@@ -616,6 +617,24 @@ func (c *scenario) contextDeletedInRestore() {
 	}))
 	if grants := b.view().Tenant(c.tenant).Applications()[0].Grants; len(grants) > 0 {
 		c.failf("the new context of the same name is granted: %+v", grants)
+	}
+}
+
+func (c *scenario) blockedInDisabledKey() {
+	a := c.start(5)
+	context := c.createTransitKey(a)
+	b := c.promote(a, false)
+	for _, s := range []*site{a, b} {
+		c.do(s, func(g *gen) command.Command { return g.newKey(c.tenant, context.Name, "press") })
+	}
+	c.merge(b, a)
+	key := a.view().Tenant(c.tenant).Object("press")
+	c.do(a, func(g *gen) command.Command { return command.RotateKey{Version: g.keyVersion(key, 2)} })
+	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: context.Name, Object: key.Name, Minimum: 2})
+	c.mustSubmit(b, command.SetKeyDisabled{Tenant: c.tenant, Name: key.Name, Disabled: true})
+	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 1 {
+		c.failf("the plan does not list the version that is usable once the key is enabled: %+v", plan)
 	}
 }
 
