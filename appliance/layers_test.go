@@ -105,7 +105,7 @@ var layers = []layer{
 	{path: "hsm/p11uri", alone: true, std: true},
 	{path: "hsm/internal/keystore", only: []string{"hsm/internal/p11"}},
 	{path: "hsm/internal/subprocess", only: []string{"engine/secret", "hsm/internal/keystore", "hsm/internal/p11"}},
-	{path: "hsm/profile", only: []string{"engine/crypto/algs", "engine/fault", "hsm/internal/p11"}},
+	{path: "hsm/profile", only: []string{"engine/crypto/algs", "engine/fault", "engine/sys/yamlfile", "hsm/internal/p11"}},
 	{path: "hsm", only: []string{"hsm/p11uri", "hsm/profile", "engine/crypto/keywrap", "engine/crypto/mac", "engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
 
 	// Replicated state.

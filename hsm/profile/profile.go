@@ -17,6 +17,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/sys/yamlfile"
 	"cryptoserve/hsm/internal/p11"
 )
 
@@ -147,6 +148,9 @@ func ParseTable(text []byte) (Table, error) {
 }
 
 func decode(text []byte, into any) error {
+	if err := yamlfile.CheckNesting(text); err != nil {
+		return err
+	}
 	d := yaml.NewDecoder(bytes.NewReader(text), yaml.Strict(), yaml.DisallowUnknownField())
 	if err := d.Decode(into); errors.Is(err, io.EOF) {
 		return errors.New("the file is empty")

@@ -10,14 +10,15 @@ import (
 
 func TestParseRejects(t *testing.T) {
 	for text, says := range map[string]string{
-		"":                                      "empty",
-		"name: [":                               "failed to parse",
-		"name: x\nkeyz: full":                   "keyz",
-		"keys: full":                            "name: is required",
-		"name: x\nkeys: half":                   `keys: "half"`,
-		"name: x\nmade: [cs-wrap-secret-1]":     "cs-wrap-secret-1",
-		"name: x\nomit: {rsa: []}":              `omit: "rsa"`,
-		"name: x\nomit: {all: [CKA_SENSITIVE]}": "CKA_SENSITIVE",
+		"":                                        "empty",
+		"name: [":                                 "failed to parse",
+		"name: " + strings.Repeat("[", 101):       "nested",
+		"name: x\nkeyz: full":                     "keyz",
+		"keys: full":                              "name: is required",
+		"name: x\nkeys: half":                     `keys: "half"`,
+		"name: x\nmade: [cs-wrap-secret-1]":       "cs-wrap-secret-1",
+		"name: x\nomit: {rsa: []}":                `omit: "rsa"`,
+		"name: x\nomit: {all: [CKA_SENSITIVE]}":   "CKA_SENSITIVE",
 		"name: x\nomit: {all: [CKA_EXTRACTABLE]}": "CKA_EXTRACTABLE",
 		"name: x\nomit: {aes: [CKA_DECRYPT]}":     "derive-only",
 		"name: x\nexportable: true":               "exportable",

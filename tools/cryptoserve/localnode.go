@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
@@ -17,6 +16,7 @@ import (
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/sys/yamlfile"
 )
 
 // setupPath returns the path of the local node's setup.json. It tries, in order:
@@ -30,17 +30,16 @@ func (a *app) setupPath(ctx context.Context, named string) string {
 	if path := a.getenv("CRYPTOSERVE_SETUP"); path != "" {
 		return path
 	}
-	var config struct {
-		DataDir string `yaml:"data_dir"`
-	}
 	text, err := userfile.Read(ctx, daemonConfig, caFileBytes)
-	if err == nil {
-		text, err = userfile.Config(text)
-	}
-	if err != nil || yaml.Unmarshal(text, &config) != nil || config.DataDir == "" {
+	if err != nil {
 		return defaultSetupPath
 	}
-	return filepath.Join(config.DataDir, filepath.Base(defaultSetupPath))
+	config, err := yamlfile.Parse(text)
+	if err != nil || !config.Has("data_dir") {
+		return defaultSetupPath
+	}
+	dataDir, _ := config.Scalar("data_dir")
+	return filepath.Join(cmp.Or(dataDir, filepath.Dir(defaultSetupPath)), filepath.Base(defaultSetupPath))
 }
 
 // localFlag adds --setup to a command that otherwise connects to --server.

@@ -141,7 +141,7 @@ func (d *Document) NormalizeKeys(names ...string) {
 		}
 	}
 	d.keys, d.nodes = nil, map[string]*node{}
-	d.index("", d.root, new(maxValues))
+	d.index("", d.root)
 }
 
 func (d *Document) setScalar(n *node, to reflect.Value) error {

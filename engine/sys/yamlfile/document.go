@@ -12,6 +12,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
@@ -87,9 +88,6 @@ type node struct {
 	children []*node
 }
 
-// maxValues limits a document after alias expansion, which can grow exponentially.
-const maxValues = 1 << 20
-
 // Parse parses a file that contains one YAML document.
 func Parse(data []byte) (*Document, error) {
 	text, err := userfile.Config(data)
@@ -98,7 +96,11 @@ func Parse(data []byte) (*Document, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	file, err := parser.ParseBytes(text, 0)
+	tokens := lexer.Tokenize(string(text))
+	if err := checkNesting(tokens); err != nil {
+		return nil, err
+	}
+	file, err := parser.Parse(tokens, 0)
 	if err != nil {
 		return nil, syntaxError(err, string(text))
 	}
@@ -117,9 +119,10 @@ func Parse(data []byte) (*Document, error) {
 	if d.root == nil {
 		return nil, ErrEmpty
 	}
-	if budget := maxValues; !d.index("", d.root, &budget) {
-		return nil, fmt.Errorf("the document has more than %d values; use fewer aliases", maxValues)
+	if err := new(expansion).check(d.root, 1, 0); err != nil {
+		return nil, err
 	}
+	d.index("", d.root)
 	return d, nil
 }
 
@@ -248,16 +251,13 @@ func (n *node) childKey(key string, i int) string {
 	return key + "." + n.children[i].name
 }
 
-// index records the keys below n. It returns false if there are more than budget.
-func (d *Document) index(key string, n *node, budget *int) bool {
+// index records the keys below n.
+func (d *Document) index(key string, n *node) {
 	for i, child := range n.children {
 		k := n.childKey(key, i)
 		d.keys, d.nodes[k] = append(d.keys, k), child
-		if *budget--; *budget < 0 || !d.index(k, child, budget) {
-			return false
-		}
+		d.index(k, child)
 	}
-	return true
 }
 
 // Keys returns all keys in file order, including those of mappings and lists.
