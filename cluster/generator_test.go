@@ -432,7 +432,7 @@ func (d *commandGenerator) ofApprovals() command.Command {
 
 // request wraps c in an approval request if c can require approval.
 func (d *commandGenerator) request(c command.Command) command.Command {
-	act, owner := state.ApprovalActionOf(c)
+	act, owner := command.ApprovalOf(c)
 	if act == "" {
 		return c
 	}

@@ -40,7 +40,7 @@ func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 	if g, ok := c.(command.GuardedApplication); ok {
 		return applyForApplication(txn, g)
 	}
-	if act, tenant := ApprovalActionOf(c); act != "" {
+	if act, tenant := command.ApprovalOf(c); act != "" {
 		if first[directory.Tenant](txn, tableTenants, indexID, tenant).EffectiveSettings().Approvers(act) > 0 {
 			return rejection(fault.Forbidden, "the act needs approval")
 		}

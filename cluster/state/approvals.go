@@ -23,71 +23,6 @@ var (
 	requesterPermissionsChanged = rejection(fault.Forbidden, "the rights of the one who wanted it have changed")
 )
 
-// ApprovalActionOf returns the action that a command performs and the tenant whose users must approve it. It returns
-// empty values for a command that never needs approval.
-func ApprovalActionOf(c command.Command) (act directory.ApprovalAction, tenant string) {
-	switch c := c.(type) {
-	case command.ScheduleDestruction:
-		if !c.Cancel {
-			return directory.ActionDestroyKey, c.Tenant
-		}
-	case command.DeleteTransitKey:
-		return directory.ActionDestroyKey, c.Tenant
-	case command.ScheduleSecretDestruction:
-		if !c.Cancel {
-			return directory.ActionDestroyKey, c.Secret.Tenant
-		}
-	case command.DestroyKMIPObject:
-		return directory.ActionDestroyKey, c.Secret.Tenant
-	case command.DestroyKMIPObjects:
-		return directory.ActionDestroyKey, c.Tenant
-	case command.DestroyLegacy:
-		return directory.ActionDestroyKey, c.Tenant
-	case command.ScheduleTenantDeletion:
-		if !c.Cancel {
-			return directory.ActionDeleteTenant, c.Tenant
-		}
-	case command.CreateKey:
-		if c.Version.Adopted() {
-			return directory.ActionAdoptKey, c.Version.Tenant
-		}
-	case command.RotateKey:
-		if c.Version.Adopted() {
-			return directory.ActionAdoptKey, c.Version.Tenant
-		}
-	case command.ChangeSettings:
-		return directory.ActionChangeSettings, c.Tenant
-	}
-	return "", ""
-}
-
-// withStartTime returns c with the given start time. It is used so that the waiting period of a destruction or deletion
-// starts at the final approval instead of at the request.
-func withStartTime(c command.Command, at int64) command.Command {
-	switch c := c.(type) {
-	case command.ScheduleDestruction:
-		c.At = at
-		return c
-	case command.ScheduleSecretDestruction:
-		c.At = at
-		return c
-	case command.DestroyKMIPObject:
-		c.At = at
-		return c
-	case command.DestroyKMIPObjects:
-		c.At = at
-		return c
-	case command.DestroyLegacy:
-		c.At = at
-		return c
-	case command.ScheduleTenantDeletion:
-		c.At = at
-		return c
-	default:
-		return c
-	}
-}
-
 // requestApproval adds an approval request. The number of approvers that the request requires must equal the tenant's
 // current setting.
 func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome {
@@ -96,7 +31,7 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 	if err != nil {
 		return rejection(fault.Malformed, "the request holds no command") // unreachable: Decode validated it
 	}
-	act, owner := ApprovalActionOf(inside)
+	act, owner := command.ApprovalOf(inside)
 	tenant := first[directory.Tenant](txn, tableTenants, indexID, a.Tenant)
 	switch {
 	case tenant == nil:
@@ -243,7 +178,13 @@ func executeApproved(txn *memdb.Txn, a *directory.Approval, at int64) command.Ou
 	if err != nil {
 		return rejection(fault.Malformed, "the request holds no command") // unreachable: validated with the request
 	}
-	return execute(txn, withStartTime(inside, at))
+	// The waiting period starts at the final approval. Protocol version 4 omitted that for transit keys.
+	if d, ok := inside.(command.Delayed); ok {
+		if _, transit := inside.(command.DeleteTransitKey); !transit || since5(txn) {
+			inside = d.StartingAt(at)
+		}
+	}
+	return execute(txn, inside)
 }
 
 func cancelApproval(txn *memdb.Txn, c command.CancelApproval) command.Outcome {

@@ -25,7 +25,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	if err != nil {
 		return rejection(fault.Malformed, "the guarded command is not valid") // unreachable: Decode validated it
 	}
-	if name := actingUser(inside); name != "" && name != g.User {
+	if name := command.AuthorOf(inside); name != "" && name != g.User {
 		return rejection(fault.Forbidden, "nobody decides in the name of another")
 	}
 	if !since3(txn) {
@@ -59,41 +59,4 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 		}
 	}
 	return out
-}
-
-// actingUser returns the user that a command names as its author, such as a requester or approver, or "" if it names
-// none. applyGuarded requires this to be the authenticated user.
-func actingUser(c command.Command) string {
-	switch c := c.(type) {
-	case command.RequestApproval:
-		return c.Approval.Requester
-	case command.DecideApproval:
-		return c.Decision.User
-	case command.CancelApproval:
-		return c.User
-	case command.DecideDevice:
-		return c.User
-	case command.CreateImport:
-		return c.Import.CreatedBy
-	case command.CreateIssuer:
-		return c.Issuer.UpdatedBy
-	case command.SetIssuerKeys:
-		return c.By
-	case command.CreateBinding:
-		return c.Binding.CreatedBy
-	case command.CreateOpaqueToken:
-		return c.Token.CreatedBy
-	case command.CreateSecretStore:
-		return c.Store.CreatedBy
-	case command.EnrollKMIPClient:
-		return c.Application.CreatedBy
-	case command.CreateServiceUser:
-		return c.By
-	case command.IssueCredential:
-		return c.Credential.IssuedBy
-	case command.SetAuditHold:
-		return c.Hold.By
-	default:
-		return ""
-	}
 }

@@ -23,7 +23,7 @@ func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.O
 	if !mayWrite(app, g.Target) || !mayWriteObjects(app, inside) {
 		return rejection(fault.Forbidden, "the application's grants do not allow the write")
 	}
-	if err != nil || actingUser(inside) != "" {
+	if err != nil || command.AuthorOf(inside) != "" {
 		return rejection(fault.Malformed, "the guarded command is not valid")
 	}
 	name := g.Target.Context

@@ -134,3 +134,22 @@ func TestRestoreKeepsTransitMinimum(t *testing.T) {
 		t.Errorf("the retired version is %s", v.State)
 	}
 }
+
+func TestApprovedTransitDeletionWaitsFromTheApprovalSinceVersion5(t *testing.T) {
+	for version, start := range map[uint32]int64{4: 1, 5: approveFirst(3).Decision.At} {
+		db := worldAtProtocol(t, version)
+		key := importedTransitKey(4, 5)
+		key.Context.Tenant = "ten-a"
+		for i := range key.Versions {
+			key.Versions[i].Tenant = "ten-a"
+		}
+		request := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey,
+			command.DeleteTransitKey{Tenant: "ten-a", Name: "K", At: 1, Wait: 100})
+		first, second := approveFirst(2), approveFirst(3)
+		first.ID, second.ID = "approval_2", "approval_2"
+		mustApply(t, db, key, request, first, second)
+		if got := tenantA(db).VersionNumbered("K", "", 5).DestroyAt; got != start+100 {
+			t.Errorf("protocol version %d: destroyed at %d, want %d", version, got, start+100)
+		}
+	}
+}

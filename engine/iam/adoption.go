@@ -23,14 +23,7 @@ func HasIndependentApprover(view usecase.View, requester *directory.User) bool {
 // adoptedVersion returns the key version that an approval request would adopt, or nil for any other request.
 func adoptedVersion(a *directory.Approval) *keys.Version {
 	cmd, _ := command.Decode(a.Command) // nil if this node cannot decode it
-	switch c := cmd.(type) {
-	case command.CreateKey:
-		return &c.Version
-	case command.RotateKey:
-		return &c.Version
-	default:
-		return nil
-	}
+	return command.ImpactOf(cmd).Adopted
 }
 
 // adoptionDetails describes an adoption to its approver.

@@ -15,62 +15,59 @@ import (
 
 // ApprovalDetails returns descriptions of an approval request's parameters, other than its operation and resource.
 func ApprovalDetails(a *directory.Approval) []string {
-	wait := func(milliseconds int64) string {
-		return "waiting period: " + (time.Duration(milliseconds) * time.Millisecond).String() + " after the final approval"
-	}
 	cmd, err := command.Decode(a.Command)
 	if err != nil {
 		return []string{"this node cannot decode the requested operation"}
 	}
-	switch c := cmd.(type) {
-	case command.ScheduleDestruction:
-		return []string{wait(c.Wait)}
-	case command.DestroyLegacy:
-		return []string{wait(c.Wait)}
-	case command.ScheduleTenantDeletion:
-		return []string{wait(c.Wait)}
-	case command.CreateKey:
-		return adoptionDetails(&c.Version)
-	case command.RotateKey:
-		return adoptionDetails(&c.Version)
-	case command.ChangeSettings:
-		s := &c.Settings
-		list := []string{
-			fmt.Sprintf("rate limit per address: %d requests/s, burst %d", s.AddressRate.PerSecond, s.AddressRate.Burst),
-			fmt.Sprintf("rate limit per subject: %d requests/s, burst %d", s.SubjectRate.PerSecond, s.SubjectRate.Burst),
-			fmt.Sprintf("rate limit per context: %d requests/s, burst %d", s.ContextRate.PerSecond, s.ContextRate.Burst),
-			"key destruction waiting period: " + (time.Duration(s.DestructionDelay()) * time.Millisecond).String(),
-		}
-		if b := s.Budget; b != nil {
-			list = append(list, fmt.Sprintf("decryption budget: %d records and %d bytes per %d seconds", b.Records, b.Bytes, b.Seconds))
-		} else {
-			list = append(list, "no decryption budget")
-		}
-		if s.ResidentKeyLimit != 0 {
-			list = append(list, fmt.Sprintf("resident key limit: %d versions", s.ResidentKeyLimit))
-		}
-		list = append(list, "operator audit scope: "+string(s.OperatorScope()))
-		if s.ForbidTransitFormat {
-			list = append(list, "transit format: forbidden")
-		} else {
-			list = append(list, "transit format: allowed")
-		}
-		for _, r := range s.Approvals {
-			list = append(list, fmt.Sprintf("approvers required for %s: %d", r.Act, r.Approvers))
-		}
-		if len(s.Approvals) == 0 {
-			list = append(list, "no operation requires approval")
-		}
-		for _, r := range s.PasskeyRoles {
-			list = append(list, "role "+string(r)+" requires a passkey")
-		}
-		if len(s.PasskeyRoles) == 0 {
-			list = append(list, "no role requires a passkey")
-		}
-		return list
-	default:
-		return nil
+	var list []string
+	if d, ok := cmd.(command.Delayed); ok {
+		list = append(list, "waiting period: "+d.WaitingPeriod().String()+" after the final approval")
 	}
+	impact := command.ImpactOf(cmd)
+	if impact.Adopted != nil {
+		list = append(list, adoptionDetails(impact.Adopted)...)
+	}
+	if impact.Settings != nil {
+		list = append(list, settingsDetails(impact.Settings)...)
+	}
+	return list
+}
+
+// settingsDetails describes new settings to their approver.
+func settingsDetails(s *directory.Settings) []string {
+	list := []string{
+		fmt.Sprintf("rate limit per address: %d requests/s, burst %d", s.AddressRate.PerSecond, s.AddressRate.Burst),
+		fmt.Sprintf("rate limit per subject: %d requests/s, burst %d", s.SubjectRate.PerSecond, s.SubjectRate.Burst),
+		fmt.Sprintf("rate limit per context: %d requests/s, burst %d", s.ContextRate.PerSecond, s.ContextRate.Burst),
+		"key destruction waiting period: " + (time.Duration(s.DestructionDelay()) * time.Millisecond).String(),
+	}
+	if b := s.Budget; b != nil {
+		list = append(list, fmt.Sprintf("decryption budget: %d records and %d bytes per %d seconds", b.Records, b.Bytes, b.Seconds))
+	} else {
+		list = append(list, "no decryption budget")
+	}
+	if s.ResidentKeyLimit != 0 {
+		list = append(list, fmt.Sprintf("resident key limit: %d versions", s.ResidentKeyLimit))
+	}
+	list = append(list, "operator audit scope: "+string(s.OperatorScope()))
+	if s.ForbidTransitFormat {
+		list = append(list, "transit format: forbidden")
+	} else {
+		list = append(list, "transit format: allowed")
+	}
+	for _, r := range s.Approvals {
+		list = append(list, fmt.Sprintf("approvers required for %s: %d", r.Act, r.Approvers))
+	}
+	if len(s.Approvals) == 0 {
+		list = append(list, "no operation requires approval")
+	}
+	for _, r := range s.PasskeyRoles {
+		list = append(list, "role "+string(r)+" requires a passkey")
+	}
+	if len(s.PasskeyRoles) == 0 {
+		list = append(list, "no role requires a passkey")
+	}
+	return list
 }
 
 // Approvals lists the approval requests of the subject's tenant, sorted by ID.

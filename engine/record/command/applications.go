@@ -88,6 +88,9 @@ type EnrollKMIPClient struct {
 	Unproved bool `cbor:"3,keyasint,omitempty"`
 }
 
+// Author implements Authored.
+func (c EnrollKMIPClient) Author() string { return c.Application.CreatedBy }
+
 // RenewKMIPCertificate replaces an application's stored certificate. It is a conflict unless Key, the SHA-256 of the
 // certificate's SubjectPublicKeyInfo, is still the application's.
 type RenewKMIPCertificate struct {

@@ -12,6 +12,9 @@ type RequestApproval struct {
 	Approval directory.Approval `cbor:"1,keyasint"`
 }
 
+// Author implements Authored.
+func (c RequestApproval) Author() string { return c.Approval.Requester }
+
 // DecideApproval records a user's decision on an approval request. Each user other than the requester can decide once.
 // The final approval executes the request's command, and a rejection closes the request.
 //
@@ -22,6 +25,9 @@ type DecideApproval struct {
 	Decision directory.Decision `cbor:"3,keyasint"`
 }
 
+// Author implements Authored.
+func (c DecideApproval) Author() string { return c.Decision.User }
+
 // CancelApproval cancels a pending approval request.
 type CancelApproval struct {
 	Tenant string `cbor:"1,keyasint"`
@@ -29,3 +35,6 @@ type CancelApproval struct {
 	User   string `cbor:"3,keyasint"` // must be the requester
 	At     int64  `cbor:"4,keyasint"`
 }
+
+// Author implements Authored.
+func (c CancelApproval) Author() string { return c.User }

@@ -15,6 +15,9 @@ type SetAuditHold struct {
 	Hold directory.AuditHold `cbor:"1,keyasint"`
 }
 
+// Author implements Authored.
+func (c SetAuditHold) Author() string { return c.Hold.By }
+
 // ReleaseAuditHold releases a legal hold.
 type ReleaseAuditHold struct {
 	ID string `cbor:"1,keyasint"`

@@ -6,6 +6,7 @@
 package command
 
 import (
+	"strconv"
 	"time"
 
 	"cryptoserve/engine/fault"
@@ -88,10 +89,36 @@ type CreateKey struct {
 	Import  string       `cbor:"3,keyasint,omitempty"`
 }
 
+// Approval implements Approvable.
+func (c CreateKey) Approval() (directory.ApprovalAction, string) {
+	if !c.Version.Adopted() {
+		return "", ""
+	}
+	return directory.ActionAdoptKey, c.Version.Tenant
+}
+
+// Impact implements Approvable.
+func (c CreateKey) Impact() Impact {
+	return Impact{Operation: "key.adopt", Target: c.Version.Object, Adopted: &c.Version}
+}
+
 // RotateKey makes Version the active version of its named key, as RotateContext does for a context.
 type RotateKey struct {
 	Version keys.Version `cbor:"1,keyasint"`
 	Import  string       `cbor:"2,keyasint,omitempty"`
+}
+
+// Approval implements Approvable.
+func (c RotateKey) Approval() (directory.ApprovalAction, string) {
+	if !c.Version.Adopted() {
+		return "", ""
+	}
+	return directory.ActionAdoptKey, c.Version.Tenant
+}
+
+// Impact implements Approvable.
+func (c RotateKey) Impact() Impact {
+	return Impact{Operation: "key.adopt", Target: c.Version.Object, Adopted: &c.Version}
 }
 
 // SetKeyDisabled disables or enables a named key. The states of its versions are unchanged.
@@ -106,6 +133,9 @@ type SetKeyDisabled struct {
 type CreateImport struct {
 	Import keys.Import `cbor:"1,keyasint"`
 }
+
+// Author implements Authored.
+func (c CreateImport) Author() string { return c.Import.CreatedBy }
 
 // ImportLegacy adds key versions from a deployment of upstream CryptoServe. An existing identical key version is
 // skipped. A conflicting one causes the whole command to be rejected.
@@ -134,6 +164,25 @@ type DestroyLegacy struct {
 	At     int64  `cbor:"3,keyasint"`
 	Wait   int64  `cbor:"4,keyasint"` // milliseconds
 	Reason string `cbor:"5,keyasint"`
+}
+
+// Approval implements Approvable.
+func (c DestroyLegacy) Approval() (directory.ApprovalAction, string) {
+	return directory.ActionDestroyKey, c.Tenant
+}
+
+// Impact implements Approvable.
+func (c DestroyLegacy) Impact() Impact {
+	return Impact{Operation: "legacy.destroy", Target: strconv.FormatUint(uint64(c.Master), 10)}
+}
+
+// WaitingPeriod implements Delayed.
+func (c DestroyLegacy) WaitingPeriod() time.Duration { return milliseconds(c.Wait) }
+
+// StartingAt implements Delayed.
+func (c DestroyLegacy) StartingAt(at int64) Command {
+	c.At = at
+	return c
 }
 
 // Guarded wraps a command that a user issued, so that the command cannot take effect after the user has lost access.

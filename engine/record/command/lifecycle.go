@@ -1,6 +1,11 @@
 package command
 
-import "cryptoserve/engine/record/keys"
+import (
+	"time"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
 
 // SetVersionState changes a key version's state as keys.State.MayBecome allows. Only the ActiveKey of a context or
 // named key can become active. Destruction has separate commands.
@@ -22,6 +27,28 @@ type ScheduleDestruction struct {
 	Wait   int64  `cbor:"4,keyasint,omitempty"`
 	Cancel bool   `cbor:"5,keyasint,omitempty"`
 	Reason string `cbor:"6,keyasint,omitempty"`
+}
+
+// Approval implements Approvable.
+func (c ScheduleDestruction) Approval() (directory.ApprovalAction, string) {
+	if c.Cancel {
+		return "", ""
+	}
+	return directory.ActionDestroyKey, c.Tenant
+}
+
+// Impact implements Approvable.
+func (c ScheduleDestruction) Impact() Impact {
+	return Impact{Operation: "key.destroy", Target: c.Key}
+}
+
+// WaitingPeriod implements Delayed.
+func (c ScheduleDestruction) WaitingPeriod() time.Duration { return milliseconds(c.Wait) }
+
+// StartingAt implements Delayed.
+func (c ScheduleDestruction) StartingAt(at int64) Command {
+	c.At = at
+	return c
 }
 
 // DestroyVersion erases a version's key material, including its salt, and marks the version as destroyed. It is

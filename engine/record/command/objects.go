@@ -1,6 +1,8 @@
 package command
 
 import (
+	"time"
+
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 )
@@ -38,6 +40,25 @@ type DestroyKMIPObject struct {
 	Reason   string              `cbor:"5,keyasint,omitempty"`
 }
 
+// Approval implements Approvable.
+func (c DestroyKMIPObject) Approval() (directory.ApprovalAction, string) {
+	return directory.ActionDestroyKey, c.Secret.Tenant
+}
+
+// Impact implements Approvable.
+func (c DestroyKMIPObject) Impact() Impact {
+	return Impact{Operation: "kmip-object.destroy", Target: c.Secret.Path}
+}
+
+// WaitingPeriod implements Delayed.
+func (c DestroyKMIPObject) WaitingPeriod() time.Duration { return milliseconds(c.Wait) }
+
+// StartingAt implements Delayed.
+func (c DestroyKMIPObject) StartingAt(at int64) Command {
+	c.At = at
+	return c
+}
+
 // RecoverKMIPObject returns a destroyed object that is not yet erased to its previous state. If another object has
 // taken one of its names, the recovered object gets the name "NAME (ID)" instead.
 type RecoverKMIPObject struct {
@@ -58,6 +79,25 @@ type DestroyKMIPObjects struct {
 	At             int64  `cbor:"4,keyasint"`
 	Wait           int64  `cbor:"5,keyasint,omitempty"`
 	Reason         string `cbor:"6,keyasint,omitempty"`
+}
+
+// Approval implements Approvable.
+func (c DestroyKMIPObjects) Approval() (directory.ApprovalAction, string) {
+	return directory.ActionDestroyKey, c.Tenant
+}
+
+// Impact implements Approvable.
+func (c DestroyKMIPObjects) Impact() Impact {
+	return Impact{Operation: "kmip-object.destroy-all", Target: c.Store, CreatedThrough: c.CreatedThrough}
+}
+
+// WaitingPeriod implements Delayed.
+func (c DestroyKMIPObjects) WaitingPeriod() time.Duration { return milliseconds(c.Wait) }
+
+// StartingAt implements Delayed.
+func (c DestroyKMIPObjects) StartingAt(at int64) Command {
+	c.At = at
+	return c
 }
 
 // MarkKMIPObjectRead clears Object.Fresh. It keeps the revision, so that a read never makes a write fail.

@@ -8,6 +8,9 @@ type CreateOpaqueToken struct {
 	Token directory.OpaqueToken `cbor:"1,keyasint"`
 }
 
+// Author implements Authored.
+func (c CreateOpaqueToken) Author() string { return c.Token.CreatedBy }
+
 // RenewOpaqueToken extends the expiry of an opaque token. It never shortens it.
 type RenewOpaqueToken struct {
 	Hash      [32]byte `cbor:"1,keyasint"`

@@ -1,6 +1,10 @@
 package command
 
 import (
+	"fmt"
+	"strings"
+	"time"
+
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 )
@@ -12,6 +16,9 @@ const CauseQuota fault.Cause = "quota"
 type CreateSecretStore struct {
 	Store directory.SecretStore `cbor:"1,keyasint"`
 }
+
+// Author implements Authored.
+func (c CreateSecretStore) Author() string { return c.Store.CreatedBy }
 
 // DeleteSecretStore deletes a store, the metadata of its secrets and the grants for it. It is rejected while the store
 // holds a secret version, even one that is scheduled for destruction.
@@ -65,6 +72,32 @@ type ScheduleSecretDestruction struct {
 	Wait     int64               `cbor:"5,keyasint,omitempty"`
 	Cancel   bool                `cbor:"6,keyasint,omitempty"`
 	Reason   string              `cbor:"7,keyasint,omitempty"`
+}
+
+// Approval implements Approvable.
+func (c ScheduleSecretDestruction) Approval() (directory.ApprovalAction, string) {
+	if c.Cancel {
+		return "", ""
+	}
+	return directory.ActionDestroyKey, c.Secret.Tenant
+}
+
+// Impact implements Approvable.
+func (c ScheduleSecretDestruction) Impact() Impact {
+	versions := "all"
+	if len(c.Versions) > 0 {
+		versions = strings.ReplaceAll(strings.Trim(fmt.Sprint(c.Versions), "[]"), " ", ",")
+	}
+	return Impact{Operation: "secret.destroy", Target: c.Secret.Store + "/" + c.Secret.Path + "@" + versions}
+}
+
+// WaitingPeriod implements Delayed.
+func (c ScheduleSecretDestruction) WaitingPeriod() time.Duration { return milliseconds(c.Wait) }
+
+// StartingAt implements Delayed.
+func (c ScheduleSecretDestruction) StartingAt(at int64) Command {
+	c.At = at
+	return c
 }
 
 // ShredSecrets erases up to 1,000 of a tenant's secret versions whose destruction is due at the given time.

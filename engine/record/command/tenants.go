@@ -1,6 +1,10 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import (
+	"time"
+
+	"cryptoserve/engine/record/directory"
+)
 
 // SetTenantStatus enables or disables a tenant. A tenant that is scheduled for deletion cannot be enabled.
 type SetTenantStatus struct {
@@ -18,6 +22,28 @@ type ScheduleTenantDeletion struct {
 	Cancel bool   `cbor:"4,keyasint,omitempty"`
 }
 
+// Approval implements Approvable.
+func (c ScheduleTenantDeletion) Approval() (directory.ApprovalAction, string) {
+	if c.Cancel {
+		return "", ""
+	}
+	return directory.ActionDeleteTenant, c.Tenant
+}
+
+// Impact implements Approvable.
+func (c ScheduleTenantDeletion) Impact() Impact {
+	return Impact{Operation: "tenant.delete", Target: c.Tenant}
+}
+
+// WaitingPeriod implements Delayed.
+func (c ScheduleTenantDeletion) WaitingPeriod() time.Duration { return milliseconds(c.Wait) }
+
+// StartingAt implements Delayed.
+func (c ScheduleTenantDeletion) StartingAt(at int64) Command {
+	c.At = at
+	return c
+}
+
 // DeleteTenant deletes a tenant and all its records, including keys. It is rejected as a conflict unless the deletion
 // was scheduled for a time no later than the At field.
 type DeleteTenant struct {
@@ -31,4 +57,14 @@ type DeleteTenant struct {
 type ChangeSettings struct {
 	Tenant   string             `cbor:"1,keyasint"`
 	Settings directory.Settings `cbor:"2,keyasint"`
+}
+
+// Approval implements Approvable.
+func (c ChangeSettings) Approval() (directory.ApprovalAction, string) {
+	return directory.ActionChangeSettings, c.Tenant
+}
+
+// Impact implements Approvable.
+func (c ChangeSettings) Impact() Impact {
+	return Impact{Operation: "settings.change", Target: c.Tenant, Settings: &c.Settings}
 }

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"time"
+
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -45,4 +47,23 @@ type DeleteTransitKey struct {
 	Name   string `cbor:"2,keyasint"`
 	At     int64  `cbor:"3,keyasint"`
 	Wait   int64  `cbor:"4,keyasint,omitempty"`
+}
+
+// Approval implements Approvable.
+func (c DeleteTransitKey) Approval() (directory.ApprovalAction, string) {
+	return directory.ActionDestroyKey, c.Tenant
+}
+
+// Impact implements Approvable.
+func (c DeleteTransitKey) Impact() Impact {
+	return Impact{Operation: "transit.delete", Target: c.Name}
+}
+
+// WaitingPeriod implements Delayed.
+func (c DeleteTransitKey) WaitingPeriod() time.Duration { return milliseconds(c.Wait) }
+
+// StartingAt implements Delayed.
+func (c DeleteTransitKey) StartingAt(at int64) Command {
+	c.At = at
+	return c
 }

@@ -95,6 +95,9 @@ type DecideDevice struct {
 	SessionEnds int64 `cbor:"7,keyasint,omitempty"`
 }
 
+// Author implements Authored.
+func (c DecideDevice) Author() string { return c.User }
+
 // RedeemDevice exchanges an approved device login for a session of the approving user. A device login can be redeemed
 // only once.
 type RedeemDevice struct {
@@ -108,11 +111,17 @@ type CreateServiceUser struct {
 	By   string         `cbor:"2,keyasint"`
 }
 
+// Author implements Authored.
+func (c CreateServiceUser) Author() string { return c.By }
+
 // IssueCredential adds a credential to a service user, and drops the user's credentials that have expired by
 // Credential.CreatedAt.
 type IssueCredential struct {
 	Credential directory.Session `cbor:"1,keyasint"`
 }
+
+// Author implements Authored.
+func (c IssueCredential) Author() string { return c.Credential.IssuedBy }
 
 // RevokeCredential revokes one credential of a service user.
 type RevokeCredential struct {

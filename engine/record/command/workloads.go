@@ -7,6 +7,9 @@ type CreateIssuer struct {
 	Issuer directory.WorkloadIssuer `cbor:"1,keyasint"`
 }
 
+// Author implements Authored.
+func (c CreateIssuer) Author() string { return c.Issuer.UpdatedBy }
+
 // SetIssuerKeys replaces the static keys of a trusted issuer. An empty list selects discovery.
 type SetIssuerKeys struct {
 	Tenant string                `cbor:"1,keyasint"`
@@ -15,6 +18,9 @@ type SetIssuerKeys struct {
 	By     string                `cbor:"4,keyasint,omitempty"`
 	At     int64                 `cbor:"5,keyasint"`
 }
+
+// Author implements Authored.
+func (c SetIssuerKeys) Author() string { return c.By }
 
 // DeleteIssuer deletes a trusted issuer and its bindings.
 type DeleteIssuer struct {
@@ -26,6 +32,9 @@ type DeleteIssuer struct {
 type CreateBinding struct {
 	Binding directory.WorkloadBinding `cbor:"1,keyasint"`
 }
+
+// Author implements Authored.
+func (c CreateBinding) Author() string { return c.Binding.CreatedBy }
 
 // DeleteBinding deletes a workload binding.
 type DeleteBinding struct {

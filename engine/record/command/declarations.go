@@ -1,0 +1,74 @@
+package command
+
+import (
+	"time"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// A command declares the guards that apply to it by implementing these interfaces beside its type. A test fails for a
+// command that neither implements one nor is listed as an exception. The state machine reads the declarations, so
+// changing one for a released command changes apply results and needs a new cluster protocol version.
+
+// Authored is a command that names the user who issued it. Inside Guarded, that must be the authenticated user.
+type Authored interface {
+	// Author returns a user ID, or "" if this instance names no user.
+	Author() string
+}
+
+// Approvable is a command that can require approval.
+type Approvable interface {
+	// Approval returns the action that the command performs and the tenant whose users approve it. Both are empty if
+	// this instance never needs approval, such as a cancellation.
+	Approval() (action directory.ApprovalAction, tenant string)
+	// Impact returns what an approver must be shown. It is meaningful only if Approval returns an action.
+	Impact() Impact
+}
+
+// Delayed is a command whose irreversible effect follows a waiting period.
+type Delayed interface {
+	WaitingPeriod() time.Duration
+	// StartingAt returns a copy of the command whose waiting period starts at the given time, in Unix milliseconds.
+	StartingAt(at int64) Command
+}
+
+// Impact identifies the plan in package impact that describes a command's effects.
+type Impact struct {
+	Operation string // name of the impact.Operation
+	Target    string // in the form that the operation's plan expects
+
+	// The remaining fields are parameters that the target does not express. Each is set by only some commands.
+	CreatedThrough int64               // objects created later are spared; Unix milliseconds
+	Adopted        *keys.Version       // the key version to adopt
+	Settings       *directory.Settings // the new settings
+}
+
+// AuthorOf returns the user that a command names as its author, or "" if it names none.
+func AuthorOf(c Command) string {
+	if a, ok := c.(Authored); ok {
+		return a.Author()
+	}
+	return ""
+}
+
+// ApprovalOf returns the action that a command performs and the tenant whose users approve it. Both are empty for a
+// command that never needs approval.
+func ApprovalOf(c Command) (action directory.ApprovalAction, tenant string) {
+	if a, ok := c.(Approvable); ok {
+		return a.Approval()
+	}
+	return "", ""
+}
+
+// ImpactOf returns a command's impact, which is zero for a command that never needs approval.
+func ImpactOf(c Command) Impact {
+	if a, ok := c.(Approvable); ok {
+		if action, _ := a.Approval(); action != "" {
+			return a.Impact()
+		}
+	}
+	return Impact{}
+}
+
+func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
