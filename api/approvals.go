@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
@@ -51,7 +52,16 @@ func (s *Server) listApprovals(x *exchange) error {
 }
 
 func (s *Server) getApproval(x *exchange) error {
-	return x.respondApproval(s.config.Engine.Approval(x.r.Context(), &x.call, x.params.ByName("approval")))
+	a, plan, err := s.config.Engine.Approval(x.r.Context(), &x.call, x.params.ByName("approval"))
+	if err != nil {
+		return err
+	}
+	out := wireApproval(a, s.config.Now())
+	if plan != nil {
+		r, p := plan.Requested, problem.OperationPlan(plan)
+		out.Impact = &wire.ApprovalImpact{Act: r.Operation, Target: r.Target, Applies: r.Applies, Effects: p.Effects, Plan: p.Plan}
+	}
+	return x.respond(out)
 }
 
 func decideApproval(approve bool) handler {

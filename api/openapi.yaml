@@ -7055,7 +7055,7 @@ paths:
   /api/v1/approvals/{approval}:
     get:
       operationId: readApproval
-      summary: Returns an approval request
+      summary: Returns an approval request and its current impact
       tags: [approvals]
       x-roles: [viewer, developer, admin, owner, auditor]
       x-states: [operational, degraded]
@@ -10340,6 +10340,7 @@ components:
         - audit.hold-release
         - backup.restore
         - settings.change
+        - approval.decide
     ActPlan:
       type: object
       additionalProperties: false
@@ -12098,6 +12099,20 @@ components:
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time }
         decided_at: { type: string, format: date-time }
+        impact: { $ref: "#/components/schemas/ApprovalImpact" }
+    ApprovalImpact:
+      type: object
+      description: >-
+        The effects of the requested operation, computed from the current state. Present only when an admin or owner
+        reads a single pending request.
+      additionalProperties: false
+      required: [act, target, applies, effects, plan]
+      properties:
+        act: { type: string, description: "The requested operation, such as secret.destroy. It can be more specific than the request's act." }
+        target: { type: string, description: The object that the operation affects. }
+        applies: { type: boolean, description: False if the operation would fail now. The first effect then gives the reason. }
+        effects: { type: array, items: { type: string }, description: "The effects of the operation, as sentences." }
+        plan: { type: string, description: A digest that identifies the listed effects. Send it in the Act-Plan header of the approval. }
     Decision:
       type: object
       description: The decision of one user.

@@ -91,9 +91,12 @@ var layers = []layer{
 	{path: "engine/audit/notary", only: []string{"engine/fault", "engine/audit", "engine/audit/..."}},
 	{path: "engine/format/joincode", only: []string{"engine/record/directory", "engine/format/lp"}},
 	{path: "engine/access/incident", only: []string{"engine/record/directory", "engine/record/keys", "engine/format/lp"}},
-	{path: "engine/access/impact", only: []string{"engine/access/rbac", "engine/fault", "engine/record/directory", "engine/record/keys", "engine/format/lp"}},
 	{path: "engine/record/command", never: []string{"api/wire"}},
 	{path: "engine/record/diff", only: append([]string{"engine/audit", "engine/record/command", "engine/redact"}, values...)},
+	{path: "engine/access/impact", only: []string{
+		"engine/access/rbac", "engine/crypto/keyenc", "engine/fault", "engine/record/command", "engine/record/diff",
+		"engine/record/directory", "engine/record/keys", "engine/format/lp",
+	}},
 	{path: "engine/derive", only: values},
 	{path: "engine/custodian", only: append([]string{"engine/derive", "engine/record/command"}, values...)},
 

@@ -60,6 +60,33 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Act
 	return err
 }
 
+// Approval returns an approval request of the subject's tenant. If the request is open and the subject may decide
+// requests, it also returns the current effects of approving it. Other readers get no plan, because a plan quotes the
+// audit log.
+func (e *Engine) Approval(ctx context.Context, c *usecase.Call, id string) (*directory.Approval, *impact.Plan, error) {
+	r := c.Begin(rbac.ReadApproval)
+	r.Resource = id
+	user, err := e.base.AuthorizeUser(c, rbac.ReadApproval)
+	if err != nil {
+		return nil, nil, e.base.Finish(c, &r, err)
+	}
+	var p *impact.Plan
+	a := e.store.View().Tenant(c.Subject.Tenant).Approval(id)
+	switch {
+	case a == nil:
+		err = iam.ErrNoApproval
+	case user != nil && rbac.UserMay(user.Roles, rbac.DecideApproval):
+		p, err = e.computePlan(ctx, c, rbac.ReadApproval, impact.Find(string(rbac.DecideApproval)), id, true)
+	}
+	if err := e.base.Finish(c, &r, err); err != nil {
+		return nil, nil, err
+	}
+	if p != nil && p.Requested == nil { // the request is not open
+		p = nil
+	}
+	return a, p, nil
+}
+
 // authorizePlan checks two permissions: the given action, and the previewed operation on target. Developers may perform
 // some operations only on applications that they created. It returns the caller's user record.
 func (e *Engine) authorizePlan(

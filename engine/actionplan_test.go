@@ -95,6 +95,7 @@ func TestActionPlans(t *testing.T) {
 		"key.adopt":     {"", ""},                                            // needs a key store; see TestAdoptionPlanBindsThePublicKey
 		"secret.delete": {}, "secret.destroy": {}, "secret-store.delete": {}, // see TestSecretPlans in package api
 		"kmip-object.destroy": {}, "kmip-object.destroy-all": {}, // see TestPlansAccountForKMIPObjects in package api
+		"approval.decide":           {}, // see TestApproverSeesTheImpactOfEveryCommand in package api
 		"cluster.orphan-delete":     {"", "permanently"},
 		"cluster.master-key-waive":  {"", "unusable"},
 		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "Lost records come back"}, "settings.change": {"", "application"},

@@ -73,6 +73,13 @@ func TestApprovals(t *testing.T) {
 	if _, err := decide(w.userCall(w.newTenant("other"), directory.Owner), true); !errors.Is(err, fault.NotFound) {
 		t.Errorf("another tenant's approval: %v", err)
 	}
+	stranger := w.userCall(w.newTenant("third"), directory.Owner)
+	if _, p, err := w.engine.Approval(ctx, stranger, asked.ID); !errors.Is(err, fault.NotFound) {
+		t.Errorf("another tenant reads the impact: %+v, %v", p, err)
+	}
+	if p, err := w.engine.PlanAct(ctx, stranger, "approval.decide", asked.ID); !errors.Is(err, fault.NotFound) {
+		t.Errorf("another tenant reads the plan: %+v, %v", p, err)
+	}
 	if got, err := decide(first, true); err != nil || got.State != directory.ApprovalPending {
 		t.Fatalf("the first: %+v, %v", got, err)
 	}

@@ -2361,7 +2361,7 @@ func (c *Client) AllApprovals(ctx context.Context, p *Page) iter.Seq2[wire.Appro
 	})
 }
 
-// Approval returns an approval request.
+// Approval returns an approval request and its current impact.
 //
 // It calls GET /api/v1/approvals/{approval}.
 func (c *Client) Approval(ctx context.Context, id string) (wire.Approval, error) {

@@ -1586,7 +1586,7 @@ type ActPlan struct {
 	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
 	// cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.switchover, cluster.confirm-clock,
 	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.master-key-waive,
-	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
+	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change, approval.decide.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
 	// The target's display name.
@@ -1616,7 +1616,7 @@ type ActRequest struct {
 	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
 	// cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.switchover, cluster.confirm-clock,
 	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.master-key-waive,
-	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change.
+	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change, approval.decide.
 	Act string `json:"act"`
 	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT,
 	// APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use
@@ -3193,7 +3193,8 @@ type Approval struct {
 	// An RFC 3339 time.
 	ExpiresAt string `json:"expires_at"`
 	// An RFC 3339 time.
-	DecidedAt string `json:"decided_at,omitempty"`
+	DecidedAt string          `json:"decided_at,omitempty"`
+	Impact    *ApprovalImpact `json:"impact,omitempty"`
 }
 
 // ApprovalDecision is used in Approval.Decisions.
@@ -3205,6 +3206,23 @@ type ApprovalDecision struct {
 	At      string `json:"at"`
 	Approve bool   `json:"approve"`
 	Reason  string `json:"reason"`
+}
+
+// ApprovalImpact is used in Approval.Impact.
+//
+// The effects of the requested operation, computed from the current state. Present only when an admin or owner
+// reads a single pending request.
+type ApprovalImpact struct {
+	// The requested operation, such as secret.destroy. It can be more specific than the request's act.
+	Act string `json:"act"`
+	// The object that the operation affects.
+	Target string `json:"target"`
+	// False if the operation would fail now. The first effect then gives the reason.
+	Applies bool `json:"applies"`
+	// The effects of the operation, as sentences.
+	Effects []string `json:"effects"`
+	// A digest that identifies the listed effects. Send it in the Act-Plan header of the approval.
+	Plan string `json:"plan"`
 }
 
 // Cluster is the response of GET /api/v1/cluster.

@@ -40,9 +40,9 @@ func approvalPage(v *request) (*page, error) {
 				{"Status", stateCell(a.State)}, {"Requester", subjectCell(v, names, a.Requester)}, {"Reason", text(a.Reason)}, {"Requested", timeCell(a.CreatedAt)}, {"Expires", timeCell(a.ExpiresAt)},
 				{"Approvals required", countCell(a.Required)}, {"Decided", timeCell(a.DecidedAt)},
 			}},
-			{Title: "Decisions", Table: decisionsTable(v, names, a.Decisions)},
 		},
 	}
+	p.Sections = append(append(p.Sections, impactSections(&a)...), section{Title: "Decisions", Table: decisionsTable(v, names, a.Decisions)})
 	if a.State == "pending" {
 		if a.Requester == v.user.User.ID {
 			p.Buttons = v.buttons(a.ID, "cancel-approval")
@@ -60,6 +60,37 @@ func approvalDetails(a *wire.Approval) []string {
 		lines = append(lines, sentence(spellDurations(detail)))
 	}
 	return lines
+}
+
+// affectedObjects maps a requested operation to a link to its target, or to the closest page that an approver can open.
+var affectedObjects = map[string]func(target string) cell{
+	"key.destroy":             func(id string) cell { return linkCell(id, "versions", id) },
+	"transit.delete":          func(name string) cell { return linkCell(name, "contexts", name) },
+	"kmip-object.destroy":     func(id string) cell { return cell{Text: id, URL: kmipObjectURL(id)} },
+	"kmip-object.destroy-all": func(store string) cell { return cell{Text: store, URL: kmipStoreURL(store)} },
+	"secret.destroy": func(target string) cell {
+		name := target[:max(0, strings.LastIndexByte(target, '@'))]
+		return cell{Text: name, URL: secretURL(name)}
+	},
+	"legacy.destroy":  func(number string) cell { return linkCell("Imported master key "+number, "inventory") },
+	"key.adopt":       func(name string) cell { return linkCell(name, "keys") }, // a new key has no page yet
+	"tenant.delete":   func(string) cell { return linkCell("All keys of this tenant", "inventory") },
+	"settings.change": func(string) cell { return linkCell("Limits and approvals", "settings") },
+}
+
+// impactSections shows the current effects of a request, if the API returned them.
+func impactSections(a *wire.Approval) []section {
+	if a.Impact == nil {
+		return nil
+	}
+	s := section{Title: "Impact", Text: a.Impact.Effects}
+	if !a.Impact.Applies && len(s.Text) > 0 {
+		s.Alerts, s.Text = []alert{{Level: "warn", Lines: s.Text[:1]}}, s.Text[1:]
+	}
+	if link := affectedObjects[a.Impact.Act]; link != nil {
+		s.Facts = []fact{{"Affects", link(a.Impact.Target)}}
+	}
+	return []section{s}
 }
 
 func decisionsTable(v *request, names map[string]string, decisions []wire.ApprovalDecision) *table {
@@ -81,12 +112,30 @@ func approvalText(v *request, id string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append([]string{strings.TrimSpace(a.Act + " " + a.Resource + ", requested by " + a.Requester + ": " + a.Reason)}, approvalDetails(&a)...), nil
+	return approvalSummary(&a), nil
+}
+
+func approvalSummary(a *wire.Approval) []string {
+	return append([]string{strings.TrimSpace(a.Act + " " + a.Resource + ", requested by " + a.Requester + ": " + a.Reason)}, approvalDetails(a)...)
+}
+
+func reviewApproval(v *request, id string) ([]section, string, error) {
+	a, err := v.api.Approval(v.ctx, id)
+	if err != nil {
+		return nil, "", err
+	}
+	sections := append([]section{{Text: approvalSummary(&a)}}, impactSections(&a)...)
+	if a.Impact != nil {
+		return sections, a.Impact.Plan, nil
+	}
+	plan, err := v.api.PlanAct(v.ctx, wire.ActRequest{Act: string(rbac.DecideApproval), Target: id}) // explains why there is no impact
+	return append(sections, section{Text: plan.Effects}), plan.Plan, err
 }
 
 var approvalOperations = []*operation{
 	{
-		name: "decide-approval", permission: rbac.DecideApproval, label: "Submit decision", title: "Approve or reject the request", returnURL: approvalURL, plan: approvalText,
+		name: "decide-approval", permission: rbac.DecideApproval, label: "Submit decision", title: "Approve or reject the request", returnURL: approvalURL,
+		planName: "approval.decide", review: reviewApproval,
 		command: "cryptoserve approval approve {}", notice: "Your decision was recorded.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{

@@ -46,7 +46,10 @@ type operation struct {
 	// they depend on form values. If the description changes between displaying and submitting the form, the operation
 	// does not run.
 	plan func(v *request, target string) ([]string, error)
-	run  func(v *request, target string, f formValues) (outcome, error)
+	// review, if set, returns the sections that show the plan named by planName, and that plan's digest. Set this field
+	// if the API returns the plan as part of the target.
+	review func(v *request, target string) ([]section, string, error)
+	run    func(v *request, target string, f formValues) (outcome, error)
 	// returnURL returns the page that shows the result.
 	returnURL func(target string) string
 	// notice is the success message shown on the page at returnURL.
@@ -130,12 +133,9 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	if f.Button == "" {
 		f.Button = a.label
 	}
-	plan, planDigest, err := a.effects(v, target)
-	if err != nil {
+	var planDigest string
+	if p.Sections, planDigest, err = a.planSections(v, target); err != nil {
 		return nil, err
-	}
-	if len(plan) > 0 {
-		p.Sections = append(p.Sections, section{Text: plan})
 	}
 	if a.fields != nil {
 		if f.Fields, err = a.fields(v, target); err != nil {
@@ -189,6 +189,18 @@ func (a *operation) destructive() bool {
 // name is empty: in such operations the user already enters the target in a form field.
 func (a *operation) needsConfirmation(name string) bool {
 	return name != "" && a.level() >= rbac.ConfirmName
+}
+
+// planSections returns the sections that describe the operation's effects, and the digest of those effects.
+func (a *operation) planSections(v *request, target string) ([]section, string, error) {
+	if a.review != nil {
+		return a.review(v, target)
+	}
+	lines, planDigest, err := a.effects(v, target)
+	if err != nil || len(lines) == 0 {
+		return nil, planDigest, err
+	}
+	return []section{{Text: lines}}, planDigest, nil
 }
 
 // effects returns a description of the operation's effects and a digest of that description.

@@ -187,6 +187,14 @@ func executeApproved(txn *memdb.Txn, a *directory.Approval, at int64) command.Ou
 	return execute(txn, inside)
 }
 
+// TryApproved returns the outcome that the request's command would have if the final approval came at the given time.
+// It runs the command on a private copy of the state.
+func (v *View) TryApproved(a *directory.Approval, at int64) command.Outcome {
+	txn := v.fork()
+	defer txn.Abort()
+	return executeApproved(txn, a, at)
+}
+
 func cancelApproval(txn *memdb.Txn, c command.CancelApproval) command.Outcome {
 	a := first[directory.Approval](txn, tableApprovals, indexID, c.Tenant, c.ID)
 	switch {

@@ -77,17 +77,8 @@ func (p *Manager) Approvals(_ context.Context, c *usecase.Call, part usecase.Ran
 	})
 }
 
-var errNoApproval = fault.New(fault.NotFound, "engine.approval", "approval request not found")
-
-// Approval returns an approval request of the subject's tenant.
-func (p *Manager) Approval(_ context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
-	return usecase.Read(p.base, c, rbac.ReadApproval, id, func() (*directory.Approval, error) {
-		if found := p.store.View().Tenant(c.Subject.Tenant).Approval(id); found != nil {
-			return found, nil
-		}
-		return nil, errNoApproval
-	})
-}
+// ErrNoApproval is returned for an approval request that does not exist in the caller's tenant.
+var ErrNoApproval = fault.New(fault.NotFound, "engine.approval", "approval request not found")
 
 // DecideApproval approves or rejects an approval request. The last required approval also performs the requested
 // operation, and the returned approval request then holds the operation's result.
@@ -101,7 +92,7 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 		found := p.store.View().Tenant(c.Subject.Tenant).Approval(id)
 		switch {
 		case found == nil:
-			return nil, errNoApproval
+			return nil, ErrNoApproval
 		case user == nil || found.Requester == user.ID:
 			return nil, fault.New(fault.Forbidden, "engine.approval", "you cannot approve or reject your own "+
 				"request; ask another administrator")
@@ -144,7 +135,7 @@ func (p *Manager) CancelApproval(ctx context.Context, c *usecase.Call, id string
 				return command.CancelApproval{Tenant: t.ID, ID: id, User: user.ID, At: p.now().UnixMilli()}, nil
 			}
 		}
-		return nil, errNoApproval
+		return nil, ErrNoApproval
 	})
 	if err != nil {
 		return nil, err

@@ -90,6 +90,9 @@ type View interface {
 	LabelInUse(label string) bool
 	// HSMOnlyVersions lists the resident and adopted versions of all tenants. It reads every key version.
 	HSMOnlyVersions() []keys.TenantVersion
+	// TryApproved returns the outcome that an approval request's command would have at the given time in Unix
+	// milliseconds. It changes nothing.
+	TryApproved(a *directory.Approval, at int64) command.Outcome
 	// DiskKeyError returns the error, if any, that occurred while reading records that are stored on disk rather than
 	// in memory.
 	DiskKeyError() error

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 
@@ -78,66 +77,4 @@ rejected if the input's revision is out of date because the settings have change
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason, shown to approvers")
 	return a.requireConfirmation("settings.change", false, noTarget, cmd)
-}
-
-func (a *app) approvalCommand() *cobra.Command {
-	return groupCommand("approval", "Review operations that require dual control", []*cobra.Command{
-		configureList(a, &cobra.Command{
-			Use: "list", Short: "List approval requests", Long: "List pending and closed approval requests.",
-			Example: "  cryptoserve approval list",
-		}, false, (*client.Client).AllApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
-			return []any{p.ID, p.Act, p.Resource, p.State, approvalCountText(p), p.Requester, p.ExpiresAt, p.Reason}
-		}),
-		{
-			Use: "show ID", Short: "Show an approval request", Long: `Show an approval request and the decisions on it.`,
-			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Approval, approvalView),
-		},
-		a.approvalDecideCommand("approve", "Approve", true),
-		a.approvalDecideCommand("reject", "Reject", false),
-		{
-			Use: "cancel ID", Short: "Cancel your own approval request", Long: `Cancel one of your own pending approval requests.`,
-			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).CancelApproval, approvalView),
-		},
-	})
-}
-
-// approvalCountText formats the number of approvals received and required.
-func approvalCountText(p wire.Approval) string {
-	n := 0
-	for _, d := range p.Decisions {
-		if d.Approve {
-			n++
-		}
-	}
-	return fmt.Sprintf("%d of %d", n, p.Required)
-}
-
-func approvalView(p wire.Approval) table {
-	view := table{
-		{"id", p.ID}, {"operation", p.Act}, {"resource", p.Resource}, {"state", p.State}, {"approved", approvalCountText(p)},
-		{"requested by", p.Requester}, {"reason", p.Reason}, {"expires", p.ExpiresAt},
-	}.addAll("detail", p.Details)
-	for _, d := range p.Decisions {
-		said := "rejected by"
-		if d.Approve {
-			said = "approved by"
-		}
-		view = append(view, []any{said, d.User + " at " + d.At + " " + d.Reason})
-	}
-	return view
-}
-
-func (a *app) approvalDecideCommand(name, act string, approve bool) *cobra.Command {
-	var reason string
-	cmd := &cobra.Command{
-		Use: name + " ID", Short: act + " another user's request",
-		Long: `Record your decision on another user's request. The operation runs as soon as it has the
-required number of approvals. A single rejection closes the request.`,
-		Example: "  cryptoserve approval " + name + " approval_0123456789abcdef --reason 'agreed on Monday'",
-		RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, id string) (wire.Approval, error) {
-			return c.Decide(ctx, id, approve, reason)
-		}, approvalView),
-	}
-	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason for the decision")
-	return cmd
 }

@@ -13,7 +13,7 @@ func init() {
 		"GET /api/v1/settings":                      cannedSettings,
 		"PUT /api/v1/settings":                      cannedSettings,
 		"GET /api/v1/approvals":                     `{"approvals":[` + cannedApproval + `]}`,
-		"GET /api/v1/approvals/approval_1":          cannedApproval,
+		"GET /api/v1/approvals/approval_1":          cannedApproval[:len(cannedApproval)-1] + `,"impact":{"effects":["shop still uses it"],"plan":"seen"}}`,
 		"POST /api/v1/approvals/approval_1/approve": cannedApproval,
 		"POST /api/v1/approvals/approval_1/reject":  cannedApproval,
 		"POST /api/v1/approvals/approval_1/cancel":  cannedApproval,

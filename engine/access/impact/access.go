@@ -80,11 +80,15 @@ var accessOperations = []Operation{
 		for _, v := range t.Versions() {
 			protected += f.usage(t, v.ID).Protected
 		}
+		wait := "30 days by default"
+		if f.request != nil {
+			wait = f.waitingPeriod()
+		}
 		return slices.Concat([]Effect{
 			effect("All of the tenant's users and applications immediately lose access on every node."), tenantContentsEffect(t),
-			volatileEffect("lost", "After the waiting period (30 days by default), all of the tenant's keys are "+
+			volatileEffect("lost", "After the waiting period (%s), all of the tenant's keys are "+
 				"destroyed and the data they protect (%s) becomes unrecoverable. You can cancel the deletion "+
-				"until then.", plural(protected, "message", "messages")),
+				"until then.", wait, plural(protected, "message", "messages")),
 		}, storedEffects(t, "This also erases %s. Data that clients encrypted with them becomes unrecoverable."),
 			hsmOnlyEffects(t.Versions()...))
 	})},

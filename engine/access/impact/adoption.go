@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"strings"
 
+	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -20,6 +22,9 @@ type Adoption struct {
 // planAdoption describes the adoption of the key pair that target selects, in the form [TENANT/]STORE/URI. The plan
 // includes the public key's fingerprint, so its digest changes if the key pair is replaced.
 func planAdoption(f *Facts, target string) (*Plan, error) {
+	if v := command.ImpactOf(f.request).Adopted; v != nil {
+		return planRequestedAdoption(f, v), nil
+	}
 	store, attributes, ok := strings.Cut(target, "/pkcs11:")
 	if !ok {
 		return nil, fault.BadField("target", "must have the form [TENANT/]STORE/URI, with a URI that starts with pkcs11:")
@@ -32,6 +37,24 @@ func planAdoption(f *Facts, target string) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	return a.plan(), nil
+}
+
+// planRequestedAdoption describes an adoption from its stored version, because an approver has no access to key stores.
+// Unlike the requester, the approver may see which applications get to use the key.
+func planRequestedAdoption(f *Facts, v *keys.Version) *Plan {
+	k, _ := keys.ParseAdopted(v.Wrapped)
+	spki, _ := keyenc.MarshalSPKI(v.Algorithm, v.Public) // was parsed from this encoding
+	a := Adoption{Tenant: f.Tenant.Record(), Store: k.Store, Key: keys.StoreKey{
+		URI: k.URI, Type: string(v.Algorithm), Public: spki, Extractable: k.Extractable, Local: k.Local,
+	}}
+	p := a.plan()
+	p.Effects = append(p.Effects, effect("The key pair becomes version %d of key %s in context %s, which is granted to %s.",
+		v.Number, v.Object, v.Context, countAndList(f.grantedApplications(v.Context, anyGrant), "application", "applications")))
+	return p
+}
+
+func (a *Adoption) plan() *Plan {
 	p := newPlan(cmp.Or(a.Key.Label, a.Key.URI),
 		effect("Applications of tenant %s can use the %s key %s in key store %s, if they have a grant for the "+
 			"chosen context. The encrypt permission allows signing.", a.Tenant.Name, a.Key.Type, a.Key.URI, a.Store),
@@ -48,5 +71,5 @@ func planAdoption(f *Facts, target string) (*Plan, error) {
 		p.Effects = append(p.Effects,
 			effect("Nothing happens until another administrator of tenant %s approves.", a.Tenant.Name))
 	}
-	return p, nil
+	return p
 }

@@ -92,10 +92,7 @@ var clusterOperations = []Operation{
 			"are older than audit.keep and not covered by another legal hold.")), nil
 	}},
 	{Action: rbac.RestoreBackup, plan: planRestoreBackup},
-	{Action: rbac.ChangeSettings, approvalRule: directory.ActionChangeSettings, plan: func(f *Facts, _ string) (*Plan, error) {
-		return newPlan(f.Tenant.Record().Name, effect("The new limits and rules take effect immediately on every "+
-			"node, for all users and %s.", countApplications(f.Tenant))), nil
-	}},
+	{Action: rbac.ChangeSettings, approvalRule: directory.ActionChangeSettings, plan: planChangeSettings},
 }
 
 // onMember returns a function that computes the plan of an operation on a node by calling the effects callback. An

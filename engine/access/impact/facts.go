@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -31,6 +32,9 @@ type Facts struct {
 	NeedsSecondOperator bool
 	// FindAdoption looks up a key pair in a key store on behalf of a tenant. An empty tenant selects the caller's.
 	FindAdoption func(tenant, store, uri string) (*Adoption, error)
+
+	// request is the stored command if the plan is for an approver, and otherwise nil.
+	request command.Command
 }
 
 // Caller is an application that used a key version.
@@ -62,6 +66,7 @@ type Tenant interface {
 	User(id string) *directory.User
 	Users() []*directory.User
 	Sessions(user string) []*directory.Session
+	Approval(id string) *directory.Approval
 	Policy(name string) *directory.Policy
 	SecretStore(name string) *directory.SecretStore
 	SecretStoresIn(s directory.Span) iter.Seq[*directory.SecretStore]
@@ -83,6 +88,7 @@ type Cluster interface {
 	Member(id string) *directory.Member
 	BackupRuns() []*directory.BackupRun
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
+	TryApproved(a *directory.Approval, at int64) command.Outcome
 }
 
 // usage returns a key version's usage counts from the replicated state, plus the counts that this node has not

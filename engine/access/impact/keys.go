@@ -61,7 +61,7 @@ var keyOperations = []Operation{
 		if v.Adopted() { // no data is lost, because the key pair can be adopted again
 			return append([]Effect{f.blockedUntilDestroyed()}, hsmOnlyEffects(v)...)
 		}
-		return append(f.destructionEffects(f.usage(f.Tenant, v.ID).Protected), hsmOnlyEffects(v)...)
+		return append([]Effect{f.blockedUntilDestroyed(), dataLossEffect(f.usage(f.Tenant, v.ID).Protected)}, hsmOnlyEffects(v)...)
 	})},
 	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: planDestroyLegacy},
 	{Action: rbac.AdoptKey, plan: planAdoption},
@@ -206,19 +206,16 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 	return []Effect{effect("This is the active version of %s, which cannot protect new data until it is rotated.", of)}
 }
 
-// destructionEffects describes the data loss from destroying a key version.
-func (f *Facts) destructionEffects(protected uint64) []Effect {
-	return []Effect{
-		f.blockedUntilDestroyed(),
-		volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages")),
-	}
+// dataLossEffect describes the data loss from destroying key versions.
+func dataLossEffect(protected uint64) Effect {
+	return volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages"))
 }
 
 // blockedUntilDestroyed describes the waiting period before a key version is destroyed.
 func (f *Facts) blockedUntilDestroyed() Effect {
 	return effect("The version is blocked immediately, so that any application that still needs it fails visibly. "+
 		"The version is destroyed after %s; you can cancel until then.",
-		formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay()))
+		f.waitingPeriod())
 }
 
 func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
@@ -237,10 +234,27 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 	return newPlan("master key "+target,
 		effect("The keys imported with this master key stop decrypting immediately. They are destroyed after %s; "+
 			"you can cancel until then.",
-			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
+			f.waitingPeriod()),
 		effect("After destruction, data that has not been rewrapped is unrecoverable in %s.", countAndList(contexts, "context", "contexts")),
 		volatileEffect("used "+f.recency(use.LastProcess), "The imported keys have decrypted %s since the import.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
 	), nil
+}
+
+// deleteTransitKeyEffects describes the destruction of all versions of the transit key that has the context's name.
+func deleteTransitKeyEffects(f *Facts, c *directory.Context, use string) []Effect {
+	versions := f.Tenant.ContextVersions(c.Name)
+	if c.Transit != nil && !c.Transit.Type.Symmetric() {
+		versions = slices.Concat(versions, f.Tenant.ObjectVersions(c.Name))
+	}
+	protected := uint64(0)
+	for _, v := range versions {
+		protected += f.usage(f.Tenant, v.ID).Protected
+	}
+	return append([]Effect{
+		effect("The transit key becomes unusable immediately. All its versions are destroyed after %s; you can cancel "+
+			"until then. The key is granted to %s.", f.waitingPeriod(), use),
+		dataLossEffect(protected),
+	}, f.lastUseEffects(versions)...)
 }
 
 func deleteContextEffects(f *Facts, c *directory.Context, use string) []Effect {

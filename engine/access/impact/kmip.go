@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -16,7 +17,7 @@ var kmipOperations = []Operation{
 func (f *Facts) kmipErasureEffect(what string) Effect {
 	return effect("Every node immediately stops returning %s. You can recover an object until it is erased after %s. "+
 		"Data that was encrypted with an erased key is unrecoverable.", what,
-		formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay()))
+		f.waitingPeriod())
 }
 
 func (f *Facts) kmipReadersEffect(store string) Effect {
@@ -30,18 +31,28 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 	if !f.isKMIPStore(store) {
 		return nil, notFound("KMIP store")
 	}
-	live, active := 0, 0
+	live, active, spared := 0, 0, 0
+	createdThrough := command.ImpactOf(f.request).CreatedThrough
 	for record := range f.Tenant.SecretsIn(store, directory.Span{}) {
-		if !record.Object.Destroyed() {
+		switch {
+		case record.Object.Destroyed():
+		case f.request != nil && (record.CreatedAt > createdThrough || live == command.MaxDestroyedObjects):
+			spared++
+		default:
 			live++
-		}
-		if record.Object.StateAt(f.Now.UnixMilli()) == directory.ObjectActive {
-			active++
+			if record.Object.StateAt(f.Now.UnixMilli()) == directory.ObjectActive {
+				active++
+			}
 		}
 	}
-	return newPlan(store, f.kmipErasureEffect("the objects in the store"),
+	p := newPlan(store, f.kmipErasureEffect("the objects in the store"),
 		volatileEffect("objects", "This destroys %s (%s active). "+kmipCacheWarning, plural(live, "object", "objects"), groupDigits(active)),
-		f.kmipReadersEffect(store)), nil
+		f.kmipReadersEffect(store))
+	if spared > 0 {
+		p.Effects = append(p.Effects, volatileEffect("", "This keeps %s: a request covers at most %s objects, and none "+
+			"that is newer than the request.", plural(spared, "object", "objects"), groupDigits(command.MaxDestroyedObjects)))
+	}
+	return p, nil
 }
 
 func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {

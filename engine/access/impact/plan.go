@@ -21,6 +21,8 @@ type Plan struct {
 	Effects   []Effect
 	// Approvers is the number of other users who must approve the operation.
 	Approvers int
+	// Requested is set only in the plan for deciding an open approval request.
+	Requested *Requested
 	// owner is the tenant whose approval settings apply. Nil means the caller's tenant.
 	owner Tenant
 }

@@ -20,7 +20,7 @@ var secretOperations = []Operation{
 		plan: onSecret(func(f *Facts, versions string) Effect {
 			return effect("Every node immediately stops returning %s. The values are erased after %s; you can cancel "+
 				"until then. Data that was encrypted with an erased value is unrecoverable.", versions,
-				formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay()))
+				f.waitingPeriod())
 		}),
 	},
 	{Action: rbac.DeleteSecretStore, plan: planDeleteSecretStore},

@@ -3,7 +3,8 @@
 // confirmation. This package neither modifies state nor checks permissions. Confirmation levels come from the action
 // table in package rbac.
 //
-// The operations are defined in keys.go, access.go, secrets.go, kmip.go and cluster.go.
+// The operations are defined in keys.go, access.go, secrets.go, kmip.go and cluster.go. requests.go computes their
+// plans for approvers.
 package impact
 
 import (
@@ -31,12 +32,17 @@ type Operation struct {
 // HasPlan reports whether this package computes the operation's plan.
 func (a *Operation) HasPlan() bool { return a.plan != nil }
 
+func (a *Operation) name() string { return cmp.Or(a.Name, string(a.Action)) }
+
+// requesterOperations are all operations except the decision on an approval request, whose plan is one of theirs.
+var requesterOperations = slices.Concat(keyOperations, accessOperations, secretOperations, kmipOperations, clusterOperations)
+
 // All lists the operations, grouped by area.
 var All = func() []Operation {
-	all := slices.Concat(keyOperations, accessOperations, secretOperations, kmipOperations, clusterOperations)
+	all := append(slices.Clone(requesterOperations), Operation{Action: rbac.DecideApproval, NonDestructive: true, plan: planDecision})
 	for i := range all {
 		a := &all[i]
-		a.Name, a.Level = cmp.Or(a.Name, string(a.Action)), a.Action.Confirmation()
+		a.Name, a.Level = a.name(), a.Action.Confirmation()
 	}
 	return all
 }()

@@ -231,7 +231,7 @@ var (
 
 // Approvals.
 var (
-	DecideApproval = define("approval.decide", admins, mutating|repairsSettings, NoConfirm, EventUpdate)
+	DecideApproval = define("approval.decide", admins, mutating|repairsSettings, ConfirmPlan, EventUpdate)
 	CancelApproval = define("approval.cancel", admins|operator, mutating|repairsSettings, NoConfirm, EventUpdate)
 )
 

@@ -1103,7 +1103,7 @@ def list_approvals(*, limit: Optional[int] = None, after: Optional[str] = None) 
 
 
 def read_approval(approval: str) -> Request[wire.Approval]:
-    """Returns an approval request."""
+    """Returns an approval request and its current impact."""
     return Request("GET", f"/api/v1/approvals/{one(approval)}", repeatable=True)
 
 

@@ -2109,6 +2109,15 @@ class Approval(TypedDict):
     created_at: str
     expires_at: str
     decided_at: NotRequired[str]
+    impact: NotRequired[ApprovalImpact]
+
+
+class ApprovalImpact(TypedDict):
+    act: str
+    target: str
+    applies: bool
+    effects: list[str]
+    plan: str
 
 
 class Decision(TypedDict):

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+func (a *app) approvalCommand() *cobra.Command {
+	return groupCommand("approval", "Review operations that require dual control", []*cobra.Command{
+		configureList(a, &cobra.Command{
+			Use: "list", Short: "List approval requests", Long: "List pending and closed approval requests.",
+			Example: "  cryptoserve approval list",
+		}, false, (*client.Client).AllApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
+			return []any{p.ID, p.Act, p.Resource, p.State, approvalCountText(p), p.Requester, p.ExpiresAt, p.Reason}
+		}),
+		{
+			Use: "show ID", Short: "Show an approval request",
+			Long: `Show an approval request and the decisions on it. For a pending request, admins and owners
+also see the impact that the operation would have now.`,
+			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Approval, approvalView),
+		},
+		a.approveCommand(),
+		a.approvalDecideCommand("reject", "Reject", false),
+		{
+			Use: "cancel ID", Short: "Cancel your own approval request", Long: `Cancel one of your own pending approval requests.`,
+			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).CancelApproval, approvalView),
+		},
+	})
+}
+
+// approvalCountText formats the number of approvals received and required.
+func approvalCountText(p wire.Approval) string {
+	n := 0
+	for _, d := range p.Decisions {
+		if d.Approve {
+			n++
+		}
+	}
+	return fmt.Sprintf("%d of %d", n, p.Required)
+}
+
+func approvalView(p wire.Approval) table {
+	view := table{
+		{"id", p.ID}, {"operation", p.Act}, {"resource", p.Resource}, {"state", p.State}, {"approved", approvalCountText(p)},
+		{"requested by", p.Requester}, {"reason", p.Reason}, {"expires", p.ExpiresAt},
+	}.addAll("detail", p.Details)
+	if p.Impact != nil {
+		view = view.addAll("impact", p.Impact.Effects)
+	}
+	for _, d := range p.Decisions {
+		said := "rejected by"
+		if d.Approve {
+			said = "approved by"
+		}
+		view = append(view, []any{said, d.User + " at " + d.At + " " + d.Reason})
+	}
+	return view
+}
+
+func (a *app) approvalDecideCommand(name, act string, approve bool) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use: name + " ID", Short: act + " another user's request",
+		Long: `Record your decision on another user's request. The operation runs as soon as it has the
+required number of approvals. A single rejection closes the request.`,
+		Example: "  cryptoserve approval " + name + " approval_0123456789abcdef --reason 'agreed on Monday'",
+		RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, id string) (wire.Approval, error) {
+			return c.Decide(ctx, id, approve, reason)
+		}, approvalView),
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason for the decision")
+	return cmd
+}
+
+func (a *app) approveCommand() *cobra.Command {
+	cmd := a.approvalDecideCommand("approve", "Approve", true)
+	cmd.Long += `
+
+The command first prints the operation's current impact. On a terminal it then asks for
+confirmation, and approves only if the impact has not changed in the meantime.`
+	cmd.Flags().Bool("yes", false, "skip the confirmation prompt")
+	decide := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := a.reviewApproval(cmd, args[0]); err != nil {
+			return err
+		}
+		return decide(cmd, args)
+	}
+	return cmd
+}
+
+// reviewApproval prints a pending request and its impact to standard error. On a terminal, it asks for confirmation and
+// attaches the impact's digest to the command's context.
+func (a *app) reviewApproval(cmd *cobra.Command, id string) error {
+	p, err := call(cmd.Context(), a, withArg((*client.Client).Approval, id))
+	if err != nil || p.State != "pending" { // the node explains why a closed request cannot be approved
+		return err
+	}
+	_, _ = fmt.Fprintln(a.stderr, stripControlChars(p.Act+" "+p.Resource+", requested by "+p.Requester+": "+p.Reason)) // best effort
+	operationPlanText(a.stderr, &wire.ActPlan{Effects: p.Details})
+	if p.Impact != nil { // an older node sends none
+		operationPlanText(a.stderr, &wire.ActPlan{Effects: p.Impact.Effects})
+	}
+	if yes, _ := cmd.Flags().GetBool("yes"); yes || !isTerminal(a.stdin) {
+		return nil
+	}
+	if p.Impact != nil {
+		cmd.SetContext(client.WithPlan(cmd.Context(), p.Impact.Plan))
+	}
+	return a.promptForWord(cmd.Context(), "approve")
+}
