@@ -81,9 +81,9 @@ func (a *app) approveCommand() *cobra.Command {
 	cmd := a.approvalDecideCommand("approve", "Approve", true)
 	cmd.Long += `
 
-The command first prints the operation's current impact. On a terminal it then asks for
+The command prints the operation's current impact. With --review, it then asks for
 confirmation, and approves only if the impact has not changed in the meantime.`
-	cmd.Flags().Bool("yes", false, "skip the confirmation prompt")
+	cmd.Flags().Bool("review", false, "ask for confirmation after printing the impact")
 	decide := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := a.reviewApproval(cmd, args[0]); err != nil {
@@ -94,9 +94,13 @@ confirmation, and approves only if the impact has not changed in the meantime.`
 	return cmd
 }
 
-// reviewApproval prints a pending request and its impact to standard error. On a terminal, it asks for confirmation and
+// reviewApproval prints a pending request and its impact to standard error. With --review, it asks for confirmation and
 // attaches the impact's digest to the command's context.
 func (a *app) reviewApproval(cmd *cobra.Command, id string) error {
+	review, _ := cmd.Flags().GetBool("review")
+	if review && !isTerminal(a.stdin) {
+		return commandUsageError(cmd, "--review needs a terminal; use 'cryptoserve approval show' to read the impact")
+	}
 	p, err := call(cmd.Context(), a, withArg((*client.Client).Approval, id))
 	if err != nil || p.State != "pending" { // the node explains why a closed request cannot be approved
 		return err
@@ -106,7 +110,7 @@ func (a *app) reviewApproval(cmd *cobra.Command, id string) error {
 	if p.Impact != nil { // an older node sends none
 		operationPlanText(a.stderr, &wire.ActPlan{Effects: p.Impact.Effects})
 	}
-	if yes, _ := cmd.Flags().GetBool("yes"); yes || !isTerminal(a.stdin) {
+	if !review {
 		return nil
 	}
 	if p.Impact != nil {
