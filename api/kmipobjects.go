@@ -75,7 +75,12 @@ func wireKMIPObjectSummary(d objects.Details) wire.KMIPObject {
 		ActivationAt: formatOptionalTime(d.ActivationAt), DeactivationAt: formatOptionalTime(d.DeactivationAt),
 		CompromisedAt: formatOptionalTime(d.CompromisedAt), RevocationMessage: d.RevocationMessage,
 		DestroyedAt: formatOptionalTime(d.DestroyedAt), DestructionReason: d.Reason, EraseAt: formatOptionalTime(d.EraseAt),
-		Erased: d.Erased,
+		Erased: d.Erased, Sensitive: d.Sensitive, NotExtractable: d.NotExtractable, ProcessStartAt: formatOptionalTime(d.ProcessStartAt),
+	}
+	for _, l := range d.Locks {
+		out.Locks = append(out.Locks, wire.KMIPLock{
+			Cause: string(l.Cause), LockedAt: formatOptionalTime(l.At), UndoUntil: formatOptionalTime(l.Until),
+		})
 	}
 	if d.Generated {
 		out.Origin = "generated"

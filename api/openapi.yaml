@@ -3144,10 +3144,10 @@ paths:
   /api/v1/kmip/objects/{object}/recover:
     post:
       operationId: recoverKMIPObject
-      summary: Recovers a destroyed KMIP object that has not been erased
+      summary: Recovers a destroyed or locked KMIP object
       description: >-
-        The object returns to its previous state. If another object has taken one of its names, its ID is appended to
-        that name.
+        A destroyed object that has not been erased returns to its previous state. If the caller is an owner, the
+        object's locks are also undone. If another object has taken one of its names, its ID is appended to that name.
       tags: [kmip]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -10716,8 +10716,23 @@ components:
         destruction_reason: { type: string, description: Absent if a client destroyed the object. }
         erase_at: { type: string, format: date-time, description: A destroyed object can be recovered until this time. }
         erased: { type: boolean, description: The material and most attributes were erased permanently. }
+        sensitive: { type: boolean, description: Clients cannot fetch the material. }
+        not_extractable: { type: boolean, description: Clients cannot fetch the material. }
+        process_start_at: { type: string, format: date-time, description: The key does not decrypt before this time. }
+        locks: { type: array, items: { $ref: "#/components/schemas/KMIPLock" } }
         links: { type: array, items: { type: string }, description: The IDs of linked objects. }
         attributes: { type: array, items: { $ref: "#/components/schemas/KMIPAttribute" } }
+    KMIPLock:
+      type: object
+      additionalProperties: false
+      description: >-
+        A client's change that keeps clients from finding, fetching or decrypting with an object. An owner can undo it
+        with recoverKMIPObject.
+      required: [cause, locked_at]
+      properties:
+        cause: { type: string, x-extensible-enum: [sensitive, not-extractable, process-start-date, revoked-before-activation, attributes] }
+        locked_at: { type: string, format: date-time }
+        undo_until: { type: string, format: date-time, description: Absent if the change can be undone at any time. }
     KMIPAttribute:
       type: object
       additionalProperties: false

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/objects"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -137,6 +138,8 @@ func (e *Engine) destruction(ctx context.Context, record any, now int64) (task s
 		return "destroy " + r.ID, func() error { return e.shred(ctx, r, now) }, true
 	case *directory.SecretVersion:
 		return "destroy secrets in " + r.Tenant, func() error { return secrets.Shred(ctx, e.base, r.Tenant, now) }, true
+	case *directory.Secret:
+		return "expire KMIP locks in " + r.Tenant, func() error { return objects.ExpireLocks(ctx, e.base, r.Tenant, now) }, true
 	case *keys.LegacyMaster:
 		return "destroy " + legacyLabel(r.Number), func() error { return e.shredLegacy(ctx, r, now) }, true
 	case *directory.Tenant: // see PurgeTenants

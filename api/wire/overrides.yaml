@@ -94,7 +94,7 @@ fields:
   SecretMetadata: {require_cas: name=RequireCAS}
   SecretEntry: {current_version: omitzero, removed: omitzero}
   SecretStore: {objects: omitzero}
-  KMIPObject: {bits: omitzero, erased: omitzero}
+  KMIPObject: {bits: omitzero, erased: omitzero, sensitive: omitzero, not_extractable: omitzero}
   DestroyKMIPObjectRequest: {wait_days: "*int"}
   DestroySecretRequest: {all: omitzero, wait_days: "*int"}
   Context: {

@@ -1999,9 +1999,29 @@ type KMIPObject struct {
 	EraseAt string `json:"erase_at,omitempty"`
 	// The material and most attributes were erased permanently.
 	Erased bool `json:"erased,omitzero"`
+	// Clients cannot fetch the material.
+	Sensitive bool `json:"sensitive,omitzero"`
+	// Clients cannot fetch the material.
+	NotExtractable bool `json:"not_extractable,omitzero"`
+	// The key does not decrypt before this time. An RFC 3339 time.
+	ProcessStartAt string     `json:"process_start_at,omitempty"`
+	Locks          []KMIPLock `json:"locks,omitempty"`
 	// The IDs of linked objects.
 	Links      []string        `json:"links,omitempty"`
 	Attributes []KMIPAttribute `json:"attributes,omitempty"`
+}
+
+// KMIPLock is used in KMIPObject.Locks.
+//
+// A client's change that keeps clients from finding, fetching or decrypting with an object. An owner can undo it
+// with recoverKMIPObject.
+type KMIPLock struct {
+	// One of: sensitive, not-extractable, process-start-date, revoked-before-activation, attributes.
+	Cause string `json:"cause"`
+	// An RFC 3339 time.
+	LockedAt string `json:"locked_at"`
+	// Absent if the change can be undone at any time. An RFC 3339 time.
+	UndoUntil string `json:"undo_until,omitempty"`
 }
 
 // KMIPAttribute is used in KMIPObject.Attributes.

@@ -79,10 +79,26 @@ func shortNames(names []string) string {
 }
 
 func kmipStateCell(o *wire.KMIPObject) cell {
+	c := stateCell(o.State)
 	if o.DestroyedAt != "" {
-		return cell{Text: o.State, State: "bad"}
+		c = cell{Text: o.State, State: "bad"}
 	}
-	return stateCell(o.State)
+	if len(o.Locks) > 0 {
+		c.Note = "locks: " + strings.Join(o.LockCauses(), ", ")
+	}
+	return c
+}
+
+func kmipLocksSection(o *wire.KMIPObject) section {
+	t := &table{Columns: []string{"Cause", "Since", "Can be undone until"}}
+	for _, l := range o.Locks {
+		until := text("no limit")
+		if l.UndoUntil != "" {
+			until = timeCell(l.UndoUntil)
+		}
+		t.Rows = append(t.Rows, []cell{text(l.Cause), timeCell(l.LockedAt), until})
+	}
+	return section{Title: "Locks", Table: t}
 }
 
 func kmipObjectPage(v *request) (*page, error) {
@@ -103,11 +119,16 @@ func kmipObjectPage(v *request) (*page, error) {
 		{"Updated", date(o.UpdatedAt)}, {"Activation", date(o.ActivationAt)}, {"Deactivation", date(o.DeactivationAt)},
 		{"Compromised", date(o.CompromisedAt)}, {"Revocation message", text(clientText(o.RevocationMessage))},
 		{"Destroyed", date(o.DestroyedAt)}, {"Reason", text(o.DestructionReason)}, {"Recoverable until", date(o.EraseAt)},
-		{"Linked objects", mono(clientText(o.Links...))},
+		{"Linked objects", mono(clientText(o.Links...))}, {"Restrictions", listCell(o.ExportRestrictions(), "")},
+		{"Process start", date(o.ProcessStartAt)},
 	}
 	p := &page{
 		Title: o.ID, Parent: &link{Text: "KMIP objects", URL: pageURL("kmip-objects")},
 		Sections: []section{{Facts: slices.DeleteFunc(facts, func(f fact) bool { return f.Value.Text == "" })}},
+	}
+	if len(o.Locks) > 0 {
+		p.Lead = "A client made changes that can keep clients from using this object. An owner can undo them with Recover."
+		p.Sections = append(p.Sections, kmipLocksSection(&o))
 	}
 	if len(o.Attributes) > 0 {
 		t := &table{Columns: []string{"Name", "Value"}}
@@ -121,6 +142,8 @@ func kmipObjectPage(v *request) (*page, error) {
 		p.Lead = "This object was erased and cannot be recovered."
 	case o.DestroyedAt != "":
 		p.Buttons = v.buttons(o.ID, "recover-kmip-object")
+	case len(o.Locks) > 0:
+		p.Buttons = v.buttons(o.ID, "recover-kmip-object", "destroy-kmip-object")
 	default:
 		p.Buttons = v.buttons(o.ID, "destroy-kmip-object")
 	}

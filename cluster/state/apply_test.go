@@ -154,7 +154,7 @@ func oneOfEachType() []command.Command {
 		command.DeleteSecretStore{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
 		command.ShredSecrets{},
 		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.MarkKMIPObjectRead{},
-		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{},
+		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{}, command.ExpireKMIPLocks{},
 		command.EnrollKMIPClient{}, command.RenewKMIPCertificate{},
 		command.CreateIssuer{}, command.SetIssuerKeys{}, command.DeleteIssuer{}, command.CreateBinding{}, command.DeleteBinding{},
 	}, statetest.MembershipCommands(), []command.Command{

@@ -146,7 +146,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.CreateSecretStore{}, command.PutSecret{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
 		command.ScheduleSecretDestruction{}, command.ShredSecrets{},
 		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.MarkKMIPObjectRead{},
-		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{},
+		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{}, command.ExpireKMIPLocks{},
 		command.CancelRotation{}, command.LoseMasterKey{}, command.WaiveStandbys{}, command.IssueCredential{},
 		command.CreateOpaqueToken{}, command.RenewOpaqueToken{}, command.PurgeOpaqueTokens{},
 		command.SetStandby{}, command.BeginRestore{}, command.FinishRestore{},

@@ -26,6 +26,8 @@ const (
 	indexIssuer = "issuer"
 	// indexDestruction finds the secret versions that are scheduled for destruction, and erased KMIP objects.
 	indexDestruction = "destruction"
+	// indexLocks orders KMIP objects by the expiry of their next lock.
+	indexLocks = "locks"
 )
 
 // numberKey formats a number as 10 digits, so that index keys sort numerically.

@@ -40,6 +40,7 @@ func secretKind() recordKind[directory.Secret] {
 		indexes: secondaryIndexes[directory.Secret]{
 			indexDestruction: {optional: true, of: tombstoneKey},
 			indexName:        {optional: true, custom: objectNameIndexer{}},
+			indexLocks:       {optional: true, of: lockKey},
 		},
 		display: func(r *directory.Secret) (string, string) {
 			if r.Object != nil {
@@ -51,8 +52,12 @@ func secretKind() recordKind[directory.Secret] {
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{count: countSecret},
 		check:          (*consistencyChecker).checkSecret,
-		// The key material and the deadline are in the secret's versions.
-		none: noMaterial | noDeadline,
+		deadline: &deadline[directory.Secret]{
+			at:         func(r *directory.Secret) *int64 { return &r.LocksDueAt },
+			index:      indexLocks,
+			candidates: func(t *TenantView) []*directory.Secret { return listOf(nextLockDue(t.view.txn, t.id)) },
+		},
+		none: noMaterial, // it is in the secret's versions
 	}
 }
 

@@ -59,7 +59,7 @@ func scheduleErasure(txn *memdb.Txn, s *directory.Secret, at, wait int64, reason
 	put(txn, tableSecretVersions, &v)
 }
 
-// recoverKMIPObject checks no quota, because a destroyed object counts until it is erased.
+// recoverKMIPObject checks no quota, because a destroyed object counts until it is erased, and a lock until it expires.
 func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outcome {
 	s := kmipObjectOf(txn, c.Secret)
 	switch {
@@ -67,13 +67,20 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 		return kmipObjectNotFound
 	case c.At <= 0:
 		return kmipObjectInvalid
-	case !s.Object.Destroyed() || s.Object.Erased:
+	case !s.Object.Destroyed() && (!c.Unlock || len(s.Locks) == 0) || s.Object.Erased:
 		return rejection(fault.Conflict, "the KMIP object is not scheduled for erasure")
 	}
 	next := withObject(s, s.Object, c.At)
+	if c.Unlock {
+		next.Object = next.Unlocked()
+		next.SetLocks(nil)
+	}
 	next.Object.DestroyedAt = 0
-	next.Object.Names = freeNames(s, func(name directory.ObjectName) bool { return nameTaken(txn, s, name) })
+	next.Object.Names = freeNames(next, func(name directory.ObjectName) bool { return nameTaken(txn, s, name) })
 	recount(txn, tableSecrets, s, next)
+	if !s.Object.Destroyed() {
+		return accepted
+	}
 	v := secretVersionOf(txn, s.SecretRef, 1)
 	return replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DestroyAt, n.Reason = 0, "" })
 }
@@ -88,7 +95,9 @@ func tombstoneKey(s *directory.Secret) []string {
 
 // erasedObject returns what remains of a destroyed object. It keeps a restore from bringing the material back.
 func erasedObject(s *directory.Secret) *directory.Secret {
-	return withObject(s, s.Object.Tombstone(), s.UpdatedAt)
+	next := withObject(s, s.Object.Tombstone(), s.UpdatedAt)
+	next.SetLocks(nil)
+	return next
 }
 
 // buryKMIPObject replaces an object whose material was just erased with a tombstone. Over the limit, it drops the

@@ -40,7 +40,14 @@ const listEntryBytes = 32
 // objectBytes returns the number of bytes that an object's metadata counts against the quotas. It omits the revocation
 // message, so that a full store cannot prevent a revocation.
 func objectBytes(s *directory.Secret) int {
-	o := s.Object
+	n := listBytes(s.Object)
+	for i := range s.Locks {
+		n += listBytes(s.Locks[i].Lists())
+	}
+	return n
+}
+
+func listBytes(o *directory.Object) int {
 	return o.ListBytes() + listEntryBytes*(len(o.Names)+len(o.Links)+len(o.Attributes))
 }
 

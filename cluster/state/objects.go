@@ -105,6 +105,7 @@ func updateKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) command.Outcom
 	}
 	next := withObject(s, o, c.At)
 	next.Object.Fresh = o.Fresh && s.Object.Fresh // MarkKMIPObjectRead keeps the revision
+	recordLocks(txn, s, next, c)
 	if out := checkObjectNames(txn, next); out.Refused != 0 {
 		return out
 	}
@@ -148,7 +149,7 @@ func mayWriteObjects(app *directory.Application, c command.Command) bool {
 		return !denied(c.Secret)
 	case command.DestroyKMIPObject:
 		return !denied(c.Secret)
-	case command.DestroyKMIPObjects, command.RecoverKMIPObject:
+	case command.DestroyKMIPObjects, command.RecoverKMIPObject, command.ExpireKMIPLocks:
 		return false
 	default:
 		return true

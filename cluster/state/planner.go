@@ -235,7 +235,11 @@ func (p *planner) addAs(text string, w write, with ...write) bool {
 
 func (p *planner) noteAdded(w write, text string) {
 	if at := w.table.deadlineOf(w.next); text != "" && at != nil && *at != 0 {
-		text += "; it is scheduled for destruction"
+		if w.table.name == tableSecrets {
+			text += "; it has a change that an owner can undo"
+		} else {
+			text += "; it is scheduled for destruction"
+		}
 	}
 	p.note(&p.plan.Added, w.table, w.next, text)
 }

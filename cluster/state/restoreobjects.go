@@ -89,6 +89,12 @@ func (p *planner) mergeObject(current, backup *directory.Secret, o order) {
 	}
 	next.Object = &object
 	merged := p.withFreeNames(&next)
+	if !now.Erased {
+		p.mergeLocks(current, backup, merged)
+	}
+	if o == backupNewer && !then.Erased && len(current.Locks) > 0 && (now.Sensitive && !then.Sensitive || now.NotExtractable && !then.NotExtractable) {
+		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, "remains locked, although the backup shows an undo; recover it again")
+	}
 	if merged.Object.Revision = now.Revision; p.differs(merged, current) {
 		merged.Object.Revision++
 	}

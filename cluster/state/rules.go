@@ -184,6 +184,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(destroyKMIPObject, revokesPermissions),
 		ruleFor(destroyKMIPObjects, revokesPermissions),
 		ruleFor(recoverKMIPObject, noEffects),
+		ruleFor(expireKMIPLocks, noEffects),
 		ruleFor(resealKeysUnlessAwaited, changesPermissions|removesKeys), // cached decisions contain the old encrypted key
 	} {
 		rules[r.commandType] = r

@@ -18,10 +18,12 @@ type Details struct {
 	// EraseAt and Reason are set while a destroyed object can be recovered. The reason is empty if a client destroyed it.
 	EraseAt int64
 	Reason  string
+	// Locks are the changes that an owner can undo.
+	Locks []directory.ObjectLock
 }
 
 func detailsOf(tenant usecase.TenantView, record *directory.Secret, now int64) Details {
-	d := Details{Object: describe(record, now)}
+	d := Details{Object: describe(record, now), Locks: record.CurrentLocks()}
 	metadata := *record.Object
 	metadata.Digest, d.Object.Object = nil, &metadata
 	if metadata.Destroyed() {
@@ -36,7 +38,8 @@ var (
 	errUnknownObject = fault.New(fault.NotFound, op, "KMIP object not found; find its ID with 'cryptoserve kmip object list'")
 	errUnknownStore  = fault.New(fault.NotFound, op, "KMIP store not found; see 'cryptoserve secret store list'")
 	errErased        = fault.New(fault.Conflict, op, "the object was erased when its waiting period ended and cannot be recovered")
-	errNotDestroyed  = fault.New(fault.Conflict, op, "the object is not destroyed, so there is nothing to recover")
+	errNotDestroyed  = fault.New(fault.Conflict, op, "the object is not destroyed and has no lock that can be undone, so there is nothing to recover")
+	errNeedsOwner    = fault.New(fault.Forbidden, op, "only an owner may undo the locks of an object; ask an owner to run this command")
 )
 
 // Filter selects objects. An empty field selects all.
@@ -126,24 +129,36 @@ func (s *Service) KMIPObject(_ context.Context, c *usecase.Call, id string) (Det
 	return usecase.Read(s.base, c, rbac.ReadKMIPObject, id, func() (Details, error) { return s.findForUser(c, id) })
 }
 
-// RecoverKMIPObject returns a destroyed object to its previous state, unless it has been erased.
+// RecoverKMIPObject returns a destroyed object to its previous state, unless it has been erased. For an owner, it also
+// undoes the changes that the object's locks record.
 func (s *Service) RecoverKMIPObject(ctx context.Context, c *usecase.Call, id string) (Details, error) {
 	r := c.Begin(rbac.RecoverKMIPObject)
 	r.Resource = id
-	err := s.base.Change(ctx, c, &r, rbac.RecoverKMIPObject, func() (command.Command, error) {
+	err := s.base.ChangeAs(ctx, c, &r, rbac.RecoverKMIPObject, func(user *directory.User) (command.Command, error) {
 		d, err := s.findForUser(c, id)
+		unlock := len(d.Locks) > 0 && user != nil && rbac.MayUnlock(user.Roles)
 		switch {
 		case err != nil:
 			return nil, err
 		case d.Erased:
 			return nil, errErased
-		case !d.Destroyed():
+		case !d.Destroyed() && len(d.Locks) == 0:
 			return nil, errNotDestroyed
+		case !d.Destroyed() && !unlock:
+			return nil, errNeedsOwner
 		}
-		return command.RecoverKMIPObject{Secret: d.ref(c), At: s.now()}, nil
+		return command.RecoverKMIPObject{Secret: d.ref(c), At: s.now(), Unlock: unlock}, nil
 	})
 	if err != nil {
 		return Details{}, err
 	}
 	return s.findForUser(c, id)
+}
+
+// ExpireLocks drops some of a tenant's locks whose waiting period is over at the given time, in Unix milliseconds. It
+// is a periodic task of the leader.
+func ExpireLocks(ctx context.Context, base *usecase.Base, tenant string, now int64) error {
+	return base.ChangeResource(ctx, base.PeriodicCall(tenant), rbac.ExpireKMIPLocks, "", func() (command.Command, error) {
+		return command.ExpireKMIPLocks{Tenant: tenant, At: now}, nil
+	})
 }

@@ -23,7 +23,7 @@ func (s *Service) edit(
 	ctx context.Context, c *usecase.Call, action rbac.Action, id string, change func(o *directory.Object, now int64) error,
 ) (Object, error) {
 	var result Object
-	err := s.changeObject(ctx, c, action, id, func(_ usecase.TenantView, record *directory.Secret) (command.Command, error) {
+	err := s.changeObject(ctx, c, action, id, func(tenant usecase.TenantView, record *directory.Secret) (command.Command, error) {
 		next, now := *record, s.now()
 		next.Object, next.UpdatedAt = record.Object.Clone(), now
 		settle(next.Object, now)
@@ -32,7 +32,12 @@ func (s *Service) edit(
 		}
 		settle(next.Object, now)
 		result = describe(&next, now)
-		return command.UpdateKMIPObject{Secret: record.SecretRef, Object: *next.Object, At: now}, checkRecord(next.Object)
+		cmd := command.UpdateKMIPObject{Secret: record.SecretRef, Object: *next.Object, At: now}
+		wait, err := s.config.DestroyWait(tenant.Record().EffectiveSettings(), nil)
+		if s.base.Store.View().Cluster().Since5() {
+			cmd.UndoUntil = s.base.Clock().Latest().UnixMilli() + wait
+		}
+		return cmd, cmp.Or(err, checkRecord(next.Object))
 	})
 	if err != nil {
 		return Object{}, err
@@ -119,7 +124,8 @@ func compromise(o *directory.Object, occurredAt, now int64) error {
 
 // UpdateObject changes an object's attributes. The function edits a copy of the metadata, and is called again after a
 // concurrent write. It may change the names, the links, the attributes without a field of their own, and the dates that
-// the state allows. It may restrict the export of the material, but never lift a restriction.
+// the state allows. It may restrict the export of the material, but only an owner can lift a restriction; see
+// RecoverKMIPObject.
 func (s *Service) UpdateObject(ctx context.Context, c *usecase.Call, id string, edit func(*directory.Object) error) (Object, error) {
 	return s.edit(ctx, c, rbac.KMIPUpdate, id, func(o *directory.Object, now int64) error {
 		if o.Destroyed() {
@@ -135,7 +141,8 @@ func (s *Service) UpdateObject(ctx context.Context, c *usecase.Call, id string, 
 
 func checkUpdate(old directory.Object, next *directory.Object, now int64) error {
 	if old.Sensitive && !next.Sensitive || old.NotExtractable && !next.NotExtractable {
-		return detailed(ErrReadOnly, "a sensitive or non-extractable object cannot be made exportable again")
+		return detailed(ErrReadOnly, "a client cannot make a sensitive or non-extractable object exportable again; "+
+			"'cryptoserve kmip object show' reports whether an owner can")
 	}
 	for _, date := range []struct {
 		name      string

@@ -20,10 +20,13 @@ func (a *app) kmipObjectCommand() *cobra.Command {
 			RunE:    printResultOfArg(a, (*client.Client).KMIPObject, kmipObjectView),
 		},
 		{
-			Use: "recover ID", Short: "Recover a destroyed KMIP object",
+			Use: "recover ID", Short: "Recover a destroyed or locked KMIP object",
 			Long: `Return a destroyed object to its previous state. This is possible until the object is
 erased at the end of its waiting period. If another object has taken one of its names, the
-recovered object is named 'NAME (ID)' instead.`,
+recovered object is named 'NAME (ID)' instead.
+
+If you are an owner, this also undoes the locks that 'cryptoserve kmip object show' lists:
+changes by a client that keep clients from finding, fetching or decrypting with the object.`,
 			Example: "  cryptoserve kmip object list --state destroyed\n  cryptoserve kmip object recover " + exampleKMIPObject,
 			RunE:    printResultOfArg(a, (*client.Client).RecoverKMIPObject, kmipObjectView),
 		},
@@ -38,12 +41,13 @@ func (a *app) kmipObjectListCommand() *cobra.Command {
 	cmd := configureList(a, &cobra.Command{
 		Use: "list", Short: "List KMIP objects",
 		Long: `List the objects that KMIP clients have created or registered, sorted by store and ID.
-A destroyed object is listed, and can be recovered, until the time in ERASE AT.`,
+A destroyed object is listed, and can be recovered, until the time in ERASE AT. LOCKS
+names the changes that an owner can undo with 'cryptoserve kmip object recover'.`,
 		Example: "  cryptoserve kmip object list --store vcenter --state active",
 	}, true, func(c *client.Client, ctx context.Context, p *client.Page) iter.Seq2[wire.KMIPObject, error] {
 		return c.AllKMIPObjects(ctx, filter, p)
-	}, []any{"ID", "STORE", "TYPE", "ALGORITHM", "STATE", "CREATED", "ERASE AT", "NAMES"}, func(o wire.KMIPObject) []any {
-		return []any{o.ID, o.Store, o.Type, o.AlgorithmAndBits(), o.State, o.CreatedAt, o.EraseAt, o.Names}
+	}, []any{"ID", "STORE", "TYPE", "ALGORITHM", "STATE", "CREATED", "ERASE AT", "LOCKS", "NAMES"}, func(o wire.KMIPObject) []any {
+		return []any{o.ID, o.Store, o.Type, o.AlgorithmAndBits(), o.State, o.CreatedAt, o.EraseAt, o.LockCauses(), o.Names}
 	})
 	cmd.Flags().StringVar(&filter.Store, "store", "", "list only the objects in the store with this `name`")
 	cmd.Flags().StringVar(&filter.State, "state", "", "only this `state`: pre-active, active, deactivated,\ncompromised or destroyed")
@@ -57,7 +61,18 @@ func kmipObjectView(o wire.KMIPObject) table {
 		addIfSet("created by", o.CreatedBy).addIfSet("updated", o.UpdatedAt).addIfSet("activation", o.ActivationAt).
 		addIfSet("deactivation", o.DeactivationAt).addIfSet("compromised", o.CompromisedAt).
 		addIfSet("revocation message", o.RevocationMessage).addIfSet("destroyed", o.DestroyedAt).
-		addIfSet("reason", o.DestructionReason).addIfSet("erase at", o.EraseAt).addAll("link", o.Links)
+		addIfSet("reason", o.DestructionReason).addIfSet("erase at", o.EraseAt).addAll("link", o.Links).
+		addAll("restriction", o.ExportRestrictions()).addIfSet("process start", o.ProcessStartAt)
+	for _, l := range o.Locks {
+		until := "at any time"
+		if l.UndoUntil != "" {
+			until = "until " + l.UndoUntil
+		}
+		view = append(view, []any{"lock", l.Cause + " since " + l.LockedAt + "; can be undone " + until})
+	}
+	if len(o.Locks) > 0 {
+		view = append(view, []any{"undo", "as an owner, run 'cryptoserve kmip object recover " + o.ID + "'"})
+	}
 	if o.Erased {
 		view = append(view, []any{"erased", true})
 	}

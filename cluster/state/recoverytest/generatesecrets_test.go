@@ -115,5 +115,13 @@ var secretCommands = []generator{
 	func(g *gen) command.Command {
 		return command.RecoverKMIPObject{Secret: g.object(true).SecretRef, At: g.now}
 	},
+	func(g *gen) command.Command {
+		s := pick(g, "secrets", func(s *directory.Secret) bool { return len(s.Locks) > 0 })
+		return command.RecoverKMIPObject{Secret: s.SecretRef, At: g.now, Unlock: true}
+	},
+	func(g *gen) command.Command {
+		s := pick(g, "secrets", func(s *directory.Secret) bool { return s.LocksDueAt != 0 })
+		return command.ExpireKMIPLocks{Tenant: s.Tenant, At: g.waitUntil(s.LocksDueAt)}
+	},
 	func(g *gen) command.Command { return command.MarkKMIPObjectRead{Secret: g.object(false).SecretRef} },
 }

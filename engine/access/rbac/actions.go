@@ -421,4 +421,5 @@ var (
 	ReadKMIPObject    = define("kmip-object.read", readers, 0, NoConfirm, EventRead)
 	DestroyKMIPObject = define("kmip-object.destroy", admins, mutating, ConfirmApproval, EventDelete)
 	RecoverKMIPObject = define("kmip-object.recover", admins, mutating, NoConfirm, EventUpdate)
+	ExpireKMIPLocks   = define("kmip-object.locks-expire", appliance, mutating, NoConfirm, EventUpdate)
 )

@@ -75,7 +75,7 @@ func TestAppliance(t *testing.T) {
 		CreateCluster, CreateTenant, CreateContext, CreateApplication, CreateUser, IssueToken, RotateContext, RotateKey, PurgeTenant,
 		ShredVersion, MergeUsage, CreatePolicy, UpdateMember, CreateBackup, RehearseBackup, RecoverAccess,
 		SetCustodians, InviteMember, AddClientKey, IssueOpaqueToken, EnrollKMIPClient, RenewKMIPClient,
-		MoveMasterKey, ActivateMasterKey, PurgeHSMKeys, CreateSecretStore, ShredSecrets,
+		MoveMasterKey, ActivateMasterKey, PurgeHSMKeys, CreateSecretStore, ShredSecrets, ExpireKMIPLocks,
 	}
 	for _, a := range actions {
 		if got := ApplianceMay(a); got != slices.Contains(may, a) {

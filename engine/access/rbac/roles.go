@@ -64,6 +64,10 @@ func MayExempt(roles []directory.Role) bool {
 	return slices.Contains(roles, directory.Admin) || slices.Contains(roles, directory.Owner)
 }
 
+// MayUnlock reports whether a user with these roles may undo the locks of a KMIP object. That can make a sensitive key
+// exportable, so the administrators who enroll clients may not.
+func MayUnlock(roles []directory.Role) bool { return slices.Contains(roles, directory.Owner) }
+
 // MayAssign reports whether a user with these roles may assign or remove role r. The rules prevent privilege
 // escalation:
 //

@@ -36,7 +36,7 @@ var notAuthored = map[string]string{
 		ScheduleTenantDeletion SetApplicationStatus SetBackupSchedule SetContextStatus SetCustodians SetKeyDisabled
 		SetKeyRotation SetMinimumVersion SetSecretDeleted SetStandby SetTenantStatus SetUserRoles SetUserStatus
 		SetVersionState ShredLegacy ShredSecrets StartHistory Tick TouchSession UpdateKMIPObject UpdateMember
-		UseAuthority UsePasskey WaiveStandbys`,
+		UseAuthority UsePasskey WaiveStandbys ExpireKMIPLocks`,
 }
 
 // notApprovable lists the commands that do not implement Approvable, by reason. A command that makes stored material
@@ -48,6 +48,8 @@ var notApprovable = map[string]string{
 		CancelApproval DecideApproval RequestApproval`,
 	"completes a destruction that was approved when it was scheduled": `
 		DeleteTenant DestroyVersion ShredLegacy ShredSecrets`,
+	"cannot wait for approval, so an owner can undo it at any time if destructions need approval": `
+		ExpireKMIPLocks UpdateKMIPObject`,
 	"is rejected until the material is erased": `
 		DeleteContext DeleteSecretStore`,
 	"is guarded by the dual control of operators": `
@@ -68,7 +70,7 @@ var notApprovable = map[string]string{
 		RevokeCredential RevokeOpaqueToken RevokeRefresh RotateContext RotateRefresh SetApplicationKey
 		SetApplicationStatus SetAuditHold SetBackupSchedule SetContextStatus SetCustodians SetIssuerKeys
 		SetKeyDisabled SetKeyRotation SetMinimumVersion SetPassword SetSecretDeleted SetSecretMetadata SetStandby
-		SetTenantStatus SetUserRoles SetUserStatus SetVersionState StartHistory Tick TouchSession UpdateKMIPObject
+		SetTenantStatus SetUserRoles SetUserStatus SetVersionState StartHistory Tick TouchSession
 		UpdateMember UseAuthority UsePasskey WaiveStandbys`,
 }
 

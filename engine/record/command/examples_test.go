@@ -377,6 +377,7 @@ var examples = [len(kinds)]Command{
 	136: RestoreRecords{Restore: 7, Contained: 5, Steps: []RestoreStep{{Writes: []RestoreWrite{{Table: 4, Old: fill(3, 1), New: fill(3, 2)}}}}},
 	137: FinishRestore{Restore: 7, Seen: stamp.Vector{{History: 3, Count: 9}}},
 	138: StartHistory{History: 7, At: 1760000000114},
+	139: ExpireKMIPLocks{Tenant: tenantID, At: 1760000000130},
 }
 
 var fullSecretVersion = directory.SecretVersion{
@@ -409,6 +410,9 @@ var fullPatterns = directory.PatternGrants{
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
+	"UpdateKMIPObject-lock":    UpdateKMIPObject{Secret: secretRef, Object: fullKMIPObject, At: 1760000000120, UndoUntil: 1760000000131},
+	"RecoverKMIPObject-unlock": RecoverKMIPObject{Secret: secretRef, At: 1760000000122, Unlock: true},
+
 	"ResetMembers-history": ResetMembers{Survivor: "node_2", At: 1760000000090, History: 7, Index: 90},
 	"CreateSecretStore-kmip": func() Command {
 		c := example[CreateSecretStore]()

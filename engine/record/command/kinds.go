@@ -151,6 +151,7 @@ var kinds = [...]kind{
 	136: kindOf[RestoreRecords](5),
 	137: kindOf[FinishRestore](5),
 	138: kindOf[StartHistory](5),
+	139: kindOf[ExpireKMIPLocks](5),
 }
 
 // kind describes one command type.

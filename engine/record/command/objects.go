@@ -23,11 +23,21 @@ type NewKMIPObject struct {
 
 // UpdateKMIPObject replaces an object's metadata. It is a conflict unless Object.Revision is the current revision. It
 // cannot change the description of the material or return to an earlier state. Of a destroyed object, it can only
-// record a compromise.
+// record a compromise. From protocol version 5 on, a change that makes the object unobtainable leaves a
+// directory.ObjectLock.
 type UpdateKMIPObject struct {
 	Secret directory.SecretRef `cbor:"1,keyasint"`
 	Object directory.Object    `cbor:"2,keyasint"`
 	At     int64               `cbor:"3,keyasint"`
+	// UndoUntil is the earliest time at which such a lock may expire.
+	UndoUntil int64 `cbor:"4,keyasint,omitempty" since:"5"`
+}
+
+// ExpireKMIPLocks drops the locks that are due at the given time from up to 1,000 of a tenant's KMIP objects. The
+// changes that they record become permanent.
+type ExpireKMIPLocks struct {
+	Tenant string `cbor:"1,keyasint"`
+	At     int64  `cbor:"2,keyasint"`
 }
 
 // DestroyKMIPObject makes an object's material unreadable, frees its names and schedules its erasure for At+Wait. If
@@ -64,6 +74,8 @@ func (c DestroyKMIPObject) StartingAt(at int64) Command {
 type RecoverKMIPObject struct {
 	Secret directory.SecretRef `cbor:"1,keyasint"`
 	At     int64               `cbor:"2,keyasint"`
+	// Unlock also undoes the changes that the object's locks record. The object then need not be destroyed.
+	Unlock bool `cbor:"3,keyasint,omitempty" since:"5"`
 }
 
 // MaxDestroyedObjects is the number of objects that one DestroyKMIPObjects command destroys. It bounds the time for

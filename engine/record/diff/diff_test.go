@@ -35,7 +35,7 @@ var fields = []struct {
 	{directory.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt"},
 	{directory.WorkloadBinding{}, "", "ID Tenant CreatedBy CreatedAt"},
 	{directory.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy PrunedThrough MergedIDs"},
-	{directory.Secret{}, "Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough"},
+	{directory.Secret{}, "Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough Locks LocksDueAt"},
 	{directory.Object{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
 		"AlwaysSensitive NeverExtractable Names.Index Names.Type Names.Shared"},
 	{directory.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP"},

@@ -29,6 +29,10 @@ func describeKMIPObject(s *directory.Secret) *object {
 	o.note("revocation_message", k.RevocationMessage)
 	o.time("destroyed_at", k.DestroyedAt)
 	o.mark("erased", k.Erased)
+	for _, l := range s.CurrentLocks() {
+		o.mark("locks."+string(l.Cause), true)
+		o.time("locks."+string(l.Cause)+".undo_until", l.Until)
+	}
 	var names []string
 	for _, name := range k.Names {
 		names = append(names, name.Value)

@@ -76,6 +76,10 @@ type Secret struct {
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
 	// Erasures is kept once Reserved is set, because a missing version may then never have existed; see ErasedNumbers.
 	Erasures Numbers `cbor:"41,keyasint,omitempty" since:"5"`
+	// Locks are the changes to Object that an owner can undo, and LocksDueAt is when the next of them expires, or 0.
+	// The state machine assigns both.
+	Locks      []ObjectLock `cbor:"42,keyasint,omitempty" since:"5"`
+	LocksDueAt int64        `cbor:"43,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

@@ -1,0 +1,80 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+// A client's change that makes a KMIP object unobtainable has the effect of a destruction, so it gets the same waiting
+// period and undo. The state machine derives the locks from the old and the new object, whichever operation proposed it.
+
+// maxExpiredObjects is the number of objects that one ExpireKMIPLocks command changes.
+const maxExpiredObjects = 1000
+
+// undoDeadline returns the end of the waiting period of a new lock. A client cannot request an approval, so if
+// destructions need one, the period never ends. That would keep every outdated attribute forever, although a client can
+// still fetch the object by its identifier and write the attribute again.
+func undoDeadline(txn *memdb.Txn, tenant string, cause directory.LockCause, at, least int64) int64 {
+	settings := first[directory.Tenant](txn, tableTenants, indexID, tenant).EffectiveSettings()
+	if settings.Approvers(directory.ActionDestroyKey) > 0 && cause != directory.LockAttributes {
+		return 0
+	}
+	return max(least, at+settings.DestructionDelay())
+}
+
+// recordLocks sets the locks of the record that an update writes.
+func recordLocks(txn *memdb.Txn, old, next *directory.Secret, c command.UpdateKMIPObject) {
+	if since5(txn) {
+		next.SetLocks(old.LocksAfter(next.Object, c.At, func(cause directory.LockCause) (int64, bool) {
+			return undoDeadline(txn, old.Tenant, cause, c.At, c.UndoUntil), true
+		}))
+	}
+}
+
+// mergeLocks sets the locks of the record that a restore writes. The cluster may be using the object, so a lost
+// restriction gets a new waiting period, even if it was permanent in the backup.
+func (p *planner) mergeLocks(current, backup, merged *directory.Secret) {
+	merged.SetLocks(current.LocksAfter(merged.Object, p.At, func(cause directory.LockCause) (int64, bool) {
+		i := slices.IndexFunc(backup.Locks, func(l directory.ObjectLock) bool { return l.Cause == cause })
+		if i >= 0 && backup.Locks[i].Until == 0 {
+			return 0, true
+		}
+		return undoDeadline(p.txn, current.Tenant, cause, p.At, p.deadline(current.Tenant)), i >= 0 || cause != directory.LockAttributes
+	}))
+	if !p.differs(merged.Locks, current.CurrentLocks()) { // keep the encoding of postponed locks
+		merged.Locks, merged.LocksDueAt = current.Locks, current.LocksDueAt
+	}
+}
+
+// lockKey is the index key that orders a tenant's KMIP objects by the time at which their next lock expires.
+func lockKey(s *directory.Secret) []string {
+	if s.LocksDueAt == 0 {
+		return []string{""}
+	}
+	return []string{s.Tenant, fmt.Sprintf("%019d", s.LocksDueAt)}
+}
+
+func nextLockDue(txn *memdb.Txn, tenant string) *directory.Secret {
+	return first[directory.Secret](txn, tableSecrets, indexLocks+"_prefix", tenant)
+}
+
+func expireKMIPLocks(txn *memdb.Txn, c command.ExpireKMIPLocks) command.Outcome {
+	out := rejection(fault.Conflict, "no lock of a KMIP object is due")
+	for range maxExpiredObjects {
+		s := nextLockDue(txn, c.Tenant)
+		if s == nil || s.LocksDueAt > c.At {
+			break
+		}
+		next := *s
+		next.SetLocks(slices.DeleteFunc(s.CurrentLocks(), func(l directory.ObjectLock) bool { return l.Until != 0 && l.Until <= c.At }))
+		swap(txn, tableSecrets, s, &next) // no user changed the object, so it keeps its stamps
+		out = accepted
+	}
+	return out
+}

@@ -1,0 +1,58 @@
+package objects_test
+
+import (
+	"testing"
+	"time"
+
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/objects"
+	"cryptoserve/engine/record/directory"
+)
+
+func sensitive(o *directory.Object) { o.Sensitive = true }
+
+func notExtractable(o *directory.Object) { o.NotExtractable = true }
+
+// recoverAs recovers an object as a new user with the given role.
+func (f *fixture) recoverAs(name string, role directory.Role, id string) error {
+	f.AddUser(directory.User{ID: name, Name: name, Email: name + "@example.com", Roles: []directory.Role{role}})
+	return errorOf(f.Engine.RecoverKMIPObject(f.t.Context(), enginetest.UserCall(name), id))
+}
+
+func TestInvariant17OnlyAnOwnerUndoesALock(t *testing.T) {
+	f := newFixture(t)
+	id, born := f.key(), f.key(sensitive)
+	f.Check(f.update(id, sensitive))
+	f.fails(f.recoverAs("ann", directory.Admin, id), fault.Forbidden)
+	f.Check(f.destroy(id))
+	f.Check(f.recoverAs("bob", directory.Admin, id))
+	f.fails(errorOf(f.get(id)), objects.ErrSensitive)
+	f.Check(f.destroy(id))
+	f.Check(f.recoverAs("cy", directory.Owner, id))
+	f.material(id)
+
+	f.fails(f.recoverAs("di", directory.Owner, born), fault.Conflict)
+	f.Check(f.update(born, notExtractable))
+	f.Check(f.recoverAs("ed", directory.Owner, born))
+	f.fails(errorOf(f.get(born)), objects.ErrSensitive)
+}
+
+func TestInvariant17LockExpiresUnlessDestructionsNeedApproval(t *testing.T) {
+	f := newFixture(t)
+	early, late := f.key(), f.key(named("disk"))
+	f.Check(f.update(early, sensitive))
+	f.settings(directory.Settings{Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}}})
+	f.Check(f.update(late, func(o *directory.Object) { o.Sensitive, o.Names = true, nil }))
+	for _, step := range []struct {
+		elapsed     time.Duration
+		early, late int
+	}{{6 * 24 * time.Hour, 1, 2}, {2 * 24 * time.Hour, 0, 1}} {
+		f.Clock.Advance(step.elapsed)
+		f.Check(f.Engine.RunDuties(t.Context()))
+		tenant := f.State.View().Tenant(enginetest.TenantID)
+		if a, b := tenant.KMIPObject(early).Locks, tenant.KMIPObject(late).Locks; len(a) != step.early || len(b) != step.late {
+			t.Errorf("after another %v, the locks are %+v and %+v", step.elapsed, a, b)
+		}
+	}
+}
