@@ -37,6 +37,7 @@ var impactCases = map[string]struct {
 		f.Clock.Advance(time.Second)
 		f.AddKMIPObject("array", "id-3", enginetest.KMIPKey())
 	}, []string{"after 30 days", "destroys 2 objects (1 active)", "keeps 1 object"}},
+	"EnrollKMIPClient": {func(f *fixture) { requestEnrollment(f) }, []string{"KMIP store array", "2 objects", "public key", "(array)"}},
 	"DestroyLegacy": {func(f *fixture) {
 		imported := statetest.NewLegacy(enginetest.TenantID, "user-pii", "key_user-pii_a1b2c3d4", 1)
 		imported.Masters = []keys.LegacyMaster{statetest.NewMaster(enginetest.TenantID, 1)}

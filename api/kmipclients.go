@@ -75,13 +75,19 @@ func (s *Server) enrollKMIPClient(x *exchange, in *wire.EnrollKMIPClientRequest)
 	}
 	client, err := s.config.Engine.EnrollKMIPClient(x.r.Context(), &x.call, iam.KMIPEnrollment{
 		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description, Store: in.Store,
-		ReadOnly: in.ReadOnly, KMIPCredential: credential,
+		ReadOnly: in.ReadOnly, Reason: in.Reason, KMIPCredential: credential,
 	})
 	if err != nil {
 		return err
 	}
-	x.setCreated(applicationsPath + "/" + client.Application.ID)
-	return x.respond(s.wireEnrollment(x, client))
+	out := s.wireEnrollment(x, client)
+	if client.Approval == nil {
+		x.setCreated(applicationsPath + "/" + client.Application.ID)
+	} else {
+		x.setCreated(approvalsPath + "/" + client.Approval.ID)
+		out.Approval = new(wireApproval(client.Approval, s.config.Now()))
+	}
+	return x.respond(out)
 }
 
 func (s *Server) renewKMIPClient(x *exchange, in *wire.RenewKMIPClientRequest) error {

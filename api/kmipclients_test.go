@@ -1,7 +1,9 @@
 package api_test
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,6 +12,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/certfile"
 )
 
 const enrollDB = `POST /api/v1/kmip/clients {"name":"db","csr":<proof>}`
@@ -24,7 +28,7 @@ var kmipClientOperations = map[string]operation{
 		prepare: withSigningRequest, status: 201, random: []string{"certificate", "ca_certificates"},
 		request: `POST /api/v1/kmip/clients {"name":"db","team":"t","environment":"e","description":"d","csr":<proof>,` +
 			`"validity_days":30}`,
-		extraFields: `"store":"db","read_only":true,"client_certificate":<certificate>,"proof":<proof>`,
+		extraFields: `"store":"db","read_only":true,"reason":"r","client_certificate":<certificate>,"proof":<proof>`,
 		significant: []string{"validity_days"},
 	},
 	"renewKMIPClient": {
@@ -33,6 +37,42 @@ var kmipClientOperations = map[string]operation{
 		extraFields: `"client_certificate":<certificate>,"proof":<proof>`,
 		significant: []string{"validity_days"},
 	},
+}
+
+const joinArray = `POST /api/v1/kmip/clients {"name":"db","store":"array","reason":"replica","csr":<proof>}`
+
+// requestEnrollment asks for the client "db" in the store "array".
+func requestEnrollment(f *fixture) wire.KMIPEnrollment {
+	withKMIPObjects(f)
+	withSigningRequest(f)
+	f.requireApproval(directory.ActionEnrollKMIPClient)
+	e := decodeResponse[wire.KMIPEnrollment](f.tb.(*testing.T), f.run(joinArray), http.StatusCreated)
+	if e.Approval == nil {
+		f.tb.Fatal("the enrollment needed no approval")
+	}
+	f.vars[".id"] = e.Approval.ID
+	return e
+}
+
+func TestEnrollmentUnderDualControl(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	e := requestEnrollment(f)
+	certificates, err := certfile.PublicCertificates([]byte(e.Client.Certificate))
+	f.Check(err)
+	holder := func() *directory.Application {
+		return f.Engine.ApplicationByCertificate(sha256.Sum256(certificates[0].RawSubjectPublicKeyInfo))
+	}
+	if holder() != nil || e.Approval.Reason != "replica" {
+		t.Errorf("the certificate works before the approval of %+v", e.Approval)
+	}
+	f.expectResponse(`POST /api/v1/applications {"name":"copy","secret_grants":[{"store":"array","path":"*","read":true}]}`,
+		http.StatusForbidden, "cryptoserve kmip enroll")
+	f.run("POST /api/v1/approvals/"+e.Approval.ID+"/approve {}", withToken(sessionToken(bob)))
+	if app := holder(); app == nil || app.ID != e.Client.ID {
+		t.Fatalf("after the approval, the certificate belongs to %+v", app)
+	}
+	f.expectResponse("POST /api/v1/kmip/clients/"+e.Client.ID+"/renew {}", http.StatusOK)
 }
 
 func TestKMIPServers(t *testing.T) {

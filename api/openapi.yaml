@@ -3524,7 +3524,8 @@ paths:
       description: >-
         Creates an application, its KMIP store and its grant in one write, and signs its certificate signing request
         with the API CA or registers its existing certificate. Creating the store requires the owner role; an
-        administrator can enroll a client into an existing store.
+        administrator can enroll a client into an existing store. If the tenant requires approval for that, the response
+        also has an approval request, and the application is created only when the request is approved.
       tags: [kmip]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3537,7 +3538,7 @@ paths:
             schema: { $ref: "#/components/schemas/EnrollKMIPClientRequest" }
       responses:
         "201":
-          description: The client and its connection settings. Location is the URL of its application.
+          description: The client and its connection settings. Location is the URL of its application, or of the approval request.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
@@ -10946,6 +10947,7 @@ components:
             An existing KMIP store, whose objects the client shares. By default, a store named after the client is
             created, and it is a conflict if that store exists.
         read_only: { type: boolean, description: Whether the client may only read and use objects. Requires store. }
+        reason: { type: string, maxLength: 512, description: Shown to the approvers if the enrollment requires approval. }
         csr: { $ref: "#/components/schemas/SigningRequest" }
         validity_days: { $ref: "#/components/schemas/ValidityDays" }
         client_certificate: { $ref: "#/components/schemas/ClientCertificate" }
@@ -11006,6 +11008,7 @@ components:
           description: >-
             The host and KMIP port of each node, assuming that all nodes use the port of the responding node. Empty if
             KMIP is disabled on that node.
+        approval: { $ref: "#/components/schemas/Approval" }
     RotateTokensRequest:
       type: object
       additionalProperties: false
@@ -12101,7 +12104,7 @@ components:
       required: [id, act, resource, details, state, required, decisions, requester, reason, created_at, expires_at]
       properties:
         id: { type: string, pattern: "^approval_[0-9a-f]{16}$" }
-        act: { type: string, x-extensible-enum: [key.destroy, tenant.delete, settings.change, key.adopt] }
+        act: { type: string, x-extensible-enum: [key.destroy, tenant.delete, settings.change, key.adopt, kmip-client.enroll] }
         resource: { type: string }
         details: { type: array, items: { type: string }, description: A description of the requested operation. }
         state: { type: string, x-extensible-enum: [pending, executed, rejected, cancelled, failed, expired] }
@@ -12944,7 +12947,7 @@ components:
       additionalProperties: false
       required: [act, approvers]
       properties:
-        act: { type: string, maxLength: 64, description: "The operation: key.destroy, tenant.delete or settings.change." }
+        act: { type: string, maxLength: 64, description: "The operation: key.destroy, tenant.delete, settings.change or kmip-client.enroll." }
         approvers: { type: integer, minimum: -2147483648, maximum: 2147483647 }
     ApprovalsResponse:
       type: object

@@ -986,7 +986,8 @@ func (c *Client) AllKMIPClients(ctx context.Context, p *Page) iter.Seq2[wire.KMI
 //
 // Creates an application, its KMIP store and its grant in one write, and signs its certificate signing request with
 // the API CA or registers its existing certificate. Creating the store requires the owner role; an administrator
-// can enroll a client into an existing store.
+// can enroll a client into an existing store. If the tenant requires approval for that, the response also has an
+// approval request, and the application is created only when the request is approved.
 //
 // It calls POST /api/v1/kmip/clients. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) EnrollKMIPClient(ctx context.Context, req wire.EnrollKMIPClientRequest) (wire.KMIPEnrollment, error) {

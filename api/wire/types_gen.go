@@ -2246,6 +2246,8 @@ type EnrollKMIPClientRequest struct {
 	Store string `json:"store,omitempty"`
 	// Whether the client may only read and use objects. Requires store.
 	ReadOnly bool `json:"read_only,omitempty"`
+	// Shown to the approvers if the enrollment requires approval.
+	Reason string `json:"reason,omitempty"`
 	// A certificate signing request (PKCS#10, RFC 2986) in PEM or base64, for an RSA key of 2048 to 8192 bits or a
 	// P-256, P-384, P-521 or Ed25519 key. The certificate keeps the subject if it has a common name. Requested
 	// extensions are ignored: the certificate has no alternative names and is valid only for client authentication.
@@ -2323,7 +2325,61 @@ type KMIPEnrollment struct {
 	CACertificates string `json:"ca_certificates"`
 	// The host and KMIP port of each node, assuming that all nodes use the port of the responding node. Empty if KMIP
 	// is disabled on that node.
-	Servers []string `json:"servers"`
+	Servers  []string  `json:"servers"`
+	Approval *Approval `json:"approval,omitempty"`
+}
+
+// Approval is the response of GET /api/v1/approvals/{approval}, and is used by other operations.
+//
+// A pending or completed approval request.
+type Approval struct {
+	ID string `json:"id"`
+	// One of: key.destroy, tenant.delete, settings.change, key.adopt, kmip-client.enroll.
+	Act      string `json:"act"`
+	Resource string `json:"resource"`
+	// A description of the requested operation.
+	Details []string `json:"details"`
+	// One of: pending, executed, rejected, cancelled, failed, expired.
+	State     string             `json:"state"`
+	Required  int                `json:"required"`
+	Decisions []ApprovalDecision `json:"decisions"`
+	Requester string             `json:"requester"`
+	Reason    string             `json:"reason"`
+	// An RFC 3339 time.
+	CreatedAt string `json:"created_at"`
+	// An RFC 3339 time.
+	ExpiresAt string `json:"expires_at"`
+	// An RFC 3339 time.
+	DecidedAt string          `json:"decided_at,omitempty"`
+	Impact    *ApprovalImpact `json:"impact,omitempty"`
+}
+
+// ApprovalDecision is used in Approval.Decisions.
+//
+// The decision of one user.
+type ApprovalDecision struct {
+	User string `json:"user"`
+	// An RFC 3339 time.
+	At      string `json:"at"`
+	Approve bool   `json:"approve"`
+	Reason  string `json:"reason"`
+}
+
+// ApprovalImpact is used in Approval.Impact.
+//
+// The effects of the requested operation, computed from the current state. Present only when an admin or owner
+// reads a single pending request.
+type ApprovalImpact struct {
+	// The requested operation, such as secret.destroy. It can be more specific than the request's act.
+	Act string `json:"act"`
+	// The object that the operation affects.
+	Target string `json:"target"`
+	// False if the operation would fail now. The first effect then gives the reason.
+	Applies bool `json:"applies"`
+	// The effects of the operation, as sentences.
+	Effects []string `json:"effects"`
+	// A digest that identifies the listed effects. Send it in the Act-Plan header of the approval.
+	Plan string `json:"plan"`
 }
 
 // RotateTokensRequest is the request body of POST /api/v1/applications/{application}/tokens/rotate.
@@ -3192,59 +3248,6 @@ type KeyRotation struct {
 	Days int `json:"days"`
 }
 
-// Approval is the response of GET /api/v1/approvals/{approval}, and is used by other operations.
-//
-// A pending or completed approval request.
-type Approval struct {
-	ID string `json:"id"`
-	// One of: key.destroy, tenant.delete, settings.change, key.adopt.
-	Act      string `json:"act"`
-	Resource string `json:"resource"`
-	// A description of the requested operation.
-	Details []string `json:"details"`
-	// One of: pending, executed, rejected, cancelled, failed, expired.
-	State     string             `json:"state"`
-	Required  int                `json:"required"`
-	Decisions []ApprovalDecision `json:"decisions"`
-	Requester string             `json:"requester"`
-	Reason    string             `json:"reason"`
-	// An RFC 3339 time.
-	CreatedAt string `json:"created_at"`
-	// An RFC 3339 time.
-	ExpiresAt string `json:"expires_at"`
-	// An RFC 3339 time.
-	DecidedAt string          `json:"decided_at,omitempty"`
-	Impact    *ApprovalImpact `json:"impact,omitempty"`
-}
-
-// ApprovalDecision is used in Approval.Decisions.
-//
-// The decision of one user.
-type ApprovalDecision struct {
-	User string `json:"user"`
-	// An RFC 3339 time.
-	At      string `json:"at"`
-	Approve bool   `json:"approve"`
-	Reason  string `json:"reason"`
-}
-
-// ApprovalImpact is used in Approval.Impact.
-//
-// The effects of the requested operation, computed from the current state. Present only when an admin or owner
-// reads a single pending request.
-type ApprovalImpact struct {
-	// The requested operation, such as secret.destroy. It can be more specific than the request's act.
-	Act string `json:"act"`
-	// The object that the operation affects.
-	Target string `json:"target"`
-	// False if the operation would fail now. The first effect then gives the reason.
-	Applies bool `json:"applies"`
-	// The effects of the operation, as sentences.
-	Effects []string `json:"effects"`
-	// A digest that identifies the listed effects. Send it in the Act-Plan header of the approval.
-	Plan string `json:"plan"`
-}
-
 // Cluster is the response of GET /api/v1/cluster.
 type Cluster struct {
 	ID string `json:"id"`
@@ -3995,7 +3998,7 @@ type Budget struct {
 //
 // The number of approvals that an operation requires.
 type ApprovalRule struct {
-	// The operation: key.destroy, tenant.delete or settings.change.
+	// The operation: key.destroy, tenant.delete, settings.change or kmip-client.enroll.
 	Act       string `json:"act"`
 	Approvers int    `json:"approvers"`
 }

@@ -68,6 +68,7 @@ var affectedObjects = map[string]func(target string) cell{
 	"transit.delete":          func(name string) cell { return linkCell(name, "contexts", name) },
 	"kmip-object.destroy":     func(id string) cell { return cell{Text: id, URL: kmipObjectURL(id)} },
 	"kmip-object.destroy-all": func(store string) cell { return cell{Text: store, URL: kmipStoreURL(store)} },
+	"kmip-client.enroll":      func(name string) cell { return linkCell(name, "kmip-clients") }, // it has no page yet
 	"secret.destroy": func(target string) cell {
 		name := target[:max(0, strings.LastIndexByte(target, '@'))]
 		return cell{Text: name, URL: secretURL(name)}

@@ -99,7 +99,7 @@ var kmipClientOperations = []*operation{
 				{Name: "name", Label: "Name", Kind: textField, Required: true},
 				{Name: "store", Label: "Existing store", Kind: textField, Help: "The client gets all keys in this store. " +
 					"Leave empty to create a store for the client, which requires the owner role."},
-				{Name: "read_only", Label: "Read-only access to the existing store", Kind: checkboxField},
+				{Name: "read_only", Label: "Read-only access to the existing store", Kind: checkboxField}, reasonField(false),
 			}, kmipCredentialFields("Leave empty to have a private key generated, which you can download once.")...), nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
@@ -109,10 +109,10 @@ var kmipClientOperations = []*operation{
 			}
 			defer clear(key)
 			e, err := v.api.EnrollKMIPClient(v.ctx, wire.EnrollKMIPClientRequest{
-				Name: f.text("name"), Store: f.text("store"), ReadOnly: f.checked("read_only"),
+				Name: f.text("name"), Store: f.text("store"), ReadOnly: f.checked("read_only"), Reason: f.text("reason"),
 				CSR: k.CSR, ValidityDays: k.ValidityDays, ClientCertificate: k.ClientCertificate, Proof: k.Proof,
 			})
-			return outcome{sections: enrollmentSections(&e, key)}, err
+			return outcome{sections: enrollmentSections(&e, key), approval: e.Approval}, err
 		},
 	},
 	{
@@ -205,6 +205,10 @@ func enrollmentSections(e *wire.KMIPEnrollment, key []byte) []section {
 			Level: "warn", Lines: []string{"KMIP is disabled on this node."},
 			Next: "An operator must set kmip.listen in the configuration file before the client can connect.",
 		}}
+	}
+	if e.Approval != nil {
+		summary.Facts = append(summary.Facts, fact{"Public key SHA-256", mono(c.CertificateKey)})
+		summary.Text = []string{"Save these files now. The certificate works only after the approval."}
 	}
 	sections := []section{summary}
 	if key != nil {

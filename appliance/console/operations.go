@@ -269,7 +269,9 @@ func runOperation(v *request) (*page, error) {
 	}
 	switch {
 	case out.approval != nil:
-		return pendingApprovalPage(out.approval), nil
+		p := pendingApprovalPage(out.approval)
+		p.Sections = append(out.sections, p.Sections...)
+		return p, nil
 	case len(out.sections) > 0:
 		done := a.notice
 		if done == "" {

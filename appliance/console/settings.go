@@ -55,7 +55,7 @@ func formatRate(r wire.Rate) string {
 }
 
 // approvable lists the operations that can be configured to require approval.
-var approvable = []string{"key.destroy", "tenant.delete", "settings.change"}
+var approvable = []string{"key.destroy", "tenant.delete", "kmip-client.enroll", "settings.change"}
 
 var settingsOperations = []*operation{{
 	name: "change-settings", permission: rbac.ChangeSettings, label: "Edit", title: "Edit limits and approvals", button: "Save", planName: "settings.change",

@@ -21,6 +21,11 @@ func applicationOf(txn *memdb.Txn, tenant, id string) *directory.Application {
 }
 
 func createApplication(txn *memdb.Txn, c command.CreateApplication) command.Outcome {
+	if validKey(c.Application.Tenant) {
+		if out := checkEnrollment(txn, nil, &c.Application); out.Refused != 0 {
+			return out
+		}
+	}
 	return addApplication(txn, c.Application, false)
 }
 
@@ -101,7 +106,7 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 			return out
 		}
 	}
-	return replace(txn, tableApplications, a, func(n *directory.Application) {
+	return updateApplication(txn, a, func(n *directory.Application) {
 		n.Team, n.Description, n.Grants = c.Team, c.Description, c.Grants
 		n.PrefixGrants, n.SecretGrants = patterns.Prefixes, patterns.Secrets
 	})
@@ -123,7 +128,7 @@ func setApplicationStatus(txn *memdb.Txn, c command.SetApplicationStatus) comman
 	case !validStatus(c.Status):
 		return rejection(fault.Malformed, "the application's status is unknown")
 	}
-	return replace(txn, tableApplications, a, func(n *directory.Application) { n.Status = c.Status })
+	return updateApplication(txn, a, func(n *directory.Application) { n.Status = c.Status })
 }
 
 func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outcome {
@@ -145,6 +150,9 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	next := *a
 	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = c.KeyID, c.PublicKey, c.SealedKey, c.Certificate
 	next.KMIPCertificate = c.KMIPCertificate
+	if out := checkEnrollment(txn, a, &next); out.Refused != 0 {
+		return out
+	}
 	if c.NotBefore > 0 && since4(txn) {
 		next.NotBefore = c.NotBefore
 	}

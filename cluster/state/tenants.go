@@ -117,7 +117,7 @@ func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
 	switch {
 	case t == nil:
 		return tenantNotFound
-	case c.Settings.Validate() != nil:
+	case c.Settings.Validate() != nil, c.Settings.Approvers(directory.ActionEnrollKMIPClient) > 0 && !since5(txn):
 		return rejection(fault.Malformed, "the settings are not valid")
 	case c.Settings.ResidentKeyLimit != 0 && !since4(txn):
 		return rejection(fault.Conflict, "a resident key limit requires cluster protocol version 4")

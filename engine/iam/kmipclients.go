@@ -36,6 +36,8 @@ type KMIPClient struct {
 	Application *directory.Application
 	Grants      []directory.SecretGrant // the grants for KMIP stores
 	Certificate *x509.Certificate       // nil if none is stored
+	// Approval is set if an enrollment awaits approval. The application then does not exist yet.
+	Approval *directory.Approval
 }
 
 // kmipClient returns nil if the application is not a KMIP client.
@@ -146,15 +148,20 @@ type KMIPEnrollment struct {
 	// Store is the existing KMIP store that the client joins. If it is empty, a store named after the client is created.
 	Store    string
 	ReadOnly bool
+	Reason   string // for the approvers
 	KMIPCredential
 }
 
 // EnrollKMIPClient creates an application with a client certificate and a grant for a KMIP store, and the store unless
-// the client joins one, all in one write.
+// the client joins one, all in one write. If joining requires approval, it only issues the certificate and requests that.
 func (p *Manager) EnrollKMIPClient(ctx context.Context, c *usecase.Call, in KMIPEnrollment) (*KMIPClient, error) {
 	r := c.Begin(rbac.EnrollKMIPClient)
 	var client *KMIPClient
-	err := p.base.ChangeAs(ctx, c, &r, rbac.EnrollKMIPClient, func(user *directory.User) (command.Command, error) {
+	about := usecase.Approvable{Tenant: c.Tenant(), Resource: "KMIP client " + in.Name + " in store " + in.Store, Reason: in.Reason}
+	if in.Store != "" {
+		about.Action = directory.ActionEnrollKMIPClient
+	}
+	approval, err := p.base.ChangeWithApproval(ctx, c, &r, rbac.EnrollKMIPClient, about, func(user *directory.User) (command.Command, error) {
 		spec := ApplicationSpec{Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description}
 		if err := cmp.Or(spec.check(), in.check()); err != nil {
 			return nil, err
@@ -192,12 +199,16 @@ func (p *Manager) EnrollKMIPClient(ctx context.Context, c *usecase.Call, in KMIP
 			return nil, err
 		}
 		app.KMIPCertificate = storedCertificate(client.Certificate)
+		if tenant.Record().EffectiveSettings().Approvers(about.Action) > 0 && len(view.Tenants()) == 1 {
+			cmd.Unproved = true // no proof was required, and there may be more tenants by the time of the approval
+		}
 		r.Resource, cmd.Application = app.ID, *app
 		return cmd, nil
 	})
 	if err != nil {
 		return nil, err
 	}
+	client.Approval = approval
 	return client, nil
 }
 

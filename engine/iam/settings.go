@@ -38,6 +38,10 @@ func (p *Manager) ChangeSettings(
 		if err := s.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, "engine.settings", err.Error())
 		}
+		if s.Approvers(directory.ActionEnrollKMIPClient) > 0 && !p.store.View().Cluster().Since5() {
+			return nil, fault.New(fault.Conflict, "engine.settings", "approval of KMIP enrollments requires cluster protocol "+
+				"version 5; upgrade all nodes, then run 'cryptoserve cluster finalise 5'")
+		}
 		if err := checkRates(&s); err != nil {
 			return nil, err
 		}

@@ -37,7 +37,8 @@ registers a certificate that the client already has; on a multi-tenant appliance
 requires --proof or --private-key. Existing files are never overwritten.
 
 Creating the store requires the owner role. With --store, an administrator can add a client
-to an existing store, so that clients such as database replicas share their keys.
+to an existing store, so that clients such as database replicas share their keys. If the
+tenant requires approval for that, the certificate works only after the approval.
 
 To revoke a client's access, use 'cryptoserve app disable' or 'cryptoserve app delete'.
 Its objects are kept.`,
@@ -63,6 +64,7 @@ Its objects are kept.`,
 	flags := cmd.Flags()
 	flags.StringVar(&req.Store, "store", "", "join the existing KMIP store with this `name` and share its objects")
 	flags.BoolVar(&req.ReadOnly, "read-only", false, "with --store, do not let the client create or change objects")
+	flags.StringVar(&req.Reason, "reason", "", "`text` for the approvers, if the enrollment requires approval")
 	flags.StringVar(&req.Team, "team", "", "`name` of the owning team")
 	flags.StringVar(&req.Environment, "environment", "", "`name` of the deployment environment, such as production")
 	flags.StringVar(&req.Description, "description", "", "description `text`")
@@ -261,6 +263,10 @@ func (o *kmipCredentialOption) issue(
 	}
 	c := answer.Client
 	view := table{{"id", c.ID}, {"name", c.Name}, {"store", c.StoreNames()}, {"subject", c.Subject}, {"expires", c.ExpiresAt}}
+	if waiting := answer.Approval; waiting != nil {
+		_, _ = fmt.Fprintf(a.stderr, "approval required from %d other user(s); the certificate does not work until then\n", waiting.Required)
+		view = append(view, []any{"approval", waiting.ID}, []any{"public key SHA-256", c.CertificateKey})
+	}
 	return a.print(struct {
 		wire.KMIPEnrollment
 		*kmipFiles

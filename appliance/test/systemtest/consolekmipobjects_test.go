@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestConsoleKMIPObjects destroys and recovers a key whose name needs escaping, and checks the effect on its client.
+// TestConsoleKMIPObjects unlocks, destroys and recovers a key whose name needs escaping, and checks the effect on its client.
 func TestConsoleKMIPObjects(t *testing.T) {
 	testenv.Slow(t)
 	address := fmt.Sprint("127.0.0.1:", freePorts(t))
@@ -59,10 +59,21 @@ func TestConsoleKMIPObjects(t *testing.T) {
 
 	b := browse(t, d, d.file("owner.token"))
 	object, store := "/console/kmip-objects/"+id, "/console/kmip-objects?store=kmip"
+	if err := send(&payloads.ModifyAttributeRequestPayload{
+		UniqueIdentifier: id, Attribute: kmip.Attribute{AttributeName: kmip.AttributeNameSensitive, AttributeValue: true},
+	}).Err(); err != nil {
+		t.Fatal(err)
+	}
+	for page, want := range map[string]string{object: "An owner can undo", store: "locks: sensitive"} {
+		if _, text := b.open(page, nil); !strings.Contains(text, want) {
+			t.Errorf("%s does not show the lock: %s", page, text)
+		}
+	}
 	for _, step := range []struct {
 		page, operation, confirm string
 		readable                 bool
 	}{
+		{object, "recover-kmip-object/" + id, "", true},
 		{object, "destroy-kmip-object/" + id, id, false},
 		{object, "recover-kmip-object/" + id, "", true},
 		{store, "destroy-kmip-objects/kmip", "kmip", false},

@@ -3,6 +3,7 @@ package recoverytest
 import (
 	"flag"
 	"reflect"
+	"slices"
 	"testing"
 
 	"cryptoserve/engine/record/command"
@@ -27,7 +28,12 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 		steps = defaultSteps
 	}
 	total, failures := tally{accepted: map[reflect.Type]int{}}, 0
-	for seed := max(*firstSeed, 1); total.steps < steps && failures < maxFailures; seed++ {
+	// Few runs reach the rarest commands, and every new generator changes which ones do.
+	incomplete := func() bool {
+		return steps == defaultSteps && *firstSeed == 0 && total.steps < 4*steps &&
+			slices.ContainsFunc(command.Kinds(), func(kind reflect.Type) bool { return total.accepted[kind] == 0 })
+	}
+	for seed := max(*firstSeed, 1); (total.steps < steps || incomplete()) && failures < maxFailures; seed++ {
 		w := newWorld(seed, &total)
 		if failure := w.report(w.run); failure != "" {
 			t.Errorf("%s\nreplay: make recovery SEED=%d STEPS=1", failure, seed)

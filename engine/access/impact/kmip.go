@@ -74,6 +74,25 @@ func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
 	return p, nil
 }
 
+// planEnrollKMIPClient describes a requested enrollment. The client does not exist yet.
+func planEnrollKMIPClient(f *Facts, name string) (*Plan, error) {
+	c, ok := f.request.(command.EnrollKMIPClient)
+	if !ok || len(c.Application.SecretGrants) != 1 || !f.isKMIPStore(c.Application.SecretGrants[0].Store) {
+		return nil, notFound("KMIP store")
+	}
+	g, may := c.Application.SecretGrants[0], "fetch and use"
+	if g.Write {
+		may = "fetch, use, change and revoke"
+	}
+	return newPlan(name,
+		effect("The new client %s can %s every object in KMIP store %s. Revoking the client does not take back a key "+
+			"that it has fetched.", strconv.Quote(name), may, g.Store),
+		volatileEffect("objects", "The store has %s.", plural(f.Tenant.KMIPObjectCount(g.Store), "object", "objects")),
+		effect("The SHA-256 of the client's public key is %x. Check that the intended system holds this key; the "+
+			"requester may hold a copy.", c.Application.Certificate),
+		f.kmipReadersEffect(g.Store)), nil
+}
+
 func readsStore(a *directory.Application, store string) bool {
 	return slices.ContainsFunc(a.SecretGrants, func(g directory.SecretGrant) bool { return g.Store == store && g.Read })
 }

@@ -19,6 +19,7 @@ type Requested struct {
 // requestOnlyOperations have a plan for approvers, but need no confirmation from the requester.
 var requestOnlyOperations = []Operation{
 	{Name: string(rbac.DeleteTransitKey), plan: onContext(deleteTransitKeyEffects)},
+	{Name: string(rbac.EnrollKMIPClient), plan: planEnrollKMIPClient},
 }
 
 // findRequested returns the operation that a command.Impact names, or nil if it has no plan.

@@ -91,6 +91,19 @@ type EnrollKMIPClient struct {
 // Author implements Authored.
 func (c EnrollKMIPClient) Author() string { return c.Application.CreatedBy }
 
+// Approval implements Approvable. A new store has no objects to protect.
+func (c EnrollKMIPClient) Approval() (directory.ApprovalAction, string) {
+	if c.Store != nil {
+		return "", ""
+	}
+	return directory.ActionEnrollKMIPClient, c.Application.Tenant
+}
+
+// Impact implements Approvable.
+func (c EnrollKMIPClient) Impact() Impact {
+	return Impact{Operation: "kmip-client.enroll", Target: c.Application.Name}
+}
+
 // RenewKMIPCertificate replaces an application's stored certificate. It is a conflict unless Key, the SHA-256 of the
 // certificate's SubjectPublicKeyInfo, is still the application's.
 type RenewKMIPCertificate struct {

@@ -62,7 +62,7 @@ var notApprovable = map[string]string{
 		CreateIssuer CreateJoinInvitation CreateKMIPObjects CreateOpaqueToken CreateRefresh CreateSecretStore
 		CreateServiceUser CreateSession CreateTenant CreateTransitKey CreateUser DecideDevice DecideJoin
 		DeleteApplication DeleteBinding DeleteIssuer DeleteOrphanedKey DeletePolicy DeleteUser DropImport
-		DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions EnrollKMIPClient FinaliseVersion
+		DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinaliseVersion
 		GiveMasterKey HoldMasterKey ImportLegacy IssueCredential LeaseUsage LoseMasterKey MarkKMIPObjectRead
 		MergeUsage PostponeDeletions PrepareAuthority PurgeOpaqueTokens PutPolicy PutSecret RecordBackup
 		RecordCheckpoint RecoverKMIPObject RedeemDevice ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey

@@ -22,6 +22,12 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"a new history needs an ID, a time and cluster protocol version 5",
 		"a new history requires an ID, a time and cluster protocol version 5",
 	},
+	{
+		"access to an existing KMIP store needs an approved enrollment",
+		"this tenant requires approval before a client or key gets access to an existing KMIP store; request it with " +
+			"'cryptoserve kmip enroll NAME --store STORE'",
+	},
+	{"no lock of a KMIP object is due", "no lock of a KMIP object is due to expire"},
 	{"a context with this name exists already", "a context with this name already exists; choose another name"},
 	{
 		"forbidding the transit format requires cluster protocol version 4",

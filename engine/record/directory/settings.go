@@ -28,6 +28,8 @@ const (
 	ActionDestroyKey     ApprovalAction = "key.destroy"
 	ActionDeleteTenant   ApprovalAction = "tenant.delete"
 	ActionChangeSettings ApprovalAction = "settings.change"
+	// ActionEnrollKMIPClient is access to an existing KMIP store. It requires cluster protocol version 5.
+	ActionEnrollKMIPClient ApprovalAction = "kmip-client.enroll"
 )
 
 // ActionAdoptKey is the adoption of a key pair. It is not a tenant setting: it always needs AdoptionApprovers
@@ -38,7 +40,7 @@ const ActionAdoptKey ApprovalAction = "key.adopt"
 const AdoptionApprovers = 1
 
 // ApprovalActions lists the operations for which a tenant's settings can require approval.
-var ApprovalActions = []ApprovalAction{ActionDestroyKey, ActionDeleteTenant, ActionChangeSettings}
+var ApprovalActions = []ApprovalAction{ActionDestroyKey, ActionDeleteTenant, ActionChangeSettings, ActionEnrollKMIPClient}
 
 // ApprovalRule requires an action to be approved by a number of users other than the requester.
 type ApprovalRule struct {
@@ -119,7 +121,7 @@ func (s *Settings) Validate() error {
 	for i, r := range s.Approvals {
 		switch {
 		case !slices.Contains(ApprovalActions, r.Act):
-			return fmt.Errorf("action %q does not support approval; use key.destroy, tenant.delete or settings.change", r.Act)
+			return fmt.Errorf("action %q does not support approval; use key.destroy, tenant.delete, settings.change or kmip-client.enroll", r.Act)
 		case r.Approvers == 0 || r.Approvers > MaxApprovers:
 			return fmt.Errorf("action %s must have 1 to %d approvers, not %d", r.Act, MaxApprovers, r.Approvers)
 		case slices.ContainsFunc(s.Approvals[:i], func(b ApprovalRule) bool { return b.Act == r.Act }):

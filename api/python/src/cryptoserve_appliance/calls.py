@@ -495,7 +495,7 @@ def destroy_kmip_object(
 
 
 def recover_kmip_object(object: str) -> Request[wire.KMIPObject]:
-    """Recovers a destroyed KMIP object that has not been erased."""
+    """Recovers a destroyed or locked KMIP object."""
     return Request("POST", f"/api/v1/kmip/objects/{one(object)}/recover", {})
 
 

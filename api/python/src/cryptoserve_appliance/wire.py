@@ -1213,8 +1213,18 @@ class KMIPObject(TypedDict):
     destruction_reason: NotRequired[str]
     erase_at: NotRequired[str]
     erased: NotRequired[bool]
+    sensitive: NotRequired[bool]
+    not_extractable: NotRequired[bool]
+    process_start_at: NotRequired[str]
+    locks: NotRequired[list[KMIPLock]]
     links: NotRequired[list[str]]
     attributes: NotRequired[list[KMIPAttribute]]
+
+
+class KMIPLock(TypedDict):
+    cause: str
+    locked_at: str
+    undo_until: NotRequired[str]
 
 
 class KMIPAttribute(TypedDict):
@@ -1360,6 +1370,7 @@ class EnrollKMIPClientRequest(TypedDict):
     description: NotRequired[str]
     store: NotRequired[str]
     read_only: NotRequired[bool]
+    reason: NotRequired[str]
     csr: NotRequired[str]
     validity_days: NotRequired[int]
     client_certificate: NotRequired[str]
@@ -1400,6 +1411,7 @@ class KMIPEnrollment(TypedDict):
     client: KMIPClient
     ca_certificates: str
     servers: list[str]
+    approval: NotRequired[Approval]
 
 
 class RotateTokensRequest(TypedDict):
