@@ -75,11 +75,11 @@ func wireApplication(a *directory.Application) wire.Application {
 }
 
 func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationRequest) error {
-	key, err := parseApplicationKey(&in.ApplicationKey)
+	clientKey, err := parseClientKey(in.ClientKey)
 	if err != nil {
 		return err
 	}
-	clientKey, err := parseClientKey(in.ClientKey)
+	key, err := x.parseApplicationKey(&in.ApplicationKey)
 	if err != nil {
 		return err
 	}

@@ -23,8 +23,13 @@ import (
 
 // parseApplicationKey parses the credential of an application that manages its own private key: a public key or client
 // certificate, with a proof of possession.
-func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
+func (x *exchange) parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
 	var key iam.ApplicationKey
+	if in.ClientCertificate != "" || in.Proof != "" { // parsing these verifies signatures
+		if err := x.server.config.Engine.Preauthorize(x.r.Context(), &x.call, x.route.action); err != nil {
+			return key, err
+		}
+	}
 	if in.PublicKey != "" {
 		public, ok := parseEd25519Key(in.PublicKey)
 		if !ok {
@@ -48,9 +53,15 @@ func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
 	return key, nil
 }
 
+// maxKeyProofs bounds the signature checks of a request, which registers at most two keys.
+const maxKeyProofs = 8
+
 // parseKeyProofs parses PEM certificate requests and verifies their self-signatures.
 func parseKeyProofs(text string) (proofs []iam.KeyProof, problem string) {
 	for rest := []byte(strings.TrimSpace(text)); len(rest) > 0; rest = bytes.TrimSpace(rest) {
+		if len(proofs) == maxKeyProofs {
+			return nil, "has more than 8 certificate requests; send one for each key"
+		}
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil || !strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") {
 			return nil, "must be a PEM certificate request (CERTIFICATE REQUEST)"
@@ -146,11 +157,11 @@ func (s *Server) getApplicationTokens(x *exchange) error {
 
 // rotateTokens rotates the key that signs an application's tokens. The request body is optional.
 func (s *Server) rotateTokens(x *exchange, in *wire.RotateTokensRequest) error {
-	key, err := parseApplicationKey(&in.ApplicationKey)
+	clientKey, err := parseClientKey(in.ClientKey)
 	if err != nil {
 		return err
 	}
-	clientKey, err := parseClientKey(in.ClientKey)
+	key, err := x.parseApplicationKey(&in.ApplicationKey)
 	if err != nil {
 		return err
 	}

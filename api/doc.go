@@ -7,7 +7,7 @@
 // Package internal/codec decodes JSON, using field tables for the most frequent bodies and the types of package wire
 // for the rest, with the same strictness and errors. Package internal/conn manages connections, and package bootstrap
 // serves a node that is unprovisioned or sealed. The routes of package vault use the same pipeline with their own
-// decoder and error format (vault.go).
+// decoder and error format (vault.go). Server.admit (admission.go) admits the requests of both, and those of KMIP.
 //
 // Package engine authorizes each operation and writes its audit record. A request that fails before it reaches the
 // engine is recorded through Engine.Reject, so every request to an audited route is recorded before its response is

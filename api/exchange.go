@@ -10,7 +10,6 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 
-	"cryptoserve/api/auth"
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/internal/conn"
 	"cryptoserve/api/vault"
@@ -50,8 +49,9 @@ type exchange struct {
 	reservedBytes int64        // body bytes included in reservation
 	interrupter   *interrupter // aborts a stalled request; nil until it first waits for its client
 
+	pacer *usecase.ListPacer // set while a list is produced
+
 	listStarted      bool // part of a long list has been sent
-	hasListSlot      bool // holds one of Server.listSlots
 	connBusy         bool // this request marks its connection as not idle; see setBusy
 	hasAnonymousSlot bool // holds one of Server.anonymousSlots
 
@@ -140,6 +140,7 @@ func (s *Server) checkServing() error {
 // of kind Internal.
 func (x *exchange) run() (err error) {
 	defer func() {
+		x.endList()
 		if v := recover(); v != nil {
 			x.reusable = false
 			err = x.server.logPanic(x.call.RequestID, x.route.path, v)
@@ -157,21 +158,8 @@ func (x *exchange) run() (err error) {
 	if err := x.checkHeaderSize(); err != nil {
 		return err
 	}
-	if err := x.server.checkServing(); err != nil && x.route.audited() {
+	if err := x.admit(); err != nil {
 		return err
-	}
-	if x.route.access != accessPublic {
-		if x.call.Subject, err = x.authenticate(); err != nil {
-			return err
-		}
-		if err := x.server.config.Engine.Admit(&x.call, x.route.action); err != nil {
-			return err
-		}
-	}
-	if x.route.audited() && !x.reservation.Acquired() { // health probes skip the memory quota so they work under load
-		if err := x.reserveRequest(); err != nil {
-			return err
-		}
 	}
 	if x.acceptsInput() && !x.route.query && x.r.URL.RawQuery != "" {
 		return &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "this route does not accept query parameters"}
@@ -186,7 +174,7 @@ func (x *exchange) run() (err error) {
 		defer x.setBusy(false)
 	}
 	if x.route.timeout > 0 {
-		ctx, cancel := context.WithTimeout(x.r.Context(), x.route.timeout)
+		ctx, cancel := workContext(x.r.Context(), &x.call, x.route.timeout)
 		defer cancel()
 		x.r = x.r.WithContext(ctx)
 	}
@@ -201,7 +189,36 @@ func (x *exchange) run() (err error) {
 	if x.route.audited() { // the handler may block, so do not hold the semaphore
 		x.releaseAnonymousSlot()
 	}
-	return x.route.handle(x.server, x)
+	if err := x.route.handle(x.server, x); err != nil {
+		return err
+	}
+	return x.completeResult()
+}
+
+// admit runs the steps of Server.admit that apply to the route.
+func (x *exchange) admit() error {
+	switch {
+	case x.route.access != accessPublic:
+		return x.server.admit(x.r.Context(), &x.call, x.route.action, x)
+	case !x.route.audited(): // health probes must work under load, and on a node that is not serving
+		return nil
+	}
+	if err := x.server.checkServing(); err != nil {
+		return err
+	}
+	return x.reserveRequest()
+}
+
+// preauthorize implements applicant. It leaves a body that exceeds the route's limit to readBody.
+func (x *exchange) preauthorize(ctx context.Context) error {
+	length, limit := x.r.ContentLength, x.route.bodyBytes
+	if length >= 0 && length <= baseBodyBytes || limit == 0 || length > limit || !x.acceptsInput() {
+		return nil
+	}
+	if err := x.server.config.Engine.Preauthorize(ctx, &x.call, x.route.action); err != nil || x.route.adapted == nil {
+		return err
+	}
+	return x.server.vault.Preauthorize(ctx, x.route.adapted, &x.vault.Params, &x.call)
 }
 
 func (x *exchange) hasCredential() bool {
@@ -227,27 +244,7 @@ func (x *exchange) releaseAnonymousSlot() {
 	}
 }
 
-// authenticate returns the request's subject.
-func (x *exchange) authenticate() (*rbac.Subject, error) {
-	return x.server.authenticate(x.r.Context(), &x.call, x.verifyCredential)
-}
-
-// authenticate returns the subject that verify finds. An unknown credential is looked up a second time, because another
-// node may have just created it.
-func (s *Server) authenticate(
-	ctx context.Context, call *usecase.Call, verify func() (*rbac.Subject, error),
-) (*rbac.Subject, error) {
-	subject, err := verify()
-	if !auth.IsUnknownCredential(err) {
-		return subject, err
-	}
-	if err := s.config.Engine.RetryCredential(ctx, call, err); err != nil {
-		return nil, err
-	}
-	return verify()
-}
-
-// verifyCredential authenticates the request against this node's current state.
+// verifyCredential implements applicant.
 func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 	values := x.r.Header["Authorization"]
 	switch {
@@ -309,11 +306,6 @@ func (x *exchange) readBody() error {
 	// Vault clients label their JSON with various media types.
 	if !x.route.vault || len(x.r.Header["Content-Encoding"]) > 0 {
 		if err := codec.CheckMediaType(x.r.Header); err != nil {
-			return err
-		}
-	}
-	if x.call.Subject != nil && (length < 0 || length > baseBodyBytes) {
-		if err := x.server.config.Engine.Preauthorize(x.r.Context(), &x.call, x.route.action); err != nil {
 			return err
 		}
 	}

@@ -22,7 +22,7 @@ func (s *Server) listKeys(x *exchange) error {
 }
 
 func (s *Server) getKey(x *exchange) error {
-	return respondAs(x, wireKey)(s.config.Engine.Key(x.r.Context(), &x.call, x.params.ByName("key")))
+	return respondLarge(x, wireKey)(s.config.Engine.Key(x.r.Context(), &x.call, x.params.ByName("key")))
 }
 
 func (s *Server) createKey(x *exchange, in *wire.CreateKeyRequest) error {

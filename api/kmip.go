@@ -100,9 +100,10 @@ func (s *Server) KMIPTraffic() (t KMIPTraffic) {
 func (p *kmipPort) Ready() error { return p.server.config.Ready() }
 
 func (p *kmipPort) Authenticate(ctx context.Context, c *transport.Client) (quota.Caller, error) {
-	call := usecase.Call{Source: c.Address}
-	err := p.authenticate(ctx, &call, c.Certificate)
-	return call.Caller(), err
+	it := &kmipItem{kmipMessage: &kmipMessage{port: p, client: c}, call: usecase.Call{Source: c.Address}}
+	var err error
+	it.call.Subject, err = p.server.authenticate(ctx, &it.call, it)
+	return it.call.Caller(), p.explain(err, c.Certificate)
 }
 
 // Serve verifies the certificate before the request is decoded. Run verifies it again for each batch item.
@@ -125,19 +126,17 @@ func (p *kmipPort) Serve(ctx context.Context, c *transport.Client, request, out 
 
 func (p *kmipPort) Reject(ctx context.Context, c *transport.Client, request, out []byte, cause error) ([]byte, bool) {
 	m := &kmipMessage{port: p, client: c}
-	err := m.Run(ctx, otherOperation, rbac.Request, func(context.Context, *usecase.Call) error { return cause })
+	err := m.Run(ctx, kmip.Item{}, func(context.Context, *usecase.Call) error { return cause })
 	return kmip.AppendError(out, request, err), !m.last
 }
 
-// authenticate sets the subject of a call. Its errors tell the client only what it can read from its own certificate.
-func (p *kmipPort) authenticate(ctx context.Context, call *usecase.Call, certificate *x509.Certificate) (err error) {
-	s := p.server
-	call.Subject, err = s.authenticate(ctx, call, func() (*rbac.Subject, error) { return s.config.Auth.Certificate(certificate) })
+// explain rewords an authentication error. It tells the client only what it can read from its own certificate.
+func (p *kmipPort) explain(err error, certificate *x509.Certificate) error {
 	if fault.Of(err) != fault.Unauthenticated {
 		return err
 	}
 	detail := "the client certificate is not enrolled, or its application is disabled; see 'cryptoserve kmip clients'"
-	switch now := s.config.Now(); {
+	switch now := p.server.config.Now(); {
 	case now.After(certificate.NotAfter):
 		detail = "the client certificate expired at " + certificate.NotAfter.UTC().Format(time.RFC3339) +
 			"; get a new one with 'cryptoserve kmip renew'"
@@ -161,6 +160,9 @@ type kmipMessage struct {
 
 // Reserve counts a response against the client's request memory while it is built.
 func (m *kmipMessage) Reserve(bytes int) error {
+	if bytes <= quota.RequestBytes { // the transport has charged this much
+		return nil
+	}
 	if m.memory.Acquired() {
 		return m.memory.Resize(int64(bytes))
 	}
@@ -168,57 +170,71 @@ func (m *kmipMessage) Reserve(bytes int) error {
 }
 
 // Run admits, executes, audits and counts one batch item.
-func (m *kmipMessage) Run(
-	ctx context.Context, operation string, action rbac.Action, do func(context.Context, *usecase.Call) error,
-) error {
-	s, stats := m.port.server, m.port.stats[operation]
+func (m *kmipMessage) Run(ctx context.Context, item kmip.Item, do func(context.Context, *usecase.Call) error) error {
+	s, stats := m.port.server, m.port.stats[item.Operation]
 	if stats == nil {
-		operation, stats = otherOperation, m.port.stats[otherOperation]
+		item.Operation, stats = otherOperation, m.port.stats[otherOperation]
 	}
-	action = cmp.Or(action, rbac.Request)
-	call := &usecase.Call{Start: time.Now(), RequestID: s.requestIDs.Next(), Source: m.client.Address}
-	err := m.execute(ctx, call, operation, action, do)
+	item.Action = cmp.Or(item.Action, rbac.Request)
+	it := &kmipItem{m, item, usecase.Call{Start: time.Now(), RequestID: s.requestIDs.Next(), Source: m.client.Address}}
+	call := &it.call
+	err := it.execute(ctx, do)
 	if err == nil {
 		stats.latency.Observe(time.Since(call.Start))
 		return nil
 	}
-	resource := "KMIP " + operation
+	resource := "KMIP " + item.Operation
 	if certificate := m.client.Certificate; call.Subject == nil {
 		fingerprint := sha256.Sum256(certificate.Raw)
 		resource = fmt.Sprintf("KMIP certificate %.64q sha256:%x", certificate.Subject.CommonName, fingerprint[:8])
 	}
-	err = s.auditRejection(ctx, call, action, resource, err)
+	err = s.auditRejection(ctx, call, item.Action, resource, err)
 	code := problem.Of(err).Code
 	stats.recordRejection(code)
 	if problem.IsServerError(code) {
-		s.logServerError(s.config.Log.With("request_id", call.RequestID, "kmip_operation", operation), code, err)
+		s.logServerError(s.config.Log.With("request_id", call.RequestID, "kmip_operation", item.Operation), code, err)
 	}
 	// Closing makes the client reconnect, and thereby try another node or present a renewed certificate.
 	m.last = m.last || call.Subject == nil || fault.Of(err).Retryable() && m.port.Ready() != nil
 	return err
 }
 
+// kmipItem is one batch item of a message. It implements applicant.
+type kmipItem struct {
+	*kmipMessage
+	kmip.Item
+
+	call usecase.Call
+}
+
+func (it *kmipItem) verifyCredential() (*rbac.Subject, error) {
+	return it.port.server.config.Auth.Certificate(it.client.Certificate)
+}
+
+// preauthorize leaves the decision to the operation while the node has no read lease, because KMIP operations wait for
+// the end of a leader election.
+func (it *kmipItem) preauthorize(ctx context.Context) error {
+	engine := it.port.server.config.Engine
+	if it.Bytes <= baseBodyBytes || it.Action == rbac.Request || !engine.HasLease() {
+		return nil
+	}
+	return engine.Preauthorize(ctx, &it.call, it.Action)
+}
+
+func (it *kmipItem) reserveRequest() error { return it.Reserve(it.Memory) }
+
 // execute does not call Engine.CatchUp, because the use cases of KMIP objects wait for the Raft log only if they must.
-func (m *kmipMessage) execute(
-	ctx context.Context, call *usecase.Call, operation string, action rbac.Action,
-	do func(context.Context, *usecase.Call) error,
-) (err error) {
-	s := m.port.server
+func (it *kmipItem) execute(ctx context.Context, do func(context.Context, *usecase.Call) error) (err error) {
+	s := it.port.server
 	defer func() {
 		if v := recover(); v != nil {
-			err = s.logPanic(call.RequestID, "KMIP "+operation, v)
+			err = s.logPanic(it.call.RequestID, "KMIP "+it.Operation, v)
 		}
 	}()
-	if err := s.checkServing(); err != nil {
-		return err
+	if err := s.admit(ctx, &it.call, it.Action, it); err != nil {
+		return it.port.explain(err, it.client.Certificate)
 	}
-	if err := m.port.authenticate(ctx, call, m.client.Certificate); err != nil {
-		return err
-	}
-	if err := s.config.Engine.Admit(call, action); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.config.Limits.KeyTimeout)
+	ctx, cancel := workContext(ctx, &it.call, s.config.Limits.KeyTimeout)
 	defer cancel()
-	return do(ctx, call)
+	return do(ctx, &it.call)
 }

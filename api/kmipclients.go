@@ -56,18 +56,18 @@ func (s *Server) wireKMIPClient(c *iam.KMIPClient) wire.KMIPClient {
 // maxValidityDays is longer than the lifetime of any CA certificate.
 const maxValidityDays = 36500
 
-func parseKMIPCredential(in *wire.RenewKMIPClientRequest) (iam.KMIPCredential, error) {
+func (x *exchange) parseKMIPCredential(in *wire.RenewKMIPClientRequest) (iam.KMIPCredential, error) {
 	if in.ValidityDays < 0 || in.ValidityDays > maxValidityDays {
 		return iam.KMIPCredential{}, codec.InvalidField("validity_days", "must be between 1 and 36500")
 	}
-	key, err := parseApplicationKey(&wire.ApplicationKey{ClientCertificate: in.ClientCertificate, Proof: in.Proof})
+	key, err := x.parseApplicationKey(&wire.ApplicationKey{ClientCertificate: in.ClientCertificate, Proof: in.Proof})
 	return iam.KMIPCredential{
 		CSR: []byte(in.CSR), Lifetime: time.Duration(in.ValidityDays) * 24 * time.Hour, Own: key.Leaf, Proofs: key.Proofs,
 	}, err
 }
 
 func (s *Server) enrollKMIPClient(x *exchange, in *wire.EnrollKMIPClientRequest) error {
-	credential, err := parseKMIPCredential(&wire.RenewKMIPClientRequest{
+	credential, err := x.parseKMIPCredential(&wire.RenewKMIPClientRequest{
 		CSR: in.CSR, ValidityDays: in.ValidityDays, ClientCertificate: in.ClientCertificate, Proof: in.Proof,
 	})
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *Server) enrollKMIPClient(x *exchange, in *wire.EnrollKMIPClientRequest)
 }
 
 func (s *Server) renewKMIPClient(x *exchange, in *wire.RenewKMIPClientRequest) error {
-	credential, err := parseKMIPCredential(in)
+	credential, err := x.parseKMIPCredential(in)
 	if err != nil {
 		return err
 	}

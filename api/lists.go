@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine/fault"
@@ -19,16 +18,6 @@ const maxPageSize = 1000
 // listChunkBytes is the approximate number of bytes of a list response that are buffered before they are sent. A longer
 // list is streamed in chunks of this size; a shorter one is sent in a single write.
 const listChunkBytes = 64 << 10
-
-// fullListWait is how long an unpaginated list request waits if the same caller already has one in progress. Each
-// caller may run only one at a time.
-const fullListWait = 5 * time.Second
-
-var errFullListBusy = &fault.Error{
-	Kind: fault.RateLimited, Op: "api.list", RetryAfter: time.Second,
-	Detail: "this caller already has an unpaginated list request in progress; paginate with the 'limit' and " +
-		"'after' parameters, or retry later",
-}
 
 // page holds the query parameters of a list request.
 type page struct {
@@ -80,19 +69,19 @@ func respondPage[T, W any](
 	x *exchange, p *page, name string, use func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 	convert func(T) W,
 ) error {
-	if s := x.call.Subject; p.limit == 0 && s != nil {
-		done, ok := x.server.fullListLocks.Lock(x.r.Context(), s.ID, fullListWait)
-		if !ok {
-			return errFullListBusy
+	if p.limit == 0 && x.call.Subject != nil {
+		if err := x.listPacer().MarkLong(x.r.Context()); err != nil {
+			return err
 		}
-		defer done()
 	}
 	list, err := use(x.r.Context(), &x.call, p.Range)
 	if err != nil {
 		return err
 	}
-	defer x.releaseListSlot()
 	x.out = append(codec.Grow(x.out, 0), `{"`+name+`":[`...)
+	if err := x.paceList(false); err != nil {
+		return err
+	}
 	last, next, n := "", "", 0
 	for cursor, item := range list {
 		if n > 0 && n == p.limit {
@@ -105,11 +94,8 @@ func respondPage[T, W any](
 		if err := x.appendJSON(convert(item)); err != nil {
 			return err
 		}
-		if len(x.out) >= listChunkBytes {
-			if err := x.flushList(); err != nil {
-				return err
-			}
-			x.acquireListSlot()
+		if err := x.paceList(false); err != nil {
+			return err
 		}
 		last = cursor
 		n++
@@ -122,20 +108,62 @@ func respondPage[T, W any](
 		}
 	}
 	x.out = append(x.out, '}')
-	if x.listStarted {
-		return x.flushList()
-	}
 	return nil
+}
+
+// respondLarge is respondAs for a record that may have thousands of versions. It is converted in a turn of the list queue.
+func respondLarge[T, W any](x *exchange, convert func(T) W) func(T, error) error {
+	return func(result T, err error) error {
+		if err == nil {
+			err = x.paceList(false)
+		}
+		return respondAs(x, convert)(result, err)
+	}
+}
+
+func (x *exchange) listPacer() *usecase.ListPacer {
+	if x.pacer == nil {
+		x.pacer = x.server.config.Engine.NewListPacer(&x.call)
+	}
+	return x.pacer
+}
+
+// paceList applies the list and memory quotas before each item of a list, and sends x.out once it holds a chunk. If
+// exclusive is set, a list that needs several chunks must be the caller's only long one.
+func (x *exchange) paceList(exclusive bool) error {
+	pacer := x.listPacer()
+	if len(x.out) > baseBodyBytes {
+		if err := x.reserveResult(listChunkBytes); err != nil {
+			return err
+		}
+	}
+	if len(x.out) >= listChunkBytes {
+		if exclusive {
+			if err := x.withhold(pacer.MarkLong(x.r.Context())); err != nil {
+				return err
+			}
+		}
+		if err := x.flushList(); err != nil {
+			return err
+		}
+	}
+	return x.withhold(pacer.Step(x.r.Context()))
+}
+
+// endList releases the list quotas that the request holds.
+func (x *exchange) endList() {
+	if x.pacer != nil {
+		x.pacer.End()
+		x.pacer = nil
+	}
 }
 
 // flushList sends the buffered part of a long list.
 func (x *exchange) flushList() error {
-	x.releaseListSlot()
+	x.pacer.Pause()
 	if !x.listStarted {
-		if err := x.reserveBody(listChunkBytes); err != nil {
-			return err
-		}
 		x.listStarted = true
+		x.r = x.r.WithContext(context.WithoutCancel(x.r.Context())) // the route's timeout does not cover a slow client
 		own := make([]string, 2)
 		h := x.w.Header()
 		x.setCommonHeaders(h, own[0:1:1])
@@ -157,19 +185,4 @@ func (x *exchange) flushList() error {
 	x.setBusy(true)
 	x.out = x.out[:0]
 	return nil
-}
-
-// acquireListSlot waits for a slot in the semaphore Server.listSlots, which keeps long list responses from occupying
-// every CPU. A request holds its slot while encoding items and releases the slot while writing to the client.
-func (x *exchange) acquireListSlot() {
-	x.server.listSlots <- struct{}{}
-	x.hasListSlot = true
-}
-
-// releaseListSlot undoes acquireListSlot.
-func (x *exchange) releaseListSlot() {
-	if x.hasListSlot {
-		x.hasListSlot = false
-		<-x.server.listSlots
-	}
 }

@@ -74,7 +74,7 @@ func respondCeremony[T any](
 
 func (s *Server) beginPasskeySignIn(x *exchange, in *wire.BeginPasskeySignInRequest) (err error) {
 	if in.Confirm {
-		if x.call.Subject, err = x.authenticate(); err != nil {
+		if x.call.Subject, err = s.authenticate(x.r.Context(), &x.call, x); err != nil {
 			return err
 		}
 	}
@@ -105,7 +105,7 @@ func (s *Server) signInWithPasskey(x *exchange) error {
 		return err
 	}
 	if proof.RequiredUser != "" {
-		if x.call.Subject, err = x.authenticate(); err != nil {
+		if x.call.Subject, err = s.authenticate(x.r.Context(), &x.call, x); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,9 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/internal/conn"
 	"cryptoserve/api/internal/problem"
+	"cryptoserve/api/vault"
 	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/audit"
 )
 
 // baseBodyBytes is the largest request body that needs no extra memory quota, because it fits in the fixed per-request
@@ -20,6 +22,9 @@ const baseBodyBytes = 8 << 10
 // reserveRequest charges the fixed per-request memory, quota.RequestBytes, to the caller's quota. It runs after
 // authentication and before the body is read.
 func (x *exchange) reserveRequest() error {
+	if x.reservation.Acquired() {
+		return nil
+	}
 	caller := x.call.Caller()
 	return x.server.memory.Acquire(&x.reservation, &caller, quota.RequestBytes)
 }
@@ -43,6 +48,36 @@ func (x *exchange) reserveBody(n int64) error {
 	}
 	x.reservedBytes = n
 	return nil
+}
+
+// reserveResult reserves memory for n bytes of a response that is being built.
+func (x *exchange) reserveResult(n int) error { return x.withhold(x.reserveBody(int64(n))) }
+
+// withhold returns the quota error for a response whose operation has already run, and has the rejection audited as
+// well. It returns nil after a write, whose client must learn the result.
+func (x *exchange) withhold(err error) error {
+	if err == nil || x.call.MayHaveCommitted {
+		return nil
+	}
+	x.call.Receipt = audit.Receipt{}
+	return err
+}
+
+// completeResult follows every successful handler. It sends the rest of a long list. Any other large response to a read
+// must fit the caller's memory quota, whichever handler built it.
+func (x *exchange) completeResult() error {
+	switch r := x.route; {
+	case x.listStarted:
+		return x.flushList()
+	case len(x.out) <= baseBodyBytes || x.outShared || !r.audited() || r.method != http.MethodGet && r.method != vault.MethodList:
+		return nil
+	}
+	// A request on its own always has room for the largest body.
+	err := x.reserveResult(min(len(x.out), int(x.server.config.Limits.CryptoBodyBytes)))
+	if err != nil && x.route.secretResponse {
+		clear(x.out)
+	}
+	return err
 }
 
 // interrupter lets another goroutine abort a request that is blocked on its client. It does not close the connection,

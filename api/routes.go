@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cryptoserve/api/vault"
 	"cryptoserve/engine/access/rbac"
 )
 
@@ -46,6 +47,8 @@ type route struct {
 	streams bool
 	// vault marks a route of the Vault-compatible API, which has its own token header and error format.
 	vault bool
+	// adapted is the adapter's entry for such a route, or nil if the adapter is disabled.
+	adapted *vault.Route
 	// stats counts the route's responses. It is allocated by api.New.
 	stats *routeStats
 }

@@ -90,7 +90,7 @@ func (s *Server) getSecretMetadata(x *exchange) error {
 	if err := parseQuery(x.r.URL.RawQuery, &queryParams{texts: map[string]*string{"path": &path}}); err != nil {
 		return err
 	}
-	return respondAs(x, wireSecretMetadata)(s.config.Engine.SecretMetadata(x.r.Context(), &x.call, x.secretRef(path)))
+	return respondLarge(x, wireSecretMetadata)(s.config.Engine.SecretMetadata(x.r.Context(), &x.call, x.secretRef(path)))
 }
 
 func (s *Server) changeSecretMetadata(x *exchange, in *wire.ChangeSecretMetadataRequest) error {
@@ -161,7 +161,7 @@ func wireSecretMetadata(m secrets.Metadata) wire.SecretMetadata {
 	for _, name := range slices.Sorted(maps.Keys(m.Labels)) {
 		out.Labels = append(out.Labels, wire.SecretLabel{Name: name, Value: m.Labels[name]})
 	}
-	for _, v := range m.Versions {
+	for v := range m.Versions {
 		state := "active"
 		switch {
 		case v.DestroyAt != 0:

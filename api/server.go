@@ -199,10 +199,8 @@ type Server struct {
 
 	errorResponses *quota.Pool        // quota for error responses when the memory quota is exhausted
 	spool          *spool.Store       // nil if spooling is disabled
-	fullListLocks  *usecase.KeyedLock // allows one unpaginated list request per caller at a time
 	logFileLocks   *usecase.KeyedLock // allows one audit log file read per client network at a time
 	logFileSlots   chan struct{}      // semaphore for unauthenticated audit log file reads
-	listSlots      chan struct{}      // semaphore for encoding long lists
 	anonymousSlots chan struct{}      // semaphore for CPU use by requests without credentials
 
 	rejectionLog rate.Sometimes // limits logging of transient failures
@@ -265,7 +263,6 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	half := max(1, runtime.GOMAXPROCS(0)/2)
-	s.fullListLocks, s.listSlots = usecase.NewKeyedLock(), make(chan struct{}, half)
 	s.anonymousSlots = make(chan struct{}, half)
 	s.logFileLocks, s.logFileSlots = usecase.NewKeyedLock(), make(chan struct{}, half)
 	if c.SpoolDir != "" {

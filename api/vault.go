@@ -38,7 +38,7 @@ func (s *Server) enableVault() {
 
 func newVaultRoute(l Limits, v *vault.Route) route {
 	r := writeRoute(l, v.Method, "", v.Action, func(_ *Server, x *exchange) error { return x.serveVault(v) })
-	r.vault, r.query, r.secretResponse = true, true, true
+	r.vault, r.adapted, r.query, r.secretResponse = true, v, true, true
 	if !v.Unsupported {
 		r.path, r.stats = vault.Prefix+v.Path, newRouteStats()
 	}
@@ -110,7 +110,7 @@ func (x *exchange) serveVault(v *vault.Route) error {
 		}
 	}
 	r := &x.vault
-	r.HTTP, r.Call, r.Out = x.r, &x.call, x.out
+	r.HTTP, r.Call, r.Out, r.Quotas = x.r, &x.call, x.out, (*vaultQuotas)(x)
 	if cap(x.body) > codec.MaxRetainedBytes {
 		r.ReleaseBody = x.releaseBody
 	}
@@ -127,6 +127,18 @@ func (x *exchange) serveVault(v *vault.Route) error {
 		x.recordVerification(false)
 	}
 	return nil
+}
+
+// vaultQuotas implements vault.Quotas with the limits of the native API.
+type vaultQuotas exchange
+
+func (q *vaultQuotas) Reserve(bytes int) error { return (*exchange)(q).reserveResult(bytes) }
+
+func (q *vaultQuotas) Pace(out []byte) ([]byte, error) {
+	x := (*exchange)(q)
+	x.out = out
+	err := x.paceList(x.route.method == vault.MethodList)
+	return x.out, err
 }
 
 // vaultTraffic returns the response statistics of the adapter's routes.

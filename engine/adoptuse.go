@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
 )
 
 // KeyStores is the engine's interface to the key stores: HSM partitions that hold key pairs of other applications. It
@@ -75,7 +76,7 @@ func (s storeSet) allows(store, tenantName string) bool {
 
 // callStore calls the work function once the store's queue has a free slot. The store must exist.
 func callStore[T any](ctx context.Context, s storeSet, store string, work func() (T, error)) (out T, err error) {
-	end, err := acquireSlot(ctx, s.byName[store].queue)
+	end, err := usecase.AwaitTurn(ctx, s.byName[store].queue)
 	if err != nil {
 		return out, err
 	}

@@ -167,6 +167,11 @@ func newKeyID(context string) string {
 func (e *Engine) generateKeyPair(
 	ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error),
 ) error {
+	end, err := e.awaitGeneration(ctx, v.Algorithm)
+	if err != nil {
+		return err
+	}
+	defer end()
 	public, private, err := generate(v.Algorithm)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "engine.version", "", err)

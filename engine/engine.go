@@ -6,7 +6,6 @@ import (
 	"crypto/fips140"
 	"errors"
 	"log/slog"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -192,8 +191,6 @@ type Engine struct {
 	signingKeys    *keyCache[*signature.PrivateKey]
 	decryptionKeys *keyCache[*kem.PrivateKey]
 	decoys         map[algs.Name]decapsulator
-	// slowQueue limits concurrent CPU-intensive operations to half the CPUs, so that they do not starve other requests.
-	slowQueue *quota.Queue
 }
 
 // New validates c, applies its defaults and returns an Engine.
@@ -253,12 +250,11 @@ func New(c Config) (*Engine, error) {
 	e.Service = secrets.New(base, storage)
 	e.objectService = objects.New(base, objects.Config{
 		Config: storage, Random: hsm.Random, CheckFIPS: e.checkFIPS,
-		SlowWork: func(ctx context.Context) (func(), error) { return acquireSlot(ctx, e.slowQueue) },
+		SlowWork: e.SlowWork,
 	})
 	e.resident.store, e.resident.peers, e.resident.keepsKeys = c.Resident, c.KeyPeers, c.KeepsKeys
 	e.tasks.retryAt, e.tasks.droppedLegacy = map[string]time.Time{}, map[uint32]bool{}
 	e.updateCoarseNow()
-	e.slowQueue = quota.NewQueue(quota.SlowWork(), 0, int64(max(1, runtime.GOMAXPROCS(0)/2)))
 	var errs [4]error
 	e.deks, errs[0] = newKeyCache[secret.Bytes](c)
 	e.signingKeys, errs[1] = newKeyCache[*signature.PrivateKey](c)

@@ -63,7 +63,7 @@ func (e *Engine) BudgetLeft(keyID string) int64 {
 func (e *Engine) HoldSlow() (release func()) {
 	var ends []func()
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
-		end, err := acquireSlot(context.Background(), e.slowQueue)
+		end, err := e.SlowWork(context.Background())
 		if err != nil {
 			panic(err)
 		}

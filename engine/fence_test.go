@@ -241,6 +241,7 @@ func lastIndex(list []string, what string) int {
 // can call them.
 var unfencedMethods = []string{
 	"Admit",           // node-local limits
+	"NewListPacer",    // node-local limits
 	"Reject",          // only rejects
 	"CheckPlan",       // only rejects; the operation authorizes
 	"CatchUp",         // only waits; the operation rejects
@@ -271,6 +272,7 @@ func TestInvariant05NothingWithoutALease(t *testing.T) {
 	for _, method := range []string{"TransitEncryptBatch", "TransitDecryptBatch", "TransitRewrapBatch"} {
 		special[method] = []any{&engine.TransitBatchRequest{Key: "user-pii", Items: make([]engine.TransitItem, 1)}}
 	}
+	special["PreauthorizeTarget"] = []any{rbac.Encrypt, func() directory.Target { return directory.Target{Context: "user-pii"} }}
 	special["TransitHMACBatch"] = []any{&engine.TransitHMACRequest{Key: "user-pii"}, [][]byte{nil}}
 	of := reflect.TypeFor[*engine.Engine]()
 	walked := 0
@@ -345,7 +347,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"RequestJoin", "CompleteJoin", "AnnounceMember", "CreateBackup", "RehearseBackup", "RestoreBackup", "SetBackupSchedule", "SetCustodians",
 		"RotateMasterKey", "CancelRotation", "WaiveStandbys", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
 		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
-		"Preauthorize",                                                           // the operation authorizes again after reading the body
+		"Preauthorize", "PreauthorizeTarget", "PreauthorizeTransit", // the operation authorizes again after reading the body
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans go through the Raft log
 		"CreateTransitKey", "RotateTransitKey", "ConfigureTransitKey", "DeleteTransitKey",
 		"UpgradeNode", "ShutdownCluster", "SwitchOver",

@@ -3,35 +3,25 @@ package engine
 import (
 	"context"
 	"strings"
-	"time"
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
+	"cryptoserve/engine/usecase"
 )
-
-// queueTimeout is the maximum time that a call waits in the queue for the HSM or for CPU-intensive work.
-const queueTimeout = 10 * time.Second
-
-// acquireSlot waits for a queue slot on behalf of the caller in ctx (see quota.WithCaller) and returns a function that
-// releases it. It fails if ctx is already canceled.
-func acquireSlot(ctx context.Context, q *quota.Queue) (end func(), err error) {
-	if err := ctx.Err(); err != nil {
-		return nil, fault.Wrap(fault.Unavailable, "engine.turn", "the request was canceled or timed out before it could run", err)
-	}
-	wait, cancel := context.WithTimeout(ctx, queueTimeout)
-	defer cancel()
-	end, err = q.Wait(wait, quota.CallerOf(ctx), 0)
-	if err != nil && wait.Err() != nil {
-		return nil, fault.Wrap(fault.Unavailable, "engine.turn", "too many operations of this type are queued; retry later", err)
-	}
-	return end, err
-}
 
 // isSlowAlgorithm reports whether one private key operation takes tens of milliseconds of CPU time or more. Such
 // operations cannot be interrupted.
 func isSlowAlgorithm(name algs.Name) bool { return strings.HasPrefix(string(name), "SLH-DSA-") }
+
+// awaitGeneration waits for a turn at slow work if generating a key of the algorithm takes tens of milliseconds or more.
+// That includes HSM-protected keys, because a software HSM uses this node's CPUs, and other HSMs block a session.
+func (e *Engine) awaitGeneration(ctx context.Context, name algs.Name) (end func(), err error) {
+	if !isSlowAlgorithm(name) && !strings.HasPrefix(string(name), "RSA") {
+		return func() {}, nil
+	}
+	return e.SlowWork(ctx)
+}
 
 // queuedHSM limits the number of concurrent HSM calls on behalf of clients and schedules them fairly. The limit leaves
 // some HSM sessions free for the node's TLS handshakes and for deriving uncached data keys.
@@ -43,7 +33,7 @@ type queuedHSM struct {
 
 // withSlot acquires a slot in the HSM queue, calls the given function and releases the slot.
 func withSlot[T any](ctx context.Context, v queuedHSM, work func() (T, error)) (out T, err error) {
-	end, err := acquireSlot(ctx, v.queue)
+	end, err := usecase.AwaitTurn(ctx, v.queue)
 	if err != nil {
 		return out, err
 	}

@@ -40,7 +40,7 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 		var err error
 		switch protection {
 		case keys.HSM:
-			i.Public, i.Wrapped, i.Hash, err = e.hsm.ImportPair(ctx, i.Tenant)
+			err = e.generateImportPair(ctx, i)
 		case keys.Host:
 			if err = e.checkFIPS(algs.KeyWrap, algs.Protect); err == nil {
 				err = e.generateImportPair(ctx, i)
@@ -150,6 +150,11 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 	if err := e.checkFIPS(algs.KeyWrap, algs.Protect); err != nil {
 		return err
 	}
+	end, err := e.SlowWork(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
 	key, err := e.unwrapImported(ctx, pair, in.Wrapped)
 	if err != nil {
 		return err
@@ -201,9 +206,17 @@ func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version
 // importPairBits is the size of the RSA wrapping key for importing a host-protected key.
 const importPairBits = 3072
 
-// generateImportPair generates the wrapping key pair for importing a host-protected key, and encrypts the pair's
-// private key for storage.
+// generateImportPair generates the wrapping key pair of an import, and encrypts the pair's private key for storage.
 func (e *Engine) generateImportPair(ctx context.Context, i *keys.Import) error {
+	end, err := e.SlowWork(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	if i.Protection == keys.HSM {
+		i.Public, i.Wrapped, i.Hash, err = e.hsm.ImportPair(ctx, i.Tenant)
+		return err
+	}
 	private, err := rsa.GenerateKey(rand.Reader, importPairBits)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "engine.import", "", err)

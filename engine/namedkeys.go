@@ -57,6 +57,9 @@ func (e *Engine) addKey(
 		if err != nil {
 			return nil, err
 		}
+		if err := cmp.Or(e.store.View().RoomForNamedKey(o.Tenant), e.base.CheckVersionQuota(c.Subject, 1)); err != nil {
+			return nil, err
+		}
 		v := e.newNamedKeyVersion(o, 1)
 		o.ActiveKey, o.Versions = v.ID, 1
 		used, err := fill(o, v)
@@ -142,6 +145,11 @@ func (e *Engine) generateKeyMaterial(ctx context.Context, o *keys.Object, v *key
 		return err
 	}
 	if o.Protection == keys.HSM {
+		end, err := e.awaitGeneration(ctx, row.Name)
+		if err != nil {
+			return err
+		}
+		defer end()
 		public, blob, err := e.hsm.GenerateKey(ctx, o.Tenant, row.Name)
 		if err != nil {
 			return err
@@ -205,6 +213,9 @@ func (e *Engine) addKeyVersion(
 		}
 		if o.Disabled && c.Subject.Kind != rbac.KindAppliance { // see rotateDue
 			return nil, fault.New(fault.KeyState, "engine.key", "the key is disabled; enable it first")
+		}
+		if err := e.base.CheckVersionQuota(c.Subject, 1); err != nil {
+			return nil, err
 		}
 		v = e.newNamedKeyVersion(o, o.NextVersion())
 		used, err := fill(o, v)

@@ -83,7 +83,10 @@ func (e *Engine) Policy(_ context.Context, c *usecase.Call, name string) (*direc
 func (e *Engine) CreatePolicy(ctx context.Context, c *usecase.Call, spec PolicySpec) (PolicyInfo, error) {
 	var info PolicyInfo
 	err := e.base.ChangeResource(ctx, c, rbac.CreatePolicy, spec.Name, func() (command.Command, error) {
-		p, err := e.newPolicy(c.Subject.Tenant, &spec, nil)
+		if e.store.View().Tenant(c.Subject.Tenant).Policy(spec.Name) != nil {
+			return nil, fault.New(fault.Conflict, "engine.policy", "a policy with this name already exists; choose another name")
+		}
+		p, err := e.newPolicy(ctx, c.Subject.Tenant, &spec, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -104,7 +107,7 @@ func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 		if before == nil {
 			return nil, errNoPolicy
 		}
-		p, err := e.newPolicy(c.Subject.Tenant, &spec, before)
+		p, err := e.newPolicy(ctx, c.Subject.Tenant, &spec, before)
 		if err != nil {
 			return nil, err
 		}
@@ -141,7 +144,9 @@ func (e *Engine) DeletePolicy(ctx context.Context, c *usecase.Call, name string)
 }
 
 // newPolicy validates a spec and returns the policy record. The "before" argument is the policy being replaced, or nil.
-func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.Policy) (*directory.Policy, error) {
+func (e *Engine) newPolicy(
+	ctx context.Context, tenantID string, spec *PolicySpec, before *directory.Policy,
+) (*directory.Policy, error) {
 	if before == nil {
 		before = &directory.Policy{}
 	}
@@ -165,9 +170,6 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 	if spec.Disabled {
 		p.Status = directory.Disabled
 	}
-	if err := compileRule(spec.Expression); err != nil {
-		return nil, err
-	}
 	// The message must be printable on one line, because streaming responses return it in an HTTP header.
 	if !isPrintableLine(spec.Message) {
 		return nil, fault.BadField("message", "must be a single line of printable text")
@@ -187,11 +189,17 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 			return nil, fault.BadField("operations", "each entry must be one of protect, process, "+strings.Join(PolicyOperations(), ", "))
 		}
 	}
-	if err := p.Validate(); err != nil {
+	if err := p.Validate(); err != nil && validRuleSize(spec.Expression) {
 		return nil, fault.New(fault.Malformed, "engine.policy", err.Error())
+	}
+	if err := e.compileRule(ctx, spec.Expression); err != nil {
+		return nil, err
 	}
 	return p, e.checkDynamicLimit(tenant, p)
 }
+
+// validRuleSize is false for a rule that the compiler rejects immediately, with a more precise error than Policy.Validate.
+func validRuleSize(text string) bool { return text != "" && len(text) <= rules.MaxBytes }
 
 // maxDynamicPolicies is the maximum number of enabled policies per tenant that depend on data size or time. They are
 // evaluated on every call, using CPU time that all tenants share.
@@ -203,7 +211,7 @@ func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Polic
 		if other.Status != directory.Enabled || other != p && other.Name == p.Name {
 			continue
 		}
-		if rule, err := rules.Compile(other.Expression); err == nil && rule.Dynamic() {
+		if compiled := e.policyCache.compilePolicy(other); compiled.compileErr == nil && compiled.rule.Dynamic() {
 			dynamic++
 		}
 	}
@@ -226,8 +234,13 @@ func PolicyOperations() []string {
 
 // compileRule checks that a policy expression compiles. It reports a compile error as a validation error of the
 // "expression" field.
-func compileRule(text string) error {
-	_, err := rules.Compile(text)
+func (e *Engine) compileRule(ctx context.Context, text string) error {
+	end, err := e.SlowWork(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	_, err = rules.Compile(text)
 	var f *fault.Error
 	if errors.As(err, &f) && f.Kind == fault.Malformed {
 		return fault.BadField("expression", f.Detail)

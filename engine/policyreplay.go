@@ -76,7 +76,7 @@ func (e *Engine) ReplayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyReplay) (*ReplayedPolicy, error) {
 	id, epoch := c.Subject.Tenant, e.store.Epoch()
 	tenant := e.store.View().Tenant(id)
-	p, err := e.newPolicy(id, &PolicySpec{
+	p, err := e.newPolicy(ctx, id, &PolicySpec{
 		Name: cmp.Or(in.Name, "proposed"), Expression: in.Expression, Contexts: in.Contexts, Operations: in.Operations, Disabled: true,
 	}, tenant.Policy(in.Name))
 	if err != nil {

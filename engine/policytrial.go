@@ -49,13 +49,16 @@ const trialPolicyName = "(expression)"
 
 // TestPolicy explains whether an operation would be allowed, using the same checks as the operation itself. For a
 // rewrap it evaluates only the encryption step.
-func (e *Engine) TestPolicy(_ context.Context, c *usecase.Call, in *PolicyTrial) (PolicyVerdict, error) {
+func (e *Engine) TestPolicy(ctx context.Context, c *usecase.Call, in *PolicyTrial) (PolicyVerdict, error) {
 	r := c.Begin(rbac.TestPolicy)
 	r.Context, r.Resource = in.Context, in.Operation
 	var out PolicyVerdict
 	_, err := e.base.AuthorizeUser(c, rbac.TestPolicy)
 	if err == nil {
-		out, err = e.runPolicyTrial(c.Subject.Tenant, in)
+		out, err = e.runPolicyTrial(ctx, c.Subject.Tenant, in)
+	}
+	if err == nil {
+		err = e.base.RecheckUser(c, rbac.TestPolicy) // the wait to compile may outlast the read lease
 	}
 	r.Algorithm = out.Algorithm
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -64,7 +67,7 @@ func (e *Engine) TestPolicy(_ context.Context, c *usecase.Call, in *PolicyTrial)
 	return out, nil
 }
 
-func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict, error) {
+func (e *Engine) runPolicyTrial(ctx context.Context, tenantID string, in *PolicyTrial) (PolicyVerdict, error) {
 	action := rbac.Action(in.Operation)
 	class := rbac.ClassOf(action)
 	if class == keys.ClassUnknown {
@@ -73,12 +76,10 @@ func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict
 	if in.Bytes < 0 {
 		return PolicyVerdict{}, fault.BadField("bytes", "must not be negative")
 	}
-	if in.Expression != "" {
-		if err := compileRule(in.Expression); err != nil {
-			return PolicyVerdict{}, err
-		}
-	}
 	record, err := e.contextRecord(tenantID, in.Context)
+	if err == nil && in.Expression != "" {
+		err = e.compileRule(ctx, in.Expression)
+	}
 	if err != nil {
 		return PolicyVerdict{}, err
 	}

@@ -107,7 +107,7 @@ func (e *Engine) signJWS(ctx context.Context, v *keys.Version, in *SignRequest) 
 // signMessage signs in the HSM if the key is HSM-protected, and in memory otherwise.
 func (e *Engine) signMessage(ctx context.Context, v *keys.Version, message []byte, o signature.Options) ([]byte, error) {
 	if isSlowAlgorithm(v.Algorithm) {
-		end, err := acquireSlot(ctx, e.slowQueue)
+		end, err := e.SlowWork(ctx)
 		if err != nil {
 			return nil, err
 		}

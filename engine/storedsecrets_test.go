@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -88,8 +89,11 @@ func TestSecretIsErasedAfterTheWaitingPeriod(t *testing.T) {
 		w.clock.Store(int64(step.elapsed))
 		w.mustRunTasks()
 		m, err := w.engine.SecretMetadata(t.Context(), call(), storedSecret)
-		if err != nil || len(m.Versions) != 1 || m.Versions[0].Size != step.size {
-			t.Errorf("after %v: %+v, %v; want a version of %d bytes", step.elapsed, m.Versions, err, step.size)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if versions := slices.Collect(m.Versions); len(versions) != 1 || versions[0].Size != step.size {
+			t.Errorf("after %v: %+v; want a version of %d bytes", step.elapsed, versions, step.size)
 		}
 	}
 }

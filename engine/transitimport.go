@@ -77,7 +77,7 @@ func (e *Engine) ImportTransitKey(ctx context.Context, c *usecase.Call, in *Tran
 	case err != nil:
 		err = e.base.Finish(c, &r, err)
 	case cmd == nil || in.DryRun:
-		_, err = e.base.AuthorizeUser(c, action) // unwrapping many keys can outlast the read lease
+		err = e.base.RecheckUser(c, action) // unwrapping many keys can outlast the read lease
 		err = e.base.Finish(c, &r, err)
 	default:
 		r.Administrative = true
@@ -87,6 +87,10 @@ func (e *Engine) ImportTransitKey(ctx context.Context, c *usecase.Call, in *Tran
 		return TransitImportResult{}, err
 	}
 	return res, nil
+}
+
+func (in *TransitImport) spec() TransitKeySpec {
+	return TransitKeySpec{Name: in.Name, Type: in.Type, Derived: in.Derived, Convergent: in.Convergent}
 }
 
 // validate checks the fields that do not depend on the key type.
@@ -116,12 +120,16 @@ func (e *Engine) planTransitImport(
 		return TransitImportResult{}, nil, err
 	}
 	tenant := e.store.View().Tenant(tenantID)
+	key := findTransitKey(tenant, in.Name)
+	if err := e.checkTransitTarget(tenantID, key, in); err != nil {
+		return TransitImportResult{}, nil, err
+	}
 	versions, err := e.unwrapTransitVersions(ctx, tenant, in)
 	defer zeroizeVersions(versions)
 	if err != nil {
 		return TransitImportResult{}, nil, err
 	}
-	if key := findTransitKey(tenant, in.Name); key.Context != nil {
+	if key.Context != nil {
 		return e.planTransitUpdate(ctx, tenant, key, in, versions)
 	}
 	return e.planTransitCreation(ctx, tenantID, in, versions)
@@ -130,7 +138,7 @@ func (e *Engine) planTransitImport(
 func (e *Engine) planTransitCreation(
 	ctx context.Context, tenantID string, in *TransitImport, versions []plainVersion,
 ) (res TransitImportResult, _ command.Command, _ error) {
-	spec := TransitKeySpec{Name: in.Name, Type: in.Type, Derived: in.Derived, Convergent: in.Convergent}
+	spec := in.spec()
 	if in.Type == directory.TransitHMAC {
 		spec.KeyBytes = len(versions[len(versions)-1].key)
 	}
@@ -163,19 +171,32 @@ func importConflictf(format string, args ...any) error {
 	return fault.New(fault.Conflict, "engine.import", fmt.Sprintf(format, args...))
 }
 
+// checkTransitTarget runs the checks that do not need the key material, which is expensive to unwrap. The key's Context
+// is nil if it does not exist.
+func (e *Engine) checkTransitTarget(tenantID string, key TransitKey, in *TransitImport) error {
+	if key.Context == nil {
+		key, err := e.newTransitRecords(tenantID, in.spec())
+		if err != nil {
+			return err
+		}
+		return e.checkTransitImport(key)
+	}
+	switch p := key.Properties(); {
+	case p.Type == "":
+		return importConflictf("the name is in use by a context or named key that is not a transit key; " +
+			"rename the key in Vault, or import it into another tenant")
+	case p.Deleted:
+		return importConflictf("a transit key with this name was deleted, and an import does not undo that")
+	case p.Type != in.Type || p.Derived != in.Derived || p.Convergent != in.Convergent:
+		return importConflictf("a different transit key has this name (type %s, derived %t, convergent %t); "+
+			"rename the key in Vault, or import it into another tenant", p.Type, p.Derived, p.Convergent)
+	}
+	return nil
+}
+
 func (e *Engine) planTransitUpdate(
 	ctx context.Context, tenant usecase.TenantView, key TransitKey, in *TransitImport, versions []plainVersion,
 ) (res TransitImportResult, _ command.Command, _ error) {
-	switch p := key.Properties(); {
-	case p.Type == "":
-		return res, nil, importConflictf("the name is in use by a context or named key that is not a transit key; " +
-			"rename the key in Vault, or import it into another tenant")
-	case p.Deleted:
-		return res, nil, importConflictf("a transit key with this name was deleted, and an import does not undo that")
-	case p.Type != in.Type || p.Derived != in.Derived || p.Convergent != in.Convergent:
-		return res, nil, importConflictf("a different transit key has this name (type %s, derived %t, convergent %t); "+
-			"rename the key in Vault, or import it into another tenant", p.Type, p.Derived, p.Convergent)
-	}
 	res.Minimum = key.Minimum()
 	var missing []plainVersion
 	oldest := transitKeyInfo(tenant, key).Oldest

@@ -53,6 +53,11 @@ func (e *Engine) unwrapTransitVersions(ctx context.Context, tenant usecase.Tenan
 	if pair.Protection != keys.Host {
 		return nil, importConflictf("transit keys need an import with protection host; start a new import")
 	}
+	end, err := e.SlowWork(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	private, err := e.importPrivateKey(ctx, pair)
 	if err != nil {
 		return nil, err

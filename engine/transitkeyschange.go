@@ -24,6 +24,7 @@ const maxApplicationRotations = 10_000
 
 // transitWrite is the input for building the command of an application's write to a transit key.
 type transitWrite struct {
+	app    *directory.Application
 	tenant usecase.TenantView
 	key    TransitKey // its Context is nil if the key does not exist, which only a creation has to expect
 	record *audit.Record
@@ -41,7 +42,7 @@ func (e *Engine) changeTransitKey(
 	target := e.transitTarget(c, action, name)
 	err := e.base.ChangeAsApplication(ctx, c, &r, usecase.ApplicationWrite{
 		Action: action, Target: target, Rebuild: true,
-		Build: func(_ *directory.Application, tenant usecase.TenantView) (command.Command, error) {
+		Build: func(app *directory.Application, tenant usecase.TenantView) (command.Command, error) {
 			k, err := transitKeyIn(c, action, tenant, target, name)
 			if action != rbac.CreateTransitKey && err == nil {
 				err = checkManageable(tenant, k)
@@ -50,7 +51,7 @@ func (e *Engine) changeTransitKey(
 				return nil, err
 			}
 			r.Context = target.Context
-			return build(&transitWrite{tenant: tenant, key: k, record: &r})
+			return build(&transitWrite{app: app, tenant: tenant, key: k, record: &r})
 		},
 	})
 	if err != nil || action == rbac.DeleteTransitKey {
@@ -74,6 +75,11 @@ func (e *Engine) transitTarget(c *usecase.Call, action rbac.Action, name string)
 		}
 	}
 	return directory.Target{Context: name}
+}
+
+// PreauthorizeTransit is Preauthorize for an action on a transit key.
+func (e *Engine) PreauthorizeTransit(ctx context.Context, c *usecase.Call, action rbac.Action, name string) error {
+	return e.PreauthorizeTarget(ctx, c, action, func() directory.Target { return e.transitTarget(c, action, name) })
 }
 
 // transitKeyIn looks up a transit key for a caller who is authorized on target. If there is no such key, it returns a
@@ -129,6 +135,9 @@ func (e *Engine) RotateTransitKey(ctx context.Context, c *usecase.Call, name str
 			}
 			w.record.KeyID, w.record.Algorithm = v.ID, string(v.Algorithm)
 			return command.RotateContext{Version: *v}, nil
+		}
+		if err := e.base.CheckVersionQuota(c.Subject, 1); err != nil {
+			return nil, err
 		}
 		v := e.newNamedKeyVersion(k.Object, k.Object.NextVersion())
 		if err := e.generateKeyMaterial(ctx, k.Object, v); err != nil {

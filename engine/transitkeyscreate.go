@@ -43,6 +43,9 @@ func (e *Engine) CreateTransitKey(ctx context.Context, c *usecase.Call, spec Tra
 		if err != nil {
 			return nil, err
 		}
+		if err := e.checkTransitRoom(c, w.app, k); err != nil {
+			return nil, err
+		}
 		cmd, err := e.generateTransitKey(ctx, k)
 		if err != nil {
 			return nil, err
@@ -99,6 +102,16 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 			"omit derived and context, or ask an owner to change the setting forbid_transit_format")
 	}
 	return TransitKey{Context: c}, nil
+}
+
+// checkTransitRoom checks the quotas for a new transit key before its key is generated.
+func (e *Engine) checkTransitRoom(c *usecase.Call, app *directory.Application, k TransitKey) error {
+	view := e.store.View()
+	if err := view.RoomForTransitKey(app, k.Context.Name); err != nil || k.Object == nil {
+		return err
+	}
+	const versions = 2 // of the named key and of its context
+	return cmp.Or(view.RoomForNamedKey(app.Tenant), e.base.CheckVersionQuota(c.Subject, versions))
 }
 
 // checkTransitFIPS checks that the FIPS policy lets a transit key protect new data.

@@ -119,15 +119,24 @@ func (e *Engine) ListTransitKeys(_ context.Context, c *usecase.Call, part usecas
 	}, nil
 }
 
-// transitNames returns the sorted names of a tenant's contexts and named keys, without duplicates.
+// transitNames iterates over the sorted names of a tenant's contexts and named keys, without duplicates.
 func transitNames(tenant usecase.TenantView, part usecase.Range) iter.Seq[string] {
-	var names []string
-	for c := range tenant.ContextsIn(part) {
-		names = append(names, c.Name)
+	return func(yield func(string) bool) {
+		next, stop := iter.Pull(tenant.ObjectsIn(part))
+		defer stop()
+		o, more := next()
+		for c := range tenant.ContextsIn(part) {
+			for ; more && o.Name <= c.Name; o, more = next() {
+				if o.Name != c.Name && !yield(o.Name) {
+					return
+				}
+			}
+			if !yield(c.Name) {
+				return
+			}
+		}
+		for more && yield(o.Name) {
+			o, more = next()
+		}
 	}
-	for o := range tenant.ObjectsIn(part) {
-		names = append(names, o.Name)
-	}
-	slices.Sort(names)
-	return slices.Values(slices.Compact(names))
 }

@@ -100,8 +100,11 @@ func TestSecretWithVersionGap(t *testing.T) {
 	k.wantSecret(database, storedSecret, next, "second")
 	k.wantSecret(database, storedSecret, 0, "third")
 	m, err := k.engine.SecretMetadata(ctx, k.applicationCall(database), storedSecret)
-	if err != nil || m.Oldest != 1 || m.Current != next+1 || len(m.Versions) != 3 || m.Versions[1].Number != next {
-		t.Errorf("metadata is %+v, %v", m, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if versions := slices.Collect(m.Versions); m.Oldest != 1 || m.Current != next+1 || len(versions) != 3 || versions[1].Number != next {
+		t.Errorf("metadata is %+v with the versions %+v", m, versions)
 	}
 }
 

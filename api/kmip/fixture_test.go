@@ -13,6 +13,7 @@ import (
 	"github.com/ovh/kmip-go/ttlv"
 
 	adapter "cryptoserve/api/kmip"
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
@@ -59,7 +60,8 @@ func addClient(tb testing.TB, n *enginetest.Node, name string, version kmip.Prot
 }
 
 // Run implements Runner. An internal error or a panic, which the executor would hide, fails the test.
-func (c *client) Run(ctx context.Context, operation string, _ rbac.Action, do func(context.Context, *usecase.Call) error) error {
+func (c *client) Run(ctx context.Context, item adapter.Item, do func(context.Context, *usecase.Call) error) error {
+	operation := item.Operation
 	defer func() {
 		if v := recover(); v != nil {
 			c.tb.Errorf("%s: panic: %v\n%s", operation, v, debug.Stack())
@@ -68,6 +70,9 @@ func (c *client) Run(ctx context.Context, operation string, _ rbac.Action, do fu
 	c.ran = append(c.ran, operation)
 	if c.reject != nil {
 		return c.reject
+	}
+	if err := c.Reserve(item.Memory); err != nil {
+		return err
 	}
 	err := do(ctx, &usecase.Call{Subject: c.subject})
 	if fault.Of(err) == fault.Internal {
@@ -79,7 +84,7 @@ func (c *client) Run(ctx context.Context, operation string, _ rbac.Action, do fu
 
 // Reserve implements Runner.
 func (c *client) Reserve(bytes int) error {
-	if bytes > c.memory {
+	if bytes > max(c.memory, quota.RequestBytes) {
 		return fault.New(fault.RateLimited, "test", "out of memory")
 	}
 	return nil

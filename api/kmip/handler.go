@@ -8,8 +8,8 @@ import (
 	"github.com/ovh/kmip-go/kmipserver"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -21,11 +21,20 @@ type Config struct {
 	Version string // of the appliance, for Query
 }
 
+// Item describes a batch item whose payload is not decoded yet.
+type Item struct {
+	// Operation is one of Operations, or empty for an unsupported operation or a rejected message.
+	Operation string
+	Action    rbac.Action
+	// Bytes is the size of the payload, and Memory the amount that the message must have reserved before the item runs.
+	Bytes, Memory int
+}
+
 // Runner runs the batch items of one authenticated client.
 type Runner interface {
 	// Run admits one batch item, calls do with a new call, and records the outcome. It recovers a panic in do, and returns
-	// the error for the client. operation is one of Operations, or empty for an unsupported operation or a rejected message.
-	Run(ctx context.Context, operation string, action rbac.Action, do func(context.Context, *usecase.Call) error) error
+	// the error for the client.
+	Run(ctx context.Context, item Item, do func(context.Context, *usecase.Call) error) error
 	// Reserve sets the amount of memory that counts against the client's quota until Serve returns.
 	Reserve(bytes int) error
 }
@@ -51,7 +60,7 @@ func New(config Config) *Handler {
 func (h *Handler) Serve(ctx context.Context, run Runner, request, out []byte) []byte {
 	m, err := parseMessage(request)
 	if err != nil {
-		m.fail(run.Run(ctx, "", rbac.Request, func(context.Context, *usecase.Call) error { return err }))
+		m.fail(run.Run(ctx, Item{Action: rbac.Request}, func(context.Context, *usecase.Call) error { return err }))
 		return m.appendResponse(out, h.config.Now())
 	}
 	m.started = h.config.Now()
@@ -95,19 +104,15 @@ type task struct {
 
 func (t *task) Operation() kmip.Operation { return t.operation.code }
 
-// reserve charges the client for the results so far, which the response will copy, and for extra bytes. Without it, short
+// memory returns the bytes to charge for the results so far, which the response will copy. Without that charge, short
 // requests on many connections could exhaust the node's memory before the transport sees their responses.
-func (t *task) reserve(extra int) error {
-	if bytes := 2*t.message.size() + extra; bytes > quota.RequestBytes {
-		return t.runner.Reserve(bytes)
-	}
-	return nil
-}
+func (t *task) memory() int { return 2 * t.message.size() }
 
 // serveItem runs one batch item and stores its result in the item.
 func (h *Handler) serveItem(ctx context.Context, t *task) (*task, error) {
 	var requestID string
-	err := t.runner.Run(ctx, t.operation.name(), t.operation.action, func(ctx context.Context, call *usecase.Call) error {
+	item := Item{Operation: t.operation.name(), Action: t.operation.action, Bytes: len(t.item.request.value), Memory: t.memory()}
+	err := t.runner.Run(ctx, item, func(ctx context.Context, call *usecase.Call) error {
 		requestID = call.RequestID
 		return h.execute(ctx, call, t)
 	})
@@ -131,9 +136,6 @@ func (h *Handler) execute(ctx context.Context, call *usecase.Call, t *task) erro
 		return failure(fault.TooLarge, kmip.ResultReasonGeneralFailure,
 			"the operation was not run because the batch took more than %.0f seconds; send smaller batches", maxBatchTime.Seconds())
 	}
-	if err := t.reserve(0); err != nil {
-		return err
-	}
 	// Do not write if the client could not learn the result.
 	if t.message.size()+t.operation.responseSize > t.message.responseSize {
 		return t.message.errTooLarge()
@@ -141,6 +143,13 @@ func (h *Handler) execute(ctx context.Context, call *usecase.Call, t *task) erro
 	payload, err := t.operation.serve(ctx, r)
 	if err != nil {
 		return err
+	}
+	if r.long {
+		pacer := r.engine.NewListPacer(call)
+		defer pacer.End()
+		if err := pacer.Step(ctx); err != nil {
+			return r.withhold(err)
+		}
 	}
 	t.item.response = encode(r.version, kmip.TagResponsePayload, payload, r.responseSizeHint())
 	if t.message.size() > t.message.responseSize {
@@ -163,6 +172,13 @@ type request struct {
 	call    *usecase.Call
 	version kmip.ProtocolVersion
 	secrets [][]byte
+	long    bool // the response is a long list, which is encoded in a turn of the list queue
+}
+
+// withhold returns the quota error for a result that the engine has already audited, and has the rejection audited too.
+func (r *request) withhold(err error) error {
+	r.call.Receipt = audit.Receipt{}
+	return err
 }
 
 // secret registers key material or plaintext, which is zeroized once the response is encoded.

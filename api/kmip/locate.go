@@ -17,6 +17,7 @@ import (
 
 const (
 	maxCriteria = 32
+	shortList   = 256 // results
 	// locatedSize is the memory used per result: the list of identifiers, its encoding as it grows, and the response.
 	locatedSize = 4 * idSize
 )
@@ -49,9 +50,10 @@ func locate(ctx context.Context, r *request, p *payloads.LocateRequestPayload) (
 	if err != nil {
 		return nil, err
 	}
-	if err := r.reserve(len(ids) * locatedSize); err != nil {
-		return nil, err
+	if err := r.runner.Reserve(r.memory() + len(ids)*locatedSize); err != nil {
+		return nil, r.withhold(err)
 	}
+	r.long = len(ids) > shortList
 	kmipserver.ClearIdPlaceholder(ctx)
 	if len(ids) == 1 {
 		kmipserver.SetIdPlaceholder(ctx, ids[0])

@@ -1,8 +1,6 @@
 package vault
 
 import (
-	"strconv"
-
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/engine/secrets"
@@ -50,21 +48,23 @@ func (a *Adapter) readSecretMetadata(r *Request) error {
 	if err != nil {
 		return err
 	}
-	versions := make(map[string]secretVersion, len(m.Versions))
-	for _, v := range m.Versions {
-		versions[strconv.FormatUint(uint64(v.Number), 10)] = secretVersionOf(v)
-	}
-	return r.Data(struct {
+	fields := struct {
 		secretSettings
-		CreatedTime    string                   `json:"created_time"`
-		UpdatedTime    string                   `json:"updated_time"`
-		CurrentVersion uint32                   `json:"current_version"`
-		OldestVersion  uint32                   `json:"oldest_version"`
-		CustomMetadata *map[string]string       `json:"custom_metadata"`
-		Versions       map[string]secretVersion `json:"versions"`
+		CreatedTime    string             `json:"created_time"`
+		UpdatedTime    string             `json:"updated_time"`
+		CurrentVersion uint32             `json:"current_version"`
+		OldestVersion  uint32             `json:"oldest_version"`
+		CustomMetadata *map[string]string `json:"custom_metadata"`
 	}{
 		secretSettings{CASRequired: m.RequireCAS, DeleteVersionAfter: keepForever},
-		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels), versions,
+		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels),
+	}
+	return r.respondVersions(fields, "versions", func(yield func(uint32, any) bool) {
+		for v := range m.Versions {
+			if !yield(v.Number, secretVersionOf(v)) {
+				return
+			}
+		}
 	})
 }
 
@@ -117,13 +117,7 @@ func (a *Adapter) listSecrets(r *Request) error {
 	if err != nil {
 		return err
 	}
-	var names []string
-	for _, e := range entries {
-		if names = append(names, e.Name); len(names) == limit {
-			break
-		}
-	}
-	return r.List(names)
+	return respondNames(r, entries, limit)
 }
 
 // customMetadata returns a secret's labels in a form that is encoded as null if there are none.

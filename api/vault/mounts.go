@@ -49,6 +49,9 @@ func describeMount(kind string) map[string]any {
 // mounts describes the transit mounts and the secret stores that the caller can see, by path.
 func (a *Adapter) mounts(r *Request) (map[string]any, error) {
 	stores, err := a.Engine.ListSecretStores(r.Context(), r.Call, usecase.Range{})
+	if err == nil {
+		err = r.pace() // a tenant has at most 1,000 stores, so one turn suffices
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +72,7 @@ func (a *Adapter) mounts(r *Request) (map[string]any, error) {
 func (a *Adapter) lookUpMount(r *Request) (m map[string]any, name, rest string, err error) {
 	placeholder, name, rest := a.splitMount(r.Path)
 	if placeholder == "{transit}" {
-		_, err = a.mounts(r) // the engine verifies the token and audits the request
+		_, err = a.Engine.ListSecretStores(r.Context(), r.Call, usecase.Range{}) // verifies the token and audits the request
 		return describeMount(mountTransit), name, rest, err
 	}
 	store, err := a.Engine.SecretStore(r.Context(), r.Call, name)

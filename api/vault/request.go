@@ -8,6 +8,7 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
 
@@ -26,6 +27,7 @@ type Request struct {
 	Body Fields
 	// ReleaseBody, if not nil, zeroizes and releases a large body. The caller still owns the body if it is never called.
 	ReleaseBody func()
+	Quotas      Quotas
 
 	// Status and Out are the response. The status is 200 unless the handler changes it.
 	Status int
@@ -38,6 +40,14 @@ type Request struct {
 	parser   parser
 	transit  engine.TransitRequest
 	result   []byte // destination buffer for the engine's result
+}
+
+// Quotas applies the limits of the native API to a response that can be much larger than its request.
+type Quotas interface {
+	// Reserve charges the caller's memory quota for a response of the given size.
+	Reserve(bytes int) error
+	// Pace must precede each item of a list. It may send the response so far, and returns the buffer to continue with.
+	Pace(out []byte) ([]byte, error)
 }
 
 // Context returns the request's context, which includes the route's timeout.
@@ -63,6 +73,21 @@ func Token(h http.Header) string {
 // requests; a login must check it before it issues a token.
 func (r *Request) Namespace() string {
 	return strings.Trim(strings.Join(r.HTTP.Header[namespaceHeader], ","), "/")
+}
+
+// Preauthorize denies an application that has no grant for the key or secret in the path. It runs before a large body is
+// read.
+func (a *Adapter) Preauthorize(ctx context.Context, route *Route, p *Params, c *usecase.Call) error {
+	switch {
+	case route.Class == ClassData && p.Name != "":
+		return a.Engine.PreauthorizeTransit(ctx, c, route.Action, p.Name)
+	case route.Class == ClassSecret:
+		return a.Engine.PreauthorizeTarget(ctx, c, route.Action, func() directory.Target {
+			return directory.Target{Store: p.Mount, Path: p.Path}
+		})
+	default:
+		return nil
+	}
 }
 
 // Serve checks the headers of a request, parses its body and runs the route's handler. The caller has set Params, HTTP,

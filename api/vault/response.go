@@ -21,7 +21,7 @@ func (r *Request) Warn(warnings ...string) {
 	}
 }
 
-// Data responds with the envelope, with v as its "data".
+// Data responds with the envelope, with v as its "data". For data that grows with the stored records, see lists.go.
 func (r *Request) Data(v any) error { return r.envelope(v, nil) }
 
 // Auth responds with the envelope, with v as its "auth".
@@ -37,15 +37,6 @@ func (r *Request) Respond(v any) error {
 func (r *Request) NoContent(err error) error {
 	r.Status, r.Out = http.StatusNoContent, r.Out[:0]
 	return err
-}
-
-// List responds with the result of a list request. Vault clients expect status 404 for an empty list.
-func (r *Request) List(keys []string) error {
-	if len(keys) == 0 {
-		r.Status, r.Out = http.StatusNotFound, append(r.Out[:0], noErrors...)
-		return nil
-	}
-	return r.Data(map[string][]string{"keys": keys})
 }
 
 func (r *Request) envelope(data, auth any) error {

@@ -109,12 +109,27 @@ func (r *Request) writeBase64(name string, data []byte) {
 }
 
 func (r *Request) writeText(name, text string) {
-	const maxEscapeBytes = 6
-	if out := r.beginMember(name, maxEscapeBytes*len(text)); text == "" {
+	if out := r.beginMember(name, escapedBytes(text)); text == "" {
 		r.Out = append(out, `""`...)
 	} else {
 		r.Out = codec.AppendQuoted(out, text)
 	}
+}
+
+// escapedBytes returns an upper bound for the length of valid UTF-8 text in a JSON string.
+func escapedBytes(text string) int {
+	n := len(text)
+	for i := range len(text) {
+		switch text[i] {
+		case '"', '\\', '\b', '\f', '\n', '\r', '\t':
+			n++
+		default:
+			if text[i] < ' ' {
+				n += len(`\u0000`) - 1
+			}
+		}
+	}
+	return n
 }
 
 func (r *Request) writeVersion(version uint32) {

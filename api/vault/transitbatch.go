@@ -11,8 +11,8 @@ import (
 // itemOverhead is the buffer space reserved for each item of a batch response, in addition to the size of the request.
 const itemOverhead = 96
 
-// maxBatchGrowth limits by how much a batch response may exceed twice the size of its request. The memory quota follows
-// the size of the request, but a post-quantum key returns kilobytes for an empty item.
+// maxBatchGrowth limits by how much a batch response may exceed twice the size of its request. A post-quantum key returns
+// kilobytes for an empty item, and a control character in a reference takes six bytes when it is echoed.
 const maxBatchGrowth = 8 << 20
 
 var errBatchResponse = fault.New(fault.TooLarge, "vault.batch", "the response to this batch is too large; split the batch")
@@ -26,6 +26,20 @@ func (r *Request) isBatch() bool {
 		r.Body.Fail(batchField, "must be a list of at least one JSON object")
 	}
 	return true
+}
+
+// growBatch checks that the response may grow by n bytes. The quota for the request's body also covers a response of
+// twice its size; a larger one is charged to the caller.
+func (r *Request) growBatch(n int) error {
+	const step = 64 << 10 // avoids a reservation for each item
+	switch size, covered := len(r.Out)+n, 2*r.parser.size; {
+	case size > covered+maxBatchGrowth:
+		return errBatchResponse
+	case size > covered+step:
+		return r.Quotas.Reserve(size/step*step + step)
+	default:
+		return nil
+	}
 }
 
 // runBatch responds with the batch_results for batch_input. It reads each item with "read", passes the valid ones to
@@ -47,16 +61,18 @@ func runBatch[T any](
 	r.beginData(r.parser.size + total*itemOverhead)
 	r.write(`"batch_results":[`)
 	for start := 0; start < total; start += size {
-		if len(r.Out) > 2*r.parser.size+maxBatchGrowth {
-			return errBatchResponse
-		}
 		entries, items = entries[:0], items[:0]
+		echoed := 0
 		for i := start; i < min(start+size, total); i++ {
 			f := r.parser.batchItem(i)
 			reference, item := f.Text("reference"), read(f)
+			echoed += escapedBytes(reference)
 			if entries = append(entries, entry{reference, f.Err()}); f.Err() == nil {
 				items = append(items, item)
 			}
+		}
+		if err := r.growBatch(echoed); err != nil {
+			return err
 		}
 		var res engine.BatchResult
 		if len(items) > 0 {
@@ -88,6 +104,9 @@ func runBatch[T any](
 			}
 			r.writeText("reference", e.reference)
 			r.write("}")
+			if err := r.growBatch(0); err != nil {
+				return err
+			}
 		}
 	}
 	if !called { // the engine has neither authorized nor audited the request

@@ -2,7 +2,6 @@ package vault
 
 import (
 	"encoding/base64"
-	"strconv"
 	"time"
 
 	"cryptoserve/engine"
@@ -72,24 +71,16 @@ func (a *Adapter) listKeys(r *Request) error {
 	if err != nil {
 		return err
 	}
-	var names []string
-	for _, key := range list {
-		names = append(names, key.Name())
-	}
-	return r.List(names)
+	return respondNames(r, list, 0)
 }
 
 func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
 	if err != nil {
 		return err
 	}
-	versions := make(map[string]any, len(info.Versions))
-	for _, v := range info.Versions {
-		versions[strconv.FormatUint(uint64(v.Number), 10)] = describeVersion(info.Type, v)
-	}
 	p := info.Properties()
 	data := map[string]any{
-		"name": info.Name(), "type": info.Type, "keys": versions, "latest_version": info.Latest(),
+		"name": info.Name(), "type": info.Type, "latest_version": info.Latest(),
 		"min_decryption_version": info.Minimum(), "min_encryption_version": 0, "min_available_version": info.Oldest,
 		"derived": p.Derived, "exportable": false, "allow_plaintext_backup": false, "imported_key": info.Imported,
 		"deletion_allowed": p.DeletionAllowed, "auto_rotate_period": int64(info.RotationDays()) * 24 * 60 * 60,
@@ -103,7 +94,13 @@ func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
 		data["key_size"] = p.KeyBytes
 	}
 	r.Warn(info.Warnings...)
-	return r.Data(data)
+	return r.respondVersions(data, "keys", func(yield func(uint32, any) bool) {
+		for _, v := range info.Versions {
+			if !yield(v.Number, describeVersion(info.Type, v)) {
+				return
+			}
+		}
+	})
 }
 
 // curveNames holds the names that Vault reports for the versions of ECDSA keys. Other keys report their type.

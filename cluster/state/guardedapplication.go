@@ -10,6 +10,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
+var keyQuotaReached = rejection(fault.Forbidden, "the application has reached its key quota")
+
 // applyForApplication applies an application's command if its credential is still valid and its grants still let it
 // write to the target. If the command creates the target context, the context counts against the application's quota.
 func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.Outcome {
@@ -31,7 +33,7 @@ func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.O
 		return apply(txn, inside)
 	}
 	if !belowKeyQuota(txn, app, name) {
-		return rejection(fault.Forbidden, "the application has reached its key quota")
+		return keyQuotaReached
 	}
 	out := apply(txn, inside)
 	if created := first[directory.Context](txn, tableContexts, indexID, g.Tenant, name); created != nil && created.Transit != nil {
@@ -77,13 +79,12 @@ func mayWrite(app *directory.Application, t directory.Target) bool {
 
 // belowKeyQuota reports whether one of the application's prefix grants lets it create another context with this name.
 func belowKeyQuota(txn *memdb.Txn, app *directory.Application, name string) bool {
-	contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", app.Tenant)
 	return slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool {
 		if !g.Manage || !g.Covers(name) {
 			return false
 		}
 		var created uint32
-		for _, c := range contexts {
+		for c := range scan[directory.Context](txn, tableContexts, indexID, directory.Span{Prefix: g.Prefix}, app.Tenant) {
 			if c.Transit != nil && c.Transit.CreatedBy == app.ID && g.Covers(c.Name) {
 				created++
 			}

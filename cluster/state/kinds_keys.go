@@ -59,8 +59,8 @@ func versionKind() recordKind[keys.Version] {
 			index:      indexID,
 			candidates: (*TenantView).Versions,
 		},
-		// maxVersions limits the versions of each key.
-		none: noQuota,
+		// The engine enforces the quota (usecase.Base.CheckVersionQuota). maxVersions limits the versions of each key.
+		quota: &quota{count: countVersion},
 	}
 }
 

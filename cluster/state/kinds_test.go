@@ -198,7 +198,7 @@ func TestIncompleteDeclarationsAreRejected(t *testing.T) {
 		"":                        func(*kind) {},
 		"number taken":            func(k *kind) { k.number = 1 },
 		"no display name":         func(k *kind) { k.display = nil },
-		"quota omitted":           func(k *kind) { k.none = 0 },
+		"quota omitted":           func(k *kind) { k.quota = nil },
 		"deadline omitted":        func(k *kind) { k.deadline = nil },
 		"declared and absent":     func(k *kind) { k.none |= noCheck },
 		"tenant deletion omitted": func(k *kind) { k.tenantDeletion = tenantDeletion{} },

@@ -22,8 +22,8 @@ type quota struct {
 	// perCreator limits the number of existing records created by one user; 0 means unlimited. Administrators and
 	// owners are exempt.
 	perCreator int
-	// count replaces the fields above for records that are also limited by size. It updates the record counts, and the
-	// rules that write such records enforce the limits.
+	// count replaces the fields above for records that checkQuota does not limit, such as those that are also limited by
+	// size. It only updates the record counts.
 	count func(txn *memdb.Txn, table string, record any, by int)
 }
 

@@ -87,7 +87,7 @@ func TestRecordCounts(t *testing.T) {
 			tenant, creator := tableNamed(table).ownerOf(record)
 			switch table {
 			case tableApplications, tableBindings, tableSecrets, tableSecretVersions:
-			case tableContexts, tableObjects, tableUsers, tableTokens, tableSecretStores, tableIssuers:
+			case tableContexts, tableVersions, tableObjects, tableUsers, tableTokens, tableSecretStores, tableIssuers:
 				creator = ""
 			case tableTenants:
 				tenant = ""

@@ -41,6 +41,11 @@ func (t *TenantView) SecretVersions(store, path string) []*directory.SecretVersi
 	return secretVersionsNumbered(t.view.txn, t.secretRef(store, path), nil)
 }
 
+// SecretVersionsOf iterates over the versions of a secret, oldest first.
+func (t *TenantView) SecretVersionsOf(store, path string) iter.Seq[*directory.SecretVersion] {
+	return scan[directory.SecretVersion](t.view.txn, tableSecretVersions, indexID, directory.Span{}, t.id, store, path)
+}
+
 // SecretVersionsIn iterates over the versions of all secrets in a store, or in all stores if the name is empty.
 func (t *TenantView) SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion] {
 	if store == "" {

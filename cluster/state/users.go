@@ -336,6 +336,14 @@ func createUser(txn *memdb.Txn, c command.CreateUser) command.Outcome {
 }
 
 func addUser(txn *memdb.Txn, u *directory.User) command.Outcome {
+	if out := checkNewUser(txn, u); out.Refused != 0 {
+		return out
+	}
+	put(txn, tableUsers, u)
+	return accepted
+}
+
+func checkNewUser(txn *memdb.Txn, u *directory.User) command.Outcome {
 	switch {
 	case !validKey(u.ID) || !validKey(u.Name):
 		return rejection(fault.Malformed, "the user has no valid id or name")
@@ -358,11 +366,7 @@ func addUser(txn *memdb.Txn, u *directory.User) command.Outcome {
 	case u.Issuer != "" && first[directory.User](txn, tableUsers, indexIdentity, u.Issuer, u.Tenant, u.Subject) != nil:
 		return rejection(fault.Conflict, "a user with this name at the identity provider exists already")
 	}
-	if out := checkQuota(txn, tableUsers, u.Tenant, ""); out.Refused != 0 {
-		return out
-	}
-	put(txn, tableUsers, u)
-	return accepted
+	return checkQuota(txn, tableUsers, u.Tenant, "")
 }
 
 func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {

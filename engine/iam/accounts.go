@@ -145,8 +145,7 @@ func (p *Manager) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec
 			return createServiceUser(actor, u, spec.Password)
 		}
 		if len(spec.Password) > 0 {
-			var err error
-			if u.Password, err = p.newPassword(ctx, "password", spec.Password); err != nil {
+			if err := p.setFirstPassword(ctx, u, spec.Password); err != nil {
 				return nil, err
 			}
 			if actor != nil {

@@ -39,6 +39,8 @@ const (
 	maxSubjectBytes = 2048
 	// RSA key sizes in bits. crypto/tls rejects larger client keys.
 	minClientRSA, maxClientRSA = 2048, 8192
+	// maxRequestRSA bounds the CPU time for verifying a signing request.
+	maxRequestRSA = 16384
 )
 
 // ClientKeyProblem returns why no application may register a certificate for a public key, or "" if one may. The text
@@ -60,7 +62,10 @@ func ClientKeyProblem(public crypto.PublicKey) string {
 // accepts SHA-1, which is all that some appliances offer.
 func RequestProblem(request *x509.CertificateRequest, mode algs.Mode) string {
 	sha1 := request.SignatureAlgorithm == x509.SHA1WithRSA || request.SignatureAlgorithm == x509.ECDSAWithSHA1
+	rsaKey, isRSA := request.PublicKey.(*rsa.PublicKey)
 	switch {
+	case isRSA && rsaKey.N.BitLen() > maxRequestRSA:
+		return "has an RSA key longer than 16384 bits"
 	case sha1 && fips140.Enforced():
 		return "is signed with SHA-1, which GODEBUG=fips140=only forbids; use SHA-256"
 	case sha1 && mode == algs.Enabled:

@@ -143,7 +143,7 @@ func (p *Manager) AcceptInvitation(ctx context.Context, c *usecase.Call, in *Acc
 	}
 	err = checkUser(u.Name, u.Email, u.Roles)
 	if err == nil {
-		u.Password, err = p.newPassword(ctx, "password", in.Password)
+		err = p.setFirstPassword(ctx, &u, in.Password)
 	}
 	if err != nil {
 		return SessionInfo{}, p.base.Finish(c, &r, err)

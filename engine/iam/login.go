@@ -203,6 +203,14 @@ func (p *Manager) newPassword(ctx context.Context, field string, pass []byte) (s
 	return p.hashPassword(ctx, pass)
 }
 
+// setFirstPassword hashes the password of a new user, unless the user would be rejected.
+func (p *Manager) setFirstPassword(ctx context.Context, u *directory.User, pass []byte) (err error) {
+	if err = p.store.View().RoomForUser(u); err == nil {
+		u.Password, err = p.newPassword(ctx, "password", pass)
+	}
+	return err
+}
+
 // ChangePassword replaces the user's password and revokes their other sessions. It requires the current password, so a
 // stolen session is not enough.
 func (p *Manager) ChangePassword(ctx context.Context, c *usecase.Call, current, next []byte) error {

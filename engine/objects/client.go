@@ -137,12 +137,16 @@ func (s *Service) commit(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, ref directory.SecretRef,
 	build func(usecase.TenantView) (command.Command, error),
 ) error {
-	err := s.base.ChangeAsApplication(ctx, c, r, usecase.ApplicationWrite{
+	return explainConflict(s.base.ChangeAsApplication(ctx, c, r, usecase.ApplicationWrite{
 		Action: action, Target: directory.Target{Store: ref.Store, Path: ref.Path}, Rebuild: true,
 		Build: func(_ *directory.Application, tenant usecase.TenantView) (command.Command, error) {
 			return build(tenant)
 		},
-	})
+	}))
+}
+
+// explainConflict adds the remedy to the error for a name that is taken.
+func explainConflict(err error) error {
 	if fault.CauseOf(err) == ErrNameTaken {
 		return fault.Wrap(fault.Conflict, op, "another object has this name; choose another name, or rename or destroy that object", err)
 	}

@@ -155,10 +155,12 @@ func (s *Service) admitCreation(ctx context.Context, c *usecase.Call, action rba
 	if err := secrets.Charge(s.base, c, store); err != nil {
 		return store, err
 	}
-	for _, o := range list {
+	records := make([]*directory.Secret, len(list))
+	for i, o := range list {
 		if err := checkRecord(&o.Object); err != nil {
 			return store, err
 		}
+		records[i] = &directory.Secret{SecretRef: directory.SecretRef{Tenant: c.Tenant(), Store: store, Path: o.id}, Object: &o.Object}
 	}
-	return store, nil
+	return store, explainConflict(s.base.Store.View().RoomForKMIPObjects(records))
 }

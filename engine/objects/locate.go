@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/directory"
@@ -18,9 +17,13 @@ import (
 // MaxLocated is the maximum number of identifiers that LocateObjects returns.
 const MaxLocated = 100_000
 
-// longScan is the number of objects after which a search continues as slow work, so that concurrent searches of a large
-// store cannot take all of the node's CPU time and memory.
+// longScan is the number of objects after which a search counts as a long list, so that a client's concurrent searches
+// of a large store cannot take all of the node's memory.
 const longScan = 4096
+
+// indexedScan is the number of objects that a search reads before it takes turns with the lists. A lookup by name or
+// identifier therefore never waits.
+const indexedScan = 16
 
 // Query selects objects. An object must meet every condition that is set.
 type Query struct {
@@ -59,19 +62,22 @@ func (s *Service) locate(ctx context.Context, c *usecase.Call, r *audit.Record, 
 	if q.Offset < 0 || q.Max < 0 {
 		return nil, malformed("the offset and the maximum number of items must not be negative")
 	}
-	now, scanned, endTurn := s.now(), 0, func() {}
-	defer func() { endTurn() }()
+	now, scanned, pacer := s.now(), 0, s.base.NewListPacer(c)
+	defer pacer.End()
 	for _, store := range stores {
 		if err := secrets.Charge(s.base, c, store); err != nil {
 			return nil, err
 		}
 		for record := range q.candidates(cl, store) {
 			if scanned++; scanned == longScan {
-				end, err := s.config.SlowWork(quota.WithCaller(ctx, c.Caller()))
-				if err != nil {
+				if err := pacer.MarkLong(ctx); err != nil {
 					return nil, err
 				}
-				endTurn = end
+			}
+			if scanned > indexedScan {
+				if err := pacer.Step(ctx); err != nil {
+					return nil, err
+				}
 			}
 			if q.matches(record, now) {
 				found = append(found, record)
@@ -79,6 +85,7 @@ func (s *Service) locate(ctx context.Context, c *usecase.Call, r *audit.Record, 
 		}
 	}
 	slices.SortFunc(found, newestFirst)
+	pacer.End()
 	if len(found) == 1 {
 		r.Resource = found[0].Path
 	}

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/objects"
 )
 
-// TestLongScanIsQueued relies on the queue for slow work rejecting a canceled request.
+// TestLongScanIsQueued relies on the queue for lists rejecting a canceled request.
 func TestLongScanIsQueued(t *testing.T) {
 	f := newFixture(t)
 	const count = 5000

@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 
@@ -48,8 +49,9 @@ type Metadata struct {
 	RequireCAS           bool
 	// Removed means that the whole secret awaits destruction. Only users see such a secret.
 	Removed bool
-	// Versions is in ascending order. It omits erased versions other than the current one.
-	Versions []Version
+	// Versions is in ascending order. It omits erased versions other than the current one. It reads lazily, because a
+	// secret may have tens of thousands of versions.
+	Versions iter.Seq[Version]
 }
 
 // SecretMetadata describes a secret.
@@ -63,19 +65,26 @@ func (s *Service) SecretMetadata(ctx context.Context, c *usecase.Call, ref Ref) 
 			Ref: ref, Current: record.Current(), CreatedAt: record.CreatedAt, UpdatedAt: record.UpdatedAt,
 			Labels: record.Labels, RequireCAS: record.RequireCAS, Removed: record.Removed,
 		}
-		for _, v := range a.SecretVersions(ref.Store, ref.Path) {
-			if a.app == nil || v.Number > record.RemovedThrough {
-				m.Versions = append(m.Versions, versionOf(v.Number, v))
-			}
-		}
-		if m.Current != 0 && a.SecretVersion(ref.Store, ref.Path, m.Current) == nil {
-			m.Versions = append(m.Versions, versionOf(m.Current, nil))
-		}
-		if len(m.Versions) > 0 {
-			m.Oldest = m.Versions[0].Number
+		m.Versions = a.versionsOf(record)
+		for v := range m.Versions {
+			m.Oldest = v.Number
+			break
 		}
 		return m, nil
 	})
+}
+
+func (a access) versionsOf(record *directory.Secret) iter.Seq[Version] {
+	return func(yield func(Version) bool) {
+		for v := range a.SecretVersionsOf(record.Store, record.Path) {
+			if (a.app == nil || v.Number > record.RemovedThrough) && !yield(versionOf(v.Number, v)) {
+				return
+			}
+		}
+		if current := record.Current(); current != 0 && a.SecretVersion(record.Store, record.Path, current) == nil {
+			yield(versionOf(current, nil))
+		}
+	}
 }
 
 // MetadataChange is an update of a secret's metadata. A nil field keeps the current value.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -201,7 +202,7 @@ func TestDeleteAndDestroy(t *testing.T) {
 	f.Check(f.destroy(f.app, secrets.Destruction{All: true}))
 	f.reads(1, secrets.ErrNoSecret)
 	f.fails(errorOf(f.Engine.SecretMetadata(ctx, f.app, db)), secrets.ErrNoSecret)
-	if m, err := f.Engine.SecretMetadata(ctx, owner(), db); err != nil || !m.Removed || len(m.Versions) != 2 {
+	if m, err := f.Engine.SecretMetadata(ctx, owner(), db); err != nil || !m.Removed || len(slices.Collect(m.Versions)) != 2 {
 		t.Errorf("the owner sees %+v, %v", m, err)
 	}
 	f.Check(f.Engine.CancelSecretDestruction(ctx, owner(), db, nil))

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
 )
 
 // Admission implements the steps that the API runs before it passes a request to the engine: rate limiting and waiting
@@ -45,6 +46,14 @@ func (a *Admission) Admit(c *Call, action rbac.Action) error {
 // large request body. The operation itself authorizes the full request later.
 func (a *Admission) Preauthorize(ctx context.Context, c *Call, action rbac.Action) error {
 	return a.base.RetryIfChanged(ctx, c, nil, func() error { return a.base.authorizeAnyContext(c, action) })
+}
+
+// PreauthorizeTarget is like Preauthorize for a request that names its target outside of its body.
+func (a *Admission) PreauthorizeTarget(ctx context.Context, c *Call, action rbac.Action, target func() directory.Target) error {
+	return a.base.RetryIfChanged(ctx, c, nil, func() error {
+		_, _, err := a.base.AuthorizeApplication(c, action, target())
+		return err
+	})
 }
 
 // CatchUp waits until this node has applied all writes committed before the call, if the action reads or modifies

@@ -99,6 +99,9 @@ func (b *Base) GuardCommand(s *rbac.Subject, user *directory.User, cmd command.C
 	if user == nil {
 		return cmd, nil
 	}
+	if err := b.CheckVersionQuota(s, addedVersions(cmd)); err != nil {
+		return nil, err
+	}
 	encoded, err := command.Encode(cmd)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "engine.change", "", err)

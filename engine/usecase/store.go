@@ -96,6 +96,18 @@ type View interface {
 	// DiskKeyError returns the error, if any, that occurred while reading records that are stored on disk rather than
 	// in memory.
 	DiskKeyError() error
+	Room
+}
+
+// Room runs the state machine's quota and name checks ahead of a write, and returns the errors that the write would get.
+// Call it before generating a key or hashing a password.
+type Room interface {
+	RoomForNamedKey(tenant string) error
+	RoomForTransitKey(app *directory.Application, name string) error
+	RoomForUser(u *directory.User) error
+	RoomForKMIPObjects(records []*directory.Secret) error
+	// VersionCount returns the number of a tenant's key versions, or of the cluster's if tenant is empty.
+	VersionCount(tenant string) int
 }
 
 // ErrNoTenant is returned for a tenant that does not exist.
@@ -178,6 +190,8 @@ type TenantSecrets interface {
 	SecretsIn(store string, s directory.Span) iter.Seq[*directory.Secret]
 	SecretVersion(store, path string, number uint32) *directory.SecretVersion
 	SecretVersions(store, path string) []*directory.SecretVersion // oldest first
+	// SecretVersionsOf is like SecretVersions, but reads lazily.
+	SecretVersionsOf(store, path string) iter.Seq[*directory.SecretVersion]
 	// SecretVersionsIn iterates over the versions in a store, or in all stores if the name is empty.
 	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
 	// KMIPObject searches all stores for an identifier. If the store is known, use Secret.

@@ -28,6 +28,7 @@ type Base struct {
 	audit      AuditLog
 	limits     *limits
 	throttles  throttles
+	work       workQueues
 	rotations  *KeyedLock // serializes user-initiated rotations per context or key
 	background sync.WaitGroup
 	userAgents userAgentCache
@@ -37,7 +38,7 @@ type Base struct {
 // New returns a Base with empty rate limiters.
 func New(store Store, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
 	return &Base{Store: store, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(),
-		throttles: newThrottles(), rotations: NewKeyedLock()}
+		throttles: newThrottles(), work: newWorkQueues(), rotations: NewKeyedLock()}
 }
 
 // Clock returns a clock reading that is protected against jumps of the system clock. Use it to start a waiting period

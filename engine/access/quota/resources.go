@@ -55,9 +55,15 @@ func HSMWork() Resource {
 	return Resource{Name: "HSM queue slots", Capacity: 1024, Shares: fairShares}
 }
 
-// SlowWork limits queued and running CPU-intensive signatures, and the generation of RSA keys for KMIP clients.
+// SlowWork limits queued and running CPU-intensive operations: SLH-DSA signatures, the generation of RSA and SLH-DSA
+// keys, key imports and the compilation of policies.
 func SlowWork() Resource {
-	return Resource{Name: "slow signature queue slots", Capacity: 256, Shares: fairShares}
+	return Resource{Name: "slow work queue slots", Capacity: 256, Shares: fairShares}
+}
+
+// ListWork limits the lists that are being produced or wait for their turn. RequestMemory is normally the lower limit.
+func ListWork() Resource {
+	return Resource{Name: "list queue slots", Capacity: 8192, Shares: fairShares}
 }
 
 // Spool limits the disk space used to buffer stream input. Input is buffered until the client starts to read the

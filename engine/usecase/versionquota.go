@@ -1,0 +1,64 @@
+package usecase
+
+import (
+	"fmt"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+)
+
+// Quotas for key versions. Only administrators and operators may use the last tenth, so that they can always replace a
+// compromised key.
+const (
+	versionsPerTenant  = 2_000_000
+	versionsPerCluster = 10_000_000
+)
+
+// CheckVersionQuota rejects n new key versions that would exceed a quota. Every write of a user or application passes
+// this check; call it directly only to fail before expensive work.
+//
+// The state machine cannot enforce this quota, because it must accept the appliance's own rotations, which keep a key
+// below its message limit. Concurrent requests may therefore exceed the quota slightly.
+func (b *Base) CheckVersionQuota(s *rbac.Subject, n int) error {
+	if n == 0 || s.Kind == rbac.KindAppliance {
+		return nil
+	}
+	view := b.Store.View()
+	if !view.Cluster().Since5() {
+		return nil
+	}
+	for _, scope := range []struct {
+		name, tenant string
+		limit        int
+	}{{"tenant", s.Tenant, versionsPerTenant}, {"cluster", "", versionsPerCluster}} {
+		if !s.Privileged {
+			scope.limit -= scope.limit / 10
+		}
+		if view.VersionCount(scope.tenant)+n > scope.limit {
+			return fault.Wrap(fault.Conflict, "engine.version", fmt.Sprintf("the %s has reached its quota of %d key versions; "+
+				"destroy unused keys and delete their contexts", scope.name, scope.limit), command.CauseQuota)
+		}
+	}
+	return nil
+}
+
+// addedVersions returns the number of key versions that a command creates.
+func addedVersions(cmd command.Command) int {
+	switch cmd := cmd.(type) {
+	case command.CreateContext, command.RotateContext, command.CreateKey, command.RotateKey:
+		return 1
+	case command.ChangeContext:
+		if cmd.Version != nil {
+			return 1
+		}
+	case command.CreateTransitKey:
+		if cmd.ContextVersion != nil {
+			return len(cmd.Versions) + 1
+		}
+		return len(cmd.Versions)
+	case command.AddTransitVersions:
+		return len(cmd.Versions)
+	}
+	return 0
+}
