@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cryptoserve/api/bootstrap"
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 )
 
@@ -37,3 +38,12 @@ func ClosedRoutes() []string {
 	slices.Sort(list)
 	return list
 }
+
+// FillMemory leaves only the given amount of request memory to callers without the reserve, until release is called.
+func (s *Server) FillMemory(leave int64) (release func(), err error) {
+	hold := new(quota.Hold)
+	return hold.Release, s.memory.Acquire(hold, new(quota.Caller), s.memory.Capacity-s.memory.Reserved-leave)
+}
+
+// HeldMemory returns the request memory in use.
+func (s *Server) HeldMemory() int64 { return s.memory.Held() }
