@@ -27,7 +27,8 @@ var incidentOperations = map[string]operation{
 		request: postIncident + `person {"user":"user_2","left":true,"revoke_applications":true,` +
 			`"hand_over_to":"user_1",` +
 			`"plan":"any"}`,
-		then: []string{"GET /api/v1/users/user_2", "GET /api/v1/applications?prefix=blog"},
+		extraFields: `"revoke_keys":true`,
+		then:        []string{"GET /api/v1/users/user_2", "GET /api/v1/applications?prefix=blog"},
 	},
 	"containNode": {request: postIncident + `node {"node":"node_2","force":true,"plan":"any"}`},
 	"containRecovered": {

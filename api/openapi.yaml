@@ -4537,6 +4537,7 @@ paths:
       summary: Revokes a user's credentials after device loss or offboarding
       description: >-
         Revokes the user's sessions and password, and cancels their pending invitations, approvals and join codes.
+        The plan lists each credential that the user holds or issued as revoked or remaining. The user may have been deleted.
       tags: [incidents]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4614,7 +4615,8 @@ paths:
       operationId: containRecovered
       summary: Disables a user added by an unauthorized access recovery
       description: >-
-        Works in any tenant. Disables the user and revokes their sessions, pending items and application tokens. If the
+        Works in any tenant. Disables the user and revokes their sessions, their pending items, the credentials of their
+        applications and the application credentials that they issued, including client certificates. If the
         recovery invitation has not been used yet, it is revoked.
       tags: [incidents]
       x-roles: [operator]
@@ -10481,9 +10483,10 @@ components:
       additionalProperties: false
       required: [user]
       properties:
-        user: { type: string, maxLength: 128, description: The user ID. }
+        user: { type: string, maxLength: 128, description: "The user ID. For a deleted user, the name is also accepted." }
         left: { type: boolean, description: Whether the user has left the organization and should be disabled. }
-        revoke_applications: { type: boolean, description: "Whether to revoke the credentials of the applications that the user created, and the client keys, opaque tokens, workload bindings and static issuer keys that the user added." }
+        revoke_applications: { type: boolean, description: "Whether to revoke the tokens, client keys and workload bindings of the applications that the user created, and those that the user issued for other applications, along with the static issuer keys that the user set." }
+        revoke_keys: { type: boolean, description: "Like revoke_applications, but also revokes client certificates and self-managed keys. Requires cluster protocol version 5." }
         hand_over_to: { type: string, maxLength: 128, description: The ID of another user who takes over the applications that this user created. }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     NodeIncident:

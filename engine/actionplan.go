@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -121,7 +122,7 @@ func (e *Engine) computePlan(
 	view := e.store.View()
 	tenant := view.Tenant(c.Subject.Tenant)
 	f := &impact.Facts{
-		Now: e.now(), Tenant: tenant, Cluster: view, Node: e.NodeID(),
+		Now: e.now(), Tenant: tenant, Cluster: view, Credentials: credential.In(view), Node: e.NodeID(),
 		NeedsSecondOperator: e.NeedsSecondApprover(user),
 		FindTenant: func(ref string) impact.Tenant {
 			if t := usecase.FindTenant(view, ref); t != nil {

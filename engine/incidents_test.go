@@ -9,8 +9,10 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -151,5 +153,47 @@ func TestInvariant04RevokedAccessToken(t *testing.T) {
 	if e1, e2, e3 := encrypt(alone), encrypt(withFamily), encrypt(other); !errors.Is(e1, fault.Unauthenticated) ||
 		!errors.Is(e2, fault.Unauthenticated) || e3 != nil {
 		t.Errorf("revoked: %v; of a revoked family: %v; another: %v", e1, e2, e3)
+	}
+}
+
+// TestIncidentForDeletedUser checks how a deleted user is found, and that the plan follows a chain of deleted users.
+func TestIncidentForDeletedUser(t *testing.T) {
+	t.Parallel()
+	n, ctx := enginetest.New(t), t.Context()
+	add := func(id, name, by string, role directory.Role) {
+		n.AddUser(directory.User{ID: id, Name: name, PasswordBy: by, Roles: []directory.Role{role}})
+	}
+	add("user_owner", "owner", "", directory.Owner)
+	add("user_admin", "admin", "", directory.Admin)
+	add("user_eve", "eve", "", directory.Owner)
+	add("user_ivy", "ivy", "user_eve", directory.Admin)
+	app, err := n.Engine.CreateApplication(ctx, enginetest.UserCall("user_ivy"), iam.ApplicationSpec{Name: "shop"})
+	n.Check(err)
+	n.Apply(command.DeleteUser{Tenant: enginetest.TenantID, User: "user_eve"}, command.DeleteUser{Tenant: enginetest.TenantID, User: "user_ivy"})
+	add("user_ivy3", "ivy", "", directory.Admin)
+	n.Apply(command.DeleteUser{Tenant: enginetest.TenantID, User: "user_ivy3"}, command.CreateApplication{Application: directory.Application{
+		ID: "app_old", Tenant: enginetest.TenantID, Name: "old", Status: directory.Enabled, CreatedBy: "user_forgotten",
+	}})
+	plan, err := n.Engine.ContainPerson(ctx, enginetest.UserCall("user_owner"), "eve", iam.UserIncident{Revoke: true}, usecase.AnyPlan)
+	n.Check(err)
+	if !slices.Equal(listed(plan.Unchanged, "access tokens"), []string{"shop (" + app.ID + ")"}) ||
+		!slices.Equal(listed(plan.FollowUps, "do not recognize"), []string{"ivy (user_ivy)"}) {
+		t.Errorf("the plan omits the deleted user whom eve created, or that user's application: %+v", plan)
+	}
+	for _, c := range []struct {
+		by, who string
+		want    error
+	}{
+		{"user_owner", "user_ivy", nil},
+		{"user_owner", "user_forgotten", nil},
+		{"user_owner", "ivy", fault.Conflict},
+		{"user_owner", "user_unknown", fault.NotFound},
+		{"user_admin", "user_eve", fault.Forbidden},
+		{"user_admin", "user_forgotten", fault.Forbidden},
+	} {
+		_, err := n.Engine.ContainPerson(ctx, enginetest.UserCall(c.by), c.who, iam.UserIncident{Revoke: true}, usecase.AnyPlan)
+		if !errors.Is(err, c.want) {
+			t.Errorf("%s for %s: got %v, want %v", c.by, c.who, err, c.want)
+		}
 	}
 }

@@ -1399,7 +1399,8 @@ func (c *Client) ContainApplication(ctx context.Context, req wire.ApplicationInc
 
 // ContainPerson revokes a user's credentials after device loss or offboarding.
 //
-// Revokes the user's sessions and password, and cancels their pending invitations, approvals and join codes.
+// Revokes the user's sessions and password, and cancels their pending invitations, approvals and join codes. The
+// plan lists each credential that the user holds or issued as revoked or remaining. The user may have been deleted.
 //
 // It calls POST /api/v1/incidents/person. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ContainPerson(ctx context.Context, req wire.PersonIncident) (wire.IncidentPlan, error) {
@@ -1429,8 +1430,9 @@ func (c *Client) ContainNode(ctx context.Context, req wire.NodeIncident) (wire.I
 
 // ContainRecovered disables a user added by an unauthorized access recovery.
 //
-// Works in any tenant. Disables the user and revokes their sessions, pending items and application tokens. If the
-// recovery invitation has not been used yet, it is revoked.
+// Works in any tenant. Disables the user and revokes their sessions, their pending items, the credentials of their
+// applications and the application credentials that they issued, including client certificates. If the recovery
+// invitation has not been used yet, it is revoked.
 //
 // It calls POST /api/v1/incidents/recovery. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ContainRecovered(ctx context.Context, req wire.RecoveryIncident) (wire.IncidentPlan, error) {

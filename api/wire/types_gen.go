@@ -1790,13 +1790,16 @@ type ApplicationIncident struct {
 
 // PersonIncident is the request body of POST /api/v1/incidents/person.
 type PersonIncident struct {
-	// The user ID.
+	// The user ID. For a deleted user, the name is also accepted.
 	User string `json:"user"`
 	// Whether the user has left the organization and should be disabled.
 	Left bool `json:"left,omitempty"`
-	// Whether to revoke the credentials of the applications that the user created, and the client keys, opaque tokens,
-	// workload bindings and static issuer keys that the user added.
+	// Whether to revoke the tokens, client keys and workload bindings of the applications that the user created, and
+	// those that the user issued for other applications, along with the static issuer keys that the user set.
 	RevokeApplications bool `json:"revoke_applications,omitempty"`
+	// Like revoke_applications, but also revokes client certificates and self-managed keys. Requires cluster protocol
+	// version 5.
+	RevokeKeys bool `json:"revoke_keys,omitempty"`
 	// The ID of another user who takes over the applications that this user created.
 	HandOverTo string `json:"hand_over_to,omitempty"`
 	// If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest

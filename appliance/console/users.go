@@ -201,10 +201,16 @@ var userOperations = []*operation{
 			{Name: "left", Label: "Offboard: also disable the user", Kind: checkboxField},
 			{
 				Name: "applications", Label: "Revoke the tokens of applications that the user created", Kind: checkboxField,
-				Help: "This also removes the client keys, opaque tokens, workload bindings and static issuer keys that the user added.",
+				Help: "This also revokes the tokens, client keys, workload bindings and static issuer keys that the user issued.",
+			},
+			{
+				Name: "keys", Label: "Revoke those tokens, and also client certificates and self-managed keys", Kind: checkboxField,
+				Help: "KMIP clients that the user enrolled stop working until they have a new key.",
 			},
 		},
 		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
-			return v.api.ContainPerson(v.ctx, wire.PersonIncident{User: id, Left: f.checked("left"), RevokeApplications: f.checked("applications"), Plan: plan})
+			return v.api.ContainPerson(v.ctx, wire.PersonIncident{
+				User: id, Left: f.checked("left"), RevokeApplications: f.checked("applications"), RevokeKeys: f.checked("keys"), Plan: plan,
+			})
 		}),
 }

@@ -1,12 +1,14 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hashicorp/go-memdb"
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -66,6 +68,9 @@ func addApplication(txn *memdb.Txn, a directory.Application, unproved bool) comm
 		if out := appendClientKey(txn, &a, k); out.Refused != 0 {
 			return out
 		}
+	}
+	if since5(txn) {
+		recordKeyIssuer(&directory.Application{}, &a, cmp.Or(a.CreatedBy, directory.ByAppliance))
 	}
 	reclaimCertificate(txn, &a, unproved)
 	put(txn, tableApplications, &a)
@@ -153,6 +158,7 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	if out := checkEnrollment(txn, a, &next); out.Refused != 0 {
 		return out
 	}
+	recordKeyIssuer(a, &next, c.By)
 	if c.NotBefore > 0 && since4(txn) {
 		next.NotBefore = c.NotBefore
 	}
@@ -197,7 +203,9 @@ func reclaimCertificate(txn *memdb.Txn, a *directory.Application, unproved bool)
 		return
 	}
 	if other := first[directory.Application](txn, tableApplications, indexCertificate, string(a.Certificate)); other != nil && other.ID != a.ID {
-		replace(txn, tableApplications, other, func(n *directory.Application) { n.Certificate, n.KMIPCertificate = nil, nil })
+		replace(txn, tableApplications, other, func(n *directory.Application) {
+			n.Certificate, n.KMIPCertificate, n.CertificateIssuedBy = nil, nil, ""
+		})
 	}
 }
 
@@ -209,12 +217,7 @@ func revokeApplicationTokens(txn *memdb.Txn, c command.RevokeApplicationTokens) 
 	case c.NotBefore <= 0:
 		return rejection(fault.Malformed, "the revocation has no valid time")
 	}
-	replace(txn, tableApplications, a, func(n *directory.Application) {
-		n.NotBefore, n.ClientKeys, n.Contained = max(a.NotBefore, c.NotBefore), nil, outdatePlans(txn)
-	})
-	revokeFamiliesAt(txn, a.ID, c.NotBefore)
-	dropBindings(txn, a)
-	dropTokens(txn, a)
+	revokeCredentials(txn, credential.ForApplication(credentialsIn(txn), a), c.NotBefore)
 	return accepted
 }
 

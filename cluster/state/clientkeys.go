@@ -63,13 +63,8 @@ func removeClientKeys(txn *memdb.Txn, a *directory.Application, match func(direc
 		}
 	}
 	replace(txn, tableApplications, a, func(n *directory.Application) {
-		n.ClientKeys = slices.DeleteFunc(slices.Clone(a.ClientKeys), match)
+		if n.ClientKeys = slices.DeleteFunc(slices.Clone(a.ClientKeys), match); len(n.ClientKeys) == 0 {
+			n.ClientKeys = nil
+		}
 	})
-}
-
-// removeClientKeysAddedBy removes the client keys that a user added to any application of their tenant.
-func removeClientKeysAddedBy(txn *memdb.Txn, u *directory.User) {
-	for _, a := range (&View{txn: txn}).Tenant(u.Tenant).Applications() {
-		removeClientKeys(txn, a, func(k directory.ClientKey) bool { return k.CreatedBy == u.ID })
-	}
 }

@@ -1,10 +1,13 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/hashicorp/go-memdb"
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -53,6 +56,12 @@ func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Ou
 func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	heir := userOf(txn, c.Tenant, c.Heir)
+	var deleted *directory.DeletedUser
+	if u == nil && c.Deleted && validKey(c.User) && first[directory.Tenant](txn, tableTenants, indexID, c.Tenant) != nil &&
+		first[directory.User](txn, tableUsers, indexID, c.User) == nil {
+		deleted = cmp.Or(deletedUserOf(txn, c.Tenant, c.User), directory.ForgottenUser(c.Tenant, c.User))
+		u = deleted.User()
+	}
 	switch {
 	case u == nil:
 		return userNotFound
@@ -68,43 +77,34 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	} else if out := checkLastRoleHolder(txn, u); out.Refused != 0 { // the user loses all credentials below
 		return out
 	}
-	owned := applicationsOf(txn, u)
-	for _, a := range owned {
+	for _, a := range applicationsOf(txn, u) {
 		if heir != nil && first[directory.Application](txn, tableApplications, indexOwner, heir.ID, a.Tenant, a.Name, a.Environment) != nil {
 			return rejection(fault.Conflict, "who is to have the applications has one with the same name and environment: rename or delete it first")
 		}
 	}
-	for _, a := range owned {
-		next := *a
-		if c.NotBefore > 0 {
-			next.NotBefore, next.ClientKeys = max(a.NotBefore, c.NotBefore), nil
-			next.Contained = outdatePlans(txn)
-			revokeFamiliesAt(txn, a.ID, c.NotBefore)
-			dropBindings(txn, a)
-			dropTokens(txn, a)
-		}
-		if heir != nil {
+	options := credential.Options{Applications: c.NotBefore > 0, Keys: c.Keys}
+	revokeCredentials(txn, credential.ForUser(credentialsIn(txn), u, options), c.NotBefore)
+	if heir != nil {
+		for _, a := range applicationsOf(txn, u) {
+			next := *a
 			next.CreatedBy = heir.ID
+			recount(txn, tableApplications, a, &next)
 		}
-		recount(txn, tableApplications, a, &next)
 	}
-	if c.NotBefore > 0 {
-		removeClientKeysAddedBy(txn, u)
-		dropTokensIssuedBy(txn, u)
-		dropBindingsCreatedBy(txn, u)
-		revokeIssuerKeysSetBy(txn, u)
+	if deleted != nil {
+		next := *deleted
+		next.Contained = outdatePlans(txn)
+		rememberUser(txn, next)
+		return accepted
 	}
-	changeUser(txn, u, func(n *directory.User) {
-		n.Password, n.PasswordBy, n.Passkeys = "", "", nil
-		if n.Rekeyed = newStamp(txn); c.NotBefore > 0 || c.Left {
+	changeUser(txn, userOf(txn, u.Tenant, u.ID), func(n *directory.User) {
+		if n.PasswordBy, n.Rekeyed = "", newStamp(txn); c.NotBefore > 0 || c.Left {
 			n.Contained = outdatePlans(txn)
 		}
 		if c.Left {
 			n.Status = directory.Disabled
 		}
 	})
-	revokeSessions(txn, u.ID, [32]byte{})
-	revokeCredentialsIssuedBy(txn, u)
 	return accepted
 }
 
@@ -123,15 +123,7 @@ func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 			return out
 		}
 	}
-	dropWhere(txn, tableSessions, func(s *directory.Session) bool { return s.Hash != c.Keep }, indexID)
-	dropDevices(txn, func(*directory.Device) bool { return true })
-	dropAll(txn, tableJoinCodes, indexID)
-	for _, j := range all[directory.Join](txn, tableJoins, indexID) {
-		if isJoinOpen(j) {
-			denyJoin(txn, j)
-		}
-	}
-	dropAll(txn, tableInvitations, indexID)
+	revokeCredentials(txn, credential.ForNode(credentialsIn(txn), c.Keep), 0)
 	return accepted
 }
 

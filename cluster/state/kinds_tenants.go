@@ -10,6 +10,7 @@ import (
 func init() {
 	declare(tenantKind())
 	declare(userKind())
+	declare(deletedUserKind())
 	declare(sessionKind())
 	declare(invitationKind())
 	declare(deviceKind())
@@ -60,6 +61,23 @@ func userKind() recordKind[directory.User] {
 			c.requireTenant(r.Tenant, "user "+r.ID)
 		},
 		none: noMaterial | noDeadline,
+	}
+}
+
+func deletedUserKind() recordKind[directory.DeletedUser] {
+	return recordKind[directory.DeletedUser]{
+		number: 42, name: tableDeletedUsers, recovery: deletedUserRecovery(),
+		id: func(r *directory.DeletedUser) []string { return []string{r.Tenant, r.ID} },
+		indexes: secondaryIndexes[directory.DeletedUser]{
+			indexOwner: {of: func(r *directory.DeletedUser) []string { return []string{r.ID} }},
+		},
+		display:        func(r *directory.DeletedUser) (string, string) { return "deleted user", r.Name },
+		owner:          func(r *directory.DeletedUser) (string, string) { return r.Tenant, "" },
+		tenantDeletion: tenantDeletion{index: indexID},
+		check: func(c *consistencyChecker, r *directory.DeletedUser) {
+			c.requireTenant(r.Tenant, "deleted user "+r.ID)
+		},
+		none: noQuota | noMaterial | noDeadline, // rememberUser limits their number
 	}
 }
 

@@ -135,9 +135,3 @@ func purgeOpaqueTokens(txn *memdb.Txn, c command.PurgeOpaqueTokens) command.Outc
 func dropTokens(txn *memdb.Txn, a *directory.Application) {
 	dropAll(txn, tableTokens, indexOwner+"_prefix", a.Tenant, a.ID)
 }
-
-// dropTokensIssuedBy deletes the opaque tokens and secret IDs that a user issued for any application.
-func dropTokensIssuedBy(txn *memdb.Txn, u *directory.User) {
-	dropWhere(txn, tableTokens, func(t *directory.OpaqueToken) bool { return t.CreatedBy == u.ID },
-		indexOwner+"_prefix", u.Tenant)
-}

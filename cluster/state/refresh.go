@@ -79,20 +79,6 @@ func revokeFamilies(txn *memdb.Txn, application string) {
 	dropAll(txn, tableRefresh, indexOwner, application)
 }
 
-// revokeFamiliesAt revokes an application's refresh token families, as part of revoking all of its tokens issued up to
-// the given time. Most families are simply deleted. However, a token that was issued while the clock was ahead has a
-// later timestamp, so the revocation time does not cover it. Such a token's family is kept and marked as revoked, which
-// also invalidates the family's access tokens.
-func revokeFamiliesAt(txn *memdb.Txn, application string, at int64) {
-	for _, f := range all[directory.RefreshFamily](txn, tableRefresh, indexOwner, application) {
-		if issued := f.ExpiresAt - directory.RefreshLifetime.Milliseconds(); issued > at && since4(txn) {
-			replace(txn, tableRefresh, f, func(n *directory.RefreshFamily) { n.Revoked = true })
-		} else {
-			drop(txn, tableRefresh, f)
-		}
-	}
-}
-
 func revokeRefresh(txn *memdb.Txn, c command.RevokeRefresh) command.Outcome {
 	f := first[directory.RefreshFamily](txn, tableRefresh, indexID, c.Family)
 	if f == nil || f.Tenant != c.Tenant {

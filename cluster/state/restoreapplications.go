@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -20,6 +21,7 @@ func applicationRecovery() recovery[directory.Application] {
 				return
 			}
 			next := p.withValidReferences(r)
+			p.removeRevokedKeys(next, &directory.Application{})
 			next.ClientKeys = slices.DeleteFunc(slices.Clone(r.ClientKeys), func(k directory.ClientKey) bool { return p.containedHere(k.CreatedBy) })
 			p.add(tableApplications, next)
 		},
@@ -59,6 +61,7 @@ func disabledApplication(a *directory.Application) *directory.Application {
 // addDisabled restores an application as disabled. Its client keys, tokens and bindings do not come back.
 func (p *planner) addDisabled(a *directory.Application, text string) {
 	next := disabledApplication(p.withValidReferences(a))
+	p.removeRevokedKeys(next, &directory.Application{})
 	next.ClientKeys, next.Contained, next.Stamps = nil, p.now, stamp.Set{Born: a.Stamps.Born, Changed: p.now}
 	p.addAs(text, p.adding(tableApplications, next))
 }
@@ -74,9 +77,26 @@ func (p *planner) withValidReferences(a *directory.Application) *directory.Appli
 		return p.isGone(tableSecretStores, a.Tenant, g.Store) || secretStoreOf(p.txn, a.Tenant, g.Store) == nil
 	})
 	if certificateInUse(p.txn, a.Certificate, a, true) {
-		next.Certificate, next.KMIPCertificate = nil, nil
+		next.Certificate, next.KMIPCertificate, next.CertificateIssuedBy = nil, nil, ""
 	}
 	return &next
+}
+
+// removeRevokedKeys removes a self-managed key or certificate that a restore would add to the current version of an
+// application, if the cluster has since revoked what its issuer issued.
+func (p *planner) removeRevokedKeys(next, current *directory.Application) {
+	key := len(next.SealedKey) == 0 && !bytes.Equal(next.PublicKey, current.PublicKey) && p.containedHere(next.KeyIssuedBy)
+	certificate := !bytes.Equal(next.Certificate, current.Certificate) && p.containedHere(next.CertificateIssuedBy)
+	if key {
+		removeSigningKey(next)
+	}
+	if certificate {
+		removeCertificate(next)
+	}
+	if key || certificate {
+		p.note(&p.plan.Kept, tablesByName[tableApplications], next, "does not get its key or certificate back, because the "+
+			"access of its issuer was revoked")
+	}
 }
 
 // usesOnlyNewerKMIPStores reports whether an application is a KMIP client without access to anything in the backup.
@@ -132,13 +152,25 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 // mergeCredentials applies the lost revocations and replacements of an application's credentials.
 func (p *planner) mergeCredentials(next, backup *directory.Application, o order) {
 	rekeyed := p.rekeyOrder(next.Tenant, next.ID, next.Rekeyed, backup.Rekeyed)
+	// If the backup's state revoked the key, the current one may be from the same intruder.
+	if rekeyed == diverged && len(next.SealedKey) == 0 && len(backup.PublicKey)+len(backup.Certificate) == 0 && !backup.Rekeyed.IsZero() {
+		if next.KeyIssuedBy != "" && p.containedThere(next.KeyIssuedBy) {
+			removeSigningKey(next)
+		}
+		if next.CertificateIssuedBy != "" && p.containedThere(next.CertificateIssuedBy) {
+			removeCertificate(next)
+		}
+	}
 	if rekeyed == diverged && next.KeyID != backup.KeyID {
 		p.note(&p.plan.Skipped, tablesByName[tableApplications], next, "keeps the current key, although the backup has "+
 			"another that may be newer; rotate it")
 	}
 	if rekeyed == backupNewer {
+		current := *next
 		next.KeyID, next.PublicKey, next.SealedKey, next.Rekeyed = backup.KeyID, backup.PublicKey, sealedKeyOf(next, backup), backup.Rekeyed
 		next.Certificate, next.KMIPCertificate, next.Proved = backup.Certificate, backup.KMIPCertificate, backup.Proved
+		next.KeyIssuedBy, next.CertificateIssuedBy = backup.KeyIssuedBy, backup.CertificateIssuedBy
+		p.removeRevokedKeys(next, &current)
 	}
 	next.ClientKeys = mergeMembers(p, next.Tenant, next.ID, next.ClientKeys, backup.ClientKeys, o,
 		func(k directory.ClientKey) (member, bool) {

@@ -118,6 +118,23 @@ func userRecovery() recovery[directory.User] {
 	}
 }
 
+func deletedUserRecovery() recovery[directory.DeletedUser] {
+	return recovery[directory.DeletedUser]{
+		class: classTombstone,
+		lost: func(p *planner, r *directory.DeletedUser) {
+			if p.result.Tenant(r.Tenant).Record() != nil {
+				p.addAs("", p.adding(tableDeletedUsers, r))
+			}
+		},
+		both: func(p *planner, current, backup *directory.DeletedUser, _ order) {
+			next := *current
+			if next.Contained = p.laterContainment(current.Contained, backup.Contained); next.Contained != current.Contained {
+				p.change("", write{tablesByName[tableDeletedUsers], current, &next})
+			}
+		},
+	}
+}
+
 func disabledCopy(u *directory.User) *directory.User {
 	next := *u
 	if u.Status == directory.Enabled {
@@ -215,6 +232,12 @@ func mergeMembers[M any](p *planner, tenant, record string, current, backup []M,
 
 // containedHere reports whether the cluster has deleted a user, or revoked what they issued, since the backup's state.
 func (p *planner) containedHere(user string) bool {
+	if d := first[directory.DeletedUser](p.cluster.txn, tableDeletedUsers, indexOwner, user); d != nil && !d.Contained.IsZero() {
+		then := deletedUserOf(p.backup.txn, d.Tenant, user)
+		if (then == nil || then.Contained != d.Contained) && !p.backup.sawChange(d.Contained) {
+			return true
+		}
+	}
 	if u := p.cluster.User(user); u != nil {
 		then := p.backup.User(user)
 		return !u.Contained.IsZero() && (then == nil || then.Contained != u.Contained) && !p.backup.sawChange(u.Contained)

@@ -26,6 +26,7 @@ var permissionsByTable = map[string]string{
 	tableIssuers:      "none of a user's: it belongs to the tenant, and package incident lists it",
 	tableTokens:       "none of a user's: it belongs to its application; see TestTokenRevocation",
 	tableBindings:     "none of a user's: it belongs to its application; see TestContainUserRemovesBindings",
+	tableDeletedUsers: "none: it only records a deletion",
 	tableDeleted:      "none: it only records a deletion",
 	tableKeyDeletions: "none: it only records a deletion",
 	tableRevoked:      "none: it takes one away",

@@ -65,15 +65,3 @@ func revokeCredential(txn *memdb.Txn, c command.RevokeCredential) command.Outcom
 	drop(txn, tableSessions, s)
 	return accepted
 }
-
-// revokeCredentialsIssuedBy revokes the credentials that a user issued, directly or through a service user, and the
-// pending invitations and requests of the affected service users.
-func revokeCredentialsIssuedBy(txn *memdb.Txn, issuer *directory.User) {
-	for _, s := range all[directory.Session](txn, tableSessions, indexID) {
-		u := userOf(txn, s.Tenant, s.User)
-		if u != nil && u.Service && u.MayHoldCredential(issuer.ID, s, userOf(txn, s.Tenant, s.IssuedBy)) {
-			drop(txn, tableSessions, s)
-			revokePending(txn, u, s.CreatedAt)
-		}
-	}
-}

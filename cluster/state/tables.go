@@ -47,6 +47,7 @@ const (
 
 	tableAuditMemberships = "auditmemberships"
 	tableHistory          = "history"
+	tableDeletedUsers     = "deletedusers"
 
 	tableSecretStores   = "secretstores"
 	tableSecrets        = "secrets"

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-memdb"
 
 	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/directory"
 )
 
 // FuzzItems fuzzes plaintext records, bypassing decryption so that inputs reach the parser.
@@ -16,6 +17,8 @@ func FuzzItems(f *testing.F) {
 	edit(db, func(txn *memdb.Txn) {
 		copyAuditMemberships(txn, txn, 50, nil)
 		startHistory(txn)
+		rememberUser(txn, *directory.ForgottenUser("ten-a", "usr-gone"))
+		rememberUser(txn, *directory.ForgottenUser("ten-b", "usr-left"))
 	})
 	err := NewView(db, 0).EncodeItems(func(encoded []byte) error {
 		f.Add(encoded)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hashicorp/go-memdb"
+
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -93,6 +95,7 @@ func TestSettingsChange(t *testing.T) {
 func TestDeleteTenantLeavesNothing(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, deletion(10, 5))
+	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "usr-gone")) })
 	before := countRecordsContaining(t, db, "ten-a")
 	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableOutcomes, tableMasterKeys, tableCustodians, tableAuditLogs, tableAuditMemberships, tableDeleted, tableKeyDeletions, tableHistory}
 	for _, table := range tables {

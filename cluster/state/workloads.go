@@ -146,25 +146,7 @@ func deleteBinding(txn *memdb.Txn, c command.DeleteBinding) command.Outcome {
 	return accepted
 }
 
-// dropBindings deletes an application's workload bindings. Revoking only the tokens issued so far would not stop a
-// compromised workload, which can obtain a new token from its issuer.
+// dropBindings deletes an application's workload bindings.
 func dropBindings(txn *memdb.Txn, a *directory.Application) {
 	dropAll(txn, tableBindings, indexOwner, a.Tenant, a.ID)
-}
-
-// dropBindingsCreatedBy deletes the workload bindings that a user created for any application.
-func dropBindingsCreatedBy(txn *memdb.Txn, u *directory.User) {
-	dropWhere(txn, tableBindings, func(b *directory.WorkloadBinding) bool { return b.CreatedBy == u.ID },
-		indexID+"_prefix", u.Tenant)
-}
-
-// revokeIssuerKeysSetBy removes the static keys that a user supplied for any issuer. With such a key, the user could
-// authenticate as every application that is bound to the issuer. The bindings remain, so that the workloads resume once
-// an administrator sets the keys again.
-func revokeIssuerKeysSetBy(txn *memdb.Txn, u *directory.User) {
-	for _, i := range all[directory.WorkloadIssuer](txn, tableIssuers, indexID+"_prefix", u.Tenant) {
-		if i.HasKeysFrom(u.ID) {
-			replace(txn, tableIssuers, i, func(n *directory.WorkloadIssuer) { n.Keys, n.KeysRevoked = nil, true })
-		}
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/joincode"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -41,7 +42,7 @@ func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, for
 					"session; send the request to another node")
 		}
 		c.AffectAll()
-		return incident.Node(view, view.Member(id), now), command.ContainNode{Member: id, At: now, Keep: c.Subject.Session}, nil
+		return incident.Node(view, credential.In(view), view.Member(id), now), command.ContainNode{Member: id, At: now, Keep: c.Subject.Session}, nil
 	})
 }
 

@@ -5,10 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -22,11 +25,11 @@ func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id st
 		if err != nil {
 			return nil, nil, err
 		}
-		now := p.now()
-		return incident.Application(p.store.View().Tenant(app.Tenant), app, disable,
-				now.UnixMilli()), command.ContainApplication{
-				Tenant: app.Tenant, Application: app.ID, NotBefore: now.Add(TokenLeeway).UnixMilli(), Disable: disable,
-			}, nil
+		view, now := p.store.View(), p.now()
+		plan := incident.Application(credential.In(view), view.Tenant(app.Tenant), app, disable, now.UnixMilli())
+		return plan, command.ContainApplication{
+			Tenant: app.Tenant, Application: app.ID, NotBefore: now.Add(TokenLeeway).UnixMilli(), Disable: disable,
+		}, nil
 	})
 }
 
@@ -34,16 +37,21 @@ func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id st
 // user's applications.
 type UserIncident struct {
 	Offboard, Revoke bool
-	NewOwner         string
+	// RevokeKeys is like Revoke, but includes certificates and self-managed keys.
+	RevokeKeys bool
+	NewOwner   string
 }
 
 // ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. If the "seen" argument
 // is empty, it changes nothing and returns a plan that describes what would be revoked. To carry out the plan, call it
 // again and pass the plan's digest in "seen".
+//
+// For a deleted user, "id" may also be the name.
 func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
 		func(actor *directory.User) (*incident.Plan, command.Command, error) {
-			u, err := p.userByID(c, id)
+			view, now := p.store.View(), p.now()
+			u, deleted, err := findPerson(view, c.Tenant(), id, now.UnixMilli())
 			if err != nil {
 				return nil, nil, err
 			}
@@ -55,24 +63,69 @@ func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string,
 					"your password, which revokes your other sessions and pending requests"); err != nil {
 				return nil, nil, err
 			}
-			choices := incident.UserOptions{Offboard: in.Offboard, Revoke: in.Revoke}
+			if !view.Cluster().Since5() && (in.RevokeKeys || deleted && seen != "") {
+				return nil, nil, errResponseNeedsVersion5
+			}
+			choices := incident.UserOptions{Offboard: in.Offboard}
 			if in.NewOwner != "" {
 				if choices.NewOwner, err = p.newApplicationOwner(c, in.NewOwner); err != nil {
 					return nil, nil, err
 				}
 			}
-			now := p.now()
-			cmd := command.ContainPerson{Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner}
-			if in.Revoke {
+			cmd := command.ContainPerson{
+				Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner, Keys: in.RevokeKeys, Deleted: deleted,
+			}
+			if in.Revoke || in.RevokeKeys {
 				cmd.NotBefore = now.Add(TokenLeeway).UnixMilli()
 			}
-			view := p.store.View()
-			var tenants []incident.Tenant
-			for _, t := range view.Tenants() {
-				tenants = append(tenants, view.Tenant(t.ID))
-			}
-			return incident.User(view, tenants, view.Tenant(u.Tenant), u, choices, now.UnixMilli()), cmd, nil
+			return incident.User(personOf(view, u, &cmd), choices, now.UnixMilli()), cmd, nil
 		})
+}
+
+var errResponseNeedsVersion5 = fault.New(fault.Conflict, "engine.incident", "a response that revokes certificates and "+
+	"self-managed keys, or that is for a deleted user, requires cluster protocol version 5; revoke the credentials "+
+	"individually, or upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+
+// personOf returns the input for the plan of a command.
+func personOf(view usecase.View, u *directory.User, cmd *command.ContainPerson) *incident.Person {
+	who := &incident.Person{
+		User: u, Deleted: cmd.Deleted, Cluster: view, Tenant: view.Tenant(u.Tenant),
+		Response: credential.ForUser(credential.In(view), u, credential.Options{Applications: cmd.NotBefore > 0, Keys: cmd.Keys}),
+	}
+	for _, t := range view.Tenants() {
+		who.Tenants = append(who.Tenants, view.Tenant(t.ID))
+	}
+	return who
+}
+
+// findPerson finds a user by ID, or a deleted user by ID or name. A deleted user whom the tenant does not remember is
+// found by ID, as long as a credential or an application refers to that ID.
+func findPerson(view usecase.View, tenant, ref string, now int64) (u *directory.User, deleted bool, err error) {
+	t := view.Tenant(tenant)
+	if u = t.User(ref); u != nil {
+		return u, false, nil
+	}
+	var ids []string
+	for _, d := range t.DeletedUsers() {
+		if (d.ID == ref || d.Name == norm.NFC.String(ref)) && t.User(d.ID) == nil {
+			u, ids = d.User(), append(ids, d.ID)
+		}
+	}
+	switch {
+	case len(ids) == 1:
+		return u, true, nil
+	case len(ids) > 1:
+		return nil, false, fault.New(fault.Conflict, "engine.user", "more than one deleted user had this name; "+
+			"specify one of these IDs: "+strings.Join(ids, ", "))
+	case strings.HasPrefix(ref, "user_") && view.User(ref) == nil:
+		u = directory.ForgottenUser(tenant, ref).User()
+		response := credential.ForUser(credential.In(view), u, credential.Options{})
+		if slices.ContainsFunc(t.Applications(), response.HoldsApplication) ||
+			slices.ContainsFunc(response.Report(now), func(g credential.Group) bool { return g.Verdict != credential.Unattributed }) {
+			return u, true, nil
+		}
+	}
+	return nil, false, fault.New(fault.NotFound, "engine.user", "user not found")
 }
 
 // ContainRecovered reverses an attacker's use of RecoverAccess. It disables the user that the recovery added, or
@@ -97,18 +150,16 @@ func (p *Manager) ContainRecovered(
 			if err := denySelf(actor, u, "you cannot disable your own recovered account; ask another operator"); err != nil {
 				return nil, nil, err
 			}
-			var tenants []incident.Tenant
-			for _, t := range view.Tenants() {
-				tenants = append(tenants, view.Tenant(t.ID))
-			}
 			c.AffectAs(u.Tenant, u.ID)
-			plan := incident.Recovered(view, tenants, view.Tenant(u.Tenant), u, now.UnixMilli())
+			cmd := command.ContainPerson{
+				Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: now.Add(TokenLeeway).UnixMilli(), RecoveredAt: now.UnixMilli(),
+				Keys: view.Cluster().Since5(),
+			}
+			plan := incident.Recovered(personOf(view, u, &cmd), now.UnixMilli())
 			if !p.base.NamesVisible(actor, u.Tenant) {
 				plan.WithholdNames(usecase.WithholdIDNames)
 			}
-			return plan, command.ContainPerson{
-				Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: now.Add(TokenLeeway).UnixMilli(), RecoveredAt: now.UnixMilli(),
-			}, nil
+			return plan, cmd, nil
 		})
 }
 

@@ -283,7 +283,7 @@ func (p *Manager) RenewKMIPClient(ctx context.Context, c *usecase.Call, id strin
 		next.ClientKeys = nil
 		return command.SetApplicationKey{
 			Tenant: app.Tenant, Application: app.ID, KeyID: next.KeyID, Certificate: key,
-			KMIPCertificate: next.KMIPCertificate, Unproved: unproved,
+			KMIPCertificate: next.KMIPCertificate, Unproved: unproved, By: p.issuerID(user),
 		}, nil
 	})
 	if err != nil {

@@ -44,8 +44,22 @@ func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family dire
 			return nil, fault.New(fault.Conflict, "engine.tokens",
 				"the application has too many refresh tokens; revoke its tokens or wait for some to expire")
 		}
+		family.IssuedBy = p.issuerID(user)
 		return command.CreateRefresh{Family: family}, nil
 	})
+}
+
+// issuerID returns the value that records a user as the issuer of a credential, or "" if the cluster cannot store it yet.
+// A nil user stands for the appliance itself.
+func (p *Manager) issuerID(user *directory.User) string {
+	switch {
+	case !p.store.View().Cluster().Since5():
+		return ""
+	case user == nil:
+		return directory.ByAppliance
+	default:
+		return user.ID
+	}
 }
 
 // liveFamilies returns an application's unexpired, unrevoked refresh token families, oldest first.
@@ -294,7 +308,7 @@ func (p *Manager) RotateTokens(
 		cmd := command.SetApplicationKey{
 			Tenant: next.Tenant, Application: next.ID, KeyID: next.KeyID, PublicKey: next.PublicKey, SealedKey: next.SealedKey,
 			Certificate: next.Certificate, KMIPCertificate: next.KMIPCertificate, ClientKey: p.newClientKey(user, in.ClientKey),
-			KeepClientKeys: in.KeepClientKeys && p.store.View().Cluster().Since4(),
+			KeepClientKeys: in.KeepClientKeys && p.store.View().Cluster().Since4(), By: p.issuerID(user),
 		}
 		if !cmd.KeepClientKeys {
 			next.ClientKeys = nil

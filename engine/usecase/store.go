@@ -27,6 +27,9 @@ type View interface {
 	Device(hash [32]byte) *directory.Device
 	DeviceByUserCode(code string) *directory.Device
 	User(id string) *directory.User // in any tenant
+	// Sessions and Devices return the records of all tenants, unordered.
+	Sessions() []*directory.Session
+	Devices() []*directory.Device
 	// IssuerFor and IssuersOf search the trusted issuers of all tenants by the iss and aud claims of a token.
 	IssuerFor(issuer, audience string) *directory.WorkloadIssuer
 	IssuersOf(issuer string) iter.Seq[*directory.WorkloadIssuer]
@@ -148,6 +151,7 @@ type TenantView interface {
 	UserNamed(name string) *directory.User
 	UserIdentified(issuer, subject string) *directory.User
 	Users() []*directory.User // sorted by name
+	DeletedUsers() []*directory.DeletedUser
 	// Sessions returns a user's sessions, and RefreshFamilies an application's refresh token families. Both are
 	// unordered.
 	Sessions(user string) []*directory.Session

@@ -157,15 +157,19 @@ func (a *app) incidentUserCommand() *cobra.Command {
 		Long: `Revoke a user's sessions and password, and cancel their open invitations, approvals and
 join codes. For a user who has left the organization, add --left to also disable the
 account. Applications that the user created keep working unless you add
---revoke-applications. That flag also removes the client keys, workload bindings and static
-issuer keys that the user added, which can stop other users' applications.
+--revoke-applications. That flag also revokes the tokens, client keys, workload bindings
+and static issuer keys that the user issued, which can stop other users' applications.
+Client certificates and self-managed keys are revoked only with --revoke-keys. The command
+also works for a user who has been deleted.
 
 ` + usersHelp + planHelp,
 		Example: `  cryptoserve incident person alice --dry-run
   cryptoserve incident person alice --left --revoke-applications --hand-over bob`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (_ wire.IncidentPlan, err error) {
-				if req.User, err = userID(c, ctx, args[0]); err != nil {
+				if req.User, err = userID(c, ctx, args[0]); errors.Is(err, errNotFound) {
+					req.User = args[0] // the server knows the names of deleted users
+				} else if err != nil {
 					return wire.IncidentPlan{}, err
 				}
 				if heir != "" {
@@ -182,6 +186,8 @@ issuer keys that the user added, which can stop other users' applications.
 	flags.BoolVar(&req.Left, "left", false, "also disable the user (offboarding)")
 	flags.BoolVar(&req.RevokeApplications, "revoke-applications", false, "also revoke the credentials of the "+
 		"user's applications, and those that the user added")
+	flags.BoolVar(&req.RevokeKeys, "revoke-keys", false, "like --revoke-applications, but also revoke certificates and "+
+		"self-managed keys")
 	flags.StringVar(&heir, "hand-over", "", "transfer the user's applications to this `user`")
 	o.register(cmd)
 	return cmd
@@ -193,9 +199,9 @@ func (a *app) incidentRecoveryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "recovery NAME", Short: "Disable a user added through misuse of access recovery",
 		Long: `Disable a user that an attacker added with 'cryptoserved recover-access'. The user can be
-in any tenant. Their sessions, pending requests and application tokens are revoked, as are
-the client keys, workload bindings and static issuer keys that they added. If the recovery
-invitation is still unused, it is revoked too. This requires the operator role.
+in any tenant. Their sessions and pending requests are revoked, as are all credentials of
+their applications and those that they issued for others, including client certificates.
+If the recovery invitation is still unused, it is revoked. This requires the operator role.
 
 NAME is a user ID, or the name that 'cryptoserve cluster status' shows in its
 "access-recovered" notice.` + planHelp,

@@ -48,6 +48,23 @@ func userID(c *client.Client, ctx context.Context, named string) (string, error)
 	return "", &hintError{err: fmt.Errorf("user %q %w", named, errNotFound), hint: "see 'cryptoserve user list'"}
 }
 
+const remainingHelp = `The user's applications, and the credentials that the user issued, keep working. To list or
+revoke them, before or afterward, use 'cryptoserve incident person'.
+
+`
+
+// notingCredentials reports what an offboarding command leaves valid, because scripts and --yes skip its preview.
+func (a *app) notingCredentials(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		err := run(cmd, args)
+		if err == nil {
+			a.note("credentials that the user issued remain valid; list them with 'cryptoserve incident person %s --dry-run'",
+				stripControlChars(args[0]))
+		}
+		return err
+	}
+}
+
 func (a *app) userCommand() *cobra.Command {
 	return groupCommand("user", "Manage users", []*cobra.Command{
 		a.userCreateCommand(),
@@ -72,8 +89,9 @@ func (a *app) userCommand() *cobra.Command {
 		},
 		a.requireConfirmation("user.disable", false, targetByLookup(userID), &cobra.Command{
 			Use: "disable USER", Short: "Disable a user and revoke their sessions",
-			Long:    "Disable a user and revoke their sessions.\n\n" + usersHelp,
-			Example: "  cryptoserve user disable alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).DisableUser), userView),
+			Long:    "Disable a user and revoke their sessions.\n\n" + remainingHelp + usersHelp,
+			Example: "  cryptoserve user disable alice",
+			RunE:    a.notingCredentials(printResultOfArg(a, byID(userID, (*client.Client).DisableUser), userView)),
 		}),
 		{
 			Use: "enable USER", Short: "Enable a disabled user", Long: "Enable a disabled user.\n\n" + usersHelp,
@@ -99,8 +117,10 @@ then log in another way and register a new passkey. For a lost device,
 			RunE:    printResultOfArg(a, byID(userID, withoutResult((*client.Client).RemovePasskeys)), printDone("passkeys removed")),
 		}),
 		a.requireConfirmation("user.delete", false, targetByLookup(userID), &cobra.Command{
-			Use: "delete USER", Short: "Delete a user and their sessions", Long: "Delete a user and revoke their sessions.\n\n" + usersHelp,
-			Example: "  cryptoserve user delete alice", RunE: printResultOfArg(a, byID(userID, withoutResult((*client.Client).DeleteUser)), printDone("deleted")),
+			Use: "delete USER", Short: "Delete a user and their sessions",
+			Long:    "Delete a user and revoke their sessions.\n\n" + remainingHelp + usersHelp,
+			Example: "  cryptoserve user delete alice",
+			RunE:    a.notingCredentials(printResultOfArg(a, byID(userID, withoutResult((*client.Client).DeleteUser)), printDone("deleted"))),
 		}),
 		a.userResetCommand(),
 		a.credentialCommand(),

@@ -12,6 +12,14 @@ func (g *gen) application() *directory.Application {
 func (g *gen) issuer() *directory.WorkloadIssuer { return pick[directory.WorkloadIssuer](g, "issuers") }
 func (g *gen) family() *directory.RefreshFamily  { return pick[directory.RefreshFamily](g, "refresh") }
 
+// issuedBy returns a value for an issuer field of protocol version 5.
+func (g *gen) issuedBy(tenant string) string {
+	if !g.site.since5() {
+		return ""
+	}
+	return g.userOf(tenant)
+}
+
 func (g *gen) grants(tenant string) (grants []directory.Grant, patterns directory.PatternGrants) {
 	for _, c := range list[directory.Context](g, "contexts") {
 		if c.Tenant == tenant && g.IntN(3) == 0 {
@@ -87,6 +95,7 @@ var applicationCommands = []generator{
 		return command.SetApplicationKey{
 			Tenant: a.Tenant, Application: a.ID, KeyID: g.id("kid"), PublicKey: g.bytes(), SealedKey: g.sealed(a.Tenant),
 			KeepClientKeys: g.coin(), Certificate: oneOf(g.world, nil, nil, statetest.Fill(32, 1), statetest.Fill(32, 2)),
+			By: g.issuedBy(a.Tenant),
 		}
 	},
 	func(g *gen) command.Command {
@@ -108,7 +117,9 @@ var applicationCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		a := g.application()
-		return statetest.NewRefresh(a.Tenant, a.ID, g.id("family"), 1, g.now, g.now+day)
+		c := statetest.NewRefresh(a.Tenant, a.ID, g.id("family"), 1, g.now, g.now+day)
+		c.Family.IssuedBy = g.issuedBy(a.Tenant)
+		return c
 	},
 	func(g *gen) command.Command {
 		f := g.family()

@@ -20,8 +20,8 @@ const (
 	exists = "exists"
 	// usable means that a user, application or credential works, or that a tenant or key material has no deadline.
 	usable = "is usable"
-	// credential starts the permits for the credentials within a record, which a restore may add.
-	credential = "accepts "
+	// accepts starts the permits for the credentials within a record, which a restore may add.
+	accepts = "accepts "
 )
 
 // endsWithUser reports whether the permit ends with any change of its user's roles or status, and does not come back.
@@ -118,9 +118,9 @@ func describe(record any) (d description) {
 		}
 	case *directory.WorkloadIssuer:
 		d.is(r.Tenant, r.ID)
-		d.allow(credential+"discovered keys", r.UsesDiscovery())
+		d.allow(accepts+"discovered keys", r.UsesDiscovery())
 		for _, k := range r.Keys {
-			d.allow(credential+k.ID, true)
+			d.allow(accepts+k.ID, true)
 		}
 	case *directory.AuditHold:
 		d.is(r.Tenant, r.ID)
@@ -158,19 +158,19 @@ func (d *description) describeUser(r *directory.User) {
 	d.allow("is an owner", r.Has(directory.Owner))
 	d.allow("administers", r.Administers())
 	d.allow("is an operator", r.Has(directory.Operator))
-	d.allow(credential+strings.TrimRight(r.Password, "+"), r.Password != "") // a rehash appends "+"
+	d.allow(accepts+strings.TrimRight(r.Password, "+"), r.Password != "") // a rehash appends "+"
 	for _, k := range r.Passkeys {
-		d.allow(credential+k.ID, true)
+		d.allow(accepts+k.ID, true)
 	}
 }
 
 func (d *description) describeApplication(r *directory.Application) {
 	d.is(r.Tenant, r.ID)
 	d.allow(usable, r.Status == directory.Enabled)
-	d.allow(credential+r.KeyID, true)
-	d.allow(credential+"its creator "+r.CreatedBy, true)
+	d.allow(accepts+r.KeyID, true)
+	d.allow(accepts+"its creator "+r.CreatedBy, true)
 	for _, k := range r.ClientKeys {
-		d.allow(credential+k.Name, true)
+		d.allow(accepts+k.Name, true)
 	}
 	for _, name := range contextNames {
 		if g, ok := r.EffectiveGrant(name); ok {

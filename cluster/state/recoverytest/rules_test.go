@@ -112,7 +112,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 			if deleted && !returnsDisabled(d) && (!hold || !anyIn(r.revoked[p], r.unstamped)) && r.stillRevoked(p, r.site.knowledge) {
 				r.failf("%s was deleted and has returned", p.subject)
 			}
-		case before.has(p.subject) && !strings.HasPrefix(p.what, credential) && !anyIn(r.withdrawn[p], knew.maybe):
+		case before.has(p.subject) && !strings.HasPrefix(p.what, accepts) && !anyIn(r.withdrawn[p], knew.maybe):
 			r.failf("a restriction was relaxed: %v", p)
 		}
 	}
@@ -202,7 +202,7 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	if r.leftNoTrace(p, d, knew) {
 		return true
 	}
-	if skipped && strings.HasPrefix(p.what, credential) && anyIn(r.revoked[p], r.unstamped) {
+	if skipped && strings.HasPrefix(p.what, accepts) && anyIn(r.revoked[p], r.unstamped) {
 		return true // the plan asks for a new password or key
 	}
 	if _, name, ok := strings.Cut(p.what, " in "); ok || strings.HasPrefix(p.what, "manages ") {
@@ -213,9 +213,9 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	}
 	switch record := d.record.(type) {
 	case *directory.User, *directory.Tenant: // the last owner or operator remains, and the plan says so
-		return skipped && !strings.HasPrefix(p.what, credential)
+		return skipped && !strings.HasPrefix(p.what, accepts)
 	case *directory.Application: // if both sides have changed it, it keeps its creator, who cannot enable it
-		return strings.HasPrefix(p.what, credential+"its creator") && record.DisabledByAdmin
+		return strings.HasPrefix(p.what, accepts+"its creator") && record.DisabledByAdmin
 	case *directory.Context: // the active version and its algorithm remain allowed
 		return skipped && p.what == "allows short keys" || r.needsNoMinimum(p, after, d.tenant, record.Name, "", record.ActiveKey)
 	case *directory.SecretVersion: // its number may have named another value
@@ -232,7 +232,7 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 // shows: by deleting a record, or by replacing a password or key.
 func (r *restoration) leftNoTrace(p permit, d *description, knew knowledge) bool {
 	return anyIn(r.revoked[p], r.unstamped) && !r.stillRevoked(p, knew) && (r.releasedFork || r.backup.since5() && !d.material) &&
-		(strings.HasPrefix(p.what, credential) || !r.backup.facts.has(p.subject))
+		(strings.HasPrefix(p.what, accepts) || !r.backup.facts.has(p.subject))
 }
 
 // needsNoMinimum reports whether a key may allow a version number that the backup blocks. The number must not be below

@@ -13,6 +13,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -256,8 +257,23 @@ func (w *world) try(s *site, generate generator) bool {
 	if command.KindVersion(reflect.TypeOf(c)) > pick[directory.Cluster](g, "cluster").ProtocolVersion() {
 		return false
 	}
-	w.submit(s, c)
+	before := s.view()
+	if w.submit(s, c); before.Cluster().Since5() && unattributed(s.view()) > unattributed(before) {
+		w.failf("%T created a credential without recording its issuer", c)
+	}
 	return true
+}
+
+// unattributed counts the credentials whose issuer is unknown.
+func unattributed(v *state.View) (n int) {
+	for _, t := range v.Tenants() {
+		for _, g := range credential.ForUser(credential.In(v), &directory.User{ID: "nobody", Tenant: t.ID}, credential.Options{}).Report(0) {
+			if g.Verdict == credential.Unattributed {
+				n += len(g.Labels)
+			}
+		}
+	}
+	return n
 }
 
 func (w *world) snapshot(s *site) *backup {

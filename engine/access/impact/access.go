@@ -45,11 +45,12 @@ var accessOperations = []Operation{
 	{Action: rbac.DeleteBinding, plan: planDeleteBinding},
 
 	{Action: rbac.DisableUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessionEffect(u), effect("The user cannot log in until the account is enabled again."), f.createdApplicationsEffect(u)}
+		return append([]Effect{f.sessionEffect(u), effect("The user cannot log in until the account is enabled again."),
+			f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
 	})},
 	{Action: rbac.DeleteUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessionEffect(u), effect("The account is deleted. The user needs a new invitation to " +
-			"regain access."), f.createdApplicationsEffect(u)}
+		return append([]Effect{f.sessionEffect(u), effect("The account is deleted. The user needs a new invitation to " +
+			"regain access."), f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
 	})},
 	{Action: rbac.EndUserSessions, plan: onUser(func(f *Facts, u *directory.User) []Effect {
 		return []Effect{f.sessionEffect(u), effect("The user's pending invitations, approvals and approval " +

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -17,6 +18,8 @@ type Facts struct {
 	Now     time.Time
 	Tenant  Tenant // the caller's tenant
 	Cluster Cluster
+	// Credentials is the same state, for package credential.
+	Credentials credential.State
 	// FindTenant returns a tenant by ID or name, or nil.
 	FindTenant func(ref string) Tenant
 	// Unflushed returns the usage counts that this node has collected for a key version but not yet committed.
@@ -152,11 +155,15 @@ func countAndListInOrder(list []string, one, more string) string {
 	if len(list) == 0 {
 		return "no " + one
 	}
+	return plural(len(list), one, more) + " (" + firstNames(list) + ")"
+}
+
+func firstNames(list []string) string {
 	names := strings.Join(list[:min(len(list), maxListedNames)], ", ")
 	if left := len(list) - maxListedNames; left > 0 {
 		names += fmt.Sprintf(" and %s more", groupDigits(left))
 	}
-	return plural(len(list), one, more) + " (" + names + ")"
+	return names
 }
 
 func plural[N int | uint64](n N, one, more string) string {

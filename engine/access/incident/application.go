@@ -3,40 +3,29 @@ package incident
 import (
 	"slices"
 
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 )
 
 // Application returns the incident response plan for a stolen application token. If disable is set, the plan also
 // disables the application.
-func Application(tenant Tenant, a *directory.Application, disable bool, now int64) *Plan {
+func Application(state credential.State, tenant Tenant, a *directory.Application, disable bool, now int64) *Plan {
 	p := &Plan{Incident: "application", ID: a.ID, Name: a.Name}
-	families := namesWhere(tenant.RefreshFamilies(a.ID), func(f *directory.RefreshFamily) bool { return !f.Revoked && f.ExpiresAt > now },
-		func(f *directory.RefreshFamily) string { return f.ID })
-	p.Revoked = slices.Concat(
-		textItem("all access tokens issued so far, including self-signed ones", ""),
-		listItem("refresh tokens, and all tokens obtained with them", families, ""),
-		listItem("client keys", clientKeyLabels([]*directory.Application{a}, nil), ""),
-	)
-	bindings := bindingsWhere(tenant, func(b *directory.WorkloadBinding) bool { return b.Application == a.ID })
-	p.Revoked = append(p.Revoked, listItem("workload bindings", slices.Clone(bindings), "")...)
+	p.addCredentials(credential.ForApplication(state, a).Report(now))
 	rotate, enable := "cryptoserve app rotate "+a.ID, "cryptoserve app enable "+a.ID
 	if disable {
 		p.Revoked = append(p.Revoked, textItem("all other access by the application, until it is enabled again", "")...)
-		p.FollowUps = textItem("enable the application once it is no longer compromised", enable)
+		p.FollowUps = append(p.FollowUps, textItem("enable the application once it is no longer compromised", enable)...)
 	} else {
-		p.Unchanged = textItem("the application remains enabled and keeps its grants", "cryptoserve app disable "+a.ID)
+		p.Unchanged = append(p.Unchanged, textItem("the application remains enabled and keeps its grants", "cryptoserve app disable "+a.ID)...)
 	}
 	if len(a.SealedKey) > 0 {
 		p.FollowUps = append(p.FollowUps, textItem("issue new tokens so that the application can resume",
 			rotate+" --out-dir DIR")...)
 	} else if len(a.PublicKey) > 0 {
-		p.Unchanged = append(p.Unchanged, textItem("the application's self-managed key, which can sign new tokens", "")...)
 		p.FollowUps = append(p.FollowUps, textItem("if the application's private key was also stolen, register a new key", rotate+" --public-key FILE")...)
 	}
-	addRevokedTokens(p, "opaque tokens and secret IDs",
-		issuedTokensWhere(tenant, now, func(t *directory.OpaqueToken) bool { return t.Application == a.ID }))
 	if len(a.Certificate) > 0 {
-		p.Unchanged = append(p.Unchanged, textItem("the application's client certificate, which works without a token", "")...)
 		replace := rotate + " --certificate FILE"
 		if a.KMIPCertificate != nil {
 			replace = "cryptoserve kmip renew " + a.ID + " --new-key"
@@ -44,8 +33,6 @@ func Application(tenant Tenant, a *directory.Application, disable bool, now int6
 		p.FollowUps = append(p.FollowUps, textItem("if the certificate's private key was also stolen, register a "+
 			"new certificate", replace)...)
 	}
-	p.FollowUps = append(p.FollowUps, listItem("bind these workloads again once they are no longer compromised and "+
-		"their stolen tokens have expired", bindings, "cryptoserve app bind "+a.ID+" --issuer NAME --subject TEXT")...)
 	var messageKeyContexts, read []string
 	for _, name := range a.GrantedContexts(tenant.ContextsIn(directory.Span{})) {
 		if c := tenant.Context(name); c != nil && c.ClientKeySeconds > 0 {
@@ -88,19 +75,6 @@ func patternGrantItems(tenant Tenant, a *directory.Application) []Item {
 		listItem("recover objects that the attacker destroyed in these KMIP stores before they are erased, and search "+
 			"the audit log for other changes", kmipWritten, "cryptoserve kmip object list --state destroyed --store STORE"),
 	)
-}
-
-// clientKeyLabels names the client keys of the given applications. If u is not nil, it names only the keys that the
-// user added and the keys of applications that the user created.
-func clientKeyLabels(applications []*directory.Application, u *directory.User) (labels []string) {
-	for _, a := range applications {
-		for _, k := range a.ClientKeys {
-			if u == nil || k.CreatedBy == u.ID || a.CreatedBy == u.ID {
-				labels = append(labels, k.ID+" of "+applicationLabel(a))
-			}
-		}
-	}
-	return labels
 }
 
 func pointers[R any](list []R) []*R {

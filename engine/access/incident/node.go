@@ -3,30 +3,30 @@ package incident
 import (
 	"slices"
 
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 )
 
 // Node returns the incident response plan for a compromised node.
-func Node(cluster Cluster, m *directory.Member, now int64) *Plan {
+func Node(cluster Cluster, state credential.State, m *directory.Member, now int64) *Plan {
 	p := &Plan{Incident: "node", ID: m.ID, Name: m.Name}
-	codes := namesWhere(cluster.JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.ExpiresAt > now },
-		func(i *directory.JoinInvitation) string { return i.ID })
-	open := func(j *directory.Join) bool {
-		return (j.State == directory.JoinWaiting || j.State == directory.JoinApproved) && j.ExpiresAt > now
+	p.Revoked = textItem("the node's membership, permanently; the other nodes reject it and it stops serving", "")
+	// The operator may not see the names in other tenants, so only the cluster's own credentials are named.
+	response, names := credential.ForNode(state, [32]byte{}), map[*credential.Kind][]string{}
+	for _, g := range response.Report(now) {
+		if g.Kind == credential.JoinCode || g.Kind == credential.Join {
+			names[g.Kind] = g.Labels
+		}
 	}
-	p.Revoked = slices.Concat(
-		textItem("the node's membership, permanently; the other nodes reject it and it stops serving", ""),
-		textItem("all user sessions and service user credentials except yours, because their tokens may have "+
-			"passed through the node", ""),
-		textItem("all pending user invitations, because their codes may have passed through the node (send new ones)", ""),
-		listItem("join codes", codes, ""),
-		listItem("pending join requests", namesWhere(cluster.Joins(), open,
-			func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" }), ""),
-	)
-	p.Unchanged = slices.Concat(
-		textItem("application tokens, so applications keep working", ""),
-		textItem("the master key and all keys derived from it", ""),
-	)
+	for _, k := range credential.Kinds {
+		if response.Covers(k) {
+			p.Revoked = append(p.Revoked, Item{Description: "all " + k.Name, Names: names[k]})
+		} else {
+			p.Unchanged = append(p.Unchanged, Item{Description: "all " + k.Name})
+		}
+	}
+	p.Unchanged = slices.Concat(p.Unchanged, textItem("the session or credential with which you run this command", ""),
+		textItem("the master key and all keys derived from it", ""))
 	owners := namesWhere(cluster.Tenants(), func(t *directory.Tenant) bool {
 		return slices.ContainsFunc(cluster.MasterKeys(), func(m *directory.MasterKey) bool { return m.Tenant == t.ID && m.ActiveAt != 0 })
 	}, func(t *directory.Tenant) string { return t.Name })
@@ -37,6 +37,7 @@ func Node(cluster Cluster, m *directory.Member, now int64) *Plan {
 			"can impersonate any node that shares its HSM", ""),
 		listItem("verify that every remaining node is yours, because the attacker could have added nodes", others, "cryptoserve incident node NODE-ID"),
 		textItem("have every user who logged in through the node change their password, and log in again yourself", "cryptoserve passwd"),
+		textItem("send new invitations and issue new service user credentials", "cryptoserve user credential create USER"),
 		textItem("replace the secrets in the node's configuration: backup target credentials and identity "+
 			"provider secrets", ""),
 		textItem("have each tenant's administrators rotate application keys and tokens, because the node could "+

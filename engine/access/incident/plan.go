@@ -57,24 +57,15 @@ type Tenant interface {
 	Context(name string) *directory.Context
 	ContextsIn(s directory.Span) iter.Seq[*directory.Context]
 	Applications() []*directory.Application
-	Application(id string) *directory.Application
-	OpaqueTokens() iter.Seq[*directory.OpaqueToken]
-	RefreshFamilies(application string) []*directory.RefreshFamily
-	Users() []*directory.User
-	Sessions(user string) []*directory.Session
-	Invitations() []*directory.Invitation
 	ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval]
 	Versions() []*keys.Version
 	SecretStore(name string) *directory.SecretStore
 	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
-	IssuersIn(s directory.Span) iter.Seq[*directory.WorkloadIssuer]
-	IssuerBindings(issuer string) []*directory.WorkloadBinding
 }
 
 // Cluster is the part of the cluster state that plans read.
 type Cluster interface {
 	Members() []*directory.Member
-	JoinInvitations() []*directory.JoinInvitation
 	Joins() []*directory.Join
 	Tenants() []*directory.Tenant
 	MasterKeys() []*directory.MasterKey // all master key generations except the first

@@ -13,26 +13,13 @@ var recoveryFollowUp = textItem("the attacker had access to a node's host, HSM a
 	"access, change the PIN and treat the node as compromised", "cryptoserve incident node NODE-ID")
 
 // Recovered returns the incident response plan for a user whom an attacker added with 'cryptoserved recover-access'.
-// The operator who reads the plan may belong to another tenant, so the plan lists only objects related to this user.
-func Recovered(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, now int64) *Plan {
-	p := &Plan{Incident: "recovery", ID: u.ID, Name: u.Name}
-	createdByUser := namesWhere(tenant.Applications(), func(a *directory.Application) bool { return a.CreatedBy == u.ID }, applicationLabel)
-	p.Revoked = slices.Concat(textItem("the user's access (the account is disabled)", ""), credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now),
-		listItem("all tokens of applications that the user created", createdByUser, ""),
-		listItem("client keys", clientKeyLabels(tenant.Applications(), u), ""))
-	made := namesWhere(tenant.Users(), func(o *directory.User) bool {
-		return o.ID != u.ID && o.Status == directory.Enabled && o.ControlledBy(u.ID)
-	},
-		func(o *directory.User) string { return o.Name + " (" + o.ID + ")" })
-	p.FollowUps = slices.Concat(
-		listItem("disable any of these users that you do not recognize; this user created, invited or enabled "+
-			"them, or set their roles or password", made,
-			"cryptoserve incident recovery USER"),
-		approvedNodeItems(cluster, u), recoveryFollowUp,
+// The operator who reads the plan may belong to another tenant, so the plan lists only objects that may be related
+// to this user.
+func Recovered(who *Person, now int64) *Plan {
+	p := who.plan("recovery", true, "cryptoserve incident recovery USER", now)
+	p.FollowUps = slices.Concat(p.FollowUps, recoveryFollowUp,
 		textItem("have a tenant owner review the audit log for the user's changes to users, roles, grants, keys "+
 			"and policies", ""))
-	addWorkloadItems(p, tenant, u, true)
-	addTokenItems(p, tenant, u, true, now)
 	return p
 }
 

@@ -1,98 +1,84 @@
 package incident
 
 import (
-	"encoding/hex"
 	"slices"
 
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
 
+// Person is the user whom a response concerns, and the state in which it finds that user's access.
+type Person struct {
+	User    *directory.User
+	Deleted bool
+	// Response selects the credentials to revoke.
+	Response *credential.Response
+	Cluster  Cluster
+	Tenant   Tenant   // the user's
+	Tenants  []Tenant // all, because an operator can request or approve operations in any
+}
+
 // UserOptions controls what happens to a user and the applications that they created.
 type UserOptions struct {
 	Offboard bool            // disable the user, who has left the organization
-	Revoke   bool            // revoke the tokens of their applications
 	NewOwner *directory.User // if set, takes over their applications
 }
 
 // User returns the incident response plan for a user who lost a device or left the organization.
-func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c UserOptions, now int64) *Plan {
-	p := &Plan{Incident: "person", ID: u.ID, Name: u.Name}
-	if c.Offboard {
-		p.Revoked = textItem("the user's access (the account is disabled)", "")
-	}
-	p.Revoked = slices.Concat(p.Revoked, credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now))
-	issued := credentialsIssuedBy(tenant, u, now)
-	p.Revoked = append(p.Revoked, listItem("service user credentials that the user issued, and the pending requests "+
-		"of those service users", slices.Clone(issued), "")...)
-	p.FollowUps = append(p.FollowUps, listItem("replace these credentials so that automation can resume", issued,
-		"cryptoserve user credential create USER")...)
-
-	createdByUser := func(a *directory.Application) bool { return a.CreatedBy == u.ID }
-	created := namesWhere(tenant.Applications(), createdByUser, applicationLabel)
-	const ofUser = "client keys that the user added, and those of applications that the user created"
-	clientKeys := clientKeyLabels(tenant.Applications(), u)
-	if c.Revoke {
-		p.Revoked = append(p.Revoked, listItem(ofUser, clientKeys, "")...)
-		p.Revoked = append(p.Revoked, listItem("all tokens of applications that the user created", slices.Clone(created), "")...)
-		p.FollowUps = append(p.FollowUps, listItem("issue new tokens so that these applications can resume", slices.Clone(created),
-			"cryptoserve app rotate APP-ID --out-dir DIR")...)
-	} else {
-		p.FollowUps = append(p.FollowUps, listItem("replace the "+ofUser+"; they do not expire, and the user may "+
-			"still hold them", clientKeys, "cryptoserve app client-key remove APP-ID KEY-ID")...)
-		p.Unchanged = append(p.Unchanged, listItem("tokens of applications that the user created, which the user "+
-			"may still hold", slices.Clone(created), "")...)
-		p.FollowUps = append(p.FollowUps, listItem("rotate or revoke the tokens of these applications", slices.Clone(created),
-			"cryptoserve app rotate APP-ID --out-dir DIR")...)
-	}
-	addWorkloadItems(p, tenant, u, c.Revoke)
-	addTokenItems(p, tenant, u, c.Revoke, now)
-	own := func(a *directory.Application) bool {
-		return createdByUser(a) && len(a.SealedKey) == 0 && len(a.PublicKey)+len(a.Certificate) > 0 && a.KMIPCertificate == nil
-	}
-	enrolled := func(a *directory.Application) bool { return createdByUser(a) && a.KMIPCertificate != nil }
-	p.FollowUps = append(p.FollowUps, listItem("the user enrolled these KMIP clients; if the user had access to "+
-		"their private keys, replace the keys",
-		namesWhere(tenant.Applications(), enrolled, applicationLabel), "cryptoserve kmip renew APP-ID --new-key")...)
-	p.FollowUps = append(p.FollowUps, listItem("these applications manage their own private keys; if the user had "+
-		"access to those keys, register new ones",
-		namesWhere(tenant.Applications(), own, applicationLabel), "cryptoserve app rotate APP-ID --public-key FILE")...)
+func User(who *Person, c UserOptions, now int64) *Plan {
+	u := who.User
+	p := who.plan("person", c.Offboard, "cryptoserve incident person USER --left --revoke-applications", now)
 	switch {
-	case len(created) == 0:
+	case !slices.ContainsFunc(who.Tenant.Applications(), who.Response.HoldsApplication):
 	case c.NewOwner != nil:
-		p.Revoked = append(p.Revoked, textItem("the user's ownership of these applications, which "+c.NewOwner.Name+" takes over", "")...)
-	case c.Offboard:
-		p.FollowUps = append(p.FollowUps, textItem("transfer these applications to another user", "cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
+		p.Revoked = append(p.Revoked, listItem("the user's ownership of these applications, which "+c.NewOwner.Name+" takes over",
+			namesWhere(who.Tenant.Applications(), who.Response.HoldsApplication, applicationLabel), "")...)
+	case c.Offboard || who.Deleted:
+		p.FollowUps = append(p.FollowUps, textItem("transfer the user's applications to another user",
+			"cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
 	}
-
-	if !c.Offboard {
+	if !c.Offboard && !who.Deleted {
 		p.Unchanged = append(p.Unchanged, textItem("the user's account and roles", "")...)
 	}
 	switch {
+	case who.Deleted && u.Issuer != "":
+		p.Unchanged = append(p.Unchanged, textItem("the user's account at "+u.Issuer+", with which they can log in again as a new user", "")...)
+	case who.Deleted:
 	case c.Offboard && u.Issuer != "":
 		p.FollowUps = append(p.FollowUps, textItem("keep the user disabled; if you delete the user here but not at "+u.Issuer+", they can log in again as a new user", "")...)
 	case u.Issuer != "":
-		p.Unchanged = append(p.Unchanged, textItem("the user's account at "+u.Issuer+", which may still accept the lost device", "")...)
-		p.FollowUps = append(p.FollowUps, textItem("revoke the user's sessions at the identity provider too; "+
-			"until then, disable the user",
+		p.FollowUps = append(p.FollowUps, textItem("revoke the user's sessions at "+u.Issuer+" too; until then, disable the user",
 			"cryptoserve user disable "+u.ID)...)
-	case !c.Offboard && u.Service:
-		p.FollowUps = append(p.FollowUps, textItem("issue a new credential to the service user",
-			"cryptoserve user credential create "+u.ID)...)
-	case !c.Offboard:
+	case !c.Offboard && !u.Service:
 		p.FollowUps = append(p.FollowUps, textItem("set a new password for the user", "cryptoserve user reset-password "+u.ID)...)
 	}
-	over := func(o *directory.User) bool {
-		return o.ID != u.ID && o.Status == directory.Enabled && o.ControlledBy(u.ID)
-	}
-	p.FollowUps = append(p.FollowUps, listItem("disable any of these users that you do not recognize; this user "+
-		"created, invited or enabled them, or set their roles or password",
-		namesWhere(tenant.Users(), over, func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }),
-		"cryptoserve incident person USER --left")...)
 	if u.Administers() {
-		p.FollowUps = append(p.FollowUps, adminFollowUps(tenant)...)
+		p.FollowUps = append(p.FollowUps, adminFollowUps(who.Tenant)...)
 	}
-	p.FollowUps = append(p.FollowUps, approvedNodeItems(cluster, u)...)
+	return p
+}
+
+// plan returns what the plans for a user have in common. respond is the command that responds for another user.
+func (who *Person) plan(incident string, disable bool, respond string, now int64) *Plan {
+	u := who.User
+	p := &Plan{Incident: incident, ID: u.ID, Name: u.Name}
+	if disable && !who.Deleted {
+		p.Revoked = textItem("the user's access (the account is disabled)", "")
+	}
+	report := who.Response.Report(now)
+	p.addCredentials(report)
+	p.Revoked = append(p.Revoked, approvalItems(who.Tenants, u, now)...)
+	if slices.ContainsFunc(report, func(g credential.Group) bool {
+		return g.Kind == credential.ServiceCredential && g.Verdict == credential.Revoked
+	}) {
+		p.Revoked = append(p.Revoked, textItem("the pending requests of those service users", "")...)
+	}
+	// A disabled or deleted user cannot log in, but what they issued still works.
+	p.FollowUps = slices.Concat(p.FollowUps, listItem("revoke the access of any of these users that you do not "+
+		"recognize, even if they are disabled or deleted; this user created, invited or enabled them, or set their "+
+		"roles or password", namesWhere(who.Response.Controlled(now), func(*directory.User) bool { return true },
+		func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }), respond), approvedNodeItems(who.Cluster, u))
 	return p
 }
 
@@ -103,49 +89,10 @@ func approvedNodeItems(cluster Cluster, u *directory.User) []Item {
 		func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" }), "cryptoserve incident node NODE-ID")
 }
 
-// credentialItems lists a user's credentials and sessions.
-func credentialItems(tenant Tenant, u *directory.User, now int64) []Item {
-	if u.Service {
-		return listItem("credentials", namesWhere(tenant.Sessions(u.ID),
-			func(s *directory.Session) bool { return s.ExpiresAt > now },
-			func(s *directory.Session) string { return hex.EncodeToString(s.Hash[:8]) }), "")
-	}
-	var list []Item
-	if u.Password != "" {
-		list = textItem("the user's password", "")
-	}
-	sessions := namesWhere(tenant.Sessions(u.ID), func(s *directory.Session) bool { return s.ExpiresAt > now },
-		func(s *directory.Session) string { return hex.EncodeToString(s.Hash[:8]) + " from " + s.Source })
-	passkeys := namesWhere(pointers(u.Passkeys), func(*directory.Passkey) bool { return true }, func(k *directory.Passkey) string { return k.Name })
-	return slices.Concat(list, listItem("passkeys", passkeys, ""), listItem("sessions", sessions, ""), textItem("device logins that the user approved and that are not yet complete", ""))
-}
-
-// credentialsIssuedBy describes the unexpired service user credentials that a user issued, directly or through a
-// service user.
-func credentialsIssuedBy(tenant Tenant, issuer *directory.User, now int64) (list []string) {
-	users := map[string]*directory.User{}
-	for _, u := range tenant.Users() {
-		users[u.ID] = u
-	}
-	for _, u := range tenant.Users() {
-		if u.Service {
-			held := func(s *directory.Session) bool {
-				return s.ExpiresAt > now && u.MayHoldCredential(issuer.ID, s, users[s.IssuedBy])
-			}
-			list = append(list, namesWhere(tenant.Sessions(u.ID), held,
-				func(s *directory.Session) string { return hex.EncodeToString(s.Hash[:8]) + " of " + u.Name })...)
-		}
-	}
-	return list
-}
-
-// pendingItems lists a user's pending invitations, approvals and join codes, which could grant access later.
-func pendingItems(cluster Cluster, tenants []Tenant, u *directory.User, now int64) []Item {
-	var invitations, asked, given []string
+// approvalItems lists a user's requests and approvals that are still pending.
+func approvalItems(tenants []Tenant, u *directory.User, now int64) []Item {
+	var asked, given []string
 	for _, t := range tenants {
-		invitations = append(invitations, namesWhere(t.Invitations(),
-			func(i *directory.Invitation) bool { return i.CreatedBy == u.ID && i.ExpiresAt > now },
-			func(i *directory.Invitation) string { return i.ID })...)
 		approvals := slices.Collect(t.ApprovalsIn(directory.Span{}))
 		waits := func(a *directory.Approval) bool { return a.State == directory.ApprovalPending && a.ExpiresAt > now }
 		id := func(a *directory.Approval) string { return a.ID }
@@ -154,17 +101,9 @@ func pendingItems(cluster Cluster, tenants []Tenant, u *directory.User, now int6
 			return waits(a) && slices.ContainsFunc(a.Decisions, func(d directory.Decision) bool { return d.User == u.ID })
 		}, id)...)
 	}
-	codes := namesWhere(cluster.JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.CreatedBy == u.ID && i.ExpiresAt > now },
-		func(i *directory.JoinInvitation) string { return i.ID })
-	joins := namesWhere(cluster.Joins(), func(j *directory.Join) bool {
-		return j.State == directory.JoinApproved && j.DecidedBy == u.ID && j.ExpiresAt > now
-	}, func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" })
 	return slices.Concat(
-		listItem("pending invitations that the user sent", invitations, ""),
 		listItem("the user's approval requests", asked, ""),
 		listItem("the user's approvals of requests that are still pending", given, ""),
-		listItem("join codes that the user created", codes, ""),
-		listItem("the user's approvals of nodes that have not joined yet", joins, ""),
 	)
 }
 

@@ -76,7 +76,12 @@ type SetApplicationKey struct {
 	// fields require cluster protocol version 4.
 	KMIPCertificate *directory.KMIPCertificate `cbor:"10,keyasint,omitempty"`
 	Unproved        bool                       `cbor:"11,keyasint,omitempty"`
+	// By is the issuer of a new key or certificate; see Application.KeyIssuedBy.
+	By string `cbor:"12,keyasint,omitempty" since:"5"`
 }
+
+// Author implements Authored.
+func (c SetApplicationKey) Author() string { return c.By }
 
 // EnrollKMIPClient adds an application with a stored certificate and one secret grant, which must be for a KMIP store.
 // If Store is not nil, it also adds that store; either both are added or neither.

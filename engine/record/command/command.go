@@ -61,6 +61,9 @@ type CreateRefresh struct {
 	Family directory.RefreshFamily `cbor:"1,keyasint"`
 }
 
+// Author implements Authored.
+func (c CreateRefresh) Author() string { return c.Family.IssuedBy }
+
 // RotateRefresh replaces the newest token of a refresh token family. Presented must be the newest token or, since
 // protocol version 3, its predecessor. Any other token indicates reuse by a second party, so the family is revoked and
 // the command is rejected with fault.Unauthenticated. The command is also rejected if the family expired before At.

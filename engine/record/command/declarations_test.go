@@ -19,12 +19,12 @@ var notAuthored = map[string]string{
 		CreateKMIPObjects PutSecret SetSecretMetadata`,
 	"names a user, but was released without the check": `
 		AcceptInvitation AddClientKey CreateApplication CreateInvitation CreateJoinInvitation DecideJoin RecordBackup
-		RetireMasterKey SetApplicationKey SetPassword`,
+		RetireMasterKey SetPassword`,
 	"records no author": `
 		ActivateMasterKey AddMember AddPasskey AddTransitVersions AskMasterKey BeginMasterKey BeginRestore
 		CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext ChangeSettings CompleteJoin
 		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainPerson CoverDisk CreateCluster
-		CreateContext CreateDevice CreateKey CreateRefresh CreateSession CreateTenant CreateTransitKey CreateUser
+		CreateContext CreateDevice CreateKey CreateSession CreateTenant CreateTransitKey CreateUser
 		DeleteApplication DeleteBinding DeleteContext DeleteIssuer DeleteOrphanedKey DeletePolicy DeleteSecretStore
 		DeleteTenant DeleteTransitKey DeleteUser DestroyKMIPObject DestroyKMIPObjects DestroyLegacy DestroyVersion
 		DropImport DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinaliseVersion

@@ -603,6 +603,21 @@ var extendedExamples = map[string]Command{
 		return c
 	}(),
 	"CreateApplication-owned": fullApplication,
+	"SetApplicationKey-issuer": SetApplicationKey{
+		Tenant: tenantID, Application: "app_1", KeyID: "kid", PublicKey: fill(32, 41), SealedKey: fill(93, 42),
+		Certificate: fill(32, 43), NotBefore: 1760000000040, ClientKey: &fullKMIPClient().ClientKeys[0], KeepClientKeys: true,
+		KMIPCertificate: &fullKMIPCertificate, Unproved: true, By: userID,
+	},
+	"CreateRefresh-issuer": CreateRefresh{Family: directory.RefreshFamily{
+		ID: "ref_1", Tenant: tenantID, Application: "app_1", Hash: [32]byte(fill(32, 9)), Generation: 1, Revoked: true,
+		CreatedAt: 1760000000007, ExpiresAt: 1760000600007, Previous: fill(32, 10), ClientKey: "ck_1",
+		PreviousExpiresAt: 1760000500007, Unsaved: true, IssuedBy: userID,
+	}},
+	"ContainPerson-deleted": func() Command {
+		c := example[ContainPerson]()
+		c.RecoveredAt, c.Keys, c.Deleted = 1760000000047, true, true
+		return c
+	}(),
 	"ContainPerson-recovered": func() Command {
 		c := example[ContainPerson]()
 		c.RecoveredAt = 1760000000054

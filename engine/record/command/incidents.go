@@ -24,8 +24,9 @@ type ContainApplication struct {
 //
 //   - Left also disables the user.
 //   - NotBefore revokes the tokens of the applications that the user created, as ContainApplication does. It also
-//     removes the client keys, opaque tokens, workload bindings and static issuer keys that the user added anywhere
-//     in the tenant.
+//     revokes the tokens, client keys, workload bindings and static issuer keys that the user issued anywhere in the
+//     tenant.
+//   - Keys extends NotBefore to certificates and self-managed keys.
 //   - Heir is the ID of the user who takes over those applications.
 //   - RecoveredAt is when the access recovery that created the user was found to be unauthorized. It allows the
 //     command even if the user is the tenant's last owner.
@@ -37,6 +38,9 @@ type ContainPerson struct {
 	Heir      string `cbor:"5,keyasint,omitempty"`
 
 	RecoveredAt int64 `cbor:"6,keyasint,omitempty"`
+	Keys        bool  `cbor:"7,keyasint,omitempty" since:"5"`
+	// Deleted means that the account no longer exists, so only what the user issued or owned is revoked.
+	Deleted bool `cbor:"8,keyasint,omitempty" since:"5"`
 }
 
 // ContainNode responds to a compromised node. It removes the member as RemoveMember does, and revokes all open

@@ -28,8 +28,8 @@ var fields = []struct {
 	{directory.Session{}, "Hash", "Tenant CreatedAt SeenAt Source Passkey"},
 	{directory.Invitation{}, "Hash", "ID Tenant Email CreatedBy CreatedAt"},
 	{directory.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
-		"ClientKeys.CreatedBy ClientKeys.Serial"},
-	{directory.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved"},
+		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy"},
+	{directory.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
 	{directory.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial"},
 	{directory.RevokedToken{}, "Token", "Tenant Application"},
 	{directory.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt"},

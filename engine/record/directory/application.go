@@ -62,6 +62,10 @@ type Application struct {
 	// KMIPCertificate is the latest certificate of a KMIP client. It is always for the key in Certificate, and requires
 	// cluster protocol version 4.
 	KMIPCertificate *KMIPCertificate `cbor:"23,keyasint,omitempty"`
+	// KeyIssuedBy and CertificateIssuedBy are the IDs of the users who first registered the current PublicKey and
+	// Certificate, or ByAppliance. They are empty if that happened before cluster protocol version 5.
+	KeyIssuedBy         string `cbor:"34,keyasint,omitempty" since:"5"`
+	CertificateIssuedBy string `cbor:"35,keyasint,omitempty" since:"5"`
 	// Rekeyed is the latest replacement of the key or certificate, and Contained the latest revocation of all tokens.
 	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
@@ -139,6 +143,9 @@ type RefreshFamily struct {
 	// the predecessor again, which means that the client did not save its successor.
 	PreviousExpiresAt int64 `cbor:"11,keyasint,omitempty"`
 	Unsaved           bool  `cbor:"12,keyasint,omitempty"`
+	// IssuedBy is the ID of the user who obtained the first token, or ByAppliance. It is empty if that happened before
+	// cluster protocol version 5.
+	IssuedBy string `cbor:"13,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

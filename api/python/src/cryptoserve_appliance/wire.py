@@ -1057,6 +1057,7 @@ class PersonIncident(TypedDict):
     user: str
     left: NotRequired[bool]
     revoke_applications: NotRequired[bool]
+    revoke_keys: NotRequired[bool]
     hand_over_to: NotRequired[str]
     plan: NotRequired[str]
 

@@ -1,0 +1,175 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/credential"
+	"cryptoserve/engine/record/directory"
+)
+
+// Sessions returns the sessions and service user credentials of all tenants.
+func (v *View) Sessions() []*directory.Session {
+	return all[directory.Session](v.txn, tableSessions, indexID)
+}
+
+// Devices returns all device logins.
+func (v *View) Devices() []*directory.Device {
+	return all[directory.Device](v.txn, tableDevices, indexID)
+}
+
+func credentialsIn(txn *memdb.Txn) credential.State { return credential.In(&View{txn: txn}) }
+
+// revocation is one run of revokeCredentials.
+type revocation struct {
+	*credential.Response
+	txn       *memdb.Txn
+	notBefore int64
+}
+
+// revocations has the function that revokes one credential, for each kind. It is nil for a kind that only another
+// system can revoke. An earlier call may have replaced the holder's record, so the functions read it again.
+var revocations = map[*credential.Kind]func(*revocation, *credential.Credential){
+	credential.Password: func(r *revocation, c *credential.Credential) {
+		replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *directory.User) { n.Password, n.PasswordBy = "", "" })
+	},
+	credential.Passkey: func(r *revocation, c *credential.Credential) { // a response selects all of a user's passkeys
+		replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *directory.User) { n.Passkeys = nil })
+	},
+	credential.ProviderAccount: nil,
+	credential.Session:         dropFrom(tableSessions),
+	credential.DeviceLogin:     dropFrom(tableDevices),
+	credential.ServiceCredential: func(r *revocation, c *credential.Credential) {
+		drop(r.txn, tableSessions, c.Record)
+		if u := userOf(r.txn, c.Tenant, c.User); u != nil && r.ForUser() {
+			revokePending(r.txn, u, c.Record.(*directory.Session).CreatedAt)
+		}
+	},
+	credential.Invitation: dropFrom(tableInvitations),
+	credential.JoinCode:   dropFrom(tableJoinCodes),
+	credential.Join:       func(r *revocation, c *credential.Credential) { denyJoin(r.txn, c.Record.(*directory.Join)) },
+
+	credential.AccessToken: func(r *revocation, c *credential.Credential) {
+		replace(r.txn, tableApplications, r.holder(c), func(n *directory.Application) {
+			n.NotBefore, n.Contained = max(n.NotBefore, r.notBefore), outdatePlans(r.txn)
+		})
+	},
+	credential.RefreshToken: revokeFamily,
+	credential.ClientKey: func(r *revocation, c *credential.Credential) {
+		removeClientKeys(r.txn, r.holder(c), func(k directory.ClientKey) bool { return k.ID == c.Record.(*directory.ClientKey).ID })
+	},
+	credential.SigningKey:       revokeOwnKey(removeSigningKey),
+	credential.Certificate:      revokeOwnKey(removeCertificate),
+	credential.OpaqueToken:      dropFrom(tableTokens),
+	credential.SecretID:         dropFrom(tableTokens),
+	credential.Binding:          dropFrom(tableBindings),
+	credential.AppRoleLogin:     dropFrom(tableTokens),
+	credential.CertificateLogin: dropFrom(tableTokens),
+	credential.WorkloadLogin:    dropFrom(tableTokens),
+
+	// The bindings remain, so that the workloads resume once an administrator sets the keys again.
+	credential.IssuerKeys: func(r *revocation, c *credential.Credential) {
+		replace(r.txn, tableIssuers, c.Record.(*directory.WorkloadIssuer), func(n *directory.WorkloadIssuer) { n.Keys, n.KeysRevoked = nil, true })
+	},
+	credential.DiscoveredKeys: nil,
+}
+
+// revokeCredentials revokes the credentials that a response selects. Access tokens are revoked up to notBefore.
+func revokeCredentials(txn *memdb.Txn, response *credential.Response, notBefore int64) {
+	r := &revocation{response, txn, notBefore}
+	for _, kind := range credential.Kinds {
+		for _, c := range response.Selected(kind) {
+			revocations[kind](r, &c)
+		}
+	}
+}
+
+func (r *revocation) holder(c *credential.Credential) *directory.Application {
+	return applicationOf(r.txn, c.Tenant, c.Application.ID)
+}
+
+func dropFrom(table string) func(*revocation, *credential.Credential) {
+	return func(r *revocation, c *credential.Credential) { drop(r.txn, table, c.Record) }
+}
+
+// revokeFamily deletes a refresh token family if the revocation of all access tokens covers the family's. That is not so
+// if only this family is revoked, or if a token was issued while the clock was ahead. The family is then marked as
+// revoked, which also invalidates its access tokens.
+func revokeFamily(r *revocation, c *credential.Credential) {
+	f := c.Record.(*directory.RefreshFamily)
+	issued := f.ExpiresAt - directory.RefreshLifetime.Milliseconds()
+	if !r.HoldsApplication(c.Application) || issued > r.notBefore && since4(r.txn) {
+		replace(r.txn, tableRefresh, f, func(n *directory.RefreshFamily) { n.Revoked = true })
+	} else {
+		drop(r.txn, tableRefresh, f)
+	}
+}
+
+// revokeOwnKey returns the revocation of an application's own key or certificate. It changes the key ID, to which signed
+// tokens, tokens from certificate logins and open connections are tied.
+func revokeOwnKey(remove func(*directory.Application)) func(*revocation, *credential.Credential) {
+	return func(r *revocation, c *credential.Credential) {
+		a := r.holder(c)
+		if a.RequiresOwnKey() {
+			// Any such tokens were unusable, and must not become usable when the application has no key.
+			dropWhere(r.txn, tableTokens, func(t *directory.OpaqueToken) bool { return !t.Kind.FromLogin() },
+				indexOwner+"_prefix", a.Tenant, a.ID)
+		}
+		if len(a.PublicKey) == 0 { // likewise for an application that accepts only its certificate
+			dropBindings(r.txn, a)
+			removeClientKeys(r.txn, a, func(directory.ClientKey) bool { return true })
+		}
+		replace(r.txn, tableApplications, r.holder(c), func(n *directory.Application) {
+			remove(n)
+			n.KeyID, n.Rekeyed = fmt.Sprintf("appkey_%016x", historyID("revoked", a.KeyID)), newStamp(r.txn)
+		})
+	}
+}
+
+func removeSigningKey(a *directory.Application) { a.PublicKey, a.KeyIssuedBy = nil, "" }
+
+func removeCertificate(a *directory.Application) {
+	a.Certificate, a.KMIPCertificate, a.Proved, a.CertificateIssuedBy = nil, nil, false, ""
+}
+
+// recordKeyIssuer records who registered an application's key and certificate. One that the application already had
+// keeps its issuer, because registering a public key again does not change who has the private key.
+func recordKeyIssuer(old, next *directory.Application, by string) {
+	issuer := func(key, oldKey []byte, oldIssuer string) string {
+		switch {
+		case len(key) == 0:
+			return ""
+		case bytes.Equal(key, oldKey):
+			return oldIssuer
+		default:
+			return by
+		}
+	}
+	next.KeyIssuedBy = issuer(next.PublicKey, old.PublicKey, old.KeyIssuedBy)
+	next.CertificateIssuedBy = issuer(next.Certificate, old.Certificate, old.CertificateIssuedBy)
+}
+
+// DeletedUsers returns the tenant's most recently deleted users in order of ID.
+func (t *TenantView) DeletedUsers() []*directory.DeletedUser {
+	return all[directory.DeletedUser](t.view.txn, tableDeletedUsers, indexID+"_prefix", t.id)
+}
+
+func deletedUserOf(txn *memdb.Txn, tenant, id string) *directory.DeletedUser {
+	return first[directory.DeletedUser](txn, tableDeletedUsers, indexID, tenant, id)
+}
+
+// rememberUser stores a deleted user as the tenant's most recent one, and forgets the oldest ones over the limit.
+func rememberUser(txn *memdb.Txn, d directory.DeletedUser) {
+	others := slices.DeleteFunc((&View{txn: txn}).Tenant(d.Tenant).DeletedUsers(), func(o *directory.DeletedUser) bool { return o.ID == d.ID })
+	slices.SortStableFunc(others, func(a, b *directory.DeletedUser) int { return cmp.Compare(b.Serial, a.Serial) })
+	for i, o := range others {
+		if d.Serial = max(d.Serial, o.Serial+1); i >= directory.DeletedUsersMax-1 {
+			drop(txn, tableDeletedUsers, o)
+		}
+	}
+	put(txn, tableDeletedUsers, &d)
+}

@@ -1,0 +1,11 @@
+package credential
+
+// Kinds is the table of credential kinds. A new kind also needs a revocation in cluster/state/credentials.go and a row in
+// api/credentials_test.go; tests fail until it has both.
+var Kinds = []*Kind{
+	Password, Passkey, ProviderAccount, Session, DeviceLogin, ServiceCredential,
+	Invitation, JoinCode, Join,
+	AccessToken, RefreshToken, ClientKey, Certificate, SigningKey, OpaqueToken, SecretID, Binding,
+	AppRoleLogin, CertificateLogin, WorkloadLogin,
+	IssuerKeys, DiscoveredKeys,
+}

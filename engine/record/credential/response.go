@@ -1,0 +1,224 @@
+package credential
+
+import (
+	"slices"
+
+	"cryptoserve/engine/record/directory"
+)
+
+// Response selects the credentials that the response to an incident or offboarding revokes. The selection is part of the
+// cluster protocol: a change must not affect clusters at a released version.
+type Response struct {
+	scope
+	user    *directory.User
+	options Options
+	keep    [32]byte
+}
+
+// Options extends or limits the response for a user. By default, it revokes the user's own credentials, the invitations
+// and join codes that the user issued, and the service user credentials that the user may hold.
+type Options struct {
+	// Offboarding limits the response to what stops working when the user is disabled or deleted. It is only for reports.
+	Offboarding bool
+	// Applications adds the credentials of the user's applications, and those that the user issued for others.
+	Applications bool
+	// Keys extends Applications to certificates and self-managed keys.
+	Keys bool
+}
+
+// ForUser returns the response for a user, who may have been deleted.
+func ForUser(s State, u *directory.User, o Options) *Response {
+	return &Response{scope: scope{State: s, tenant: s.tenantOf(u.Tenant)}, user: u, options: o}
+}
+
+// ForApplication returns the response that revokes all credentials of an application, except its own key and
+// certificate.
+func ForApplication(s State, a *directory.Application) *Response {
+	return &Response{scope: scope{State: s, tenant: s.tenantOf(a.Tenant), application: a}}
+}
+
+// ForNode returns the response for a compromised node. It keeps the session with the given token hash.
+func ForNode(s State, keep [32]byte) *Response { return &Response{scope: scope{State: s}, keep: keep} }
+
+// Covers reports whether the response looks for credentials of a kind. It revokes none of any other kind.
+func (r *Response) Covers(k *Kind) bool {
+	switch {
+	case r.user != nil:
+		return true
+	case r.application != nil:
+		return k.Class == OfApplication
+	default:
+		return k.endsWithNode
+	}
+}
+
+func (r *Response) each(k *Kind, visit func(*Credential)) {
+	if r.Covers(k) {
+		k.list(&r.scope, func(c Credential) {
+			c.Kind = k
+			visit(&c)
+		})
+	}
+}
+
+// Selected returns the credentials of a kind that the state machine must revoke, including expired ones.
+func (r *Response) Selected(k *Kind) (list []Credential) {
+	if r.user != nil && !r.options.Applications && (k.Class == OfApplication || k.Class == Trust) {
+		return nil // saves reading every application
+	}
+	r.each(k, func(c *Credential) {
+		if r.selects(c) {
+			list = append(list, *c)
+		}
+	})
+	return list
+}
+
+func (r *Response) selects(c *Credential) bool {
+	k := c.Kind
+	switch {
+	case r.options.Offboarding && k.Class == OfUser:
+		return c.User == r.user.ID
+	case k.external:
+		return false
+	case r.application != nil:
+		return !k.ownKey
+	case r.user == nil:
+		s, isSession := c.Record.(*directory.Session)
+		return !isSession || s.Hash != r.keep
+	case k.Class == Admission:
+		return c.Issuer == r.user.ID
+	case k.Class != OfUser:
+		return r.options.Applications && (!k.ownKey || r.options.Keys) && r.involves(c)
+	default:
+		return c.User == r.user.ID || r.mayHold(c)
+	}
+}
+
+// ForUser reports whether the response is for a user.
+func (r *Response) ForUser() bool { return r.user != nil }
+
+// HoldsApplication reports whether the response concerns all credentials of an application, whoever issued them.
+func (r *Response) HoldsApplication(a *directory.Application) bool {
+	return r.application != nil || a != nil && r.user != nil && a.CreatedBy == r.user.ID
+}
+
+// involves reports whether the user issued or holds a credential, or owns its application.
+func (r *Response) involves(c *Credential) bool {
+	return c.User == r.user.ID || c.Issuer == r.user.ID || r.HoldsApplication(c.Application) || r.mayHold(c)
+}
+
+// mayHold reports whether c is a service user's credential that the user issued, possibly through another service user.
+func (r *Response) mayHold(c *Credential) bool {
+	// Before protocol version 5, a service user with too many controllers to record matches users of all tenants.
+	if c.Kind != ServiceCredential || c.Tenant != r.user.Tenant && r.cluster.Cluster().Since5() {
+		return false
+	}
+	u := r.cluster.User(c.User)
+	return u != nil && u.MayHoldCredential(r.user.ID, c.Record.(*directory.Session), r.cluster.User(c.Issuer))
+}
+
+// Verdict says what a response means for a credential.
+type Verdict uint8
+
+// The verdicts, in order of precedence. All but the first are for credentials that remain valid.
+const (
+	Revoked Verdict = iota
+	// Remains is for a credential that the user or application holds, owns or issued.
+	Remains
+	// Indirect is for a credential of a user whose account the user could have controlled; see Response.Controlled.
+	Indirect
+	// Unattributed is for a credential whose issuer is Unknown.
+	Unattributed
+	unrelated
+)
+
+// Group names the credentials of one kind that have the same verdict.
+type Group struct {
+	Kind    *Kind
+	Verdict Verdict
+	Labels  []string // sorted and distinct
+}
+
+// Description returns the name of the group's kind, and why the group is listed if that is not obvious.
+func (g *Group) Description() string {
+	return g.Kind.Name + map[Verdict]string{
+		Indirect:     " held or issued by users whom this user invited, created or could impersonate",
+		Unattributed: " with an unknown issuer (an earlier release did not record it)",
+	}[g.Verdict]
+}
+
+// Report returns the unexpired credentials that the response concerns, in the order of Kinds.
+func (r *Response) Report(now int64) (groups []Group) {
+	j := judge{Response: r, controlled: map[string]bool{}, revokedSince: map[string]int64{}}
+	if r.user != nil {
+		for _, u := range r.Controlled(now) {
+			j.controlled[u.ID] = true
+		}
+		for _, c := range r.Selected(ServiceCredential) {
+			if since, ok := j.revokedSince[c.User]; !ok || c.created < since {
+				j.revokedSince[c.User] = c.created
+			}
+		}
+	}
+	for _, k := range Kinds {
+		var labels [unrelated][]string
+		r.each(k, func(c *Credential) {
+			if c.Expires <= now || r.user != nil && k.Class != Admission && c.Tenant != r.user.Tenant {
+				return
+			}
+			if v := j.verdict(c); v != unrelated {
+				labels[v] = append(labels[v], k.label(&r.scope, c))
+			}
+		})
+		for v := range unrelated {
+			if slices.Sort(labels[v]); len(labels[v]) > 0 {
+				groups = append(groups, Group{k, v, slices.Compact(labels[v])})
+			}
+		}
+	}
+	return groups
+}
+
+// Controlled returns the other users, including deleted ones, as whom the user could have acted: those whom the user
+// created, invited or enabled, or whose roles or password the user set, directly or through such a user.
+func (r *Response) Controlled(now int64) []*directory.User {
+	users := r.tenant.Users()
+	for _, d := range r.tenant.DeletedUsers() {
+		if r.cluster.User(d.ID) == nil { // a restore may have brought the user back
+			users = append(users, d.User())
+		}
+	}
+	recovered := r.user.Recovered(now) // the only trace that an invitation leaves in an account at an identity provider
+	return slices.DeleteFunc(users, func(u *directory.User) bool {
+		return u.ID == r.user.ID || !u.ControlledBy(r.user.ID) && (recovered == 0 || u.Recovered(now) != recovered)
+	})
+}
+
+type judge struct {
+	*Response
+	controlled map[string]bool
+	// revokedSince maps a service user to the creation time of its oldest selected credential. Revoking that credential
+	// also revokes the invitations and join codes that the service user has issued since.
+	revokedSince map[string]int64
+}
+
+func (j *judge) verdict(c *Credential) Verdict {
+	v := unrelated
+	switch since, revoked := j.revokedSince[c.Issuer]; {
+	case j.selects(c), revoked && c.Kind.Class == Admission && c.created >= since:
+		return Revoked
+	case j.user == nil || j.involves(c):
+		v = Remains
+	case j.controlled[c.Issuer], j.controlled[c.User], c.Application != nil && j.controlled[c.Application.CreatedBy]:
+		v = Indirect
+	case c.Issuer == Unknown:
+		v = Unattributed
+	}
+	if c.Kind.parents != nil {
+		for _, parent := range c.Kind.parents(&j.scope, c) {
+			v = min(v, j.verdict(&parent))
+		}
+	}
+	return v
+}
