@@ -1,16 +1,20 @@
 package api_test
 
 import (
+	"context"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"maps"
 	"reflect"
 	"regexp"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"cryptoserve/api"
 	"cryptoserve/engine"
@@ -158,6 +162,27 @@ var guards = map[string]guard{
 		c.fillSlowWork()
 		c.allows(c.create(c.site, c.owner, "fast", false))
 		c.rejects(c.create(c.site, c.owner, "slow", true), errSlowWork)
+	}},
+	"concurrent key creations": {slow: true, check: func(c cell) {
+		// Block the permitted creations in their commits. One more request must then run out of time.
+		limit := max(1, runtime.GOMAXPROCS(0)/2)
+		release, entered, results := make(chan struct{}), make(chan struct{}, limit+1), make(chan error, limit)
+		s := newSiteWith(c.t, 10*time.Second)
+		s.State.OnPropose(func(context.Context) error {
+			if entered <- struct{}{}; len(entered) <= limit {
+				<-release
+			}
+			return nil
+		})
+		for i := range limit {
+			go func() { results <- c.create(s, s.owner, "key-"+strconv.Itoa(i), false) }()
+			waitFor(c.t, "a commit", func() bool { return len(entered) > i })
+		}
+		s.rejects(c.create(s, s.owner, "last", false), "too many keys concurrently")
+		close(release)
+		for range limit {
+			s.allows(<-results)
+		}
 	}},
 	"key version quota": {
 		exempt: map[string]string{"KMIP": "KMIP objects have no key versions; cluster/state tests their own quotas"},

@@ -177,12 +177,17 @@ func (v inflatedView) VersionCount(tenant string) int { return v.View.VersionCou
 
 func newSite(tb testing.TB, options ...func(*engine.Config)) *site {
 	tb.Helper()
+	return newSiteWith(tb, time.Hour, options...) // RSA key generation takes unpredictable time
+}
+
+func newSiteWith(tb testing.TB, keyTimeout time.Duration, options ...func(*engine.Config)) *site {
+	tb.Helper()
 	s := &site{sealing: make(chan struct{})}
 	s.fixture = newUnstartedFixture(tb, append(options, func(c *engine.Config) { c.Ledger = siteState{c.Ledger, s} })...)
 	s.listen(func(c *api.Config) {
 		c.Vault, c.KMIP = &api.VaultConfig{TransitMounts: []string{"transit"}}, &api.KMIPConfig{TLS: api.KMIPTLSConfig(c.TLS.GetCertificate)}
 		c.Sealing, c.Standby = s.sealing, s.standby.Load
-		c.Limits.KeyTimeout = time.Hour // RSA key generation takes unpredictable time
+		c.Limits.KeyTimeout = keyTimeout
 		c.Stopped = func() error {
 			if s.stopped.Load() {
 				return errDiverged

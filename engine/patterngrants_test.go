@@ -212,7 +212,10 @@ func TestKeyQuota(t *testing.T) {
 	}
 
 	// Two requests pass every check on their nodes, but only one fits.
-	w.beforeNext(func() { w.must(w.createKey(first, "pay-2")) })
+	other := w.secondEngine()
+	w.beforeNext(func() {
+		w.must(errorOf(other.CreateTransitKey(t.Context(), callOf(first), engine.TransitKeySpec{Name: "pay-2"})))
+	})
 	wantError(t, w.createKey(first, "pay-3"), fault.Forbidden, "--max-keys")
 	w.must(w.createKey(first, "pay-2"))
 	w.must(errorOf(w.engine.RotateTransitKey(t.Context(), callOf(first), "pay-2")))

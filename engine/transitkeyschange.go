@@ -36,11 +36,16 @@ func (e *Engine) changeTransitKey(
 ) (TransitKeyInfo, error) {
 	r := c.Begin(action)
 	r.Context, r.Resource = name, name
+	end, err := e.base.PaceCreation(ctx, c, action)
+	if err != nil {
+		return TransitKeyInfo{}, e.base.Finish(c, &r, err)
+	}
+	defer end()
 	if err := e.base.BarrierOnce(ctx, c); err != nil {
 		return TransitKeyInfo{}, e.base.Finish(c, &r, err)
 	}
 	target := e.transitTarget(c, action, name)
-	err := e.base.ChangeAsApplication(ctx, c, &r, usecase.ApplicationWrite{
+	err = e.base.ChangeAsApplication(ctx, c, &r, usecase.ApplicationWrite{
 		Action: action, Target: target, Rebuild: true,
 		Build: func(app *directory.Application, tenant usecase.TenantView) (command.Command, error) {
 			k, err := transitKeyIn(c, action, tenant, target, name)

@@ -106,6 +106,11 @@ func (s *Service) create(
 		}
 	}()
 	r, created := c.Begin(action), make([]Object, len(list))
+	end, err := s.base.PaceCreation(ctx, c, action)
+	if err != nil {
+		return created, s.base.Finish(c, &r, err)
+	}
+	defer end()
 	store, err := s.admitCreation(ctx, c, action, list)
 	if r.Resource = store; err == nil {
 		err = fill(quota.WithCaller(ctx, c.Caller()))

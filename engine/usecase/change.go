@@ -27,6 +27,11 @@ func (b *Base) Change(
 func (b *Base) ChangeAs(
 	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*directory.User) (command.Command, error),
 ) error {
+	end, err := b.PaceCreation(ctx, c, action)
+	if err != nil {
+		return b.Finish(c, r, err)
+	}
+	defer end()
 	user, err := b.AuthorizeUser(c, action)
 	if err != nil {
 		return b.Finish(c, r, err)

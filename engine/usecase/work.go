@@ -3,9 +3,11 @@ package usecase
 import (
 	"context"
 	"runtime"
+	"slices"
 	"time"
 
 	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 )
 
@@ -17,14 +19,15 @@ type workQueues struct {
 	// slow is for work that takes up to seconds and cannot be interrupted. Lists have their own queue, because their
 	// turns take about a millisecond.
 	slow, lists *quota.Queue
-	longLists   *KeyedLock // by subject
+	// The following are by subject.
+	longLists, keyCreations *KeyedLock
 }
 
 func newWorkQueues() workQueues {
-	half := int64(max(1, runtime.GOMAXPROCS(0)/2))
+	half := max(1, runtime.GOMAXPROCS(0)/2)
 	return workQueues{
-		slow: quota.NewQueue(quota.SlowWork(), 0, half), lists: quota.NewQueue(quota.ListWork(), 0, half),
-		longLists: NewKeyedLock(),
+		slow: quota.NewQueue(quota.SlowWork(), 0, int64(half)), lists: quota.NewQueue(quota.ListWork(), 0, int64(half)),
+		longLists: NewKeyedLock(), keyCreations: newKeyedSemaphore(half),
 	}
 }
 
@@ -47,15 +50,44 @@ func awaitTurn(ctx context.Context, q *quota.Queue, caller *quota.Caller, timeou
 	return end, err
 }
 
-// SlowWork is AwaitTurn for CPU-intensive work, such as generating an RSA key. Call it after every check that can reject
-// the request. A request with a deadline may wait for 4/5 of its remaining time, because clients such as Terraform create
-// many keys concurrently.
-func (a *Admission) SlowWork(ctx context.Context) (end func(), err error) {
-	timeout := queueTimeout
+// patience returns how long a request may wait before it creates a key. That is most of its remaining time, because
+// clients such as Terraform create many keys concurrently.
+func patience(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
-		timeout = time.Until(deadline) * 4 / 5
+		return time.Until(deadline) * 4 / 5
 	}
-	return awaitTurn(ctx, a.base.work.slow, quota.CallerOf(ctx), timeout)
+	return queueTimeout
+}
+
+// SlowWork is AwaitTurn for CPU-intensive work, such as generating an RSA key. Call it after every check that can reject
+// the request.
+func (a *Admission) SlowWork(ctx context.Context) (end func(), err error) {
+	return awaitTurn(ctx, a.base.work.slow, quota.CallerOf(ctx), patience(ctx))
+}
+
+// keyCreations lists the actions whose purpose is to store a new key.
+var keyCreations = []rbac.Action{
+	rbac.CreateContext, rbac.RotateContext, rbac.CreateKey, rbac.RotateKey, rbac.CreateTransitKey, rbac.RotateTransitKey,
+	rbac.KMIPCreate, rbac.KMIPRegister,
+}
+
+var errCreationsBusy = &fault.Error{
+	Kind: fault.RateLimited, Op: "engine.turn", RetryAfter: time.Second,
+	Detail: "this caller is creating too many keys concurrently; retry later, with fewer parallel requests",
+}
+
+// PaceCreation limits a subject's concurrent key creations to half the number of CPUs, because even a cheap key costs as
+// much as dozens of encryptions. It does nothing for other actions. Call it before authorization, which the wait would
+// outdate.
+func (b *Base) PaceCreation(ctx context.Context, c *Call, action rbac.Action) (end func(), err error) {
+	if c.Subject == nil || c.Subject.Kind == rbac.KindAppliance || !slices.Contains(keyCreations, action) {
+		return func() {}, nil
+	}
+	end, ok := b.work.keyCreations.Lock(ctx, c.Subject.ID, patience(ctx))
+	if !ok {
+		return nil, errCreationsBusy
+	}
+	return end, nil
 }
 
 const (
