@@ -65,6 +65,7 @@ func TestProofs(t *testing.T) {
 		"hello": "PEM", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})): "PEM",
 		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: []byte("x")})): "valid certificate request",
 		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: forged})):      "signature", opensslCSR + "and more": "PEM",
+		strings.Repeat(opensslCSR+"\n", maxKeyProofs+1): "more than 8",
 	} {
 		if got, problem := parseKeyProofs(text); !strings.Contains(problem, says) || got != nil {
 			t.Errorf("%q: %+v, %s", text, got, problem)
