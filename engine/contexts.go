@@ -127,6 +127,11 @@ func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number ui
 	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return nil, err
 	}
+	if c.Transit != nil && c.Transit.Convergent {
+		if err := e.checkFIPS(algs.Convergent, algs.Protect); err != nil {
+			return nil, err
+		}
+	}
 	v := &keys.Version{
 		ID: newKeyID(c.Name), Tenant: c.Tenant, Context: c.Name, Number: number, State: keys.Active,
 		Algorithm: c.Algorithm, Bits: keys.DEKBits, CreatedAt: e.now().UnixMilli(),

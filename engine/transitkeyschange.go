@@ -102,11 +102,17 @@ func transitKeyIn(
 	return k, nil
 }
 
-// checkManageable checks that a key exists, and that no administrator has taken it out of service. An application must
-// not undo that with a rotation, or destroy what the administrator wants to examine.
+var errNativeKey = fault.New(fault.Forbidden, opTransitKey, "the key was created through the native API, and the manage "+
+	"permission covers only transit keys; ask an administrator to make this change")
+
+// checkManageable checks that a key is a transit key, and that no administrator has taken it out of service. An
+// application must not undo that with a rotation, or destroy what the administrator wants to examine.
 func checkManageable(tenant usecase.TenantView, k TransitKey) error {
 	if k.Context == nil || k.Context.TransitDeleted() {
 		return ErrNoTransitKey
+	}
+	if k.Properties().Type == "" {
+		return errNativeKey
 	}
 	if k.Context.Status != directory.Enabled || k.Object != nil && k.Object.Disabled {
 		return fault.New(fault.KeyState, opTransitKey, "the key is disabled; ask an administrator to enable it")
@@ -130,9 +136,6 @@ func (e *Engine) RotateTransitKey(ctx context.Context, c *usecase.Call, name str
 		case k.Latest() >= k.reserved()+maxApplicationRotations:
 			return nil, fault.New(fault.Conflict, opTransitKey, "the key has "+strconv.Itoa(maxApplicationRotations)+
 				" versions, the most that an application can create; use another key, or ask an administrator to rotate it")
-		case k.Object != nil && k.Object.Protection != keys.Host:
-			return nil, fault.New(fault.Forbidden, opTransitKey, "an application cannot rotate an HSM-protected key; "+
-				"ask an administrator to run 'cryptoserve key rotate'")
 		case k.Object == nil:
 			v, err := e.nextVersion(ctx, k.Context)
 			if err != nil {
@@ -184,21 +187,12 @@ func (e *Engine) ConfigureTransitKey(ctx context.Context, c *usecase.Call, name 
 		if allowed := in.DeletionAllowed; allowed != nil && *allowed != k.Properties().DeletionAllowed {
 			cmd.DeletionAllowed = allowed
 		}
-		switch {
-		case cmd == unchanged:
+		if cmd == unchanged {
 			return nil, nil
-		case k.Properties().Type == "" && (cmd.RotationDays != nil || cmd.DeletionAllowed != nil):
-			return nil, errNativeKey
-		case !e.store.View().Cluster().Since4():
-			return nil, needsVersion4("transit keys require")
 		}
 		return cmd, nil
 	})
 }
-
-// errNativeKey keeps applications from overriding what an administrator chose, or a data classification requires.
-var errNativeKey = fault.New(fault.Forbidden, opTransitKey, "the key was created through the native API, so only an "+
-	"administrator can change its rotation period or destroy it")
 
 // checkMinimum checks that an application may set a key's minimum version to a new value.
 func checkMinimum(w *transitWrite, minimum uint32) error {
@@ -224,8 +218,9 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 	_, err := e.changeTransitKey(ctx, c, rbac.DeleteTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k, settings := w.key, w.tenant.Record().EffectiveSettings()
 		switch {
-		case k.Properties().Type == "":
-			return nil, errNativeKey
+		case sharesContext(w.tenant, k):
+			return nil, fault.New(fault.Forbidden, opTransitKey, "the key's context also holds an administrator's key; "+
+				"ask an administrator to run 'cryptoserve key destroy' for the transit key's versions")
 		case !k.Properties().DeletionAllowed:
 			return nil, fault.New(fault.KeyState, opTransitKey, "deletion is not allowed for this key; set deletion_allowed first")
 		case settings.Approvers(directory.ActionDestroyKey) > 0:
@@ -248,4 +243,20 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 		e.sweepKeyCaches()
 	}
 	return err
+}
+
+// sharesContext reports whether the context of a transit key also holds a native named key that is not destroyed.
+// Deleting the transit key would block the rotation of that key, and its use through the Vault-compatible API.
+func sharesContext(tenant usecase.TenantView, k TransitKey) bool {
+	for _, o := range tenant.Objects() {
+		if o.Context != k.Context.Name || o.Name == k.objectName() {
+			continue
+		}
+		for v := range tenant.VersionsBelow(o.Context, o.Name, 0) {
+			if v.State != keys.Destroyed {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -5,6 +5,8 @@ import (
 	"crypto"
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/fips140"
 	"crypto/rsa"
 	"crypto/x509"
@@ -201,6 +203,39 @@ func checkFIPSGating(f *fixture) {
 		errorOf(f.decrypt(private, objects.Cipher{Mode: objects.ModeOAEP, Hash: crypto.SHA1}, objects.Message{})),
 	} {
 		f.fails(err, fault.AlgorithmNotApproved)
+	}
+}
+
+// In FIPS mode, a key is approved for what its material is, whatever format the client declares.
+func TestFIPSModeVerifiesRegisteredKeys(t *testing.T) {
+	lenient := newFixture(t)
+	strict := lenient.otherNode(func(c *engine.Config) { c.FIPS = algs.Enabled })
+	pair := testkeys.RSA(2048, 0)
+	curve, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), bytes.Repeat([]byte{1}, 32))
+	strict.Check(err)
+	point, err := curve.PublicKey.Bytes()
+	strict.Check(err)
+	const private, public = directory.ObjectPrivateKey, directory.ObjectPublicKey
+	for name, c := range map[string]struct {
+		draft    directory.Object
+		material []byte
+		want     error
+	}{
+		"RSA":                 {draft(private, directory.ObjectRSA, 2048), x509.MarshalPKCS1PrivateKey(pair), nil},
+		"scalar":              {draft(private, directory.ObjectEC, 256), bytes.Repeat([]byte{1}, 32), nil},
+		"point":               {draft(public, directory.ObjectECDSA, 256), point, nil},
+		"arbitrary private":   {draft(private, directory.ObjectRSA, 2048), make([]byte, 40), fault.AlgorithmNotApproved},
+		"arbitrary public":    {draft(public, directory.ObjectRSA, 2048), make([]byte, 40), fault.AlgorithmNotApproved},
+		"arbitrary scalar":    {draft(private, directory.ObjectEC, 256), make([]byte, 40), fault.AlgorithmNotApproved},
+		"point off the curve": {draft(public, directory.ObjectEC, 256), append([]byte{4}, make([]byte, 64)...), fault.AlgorithmNotApproved},
+		"overstated length":   {draft(private, directory.ObjectRSA, 4096), x509.MarshalPKCS1PrivateKey(pair), fault.AlgorithmNotApproved},
+		"another algorithm":   {draft(private, directory.ObjectEC, 2048), x509.MarshalPKCS1PrivateKey(pair), fault.AlgorithmNotApproved},
+	} {
+		t.Log(name)
+		for _, c.draft.Format = range []uint32{1, 2} { // Raw and Opaque
+			strict.fails(errorOf(strict.register(c.draft, bytes.Clone(c.material))), c.want)
+			lenient.Check(errorOf(lenient.register(c.draft, bytes.Clone(c.material))))
+		}
 	}
 }
 

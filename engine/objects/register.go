@@ -2,6 +2,8 @@ package objects
 
 import (
 	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/x509"
 	"encoding/asn1"
 	"fmt"
@@ -55,7 +57,8 @@ func (s *Service) checkRegisteredSymmetric(o *newObject) error {
 	return s.checkSymmetric(o)
 }
 
-// checkRegisteredAsymmetric verifies RSA and elliptic curve keys in the DER formats. Other keys are stored as they are.
+// checkRegisteredAsymmetric verifies RSA and elliptic curve keys in the DER formats. Other keys are stored as they are,
+// but count as approved only if their material is what they claim to be.
 func (s *Service) checkRegisteredAsymmetric(o *newObject) error {
 	wantRSA := o.Algorithm == directory.ObjectRSA
 	switch {
@@ -73,9 +76,33 @@ func (s *Service) checkRegisteredAsymmetric(o *newObject) error {
 		if o.Length = cmp.Or(o.Length, uint32(length)); int(o.Length) != length { // #nosec G115 -- at most maxRSABits
 			return malformed(fmt.Sprintf("the key has %d bits, but its cryptographic length is %d; correct the length", length, o.Length))
 		}
+	case (wantRSA || isEC(o.Algorithm)) && !matchesDeclaration(o):
+		return s.checkFIPS("material that is not a valid "+algorithmName(&o.ObjectMaterial)+" key", false, algs.Protect)
 	}
 	approved := wantRSA && o.Length >= minRSABits || isEC(o.Algorithm) && o.Length >= minECBits
 	return s.checkFIPS(algorithmName(&o.ObjectMaterial), approved, algs.Protect)
+}
+
+// matchesDeclaration reports whether material in the Raw or Opaque format is an RSA or elliptic curve key of the declared
+// algorithm and length. It may be DER, or a bare scalar or uncompressed point (SEC 1 section 2.3).
+func matchesDeclaration(o *newObject) bool {
+	material := o.material.Reveal()
+	if length, isRSA := measureKey(ParseKey(o.Type, material)); length != 0 {
+		return length == int(o.Length) && isRSA == (o.Algorithm == directory.ObjectRSA)
+	}
+	curve := curves[o.Length]
+	if o.Length == minECBits {
+		curve = elliptic.P224()
+	}
+	if curve == nil || !isEC(o.Algorithm) {
+		return false
+	}
+	if o.Type == directory.ObjectPrivateKey {
+		_, err := ecdsa.ParseRawPrivateKey(curve, material)
+		return err == nil
+	}
+	_, err := ecdsa.ParseUncompressedPublicKey(curve, material)
+	return err == nil
 }
 
 // isForeignKey reports whether der is well-formed, but not a key that the node can parse. Examples are an encrypted
