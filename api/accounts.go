@@ -53,7 +53,7 @@ func wireUser(u *directory.User) wire.User {
 	out := wire.User{
 		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: toStrings(u.Roles),
 		Status: u.Status.String(), HasPassword: u.Password != "", Passkeys: len(u.Passkeys), Issuer: u.Issuer,
-		CreatedAt: formatUnixMilli(u.CreatedAt), Service: u.Service,
+		CreatedAt: formatUnixMilli(u.CreatedAt), Service: u.Service, Departed: u.Departed,
 	}
 	return out
 }

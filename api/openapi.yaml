@@ -11269,6 +11269,11 @@ components:
         issuer: { type: string, description: The issuer of the user's identity provider; empty for local users. }
         created_at: { type: string, format: date-time }
         service: { type: boolean, description: True for a service user. Absent for a person. }
+        departed:
+          type: boolean
+          description: >-
+            True if the user's LDAP directory denies the user access or is no longer configured. Whatever the status, the
+            user then cannot log in and does not count as an owner, operator or approver.
     ServiceCredential:
       type: object
       description: A service user's credential. Its ID grants no access.

@@ -220,7 +220,7 @@ func newSiteWith(tb testing.TB, keyTimeout time.Duration, options ...func(*engin
 
 func callOf(app *directory.Application) *usecase.Call {
 	call := (&fixture{seed: &seed{app: app}}).appCall()
-	call.Subject.Creator = app.CreatedBy
+	call.Subject.Creator, call.Subject.ByCertificate = app.CreatedBy, app.CertificateOnly()
 	return call
 }
 

@@ -90,7 +90,7 @@ func (e *Engine) CreatePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 		if err != nil {
 			return nil, err
 		}
-		info.Record = p
+		info = PolicyInfo{Record: p, Warnings: rules.Warnings(p.Expression)}
 		return command.PutPolicy{Policy: *p, Create: true}, nil
 	})
 	if err != nil {
@@ -112,7 +112,7 @@ func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 			return nil, err
 		}
 		p.CreatedAt = before.CreatedAt
-		info = PolicyInfo{Record: p, Warnings: relaxationWarnings(before, p)}
+		info = PolicyInfo{Record: p, Warnings: append(relaxationWarnings(before, p), rules.Warnings(p.Expression)...)}
 		return command.PutPolicy{Policy: *p}, nil
 	})
 	if err != nil {

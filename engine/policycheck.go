@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -116,14 +117,9 @@ func newPolicySet(
 
 // ruleInput returns the policy input for an action in a context. app may be nil.
 func ruleInput(context *directory.Context, app *directory.Application, action rbac.Action, class keys.Class) rules.Input {
-	in := rules.Input{
-		Context: ruleContext(context), Identity: rules.Identity{Type: rbac.KindApplication.String()},
-		Operation: operationName(action), Class: className(class),
+	return rules.Input{
+		Context: ruleContext(context), Identity: iam.PolicyIdentity(app), Operation: operationName(action), Class: className(class),
 	}
-	if app != nil {
-		in.Identity.ID, in.Identity.Name, in.Identity.Team, in.Identity.Environment = app.ID, app.Name, app.Team, app.Environment
-	}
-	return in
 }
 
 // ruleContext returns the policy input that describes a context. Without classification layers, only the name is set.

@@ -157,12 +157,12 @@ func forEach[T any](list iter.Seq2[T, error], do func(*T) error) error {
 
 func (p *packer) writeUsers(ctx context.Context) error {
 	return p.writeInventory(packTable{Name: "people", Title: "Users and roles", What: "status and login methods"},
-		[]string{"id", "name", "display_name", "email", "roles", "status", "identity_provider", "password", "passkeys", "created_at"},
+		[]string{"id", "name", "display_name", "email", "roles", "status", "identity_provider", "password", "passkeys", "created_at", "departed"},
 		func(write func(...string) error) error {
 			return p.listed(userKind, forEach(p.AllUsers(ctx, nil), func(u *wire.User) error {
 				p.names[u.ID], p.state.Holders = u.Name, append(p.state.Holders, userHolder(u))
 				return write(u.ID, u.Name, u.DisplayName, u.Email, strings.Join(u.Roles, " "), u.Status, u.Issuer, yesNo(u.HasPassword),
-					strconv.Itoa(u.Passkeys), u.CreatedAt)
+					strconv.Itoa(u.Passkeys), u.CreatedAt, yesNo(u.Departed))
 			}))
 		})
 }

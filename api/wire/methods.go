@@ -79,3 +79,12 @@ func (r BackupRun) Excluded() []ExcludedKey {
 	}
 	return *r.ExcludedKeys
 }
+
+// Standing returns the user's status, or "departed" instead of "active" for a user who has left their directory. Only
+// users whose standing is "active" count as owners, operators or approvers.
+func (u *User) Standing() string {
+	if u.Departed && u.Status == "active" {
+		return "departed"
+	}
+	return u.Status
+}

@@ -156,7 +156,7 @@ fields:
     secret_grants: "*[]SecretGrant omitzero", previous_secret_grants: "*[]SecretGrant omitzero",
   }
   PrefixGrant: {max_keys: omitzero}
-  User: {passkeys: omitzero, service: omitzero}
+  User: {passkeys: omitzero, service: omitzero, departed: omitzero}
   CreateUserRequest: {service: omitzero}
   IssueCredentialRequest: {lifetime_seconds: omitzero}
   IssueOpaqueTokenRequest: {approle: name=AppRole, ttl_seconds: name=TTLSeconds omitzero, lifetime_seconds: omitzero}

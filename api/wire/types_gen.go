@@ -2596,6 +2596,9 @@ type User struct {
 	CreatedAt string `json:"created_at"`
 	// True for a service user. Absent for a person.
 	Service bool `json:"service,omitzero"`
+	// True if the user's LDAP directory denies the user access or is no longer configured. Whatever the status, the
+	// user then cannot log in and does not count as an owner, operator or approver.
+	Departed bool `json:"departed,omitzero"`
 }
 
 // ServiceCredential is used in ServiceCredentialsResponse.Credentials.

@@ -36,6 +36,15 @@ func TestRecommendationIsNotShownAsInUse(t *testing.T) {
 	}
 }
 
+func TestSavedPolicyShowsWarnings(t *testing.T) {
+	if out := savedPolicy(&wire.Policy{Name: "p"}); len(out.sections) != 0 {
+		t.Errorf("without warnings: %+v", out)
+	}
+	if out := savedPolicy(&wire.Policy{Name: "p", Warnings: []string{"careful"}}); len(out.sections) != 1 || out.sections[0].Alerts[0].Lines[0] != "careful" {
+		t.Errorf("with a warning: %+v", out)
+	}
+}
+
 func TestApprovalDetailsSpellDurations(t *testing.T) {
 	for detail, want := range map[string]string{
 		"waiting period: 168h0m0s after the final approval": "Waiting period: 7 days after the final approval.",

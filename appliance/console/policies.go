@@ -48,6 +48,15 @@ func policyPage(v *request) (*page, error) {
 	}, nil
 }
 
+// savedPolicy shows the server's warnings about a policy, if any, before it returns to the policy's page.
+func savedPolicy(p *wire.Policy) outcome {
+	out := outcome{returnURL: policyURL(p.Name)}
+	if len(p.Warnings) > 0 {
+		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: p.Warnings}}}}
+	}
+	return out
+}
+
 func policyFields(p *wire.Policy) []field {
 	return []field{
 		{Name: "description", Label: "Description", Kind: textField, Value: p.Description},
@@ -87,7 +96,7 @@ var policyOperations = []*operation{
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			p, err := v.api.CreatePolicy(v.ctx, wire.CreatePolicyRequest{Name: f.text("name"), PolicySpec: policySpec(f)})
-			return outcome{returnURL: policyURL(p.Name)}, err
+			return savedPolicy(&p), err
 		},
 	},
 	{
@@ -98,8 +107,8 @@ var policyOperations = []*operation{
 			return policyFields(&p), err
 		},
 		run: func(v *request, name string, f formValues) (outcome, error) {
-			_, err := v.api.ChangePolicy(v.ctx, name, policySpec(f))
-			return outcome{}, err
+			p, err := v.api.ChangePolicy(v.ctx, name, policySpec(f))
+			return savedPolicy(&p), err
 		},
 	},
 	{

@@ -10,7 +10,7 @@ import (
 func usersPage(v *request) (*page, error) {
 	t := &table{Columns: []string{"Name", "Roles", "Status", "Sign-in methods", "Created"}, Empty: "No users found."}
 	err := fillTable(v, t, v.api.AllUsers, func(u *wire.User) []cell {
-		return []cell{linkCell(u.Name, "users", u.ID), listCell(u.Roles, "none"), stateCell(u.Status), listCell(signInMethods(u), "none"), timeCell(u.CreatedAt)}
+		return []cell{linkCell(u.Name, "users", u.ID), listCell(u.Roles, "none"), stateCell(u.Standing()), listCell(signInMethods(u), "none"), timeCell(u.CreatedAt)}
 	})
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func userPage(v *request) (*page, error) {
 	p := &page{
 		Title: u.Name, Parent: &link{Text: "Users", URL: pageURL("users")}, Lead: u.DisplayName,
 		Sections: []section{{Facts: []fact{
-			{"Status", stateCell(u.Status)}, {"Roles", listCell(u.Roles, "none")}, {"Sign-in methods", listCell(signInMethods(&u), "none")}, {"Email", text(u.Email)}, {"Created", timeCell(u.CreatedAt)}, {"ID", mono(u.ID)},
+			{"Status", stateCell(u.Standing())}, {"Roles", listCell(u.Roles, "none")}, {"Sign-in methods", listCell(signInMethods(&u), "none")}, {"Email", text(u.Email)}, {"Created", timeCell(u.CreatedAt)}, {"ID", mono(u.ID)},
 		}}},
 	}
 	switch {

@@ -102,6 +102,9 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 	if !sameGrants(a.Grants, c.Before) || c.PatternsBefore != nil && !c.PatternsBefore.Equal(patterns) {
 		return rejection(fault.Conflict, "the application's grants were changed in between: read them again")
 	}
+	if c.TeamBefore != nil && *c.TeamBefore != a.Team {
+		return rejection(fault.Conflict, "the application's team was changed concurrently; read the application again and retry")
+	}
 	if out := checkGrants(txn, c.Tenant, c.Grants); out.Refused != 0 {
 		return out
 	}
@@ -178,6 +181,9 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	revokeFamilies(txn, a.ID)
 	if !c.KeepClientKeys || next.RequiresOwnKey() {
 		dropTokens(txn, a)
+	}
+	if since5(txn) && (a.CertificateOnly() || next.CertificateOnly()) { // they do not work, and must not start to work later
+		dropBindings(txn, a)
 	}
 	return accepted
 }

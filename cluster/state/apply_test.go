@@ -144,7 +144,7 @@ func oneOfEachType() []command.Command {
 		command.CancelLegacyDestruction{}, command.ShredLegacy{}, command.PostponeDeletions{},
 		command.RevokeAccess{}, command.ContainApplication{}, command.ContainPerson{}, command.ContainNode{}, command.SetCustodians{},
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
-		command.CancelRotation{}, command.LoseMasterKey{}, command.WaiveStandbys{},
+		command.CancelRotation{}, command.LoseMasterKey{}, command.WaiveStandbys{}, command.SetUserDeparted{},
 		command.DeleteOrphanedKey{}, command.ConfirmKeyDeletions{},
 		command.PrepareAuthority{}, command.UseAuthority{}, command.ResealKeys{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.CoverDisk{}, command.RecordCheckpoint{},
 		command.CreateServiceUser{}, command.IssueCredential{}, command.RevokeCredential{},

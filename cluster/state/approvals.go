@@ -97,7 +97,7 @@ func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 	switch {
 	case a == nil:
 		return approvalNotFound
-	case !validReason(txn, d.Reason) || d.At <= 0 || voter == nil || voter.Status != directory.Enabled:
+	case !validReason(txn, d.Reason) || d.At <= 0 || voter == nil || !voter.Active():
 		return rejection(fault.Malformed, "the decision is not valid")
 	case voter.Service:
 		return notInteractive

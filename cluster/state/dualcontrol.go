@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// operators returns the enabled operators of all enabled tenants.
+// operators returns the active operators of all enabled tenants.
 func operators(txn *memdb.Txn) []*directory.User {
 	return slices.DeleteFunc(all[directory.User](txn, tableUsers, indexID), func(u *directory.User) bool {
 		return !u.Has(directory.Operator) || !maySignIn(txn, u)
@@ -57,6 +57,15 @@ func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	next := *first[directory.Cluster](txn, tableCluster, indexID, "")
 	next.OperatorEnded = at
 	put(txn, tableCluster, &next)
+}
+
+// recordOperatorDeparture sets Cluster.OperatorEnded if a user who is about to depart is a second approver for any
+// operator, because that operator may also administer the directory.
+func recordOperatorDeparture(txn *memdb.Txn, u *directory.User, at int64) {
+	p := dualControl(txn, at)
+	if slices.ContainsFunc(p.Operators, func(o *directory.User) bool { return slices.Contains(p.SecondApprovers(o), u) }) {
+		replace(txn, tableCluster, p.Cluster, func(n *directory.Cluster) { n.OperatorEnded = max(n.OperatorEnded, at) })
+	}
 }
 
 // recentlyRecovered reports whether a user obtained access through the emergency access recovery procedure less than

@@ -65,7 +65,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	switch {
 	case u == nil:
 		return userNotFound
-	case c.Heir != "" && (heir == nil || heir.Status != directory.Enabled || heir.ID == u.ID):
+	case c.Heir != "" && (heir == nil || !heir.Active() || heir.ID == u.ID):
 		return rejection(fault.Conflict, "who is to have the applications is no enabled user, or the same person")
 	case c.NotBefore < 0:
 		return rejection(fault.Malformed, "the revocation has no valid time")

@@ -165,6 +165,9 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 				return passkeyMember(k), o == backupNewer || p.backup.saw(stamp.Stamp{})
 			})
 	}
+	if o.lostChanges() && backup.Departed && !current.Departed { // the next directory check corrects an outdated verdict
+		next.Departed, next.Revision = true, next.Revision+1
+	}
 	credentials := next
 	next.Status, next.Roles = stricterStatus(current.Status, backup.Status), directory.WeakerRoles(current.Roles, backup.Roles)
 	switch {

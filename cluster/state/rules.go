@@ -82,6 +82,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(revokeRefresh, changesAndRevokes),
 		ruleFor(setUserRoles, changesAndRevokes|removesOperator),
 		ruleFor(setUserStatus, changesAndRevokes|removesOperator),
+		ruleFor(setUserDeparted, changesAndRevokes),
 		ruleFor(deleteUser, changesAndRevokes|removesOperator),
 		ruleFor(setPassword, changesAndRevokes|removesOperator),
 		ruleFor(touchSession, noEffects),

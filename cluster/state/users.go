@@ -43,10 +43,10 @@ func checkLastRoleHolder(txn *memdb.Txn, u *directory.User, left ...directory.Ro
 	return accepted
 }
 
-// maySignIn reports whether a user and their tenant are enabled.
+// maySignIn reports whether a user is active and their tenant is enabled.
 func maySignIn(txn *memdb.Txn, u *directory.User) bool {
 	t := first[directory.Tenant](txn, tableTenants, indexID, u.Tenant)
-	return u.Status == directory.Enabled && t != nil && t.Status == directory.Enabled
+	return u.Active() && t != nil && t.Status == directory.Enabled
 }
 
 // changeUser stores a modified copy of a user with the next revision. It also withdraws the user's pending approvals
@@ -99,6 +99,20 @@ func setUserStatus(txn *memdb.Txn, c command.SetUserStatus) command.Outcome {
 	if c.Status != directory.Enabled {
 		revokeSessions(txn, u.ID, [32]byte{})
 	}
+	return accepted
+}
+
+func setUserDeparted(txn *memdb.Txn, c command.SetUserDeparted) command.Outcome {
+	u := userOf(txn, c.Tenant, c.User)
+	switch {
+	case u == nil:
+		return userNotFound
+	case u.Departed == c.Departed:
+		return accepted
+	case c.Departed:
+		recordOperatorDeparture(txn, u, c.At)
+	}
+	changeUser(txn, u, func(n *directory.User) { n.Departed = c.Departed })
 	return accepted
 }
 
@@ -284,17 +298,18 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 	return accepted
 }
 
-// hasOwner reports whether a tenant has an owner, enabled or not.
+// hasOwner reports whether a tenant has an owner, active or not. Operators configure the directories, so a departure
+// must not let them invite a new owner.
 func hasOwner(txn *memdb.Txn, tenant string) bool {
 	return slices.ContainsFunc(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant), func(u *directory.User) bool {
 		return u.Has(directory.Owner)
 	})
 }
 
-// ownerCanSignIn reports whether a tenant has an enabled owner with a credential.
+// ownerCanSignIn reports whether a tenant has an active owner with a credential.
 func ownerCanSignIn(txn *memdb.Txn, tenant string) bool {
 	return slices.ContainsFunc(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant), func(u *directory.User) bool {
-		return u.Has(directory.Owner) && u.Status == directory.Enabled && u.HasCredential()
+		return u.Has(directory.Owner) && u.Active() && u.HasCredential()
 	})
 }
 

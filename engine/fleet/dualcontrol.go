@@ -24,7 +24,7 @@ func dualControl(view usecase.View, at int64) directory.DualControl {
 			continue
 		}
 		for _, u := range view.Tenant(t.ID).Users() {
-			if u.Status == directory.Enabled && u.Has(directory.Operator) {
+			if u.Active() && u.Has(directory.Operator) {
 				p.Operators = append(p.Operators, u)
 			}
 		}
@@ -41,7 +41,7 @@ func secondApproverError(p directory.DualControl, u *directory.User, what, next 
 	}
 	if len(names) == 0 {
 		return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver, but the other "+
-			"operator was removed less than a day ago; "+
+			"operator was removed or left the directory less than a day ago; "+
 			"retry one day after the removal, or grant the operator role to a user who signs in through an "+
 			"identity provider")
 	}

@@ -84,7 +84,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 				}
 				recovered, back = max(recovered, at), append(back, name)
 			}
-			if u.Status != directory.Enabled || !u.HasCredential() {
+			if !u.Active() || !u.HasCredential() {
 				continue
 			}
 			if u.Has(directory.Operator) {

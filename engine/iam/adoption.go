@@ -14,7 +14,7 @@ import (
 // HasIndependentApprover reports whether another user of the requester's tenant could approve the requester's requests.
 func HasIndependentApprover(view usecase.View, requester *directory.User) bool {
 	request := &directory.Approval{Tenant: requester.Tenant, Requester: requester.ID}
-	return slices.ContainsFunc(approversOf(view, request), func(u *directory.User) bool {
+	return slices.ContainsFunc(approversOf(view.Tenant(request.Tenant)), func(u *directory.User) bool {
 		conflict, _ := conflictingApprover(view, request, u)
 		return u.ID != requester.ID && u.PasswordBy != requester.ID && conflict == nil
 	})

@@ -27,6 +27,9 @@ var (
 	ErrNotCreator = fault.New(fault.Forbidden, "engine.application",
 		"permission denied: you may manage only applications that you created")
 
+	errCertificateOnly = fault.New(fault.Conflict, "engine.application", "the application authenticates only with its "+
+		"client certificate, which a client key or workload binding would bypass; use another application")
+
 	errNoApplication = fault.New(fault.NotFound, "engine.application", "application not found")
 )
 
@@ -174,6 +177,9 @@ func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 		} else if err := p.setKey(ctx, app, spec.Key); err != nil {
 			return nil, err
 		}
+		if spec.ClientKey != nil && app.CertificateOnly() {
+			return nil, errCertificateOnly
+		}
 		if isKMIPClient(p.store.View().Tenant(app.Tenant), app) {
 			app.KMIPCertificate = storedCertificate(spec.Key.Leaf)
 		}
@@ -306,7 +312,13 @@ func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 			cmd.Patterns, cmd.PatternsBefore = &patterns, &current
 			next.PrefixGrants, next.SecretGrants = patterns.Prefixes, patterns.Secrets
 		}
-		return cmd, nil
+		if user == nil || user.Administers() {
+			return cmd, nil
+		}
+		if p.store.View().Cluster().Since5() { // the check below must still hold when the command is applied
+			cmd.TeamBefore, cmd.PatternsBefore = &app.Team, &current
+		}
+		return cmd, checkPolicyInputs(p.store.View().Tenant(app.Tenant), user, app, &next)
 	})
 	if err != nil {
 		return nil, err

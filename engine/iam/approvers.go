@@ -61,7 +61,7 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 	detail += " (by issuing an invitation, password or credential) or could have chosen the approver, so this approval is not " +
 		"independent. "
 	var can, free []string
-	for _, u := range approversOf(view, a) {
+	for _, u := range approversOf(view.Tenant(a.Tenant)) {
 		if u.ID == other.ID || u.ID == approver.ID {
 			continue
 		}
@@ -90,9 +90,9 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 	return fault.New(fault.Forbidden, "engine.approval", strings.TrimSpace(detail))
 }
 
-// approversOf returns the enabled users who may approve or reject a request, sorted by name.
-func approversOf(view usecase.View, a *directory.Approval) []*directory.User {
-	return slices.DeleteFunc(view.Tenant(a.Tenant).Users(), func(u *directory.User) bool {
-		return u.Status != directory.Enabled || u.Service || !rbac.UserMay(u.Roles, rbac.DecideApproval)
+// approversOf returns the active users who may approve or reject a tenant's requests, sorted by name.
+func approversOf(tenant usecase.TenantView) []*directory.User {
+	return slices.DeleteFunc(tenant.Users(), func(u *directory.User) bool {
+		return !u.Active() || u.Service || !rbac.UserMay(u.Roles, rbac.DecideApproval)
 	})
 }

@@ -113,6 +113,9 @@ func (p *Manager) CreateBinding(
 		if err != nil {
 			return nil, err
 		}
+		if app.CertificateOnly() {
+			return nil, errCertificateOnly
+		}
 		claims, err := spec.conditions()
 		if err != nil {
 			return nil, err

@@ -17,9 +17,9 @@ import (
 // minLookupTimeout is the least time that one check may spend on directory requests.
 const minLookupTimeout = 30 * time.Second
 
-// CheckDirectory looks up the provider's users in the directory. On the leader, it then revokes the sessions of users
-// who no longer have access or have been unconfirmed for d.OutageGrace, and updates the roles of the others. The other
-// nodes only record the result, which they need if they become the leader during an outage.
+// CheckDirectory looks up the provider's users in the directory. On the leader, it then stores each verdict, revokes
+// the sessions of users who no longer have access or have been unconfirmed for d.OutageGrace, and updates the roles of
+// the others. The other nodes only record the result, which they need if they become the leader during an outage.
 //
 // The error reports failed writes. DirectoryProvider.Unavailable reports an outage.
 func (p *Manager) CheckDirectory(ctx context.Context, d *DirectoryProvider) error {
@@ -51,12 +51,19 @@ func (p *Manager) CheckDirectory(ctx context.Context, d *DirectoryProvider) erro
 		return nil
 	}
 	var errs []error
+	// The verdicts come first, because they decide who is the last owner or operator when roles are mapped.
+	for i := range found {
+		if u := p.store.View().User(users[i].ID); u != nil {
+			_, err := p.storeVerdict(ctx, u, d.denial(&found[i]))
+			errs = append(errs, err)
+		}
+	}
 	pending := usersWithPendingGrants(p.store.View())
 	for i, u := range users {
 		switch u = p.store.View().User(u.ID); {
-		case u == nil: // deleted during the lookup
+		case u == nil || u.Status != directory.Enabled:
 		case i < len(found):
-			errs = append(errs, p.applyDirectoryResult(ctx, u, d.identity(&found[i]), found[i].Denied, pending[u.ID]))
+			errs = append(errs, p.applyDirectoryResult(ctx, u, d.identity(&found[i]), d.denial(&found[i]), pending[u.ID]))
 		default:
 			errs = append(errs, p.endUnconfirmedSessions(ctx, u, confirmed[u.ID], d.OutageGrace))
 		}
@@ -64,24 +71,27 @@ func (p *Manager) CheckDirectory(ctx context.Context, d *DirectoryProvider) erro
 	return errors.Join(errs...)
 }
 
-// directoryUsers returns a provider's enabled users. Those with sessions come first, in case the lookup times out.
+// directoryUsers returns a provider's users. Those with sessions come first and disabled ones last, in case the lookup
+// times out.
 func directoryUsers(view usecase.View, d *DirectoryProvider) []*directory.User {
 	t := view.TenantNamed(d.Tenant)
 	if t == nil {
 		return nil
 	}
 	tenant := view.Tenant(t.ID)
-	var active, idle []*directory.User
+	var active, idle, disabled []*directory.User
 	for _, u := range tenant.Users() {
 		switch {
-		case u.Issuer != d.issuer() || u.Status != directory.Enabled:
+		case u.Issuer != d.issuer():
+		case u.Status != directory.Enabled:
+			disabled = append(disabled, u)
 		case len(tenant.Sessions(u.ID)) > 0:
 			active = append(active, u)
 		default:
 			idle = append(idle, u)
 		}
 	}
-	return append(active, idle...)
+	return slices.Concat(active, idle, disabled)
 }
 
 // usersWithPendingGrants returns the IDs of the users who have invitations, approval requests or approvals that
@@ -110,15 +120,12 @@ func usersWithPendingGrants(view usecase.View) map[string]bool {
 	return ids
 }
 
-// applyDirectoryResult brings a user's roles and sessions in line with the directory. It leaves the user record
-// enabled, so that an account that is enabled again in the directory can log in without further steps.
+// applyDirectoryResult brings a user's roles and sessions in line with the directory. It leaves the user's status
+// alone, so that an account that is enabled again in the directory can log in without further steps.
 func (p *Manager) applyDirectoryResult(
 	ctx context.Context, u *directory.User, principal *Identity, denied fault.Cause, hasPendingGrants bool,
 ) error {
 	c := p.base.PeriodicCall(u.Tenant)
-	if denied == "" && principal.Rules.ManagesRoles && len(principal.roles()) == 0 {
-		denied = causeRoles
-	}
 	switch {
 	case denied == "" && principal.Rules.ManagesRoles:
 		_, err := p.mapRoles(ctx, c, u, principal)
@@ -129,6 +136,34 @@ func (p *Manager) applyDirectoryResult(
 	r := c.Begin(rbac.EndUserSessions)
 	r.Resource, r.Cause = u.ID, string(denied)
 	return p.base.CommitRecorded(ctx, c, &r, command.EndSessions{Tenant: u.Tenant, User: u.ID})
+}
+
+// denial returns why the directory or the role mapping denies a user access, or "".
+func (d *DirectoryProvider) denial(u *DirectoryUser) fault.Cause {
+	if u.Denied == "" && d.Rules.ManagesRoles && len(d.identity(u).roles()) == 0 {
+		return causeRoles
+	}
+	return u.Denied
+}
+
+// storeVerdict marks a user as departed if denied is not empty, and otherwise clears the mark. It returns the current
+// record, or nil if the write failed or the user was deleted. It does nothing before cluster protocol version 5.
+func (p *Manager) storeVerdict(ctx context.Context, u *directory.User, denied fault.Cause) (*directory.User, error) {
+	departed, action := denied != "", rbac.MarkReturned
+	if u.Departed == departed || !p.store.View().Cluster().Since5() {
+		return u, nil
+	}
+	if departed {
+		action = rbac.MarkDeparted
+	}
+	c := p.base.PeriodicCall(u.Tenant)
+	r := c.Begin(action)
+	r.Resource, r.Cause = u.ID, string(denied)
+	verdict := command.SetUserDeparted{Tenant: u.Tenant, User: u.ID, Departed: departed, At: p.now().UnixMilli()}
+	if err := p.base.CommitRecorded(ctx, c, &r, verdict); err != nil {
+		return nil, err
+	}
+	return p.store.View().User(u.ID), nil
 }
 
 // endUnconfirmedSessions revokes a user's sessions if neither a check nor a login has confirmed the user within the
@@ -161,8 +196,12 @@ func (p *Manager) endUnconfirmedSessions(
 // DefaultOutageGrace is the default of DirectoryProvider.OutageGrace.
 const DefaultOutageGrace = time.Hour
 
-// EndOrphanedSessions revokes the sessions of directory users whose provider is not configured on this node, once
-// DefaultOutageGrace has passed since their login. It does nothing unless this node is the leader.
+// causeNoProvider is the audit cause for the departure of a user whose provider was removed or renamed.
+const causeNoProvider fault.Cause = "provider-removed"
+
+// EndOrphanedSessions handles directory users whose provider is not configured on this node. They cannot log in again,
+// so it marks them as departed. It revokes their sessions once DefaultOutageGrace has passed since their login. It does
+// nothing unless this node is the leader.
 func (p *Manager) EndOrphanedSessions(ctx context.Context) error {
 	if !p.store.Leads() {
 		return nil
@@ -173,7 +212,8 @@ func (p *Manager) EndOrphanedSessions(ctx context.Context) error {
 		d := p.directoryOf(t.Name)
 		for _, u := range view.Tenant(t.ID).Users() {
 			if strings.HasPrefix(u.Issuer, directoryIssuerPrefix) && (d == nil || u.Issuer != d.issuer()) {
-				errs = append(errs, p.endUnconfirmedSessions(ctx, u, time.Time{}, DefaultOutageGrace))
+				_, err := p.storeVerdict(ctx, u, causeNoProvider)
+				errs = append(errs, err, p.endUnconfirmedSessions(ctx, u, time.Time{}, DefaultOutageGrace))
 			}
 		}
 	}

@@ -111,7 +111,7 @@ func (p *Manager) signIn(
 			if err = p.base.Commit(ctx, c, create); err == nil {
 				user = p.store.View().Tenant(tenant.ID).UserIdentified(principal.Issuer, principal.Subject)
 			}
-		} else if principal.Rules.ManagesRoles {
+		} else if user, err = p.storeVerdict(ctx, user, ""); user != nil && principal.Rules.ManagesRoles {
 			user, err = p.mapRoles(ctx, c, user, principal)
 		}
 		switch {

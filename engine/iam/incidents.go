@@ -198,7 +198,7 @@ func findRecovered(
 // newApplicationOwner returns the user with this ID if they are eligible to take over applications.
 func (p *Manager) newApplicationOwner(c *usecase.Call, id string) (*directory.User, error) {
 	u := p.store.View().Tenant(c.Tenant()).User(id)
-	if u == nil || u.Status != directory.Enabled || !rbac.UserMay(u.Roles, rbac.CreateApplication) {
+	if u == nil || !u.Active() || !rbac.UserMay(u.Roles, rbac.CreateApplication) {
 		return nil, fault.BadField("hand_over_to", "must be an enabled user who may create applications")
 	}
 	return u, nil

@@ -107,7 +107,7 @@ func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invit
 	return i, nil
 }
 
-// hasOwner reports whether a tenant has an owner, enabled or not.
+// hasOwner reports whether a tenant has an owner, active or not.
 func hasOwner(tenant usecase.TenantView) bool {
 	return slices.ContainsFunc(tenant.Users(), func(u *directory.User) bool { return u.Has(directory.Owner) })
 }

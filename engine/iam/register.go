@@ -118,6 +118,9 @@ func (p *Manager) registerExisting(
 	if app.Status != directory.Enabled {
 		return Registration{}, fault.New(fault.Conflict, "engine.register", "the application exists but is disabled; enable it first")
 	}
+	if spec.ClientKey != nil && app.CertificateOnly() {
+		return Registration{}, errCertificateOnly
+	}
 	out := Registration{Application: app}
 	for _, name := range spec.Contexts {
 		if g, _ := app.EffectiveGrant(name); !g.Encrypt && !g.Decrypt {

@@ -152,12 +152,7 @@ func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error 
 			" must require at least as many approvers as any other action, or the approval rules could be bypassed by "+
 			"changing them")
 	}
-	deciders := 0
-	for _, u := range tenant.Users() {
-		if u.Status == directory.Enabled && !u.Service && rbac.UserMay(u.Roles, rbac.DecideApproval) {
-			deciders++
-		}
-	}
+	deciders := len(approversOf(tenant))
 	for _, rule := range s.Approvals {
 		if int(rule.Approvers) >= deciders {
 			return fault.New(fault.Conflict, "engine.settings", "the operation "+string(rule.Act)+

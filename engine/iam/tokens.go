@@ -301,6 +301,12 @@ func (p *Manager) RotateTokens(
 		if err := p.setKey(ctx, &next, key); err != nil {
 			return nil, err
 		}
+		if in.ClientKey != nil && next.CertificateOnly() {
+			return nil, errCertificateOnly
+		}
+		if app.CertificateOnly() || next.CertificateOnly() { // the keys do not work, and must not start to work later
+			in.KeepClientKeys = false
+		}
 		next.KMIPCertificate = nil
 		if isKMIPClient(p.store.View().Tenant(app.Tenant), app) {
 			next.KMIPCertificate = storedCertificate(key.Leaf)

@@ -134,7 +134,9 @@ lists the templates. Other flags override the template's settings.`,
 						return base, err
 					}
 				}
-				return c.CreatePolicy(ctx, wire.CreatePolicyRequest{Name: args[0], PolicySpec: o.applyTo(cmd, &base)})
+				created, err := c.CreatePolicy(ctx, wire.CreatePolicyRequest{Name: args[0], PolicySpec: o.applyTo(cmd, &base)})
+				a.warn(created.Warnings)
+				return created, err
 			}, policyView)
 		},
 	}

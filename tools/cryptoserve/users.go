@@ -26,7 +26,7 @@ func userView(u wire.User) table {
 		}
 	}
 	return table{
-		{"id", u.ID}, {"name", u.Name}, {"email", u.Email}, {"roles", u.Roles}, {"status", u.Status}, {"password", u.HasPassword}, {"passkeys", u.Passkeys},
+		{"id", u.ID}, {"name", u.Name}, {"email", u.Email}, {"roles", u.Roles}, {"status", u.Standing()}, {"password", u.HasPassword}, {"passkeys", u.Passkeys},
 		{"identity provider", u.Issuer}, {"created", u.CreatedAt},
 	}
 }
@@ -69,9 +69,11 @@ func (a *app) userCommand() *cobra.Command {
 	return groupCommand("user", "Manage users", []*cobra.Command{
 		a.userCreateCommand(),
 		configureList(a, &cobra.Command{
-			Use: "list", Short: "List users", Long: `List the tenant's users, sorted by name.`, Example: "  cryptoserve user list --output json",
+			Use: "list", Short: "List users", Example: "  cryptoserve user list --output json",
+			Long: `List the tenant's users, sorted by name. A user who no longer has access in the LDAP
+directory is listed as departed.`,
 		}, true, (*client.Client).AllUsers, []any{"NAME", "ID", "ROLES", "STATUS", "PASSWORD", "SERVICE", "EMAIL"}, func(u wire.User) []any {
-			return []any{u.Name, u.ID, u.Roles, u.Status, u.HasPassword, u.Service, u.Email}
+			return []any{u.Name, u.ID, u.Roles, u.Standing(), u.HasPassword, u.Service, u.Email}
 		}),
 		{
 			Use: "show USER", Short: "Show a user", Long: "Show a user's roles and login methods.\n\n" + usersHelp,

@@ -35,7 +35,7 @@ func (p *planner) planPolicy(path string, declared Policy) {
 	want.Contexts, want.Operations = sortedSet(want.Contexts), sortedSet(want.Operations)
 	change := Change{
 		Action: "update", Kind: "policy", Name: want.Name, Fields: diff(current, want), phase: phaseUpdate,
-		needs: rbac.ChangePolicy,
+		needs: rbac.ChangePolicy, Notes: rules.Warnings(want.Expression), // a dry run shows them too
 	}
 	switch {
 	case !exists:
@@ -60,7 +60,11 @@ func (p *planner) planPolicy(path string, declared Policy) {
 		} else {
 			saved, err = p.client.CreatePolicy(ctx, wire.CreatePolicyRequest{Name: want.Name, PolicySpec: spec})
 		}
-		change.Notes = append(change.Notes, saved.Warnings...)
+		for _, warning := range saved.Warnings {
+			if !slices.Contains(change.Notes, warning) {
+				change.Notes = append(change.Notes, warning)
+			}
+		}
 		return err
 	}
 	p.add(change)

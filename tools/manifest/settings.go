@@ -197,7 +197,7 @@ func (p *planner) checkApprovers(ctx context.Context, approvals []wire.ApprovalR
 	}
 	approvers := 0
 	for _, u := range users {
-		if u.Status == active && !u.Service && slices.ContainsFunc(u.Roles, func(role string) bool {
+		if u.Standing() == active && !u.Service && slices.ContainsFunc(u.Roles, func(role string) bool {
 			return rbac.UserMay([]directory.Role{directory.Role(role)}, rbac.DecideApproval)
 		}) {
 			approvers++

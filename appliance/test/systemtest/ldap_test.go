@@ -51,6 +51,9 @@ func TestLDAP(t *testing.T) {
 		status, _, _ := d.with(session.Token).do(http.MethodGet, me, nil)
 		return status == http.StatusUnauthorized
 	})
+	if u := requestOK[wire.User](alice, http.MethodGet, "/api/v1/users/"+session.User.ID, nil); !u.Departed || u.Status != "active" {
+		t.Errorf("the disabled user is %+v", u)
+	}
 
 	slapd.Stop()
 	waitFor(t, "the finding", unavailable)

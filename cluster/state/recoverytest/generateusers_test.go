@@ -71,6 +71,10 @@ var userCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		u := g.user()
+		return command.SetUserDeparted{Tenant: u.Tenant, User: u.ID, Departed: g.IntN(3) == 0, At: g.now}
+	},
+	func(g *gen) command.Command {
+		u := g.user()
 		if u.Password != "" && g.IntN(4) == 0 {
 			return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: u.Password + "+", RehashOf: u.Password}
 		}

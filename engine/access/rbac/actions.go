@@ -218,6 +218,8 @@ var (
 	EnableUser       = define("user.enable", admins, mutating, NoConfirm, EventEnable)
 	DeleteUser       = define("user.delete", admins, mutating, ConfirmName, EventDelete)
 	ResetPassword    = define("user.password-reset", admins, mutating, ConfirmPlan, EventUpdate)
+	MarkDeparted     = define("user.depart", appliance, mutating, NoConfirm, EventDisable)
+	MarkReturned     = define("user.return", appliance, mutating, NoConfirm, EventEnable)
 	EndUserSessions  = define("user.sessions-end", admins, mutating, ConfirmPlan, EventUpdate)
 	RemovePasskeys   = define("user.passkeys-remove", admins, mutating, ConfirmPlan, EventUpdate)
 	ContainUser      = define("incident.person", admins, mutating, ConfirmName, EventUpdate)

@@ -28,6 +28,9 @@
 //	data.size                          int        bytes
 //	now                                timestamp  UTC
 //
+// Each variable declares its source. Developers choose identity.name, .team and .environment, and the part of identity.id
+// that repeats the name; see Warnings.
+//
 // Each dotted name is a single typed variable rather than an object field, so a misspelled name is a compile error and
 // no value can be missing at evaluation.
 //

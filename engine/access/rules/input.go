@@ -103,47 +103,48 @@ const (
 
 // variable is a name that rules can reference.
 type variable struct {
-	name string
-	typ  *cel.Type
-	get  func(*Input) ref.Val
+	name   string
+	source source
+	typ    *cel.Type
+	get    func(*Input) ref.Val
 }
 
 // variables lists all variables available to rules.
 var variables = []variable{
-	stringVariable("algorithm.name", func(in *Input) string { return in.Algorithm.Name }),
-	intVariable("algorithm.key_bits", func(in *Input) int64 { return int64(in.Algorithm.KeyBits) }),
-	intVariable("algorithm.security_bits", func(in *Input) int64 { return int64(in.Algorithm.SecurityBits) }),
-	boolVariable("algorithm.quantum_resistant", func(in *Input) bool { return in.Algorithm.QuantumResistant }),
-	boolVariable("algorithm.hardware_acceleration", func(in *Input) bool { return in.Algorithm.HardwareAcceleration }),
-	boolVariable("algorithm.approved", func(in *Input) bool { return in.Algorithm.Approved }),
-	stringVariable("algorithm.mode", func(in *Input) string { return in.Algorithm.Mode }),
-	stringVariable("algorithm.cipher", func(in *Input) string { return in.Algorithm.Cipher }),
+	stringVariable("algorithm.name", fromOperation, func(in *Input) string { return in.Algorithm.Name }),
+	intVariable("algorithm.key_bits", fromOperation, func(in *Input) int64 { return int64(in.Algorithm.KeyBits) }),
+	intVariable("algorithm.security_bits", fromOperation, func(in *Input) int64 { return int64(in.Algorithm.SecurityBits) }),
+	boolVariable("algorithm.quantum_resistant", fromOperation, func(in *Input) bool { return in.Algorithm.QuantumResistant }),
+	boolVariable("algorithm.hardware_acceleration", fromOperation, func(in *Input) bool { return in.Algorithm.HardwareAcceleration }),
+	boolVariable("algorithm.approved", fromOperation, func(in *Input) bool { return in.Algorithm.Approved }),
+	stringVariable("algorithm.mode", fromOperation, func(in *Input) string { return in.Algorithm.Mode }),
+	stringVariable("algorithm.cipher", fromOperation, func(in *Input) string { return in.Algorithm.Cipher }),
 
-	stringVariable("context.name", func(in *Input) string { return in.Context.Name }),
-	stringVariable("context.sensitivity", func(in *Input) string { return in.Context.Sensitivity }),
-	boolVariable("context.pii", func(in *Input) bool { return in.Context.PII }),
-	boolVariable("context.phi", func(in *Input) bool { return in.Context.PHI }),
-	boolVariable("context.pci", func(in *Input) bool { return in.Context.PCI }),
-	boolVariable("context.notification_required", func(in *Input) bool { return in.Context.NotificationRequired }),
-	{frameworksName, cel.ListType(cel.StringType), func(in *Input) ref.Val {
+	stringVariable("context.name", fromOperation, func(in *Input) string { return in.Context.Name }),
+	stringVariable("context.sensitivity", fromAdministrator, func(in *Input) string { return in.Context.Sensitivity }),
+	boolVariable("context.pii", fromAdministrator, func(in *Input) bool { return in.Context.PII }),
+	boolVariable("context.phi", fromAdministrator, func(in *Input) bool { return in.Context.PHI }),
+	boolVariable("context.pci", fromAdministrator, func(in *Input) bool { return in.Context.PCI }),
+	boolVariable("context.notification_required", fromAdministrator, func(in *Input) bool { return in.Context.NotificationRequired }),
+	{frameworksName, fromAdministrator, cel.ListType(cel.StringType), func(in *Input) ref.Val {
 		return types.NewStringList(types.DefaultTypeAdapter, in.Context.Frameworks)
 	}},
-	{"context.protection_lifetime_years", cel.DoubleType, func(in *Input) ref.Val {
+	{"context.protection_lifetime_years", fromAdministrator, cel.DoubleType, func(in *Input) ref.Val {
 		return types.Double(in.Context.ProtectionLifetimeYears)
 	}},
-	stringVariable("context.frequency", func(in *Input) string { return in.Context.Frequency }),
-	stringVariable("context.audit_level", func(in *Input) string { return in.Context.AuditLevel }),
+	stringVariable("context.frequency", fromAdministrator, func(in *Input) string { return in.Context.Frequency }),
+	stringVariable("context.audit_level", fromAdministrator, func(in *Input) string { return in.Context.AuditLevel }),
 
-	stringVariable("identity.id", func(in *Input) string { return in.Identity.ID }),
-	stringVariable("identity.name", func(in *Input) string { return in.Identity.Name }),
-	stringVariable("identity.team", func(in *Input) string { return in.Identity.Team }),
-	stringVariable("identity.type", func(in *Input) string { return in.Identity.Type }),
-	stringVariable("identity.environment", func(in *Input) string { return in.Identity.Environment }),
+	stringVariable("identity.id", fromApplicationName, func(in *Input) string { return in.Identity.ID }),
+	stringVariable("identity.name", fromDeveloper, func(in *Input) string { return in.Identity.Name }),
+	stringVariable("identity.team", fromDeveloper, func(in *Input) string { return in.Identity.Team }),
+	stringVariable("identity.type", fromAppliance, func(in *Input) string { return in.Identity.Type }),
+	stringVariable("identity.environment", fromDeveloper, func(in *Input) string { return in.Identity.Environment }),
 
-	stringVariable("operation", func(in *Input) string { return in.Operation }),
-	stringVariable("operation_class", func(in *Input) string { return in.Class }),
-	intVariable(SizeName, func(in *Input) int64 { return in.Bytes }),
-	{nowName, cel.TimestampType, func(in *Input) ref.Val { return types.Timestamp{Time: in.Time.UTC()} }},
+	stringVariable("operation", fromOperation, func(in *Input) string { return in.Operation }),
+	stringVariable("operation_class", fromOperation, func(in *Input) string { return in.Class }),
+	intVariable(SizeName, fromOperation, func(in *Input) int64 { return in.Bytes }),
+	{nowName, fromAppliance, cel.TimestampType, func(in *Input) ref.Val { return types.Timestamp{Time: in.Time.UTC()} }},
 }
 
 // Names of variables that need special handling.
@@ -162,16 +163,16 @@ var variableByName = func() map[string]*variable {
 	return m
 }()
 
-func stringVariable(name string, get func(*Input) string) variable {
-	return variable{name, cel.StringType, func(in *Input) ref.Val { return types.String(get(in)) }}
+func stringVariable(name string, from source, get func(*Input) string) variable {
+	return variable{name, from, cel.StringType, func(in *Input) ref.Val { return types.String(get(in)) }}
 }
 
-func intVariable(name string, get func(*Input) int64) variable {
-	return variable{name, cel.IntType, func(in *Input) ref.Val { return types.Int(get(in)) }}
+func intVariable(name string, from source, get func(*Input) int64) variable {
+	return variable{name, from, cel.IntType, func(in *Input) ref.Val { return types.Int(get(in)) }}
 }
 
-func boolVariable(name string, get func(*Input) bool) variable {
-	return variable{name, cel.BoolType, func(in *Input) ref.Val { return types.Bool(get(in)) }}
+func boolVariable(name string, from source, get func(*Input) bool) variable {
+	return variable{name, from, cel.BoolType, func(in *Input) ref.Val { return types.Bool(get(in)) }}
 }
 
 // fields returns the field names of the variables that start with root and a dot, in the order of the variables table.

@@ -15,6 +15,8 @@ type ChangeApplication struct {
 	// require cluster protocol version 4.
 	Patterns       *directory.PatternGrants `cbor:"7,keyasint,omitempty"`
 	PatternsBefore *directory.PatternGrants `cbor:"8,keyasint,omitempty"`
+	// TeamBefore, if not nil, must equal the current team.
+	TeamBefore *string `cbor:"9,keyasint,omitempty" since:"5"`
 }
 
 // GuardedApplication wraps a command that an application issued, as Guarded does for a user. The inner command is

@@ -36,7 +36,7 @@ var notAuthored = map[string]string{
 		ScheduleTenantDeletion SetApplicationStatus SetBackupSchedule SetContextStatus SetCustodians SetKeyDisabled
 		SetKeyRotation SetMinimumVersion SetSecretDeleted SetStandby SetTenantStatus SetUserRoles SetUserStatus
 		SetVersionState ShredLegacy ShredSecrets StartHistory Tick TouchSession UpdateKMIPObject UpdateMember
-		UseAuthority UsePasskey WaiveStandbys ExpireKMIPLocks`,
+		SetUserDeparted UseAuthority UsePasskey WaiveStandbys ExpireKMIPLocks`,
 }
 
 // notApprovable lists the commands that do not implement Approvable, by reason. A command that makes stored material
@@ -71,7 +71,7 @@ var notApprovable = map[string]string{
 		SetApplicationStatus SetAuditHold SetBackupSchedule SetContextStatus SetCustodians SetIssuerKeys
 		SetKeyDisabled SetKeyRotation SetMinimumVersion SetPassword SetSecretDeleted SetSecretMetadata SetStandby
 		SetTenantStatus SetUserRoles SetUserStatus SetVersionState StartHistory Tick TouchSession
-		UpdateMember UseAuthority UsePasskey WaiveStandbys`,
+		UpdateMember SetUserDeparted UseAuthority UsePasskey WaiveStandbys`,
 }
 
 // checkDeclared requires every command either to implement I or to be listed in exceptions.

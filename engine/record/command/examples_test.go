@@ -378,6 +378,7 @@ var examples = [len(kinds)]Command{
 	137: FinishRestore{Restore: 7, Seen: stamp.Vector{{History: 3, Count: 9}}},
 	138: StartHistory{History: 7, At: 1760000000114},
 	139: ExpireKMIPLocks{Tenant: tenantID, At: 1760000000130},
+	140: SetUserDeparted{Tenant: tenantID, User: userID, Departed: true, At: 1760000000145},
 }
 
 var fullSecretVersion = directory.SecretVersion{
@@ -447,6 +448,11 @@ var extendedExamples = map[string]Command{
 	"ChangeApplication-patterns": func() Command {
 		c := example[ChangeApplication]()
 		c.Patterns, c.PatternsBefore = &fullPatterns, &fullPatterns
+		return c
+	}(),
+	"ChangeApplication-team": func() Command {
+		c := example[ChangeApplication]()
+		c.Patterns, c.PatternsBefore, c.TeamBefore = &fullPatterns, &fullPatterns, new("web")
 		return c
 	}(),
 	"CreateApplication-kmip": CreateApplication{fullKMIPClient()},

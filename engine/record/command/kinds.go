@@ -152,6 +152,7 @@ var kinds = [...]kind{
 	137: kindOf[FinishRestore](5),
 	138: kindOf[StartHistory](5),
 	139: kindOf[ExpireKMIPLocks](5),
+	140: kindOf[SetUserDeparted](5),
 }
 
 // kind describes one command type.

@@ -143,6 +143,10 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the application's grants were changed in between: read them again",
 		"the application's grants were modified concurrently; reload them and retry",
 	},
+	{
+		"the application's team was changed concurrently; read the application again and retry",
+		"the application's team was modified concurrently; reload the application and retry",
+	},
 	{"the cluster exists already", "the cluster is already initialized"},
 	{
 		"the cluster has %d %s, as many as it can have: delete those that nobody needs",

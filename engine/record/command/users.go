@@ -18,6 +18,15 @@ type SetUserStatus struct {
 	Status directory.Status `cbor:"3,keyasint"`
 }
 
+// SetUserDeparted stores a directory's verdict on one of its users. A departure withdraws the user's pending approvals,
+// requests and invitations, and prevents new sessions. It applies even to the last owner or operator.
+type SetUserDeparted struct {
+	Tenant   string `cbor:"1,keyasint"`
+	User     string `cbor:"2,keyasint"`
+	Departed bool   `cbor:"3,keyasint,omitempty"`
+	At       int64  `cbor:"4,keyasint"`
+}
+
 // DeleteUser deletes a user and their sessions.
 type DeleteUser struct {
 	Tenant string `cbor:"1,keyasint"`

@@ -60,6 +60,7 @@ func user(u *directory.User) *object {
 	set(o, "issuer", u.Issuer)
 	set(o, "subject", u.Subject)
 	o.mark("service", u.Service)
+	o.mark("departed", u.Departed)
 	o.hidden("password", u.Password)
 	set(o, "password_set_by", u.PasswordBy)
 	for i := range u.Passkeys {

@@ -108,6 +108,10 @@ func (a *Application) Grant(context string) (Grant, bool) {
 	return a.Grants[i], true
 }
 
+// CertificateOnly reports whether a client certificate is the application's only key. Nothing else authenticates such an
+// application, except a token from a login with that certificate.
+func (a *Application) CertificateOnly() bool { return len(a.Certificate) > 0 && len(a.PublicKey) == 0 }
+
 // MaxAccessTokenLifetime is the maximum lifetime of an access token, including an allowance for clock skew, in
 // milliseconds.
 const MaxAccessTokenLifetime = 61 * 60 * 1000

@@ -46,7 +46,7 @@ type Cluster struct {
 	Backups *BackupSchedule `cbor:"8,keyasint,omitempty"`
 	// TwoPeople enables dual control for operations that expose every tenant's data.
 	//
-	// OperatorEnded is when an operator last removed one of their own possible second approvers. Dual control stays in
+	// OperatorEnded is when an operator last removed a possible second approver, or one departed. Dual control stays in
 	// force for a day after such a removal, even if no second approver is left.
 	TwoPeople     bool  `cbor:"9,keyasint,omitempty"`
 	OperatorEnded int64 `cbor:"10,keyasint,omitempty"`

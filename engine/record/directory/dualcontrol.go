@@ -10,7 +10,7 @@ const dualControlGraceMillis = 24 * 60 * 60 * 1000
 // such an operation requires two operators whenever two independent operators exist.
 type DualControl struct {
 	Cluster *Cluster
-	// Operators lists the enabled operators of all tenants. The First function returns a tenant's first user.
+	// Operators lists the active operators of all tenants. The First function returns a tenant's first user.
 	Operators []*User
 	First     func(tenant string) string
 	// At is the time of the evaluation.
@@ -38,15 +38,17 @@ func (p DualControl) SecondApprovers(u *User) []*User {
 // Satisfied reports whether approver may complete an operation that initiator began. If dual control is enabled, the
 // two must be independent operators. That requirement is waived if no operator qualifies as a second approver for the
 // approving user, except during the grace period after Cluster.OperatorEnded. A nil initiator, such as a deleted user,
-// does not count as independent. Under dual control, a service user can begin an operation but never complete one.
+// does not count as independent. Under dual control, a service user can begin an operation but never complete one. From
+// cluster protocol version 5 on, both users must be active.
 func (p DualControl) Satisfied(initiator, approver *User) bool {
 	if p.Cluster == nil || !p.Cluster.TwoPeople || !p.Cluster.Since3() {
 		return true
 	}
-	if approver.Service {
+	counts := func(u *User) bool { return u != nil && (u.Active() || !p.Cluster.Since5()) }
+	if approver.Service || !counts(approver) {
 		return false
 	}
-	if initiator != nil && p.independent(initiator, approver) && initiator.Recovered(p.At) == 0 && approver.Recovered(p.At) == 0 {
+	if counts(initiator) && p.independent(initiator, approver) && initiator.Recovered(p.At) == 0 && approver.Recovered(p.At) == 0 {
 		return true
 	}
 	ended := p.Cluster.OperatorEnded

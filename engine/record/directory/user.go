@@ -70,6 +70,9 @@ type User struct {
 	// Service marks an account for automation. It authenticates only with credentials that an administrator issued,
 	// and is never an approver. Controls includes its creator and everyone who has issued it a credential.
 	Service bool `cbor:"16,keyasint,omitempty"`
+	// Departed is set while the user's LDAP directory denies them access or is no longer configured. Unlike Status, it
+	// follows the directory, and no user can change it.
+	Departed bool `cbor:"20,keyasint,omitempty" since:"5"`
 	// Rekeyed is the latest change of the password, and Contained the latest incident response for this user.
 	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
@@ -83,11 +86,15 @@ func (u *User) Has(r Role) bool { return slices.Contains(u.Roles, r) }
 // HasCredential reports whether the user has a way to sign in: a password, an identity provider account or a passkey.
 func (u *User) HasCredential() bool { return u.Password != "" || u.Issuer != "" || len(u.Passkeys) > 0 }
 
-// IsLastWithRole reports whether u is enabled and has role r, and no other enabled user in the given list has that role.
+// Active reports whether the user is enabled and has not left their directory. Only active users count as owners,
+// operators or approvers.
+func (u *User) Active() bool { return u.Status == Enabled && !u.Departed }
+
+// IsLastWithRole reports whether u is active and has role r, and no other active user in the given list has that role.
 // Service users do not count.
 func (u *User) IsLastWithRole(r Role, of []*User) bool {
-	return u.Status == Enabled && u.Has(r) && !u.Service && !slices.ContainsFunc(of, func(o *User) bool {
-		return o.ID != u.ID && o.Status == Enabled && o.Has(r) && !o.Service
+	return u.Active() && u.Has(r) && !u.Service && !slices.ContainsFunc(of, func(o *User) bool {
+		return o.ID != u.ID && o.Active() && o.Has(r) && !o.Service
 	})
 }
 

@@ -1573,6 +1573,7 @@ class User(TypedDict):
     issuer: str
     created_at: str
     service: NotRequired[bool]
+    departed: NotRequired[bool]
 
 
 class ServiceCredential(TypedDict):

@@ -1,0 +1,44 @@
+package iam
+
+import (
+	"slices"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/access/rules"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// PolicyIdentity returns the policy variables that describe an application, which may be nil.
+func PolicyIdentity(app *directory.Application) rules.Identity {
+	identity := rules.Identity{Type: rbac.KindApplication.String()}
+	if app != nil {
+		identity.ID, identity.Name, identity.Team, identity.Environment = app.ID, app.Name, app.Team, app.Environment
+	}
+	return identity
+}
+
+// checkPolicyInputs keeps a user who is not an administrator from changing what a policy reads about an application with
+// an administrator's grant. Every policy counts, because an administrator may enable it or widen its scope later.
+func checkPolicyInputs(tenant usecase.TenantView, user *directory.User, app, next *directory.Application) error {
+	before, after := PolicyIdentity(app), PolicyIdentity(next)
+	if before == after || !hasAdministratorGrant(tenant, user, next) {
+		return nil
+	}
+	for _, policy := range tenant.Policies() {
+		if name := rules.ChangedVariable(policy.Expression, before, after); name != "" {
+			return fault.New(fault.Forbidden, "engine.application", "policy "+policy.Name+" reads "+name+", and the "+
+				"application has a grant from an administrator; ask an administrator to change the value")
+		}
+	}
+	return nil
+}
+
+// hasAdministratorGrant reports whether an application has a grant that the user could not issue. Without one, the user
+// could create an application with the same grants and any attributes.
+func hasAdministratorGrant(tenant usecase.TenantView, user *directory.User, app *directory.Application) bool {
+	return !app.PatternGrants().Empty() || slices.ContainsFunc(app.Grants, func(g directory.Grant) bool {
+		return checkGrantChange(user, tenant.Context(g.Context), directory.Grant{}, g) != nil
+	})
+}
