@@ -166,7 +166,7 @@ func TestWorkloadTokens(t *testing.T) {
 		}
 	}
 
-	for _, subject := range []string{shopSubject, "unbound"} {
+	for _, subject := range []string{shopSubject, shopSubject + "-Us3ast1a", "unbound"} {
 		f.encryptAs(f.workloadToken(1, "1", jwt.MapClaims{"sub": subject}))
 		records := f.Audit.Records()
 		if r := records[len(records)-1]; r.Workload != subject || r.Tenant != f.app.Tenant {

@@ -45,7 +45,9 @@ func readStores[T any](
 		t, err = e.storeTenant(c, user, tenant)
 	}
 	if err == nil {
-		out, err = read(t)
+		if out, err = read(t); err == nil {
+			c.KeepName(resource) // a key store, which only the node's configuration lists
+		}
 	}
 	if err == nil { // the read lease may have expired while the store was called
 		err = e.base.RecheckUser(c, action)

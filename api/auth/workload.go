@@ -203,7 +203,10 @@ func (w *workloadVerifier) match(
 	if reason != "" {
 		return nil, workloadError(reason)
 	}
-	subject := redact.Text(t.claims.Subject)
+	subject, bindings := t.claims.Subject, view.Tenant(issuer.Tenant).IssuerBindings(issuer.ID)
+	if !slices.ContainsFunc(bindings, t.matches) { // the subject of a binding is a name, whatever it looks like
+		subject = redact.Text(subject)
+	}
 	deny := func(reason fault.Cause) error {
 		e := workloadError(reason)
 		e.Tenant, e.Subject = issuer.Tenant, subject
@@ -214,7 +217,7 @@ func (w *workloadVerifier) match(
 		return nil, deny(reason)
 	}
 	var binding *directory.WorkloadBinding
-	for _, b := range view.Tenant(issuer.Tenant).IssuerBindings(issuer.ID) {
+	for _, b := range bindings {
 		switch {
 		case !t.matches(b):
 		case binding == nil:

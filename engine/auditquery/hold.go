@@ -108,6 +108,7 @@ func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref str
 			c.AffectAs(found.Tenant, r.Resource)
 			r.Resource = found.ID // the operators of the auditor's tenant can read this record
 		}
+		c.KeepName(r.Resource)
 		return command.ReleaseAuditHold{ID: found.ID}, nil
 	})
 }

@@ -151,6 +151,7 @@ func (p *Manager) DeleteBinding(ctx context.Context, c *usecase.Call, id string)
 			return nil, err
 		}
 		r.Resource = Binding{b, tenant.Issuer(b.Issuer)}.auditResource()
+		c.KeepName(r.Resource)
 		return command.DeleteBinding{Tenant: b.Tenant, Binding: b.ID}, nil
 	})
 }

@@ -5,7 +5,6 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/redact"
 )
 
 // Finish writes the final audit record of an operation that ended with err, and returns the error to send to the
@@ -29,7 +28,10 @@ func (b *Base) Finish(c *Call, r *audit.Record, err error) error {
 
 // Record writes an audit record and stores its receipt in the call.
 func (b *Base) Record(c *Call, r *audit.Record) error {
-	redactRecord(r)
+	// Redaction depends on the outcome, so the operation's next record starts from the original text again.
+	resource, context, keyID := r.Resource, r.Context, r.KeyID
+	defer func() { r.Resource, r.Context, r.KeyID = resource, context, keyID }()
+	b.redactRecord(c, r)
 	if c.UserAgent != "" && b.Since3() { // older releases cannot open an audit log with this field
 		r.UserAgent = b.userAgents.redact(c.UserAgent)
 	}
@@ -64,20 +66,6 @@ func (b *Base) appendCopy(r *audit.Record) (audit.Receipt, error) {
 	*copied = audit.Record{}
 	recordPool.Put(copied)
 	return receipt, err
-}
-
-// redactRecord redacts secrets that a caller sent in the wrong field, such as a token as an ID or a password as a name.
-// If the operation succeeded, the context name and key ID refer to existing objects, so only r.Resource is scanned.
-func redactRecord(r *audit.Record) {
-	if r.Code == fault.NotFound.Code() || r.Code == fault.Malformed.Code() {
-		r.Resource = redact.Path(r.Resource) // names no existing object, so it may be a secret
-	} else {
-		r.Resource = redact.Text(r.Resource)
-	}
-	if r.Result != audit.Success {
-		r.RequestID, r.Algorithm = redact.Text(r.RequestID), redact.Text(r.Algorithm)
-		r.Context, r.KeyID = redact.Name(r.Context), redact.Name(r.KeyID)
-	}
 }
 
 func auditResult(err error) (audit.Result, string) {

@@ -44,6 +44,8 @@ type Call struct {
 	periodic bool
 	// effects holds the old and new values for the next outcome record, or is nil. See values.go.
 	effects *effects
+	// names holds texts that the audit records of the current operation do not redact. See auditnames.go.
+	names []string
 }
 
 // Tenant returns the subject's tenant, or "" if the call is unauthenticated.
@@ -67,7 +69,7 @@ func (c *Call) Caller() quota.Caller {
 // record for action.
 func (c *Call) Begin(action rbac.Action) audit.Record {
 	c.lease, c.epoch, c.spent, c.prepaid = 0, 0, charges{}, charges{}
-	c.affected = affected{}
+	c.affected, c.names = affected{}, nil
 	r := audit.Record{RequestID: c.RequestID, Source: c.Source, Action: string(action)}
 	if s := c.Subject; s != nil {
 		r.Tenant, r.Subject, r.Kind = s.Tenant, s.ID, s.Kind.String()

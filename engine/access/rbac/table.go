@@ -147,6 +147,11 @@ func (a Action) Event() Event { return rows[a].event }
 // Mutating reports whether an audit search treats the action as a change.
 func (a Action) Mutating() bool { return rows[a].traits&mutating != 0 }
 
+// Creates reports whether the action can create the object that it names.
+func (a Action) Creates() bool {
+	return rows[a].event == EventCreate || a == WriteSecret || a == SetSecretMetadata || a == SetAuditHold
+}
+
 // ClassOf returns how an action uses a key, or keys.ClassUnknown if it uses none.
 func ClassOf(a Action) keys.Class {
 	switch t := rows[a].traits; {

@@ -131,7 +131,7 @@ func (o *object) mark(field string, b bool) {
 	}
 }
 
-// note adds free text, into which a user may have pasted a credential.
+// note adds free text, into which a user may have pasted a credential. A name is not free text.
 func (o *object) note(field, text string) { o.put(field, value{redact.Text(text), text}) }
 
 // time adds a time in Unix milliseconds.

@@ -154,3 +154,18 @@ func TestValues(t *testing.T) {
 		t.Errorf("got  %v\nwant %s", got, want)
 	}
 }
+
+func TestNamesAreNotRedacted(t *testing.T) {
+	const name = "K8s-Us3ast1a"
+	ref := directory.SecretRef{Store: "kv", Path: name}
+	for _, record := range []any{
+		&directory.Secret{SecretRef: ref},
+		&directory.SecretVersion{SecretRef: ref},
+		&directory.Secret{SecretRef: ref, Object: &directory.Object{Names: []directory.ObjectName{{Value: name}}}},
+		&directory.OpaqueToken{Name: name},
+	} {
+		if got := fmt.Sprint(Of([]command.Write{{New: record}})); !strings.Contains(got, name) || strings.Contains(got, "withheld") {
+			t.Errorf("%T: %s", record, got)
+		}
+	}
+}

@@ -2,15 +2,13 @@ package diff
 
 import (
 	"fmt"
-	"strings"
 
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/redact"
 )
 
 // describeKMIPObject omits the digest, which would let a reader of the log guess a password.
 func describeKMIPObject(s *directory.Secret) *object {
-	o, k := newObject("kmip-object", s.Tenant, redact.Text(s.Name()), ""), s.Object
+	o, k := newObject("kmip-object", s.Tenant, s.Name(), ""), s.Object
 	set(o, "type", k.Type)
 	set(o, "algorithm", k.Algorithm)
 	set(o, "length", k.Length)
@@ -37,7 +35,7 @@ func describeKMIPObject(s *directory.Secret) *object {
 	for _, name := range k.Names {
 		names = append(names, name.Value)
 	}
-	o.note("names", strings.Join(names, ","))
+	list(o, "names", names)
 	// Like labels, these hold arbitrary client data, so the log shows only that they changed.
 	if len(k.Links)+len(k.Attributes) > 0 {
 		o.hidden("attributes", fmt.Sprintf("%#v%#v", k.Links, k.Attributes))

@@ -11,7 +11,7 @@ func opaqueToken(t *directory.OpaqueToken) *object {
 	o.routine = t.Kind.FromLogin()
 	set(o, "application", t.Application)
 	set(o, "kind", t.Kind)
-	o.note("name", t.Name)
+	set(o, "name", t.Name)
 	set(o, "ttl", time.Duration(t.TTL)*time.Millisecond)
 	o.time("not_after", t.NotAfter)
 	set(o, "parent", t.Parent)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/redact"
 )
 
 func describeSecrets(record any) *object {
@@ -19,7 +18,7 @@ func describeSecrets(record any) *object {
 		if r.Object != nil {
 			return describeKMIPObject(r)
 		}
-		o := newObject("secret", r.Tenant, redact.Text(r.Name()), "")
+		o := newObject("secret", r.Tenant, r.Name(), "")
 		o.mark("removed", r.Removed)
 		o.mark("require_cas", r.RequireCAS)
 		// Clients copy arbitrary annotations into labels, so the log shows only that they changed.
@@ -30,7 +29,7 @@ func describeSecrets(record any) *object {
 		o.hidden("labels", string(labels))
 		return o
 	case *directory.SecretVersion:
-		o := newObject("secret-version", r.Tenant, redact.Text(r.Name()), fmt.Sprintf("v%d", r.Number))
+		o := newObject("secret-version", r.Tenant, r.Name(), fmt.Sprintf("v%d", r.Number))
 		o.time("deleted_at", r.DeletedAt)
 		o.time("destroy_at", r.DestroyAt)
 		o.note("reason", r.Reason)

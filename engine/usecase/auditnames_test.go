@@ -1,0 +1,190 @@
+package usecase_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/iam"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/usecase"
+)
+
+func TestMain(m *testing.M) { enginetest.Main(m) }
+
+// site has the owner "ann", the store "kv", an application that may use everything, and one that may use nothing.
+type site struct {
+	*enginetest.Node
+	t           *testing.T
+	app, nobody *usecase.Call
+}
+
+func newSite(t *testing.T) *site {
+	s := &site{Node: enginetest.New(t), t: t}
+	s.AddUser(directory.User{ID: "user_ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+	s.Check(errorOf(s.Engine.CreateSecretStore(t.Context(), owner(), "kv")))
+	s.nobody = s.application(iam.ApplicationSpec{Name: "Nobody1a2b3c"})
+	s.app = s.application(iam.ApplicationSpec{
+		Name: "all", SecretGrants: []directory.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
+		PrefixGrants: []directory.PrefixGrant{{Prefix: "K8s", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1}},
+	})
+	return s
+}
+
+func owner() *usecase.Call { return enginetest.UserCall("user_ann") }
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func (s *site) application(spec iam.ApplicationSpec) *usecase.Call {
+	app, err := s.Engine.CreateApplication(s.t.Context(), s.Call(), spec)
+	s.Check(err)
+	return &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}}
+}
+
+// logged returns the text of each audit record that an operation writes.
+func (s *site) logged(operation func() error) (texts []string, err error) {
+	before := len(s.Audit.Records())
+	err = operation()
+	for _, r := range s.Audit.Records()[before:] {
+		texts = append(texts, fmt.Sprintln(r.Action, r.Result, r.Resource, r.Context, r.KeyID, r.Changes))
+	}
+	if len(texts) == 0 {
+		s.t.Helper()
+		s.t.Fatalf("no audit record; error: %v", err)
+	}
+	return texts, err
+}
+
+// names checks that an operation succeeds or fails as expected, and that all of its records have the whole name.
+func (s *site) names(name string, succeeds bool, operation func() error) {
+	s.t.Helper()
+	texts, err := s.logged(operation)
+	if (err == nil) != succeeds {
+		s.t.Errorf("%s: error %v, want success %t", name, err, succeeds)
+	}
+	for _, text := range texts {
+		if !strings.Contains(text, name) || strings.Contains(text, "withheld") {
+			s.t.Errorf("%q is missing in: %s", name, text)
+		}
+	}
+}
+
+func (s *site) reject(resource string, kind fault.Kind) func() error {
+	return func() error {
+		return s.Engine.Reject(s.t.Context(), s.nobody, rbac.Request, resource, fault.New(kind, "test", "rejected"))
+	}
+}
+
+func (s *site) search(q audit.Query) func() error {
+	return func() error {
+		return errorOf(s.Engine.SearchAudit(s.t.Context(), owner(), &auditquery.SearchRequest{Query: q}))
+	}
+}
+
+func TestAuditLogNamesExistingSecrets(t *testing.T) {
+	s, ctx := newSite(t), t.Context()
+	for _, path := range []string{
+		"prod/K8s-Us3ast1a/db", "tenants/01HZX3K9Q7m2Rv8T/db", "ci/token=abcd", "eyJhbGciOiJIUzI1NiJ9", "cs_token_abcdefgh",
+		"Team A/a path of very many words/Pa55w0rd!x", "büro/schlüssel",
+	} {
+		ref, name := secrets.Ref{Store: "kv", Path: path}, "kv/"+path
+		s.names(name, true, func() error { return errorOf(s.Engine.WriteSecret(ctx, s.app, ref, []byte("{}"), nil)) })
+		s.names(name, true, func() error { return errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 0)) })
+		s.names(name, false, func() error { return errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 7)) })
+		s.names(name, false, func() error { return errorOf(s.Engine.ReadSecret(ctx, s.nobody, ref, 0)) })
+		s.names(name, false, s.reject(name, fault.Malformed))
+		s.names(name, true, func() error { return errorOf(s.Engine.PlanAct(ctx, owner(), "secret.destroy", name+"@all")) })
+		s.names(name, true, func() error { return s.Engine.DeleteSecretVersions(ctx, s.app, ref, nil) })
+	}
+	const dir = "tenants/01HZX3K9Q7m2Rv8T"
+	s.names(dir, true, func() error { return errorOf(s.Engine.ListSecrets(ctx, s.app, "kv", dir+"/", usecase.Range{})) })
+	s.names(dir+"/missing", false, func() error {
+		return errorOf(s.Engine.ReadSecret(ctx, s.app, secrets.Ref{Store: "kv", Path: dir + "/missing"}, 0))
+	})
+}
+
+func TestAuditLogNamesOtherExistingObjects(t *testing.T) {
+	s, ctx := newSite(t), t.Context()
+	const context, key, transit, store, user = "K8s-Us3ast1a", "i18nL10nS3cfg", "K8s-SQL2019Prd01a2b", "Us3ast1a2b", "Dr J0hn5on"
+	s.names(context, true, func() error { return errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: context})) })
+	s.names(context, false, func() error {
+		return errorOf(s.Engine.Encrypt(ctx, s.nobody, &engine.EncryptRequest{Context: context}))
+	})
+	s.names(context, true, s.search(audit.Query{Context: context}))
+	s.names(context, true, func() error { return errorOf(s.Engine.RotateContext(ctx, owner(), context)) })
+	s.names(key, true, func() error {
+		return errorOf(s.Engine.CreateKey(ctx, owner(), engine.KeySpec{Name: key, Context: context, Algorithm: "Ed25519"}))
+	})
+	s.names(key, true, func() error {
+		return errorOf(s.Engine.Sign(ctx, s.app, &engine.SignRequest{Key: key, Message: []byte("m")}))
+	})
+	s.names(key, false, func() error {
+		return errorOf(s.Engine.Sign(ctx, s.nobody, &engine.SignRequest{Key: key, Message: []byte("m")}))
+	})
+	version := s.State.View().Tenant(enginetest.TenantID).Object(key).ActiveKey
+	s.names(version, true, func() error { return errorOf(s.Engine.SuspendVersion(ctx, owner(), version, "test")) })
+	s.names(transit, true, func() error {
+		return errorOf(s.Engine.CreateTransitKey(ctx, s.app, engine.TransitKeySpec{Name: transit}))
+	})
+	s.names(store, true, func() error { return errorOf(s.Engine.CreateSecretStore(ctx, owner(), store)) })
+	s.names(store, false, s.reject(store+"/*", fault.Malformed))
+	s.names(store, true, func() error { return s.Engine.DeleteSecretStore(ctx, owner(), store) })
+	s.AddUser(directory.User{ID: "user_john", Name: user, Roles: []directory.Role{directory.Viewer}})
+	s.names(user, false, func() error {
+		return errorOf(s.Engine.Login(ctx, new(usecase.Call), &iam.LoginRequest{Name: user, Password: []byte("wrong")}))
+	})
+	s.names(user, true, s.search(audit.Query{Subject: user, Action: "crypto.sign"}))
+	s.names("Nobody1a2b3c", true, s.search(audit.Query{Subject: "Nobody1a2b3c"}))
+}
+
+func TestCredentialsTypedAsNamesAreWithheld(t *testing.T) {
+	s, ctx := newSite(t), t.Context()
+	const dir = "prod/K8s-Us3ast1a/"
+	s.Check(errorOf(s.Engine.WriteSecret(ctx, s.app, secrets.Ref{Store: "kv", Path: dir + "db"}, []byte("{}"), nil)))
+	s.Check(errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: "K8s-Us3ast1a"})))
+	// A name that exists only in another tenant is not confirmed.
+	s.Apply(command.CreateTenant{Tenant: directory.Tenant{ID: "ten_other", Name: "other", Status: directory.Enabled}})
+	s.CreateApplication("ten_other", "theirs", engine.ContextSpec{Name: "Th3ir5ecr3t"})
+	for _, typed := range []string{enginetest.SessionToken("user_ann"), "Tr0ub4dor&3x", "Th3ir5ecr3t", "password=hunter2"} {
+		ref := secrets.Ref{Store: "kv", Path: dir + typed}
+		for _, operation := range []func() error{
+			func() error { return errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 0)) },
+			func() error { return errorOf(s.Engine.WriteSecret(ctx, s.nobody, ref, []byte("{}"), nil)) },
+			func() error { return errorOf(s.Engine.WriteSecret(ctx, s.app, ref, []byte("{}"), new(uint32(3)))) },
+			func() error { return s.Engine.DeleteSecretVersions(ctx, s.app, ref, nil) },
+			func() error { return errorOf(s.Engine.ListSecrets(ctx, s.app, "kv", ref.Path+"/", usecase.Range{})) },
+			func() error { return errorOf(s.Engine.Encrypt(ctx, s.app, &engine.EncryptRequest{Context: typed})) },
+			func() error { return errorOf(s.Engine.CreateContext(ctx, s.nobody, engine.ContextSpec{Name: typed})) },
+			func() error {
+				return errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: typed + " !"}))
+			},
+			func() error { return errorOf(s.Engine.CreateSecretStore(ctx, owner(), typed+" !")) },
+			func() error {
+				return errorOf(s.Engine.CreateKey(ctx, owner(), engine.KeySpec{Name: "k", Context: typed, Algorithm: "Ed25519"}))
+			},
+			func() error {
+				return errorOf(s.Engine.CreatePolicy(ctx, owner(), engine.PolicySpec{Name: typed + " !", Expression: "true"}))
+			},
+			func() error { return s.Engine.DeletePolicy(ctx, owner(), typed) },
+			func() error { return s.Engine.DeleteContext(ctx, owner(), typed) },
+			s.search(audit.Query{Context: "K8s-Us3ast1a", RequestID: typed}),
+			s.reject(typed+"/K8s-Us3ast1a", fault.Forbidden),
+			s.reject("K8s-Us3ast1a "+typed, fault.Forbidden),
+			s.reject("kv/\x00/"+typed+"//", fault.NotFound),
+		} {
+			texts, _ := s.logged(operation) // some operations succeed without finding anything
+			if i := slices.IndexFunc(texts, func(text string) bool { return strings.Contains(text, typed) }); i >= 0 {
+				t.Errorf("the record has the credential: %s", texts[i])
+			}
+		}
+	}
+}
