@@ -150,6 +150,6 @@ func parseAuditSearch(raw string) (*auditquery.SearchRequest, error) {
 			"context": &w.Context, "key_id": &w.KeyID, "result": &w.Result, "code": &w.Code, "after": &w.After,
 		},
 		times: map[string]*time.Time{"from": &w.From, "to": &w.To},
-		flags: map[string]*bool{"changes": &w.Changes, "missed": &w.Missed},
+		flags: map[string]*bool{"changes": &w.Changes, "missed": &w.Missed, "exact_action": &w.ExactAction},
 	})
 }

@@ -1612,13 +1612,14 @@ paths:
         - { name: request_id, in: query, schema: { type: string } }
         - { name: receipt, in: query, description: "The Audit-Receipt of a response. Selects that record, provided its hash still matches.", schema: { type: string } }
         - { name: subject, in: query, description: The name or ID of an application or user., schema: { type: string } }
-        - { name: action, in: query, schema: { type: string } }
+        - { name: action, in: query, description: "An action. Also matches the variants that a policy on it covers, such as batches and streams.", schema: { type: string } }
         - { name: context, in: query, schema: { type: string } }
         - { name: key_id, in: query, description: "A key version ID, or the name of a key.", schema: { type: string } }
         - { name: result, in: query, description: "One of success, denied, failed or started. Also matches the items of a batch.", schema: { type: string } }
         - { name: code, in: query, description: An error code. Also matches the items of a batch., schema: { type: string } }
         - { name: changes, in: query, description: "Selects operations that changed state. Combined with result, selects operations that could have changed state.", schema: { type: boolean } }
         - { name: missed, in: query, description: Selects changes made by others since the start of the caller's previous session., schema: { type: boolean } }
+        - { name: exact_action, in: query, description: Matches only the given action and none of its variants., schema: { type: boolean } }
         - { name: limit, in: query, description: The maximum number of records. The default is 50., schema: { type: integer, minimum: 1, maximum: 1000 } }
         - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }
       responses:

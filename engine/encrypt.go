@@ -207,7 +207,7 @@ func (e *Engine) recheckEncrypt(
 // reauthorize repeats the authorization that produced p against the current state.
 func (e *Engine) reauthorize(c *usecase.Call, action rbac.Action, p *plan) (*plan, error) {
 	if p.namedKey != nil {
-		return e.authorizeKey(c, p.key.action, p.namedKey.Name) // see namedKeyActions
+		return e.authorizeKey(c, p.key.action, p.namedKey.Name) // see rbac.Action.OnNamedKey
 	}
 	return e.authorize(c, action, p.context.Name)
 }

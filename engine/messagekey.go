@@ -57,13 +57,6 @@ func (e *Engine) OpenMessageKey(ctx context.Context, c *usecase.Call, in *Messag
 	return e.issueMessageKey(ctx, c, rbac.OpenMessageKey, in, e.recoverMessageKey)
 }
 
-// messageKeyActions maps each action that issues a message key to all the actions that the caller must be allowed to
-// perform. Each list starts with the issuing action itself.
-var messageKeyActions = map[rbac.Action][]rbac.Action{
-	rbac.MessageKey:     {rbac.MessageKey, rbac.Encrypt},
-	rbac.OpenMessageKey: {rbac.OpenMessageKey, rbac.Decrypt, rbac.Encrypt},
-}
-
 // issuedKey is a message key with a function that records its usage.
 type issuedKey struct {
 	MessageKeyResult
@@ -71,7 +64,7 @@ type issuedKey struct {
 	countUse func(messages int)
 }
 
-// actionPlan is the authorization decision for one of the actions listed in messageKeyActions.
+// actionPlan is the authorization decision for one of the actions of rbac.Action.MessageKeyActions.
 type actionPlan struct {
 	*plan
 
@@ -162,10 +155,10 @@ func messageKeysDenied(cause string) error {
 }
 
 // authorizeMessageKey checks that the context allows message keys for client-side encryption, and that the subject may
-// perform every action that such a key makes possible (see messageKeyActions).
+// perform every action that such a key makes possible.
 func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, context string) ([]actionPlan, error) {
 	var plans []actionPlan
-	for _, as := range messageKeyActions[action] {
+	for _, as := range action.MessageKeyActions() {
 		p, err := e.authorize(c, as, context)
 		if err != nil {
 			return nil, err

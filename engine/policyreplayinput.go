@@ -62,7 +62,7 @@ func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
 		return [][]loggedUse{{p.use(r, action, class, algorithms, sizeUnknown)}}
 	case rbac.MessageKey, rbac.OpenMessageKey:
 		var uses []loggedUse
-		for _, as := range messageKeyActions[action] {
+		for _, as := range action.MessageKeyActions() {
 			uses = append(uses, p.use(r, as, rbac.ClassOf(as), algorithms, sizeClientSide))
 		}
 		return [][]loggedUse{uses}
@@ -85,7 +85,7 @@ func (p *useDecoder) usesOfItems(r *audit.Entry, action rbac.Action) (all [][]lo
 	// A transit batch has a resource only if it used a named key. See authorizeTransit.
 	namedKey, algorithms := r.Resource != "", p.algorithmsOf(r)
 	if namedKey {
-		action = cmp.Or(namedKeyActions[action], action)
+		action = action.OnNamedKey()
 	}
 	for _, item := range r.Items {
 		size, keyID, ok := parseBatchItem(r, item)

@@ -8,22 +8,6 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// baseAction maps each batch or stream action to the equivalent action on a single message, so that a policy for the
-// single-message action also applies to batches and streams. messageKeyActions does the same for message keys.
-var baseAction = map[rbac.Action]rbac.Action{
-	rbac.EncryptBatch:  rbac.Encrypt,
-	rbac.EncryptStream: rbac.Encrypt,
-	rbac.DecryptBatch:  rbac.Decrypt,
-	rbac.DecryptStream: rbac.Decrypt,
-	rbac.RewrapBatch:   rbac.Rewrap,
-	rbac.MACBatch:      rbac.MAC,
-}
-
-// dataKeyActions are the actions that generate a data key and encrypt it. Policies can treat them as encryptions (see
-// policyOperations). Rewrap actions are not listed: policies never treat a rewrap as an encryption or a decryption,
-// because its caller neither supplies nor sees plaintext.
-var dataKeyActions = []rbac.Action{rbac.DataKey, rbac.DataKeyWrapped}
-
 // policyOperations returns the values of the variable "operation" for which a policy's rule must hold, or nil if the
 // policy does not apply to the action.
 //
@@ -31,13 +15,13 @@ var dataKeyActions = []rbac.Action{rbac.DataKey, rbac.DataKeyWrapped}
 // "protect" instead, the variable holds only the name of the data key operation, so the rule can treat data keys and
 // encryptions differently.
 func policyOperations(p *directory.Policy, context string, action rbac.Action, class keys.Class) (names []string) {
-	for _, a := range []rbac.Action{action, baseAction[action]} {
+	for _, a := range []rbac.Action{action, action.Base()} {
 		if a != "" && p.AppliesTo(context, string(a), className(class)) {
 			names = append(names, operationName(a))
 		}
 	}
 	encrypt := string(rbac.Encrypt)
-	if slices.Contains(dataKeyActions, action) && slices.Contains(p.Operations, encrypt) && p.AppliesTo(context, encrypt, "") {
+	if action.EncryptsDataKey() && slices.Contains(p.Operations, encrypt) && p.AppliesTo(context, encrypt, "") {
 		names = append(names, operationName(rbac.Encrypt))
 	}
 	return names

@@ -15,13 +15,6 @@ var ErrNoTransitKey = fault.New(fault.NotFound, "engine.transit", "key not found
 
 var errUseDeletedKey = fault.New(fault.NotFound, "engine.transit", "the key was deleted; use another key")
 
-// namedKeyActions maps actions on a context's key to the equivalent actions on a named key. A transit request for a
-// named key is authorized as the latter, so that the same policies apply as in the native API.
-var namedKeyActions = map[rbac.Action]rbac.Action{
-	rbac.Encrypt: rbac.KeyEncrypt, rbac.EncryptBatch: rbac.KeyEncrypt,
-	rbac.Decrypt: rbac.KeyDecrypt, rbac.DecryptBatch: rbac.KeyDecrypt,
-}
-
 // authorizeData authorizes an encryption or decryption. A native request names a context, and a transit request names
 // a transit key.
 func (e *Engine) authorizeData(c *usecase.Call, action rbac.Action, name string, transit bool, r *audit.Record) (*plan, error) {
@@ -75,7 +68,7 @@ func (e *Engine) transitPlanFor(c *usecase.Call, action rbac.Action, name string
 	case key.Context.TransitDeleted():
 		return nil, errUseDeletedKey
 	case key.Object != nil:
-		return e.keyPlanFor(c, cmp.Or(namedKeyActions[action], action), name)
+		return e.keyPlanFor(c, action.OnNamedKey(), name)
 	case missing: // the key was created between the two lookups
 		return e.planFor(c, action, name)
 	default:

@@ -26,7 +26,7 @@ func (c *Client) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.Audit
 			values.Set(part[0], part[1])
 		}
 	}
-	for name, wanted := range map[string]bool{"changes": q.Changes, "missed": q.Missed} {
+	for name, wanted := range map[string]bool{"changes": q.Changes, "missed": q.Missed, "exact_action": q.ExactAction} {
 		if wanted {
 			values.Set(name, "true")
 		}

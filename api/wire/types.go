@@ -58,7 +58,7 @@ type AuditQuery struct {
 	RequestID string
 	Receipt   string // selects one record
 	Subject   string // application or user ID
-	Action    string
+	Action    string // also matches the variants that a policy on it covers, such as batches and streams
 	Context   string
 	KeyID     string
 	Result    string // success, denied, failed or started
@@ -67,6 +67,8 @@ type AuditQuery struct {
 	Missed    bool   // only other users' changes between the caller's last two logins
 	Limit     int    // 1 to 1000; 0 means 50
 	After     string // Next from the previous response
+
+	ExactAction bool // Action matches no variants
 }
 
 // AuditUsageQuery selects usage totals.

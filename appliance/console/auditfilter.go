@@ -34,6 +34,7 @@ var advancedAuditFields = []field{
 	{Name: "code", Label: "Error code", Kind: textField},
 	{Name: "request_id", Label: "Request ID", Kind: textField},
 	{Name: "receipt", Label: "Receipt", Kind: textField},
+	{Name: "exact_action", Label: "Exact action, without batches and streams", Kind: checkboxField},
 	{Name: "changes", Label: "Changes only", Kind: checkboxField},
 	{Name: "missed", Label: "Changes by others since my last session", Kind: checkboxField},
 }
@@ -62,6 +63,7 @@ func (f auditFilter) query(now time.Time) wire.AuditQuery {
 		From: timeParameter(f.Get("from")), To: timeParameter(f.Get("to")), RequestID: f.Get("request_id"), Receipt: f.Get("receipt"),
 		Subject: cmp.Or(f.Get("subject_id"), f.Get("subject")), Action: f.Get("action"), Context: f.Get("context"),
 		KeyID: f.Get("key_id"), Result: f.Get("result"), Code: f.Get("code"), Changes: f.Has("changes"), Missed: f.Has("missed"),
+		ExactAction: f.Has("exact_action"),
 	}
 	for _, r := range auditRanges {
 		if r.value == f.Get("range") {

@@ -90,6 +90,9 @@ func TestAuditFilter(t *testing.T) {
 	if want := []string{"range=1h", "subject=user_deleted", "result=denied"}; !slices.Equal(selected, want) || form.AdvancedOpen {
 		t.Errorf("selected %v, want %v; advanced filters expanded: %t", selected, want, form.AdvancedOpen)
 	}
+	if q := parseAuditFilter(url.Values{"exact_action": {"on"}}).query(testNow); !q.ExactAction {
+		t.Error("the query ignores exact_action")
+	}
 	if f.Set("key_id", "key_1"); !f.form(nil, nil).AdvancedOpen {
 		t.Error("an active advanced filter is collapsed")
 	}

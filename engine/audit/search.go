@@ -50,16 +50,20 @@ type Query struct {
 	Subjects []string `json:"subjects,omitempty"`
 	Actions  []string `json:"actions,omitempty"`
 	Except   string   `json:"except,omitempty"`
-	Limit    int      `json:"limit"` // maximum number of records, at least 1; see also maxResultBytes
+	// OnNamedKey lists those of the Actions that match only if they used a named key. Such a record has the key as its
+	// resource, and a context. Earlier releases ignore this field as well.
+	OnNamedKey []string `json:"on_named_key,omitempty"`
+	Limit      int      `json:"limit"` // maximum number of records, at least 1; see also maxResultBytes
 }
 
-// Filter applies q.Actions, q.Subjects and q.Except to a result from a node whose release ignores those fields.
+// Filter applies q.Actions, q.OnNamedKey, q.Subjects and q.Except to a result from a node whose release ignores them.
 func (f *SearchResult) Filter(q *Query) {
 	all := len(f.Records)
 	oldest := earliest(f.Records)
 	f.Records = slices.DeleteFunc(f.Records, func(e Entry) bool {
 		return len(q.Actions) > 0 && !slices.Contains(q.Actions, e.Action) || q.Except != "" && e.Subject == q.Except ||
-			len(q.Subjects) > 0 && !slices.Contains(q.Subjects, e.Subject)
+			len(q.Subjects) > 0 && !slices.Contains(q.Subjects, e.Subject) ||
+			slices.Contains(q.OnNamedKey, e.Action) && (e.Resource == "" || e.Context == "")
 	})
 	if f.Next > 0 && f.Reached.IsZero() && len(f.Records) < all {
 		f.Reached = oldest // the page is no longer full, so report how far the search got
@@ -464,6 +468,10 @@ func (s *search) matches(line []byte) bool {
 		return false
 	}
 	if s.actions != nil && !s.actions[string(actionOf(line))] || s.except != nil && bytes.Contains(line, s.except) {
+		return false
+	}
+	if len(s.OnNamedKey) > 0 && slices.Contains(s.OnNamedKey, string(actionOf(line))) &&
+		(len(textAfter(line, `,"resource":"`)) == 0 || len(textAfter(line, `,"context":"`)) == 0) {
 		return false
 	}
 	if s.From.IsZero() && s.To.IsZero() {

@@ -40,6 +40,14 @@ func (w *SearchRequest) checkFilters() error {
 	return nil
 }
 
+// coverVariants extends the action of q to all actions that a policy on it covers. None of these is a change, so
+// checkFilters has ruled out another list of actions.
+func coverVariants(q *audit.Query) {
+	if always, onNamedKey := rbac.Action(q.Action).Variants(); len(always)+len(onNamedKey) > 0 {
+		q.Action, q.Actions, q.OnNamedKey = "", slices.Concat([]string{q.Action}, always, onNamedKey), onNamedKey
+	}
+}
+
 // resolveFilters replaces a subject's name in q with the IDs of all users and applications that have or had that name,
 // and adds the versions of a named key. It returns a warning if there may be more such subjects.
 func (s *Queries) resolveFilters(ctx context.Context, user *directory.User, q *audit.Query) (warnings []string) {

@@ -73,6 +73,8 @@ type SearchRequest struct {
 	// The Changes flag restricts the search to mutating actions, by default only successful ones. The Missed flag
 	// restricts it further, to changes that other subjects have made since the start of the caller's previous session.
 	Changes, Missed bool
+	// ExactAction turns off the variants that Query.Action otherwise covers; see rbac.Action.Variants.
+	ExactAction bool
 }
 
 var (
@@ -113,6 +115,9 @@ func (w *SearchRequest) resource() string {
 		if part[1] != "" {
 			terms = append(terms, part[0]+"="+part[1])
 		}
+	}
+	if w.ExactAction && w.Action != "" {
+		terms = append(terms, "exact")
 	}
 	if w.Missed {
 		terms = append(terms, "missed")
@@ -161,7 +166,13 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 			q.Result = cmp.Or(q.Result, audit.Success.String())
 		}
 	}
+	if !req.ExactAction {
+		coverVariants(&q)
+	}
 	warnings := s.resolveFilters(ctx, user, &q)
+	if q.Subject != req.Subject {
+		c.KeepName("subject=" + req.Subject)
+	}
 	var since time.Time
 	if req.Missed {
 		if since = s.lastSession(ctx, c, &q); since.IsZero() {

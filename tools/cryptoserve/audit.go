@@ -39,6 +39,9 @@ missing from the result, a note on standard error gives the reason.`,
 			if since > 0 && p.from != "" {
 				return commandUsageError(cmd, "--since and --from cannot be used together")
 			}
+			if q.ExactAction && q.Action == "" {
+				return commandUsageError(cmd, "--exact-action requires --action")
+			}
 			var err error
 			if q.From, q.To, err = p.readText(cmd); err != nil {
 				return err
@@ -61,7 +64,8 @@ missing from the result, a note on standard error gives the reason.`,
 	f := cmd.Flags()
 	f.Var(&since, "since", "search only this recent period, such as 24h or 7d")
 	f.StringVar(&q.Subject, "subject", "", "filter by the name or ID of an application or user")
-	f.StringVar(&q.Action, "action", "", "filter by action, such as crypto.decrypt")
+	f.StringVar(&q.Action, "action", "", "filter by action, such as crypto.decrypt, and its batch and stream variants")
+	f.BoolVar(&q.ExactAction, "exact-action", false, "match only the action itself, without its variants")
 	f.StringVar(&q.Context, "context", "", "filter by context name")
 	f.StringVar(&q.KeyID, "key-id", "", "filter by key version ID or key name")
 	f.StringVar(&q.Result, "result", "", "filter by result: success, denied, failed or started")

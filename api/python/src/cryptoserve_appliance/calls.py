@@ -207,6 +207,7 @@ def search_audit(
     code: Optional[str] = None,
     changes: Optional[bool] = None,
     missed: Optional[bool] = None,
+    exact_action: Optional[bool] = None,
     limit: Optional[int] = None,
     after: Optional[str] = None,
 ) -> Request[wire.AuditResponse]:
@@ -214,7 +215,7 @@ def search_audit(
     return Request(
         "GET",
         "/api/v1/audit",
-        query={"from": from_, "to": to, "request_id": request_id, "receipt": receipt, "subject": subject, "action": action, "context": context, "key_id": key_id, "result": result, "code": code, "changes": changes, "missed": missed, "limit": limit, "after": after},
+        query={"from": from_, "to": to, "request_id": request_id, "receipt": receipt, "subject": subject, "action": action, "context": context, "key_id": key_id, "result": result, "code": code, "changes": changes, "missed": missed, "exact_action": exact_action, "limit": limit, "after": after},
         repeatable=True,
     )
 
