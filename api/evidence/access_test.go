@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -23,6 +24,7 @@ func (t *tenant) RecordDigest(_ context.Context, digest [sha256.Size]byte) (stri
 	n := t.nodes["node-1"]
 	receipt, err := n.log.Append(&audit.Record{
 		Time: minute(1000), RequestID: hex.EncodeToString(digest[:]), Action: "audit.search", Result: audit.Success,
+		Subject: cmp.Or(t.sealer, "user_1"), Resource: t.sealResource,
 	})
 	n.size = int(receipt.Sequence)
 	t.sign(t.tb)

@@ -47,7 +47,7 @@ func (f exportDir) readAttestation() (*attestation, error) {
 		return nil, err
 	}
 	a := new(attestation)
-	if json.Unmarshal(text, a) != nil {
+	if unmarshalStrict(text, a) != nil {
 		return nil, errMalformedAttestation
 	}
 	return a, nil

@@ -12,7 +12,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"cryptoserve/engine/audit/checkpoint"
 )
@@ -60,18 +59,19 @@ type tableChecker struct {
 	exporter
 	report   *Report
 	expected map[string]hash.Hash // digests of the derived CSV tables, by name
-	checked  map[string]bool      // files that were compared
+	history  *history             // nil unless the export is a pack
 }
 
-// checkTables verifies the files of an export that are not logs, hashes or signatures.
-func (r *Report) checkTables(f exportDir, policy *checkpoint.Policy) error {
+// checkTables verifies the files of an export that are not logs, hashes or signatures, and then reports any of the
+// given files that is still unchecked.
+func (r *Report) checkTables(f exportDir, policy *checkpoint.Policy, files []string) error {
 	if len(r.Findings) > 0 {
 		return nil // the logs or the files may be unreadable
 	}
 	m := r.Manifest
 	c := tableChecker{
 		exporter: exporter{Export: Export{From: m.From, To: m.To}, dir: f, manifest: m},
-		report:   r, expected: map[string]hash.Hash{}, checked: map[string]bool{},
+		report:   r, expected: map[string]hash.Hash{},
 	}
 	if err := errors.Join(c.derive(), c.checkJSON()); err != nil {
 		return err
@@ -81,13 +81,7 @@ func (r *Report) checkTables(f exportDir, policy *checkpoint.Policy) error {
 			return err
 		}
 	}
-	var others []string
-	for _, name := range slices.Sorted(maps.Keys(m.Files)) {
-		if !c.checked[name] && (!m.exports(name) || strings.HasPrefix(name, tableName)) {
-			others = append(others, name)
-		}
-	}
-	return r.checkSeal(f, policy, others)
+	return r.checkSeal(f, policy, c.history, slices.DeleteFunc(files, func(name string) bool { return r.checked[name] }))
 }
 
 func (c *tableChecker) hashCSV(name string, columns ...string) (*csvTable, error) {
@@ -106,17 +100,16 @@ func (c *tableChecker) derive() error {
 	}
 	var state packState
 	switch err := json.Unmarshal(text, &state); {
-	case err != nil:
-		c.report.addFinding(Finding{File: stateName, Problem: "the file is malformed"})
-		return nil
-	case state.Version != stateVersion:
+	case err == nil && state.Version != stateVersion:
 		c.report.addUnproven("the tables were written by another release; verify them with that release")
 		return nil
+	case err != nil || unmarshalStrict(text, new(packState)) != nil:
+		c.report.addFinding(Finding{File: stateName, Problem: "the file is malformed"})
+		return nil
 	}
-	h, err := c.readHistory()
-	if err == nil {
+	if c.history, err = c.readHistory(); err == nil {
 		d := deriver{exporter: &c.exporter, state: &state, create: c.hashCSV}
-		_, err = d.derive(h)
+		_, err = d.derive(c.history)
 	}
 	return err
 }
@@ -153,13 +146,13 @@ func (c *tableChecker) checkCSV(table string) error {
 	actual := sha256.New()
 	var previous []byte
 	for number := 1; c.manifest.Files[csvName(table, number)] != ""; number++ {
-		c.checked[csvName(table, number)] = true
 		err := c.readCSV(csvName(table, number), func(header []byte, rows io.Reader) error {
-			if !bytes.Equal(header, previous) {
+			repeated := bytes.Equal(header, previous)
+			if !repeated {
 				actual.Write(header)
 			}
-			previous = header
-			_, err := io.Copy(actual, rows)
+			n, err := io.Copy(actual, rows)
+			previous, c.report.checked[csvName(table, number)] = header, number == 1 || repeated && n > 0
 			return err
 		})
 		if err != nil {
@@ -180,7 +173,7 @@ func (c *tableChecker) checkJSON() error {
 		return err
 	}
 	actual, _ := hex.DecodeString(c.manifest.Files[name]) // checkFiles has compared it with the file
-	c.checked[name] = true
+	c.report.checked[name] = true
 	c.compare(name, actual, expected.Sum(nil))
 	return nil
 }

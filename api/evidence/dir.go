@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	strictjson "github.com/go-json-experiment/json"
+
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/atomicfile"
 )
@@ -60,7 +62,8 @@ type Manifest struct {
 // exports reports whether the named file belongs to the export.
 func (m *Manifest) exports(name string) bool {
 	if node, file, inside := strings.Cut(name, "/"); inside {
-		known := file == checkpointName || file == proofName || file == hashesName || isTilePath(file) || isPart(name)
+		_, tile := parseTilePath(file)
+		known := file == checkpointName || file == proofName || file == hashesName || tile || isPart(name)
 		return known && slices.ContainsFunc(m.Logs, func(p Part) bool { return p.Node == node })
 	}
 	return name == policyName || name == attestationName || strings.HasPrefix(name, tableName)
@@ -92,9 +95,10 @@ func openExportDir(dir string) (exportDir, error) {
 	return exportDir{root}, err
 }
 
-// Open opens a regular file for reading. It rejects other types, because opening a named pipe would block.
+// Open opens a regular file for reading. It rejects other types: opening a named pipe would block, and a symbolic link
+// can lead elsewhere once the export is copied.
 func (f exportDir) Open(name string) (*os.File, error) {
-	if is, err := f.Stat(name); err == nil && !is.Mode().IsRegular() {
+	if is, err := f.Lstat(name); err == nil && !is.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	}
 	return f.Root.Open(name)
@@ -119,12 +123,27 @@ func (f exportDir) readManifest() (*Manifest, error) {
 	if m.Version != 1 && m.Version != since4Version {
 		return nil, fmt.Errorf("unsupported export version %d; verify it with the newer release that created it", m.Version)
 	}
+	var whole struct {
+		Manifest
+		Hash string `json:"hash"`
+	}
+	if err := unmarshalStrict(text, &whole); err != nil {
+		return nil, fmt.Errorf("the export was modified: %s: %w", manifestName, err)
+	}
+	seen := map[string]bool{}
 	for _, l := range m.Logs {
-		if !isValidDirName(l.Node) {
+		if !isValidDirName(l.Node) || seen[l.Node] {
 			return nil, errInvalidManifest
 		}
+		seen[l.Node] = true
 	}
 	return m, nil
+}
+
+// unmarshalStrict decodes a JSON file of an export. It rejects unknown and duplicate members, which would let the file
+// show a reader something that was not verified. A new member therefore needs a new version of the export.
+func unmarshalStrict(text []byte, into any) error {
+	return strictjson.Unmarshal(text, into, strictjson.RejectUnknownMembers(true))
 }
 
 func hashTrailer(text []byte) string {
@@ -146,7 +165,10 @@ func (f exportDir) read(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes))
+	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
+	if len(text) > maxFileBytes {
+		err = fmt.Errorf("%s is larger than %d MiB", name, maxFileBytes>>20)
+	}
 	return text, errors.Join(err, file.Close())
 }
 
@@ -172,13 +194,28 @@ func (f exportDir) create(name string) (*os.File, error) {
 }
 
 // files returns the slash-separated paths of all files.
-func (f exportDir) files() (list []string, err error) {
-	return list, fs.WalkDir(f.FS(), ".", func(name string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() {
-			list = append(list, name)
+func (f exportDir) files() ([]string, error) {
+	files, _, err := f.walk()
+	return files, err
+}
+
+// walk returns the paths of all files, and those of all empty directories with a trailing slash.
+func (f exportDir) walk() (files, empty []string, err error) {
+	err = fs.WalkDir(f.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
 		}
-		return err
+		if last := len(empty) - 1; last >= 0 && strings.HasPrefix(name, empty[last]) {
+			empty = empty[:last]
+		}
+		if e.IsDir() {
+			empty = append(empty, name+"/")
+		} else {
+			files = append(files, name)
+		}
+		return nil
 	})
+	return files, empty, err
 }
 
 // sums returns the SHA-256 digests of the named files, except the manifest and log files.

@@ -13,7 +13,7 @@
 //	records.csv            optional copy of the records as CSV
 //	records.json           optional copy of the records as a JSON array
 //
-// An evidence pack adds report.html and the tables that it links to.
+// An evidence pack adds report.html, the tables that it links to, and seal.json, the audit record with their digest.
 //
 // Records that the exporting user may not read are reduced to their sequence number and hash. Where possible, the
 // export includes one extra record on each side of the period, which proves that no records are missing at the
@@ -26,6 +26,7 @@
 // undetected after the nodes cosigned the checkpoint, even by an attacker who controls all their disks. The
 // logs' tallies prove that the withheld records are not the tenant's.
 //
-// Verify returns Verified only if all of this holds for the entire period and for every node, Tampered if the export
-// contradicts its hashes or signatures, and Incomplete otherwise.
+// Verify returns Verified only if all of this holds for the entire period and for every node, and if it has accounted
+// for every file. It returns Tampered if the export contradicts its hashes or signatures, and Incomplete otherwise.
+// Report.Seal names the user who vouches for a pack's other files, and Check.Sealer requires one.
 package evidence

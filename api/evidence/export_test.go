@@ -234,6 +234,7 @@ func TestForeignFilesAreReported(t *testing.T) {
 		}
 		check(t, os.Remove(path))
 	}
+	check(t, os.Remove(filepath.Join(dir, "node-2")))
 	if r := verified(t, dir); !r.OK() || len(r.Unproven) > 0 {
 		t.Error(r)
 	}

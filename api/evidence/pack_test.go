@@ -25,6 +25,8 @@ type tenant struct {
 	tb        testing.TB
 	forbidden bool // listing users is denied
 	away      bool // listing approvals fails
+
+	sealer, sealResource string // subject and resource of the seal's record
 }
 
 func listOf[T any](err error, items ...T) iter.Seq2[T, error] {

@@ -36,6 +36,9 @@ func VerifyProof(file []byte, want Check) (*Proven, error) {
 	if err != nil {
 		return nil, err
 	}
+	if want.Sealer != "" || want.Sealed {
+		return nil, errors.New("a proof has no seal; only an evidence pack has one")
+	}
 	if want.Policy == nil {
 		return nil, errors.New("a trust policy is required to verify a proof")
 	}
@@ -54,6 +57,14 @@ func VerifyProof(file []byte, want Check) (*Proven, error) {
 		return nil, &ProofError{Verdict: r.decide(), Err: err}
 	}
 	return &Proven{Receipt: receipt.String(), Log: signed.Origin, Records: signed.N, SignedAt: signed.SignedAt}, nil
+}
+
+// verifyEmbedded is verifyInclusion for a proof within an export, which may carry no data other than its receipt.
+func verifyEmbedded(proof string, receipt audit.Receipt, policy *checkpoint.Policy) (checkpoint.Trusted, error) {
+	if p, err := checkpoint.ParseProof([]byte(proof)); err == nil && !describes(p, receipt) {
+		return checkpoint.Trusted{}, errors.New("the proof's 'extra' line is not the receipt of its record")
+	}
+	return verifyInclusion([]byte(proof), receipt, policy)
 }
 
 // verifyInclusion verifies that a proof file includes the receipt's record in a checkpoint that satisfies the policy.

@@ -15,7 +15,7 @@ import (
 const (
 	stateName = "state.json"
 	// stateVersion identifies the layout of the derived tables. Change it whenever their contents change, because
-	// Verify derives them again and compares the bytes.
+	// Verify derives them again and compares the bytes, and when packState gets a member.
 	stateVersion = 1
 	// laterMargin makes the search for later changes overlap the export, because the nodes' clocks differ.
 	laterMargin = time.Minute

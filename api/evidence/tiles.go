@@ -36,11 +36,11 @@ func tilePath(tile tlog.Tile) string {
 	return strings.Replace(tile.Path(), fmt.Sprintf("tile/%d/", tileHeight), "tile/", 1)
 }
 
-// isTilePath reports whether name is a possible result of tilePath.
-func isTilePath(name string) bool {
+// parseTilePath is the inverse of tilePath.
+func parseTilePath(name string) (tlog.Tile, bool) {
 	rest, ok := strings.CutPrefix(name, "tile/")
-	_, err := tlog.ParseTilePath(fmt.Sprintf("tile/%d/%s", tileHeight, rest))
-	return ok && err == nil
+	tile, err := tlog.ParseTilePath(fmt.Sprintf("tile/%d/%s", tileHeight, rest))
+	return tile, ok && err == nil
 }
 
 func (t *tileStore) ReadTiles(list []tlog.Tile) ([][]byte, error) {

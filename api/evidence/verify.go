@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -70,6 +69,8 @@ type Report struct {
 	SignedAt time.Time `json:"signed_at,omitzero"`
 	// Scope states whose records the export contains. It is nil if the export has no attestation.
 	Scope *Scope `json:"scope,omitempty"`
+	// Seal states who sealed the evidence pack and when. It is nil for an export, and unless the seal is verified.
+	Seal *Seal `json:"seal,omitempty"`
 	// PolicySum is the SHA-256 of the trust policy. The Own field is true if the policy came from the export itself.
 	PolicySum string `json:"policy_sha256,omitempty"`
 	Own       bool   `json:"policy_of_export"`
@@ -82,7 +83,8 @@ type Report struct {
 	// Unproven describes the properties that the export cannot prove.
 	Unproven []string `json:"unproven"`
 
-	receiptFound bool // the receipt's record is in the export
+	receiptFound bool            // the receipt's record is in the export
+	checked      map[string]bool // the files whose contents are accounted for; see verifyfiles.go
 }
 
 // Log summarizes the exported records of one node.
@@ -103,6 +105,11 @@ type Check struct {
 	Policy []byte
 	// Receipt, if set, is an Audit-Receipt value whose record must be in the export.
 	Receipt string
+	// Sealer, if set, requires an evidence pack that this user sealed. It is a user ID, or a name that the log proves.
+	// Prefer the ID, because an administrator can give the name to another user. Any other evidence is a finding.
+	Sealer string
+	// Sealed requires an evidence pack that any user sealed.
+	Sealed bool
 
 	unfinished bool // do not report unlisted files, which an interrupted Pack leaves
 }
@@ -129,19 +136,21 @@ func Verify(dir string, want Check) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Manifest: m, Logs: []Log{}, Findings: []Finding{}, Unproven: []string{}}
+	r := &Report{Manifest: m, Logs: []Log{}, Findings: []Finding{}, Unproven: []string{}, checked: map[string]bool{}}
 	if !m.Complete {
 		r.addUnproven("the export was interrupted, so nothing was checked; rerun the export command to resume")
 	} else if err := r.check(f, want, receipt); err != nil {
 		return nil, err
 	}
+	r.requireSeal(want)
 	r.Verdict = r.decide()
 	return r, nil
 }
 
 // check verifies a finished export.
 func (r *Report) check(f exportDir, want Check, receipt audit.Receipt) error {
-	if err := r.checkFiles(f, want.unfinished); err != nil {
+	files, err := r.checkFiles(f, want.unfinished)
+	if err != nil {
 		return err
 	}
 	policy, err := r.readPolicy(f, want.Policy)
@@ -181,7 +190,12 @@ func (r *Report) check(f exportDir, want Check, receipt audit.Receipt) error {
 	if want.unfinished {
 		return nil
 	}
-	return r.checkTables(f, policy)
+	if r.checked[policyName] = r.Own; !r.Own {
+		if err := r.checkOwnPolicy(f); err != nil {
+			return err
+		}
+	}
+	return r.checkTables(f, policy, files)
 }
 
 func (r *Report) decide() Verdict { return audit.Decide(len(r.Findings), len(r.Unproven)) }
@@ -217,33 +231,6 @@ func (r *Report) addError(file string, err error) {
 
 func (r *Report) addFinding(f Finding) { r.Findings = append(r.Findings, f) }
 
-// checkFiles verifies all non-log files against the manifest.
-func (r *Report) checkFiles(f exportDir, unfinished bool) error {
-	names, err := f.files()
-	if err != nil {
-		return err
-	}
-	sums, err := f.sums(names)
-	if err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(r.Manifest.Files)) {
-		switch sum, there := sums[name]; {
-		case !there:
-			r.addFinding(Finding{File: name, Problem: "the file is missing"})
-		case sum != r.Manifest.Files[name]:
-			r.addFinding(Finding{File: name, Problem: "the file was modified"})
-		}
-	}
-	for _, name := range names {
-		_, listed := r.Manifest.Files[name]
-		if !listed && name != manifestName && !r.Manifest.hasLines(name) && !unfinished {
-			r.addUnproven("%s: the file is not part of the export and was added later", name)
-		}
-	}
-	return nil
-}
-
 // readPolicy returns the trust policy, or nil if the logs are unsigned.
 func (r *Report) readPolicy(f exportDir, text []byte) (*checkpoint.Policy, error) {
 	if text == nil {
@@ -272,10 +259,13 @@ func (r *Report) addUnproven(format string, args ...any) {
 	}
 }
 
+// oneLine keeps text from the evidence, such as a file name, from adding lines to a report.
+func oneLine(text string) string { return strings.ReplaceAll(text, "\n", " ") }
+
 // String returns the report as multiline text.
 func (r *Report) String() string {
 	var b strings.Builder
-	b.WriteString(r.Coverage())
+	b.WriteString(r.Coverage() + r.describeSeal())
 	for _, l := range r.Logs {
 		fmt.Fprintf(&b, "%s: records %d to %d", l.Node, l.First, l.Last)
 		if l.Withheld > 0 {
@@ -294,10 +284,10 @@ func (r *Report) String() string {
 			"output of 'cryptoserve audit policy', or pass --policy\n", r.PolicySum)
 	}
 	for _, text := range r.Unproven {
-		fmt.Fprintf(&b, "not proven: %s\n", text)
+		fmt.Fprintf(&b, "not proven: %s\n", oneLine(text))
 	}
 	for _, f := range r.Findings {
-		fmt.Fprintf(&b, "FOUND %s\n", f)
+		fmt.Fprintf(&b, "FOUND %s\n", oneLine(f.String()))
 	}
 	switch {
 	case r.Record != nil:

@@ -38,7 +38,7 @@ func (r *Report) checkAttestation(f exportDir, policy *checkpoint.Policy) (none 
 		r.addError(attestationName, err)
 		return none, nil
 	}
-	if file == nil || policy == nil {
+	if r.checked[attestationName] = true; file == nil || policy == nil { // each failure below is reported
 		return none, err
 	}
 	if file.Proof == "" {
@@ -48,7 +48,7 @@ func (r *Report) checkAttestation(f exportDir, policy *checkpoint.Policy) (none 
 	says, receipt, err := file.open()
 	var by checkpoint.Trusted
 	if err == nil {
-		by, err = verifyInclusion([]byte(file.Proof), receipt, policy)
+		by, err = verifyEmbedded(file.Proof, receipt, policy)
 	}
 	if err != nil {
 		if r.addError(attestationName, err); !errors.Is(err, checkpoint.ErrUnproven) {

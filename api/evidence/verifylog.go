@@ -2,8 +2,10 @@ package evidence
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"io/fs"
 
@@ -25,6 +27,9 @@ type logVerifier struct {
 	tree    *signedTree         // nil without a valid checkpoint
 	trusted *checkpoint.Trusted // nil unless the checkpoint satisfies the policy
 	proof   *checkpoint.Proof   // inclusion proof for the first line, if its tile is unavailable
+
+	start      audit.Receipt // the first line
+	lineHashes hash.Hash     // digest of the hashes of all lines, as in the hashes file
 
 	receipt audit.Receipt // record to look for; zero if none
 	hash    [audit.HashBytes]byte
@@ -51,6 +56,7 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 	if err := c.openTree(policy); err != nil {
 		return err
 	}
+	c.lineHashes = sha256.New()
 	for {
 		text, err := c.lines.next()
 		if errors.Is(err, io.EOF) {
@@ -60,13 +66,16 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 			return err
 		}
 		line, err := c.chain.Next(text)
-		if first := firstSequence(c.lines.position.file); err == nil && c.actual.First == 0 && line.Sequence != first {
-			c.addFinding(first, 0, c.lines.position, fmt.Sprintf("found record %d instead", line.Sequence))
-			return nil
-		}
 		if err != nil {
 			c.reportBrokenChain(err)
 			return nil
+		}
+		if at := c.lines.position; at.line == 1 {
+			if first := firstSequence(at.file); line.Sequence != first {
+				c.addFinding(first, 0, at, fmt.Sprintf("found record %d instead", line.Sequence))
+				return nil
+			}
+			c.report.checked[at.file] = true
 		}
 		if c.actual.First > 1 && string(line.Action) == "audit.remove" {
 			c.removedByRetention = c.removedByRetention || bytes.Contains(text, fmt.Appendf(nil, "records up to %d,", c.actual.First-1))
@@ -92,7 +101,10 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 	if c.tallies.mismatch != "" {
 		c.addUnproven("%s: %s", c.declared.Node, c.tallies.mismatch)
 	}
-	return nil
+	if c.tree == nil {
+		return nil
+	}
+	return c.checkHelpers()
 }
 
 // openTree loads and verifies the signed checkpoint and the inclusion proof for the first exported line.
@@ -120,7 +132,7 @@ func (c *logVerifier) openTree(policy *checkpoint.Policy) error {
 		c.report.addError(name, err)
 		return nil
 	}
-	if c.trusted != nil {
+	if c.report.checked[name] = true; c.trusted != nil {
 		c.actual.Signed, c.actual.SignedAt = c.tree.lastSequence(), trusted.SignedAt
 	}
 	proof, err := c.dir.read(c.declared.file(proofName))
@@ -157,7 +169,9 @@ func (c *logVerifier) addFinding(first, last uint64, at linePosition, problem st
 func (c *logVerifier) addRecord(line *audit.Line) bool {
 	if c.actual.First == 0 {
 		c.actual.First = line.Sequence
+		c.start = audit.Receipt{Node: c.declared.Node, Sequence: line.Sequence, Hash: line.Hash}
 	}
+	c.lineHashes.Write(line.Hash[:])
 	c.actual.Last = line.Sequence
 	if line.Withheld {
 		c.actual.Withheld++

@@ -48,8 +48,11 @@ type Report struct {
 	// cluster's member list.
 	Statement *Statement
 	Findings  []Finding
-	// Unproven describes records that are absent although nothing in the directory was found to be modified.
+	// Unproven describes absent records and foreign files, although nothing in the directory was found to be modified.
 	Unproven []string
+	// Skipped lists the files that are not evidence and were not read: the node's working files, such as search indexes,
+	// and a segment that retention is removing.
+	Skipped []string `json:",omitempty"`
 }
 
 // OK reports whether there are no findings.
@@ -82,6 +85,9 @@ func (r Report) String() string {
 			r.Unfinished, r.UnfinishedAt, r.UnfinishedFile)
 	}
 	b.WriteString(r.Statement.text())
+	if n := len(r.Skipped); n > 0 {
+		fmt.Fprintf(&b, "not evidence, and not read: %d working files of the node, such as %q\n", n, r.Skipped[0])
+	}
 	for _, f := range r.Findings {
 		fmt.Fprintf(&b, "FOUND %s\n", f)
 	}
@@ -95,6 +101,9 @@ func (r Report) String() string {
 // writing. It returns an error only if the log cannot be read; integrity violations are returned in the report.
 func Verify(dir string) (Report, error) {
 	r := Report{Dir: dir}
+	if err := r.checkFiles(); err != nil {
+		return r, fmt.Errorf("audit: verify: %w", err)
+	}
 	// Read the statement before listing the segments, so that it cannot refer to segments newer than the list.
 	if err := r.readStatement(); err != nil {
 		return r, fmt.Errorf("audit: verify: %w", err)
@@ -108,7 +117,12 @@ func Verify(dir string) (Report, error) {
 	}
 	at := r.Statement.firstPos()
 	for i, ref := range refs {
-		if at, err = r.next(ref, at, i == len(refs)-1); err != nil {
+		from, findings := at, len(r.Findings)
+		at, err = r.next(ref, at, i == len(refs)-1)
+		if err == nil && ref.hasCompressedCopy && at != from && len(r.Findings) == findings {
+			err = r.checkCopy(ref, from, at)
+		}
+		if err != nil {
 			return r, fmt.Errorf("audit: verify: %s: %w", ref.name(), err)
 		}
 	}
@@ -120,6 +134,9 @@ func Verify(dir string) (Report, error) {
 	r.checkRemoved(refs)
 	if s := r.Statement; s != nil && s.Removed != nil && s.Removed.Missing > 0 {
 		r.Unproven = append(r.Unproven, fmt.Sprintf("%d records were lost rather than removed by the retention policy", s.Removed.Missing))
+	}
+	if r.Node == "" && r.OK() {
+		r.Unproven = append(r.Unproven, "the directory has no records")
 	}
 	r.Verdict = Decide(len(r.Findings), len(r.Unproven))
 	return r, nil
@@ -172,6 +189,7 @@ func (r *Report) readStatement() (err error) {
 // next verifies one segment, tolerating concurrent compression or removal, and returns the chain position after it.
 func (r *Report) next(ref segmentRef, at chainPos, newest bool) (chainPos, error) {
 	if ref.first < r.Statement.firstPos().next {
+		r.Skipped = append(r.Skipped, ref.name())
 		return at, nil // removal is in progress
 	}
 	after, err := r.segment(ref, at, newest)
@@ -218,6 +236,8 @@ func (r *Report) segment(ref segmentRef, at chainPos, newest bool) (_ chainPos, 
 	}
 	if s.end == 0 && s.torn == 0 && !newest {
 		s.addFinding(0, "the segment is empty")
+	} else if s.end == 0 && (size == 0 || !at.unknown && ref.first != at.next) { // a new segment is preallocated
+		r.Unproven = append(r.Unproven, ref.name()+" has no records and does not continue the log")
 	}
 	if u, ok := f.(*zstdReader); ok {
 		if err := u.verifyEnd(); err != nil {

@@ -288,3 +288,29 @@ func TestVerifyWhileTheLogIsWritten(t *testing.T) {
 		mustClose(t, l)
 	}
 }
+
+func TestVerifyCoversEveryFile(t *testing.T) {
+	dir, refs := fourSegments(t)
+	for name, text := range map[string]string{
+		"export.json": "{}", "audit-notes": "", "node/checkpoint": "x", "lost+found/x": "x", segmentName(1 << 40): "",
+		segmentName(1 << 41): "\x00\x00", refs[0].name() + compressedSuffix: "junk",
+	} {
+		top, _, _ := strings.Cut(name, "/")
+		check(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+		check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		r, err := Verify(dir)
+		if check(t, err); r.Verdict == Verified || !strings.Contains(r.String(), top) {
+			t.Errorf("with %s:\n%s", name, r)
+		}
+		check(t, os.RemoveAll(filepath.Join(dir, top)))
+	}
+	check(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o700))
+	if r, err := Verify(dir); err != nil || r.Verdict != Verified {
+		t.Errorf("the root of a file system: %v\n%s", err, r)
+	}
+	empty := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(empty, segmentName(1)), nil, 0o600))
+	if r, err := Verify(empty); err != nil || r.Verdict == Verified {
+		t.Errorf("only an empty segment: %v\n%s", err, r)
+	}
+}

@@ -41,6 +41,12 @@ func (s *Queries) AuditExtents(ctx context.Context, c *usecase.Call, from, to ti
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "extents"
 	parts, err := s.auditExtents(ctx, c, from, to)
+	if err == nil && audit.IsSealDigest(c.RequestID) {
+		if user := s.base.Store.View().User(c.Subject.ID); user != nil {
+			r.Resource = audit.SealResource + user.Name
+			c.KeepName(r.Resource)
+		}
+	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -88,6 +90,24 @@ func readTrustPolicy(name string) ([]byte, error) {
 		data = text
 	}
 	return append([]byte{}, data...), nil
+}
+
+// proofBytes limits a proof file. It allows for the largest proof in UTF-32.
+const proofBytes = 4 << 20
+
+var trailingSpace = regexp.MustCompile(`(?m)[ \t]+$`)
+
+// readProof reads a proof file. It undoes the changes to encoding and white space that a shell, editor or email may
+// have made, which would otherwise look like tampering. The signatures are verified on the result.
+func readProof(name string) ([]byte, error) {
+	data, err := readFile("proof", name, proofBytes)
+	if err != nil {
+		return nil, err
+	}
+	if text, err := userfile.Text(data); err == nil {
+		data = text
+	}
+	return append(bytes.TrimSpace(trailingSpace.ReplaceAll(data, nil)), '\n'), nil
 }
 
 // fetchFile downloads a file and writes it to out, or to standard output if out is empty.

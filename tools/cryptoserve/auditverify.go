@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,15 +21,15 @@ var (
 )
 
 func (a *app) auditVerifyCommand() *cobra.Command {
-	var policy string
+	var policy, kind string
 	var want evidence.Check
 	cmd := &cobra.Command{
 		Use: "verify PATH", Short: "Verify an audit export, audit directory or inclusion proof",
 		Long: `Verify offline that no audit record was modified, removed, inserted or reordered after the
-nodes signed it. The report states the period covered and when it was signed. The exit code
-gives the verdict:
+nodes signed it. The report states the period covered, when it was signed, and who sealed an
+evidence pack. The exit code gives the verdict:
 
-  0  verified: every record and the entire period are proven
+  0  verified: every record, every file and the entire period are proven
   1  tampered: the report lists the first invalid record in each log
   6  incomplete: no modification was found; the report lists what is not proven
 
@@ -38,11 +38,18 @@ command trusts the keys in the export itself, so it cannot detect an export that
 forged with other keys.
 
 --receipt takes the value of an Audit-Receipt header. The command then checks that the
-export contains that record, and prints the record.`,
+export contains that record, and prints the record.
+
+Any administrator of the tenant can edit a pack and seal it again. With --sealer, evidence
+that another user sealed, or that has no seal, counts as tampered.
+
+--kind rejects evidence of another kind. Without it, a file is verified as a proof, a
+directory with only a node's log files by its hash chain, and any other as an export.`,
 		Example: `  cryptoserve audit verify q4 --policy audit.policy
+  cryptoserve audit verify q4 --policy audit.policy --sealer user_5f2c9a0b7d3e4f61
   cryptoserve audit verify q4 --receipt node_98a7856e1e126639/1042/9f86d0...
   cryptoserve audit verify payment-17.tlog-proof --policy audit.policy
-  cryptoserve audit verify /mnt/copy-of-node-1/audit`,
+  cryptoserve audit verify /mnt/copy-of-node-1/audit --kind audit-dir`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if policy != "" {
 				var err error
@@ -50,25 +57,69 @@ export contains that record, and prints the record.`,
 					return err
 				}
 			}
-			info, err := os.Stat(args[0])
-			if err != nil {
-				return fmt.Errorf("read %s: %w", args[0], withoutPath(err))
+			if cmd.Flags().Changed("sealer") && want.Sealer == "" {
+				return commandUsageError(cmd, "--sealer must be the ID or name of a user")
 			}
-			if !info.IsDir() {
-				return a.verifyProof(cmd, args[0], want)
-			}
-			if segments, _ := filepath.Glob(filepath.Join(args[0], "audit-*")); len(segments) == 0 {
-				return a.verifyExport(args[0], want)
-			}
-			if policy != "" || want.Receipt != "" {
-				return commandUsageError(cmd, "--policy and --receipt cannot be used with a node's audit directory")
-			}
-			return a.verifyAuditDir(args[0])
+			return a.verifyEvidence(cmd, args[0], kind, want)
 		},
 	}
-	cmd.Flags().StringVar(&policy, "policy", "", "`file` with the trusted keys")
-	cmd.Flags().StringVar(&want.Receipt, "receipt", "", "`receipt` from an Audit-Receipt response header")
+	f := cmd.Flags()
+	f.StringVar(&policy, "policy", "", "`file` with the trusted keys")
+	f.StringVar(&want.Receipt, "receipt", "", "`receipt` from an Audit-Receipt response header")
+	f.StringVar(&want.Sealer, "sealer", "", "require an evidence pack that this `user` sealed (ID or name)")
+	f.StringVar(&kind, "kind", "", "what PATH must be: export, pack, proof or audit-dir")
 	return cmd
+}
+
+// The values of --kind.
+const (
+	kindExport   = "export"
+	kindPack     = "pack"
+	kindProof    = "proof"
+	kindAuditDir = "audit-dir"
+)
+
+// verifyEvidence runs the check that the command line selects.
+func (a *app) verifyEvidence(cmd *cobra.Command, path, kind string, want evidence.Check) error {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return fmt.Errorf("read %s: %w", path, withoutPath(err))
+	case kind != "":
+	case want.Sealer != "":
+		kind = kindPack
+	case !info.IsDir():
+		kind = kindProof
+	case isAuditDir(path):
+		kind = kindAuditDir
+	default:
+		kind = kindExport
+	}
+	switch {
+	case !slices.Contains([]string{kindExport, kindPack, kindProof, kindAuditDir}, kind):
+		return commandUsageError(cmd, "--kind must be export, pack, proof or audit-dir")
+	case want.Sealer != "" && (kind == kindProof || kind == kindAuditDir):
+		return commandUsageError(cmd, "--sealer cannot be used with --kind %s", kind)
+	case kind == kindProof && !info.IsDir():
+		return a.verifyProof(cmd, path, want)
+	case kind == kindProof || !info.IsDir():
+		return fmt.Errorf("%s is not the expected kind of evidence (%s): a proof is a file, and all other kinds are directories", path, kind)
+	case kind != kindAuditDir:
+		want.Sealed = kind == kindPack
+		return a.verifyExport(path, want)
+	case want.Policy != nil || want.Receipt != "":
+		return commandUsageError(cmd, "--policy and --receipt cannot be used with a node's audit directory")
+	default:
+		return a.verifyAuditDir(path)
+	}
+}
+
+// isAuditDir reports whether a directory is taken for a node's audit directory when --kind is absent, as released
+// commands require. Adding or removing files cannot make an export pass that weaker check, which accepts no other files.
+func isAuditDir(dir string) bool {
+	entries, _ := os.ReadDir(dir) // the check reports an unreadable directory
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), "audit-") }) &&
+		!slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == "export.json" })
 }
 
 // verifyExport verifies an export and prints the report.
@@ -85,9 +136,9 @@ func (a *app) verifyProof(cmd *cobra.Command, name string, want evidence.Check) 
 		return commandUsageError(cmd, "verifying a proof requires --policy FILE; get the file with 'cryptoserve "+
 			"audit policy'")
 	}
-	file, err := os.ReadFile(name) // #nosec G304 -- user-supplied path
+	file, err := readProof(name)
 	if err != nil {
-		return fmt.Errorf("read %s: %w", name, withoutPath(err))
+		return err
 	}
 	var result struct {
 		Verdict evidence.Verdict `json:"verdict"`

@@ -431,7 +431,7 @@ a retention statement for them. With --key, only statements signed by that key a
 accepted. A hash chain cannot reveal that records were truncated from the end of the log.
 
 The exit code is 0 if the chain is intact, 1 if it was tampered with and 6 if the
-statement reports lost records.`,
+statement reports lost records or DIR has files that are not part of the log.`,
 		Example: "  cryptoserved audit verify .dev/audit",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
