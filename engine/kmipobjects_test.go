@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"testing"
+	"time"
 
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/objects"
@@ -18,6 +19,7 @@ func TestKMIPWritesRecordValues(t *testing.T) {
 	defer expectValues(t, "kmip.activate")
 	defer expectValues(t, "kmip.revoke")
 	defer expectValues(t, "kmip.destroy")
+	defer expectValues(t, "kmip-object.locks-expire")
 	w := newFixture(t)
 	ctx, e := t.Context(), w.engine
 	w.check(errorOf(w.store.Propose(ctx, command.CreateSecretStore{Store: directory.SecretStore{
@@ -36,6 +38,9 @@ func TestKMIPWritesRecordValues(t *testing.T) {
 	key, err := e.RegisterObject(ctx, call(), draft, material)
 	w.check(err)
 	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *directory.Object) error { o.ProtectStopAt = 1; return nil })))
+	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *directory.Object) error { o.Sensitive = true; return nil })))
+	w.clock.Add(int64(8 * 24 * time.Hour))
+	w.check(e.RunDuties(ctx))
 	w.check(e.ActivateObject(ctx, call(), key.ID))
 	w.check(e.RevokeObject(ctx, call(), key.ID, objects.Revocation{Code: 1}))
 	w.check(e.DestroyObject(ctx, call(), key.ID))
