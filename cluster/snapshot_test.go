@@ -133,9 +133,10 @@ func TestSnapshotOfEveryTable(t *testing.T) {
 		command.BeginMasterKey{Generation: 2, Maker: statetest.JoinNodeID(4), At: 60}, statetest.NewCustodians("00000001", ""), statetest.NewCheckpoint(10))...)
 	f.publish(effects{applied: 2})
 	for _, m := range f.view.Load().ActiveMembers() {
-		statetest.MustApply(t, f.db, state.Apply, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 4})
+		statetest.MustApply(t, f.db, state.Apply, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 5})
 	}
-	statetest.MustApply(t, f.db, state.Apply, command.FinaliseVersion{Version: 4}, statetest.NewTenant("ten-c"),
+	statetest.MustApply(t, f.db, state.Apply, command.FinaliseVersion{Version: 5}, statetest.NewTenant("ten-c"),
+		command.DeleteUser{Tenant: "ten-a", User: statetest.UserID("ten-a", 4)},
 		command.ScheduleTenantDeletion{Tenant: "ten-c", At: 70, Wait: 10}, command.DeleteTenant{Tenant: "ten-c", At: 80},
 		command.DeleteOrphanedKey{Label: "cs-key-0123456789abcdef01234567"},
 		command.ResetMembers{Survivor: statetest.JoinNodeID(4), At: 90, History: 7, Index: 2})
