@@ -13,7 +13,7 @@ type RequestApproval struct {
 }
 
 // Author implements Authored.
-func (c RequestApproval) Author() string { return c.Approval.Requester }
+func (r RequestApproval) Author() string { return r.Approval.Requester }
 
 // DecideApproval records a user's decision on an approval request. Each user other than the requester can decide once.
 // The final approval executes the request's command, and a rejection closes the request.

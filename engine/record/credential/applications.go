@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	revokeTokens = "cryptoserve app revoke APP-ID"
+	revokeSigned = "cryptoserve app revoke APP-ID"
 	revokeOpaque = "cryptoserve app token revoke APP-ID TOKEN-ID"
 	rotateKey    = "cryptoserve app rotate APP-ID --public-key FILE"
 	renewKey     = "cryptoserve kmip renew APP-ID --new-key, or cryptoserve app rotate APP-ID --certificate FILE"
@@ -19,7 +19,7 @@ var (
 	// AccessToken stands for all tokens that were signed with an application's key so far, because they are not stored.
 	// One that was issued with a refresh token also ends with that.
 	AccessToken = &Kind{
-		Name: "access tokens of applications", Class: OfApplication, Revoke: revokeTokens, label: applicationLabel,
+		Name: "access tokens of applications", Class: OfApplication, Revoke: revokeSigned, label: applicationLabel,
 		list: perApplication(func(_ *scope, a *directory.Application, add func(Credential)) {
 			add(of(a, a, "", until(directory.NoExpiry, len(a.PublicKey) > 0)))
 		}),
@@ -27,7 +27,7 @@ var (
 	// RefreshToken is a family of refresh tokens. It keeps its issuer when the holder refreshes it.
 	RefreshToken = &Kind{
 		Name: "refresh tokens and their access tokens", Class: OfApplication, label: applicationLabel,
-		Revoke: revokeTokens, Replace: "cryptoserve app rotate APP-ID --out-dir DIR",
+		Revoke: revokeSigned, Replace: "cryptoserve app rotate APP-ID --out-dir DIR",
 		list: perApplication(func(s *scope, a *directory.Application, add func(Credential)) {
 			for _, f := range s.tenant.RefreshFamilies(a.ID) {
 				add(of(a, f, cmp.Or(f.IssuedBy, Unknown), until(f.ExpiresAt, !f.Revoked)))
