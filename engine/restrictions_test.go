@@ -117,49 +117,15 @@ func TestCertificateOnlyApplicationGetsNoOtherCredential(t *testing.T) {
 		second(w.bind(app.ID)),
 		second(e.AddClientKey(ctx, callOf(w.user), app.ID, *key)),
 		second(e.RotateTokens(ctx, callOf(w.user), app.ID, iam.Rotation{Key: pinnedCertificate, ClientKey: key})),
-		second(e.RegisterApplication(ctx, callOf(w.user), iam.RegisterSpec{Name: "pinned", ClientKey: key})),
 		second(e.IssueOpaqueToken(ctx, callOf(w.user), app.ID, iam.OpaqueTokenSpec{Hash: randomHash()})),
 		second(e.IssueOpaqueToken(ctx, callOf(w.user), app.ID, iam.OpaqueTokenSpec{Hash: randomHash(), SecretID: true})),
 	} {
 		wantError(t, err, fault.Conflict, "certificate")
 	}
-}
-
-// Earlier releases let a certificate-only application have client keys and bindings.
-func TestCertificateOnlyApplicationIgnoresOlderCredentials(t *testing.T) {
-	t.Parallel()
-	w := newCertificateFixture(t)
-	app, err := w.engine.CreateApplication(t.Context(), callOf(w.user), iam.ApplicationSpec{
-		Name: "pinned", Key: pinnedCertificate, Grants: fullGrants("user-pii"),
-	})
+	registered, err := e.RegisterApplication(ctx, callOf(w.user), iam.RegisterSpec{Name: "pinned", ClientKey: key})
 	w.check(err)
-	public, now := newClientKeySpec(1).PublicKey, w.now().UnixMilli()
-	key := directory.ClientKey{ID: directory.ClientKeyID(public), PublicKey: public}
-	w.propose(command.AddClientKey{Tenant: w.tenant, Application: app.ID, Key: key})
-	w.propose(command.CreateBinding{Binding: directory.WorkloadBinding{
-		ID: "binding_1", Tenant: w.tenant, Application: app.ID, Issuer: "issuer_1", Subject: "pod",
-	}})
-	for kind, parent := range map[directory.TokenKind]string{directory.TokenWorkload: "binding_1", directory.TokenCertificate: app.KeyID} {
-		w.propose(command.CreateOpaqueToken{Token: directory.OpaqueToken{
-			ID: "token_" + parent, Hash: randomHash(), Tenant: w.tenant, Application: app.ID, Kind: kind, Parent: parent,
-			CreatedAt: now, ExpiresAt: now + 3_600_000, NotAfter: now + 3_600_000,
-		}})
-	}
-	for name, c := range map[string]struct {
-		subject rbac.Subject
-		want    error
-	}{
-		"certificate":       {rbac.Subject{Credential: app.KeyID, ByCertificate: true}, nil},
-		"certificate login": {rbac.Subject{Credential: "token_" + app.KeyID, Opaque: true}, nil},
-		"client key":        {rbac.Subject{Credential: key.ID, ByClientKey: true}, fault.Unauthenticated},
-		"workload":          {rbac.Subject{Credential: "binding_1", Workload: &rbac.Workload{}}, fault.Unauthenticated},
-		"workload login":    {rbac.Subject{Credential: "token_binding_1", Opaque: true}, fault.Unauthenticated},
-	} {
-		s := &c.subject
-		s.Kind, s.ID, s.Tenant, s.Expires = rbac.KindApplication, app.ID, w.tenant, w.now().Add(time.Hour)
-		if _, err := w.engine.Encrypt(t.Context(), callOf(s), &engine.EncryptRequest{Context: "user-pii"}); !errors.Is(err, c.want) {
-			t.Errorf("%s: got %v, want %v", name, err, c.want)
-		}
+	if len(registered.Application.ClientKeys)+len(w.store.View().Application(app.ID).ClientKeys) > 0 {
+		t.Error("a registration added a client key")
 	}
 }
 

@@ -165,6 +165,10 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	if c.NotBefore > 0 && since4(txn) {
 		next.NotBefore = c.NotBefore
 	}
+	becomesCertificateOnly := certificateOnly(txn, &next) && !a.CertificateOnly()
+	if becomesCertificateOnly {
+		c.KeepClientKeys = false
+	}
 	if !c.KeepClientKeys {
 		next.ClientKeys = nil
 	}
@@ -182,10 +186,18 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	if !c.KeepClientKeys || next.RequiresOwnKey() {
 		dropTokens(txn, a)
 	}
-	if since5(txn) && (a.CertificateOnly() || next.CertificateOnly()) { // they do not work, and must not start to work later
+	if becomesCertificateOnly {
 		dropBindings(txn, a)
 	}
 	return accepted
+}
+
+var bypassesCertificate = rejection(fault.Conflict, "the application authenticates only with its client certificate")
+
+// certificateOnly reports whether an application must not get a client key or workload binding, which would bypass its
+// certificate. Those that it got before protocol version 5 keep working, so that an upgrade locks no client out.
+func certificateOnly(txn *memdb.Txn, a *directory.Application) bool {
+	return since5(txn) && a.CertificateOnly()
 }
 
 // certificateInUse reports whether a certificate's public key is already registered to an application other than the

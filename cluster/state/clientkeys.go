@@ -18,6 +18,8 @@ func appendClientKey(txn *memdb.Txn, a *directory.Application, k directory.Clien
 	switch {
 	case !since4(txn), len(k.PublicKey) != ed25519.PublicKeySize, k.ID != directory.ClientKeyID(k.PublicKey):
 		return rejection(fault.Malformed, "the client key is not valid")
+	case certificateOnly(txn, a):
+		return bypassesCertificate
 	case !a.HasRoomForClientKey(k.ID):
 		return rejection(fault.Conflict, "the application has too many client keys")
 	}

@@ -80,3 +80,25 @@ func TestRestoreOfClientKeys(t *testing.T) {
 	})
 	expect("rollback of a new site to a deleted application", restoreConsistently(t, newer, NewView(db, 60)))
 }
+
+func TestCertificateOnlyApplicationKeepsCredentialsFromVersion4(t *testing.T) {
+	db, app := worldAtProtocol(t, 4), statetest.AppID("ten-a")
+	certificate := func(n byte) command.Command {
+		return command.SetApplicationKey{
+			Tenant: "ten-a", Application: app, KeyID: clientKeyID(n), Certificate: statetest.Fill(32, n), KeepClientKeys: true,
+		}
+	}
+	credentials := func(n byte) []command.Command {
+		return []command.Command{addKey(n), statetest.NewBinding("ten-a", clientKeyID(n), clientKeyID(n))}
+	}
+	mustApply(t, db, append([]command.Command{certificate(80)}, credentials(81)...)...)
+	mustApply(t, atVersion(db, 5), certificate(82))
+	for _, out := range applyAll(t, db, credentials(83)...) {
+		if out.Detail != bypassesCertificate.Detail {
+			t.Errorf("a new credential: %+v", out)
+		}
+	}
+	if tenant := tenantA(db); tenant.Application(app).ClientKey(clientKeyID(81)) == nil || tenant.Binding("binding-"+clientKeyID(81)) == nil {
+		t.Error("an earlier credential is gone")
+	}
+}

@@ -119,11 +119,7 @@ func revokeOwnKey(remove func(*directory.Application)) func(*revocation, *creden
 			dropWhere(r.txn, tableTokens, func(t *directory.OpaqueToken) bool { return !t.Kind.FromLogin() },
 				indexOwner+"_prefix", a.Tenant, a.ID)
 		}
-		if len(a.PublicKey) == 0 { // likewise for an application that accepts only its certificate
-			dropBindings(r.txn, a)
-			removeClientKeys(r.txn, a, func(directory.ClientKey) bool { return true })
-		}
-		replace(r.txn, tableApplications, r.holder(c), func(n *directory.Application) {
+		replace(r.txn, tableApplications, a, func(n *directory.Application) {
 			remove(n)
 			n.KeyID, n.Rekeyed = fmt.Sprintf("appkey_%016x", historyID("revoked", a.KeyID)), newStamp(r.txn)
 		})

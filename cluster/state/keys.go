@@ -180,7 +180,8 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 		}
 		masters[m.Number] = true
 	}
-	if first[directory.Tenant](txn, tableTenants, indexID, c.Tenant) == nil {
+	tenant := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
+	if tenant == nil {
 		return rejection(fault.NotFound, "the tenant does not exist")
 	}
 	var pair *keys.Import
@@ -217,6 +218,11 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			}
 			if !since3(txn) || legacyKeyVerified(txn, before) {
 				return rejection(fault.Conflict, "an imported key version exists already, and is another")
+			}
+			// An unused key may be correct, and its parameters may be known nowhere else.
+			if since5(txn) && tenant.EffectiveSettings().Approvers(directory.ActionDestroyKey) > 0 &&
+				!first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(before.Master)).Scheduled() {
+				return rejection(fault.Conflict, "replacing an imported key version would bypass the approval of destructions")
 			}
 		}
 		changes = append(changes, change{before, k})

@@ -185,6 +185,22 @@ func TestLegacyImportMayBeRepeated(t *testing.T) {
 	}
 }
 
+func TestInvariant17ImportReplacesNoKeyWithoutApproval(t *testing.T) {
+	other := statetest.NewLegacy("ten-a", statetest.Orchard, "key_orchard_a1b2c3d4", 1)
+	other.Keys[0].OriginalTenant = "other"
+	if out := applyAll(t, worldAtProtocol(t, 4), other)[0]; out.Refused != 0 {
+		t.Errorf("the outcome %+v differs from that of the previous release", out)
+	}
+	db := worldAtProtocol(t, 5)
+	if out := applyAll(t, db, other)[0]; out.Refused != fault.Conflict {
+		t.Fatalf("without approval: %+v", out)
+	}
+	edit(db, func(txn *memdb.Txn) {
+		replace(txn, tableMasters, tenantA(db).LegacyMaster(1), func(n *keys.LegacyMaster) { n.DestroyAt = 1000 })
+	})
+	mustApply(t, db, other)
+}
+
 // TestLegacyPairMayBeSealedAgain checks that a repeated import may carry a different ciphertext of the same length,
 // because encryption is randomized.
 func TestLegacyPairMayBeSealedAgain(t *testing.T) {

@@ -115,6 +115,8 @@ func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 		return rejection(fault.Malformed, "the binding is not valid")
 	case applicationOf(txn, b.Tenant, b.Application) == nil:
 		return applicationNotFound
+	case certificateOnly(txn, applicationOf(txn, b.Tenant, b.Application)):
+		return bypassesCertificate
 	case issuerOf(txn, b.Tenant, b.Issuer) == nil:
 		return issuerNotFound
 	case len(all[directory.WorkloadBinding](txn, tableBindings, indexOwner, b.Tenant, b.Application)) >=

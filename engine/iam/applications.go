@@ -27,9 +27,6 @@ var (
 	ErrNotCreator = fault.New(fault.Forbidden, "engine.application",
 		"permission denied: you may manage only applications that you created")
 
-	errCertificateOnly = fault.New(fault.Conflict, "engine.application", "the application authenticates only with its "+
-		"client certificate, which a client key or workload binding would bypass; use another application")
-
 	errNoApplication = fault.New(fault.NotFound, "engine.application", "application not found")
 )
 
@@ -176,9 +173,6 @@ func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 			app.KeyID = "appkey_" + usecase.RandomID() // the ID is required even though no key has it
 		} else if err := p.setKey(ctx, app, spec.Key); err != nil {
 			return nil, err
-		}
-		if spec.ClientKey != nil && app.CertificateOnly() {
-			return nil, errCertificateOnly
 		}
 		if isKMIPClient(p.store.View().Tenant(app.Tenant), app) {
 			app.KMIPCertificate = storedCertificate(spec.Key.Leaf)

@@ -113,9 +113,6 @@ func (p *Manager) CreateBinding(
 		if err != nil {
 			return nil, err
 		}
-		if app.CertificateOnly() {
-			return nil, errCertificateOnly
-		}
 		claims, err := spec.conditions()
 		if err != nil {
 			return nil, err

@@ -77,9 +77,6 @@ func (p *Manager) AddClientKey(
 		if err != nil {
 			return nil, err
 		}
-		if app.CertificateOnly() {
-			return nil, errCertificateOnly
-		}
 		if err := spec.check(); err != nil {
 			return nil, err
 		}

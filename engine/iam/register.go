@@ -118,9 +118,6 @@ func (p *Manager) registerExisting(
 	if app.Status != directory.Enabled {
 		return Registration{}, fault.New(fault.Conflict, "engine.register", "the application exists but is disabled; enable it first")
 	}
-	if spec.ClientKey != nil && app.CertificateOnly() {
-		return Registration{}, errCertificateOnly
-	}
 	out := Registration{Application: app}
 	for _, name := range spec.Contexts {
 		if g, _ := app.EffectiveGrant(name); !g.Encrypt && !g.Decrypt {
@@ -146,7 +143,7 @@ func (p *Manager) registerExisting(
 	switch err := p.base.Commit(ctx, c, cmd); {
 	case err == nil:
 		out.Application = &next
-	case fault.Of(err) == fault.Conflict: // concurrent registrations reached the limit first
+	case fault.Of(err) == fault.Conflict: // the application accepts only its certificate, or has just reached the limit
 		r.KeyID = ""
 	default:
 		return Registration{}, err

@@ -301,12 +301,6 @@ func (p *Manager) RotateTokens(
 		if err := p.setKey(ctx, &next, key); err != nil {
 			return nil, err
 		}
-		if in.ClientKey != nil && next.CertificateOnly() {
-			return nil, errCertificateOnly
-		}
-		if app.CertificateOnly() || next.CertificateOnly() { // the keys do not work, and must not start to work later
-			in.KeepClientKeys = false
-		}
 		next.KMIPCertificate = nil
 		if isKMIPClient(p.store.View().Tenant(app.Tenant), app) {
 			next.KMIPCertificate = storedCertificate(key.Leaf)
@@ -316,7 +310,7 @@ func (p *Manager) RotateTokens(
 			Certificate: next.Certificate, KMIPCertificate: next.KMIPCertificate, ClientKey: p.newClientKey(user, in.ClientKey),
 			KeepClientKeys: in.KeepClientKeys && p.store.View().Cluster().Since4(), By: p.issuerID(user),
 		}
-		if !cmd.KeepClientKeys {
+		if !cmd.KeepClientKeys || next.CertificateOnly() && !app.CertificateOnly() && p.store.View().Cluster().Since5() {
 			next.ClientKeys = nil
 		}
 		addClientKeyTo(&next, cmd.ClientKey, &r)

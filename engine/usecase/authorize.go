@@ -136,20 +136,6 @@ func deniedOnTarget(s *rbac.Subject, action rbac.Action, t directory.Target) err
 // CurrentApplication returns the subject's application. It fails if the subject is not an application, or if its
 // tenant, application or credential is no longer valid.
 func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*directory.Application, error) {
-	app, err := credentialApplication(view, tenant, s)
-	// Such an application may still have other credentials, from an earlier release, a restore or a concurrent write.
-	if err == nil && app.CertificateOnly() && !provesCertificate(tenant, s) {
-		return nil, ErrNotAuthenticated
-	}
-	return app, err
-}
-
-// provesCertificate reports whether a valid credential is a client certificate, or a token from a login with one.
-func provesCertificate(tenant TenantView, s *rbac.Subject) bool {
-	return s.ByCertificate || s.Opaque && tenant.OpaqueToken(s.ID, s.Credential).Kind == directory.TokenCertificate
-}
-
-func credentialApplication(view View, tenant TenantView, s *rbac.Subject) (*directory.Application, error) {
 	if s.Kind != rbac.KindApplication {
 		return nil, ErrForbidden
 	}

@@ -30,7 +30,7 @@ var accessOperations = []Operation{
 		return slices.Concat([]Effect{effect("The application's current tokens are revoked immediately on every node. It " +
 			"needs the new tokens to keep working.")}, f.refreshTokenEffects(a),
 			clientKeyEffects(a, ", unless you choose to keep client keys"),
-			f.opaqueTokenEffects(a, ", unless you choose to keep client keys"))
+			f.opaqueTokenEffects(a, ", unless you choose to keep client keys"), f.certificateOnlyEffects(a))
 	})},
 	{Action: rbac.RevokeTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return slices.Concat([]Effect{effect("The application's tokens are revoked immediately on every node. Its " +

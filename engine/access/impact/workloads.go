@@ -45,3 +45,13 @@ func (f *Facts) bindingEffects(a *directory.Application) []Effect {
 	return []Effect{effect("Workloads lose access until they are bound again: this deletes %s.",
 		countAndList(subjects, "binding", "bindings"))}
 }
+
+// certificateOnlyEffects describes what an application loses if a rotation leaves it with only a certificate.
+func (f *Facts) certificateOnlyEffects(a *directory.Application) []Effect {
+	bindings := len(f.Tenant.ApplicationBindings(a.ID))
+	if a.CertificateOnly() || bindings+len(a.ClientKeys) == 0 || !f.Cluster.Cluster().Since5() {
+		return nil
+	}
+	return []Effect{effect("If you register a certificate and no signing key, this deletes all of the application's " +
+		"client keys and workload bindings.")}
+}

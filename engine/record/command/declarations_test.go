@@ -50,6 +50,8 @@ var notApprovable = map[string]string{
 		DeleteTenant DestroyVersion ShredLegacy ShredSecrets`,
 	"cannot wait for approval, so an owner can undo it at any time if destructions need approval": `
 		ExpireKMIPLocks UpdateKMIPObject`,
+	"replaces no key version whose destruction still needs approval": `
+		ImportLegacy`,
 	"is rejected until the material is erased": `
 		DeleteContext DeleteSecretStore`,
 	"is guarded by the dual control of operators": `
@@ -63,7 +65,7 @@ var notApprovable = map[string]string{
 		CreateServiceUser CreateSession CreateTenant CreateTransitKey CreateUser DecideDevice DecideJoin
 		DeleteApplication DeleteBinding DeleteIssuer DeleteOrphanedKey DeletePolicy DeleteUser DropImport
 		DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinaliseVersion
-		GiveMasterKey HoldMasterKey ImportLegacy IssueCredential LeaseUsage LoseMasterKey MarkKMIPObjectRead
+		GiveMasterKey HoldMasterKey IssueCredential LeaseUsage LoseMasterKey MarkKMIPObjectRead
 		MergeUsage PostponeDeletions PrepareAuthority PurgeOpaqueTokens PutPolicy PutSecret RecordBackup
 		RecordCheckpoint RecoverKMIPObject RedeemDevice ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey
 		RenewKMIPCertificate RenewOpaqueToken RequestJoin ResealKeys ResetMembers RevokeAccess RevokeApplicationTokens

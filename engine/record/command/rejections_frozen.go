@@ -27,6 +27,16 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"this tenant requires approval before a client or key gets access to an existing KMIP store; request it with " +
 			"'cryptoserve kmip enroll NAME --store STORE'",
 	},
+	{
+		"the application authenticates only with its client certificate",
+		"the application authenticates only with its client certificate, which a client key or workload binding would " +
+			"bypass; use another application",
+	},
+	{
+		"replacing an imported key version would bypass the approval of destructions",
+		"an imported key version with this ID has other parameters, and this tenant requires approval to destroy keys; " +
+			"request the destruction of the earlier import with 'cryptoserve legacy destroy' first",
+	},
 	{"no lock of a KMIP object is due", "no lock of a KMIP object is due to expire"},
 	{"a context with this name exists already", "a context with this name already exists; choose another name"},
 	{

@@ -108,8 +108,7 @@ func (a *Application) Grant(context string) (Grant, bool) {
 	return a.Grants[i], true
 }
 
-// CertificateOnly reports whether a client certificate is the application's only key. Nothing else authenticates such an
-// application, except a token from a login with that certificate.
+// CertificateOnly reports whether a client certificate is the application's only key.
 func (a *Application) CertificateOnly() bool { return len(a.Certificate) > 0 && len(a.PublicKey) == 0 }
 
 // MaxAccessTokenLifetime is the maximum lifetime of an access token, including an allowance for clock skew, in
