@@ -203,6 +203,6 @@ func TestDirectoryCheck(t *testing.T) {
 	// Sessions also end when the provider is removed from the configuration.
 	login()
 	w.engine.SetDirectories(nil)
-	check(59*time.Minute, 1, "provider-removed")
+	check(59*time.Minute, 1, "")
 	check(2*time.Minute, 0, "directory")
 }

@@ -82,6 +82,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 			return rejection(fault.Conflict, "who is to have the applications has one with the same name and environment: rename or delete it first")
 		}
 	}
+	withdrawApprovals(txn, u) // first, because revoking a service user's credential closes that user's requests
 	options := credential.Options{Applications: c.NotBefore > 0, Keys: c.Keys}
 	revokeCredentials(txn, credential.ForUser(credentialsIn(txn), u, options), c.NotBefore)
 	if heir != nil {

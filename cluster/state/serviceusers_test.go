@@ -154,3 +154,16 @@ func TestIncidentRevokesIndirectCredentials(t *testing.T) {
 		}
 	}
 }
+
+// Protocol version 4 fixes this order, because the closed request is part of the state digest.
+func TestIncidentWithdrawsApprovalsBeforeItClosesRequests(t *testing.T) {
+	const id = "approval_2"
+	db := worldWithRobot(t)
+	mustApply(t, db, statetest.NewRequest("ten-a", id, userA(robot), 2, directory.ActionDestroyKey,
+		statetest.Destruction("ten-a", statetest.OrchardKey(1, 1))),
+		vote(4, 200, func(c *command.DecideApproval) { c.ID = id }), issueToRobot(4, 2),
+		command.ContainPerson{Tenant: "ten-a", User: userA(4)})
+	if a := tenantA(db).Approval(id); a.State != directory.ApprovalCanceled || len(a.Decisions) > 0 {
+		t.Errorf("%+v", a)
+	}
+}
