@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-memdb"
@@ -152,18 +153,43 @@ func TestDeletedUsers(t *testing.T) {
 	}
 }
 
-// An application without its certificate accepts bindings and client keys, so none may be left from before.
-func TestRevokedCertificateActivatesNothing(t *testing.T) {
+func TestRestoreOfDeletedUserRevivesNoRevokedPassword(t *testing.T) {
+	deletion := command.DeleteUser{Tenant: "ten-a", User: intruder}
+	for name, c := range map[string]struct {
+		later             []command.Command
+		password, passkey bool
+	}{
+		"only deleted":     {[]command.Command{deletion}, true, true},
+		"incident first":   {[]command.Command{command.ContainPerson{Tenant: "ten-a", User: intruder}, deletion}, false, false},
+		"incident later":   {[]command.Command{deletion, containIntruder(true)}, false, false},
+		"password changed": {[]command.Command{command.SetPassword{Tenant: "ten-a", User: intruder, Password: "new"}, deletion}, false, true},
+		"passkey removed":  {[]command.Command{command.RemovePasskey{Tenant: "ten-a", User: intruder, Passkey: "phone"}, deletion}, true, false},
+	} {
+		db := stampedWorld(t)
+		mustApply(t, db, command.SetPassword{Tenant: "ten-a", User: intruder, Password: "old"},
+			command.AddPasskey{Tenant: "ten-a", User: intruder, Passkey: directory.Passkey{
+				ID: "phone", Name: "phone", RelyingParty: "example.org", Credential: []byte{1}, PublicKey: []byte{1},
+			}})
+		b := takeBackup(t, db)
+		mustApply(t, db, c.later...)
+		for range 2 {
+			db = restoredDB(t, b, db)
+			if u := tenantA(db).User(intruder); (u.Password != "") != c.password || (len(u.Passkeys) > 0) != c.passkey {
+				t.Errorf("%s: the user has the password %q and %d passkeys", name, u.Password, len(u.Passkeys))
+			}
+		}
+	}
+}
+
+func TestRestorePlanReportsARemovedCertificate(t *testing.T) {
+	const app = "app-keyless"
 	db := stampedWorld(t)
-	mustApply(t, db, intruderCertificate(appA, 40))
-	edit(db, func(txn *memdb.Txn) { // as an earlier release could have stored them
-		put(txn, tableBindings, new(statetest.NewBinding("ten-a", "old", "ns:old").Binding))
-		replace(txn, tableApplications, applicationOf(txn, "ten-a", appA), func(n *directory.Application) {
-			n.AddClientKey(directory.ClientKey{ID: "ck_old"})
-		})
-	})
+	mustApply(t, db, intruderCertificate(app, 40))
+	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
 	mustApply(t, db, containIntruder(false))
-	if a := tenantA(db).Application(appA); len(a.Certificate)+len(a.ClientKeys)+len(tenantA(db).ApplicationBindings(appA)) > 0 {
-		t.Errorf("the application still has a certificate, client key or binding: %+v", a)
+	mustApply(t, site, intruderCertificate(app, 41))
+	lines := strings.Join(mustPlan(takeBackup(t, db), NewView(site, 60)).Skipped.Lines, "\n")
+	if !strings.Contains(lines, "loses its key or certificate") || strings.Contains(lines, "keeps the current key") {
+		t.Errorf("the plan reports: %s", lines)
 	}
 }

@@ -81,11 +81,13 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 // someObjects stands for a count of KMIP objects other than 0.
 type someObjects struct{}
 
-// worldWithObject gives only ten-a a KMIP object. Its name is its identifier, so that argumentsFrom finds the name.
+// worldWithObject gives only ten-a a deleted user and a KMIP object. The object's name is its identifier, so that
+// argumentsFrom finds the name.
 func worldWithObject(t *testing.T) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
 	mustApply(t, db, createShed, createObject("disk", "disk"))
+	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "user_gone")) })
 	return db
 }
 

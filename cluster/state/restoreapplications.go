@@ -26,7 +26,11 @@ func applicationRecovery() recovery[directory.Application] {
 			p.add(tableApplications, next)
 		},
 		deleted: func(p *planner, r *directory.Application) {
-			p.addDisabled(r, "was deleted after the backup and is restored as disabled")
+			text := "was deleted after the backup and is restored as disabled"
+			if r.RequiresOwnKey() { // the deletion left no record of a later key
+				text += "; if its key or certificate was replaced since, replace it again before you enable it"
+			}
+			p.addDisabled(r, text)
 		},
 		both: mergeApplication,
 		revoked: func(p *planner, r *directory.Application) {
@@ -149,21 +153,25 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 	}
 }
 
+const losesKey = "loses its key or certificate, because the backup shows an incident that may concern its issuer; register a new one"
+
 // mergeCredentials applies the lost revocations and replacements of an application's credentials.
 func (p *planner) mergeCredentials(next, backup *directory.Application, o order) {
 	rekeyed := p.rekeyOrder(next.Tenant, next.ID, next.Rekeyed, backup.Rekeyed)
+	diverges := "keeps the current key, although the backup has another that may be newer; rotate it"
 	// If the backup's state revoked the key, the current one may be from the same intruder.
 	if rekeyed == diverged && len(next.SealedKey) == 0 && len(backup.PublicKey)+len(backup.Certificate) == 0 && !backup.Rekeyed.IsZero() {
 		if next.KeyIssuedBy != "" && p.containedThere(next.KeyIssuedBy) {
 			removeSigningKey(next)
+			diverges = losesKey
 		}
 		if next.CertificateIssuedBy != "" && p.containedThere(next.CertificateIssuedBy) {
 			removeCertificate(next)
+			diverges = losesKey
 		}
 	}
 	if rekeyed == diverged && next.KeyID != backup.KeyID {
-		p.note(&p.plan.Skipped, tablesByName[tableApplications], next, "keeps the current key, although the backup has "+
-			"another that may be newer; rotate it")
+		p.note(&p.plan.Skipped, tablesByName[tableApplications], next, diverges)
 	}
 	if rekeyed == backupNewer {
 		current := *next

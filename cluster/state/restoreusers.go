@@ -81,14 +81,10 @@ func withRevision(s *directory.Settings, revision uint32) *directory.Settings {
 
 func userRecovery() recovery[directory.User] {
 	return recovery[directory.User]{
-		class:  classAccess,
-		stamps: func(r *directory.User) *stamp.Set { return &r.Stamps },
-		lost:   addLost[directory.User](tableUsers),
-		deleted: func(p *planner, r *directory.User) {
-			next := *r
-			next.Status, next.Contained, next.Stamps = directory.Disabled, p.now, stamp.Set{Born: r.Stamps.Born, Changed: p.now}
-			p.addAs("was deleted after the backup and is restored as disabled", p.adding(tableUsers, &next))
-		},
+		class:   classAccess,
+		stamps:  func(r *directory.User) *stamp.Set { return &r.Stamps },
+		lost:    addLost[directory.User](tableUsers),
+		deleted: restoreDeletedUser,
 		both:    mergeUser,
 		revoked: func(p *planner, r *directory.User) { p.revoke(tableUsers, r, disabledCopy(r), "is disabled") },
 		newer: func(p *planner, r *directory.User) {
@@ -116,6 +112,26 @@ func userRecovery() recovery[directory.User] {
 			}
 		},
 	}
+}
+
+// restoreDeletedUser restores a user as disabled, without the credentials that the cluster is known to have revoked.
+func restoreDeletedUser(p *planner, r *directory.User) {
+	next, text := *r, "was deleted after the backup and is restored as disabled"
+	next.Status, next.Contained, next.Stamps = directory.Disabled, p.now, stamp.Set{Born: r.Stamps.Born, Changed: p.now}
+	if d := deletedUserOf(p.cluster.txn, r.Tenant, r.ID); d != nil {
+		contained := !d.Contained.IsZero()
+		if r.Password != "" && (contained || d.Rekeyed != r.Rekeyed) {
+			next.Password, next.PasswordBy, next.Rekeyed = "", "", p.now
+			text += "; its password was revoked or replaced, so reset it"
+		}
+		next.Passkeys = nil
+		for _, k := range r.Passkeys {
+			if !contained && slices.Contains(d.Passkeys, k.ID) {
+				next.Passkeys = append(next.Passkeys, k)
+			}
+		}
+	}
+	p.addAs(text, p.adding(tableUsers, &next))
 }
 
 func deletedUserRecovery() recovery[directory.DeletedUser] {

@@ -132,7 +132,12 @@ func deleteUser(txn *memdb.Txn, c command.DeleteUser) command.Outcome {
 	revokeAllPending(txn, u)
 	dropUser(txn, u)
 	if since5(txn) {
-		d := directory.DeletedUser{ID: u.ID, Tenant: u.Tenant, Name: u.Name, Roles: u.Roles, Issuer: u.Issuer, Controls: u.Controls}
+		d := directory.DeletedUser{
+			ID: u.ID, Tenant: u.Tenant, Name: u.Name, Roles: u.Roles, Issuer: u.Issuer, Controls: u.Controls, Rekeyed: u.Rekeyed,
+		}
+		for _, k := range u.Passkeys {
+			d.Passkeys = append(d.Passkeys, k.ID)
+		}
 		if before := deletedUserOf(txn, u.Tenant, u.ID); before != nil { // a restore has brought the user back since
 			d.Contained = before.Contained
 		}

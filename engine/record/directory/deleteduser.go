@@ -19,6 +19,10 @@ type DeletedUser struct {
 	Controls []Control `cbor:"6,keyasint,omitempty"`
 	// Serial orders the tenant's deleted users.
 	Serial uint64 `cbor:"7,keyasint"`
+	// Passkeys has the IDs of the user's last passkeys, and Rekeyed identifies the last password. A restore brings back
+	// no others.
+	Passkeys []string    `cbor:"8,keyasint,omitempty"`
+	Rekeyed  stamp.Stamp `cbor:"40,keyasint,omitzero"`
 	// Contained is the latest incident response that revoked what the user issued.
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero"`
 }
