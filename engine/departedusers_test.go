@@ -80,10 +80,15 @@ func TestDirectoryVerdictIsStored(t *testing.T) {
 	f.user.Denied = ""
 	w.checkDirectory(false)
 
+	// During a rolling restart, the leader may lack a provider that the other nodes have.
+	w.skipAhead(iam.DefaultOutageGrace)
 	w.engine.SetDirectories(nil)
-	w.check(w.engine.EndOrphanedSessions(t.Context()))
-	if !w.currentUser(directoryUserID).Departed {
-		t.Error("the user of a removed provider has not departed")
+	for _, departed := range []bool{false, true} {
+		w.check(w.engine.EndOrphanedSessions(t.Context()))
+		if w.currentUser(directoryUserID).Departed != departed {
+			t.Errorf("the user of a removed provider has departed: %t", !departed)
+		}
+		w.skipAhead(iam.DefaultOutageGrace)
 	}
 }
 

@@ -172,12 +172,7 @@ func (p *Manager) endUnconfirmedSessions(
 	ctx context.Context, u *directory.User, confirmed time.Time, grace time.Duration,
 ) error {
 	sessions := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
-	// A session from a device login or a passkey inherits the expiry of the session from the directory login. The
-	// expiry therefore gives the time of that login, which unlike the creation time a user cannot renew.
-	recent := func(at time.Time) bool { return p.now().Sub(at) < grace }
-	if len(sessions) == 0 || recent(confirmed) || slices.ContainsFunc(sessions, func(s *directory.Session) bool {
-		return recent(time.UnixMilli(s.ExpiresAt).Add(-usecase.SessionLifetime))
-	}) {
+	if len(sessions) == 0 || p.confirmedWithin(u, confirmed, grace) {
 		return nil
 	}
 	c := p.base.PeriodicCall(u.Tenant)
@@ -193,15 +188,25 @@ func (p *Manager) endUnconfirmedSessions(
 	})
 }
 
+// confirmedWithin reports whether the given time or one of the user's directory logins is within the grace period.
+func (p *Manager) confirmedWithin(u *directory.User, confirmed time.Time, grace time.Duration) bool {
+	recent := func(at time.Time) bool { return p.now().Sub(at) < grace }
+	// A session from a device login or a passkey inherits the expiry of the session from the directory login. The
+	// expiry therefore gives the time of that login, which unlike the creation time a user cannot renew.
+	return recent(confirmed) || slices.ContainsFunc(p.store.View().Tenant(u.Tenant).Sessions(u.ID), func(s *directory.Session) bool {
+		return recent(time.UnixMilli(s.ExpiresAt).Add(-usecase.SessionLifetime))
+	})
+}
+
 // DefaultOutageGrace is the default of DirectoryProvider.OutageGrace.
 const DefaultOutageGrace = time.Hour
 
 // causeNoProvider is the audit cause for the departure of a user whose provider was removed or renamed.
 const causeNoProvider fault.Cause = "provider-removed"
 
-// EndOrphanedSessions handles directory users whose provider is not configured on this node. They cannot log in again,
-// so it marks them as departed. It revokes their sessions once DefaultOutageGrace has passed since their login. It does
-// nothing unless this node is the leader.
+// EndOrphanedSessions handles directory users whose provider is not configured on this node. It revokes their
+// sessions once DefaultOutageGrace has passed since their login. It marks them as departed only if this node has also
+// run for that long, because nodes differ during a rolling restart. It does nothing unless this node is the leader.
 func (p *Manager) EndOrphanedSessions(ctx context.Context) error {
 	if !p.store.Leads() {
 		return nil
@@ -212,8 +217,11 @@ func (p *Manager) EndOrphanedSessions(ctx context.Context) error {
 		d := p.directoryOf(t.Name)
 		for _, u := range view.Tenant(t.ID).Users() {
 			if strings.HasPrefix(u.Issuer, directoryIssuerPrefix) && (d == nil || u.Issuer != d.issuer()) {
-				_, err := p.storeVerdict(ctx, u, causeNoProvider)
-				errs = append(errs, err, p.endUnconfirmedSessions(ctx, u, time.Time{}, DefaultOutageGrace))
+				if !p.confirmedWithin(u, p.configuredAt, DefaultOutageGrace) {
+					_, err := p.storeVerdict(ctx, u, causeNoProvider)
+					errs = append(errs, err)
+				}
+				errs = append(errs, p.endUnconfirmedSessions(ctx, u, time.Time{}, DefaultOutageGrace))
 			}
 		}
 	}
