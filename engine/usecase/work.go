@@ -18,9 +18,9 @@ const queueTimeout = 10 * time.Second
 type workQueues struct {
 	// slow is for work that takes up to seconds and cannot be interrupted. Lists have their own queue, because their
 	// turns take about a millisecond.
-	slow, lists *quota.Queue
-	// The following are by subject.
-	longLists, keyCreations *KeyedLock
+	slow, lists  *quota.Queue
+	longLists    *KeyedLock // by subject
+	keyCreations *KeyedLock // by subject and by tenant
 }
 
 func newWorkQueues() workQueues {
@@ -73,21 +73,26 @@ var keyCreations = []rbac.Action{
 
 var errCreationsBusy = &fault.Error{
 	Kind: fault.RateLimited, Op: "engine.turn", RetryAfter: time.Second,
-	Detail: "this caller is creating too many keys concurrently; retry later, with fewer parallel requests",
+	Detail: "this tenant is creating too many keys concurrently; retry later, with fewer parallel requests",
 }
 
-// PaceCreation limits a subject's concurrent key creations to half the number of CPUs, because even a cheap key costs as
-// much as dozens of encryptions. It does nothing for other actions. Call it before authorization, which the wait would
-// outdate.
+// PaceCreation limits a tenant's concurrent key creations to half the number of CPUs, because even a cheap key costs as
+// much as dozens of encryptions. Each subject has the same limit, so that it cannot fill the tenant's queue. It does nothing
+// for other actions. Call it before authorization, which the wait would outdate.
 func (b *Base) PaceCreation(ctx context.Context, c *Call, action rbac.Action) (end func(), err error) {
 	if c.Subject == nil || c.Subject.Kind == rbac.KindAppliance || !slices.Contains(keyCreations, action) {
 		return func() {}, nil
 	}
-	end, ok := b.work.keyCreations.Lock(ctx, c.Subject.ID, patience(ctx))
+	endOwn, ok := b.work.keyCreations.Lock(ctx, c.Subject.ID, patience(ctx))
 	if !ok {
 		return nil, errCreationsBusy
 	}
-	return end, nil
+	endShared, ok := b.work.keyCreations.Lock(ctx, "tenant "+c.Subject.Tenant, patience(ctx))
+	if !ok {
+		endOwn()
+		return nil, errCreationsBusy
+	}
+	return func() { endShared(); endOwn() }, nil
 }
 
 const (

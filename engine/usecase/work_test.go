@@ -1,0 +1,32 @@
+package usecase
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"cryptoserve/engine/access/rbac"
+)
+
+func TestKeyCreationsArePacedPerTenant(t *testing.T) {
+	b := &Base{work: workQueues{keyCreations: NewKeyedLock()}}
+	pace := func(ctx context.Context, tenant, id string) (func(), error) {
+		return b.PaceCreation(ctx, &Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, Tenant: tenant, ID: id}}, rbac.KMIPCreate)
+	}
+	end, err := pace(t.Context(), "one", "app_a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := pace(canceled, "one", "app_b"); !errors.Is(err, errCreationsBusy) {
+		t.Errorf("another caller of the tenant: %v", err)
+	}
+	if _, err := pace(t.Context(), "two", "app_c"); err != nil {
+		t.Errorf("another tenant: %v", err)
+	}
+	end()
+	if _, err := pace(t.Context(), "one", "app_b"); err != nil {
+		t.Errorf("after the first creation: %v", err)
+	}
+}
