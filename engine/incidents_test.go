@@ -197,3 +197,40 @@ func TestIncidentForDeletedUser(t *testing.T) {
 		}
 	}
 }
+
+// Other users keep working during an incident, and their logins must not invalidate a reviewed plan.
+func TestIncidentPlanIgnoresActivityOfOtherUsers(t *testing.T) {
+	t.Parallel()
+	n, ctx, owner := enginetest.New(t), t.Context(), enginetest.UserCall("user_owner")
+	n.AddUser(directory.User{ID: "user_owner", Name: "owner", Roles: []directory.Role{directory.Owner}})
+	n.AddUser(directory.User{ID: "user_eve", Name: "eve", Roles: []directory.Role{directory.Admin}})
+	n.AddUser(directory.User{ID: "user_ivy", Name: "ivy", PasswordBy: "user_eve", Roles: []directory.Role{directory.Admin}})
+	plan, err := n.Engine.ContainPerson(ctx, owner, "user_eve", iam.UserIncident{}, "")
+	n.Check(err)
+	n.Check(second(n.Engine.CreateApplication(ctx, enginetest.UserCall("user_ivy"), iam.ApplicationSpec{Name: "shop"})))
+	done, err := n.Engine.ContainPerson(ctx, enginetest.UserCall("user_owner"), "user_eve", iam.UserIncident{}, plan.Digest())
+	if err != nil || len(listed(done.Unchanged, "access tokens")) != 1 {
+		t.Errorf("%+v, %v", done, err)
+	}
+}
+
+func TestIncidentPlanFollowsTheEnrollmentRule(t *testing.T) {
+	t.Parallel()
+	n := enginetest.New(t)
+	n.AddUser(directory.User{ID: "user_owner", Name: "owner", Roles: []directory.Role{directory.Owner}})
+	n.Apply(command.CreateApplication{Application: directory.Application{
+		ID: "app_array", Tenant: enginetest.TenantID, Name: "array", Status: directory.Enabled, Certificate: pinnedCertificate.Certificate,
+	}})
+	for _, required := range []bool{false, true} {
+		if required {
+			n.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: directory.Settings{
+				Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActionEnrollKMIPClient, Approvers: 1}},
+			}})
+		}
+		plan, err := n.Engine.ContainApplication(t.Context(), enginetest.UserCall("user_owner"), "app_array", false, "")
+		n.Check(err)
+		if slices.ContainsFunc(plan.FollowUps, func(i incident.Item) bool { return strings.Contains(i.Command, "kmip enroll") }) != required {
+			t.Errorf("approval required: %t: %+v", required, plan.FollowUps)
+		}
+	}
+}

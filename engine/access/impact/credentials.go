@@ -7,7 +7,8 @@ import (
 
 // remainingCredentialEffects lists the credentials that a user may still hold after being disabled or deleted.
 func (f *Facts) remainingCredentialEffects(u *directory.User) (effects []Effect) {
-	for _, g := range credential.ForUser(f.Credentials, u, credential.Options{Offboarding: true}).Report(f.Now.UnixMilli()) {
+	response := credential.ForUser(f.Credentials, u, credential.Options{Offboarding: true})
+	for _, g := range response.Report(f.Now.UnixMilli()) {
 		if g.Verdict != credential.Revoked {
 			effects = append(effects, volatileEffect("", "Still valid: %s: %s.", g.Description(), firstNames(g.Labels)))
 		}
@@ -15,6 +16,6 @@ func (f *Facts) remainingCredentialEffects(u *directory.User) (effects []Effect)
 	if len(effects) == 0 {
 		return nil
 	}
-	return append(effects, volatileEffect("", "To review or revoke these credentials, now or later, run 'cryptoserve "+
-		"incident person %s --left --revoke-applications'.", u.ID))
+	return append(effects, volatileEffect("", "To review or revoke these credentials, now or later, run '%s'.",
+		response.FullCommand(u.ID)))
 }

@@ -11,7 +11,7 @@ import (
 // disables the application.
 func Application(state credential.State, tenant Tenant, a *directory.Application, disable bool, now int64) *Plan {
 	p := &Plan{Incident: "application", ID: a.ID, Name: a.Name}
-	p.addCredentials(credential.ForApplication(state, a).Report(now))
+	p.addCredentials(credential.ForApplication(state, a).Report(now), tenant)
 	rotate, enable := "cryptoserve app rotate "+a.ID, "cryptoserve app enable "+a.ID
 	if disable {
 		p.Revoked = append(p.Revoked, textItem("all other access by the application, until it is enabled again", "")...)

@@ -32,6 +32,8 @@ type Item struct {
 	Names []string
 	// Command is a suggested CLI command, if any.
 	Command string
+	// volatile excludes the item from the digest, because the normal activity of other users changes it.
+	volatile bool
 }
 
 // Digest identifies the plan, so that an operation can verify that the caller reviewed it. The digest covers the
@@ -40,6 +42,7 @@ type Item struct {
 func (p *Plan) Digest() string {
 	b := lp.Append(lp.Append(lp.Append(lp.Append(nil, "cryptoserve/incident/1"), p.Incident), p.ID), p.Name)
 	for _, list := range [][]Item{p.Revoked, p.Unchanged, p.FollowUps} {
+		list = slices.DeleteFunc(slices.Clone(list), func(i Item) bool { return i.volatile })
 		b = lp.Append(b, fmt.Sprint(len(list)))
 		for _, i := range list {
 			b = lp.Append(lp.Append(lp.Append(b, i.Description), i.Command), fmt.Sprint(len(i.Names)))
@@ -54,6 +57,7 @@ func (p *Plan) Digest() string {
 
 // Tenant is the part of a tenant's state that plans read.
 type Tenant interface {
+	Record() *directory.Tenant
 	Context(name string) *directory.Context
 	ContextsIn(s directory.Span) iter.Seq[*directory.Context]
 	Applications() []*directory.Application

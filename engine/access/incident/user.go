@@ -28,7 +28,7 @@ type UserOptions struct {
 // User returns the incident response plan for a user who lost a device or left the organization.
 func User(who *Person, c UserOptions, now int64) *Plan {
 	u := who.User
-	p := who.plan("person", c.Offboard, "cryptoserve incident person USER --left --revoke-applications", now)
+	p := who.plan("person", c.Offboard, who.Response.FullCommand("USER"), now)
 	switch {
 	case !slices.ContainsFunc(who.Tenant.Applications(), who.Response.HoldsApplication):
 	case c.NewOwner != nil:
@@ -66,19 +66,19 @@ func (who *Person) plan(incident string, disable bool, respond string, now int64
 	if disable && !who.Deleted {
 		p.Revoked = textItem("the user's access (the account is disabled)", "")
 	}
+	// A disabled or deleted user cannot log in, but what they issued still works.
+	p.FollowUps = slices.Concat(listItem("revoke the access of any of these users that you do not "+
+		"recognize, even if they are disabled or deleted; this user created, invited or enabled them, or set their "+
+		"roles or password", namesWhere(who.Response.Controlled(now), func(*directory.User) bool { return true },
+		func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }), respond), approvedNodeItems(who.Cluster, u))
 	report := who.Response.Report(now)
-	p.addCredentials(report)
+	p.addCredentials(report, who.Tenant)
 	p.Revoked = append(p.Revoked, approvalItems(who.Tenants, u, now)...)
 	if slices.ContainsFunc(report, func(g credential.Group) bool {
 		return g.Kind == credential.ServiceCredential && g.Verdict == credential.Revoked
 	}) {
-		p.Revoked = append(p.Revoked, textItem("the pending requests of those service users", "")...)
+		p.Revoked = append(p.Revoked, textItem("the pending requests of the service users whose credentials are revoked", "")...)
 	}
-	// A disabled or deleted user cannot log in, but what they issued still works.
-	p.FollowUps = slices.Concat(p.FollowUps, listItem("revoke the access of any of these users that you do not "+
-		"recognize, even if they are disabled or deleted; this user created, invited or enabled them, or set their "+
-		"roles or password", namesWhere(who.Response.Controlled(now), func(*directory.User) bool { return true },
-		func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }), respond), approvedNodeItems(who.Cluster, u))
 	return p
 }
 

@@ -98,6 +98,14 @@ func (r *Response) selects(c *Credential) bool {
 // ForUser reports whether the response is for a user.
 func (r *Response) ForUser() bool { return r.user != nil }
 
+// FullCommand returns the command that revokes as much of a user's access as the cluster's protocol version allows.
+func (r *Response) FullCommand(user string) string {
+	if r.cluster.Cluster().Since5() {
+		return "cryptoserve incident person " + user + " --left --revoke-keys"
+	}
+	return "cryptoserve incident person " + user + " --left --revoke-applications"
+}
+
 // HoldsApplication reports whether the response concerns all credentials of an application, whoever issued them.
 func (r *Response) HoldsApplication(a *directory.Application) bool {
 	return r.application != nil || a != nil && r.user != nil && a.CreatedBy == r.user.ID
