@@ -36,6 +36,9 @@ func (s *Server) wireKMIPClient(c *iam.KMIPClient) wire.KMIPClient {
 	for _, g := range c.Grants {
 		out.Stores = append(out.Stores, wire.KMIPStoreAccess{Name: g.Store, Read: g.Read, Write: g.Write})
 	}
+	if len(app.Certificate) == 0 {
+		out.CertificateState = "none"
+	}
 	if c.Certificate == nil {
 		return out
 	}

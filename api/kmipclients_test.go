@@ -75,6 +75,14 @@ func TestEnrollmentUnderDualControl(t *testing.T) {
 	f.expectResponse("POST /api/v1/kmip/clients/"+e.Client.ID+"/renew {}", http.StatusOK)
 }
 
+func TestKMIPClientWithoutCertificate(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	withKMIPObjects(f)
+	f.run(`POST /api/v1/applications {"name":"copy","secret_grants":[{"store":"array","path":"*","read":true}]}`)
+	f.expectResponse("GET /api/v1/kmip/clients?prefix=copy", http.StatusOK, `"certificate_state":"none"`)
+}
+
 func TestKMIPServers(t *testing.T) {
 	t.Parallel()
 	var listen atomic.Value

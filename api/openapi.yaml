@@ -10989,8 +10989,10 @@ components:
         expires_at: { type: string, format: date-time }
         certificate_state:
           type: string
-          x-extensible-enum: [valid, expiring, expired]
-          description: A certificate is expiring during its last 30 days.
+          x-extensible-enum: [valid, expiring, expired, none]
+          description: >-
+            A certificate is expiring during its last 30 days. A client with none, for example after an incident
+            response revoked it, cannot connect.
     KMIPClientsResponse:
       type: object
       additionalProperties: false

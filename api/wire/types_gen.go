@@ -2308,7 +2308,8 @@ type KMIPClient struct {
 	Subject        string `json:"subject,omitempty"`
 	// An RFC 3339 time.
 	ExpiresAt string `json:"expires_at,omitempty"`
-	// A certificate is expiring during its last 30 days. One of: valid, expiring, expired.
+	// A certificate is expiring during its last 30 days. A client with none, for example after an incident response
+	// revoked it, cannot connect. One of: valid, expiring, expired, none.
 	CertificateState string `json:"certificate_state,omitempty"`
 }
 

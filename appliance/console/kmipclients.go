@@ -46,8 +46,8 @@ func kmipStoresCell(c *wire.KMIPClient) cell {
 
 func certificateStateCell(c *wire.KMIPClient) cell {
 	switch c.CertificateState {
-	case "expired":
-		return cell{Text: "expired", State: "bad"}
+	case "expired", "none":
+		return cell{Text: c.CertificateState, State: "bad"}
 	case "expiring":
 		return stateCell("expires soon")
 	case "valid":

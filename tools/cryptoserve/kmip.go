@@ -140,7 +140,7 @@ func (a *app) kmipClientsCommand() *cobra.Command {
 	return configureList(a, &cobra.Command{
 		Use: "clients", Short: "List KMIP clients",
 		Long: `List the tenant's KMIP clients with their stores and certificates. A certificate is shown
-as expiring during its last 30 days.`,
+as expiring during its last 30 days, and as none if it was revoked or never registered.`,
 		Example: "  cryptoserve kmip clients",
 	}, true, (*client.Client).AllKMIPClients, []any{"ID", "NAME", "STATUS", "STORE", "CERTIFICATE", "EXPIRES"},
 		func(c wire.KMIPClient) []any {
