@@ -15,6 +15,7 @@ import (
 	"encoding/hex"
 	"regexp"
 	"strings"
+	"unicode"
 )
 
 // minSecretLength is the length in bytes below which text is not scanned. Shorter secrets are indistinguishable from
@@ -31,17 +32,49 @@ type secretPattern struct {
 	// guessable marks low-entropy secrets, such as passwords. The text that replaces them includes no hash prefix,
 	// because a hash would let an attacker confirm a guess.
 	guessable bool
+	// usable is set for the exact formats, and reports whether a match is complete enough to be a credential. Every
+	// match of such a format contains hint, in any case.
+	usable func(string) bool
+	hint   string
 }
 
+// minRandomLength is the shortest random part of a usable credential. The appliance's own have at least 43 characters,
+// so a shorter part lacks more than 64 bits.
+const minRandomLength = 32
+
+// prefixed returns the format of a credential that consists of a prefix and random base64url.
+func prefixed(name, prefix string) secretPattern {
+	return secretPattern{
+		name: name, hint: prefix, pattern: regexp.MustCompile(`(?i)` + prefix + `[A-Za-z0-9_-]{6,}`),
+		usable: func(s string) bool { return hasRandomPart(s[len(prefix):]) },
+	}
+}
+
+// hasRandomPart tells base64 from the rest of a name such as cs_device_registry.
+func hasRandomPart(s string) bool {
+	return len(s) >= minRandomLength && strings.ContainsFunc(s, unicode.IsUpper)
+}
+
+// isSignedToken tells a JWT from the end of a name such as surveyJanuary2026.
+func isSignedToken(s string) bool { return strings.Count(s, ".") >= 2 && len(s) >= 2*minRandomLength }
+
 var secretPatterns = []secretPattern{
-	{name: "private key", pattern: regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----.*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|$)`)},
-	{name: "session token", pattern: regexp.MustCompile(`(?i)cs_session_[A-Za-z0-9_-]{6,}`)},
-	{name: "invitation code", pattern: regexp.MustCompile(`(?i)(?:cs_invite_|csj1_)[A-Za-z0-9_-]{6,}`)},
-	{name: "device code", pattern: regexp.MustCompile(`(?i)cs_device_[A-Za-z0-9_-]{6,}`)},
-	{name: "token", pattern: regexp.MustCompile(`(?i)cs_token_[A-Za-z0-9_-]{6,}`)},
-	{name: "secret ID", pattern: regexp.MustCompile(`(?i)cs_secretid_[A-Za-z0-9_-]{6,}`)},
+	{
+		name: "private key", hint: "private key", usable: func(string) bool { return true },
+		pattern: regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----.*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|$)`),
+	},
+	{
+		name: "client key", hint: "private_key", usable: hasRandomPart, group: 1,
+		pattern: regexp.MustCompile(`private_key[\\"]*\s*:[\s\\"]*([A-Za-z0-9+/]{32,}=*)`),
+	},
+	prefixed("session token", "cs_session_"),
+	prefixed("invitation code", "cs_invite_"),
+	prefixed("invitation code", "csj1_"),
+	prefixed("device code", "cs_device_"),
+	prefixed("token", "cs_token_"),
+	prefixed("secret ID", "cs_secretid_"),
 	// A JWS or JWE (RFC 7515, RFC 7516) starts with eyJ, the base64 encoding of the start of a JSON object.
-	{name: "token", pattern: regexp.MustCompile(`eyJ[A-Za-z0-9_-]{10,}(?:\.[A-Za-z0-9_-]*)*`)},
+	{name: "token", hint: "eyj", usable: isSignedToken, pattern: regexp.MustCompile(`eyJ[A-Za-z0-9_-]{10,}(?:\.[A-Za-z0-9_-]*)*`)},
 	{name: "password", pattern: regexp.MustCompile(`://[^/\s:@]*:([^/\s@]+)@`), group: 1, guessable: true},
 	{
 		name: "secret", guessable: true, group: 1, confirm: func(s string) bool { return !strings.HasPrefix(s, "[") },
@@ -57,7 +90,23 @@ func Text(s string) string {
 		return s
 	}
 	for i := range secretPatterns {
-		s = secretPatterns[i].replace(s)
+		f := &secretPatterns[i]
+		s = f.replace(s, f.confirm)
+	}
+	return s
+}
+
+// Credentials redacts only usable credentials in an exact format: tokens, codes, JWTs and private keys. It is for names,
+// which stay readable even if they look like a password or like random text.
+func Credentials(s string) string {
+	if len(s) <= minRandomLength || !strings.ContainsFunc(s, unicode.IsUpper) {
+		return s
+	}
+	lower := strings.ToLower(s)
+	for i := range secretPatterns {
+		if f := &secretPatterns[i]; f.usable != nil && strings.Contains(lower, f.hint) {
+			s = f.replace(s, f.usable)
+		}
 	}
 	return s
 }
@@ -119,7 +168,7 @@ func isHarmless(s string) bool {
 	return !strings.Contains(s, "eyJ")
 }
 
-func (f *secretPattern) replace(s string) string {
+func (f *secretPattern) replace(s string, confirm func(string) bool) string {
 	matches := f.pattern.FindAllStringSubmatchIndex(s, -1)
 	if matches == nil {
 		return s
@@ -128,7 +177,7 @@ func (f *secretPattern) replace(s string) string {
 	end := 0
 	for _, p := range matches {
 		from, to := p[2*f.group], p[2*f.group+1]
-		if found := s[from:to]; f.confirm == nil || f.confirm(found) {
+		if found := s[from:to]; confirm == nil || confirm(found) {
 			b.WriteString(s[end:from])
 			b.WriteString(f.marker(found))
 			end = to

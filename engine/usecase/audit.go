@@ -57,11 +57,12 @@ func (b *Base) Record(c *Call, r *audit.Record) error {
 
 var recordPool = sync.Pool{New: func() any { return new(audit.Record) }}
 
-// appendCopy writes a pooled copy of r to the audit log. Passing r itself through the AuditLog interface would make
-// every caller's record escape to the heap.
+// appendCopy writes a pooled copy of r, without credentials, to the audit log. Passing r itself through the AuditLog
+// interface would make every caller's record escape to the heap.
 func (b *Base) appendCopy(r *audit.Record) (audit.Receipt, error) {
 	copied := recordPool.Get().(*audit.Record)
 	*copied = *r
+	withholdCredentials(copied)
 	receipt, err := b.audit.Append(copied)
 	*copied = audit.Record{}
 	recordPool.Put(copied)

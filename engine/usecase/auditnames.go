@@ -15,7 +15,8 @@ import (
 
 // This file decides what an audit record withholds. A caller may send a secret in the wrong field, such as a token as an
 // ID or a password as a name, but real names can look like secrets too. Text that looks like a secret is therefore
-// looked up, and is withheld only if it names nothing. Ordinary names cost no lookup.
+// looked up, and is withheld only if it names nothing. Ordinary names cost no lookup. A usable credential in an exact
+// format is withheld even from the name of an existing object.
 
 // Limits on the lookups for one field, whose text an unauthenticated caller can choose.
 const (
@@ -28,6 +29,22 @@ const (
 // KeepName marks text that the current operation took from a stored record, so that its audit records never withhold
 // it. It is needed only for names that nameFinder.exists cannot look up.
 func (c *Call) KeepName(name string) { c.names = append(c.names, name) }
+
+// withholdCredentials is the last step for every record. Package diff has done the same for r.Changes.
+func withholdCredentials(r *audit.Record) {
+	for _, s := range [...]*string{&r.RequestID, &r.Subject, &r.Workload, &r.Resource, &r.Context, &r.KeyID, &r.Algorithm, &r.Cause, &r.Policies} {
+		*s = redact.Credentials(*s)
+	}
+	shared := true // r.Items belongs to the caller
+	for i, item := range r.Items {
+		if id := redact.Credentials(item.KeyID); id != item.KeyID {
+			if shared {
+				r.Items, shared = slices.Clone(r.Items), false
+			}
+			r.Items[i].KeyID = id
+		}
+	}
+}
 
 // redactRecord withholds the secrets in r.
 func (b *Base) redactRecord(c *Call, r *audit.Record) {

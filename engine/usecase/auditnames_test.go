@@ -94,7 +94,8 @@ func TestAuditLogNamesExistingSecrets(t *testing.T) {
 	s, ctx := newSite(t), t.Context()
 	for _, path := range []string{
 		"prod/K8s-Us3ast1a/db", "tenants/01HZX3K9Q7m2Rv8T/db", "ci/token=abcd", "eyJhbGciOiJIUzI1NiJ9", "cs_token_abcdefgh",
-		"Team A/a path of very many words/Pa55w0rd!x", "büro/schlüssel",
+		"Team A/a path of very many words/Pa55w0rd!x", "büro/schlüssel", "surveyJanuary2026.prod.v1",
+		"cs_device_registry_production_eu_central_1",
 	} {
 		ref, name := secrets.Ref{Store: "kv", Path: path}, "kv/"+path
 		s.names(name, true, func() error { return errorOf(s.Engine.WriteSecret(ctx, s.app, ref, []byte("{}"), nil)) })
@@ -185,6 +186,33 @@ func TestCredentialsTypedAsNamesAreWithheld(t *testing.T) {
 			if i := slices.IndexFunc(texts, func(text string) bool { return strings.Contains(text, typed) }); i >= 0 {
 				t.Errorf("the record has the credential: %s", texts[i])
 			}
+		}
+	}
+}
+
+func TestCredentialsInExistingNamesAreWithheld(t *testing.T) {
+	s, ctx := newSite(t), t.Context()
+	const body = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"
+	const token, context = "cs_token_" + body, "K8s-cs_token_" + body
+	before := len(s.Audit.Records())
+	for _, path := range []string{token, "old/" + token + "/db", "eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJhcHBfMSJ9." + body} {
+		ref := secrets.Ref{Store: "kv", Path: path}
+		s.Check(errorOf(s.Engine.WriteSecret(ctx, s.app, ref, []byte("{}"), nil)))
+		s.Check(errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 0)))
+		s.Check(errorOf(s.Engine.ListSecrets(ctx, s.app, "kv", path+"/", usecase.Range{})))
+		if _, err := s.Engine.ReadSecret(ctx, s.nobody, ref, 0); err == nil {
+			t.Error("the secret was read without a grant")
+		}
+		s.Check(s.Engine.DeleteSecretVersions(ctx, s.app, ref, nil))
+	}
+	s.Check(errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: context})))
+	s.Check(errorOf(s.Engine.Encrypt(ctx, s.app, &engine.EncryptRequest{Context: context})))
+	s.Check(s.search(audit.Query{Context: context})())
+	s.application(iam.ApplicationSpec{Name: token})
+	for _, r := range s.Audit.Records()[before:] {
+		// Generated IDs contain a name in lowercase.
+		if text := fmt.Sprintf("%+v", r); strings.Contains(strings.ToLower(text), strings.ToLower(body)) {
+			t.Errorf("the record has the credential: %s", text)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (b *Base) copyToAffected(c *Call, r *audit.Record) error {
 		}
 		appends.Go(func() {
 			defer func() { panics[i] = recover() }()
-			_, errs[i] = b.audit.Append(&copied)
+			_, errs[i] = b.appendCopy(&copied)
 		})
 	}
 	appends.Wait()

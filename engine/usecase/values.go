@@ -43,7 +43,7 @@ func (c *Call) Traced(ctx context.Context, write func(context.Context) error) er
 // Changed adds a change of the appliance that is not a write to the replicated state to the call's audit record.
 func (c *Call) Changed(change audit.Change) {
 	e := c.effectsSoFar()
-	e.changes = append(e.changes, diff.Change{Change: change})
+	e.changes = append(e.changes, diff.Change{Change: diff.WithoutCredentials(change)})
 }
 
 // attachChanges moves the call's effects into its outcome record r. Changes that do not fit, and changes that the

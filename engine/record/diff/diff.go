@@ -42,6 +42,14 @@ func Of(writes []command.Write) []Change {
 	return changes
 }
 
+// WithoutCredentials withholds the credentials that a user pasted into a name or a value.
+func WithoutCredentials(c audit.Change) audit.Change {
+	for _, s := range [...]*string{&c.ID, &c.Name, &c.Field, &c.Old, &c.New} {
+		*s = redact.Credentials(*s)
+	}
+	return c
+}
+
 func at(objects []*object, i int) *object {
 	if i < len(objects) {
 		return objects[i]
@@ -56,7 +64,7 @@ func appendChanges(changes []Change, before, after *object) []Change {
 	}
 	add := func(field, old, next string) {
 		changes = append(changes, Change{
-			Change: audit.Change{Object: o.kind, ID: o.id, Name: o.name, Field: field, Old: old, New: next},
+			Change: WithoutCredentials(audit.Change{Object: o.kind, ID: o.id, Name: o.name, Field: field, Old: old, New: next}),
 			Tenant: cmp.Or(after.tenant, before.tenant), Shared: o.shared, Routine: o.routine,
 		})
 	}
@@ -111,7 +119,7 @@ func set[T comparable](o *object, field string, v T) {
 func list[T any](o *object, field string, items []T) {
 	texts := make([]string, len(items))
 	for i, item := range items {
-		texts[i] = fmt.Sprint(item)
+		texts[i] = redact.Credentials(fmt.Sprint(item)) // separately, or a truncated private key would hide later items
 	}
 	set(o, field, strings.Join(texts, ","))
 }
@@ -131,7 +139,7 @@ func (o *object) mark(field string, b bool) {
 	}
 }
 
-// note adds free text, into which a user may have pasted a credential. A name is not free text.
+// note adds free text, into which a user may have pasted a password. A name loses only exact credential formats.
 func (o *object) note(field, text string) { o.put(field, value{redact.Text(text), text}) }
 
 // time adds a time in Unix milliseconds.

@@ -169,3 +169,29 @@ func TestNamesAreNotRedacted(t *testing.T) {
 		}
 	}
 }
+
+func TestCredentialsInNamesAreWithheld(t *testing.T) {
+	const body = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"
+	for _, credential := range []string{
+		"cs_token_" + body, "cs_secretid_" + body, "cs_session_" + body, "cs_invite_" + body, "cs_device_" + body, "csj1_" + body,
+		"eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJhcHBfMSJ9." + body, "-----BEGIN " + "PRIVATE KEY-----\n" + body,
+		`{"private_key": "` + body + `="}`,
+	} {
+		name := "K8s-Us3ast1a: " + credential
+		ref := directory.SecretRef{Store: "kv", Path: name}
+		for _, record := range []any{
+			&directory.Secret{SecretRef: ref},
+			&directory.SecretVersion{SecretRef: ref},
+			&directory.Secret{SecretRef: ref, Object: &directory.Object{Names: []directory.ObjectName{{Value: name}, {Value: "next"}}}},
+			&directory.OpaqueToken{Name: name},
+			&directory.Application{Name: name},
+			&directory.User{Name: name},
+		} {
+			got := fmt.Sprint(Of([]command.Write{{New: record}, {Old: record}}))
+			if strings.Contains(got, body) || !strings.Contains(got, "K8s-Us3ast1a: ") ||
+				strings.Contains(got, "kmip-object") && !strings.Contains(got, ",next") {
+				t.Errorf("%T: %s", record, got)
+			}
+		}
+	}
+}
