@@ -112,7 +112,7 @@ func Parse(data []byte) (*Document, error) {
 		if d.root != nil {
 			return nil, &Error{Line: lineOf(doc.Body), Err: errors.New("unexpected second YAML document")}
 		}
-		if d.root, err = (anchors{}).convert(doc.Body); err != nil {
+		if d.root, err = (&converter{anchors: map[string]*node{}}).convert(doc.Body); err != nil {
 			return nil, err
 		}
 	}
@@ -141,27 +141,30 @@ func syntaxError(err error, text string) error {
 
 func lineOf(n ast.Node) int { return n.GetToken().Position.Line }
 
-// anchors holds the anchored values that have been converted so far, by name.
-type anchors map[string]*node
+// converter converts one document.
+type converter struct {
+	anchors map[string]*node // the anchored values so far, by name
+	merged  int              // mappings and entries that merge keys have visited
+}
 
 // convert returns a node that the caller may modify, although its children may be shared.
-func (a anchors) convert(from ast.Node) (*node, error) {
+func (c *converter) convert(from ast.Node) (*node, error) {
 	switch n := from.(type) {
 	case nil:
 		return &node{}, nil
 	case *ast.AnchorNode:
-		out, err := a.convert(n.Value)
+		out, err := c.convert(n.Value)
 		if err == nil {
-			a[n.Name.GetToken().Value] = new(*out)
+			c.anchors[n.Name.GetToken().Value] = new(*out)
 		}
 		return out, err
 	case *ast.AliasNode:
-		if target := a[n.Value.GetToken().Value]; target != nil {
+		if target := c.anchors[n.Value.GetToken().Value]; target != nil {
 			return new(*target), nil
 		}
 		return nil, &Error{Line: lineOf(n), Err: errors.New("undefined alias; quote a value that starts with *")}
 	case *ast.TagNode:
-		out, err := a.convert(n.Value)
+		out, err := c.convert(n.Value)
 		switch tag := n.Start.Value; {
 		case !strings.HasPrefix(tag, "!!") || tag == "!!binary":
 			return nil, &Error{Line: lineOf(n), Err: errors.New("unsupported tag; quote a value that starts with an exclamation mark")}
@@ -170,15 +173,15 @@ func (a anchors) convert(from ast.Node) (*node, error) {
 		}
 		return out, err
 	case *ast.MappingKeyNode:
-		return a.convert(n.Value)
+		return c.convert(n.Value)
 	case *ast.MappingNode:
-		return a.mapping(lineOf(n), n.Values)
+		return c.mapping(lineOf(n), n.Values)
 	case *ast.MappingValueNode:
-		return a.mapping(lineOf(n), []*ast.MappingValueNode{n})
+		return c.mapping(lineOf(n), []*ast.MappingValueNode{n})
 	case *ast.SequenceNode:
 		out := &node{kind: list, line: lineOf(n)}
 		for _, item := range n.Values {
-			child, err := a.convert(item)
+			child, err := c.convert(item)
 			if err != nil {
 				return nil, err
 			}
@@ -202,11 +205,11 @@ func (a anchors) convert(from ast.Node) (*node, error) {
 }
 
 // mapping converts a mapping. Its own keys take precedence over those from a merge key (<<).
-func (a anchors) mapping(line int, pairs []*ast.MappingValueNode) (*node, error) {
+func (c *converter) mapping(line int, pairs []*ast.MappingValueNode) (*node, error) {
 	out, seen := &node{kind: mapping, line: line}, map[string]bool{}
 	var merged []*node
 	for _, pair := range pairs {
-		value, err := a.convert(pair.Value)
+		value, err := c.convert(pair.Value)
 		if err != nil {
 			return nil, err
 		}
@@ -217,7 +220,7 @@ func (a anchors) mapping(line int, pairs []*ast.MappingValueNode) (*node, error)
 			merged = append(merged, value)
 			continue
 		}
-		key, err := a.convert(pair.Key)
+		key, err := c.convert(pair.Key)
 		if err != nil {
 			return nil, err
 		}
@@ -230,6 +233,9 @@ func (a anchors) mapping(line int, pairs []*ast.MappingValueNode) (*node, error)
 	for _, source := range merged {
 		if source.kind != mapping {
 			return nil, &Error{Line: line, Key: "<<", Err: errors.New("must refer to a mapping")}
+		}
+		if c.merged += 1 + len(source.children); c.merged > maxValues {
+			return nil, errManyValues
 		}
 		for _, child := range source.children {
 			if !seen[child.name] {
