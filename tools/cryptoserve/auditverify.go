@@ -30,7 +30,8 @@ nodes signed it. The report states the period covered, when it was signed, and w
 evidence pack. The exit code gives the verdict:
 
   0  verified: every record, every file and the entire period are proven
-  1  tampered: the report lists the first invalid record in each log
+  1  tampered: the report lists the first invalid record in each log; or an error, such as
+     an unreadable PATH or policy, in which case there is no report and no verdict
   6  incomplete: no modification was found; the report lists what is not proven
 
 --policy supplies the trusted keys from 'cryptoserve audit policy'. Without --policy, the
