@@ -13,7 +13,8 @@
 //	records.csv            optional copy of the records as CSV
 //	records.json           optional copy of the records as a JSON array
 //
-// An evidence pack adds report.html, the tables that it links to, and seal.json, the audit record with their digest.
+// An evidence pack adds report.html, the tables that it links to, export.sums with the digests of all the above, and
+// seal.json, the audit record with the digest of these additions.
 //
 // Records that the exporting user may not read are reduced to their sequence number and hash. Where possible, the
 // export includes one extra record on each side of the period, which proves that no records are missing at the

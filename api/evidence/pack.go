@@ -101,6 +101,9 @@ func (p *packer) pack(ctx context.Context, verified *Report) error {
 			return err
 		}
 	}
+	if err := p.writeSums(); err != nil {
+		return err
+	}
 	if err := p.writeSeal(ctx); err != nil {
 		return fmt.Errorf("seal the evidence pack: %w", err)
 	}

@@ -41,7 +41,8 @@ var (
 	_ searcher = (*client.Client)(nil)
 )
 
-// packDigest returns the digest of the period and of the files that a pack adds to an export.
+// packDigest returns the digest of the period and of the files that a pack adds to an export. One of them,
+// sumsName, covers the export itself.
 func (m *Manifest) packDigest() [sha256.Size]byte {
 	text := fmt.Appendf(nil, "cryptoserve evidence pack\n%s\n%s\n", m.From.UTC().Format(time.RFC3339Nano),
 		m.To.UTC().Format(time.RFC3339Nano))
@@ -105,6 +106,9 @@ type Seal struct {
 	Tenant  string    `json:"tenant"`
 	At      time.Time `json:"sealed_at"`
 	Receipt string    `json:"receipt"`
+	// Partial marks the seal of an earlier release, which does not cover the files of the export. The records are
+	// verified all the same, but the pack's copy of the trust policy, for example, may have been edited.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // user returns the sealer's ID, followed by what is known of their name.
@@ -122,6 +126,9 @@ func (s *Seal) user() string {
 // describeSeal returns the line of a report that names the sealer.
 func (r *Report) describeSeal() string {
 	switch {
+	case r.Seal != nil && r.Seal.Partial:
+		return fmt.Sprintf("sealed by: %s at %s, with an earlier release whose seal covers only the report and its tables\n",
+			r.Seal.user(), formatTime(r.Seal.At))
 	case r.Seal != nil:
 		return fmt.Sprintf("sealed by: %s at %s\n", r.Seal.user(), formatTime(r.Seal.At))
 	case r.Manifest.Files[sealName] != "":
@@ -159,7 +166,7 @@ func (r *Report) checkSeal(f exportDir, policy *checkpoint.Policy, h *history, f
 		if err != nil {
 			return err
 		}
-		if r.Seal, err = r.verifySeal(text, policy); err != nil {
+		if r.Seal, err = r.verifySeal(f, text, policy); err != nil {
 			r.addError(sealName, err)
 		} else if h != nil {
 			r.Seal.addNames(h)
@@ -179,7 +186,7 @@ var (
 	errMalformedSeal = errors.New("the file is not a seal")
 )
 
-func (r *Report) verifySeal(text []byte, policy *checkpoint.Policy) (*Seal, error) {
+func (r *Report) verifySeal(f exportDir, text []byte, policy *checkpoint.Policy) (*Seal, error) {
 	var s seal
 	var record wire.AuditRecord
 	if unmarshalStrict(text, &s) != nil || json.Unmarshal([]byte(s.Record), &record) != nil {
@@ -192,6 +199,12 @@ func (r *Report) verifySeal(text []byte, policy *checkpoint.Policy) (*Seal, erro
 		record.Result != audit.Success.String() || r.Scope != nil && r.Scope.Tenant != "" && r.Scope.Tenant != record.Tenant {
 		return nil, errSeal
 	}
+	partial := r.Manifest.Files[sumsName] == ""
+	if !partial {
+		if err := r.Manifest.checkSums(f); err != nil {
+			return nil, err
+		}
+	}
 	if r.Manifest.Files[stateName] == "" { // without it, no table was compared with the logs
 		return nil, fmt.Errorf("the pack was sealed without %s", stateName)
 	}
@@ -199,7 +212,7 @@ func (r *Report) verifySeal(text []byte, policy *checkpoint.Policy) (*Seal, erro
 	if _, err = verifyEmbedded(s.Proof, receipt, policy); err != nil {
 		return nil, err
 	}
-	by := &Seal{UserID: record.Subject, Tenant: record.Tenant, At: parseTime(record.Time), Receipt: receipt.String()}
+	by := &Seal{UserID: record.Subject, Tenant: record.Tenant, At: parseTime(record.Time), Receipt: receipt.String(), Partial: partial}
 	if name, ok := strings.CutPrefix(record.Resource, audit.SealResource); ok {
 		by.Name = name
 	}
