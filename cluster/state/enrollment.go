@@ -1,9 +1,6 @@
 package state
 
 import (
-	"bytes"
-	"slices"
-
 	"github.com/hashicorp/go-memdb"
 
 	"cryptoserve/engine/fault"
@@ -13,24 +10,15 @@ import (
 
 // checkEnrollment rejects a change to an application that has the effect of an enrollment in an existing KMIP store, if
 // the tenant requires approval for that. Only EnrollKMIPClient can be approved. old is nil for a new application.
-//
-// The KMIP port accepts only an application's certificate, and no other port serves KMIP objects. Its other credentials
-// therefore do not matter.
 func checkEnrollment(txn *memdb.Txn, old, next *directory.Application) command.Outcome {
 	if first[directory.Tenant](txn, tableTenants, indexID, next.Tenant).EffectiveSettings().Approvers(directory.ActionEnrollKMIPClient) == 0 {
 		return accepted
 	}
-	newHolder := old == nil || len(next.Certificate) > 0 && !bytes.Equal(old.Certificate, next.Certificate) ||
-		old.Status != directory.Enabled && next.Status == directory.Enabled
-	gains := func(g directory.SecretGrant) bool {
-		if store := secretStoreOf(txn, next.Tenant, g.Store); store == nil || !store.KMIP {
-			return false
-		}
-		return newHolder || !slices.ContainsFunc(old.SecretGrants, func(had directory.SecretGrant) bool {
-			return had.Store == g.Store && had.Path == g.Path && (had.Read || !g.Read) && (had.Write || !g.Write)
-		})
+	isKMIPStore := func(name string) bool {
+		store := secretStoreOf(txn, next.Tenant, name)
+		return store != nil && store.KMIP
 	}
-	if slices.ContainsFunc(next.SecretGrants, gains) {
+	if next.Enrolls(old, isKMIPStore) {
 		return rejection(fault.Forbidden, "access to an existing KMIP store needs an approved enrollment")
 	}
 	return accepted

@@ -61,6 +61,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	p.checkText(path, "description", want.Description, current.Description, iam.ApplicationDescriptionMax)
 	p.checkOneOf(path+".status", want.Status, active, disabled)
 	p.checkPatternGrants(path, &want)
+	p.checkEnrollment(path, stored.ID != "", &current, &want)
 	from, to := grantspec.Lists{Contexts: current.Grants}.Specs(), grantspec.Lists{Contexts: want.Grants}.Specs()
 	if len(grantChanges(from, to)) > 0 || len(from) != len(to) {
 		p.checkGrants(path+".grants", want.Grants)

@@ -44,6 +44,36 @@ func (p *planner) planSecretStores() {
 
 func (s *state) isKMIPStore(name string) bool { return s.secretStores[name].Kind == wire.StoreKindKMIP }
 
+// checkEnrollment rejects a change that the tenant allows only as an approved KMIP enrollment. The current rules apply,
+// because a run changes the settings last.
+func (p *planner) checkEnrollment(path string, exists bool, current, want *Application) {
+	if !slices.ContainsFunc(p.state.settings.Approvals, func(r wire.ApprovalRule) bool { return r.Act == string(directory.ActionEnrollKMIPClient) }) {
+		return
+	}
+	record := func(a *Application, status string) *directory.Application {
+		out := &directory.Application{Status: directory.Disabled}
+		if status == active {
+			out.Status = directory.Enabled
+		}
+		for _, g := range a.SecretGrants {
+			out.SecretGrants = append(out.SecretGrants, directory.SecretGrant(g))
+		}
+		return out
+	}
+	var old *directory.Application
+	if exists {
+		old = record(current, current.Status)
+	}
+	const problem = "gives access to a KMIP store, for which this tenant requires an approved enrollment; remove it and " +
+		"use 'cryptoserve kmip enroll NAME --store STORE'"
+	switch {
+	case record(want, current.Status).Enrolls(old, p.state.isKMIPStore):
+		p.reject(path+".secret_grants", problem)
+	case record(want, want.Status).Enrolls(old, p.state.isKMIPStore):
+		p.reject(path+".status", problem)
+	}
+}
+
 // dropKMIP removes the KMIP stores and their clients from s, and returns their numbers. If a manifest created them in
 // another tenant, they would have no certificate and would prevent an enrollment under the same name.
 func (s *state) dropKMIP() (stores, clients int) {

@@ -35,3 +35,22 @@ func TestKMIPStoresAndClientsAreLeftAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanRejectsWhatNeedsAnApprovedEnrollment(t *testing.T) {
+	n := newTenant(t)
+	n.AddKMIPObject("array", "id-1", enginetest.KMIPKey())
+	const read = "secret_grants: [{store: array, path: '*', read: true}]"
+	n.apply("secret_stores: [{name: kv}]\napplications: [{name: shop}, {name: reader, " + read + "}, {name: retired, status: disabled, " + read + "}]")
+	n.apply("settings: {approvals: [{act: kmip-client.enroll, approvers: 1}, {act: settings.change, approvers: 1}]}")
+	for entry, field := range map[string]string{
+		"name: new, " + read: "secret_grants", "name: shop, " + read: "secret_grants", "name: retired, status: active": "status",
+		"name: reader, secret_grants: [{store: array, path: '*', read: true, write: true}]": "secret_grants",
+	} {
+		_, err := n.tryPlan(n.owner, "applications: [{"+entry+"}]")
+		if err == nil || !strings.Contains(err.Error(), "applications[0]."+field) || !strings.Contains(err.Error(), "kmip enroll") {
+			t.Errorf("%s: %v", entry, err)
+		}
+	}
+	n.apply("applications: [{name: reader, team: storage, " + read + "}, {name: retired, status: active, secret_grants: []}, " +
+		"{name: shop, secret_grants: [{store: kv, path: '*', read: true}]}]")
+}
