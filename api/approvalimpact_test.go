@@ -29,7 +29,7 @@ var impactCases = map[string]struct {
 		func(f *fixture) { withSecrets(f); f.mustRun(destroyFirst) }, []string{"1 version (1)", "after 30 days", "(writer)"},
 	},
 	"DestroyKMIPObject": {
-		func(f *fixture) { withKMIPObjects(f); f.mustRun(destroyKMIPKey) }, []string{"after 30 days", "pool-a", "(array)"},
+		func(f *fixture) { withKMIPObjects(f); f.mustRun(destroyKMIPKey) }, []string{"after 30 days", "pool-a", "(array: no certificate)"},
 	},
 	"DestroyKMIPObjects": {func(f *fixture) {
 		withKMIPObjects(f)
@@ -37,7 +37,7 @@ var impactCases = map[string]struct {
 		f.Clock.Advance(time.Second)
 		f.AddKMIPObject("array", "id-3", enginetest.KMIPKey())
 	}, []string{"after 30 days", "destroys 2 objects (1 active)", "keeps 1 object"}},
-	"EnrollKMIPClient": {func(f *fixture) { requestEnrollment(f) }, []string{"KMIP store array", "2 objects", "public key", "(array)"}},
+	"EnrollKMIPClient": {func(f *fixture) { requestEnrollment(f) }, []string{"KMIP store array", "2 objects", "public key", "(array: no certificate)"}},
 	"DestroyLegacy": {func(f *fixture) {
 		imported := statetest.NewLegacy(enginetest.TenantID, "user-pii", "key_user-pii_a1b2c3d4", 1)
 		imported.Masters = []keys.LegacyMaster{statetest.NewMaster(enginetest.TenantID, 1)}

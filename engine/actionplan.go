@@ -110,7 +110,7 @@ func (e *Engine) authorizePlan(
 }
 
 // computePlan authorizes the caller and computes the effects that an operation would have on target. If callers is
-// true, the result also lists the applications that recently used the affected key. Finding them requires an audit
+// true, the result also lists the applications that recently used the affected key or secret. That requires an audit
 // search, so set callers only if the plan will be displayed.
 func (e *Engine) computePlan(
 	ctx context.Context, c *usecase.Call, action rbac.Action, act *impact.Operation, target string, callers bool,
@@ -136,7 +136,7 @@ func (e *Engine) computePlan(
 		},
 	}
 	if callers {
-		f.Callers = func(keyID string) []impact.Caller { return e.recentCallers(ctx, user, tenant, keyID) }
+		f.Callers = func(u impact.Use) ([]impact.Caller, bool) { return e.recentCallers(ctx, user, tenant, u) }
 	}
 	p, err := act.Plan(f, target)
 	if err == nil { // the read lease may have expired during the peer and audit queries
@@ -157,22 +157,24 @@ const (
 	callerSearchWindow = 30 * 24 * time.Hour
 )
 
-// recentCallers returns the applications that recently used a key version according to the audit logs, newest first.
-// The result is incomplete if the search times out.
+// recentCallers implements impact.Facts.Callers.
 func (e *Engine) recentCallers(
-	ctx context.Context, user *directory.User, tenant usecase.TenantView, keyID string,
-) []impact.Caller {
+	ctx context.Context, user *directory.User, tenant usecase.TenantView, use impact.Use,
+) (list []impact.Caller, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, callerSearchTimeout)
 	defer cancel()
-	records := e.RecentRecords(ctx, user.ID, &audit.Query{
-		Tenant: user.Tenant, KeyID: keyID, Result: audit.Success.String(), From: e.now().Add(-callerSearchWindow),
-		Limit: callerSearchLimit,
-	})
-	var list []impact.Caller
+	q := audit.Query{
+		Tenant: user.Tenant, KeyID: use.Target, Subjects: use.Applications, Result: audit.Success.String(),
+		From: e.now().Add(-callerSearchWindow), Limit: callerSearchLimit,
+	}
+	for _, action := range use.Actions {
+		q.Actions = append(q.Actions, string(action))
+	}
+	records, complete := e.RecentRecords(ctx, user.ID, &q)
 	for i := range records {
 		r := &records[i]
 		app := tenant.Application(r.Subject)
-		if app == nil {
+		if app == nil || use.Store != "" && tenant.Secret(use.Store, r.Resource) == nil {
 			continue
 		}
 		at := slices.IndexFunc(list, func(c impact.Caller) bool { return c.Name == app.Name })
@@ -181,7 +183,9 @@ func (e *Engine) recentCallers(
 			at, list = len(list), append(list,
 				impact.Caller{Name: app.Name, Last: last, More: len(records) == callerSearchLimit})
 		}
-		list[at].Calls++
+		if list[at].Calls++; !slices.Contains(list[at].KeyIDs, r.KeyID) {
+			list[at].KeyIDs = append(list[at].KeyIDs, r.KeyID)
+		}
 	}
-	return list
+	return list, complete
 }

@@ -193,3 +193,30 @@ func TestPlansOfOwnApplications(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanReportsAnIncompleteListOfCallers(t *testing.T) {
+	t.Parallel()
+	var found auditquery.NodeResult
+	w := newFixture(t, func(c *engine.Config) {
+		c.Trails = func(context.Context, *audit.Query, string, map[string]uint64) []auditquery.NodeResult {
+			return []auditquery.NodeResult{{}, found}
+		}
+	})
+	owner := w.userNamed("ann", directory.Owner)
+	w.mustEncrypt("user-pii", "secret", "")
+	version := w.store.View().Tenant(owner.Subject.Tenant).Context("user-pii").ActiveKey
+	digests := map[string]bool{}
+	for name, result := range map[string]auditquery.NodeResult{
+		"complete": {}, "unreachable": {Problem: "unreachable"}, "busy": {Problem: auditquery.ProblemBusy},
+		"timed out": {SearchResult: audit.SearchResult{Next: 7, Reached: time.Unix(1<<33, 0)}},
+	} {
+		found = result
+		p, err := w.engine.PlanAct(t.Context(), callOf(owner.Subject), "key.suspend", version)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if digests[p.Digest()] = true; strings.Contains(effects(p), "may be incomplete") == (name == "complete") || len(digests) > 1 {
+			t.Errorf("%s: %d digests, effects:\n%s", name, len(digests), effects(p))
+		}
+	}
+}

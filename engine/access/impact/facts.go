@@ -24,9 +24,9 @@ type Facts struct {
 	FindTenant func(ref string) Tenant
 	// Unflushed returns the usage counts that this node has collected for a key version but not yet committed.
 	Unflushed func(keyID string) keys.Usage
-	// Callers returns the applications that used a key version in the last 30 days, most recent first. If Callers is
-	// nil, plans do not list recent callers.
-	Callers func(keyID string) []Caller
+	// Callers returns the applications for which the audit logs show a use in the last 30 days, most recent first, and
+	// whether the search was complete. If Callers is nil, plans do not list recent callers.
+	Callers func(Use) (list []Caller, complete bool)
 	// Nodes returns the status of the cluster's nodes, or nothing if it is unknown. Node is the ID of the node that
 	// serves the request.
 	Nodes func() []directory.NodeStatus
@@ -38,14 +38,6 @@ type Facts struct {
 
 	// request is the stored command if the plan is for an approver, and otherwise nil.
 	request command.Command
-}
-
-// Caller is an application that used a key version.
-type Caller struct {
-	Name  string
-	Calls int
-	More  bool // Calls is a lower bound
-	Last  time.Time
 }
 
 // Tenant is the part of a tenant's state that plans read.

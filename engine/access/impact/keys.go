@@ -112,20 +112,7 @@ func (f *Facts) usageEffects(v *keys.Version) []Effect {
 	text := fmt.Sprintf("This version has been used to protect %s and to decrypt or verify %s.",
 		plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
 	list := []Effect{volatileEffect("used "+f.recency(u.LastProcess), "%s%s", text, f.lastDecryptText(u.LastProcess))}
-	if f.Callers == nil {
-		return list
-	}
-	for i, c := range f.Callers(v.ID) {
-		if i == maxListedNames {
-			break
-		}
-		calls := plural(c.Calls, "call", "calls")
-		if c.More {
-			calls += " or more"
-		}
-		list = append(list, volatileEffect("", "%s used this version in the last 30 days: %s, most recently %s.", c.Name, calls, f.ago(c.Last)))
-	}
-	return list
+	return append(list, f.callerEffects(Use{Target: v.ID}, func(Caller) string { return "used this version" })...)
 }
 
 // lastDecryptText describes the last decryption or verification, given its time in Unix milliseconds.

@@ -22,7 +22,13 @@ func (f *Facts) kmipErasureEffect(what string) Effect {
 
 func (f *Facts) kmipReadersEffect(store string) Effect {
 	return effect("Store %s can be read by %s.", store,
-		f.secretApplications(func(a *directory.Application) bool { return readsStore(a, store) }))
+		f.readers(store, func(a *directory.Application) bool { return readsStore(a, store) }))
+}
+
+// kmipCallerEffects lists the clients that recently needed the material of the selected objects.
+func (f *Facts) kmipCallerEffects(use Use, what string) []Effect {
+	use.Actions = []rbac.Action{rbac.KMIPGet, rbac.KMIPEncrypt, rbac.KMIPDecrypt}
+	return f.callerEffects(use, func(Caller) string { return "fetched or used " + what })
 }
 
 const kmipCacheWarning = "A client that has cached a key may keep working until its next restart."
@@ -48,6 +54,13 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 	p := newPlan(store, f.kmipErasureEffect("the objects in the store"),
 		volatileEffect("objects", "This destroys %s (%s active). "+kmipCacheWarning, plural(live, "object", "objects"), groupDigits(active)),
 		f.kmipReadersEffect(store))
+	use := Use{Store: store}
+	for a := range f.Tenant.ApplicationsIn(directory.Span{}) { // audit records do not name the store
+		if readsStore(a, store) {
+			use.Applications = append(use.Applications, a.ID)
+		}
+	}
+	p.Effects = append(p.Effects, f.kmipCallerEffects(use, "objects of this store")...)
 	if spared > 0 {
 		p.Effects = append(p.Effects, volatileEffect("", "This keeps %s: a request covers at most %s objects, and none "+
 			"that is newer than the request.", plural(spared, "object", "objects"), groupDigits(command.MaxDestroyedObjects)))
@@ -68,6 +81,7 @@ func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
 	p := newPlan(id, f.kmipErasureEffect("the object"),
 		effect("The object has the type %s, the state %s and %s.", record.Object.Type, state, countAndList(names, "name", "names")),
 		f.kmipReadersEffect(record.Store))
+	p.Effects = append(p.Effects, f.kmipCallerEffects(Use{Target: id}, "this object")...)
 	if state == directory.ObjectActive {
 		p.Effects = append(p.Effects, effect("No client has revoked the object, so it may still be in use. "+kmipCacheWarning))
 	}
@@ -108,7 +122,7 @@ func (f *Facts) kmipGrantEffects(a *directory.Application, lost []directory.Secr
 		if !f.isKMIPStore(g.Store) {
 			continue
 		}
-		readers := f.secretApplications(func(other *directory.Application) bool { return other.ID != a.ID && readsStore(other, g.Store) })
+		readers := f.readers(g.Store, func(other *directory.Application) bool { return other.ID != a.ID && readsStore(other, g.Store) })
 		effects = append(effects, volatileEffect(g.Store+" "+readers, "It loses access to KMIP store %s, which keeps its %s. "+
 			"The store can then be read by %s. To give a new client access, enroll it in this store.",
 			g.Store, plural(f.Tenant.KMIPObjectCount(g.Store), "object", "objects"), readers))

@@ -61,10 +61,13 @@ func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, stri
 		if selector == "all" {
 			p.Effects = append(p.Effects, effect("Applications no longer see the secret or its labels."))
 		}
-		readers := f.secretApplications(func(a *directory.Application) bool {
+		readers := f.readers(store, func(a *directory.Application) bool {
 			return rbac.ApplicationMaySecret(&rbac.Subject{Kind: rbac.KindApplication}, a, rbac.ReadSecret, store, path)
 		})
 		p.Effects = append(p.Effects, effect("The secret can be read by %s.", readers))
+		p.Effects = append(p.Effects, f.callerEffects(Use{Target: name, Actions: []rbac.Action{rbac.ReadSecret}}, func(c Caller) string {
+			return "read this secret (" + firstNames(slices.Sorted(slices.Values(c.KeyIDs))) + ")"
+		})...)
 		return p, nil
 	}
 }
@@ -97,6 +100,29 @@ func listVersions(numbers []uint32) string {
 		texts[i] = strconv.FormatUint(uint64(n), 10)
 	}
 	return countAndListInOrder(texts, "version", "versions")
+}
+
+// readers returns text that lists the applications that can read from a store. It names separately those that have a
+// grant but cannot use it. The KMIP port accepts no credential other than a certificate.
+func (f *Facts) readers(store string, granted func(*directory.Application) bool) string {
+	var names, others []string
+	needsCertificate := f.isKMIPStore(store)
+	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
+		switch {
+		case !granted(a):
+		case a.Status != directory.Enabled:
+			others = append(others, a.Name+": disabled")
+		case needsCertificate && len(a.Certificate) == 0:
+			others = append(others, a.Name+": no certificate")
+		default:
+			names = append(names, a.Name)
+		}
+	}
+	text := countAndList(names, "application", "applications")
+	if len(others) > 0 {
+		text += ", not counting " + countAndList(others, "with an unusable grant", "with an unusable grant")
+	}
+	return text
 }
 
 // secretApplications returns text that lists the applications that match.
