@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"strings"
 
 	"cryptoserve/api/wire"
@@ -56,8 +57,8 @@ func approvalPage(v *request) (*page, error) {
 // approvalDetails returns the parameters of the requested operation as sentences.
 func approvalDetails(a *wire.Approval) []string {
 	lines := make([]string, 0, len(a.Details))
-	for _, detail := range a.Details {
-		lines = append(lines, sentence(spellDurations(detail)))
+	for _, detail := range a.ReadableDetails() {
+		lines = append(lines, sentence(detail))
 	}
 	return lines
 }
@@ -113,11 +114,13 @@ func approvalText(v *request, id string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return approvalSummary(&a), nil
+	return approvalSummary(v, &a)
 }
 
-func approvalSummary(a *wire.Approval) []string {
-	return append([]string{strings.TrimSpace(a.Act + " " + a.Resource + ", requested by " + a.Requester + ": " + a.Reason)}, approvalDetails(a)...)
+func approvalSummary(v *request, a *wire.Approval) ([]string, error) {
+	names, err := v.subjectNames()
+	first := strings.TrimSpace(a.Act + " " + a.Resource + ", requested by " + cmp.Or(names[a.Requester], a.Requester) + ": " + a.Reason)
+	return append([]string{first}, approvalDetails(a)...), err
 }
 
 func reviewApproval(v *request, id string) ([]section, string, error) {
@@ -125,7 +128,11 @@ func reviewApproval(v *request, id string) ([]section, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	sections := append([]section{{Text: approvalSummary(&a)}}, impactSections(&a)...)
+	summary, err := approvalSummary(v, &a)
+	if err != nil {
+		return nil, "", err
+	}
+	sections := append([]section{{Text: summary}}, impactSections(&a)...)
 	if a.Impact != nil {
 		return sections, a.Impact.Plan, nil
 	}

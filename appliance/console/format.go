@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,31 +73,6 @@ func formatDuration(d time.Duration) string {
 	default:
 		return plural(int(d/day), "day")
 	}
-}
-
-// goDuration matches the output of time.Duration.String for durations of at least one minute.
-var goDuration = regexp.MustCompile(`\b(\d+h)?\d+m\d+(\.\d+)?s\b`)
-
-// spellDurations replaces durations such as "168h0m0s" in s with "7 days". It does not round, because approvers must see
-// the exact value.
-func spellDurations(s string) string {
-	return goDuration.ReplaceAllStringFunc(s, func(match string) string {
-		d, err := time.ParseDuration(match)
-		if err != nil || d == 0 || d%time.Second != 0 {
-			return match
-		}
-		var parts []string
-		for _, unit := range []struct {
-			name   string
-			length time.Duration
-		}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}} {
-			if n := d / unit.length; n > 0 {
-				parts = append(parts, plural(int(n), unit.name))
-			}
-			d %= unit.length
-		}
-		return strings.Join(parts, " ")
-	})
 }
 
 // compareNames orders names alphabetically and trailing numbers by value, so that node-2 precedes node-10.

@@ -1,36 +1,92 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
 )
 
 func (a *app) approvalCommand() *cobra.Command {
-	return groupCommand("approval", "Review operations that require dual control", []*cobra.Command{
-		configureList(a, &cobra.Command{
-			Use: "list", Short: "List approval requests", Long: "List pending and closed approval requests.",
-			Example: "  cryptoserve approval list",
-		}, false, (*client.Client).AllApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
-			return []any{p.ID, p.Act, p.Resource, p.State, approvalCountText(p), p.Requester, p.ExpiresAt, p.Reason}
-		}),
+	var names userNames
+	list := configureList(a, &cobra.Command{
+		Use: "list", Short: "List approval requests", Long: "List pending and closed approval requests.",
+		Example: "  cryptoserve approval list",
+	}, false, (*client.Client).AllApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
+		return []any{p.ID, p.Act, p.Resource, p.State, approvalCountText(p), cmp.Or(names[p.Requester], p.Requester), p.ExpiresAt, p.Reason}
+	})
+	view := func(p wire.Approval) table { return approvalView(p, names) }
+	commands := []*cobra.Command{
+		list,
 		{
 			Use: "show ID", Short: "Show an approval request",
 			Long: `Show an approval request and the decisions on it. For a pending request, admins and owners
 also see the impact that the operation would have now.`,
-			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Approval, approvalView),
+			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Approval, view),
 		},
-		a.approveCommand(),
-		a.approvalDecideCommand("reject", "Reject", false),
+		a.approveCommand(&names),
+		a.approvalDecideCommand("reject", "Reject", false, &names),
 		{
 			Use: "cancel ID", Short: "Cancel your own approval request", Long: `Cancel one of your own pending approval requests.`,
-			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).CancelApproval, approvalView),
+			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).CancelApproval, view),
 		},
+	}
+	for _, cmd := range commands {
+		run := cmd.RunE
+		cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+			if names, err = a.readUserNames(cmd.Context()); err != nil {
+				return err
+			}
+			return run(cmd, args)
+		}
+	}
+	return groupCommand("approval", "Review operations that require dual control", commands)
+}
+
+// userNames maps the IDs of users to their names.
+type userNames map[string]string
+
+// maxUserNames limits the requests that readUserNames sends.
+const maxUserNames = 1000
+
+// readUserNames returns names for text output. They are optional, so it fails only if the node does not respond.
+func (a *app) readUserNames(ctx context.Context) (userNames, error) {
+	names := userNames{}
+	if a.output == outputJSON {
+		return names, nil
+	}
+	_, err := call(ctx, a, func(c *client.Client, ctx context.Context) (userNames, error) {
+		caller, err := c.WhoAmI(ctx)
+		if err != nil || !slices.Contains(caller.Actions, string(rbac.ListUsers)) { // a denial would be audited
+			return names, err
+		}
+		for u, err := range c.AllUsers(ctx, &client.Page{Limit: maxUserNames}) {
+			if err != nil {
+				return names, err
+			}
+			names[u.ID] = u.Name
+		}
+		return names, nil
 	})
+	if _, responded := errors.AsType[*client.Error](err); responded {
+		err = nil
+	}
+	return names, err
+}
+
+// describe returns a user's name and ID, or only the ID if the name is unknown.
+func (n userNames) describe(id string) string {
+	if name := n[id]; name != "" {
+		return name + " (" + id + ")"
+	}
+	return id
 }
 
 // approvalCountText formats the number of approvals received and required.
@@ -44,11 +100,11 @@ func approvalCountText(p wire.Approval) string {
 	return fmt.Sprintf("%d of %d", n, p.Required)
 }
 
-func approvalView(p wire.Approval) table {
+func approvalView(p wire.Approval, names userNames) table {
 	view := table{
 		{"id", p.ID}, {"operation", p.Act}, {"resource", p.Resource}, {"state", p.State}, {"approved", approvalCountText(p)},
-		{"requested by", p.Requester}, {"reason", p.Reason}, {"expires", p.ExpiresAt},
-	}.addAll("detail", p.Details)
+		{"requested by", names.describe(p.Requester)}, {"reason", p.Reason}, {"expires", p.ExpiresAt},
+	}.addAll("detail", p.ReadableDetails())
 	if p.Impact != nil {
 		view = view.addAll("impact", p.Impact.Effects)
 	}
@@ -57,12 +113,12 @@ func approvalView(p wire.Approval) table {
 		if d.Approve {
 			said = "approved by"
 		}
-		view = append(view, []any{said, d.User + " at " + d.At + " " + d.Reason})
+		view = append(view, []any{said, names.describe(d.User) + " at " + d.At + " " + d.Reason})
 	}
 	return view
 }
 
-func (a *app) approvalDecideCommand(name, act string, approve bool) *cobra.Command {
+func (a *app) approvalDecideCommand(name, act string, approve bool, names *userNames) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use: name + " ID", Short: act + " another user's request",
@@ -71,14 +127,14 @@ required number of approvals. A single rejection closes the request.`,
 		Example: "  cryptoserve approval " + name + " approval_0123456789abcdef --reason 'agreed on Monday'",
 		RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, id string) (wire.Approval, error) {
 			return c.Decide(ctx, id, approve, reason)
-		}, approvalView),
+		}, func(p wire.Approval) table { return approvalView(p, *names) }),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason for the decision")
 	return cmd
 }
 
-func (a *app) approveCommand() *cobra.Command {
-	cmd := a.approvalDecideCommand("approve", "Approve", true)
+func (a *app) approveCommand(names *userNames) *cobra.Command {
+	cmd := a.approvalDecideCommand("approve", "Approve", true, names)
 	cmd.Long += `
 
 The command prints the operation's current impact. With --review, it then asks for
@@ -86,7 +142,7 @@ confirmation, and approves only if the impact has not changed in the meantime.`
 	cmd.Flags().Bool("review", false, "ask for confirmation after printing the impact")
 	decide := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := a.reviewApproval(cmd, args[0]); err != nil {
+		if err := a.reviewApproval(cmd, args[0], *names); err != nil {
 			return err
 		}
 		return decide(cmd, args)
@@ -96,7 +152,7 @@ confirmation, and approves only if the impact has not changed in the meantime.`
 
 // reviewApproval prints a pending request and its impact to standard error. With --review, it asks for confirmation and
 // attaches the impact's digest to the command's context.
-func (a *app) reviewApproval(cmd *cobra.Command, id string) error {
+func (a *app) reviewApproval(cmd *cobra.Command, id string, names userNames) error {
 	review, _ := cmd.Flags().GetBool("review")
 	if review && !isTerminal(a.stdin) {
 		return commandUsageError(cmd, "--review needs a terminal; use 'cryptoserve approval show' to read the impact")
@@ -105,8 +161,8 @@ func (a *app) reviewApproval(cmd *cobra.Command, id string) error {
 	if err != nil || p.State != "pending" { // the node explains why a closed request cannot be approved
 		return err
 	}
-	_, _ = fmt.Fprintln(a.stderr, stripControlChars(p.Act+" "+p.Resource+", requested by "+p.Requester+": "+p.Reason)) // best effort
-	operationPlanText(a.stderr, &wire.ActPlan{Effects: p.Details})
+	_, _ = fmt.Fprintln(a.stderr, stripControlChars(p.Act+" "+p.Resource+", requested by "+names.describe(p.Requester)+": "+p.Reason)) // best effort
+	operationPlanText(a.stderr, &wire.ActPlan{Effects: p.ReadableDetails()})
 	if p.Impact != nil { // an older node sends none
 		operationPlanText(a.stderr, &wire.ActPlan{Effects: p.Impact.Effects})
 	}

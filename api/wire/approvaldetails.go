@@ -1,0 +1,44 @@
+package wire
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// ReadableDetails returns the request's details for display, with durations in words.
+func (a *Approval) ReadableDetails() []string {
+	lines := make([]string, len(a.Details))
+	for i, detail := range a.Details {
+		lines[i] = spellDurations(detail)
+	}
+	return lines
+}
+
+// goDuration matches the output of time.Duration.String for durations of at least one minute.
+var goDuration = regexp.MustCompile(`\b(\d+h)?\d+m\d+(\.\d+)?s\b`)
+
+// spellDurations replaces durations such as "168h0m0s" in s with "7 days". It does not round, because approvers must see
+// the exact value.
+func spellDurations(s string) string {
+	return goDuration.ReplaceAllStringFunc(s, func(match string) string {
+		d, err := time.ParseDuration(match)
+		if err != nil || d == 0 || d%time.Second != 0 {
+			return match
+		}
+		var parts []string
+		for _, unit := range []struct {
+			name   string
+			length time.Duration
+		}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}} {
+			if n := int64(d / unit.length); n == 1 {
+				parts = append(parts, "1 "+unit.name)
+			} else if n > 1 {
+				parts = append(parts, fmt.Sprintf("%d %ss", n, unit.name))
+			}
+			d %= unit.length
+		}
+		return strings.Join(parts, " ")
+	})
+}
