@@ -8,6 +8,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/objects"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
 
@@ -58,7 +59,7 @@ func (s *Server) destroyKMIPObjects(x *exchange, in *wire.DestroyKMIPObjectReque
 }
 
 func (s *Server) recoverKMIPObject(x *exchange) error {
-	return respondAs(x, wireKMIPObject)(s.config.Engine.RecoverKMIPObject(x.r.Context(), &x.call, x.params.ByName("object")))
+	return respondAs(x, wireKMIPObject)(s.config.Engine.RecoverKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmip.AttributeText))
 }
 
 // kmipUsages names the bits of the cryptographic usage mask, lowest first (KMIP 1.4, section 9.1.3.3.1).
@@ -106,5 +107,31 @@ func wireKMIPObject(d objects.Details) wire.KMIPObject {
 	for _, a := range d.Attributes {
 		out.Attributes = append(out.Attributes, wire.KMIPAttribute{Name: a.Name, Value: kmip.AttributeText(a)})
 	}
+	for i, l := range d.Locks {
+		if l.Cause == directory.LockAttributes {
+			out.Locks[i].Restores, out.Locks[i].Replaces = wireKMIPLists(d.Restores, kmip.AttributeText), wireKMIPLists(d.Replaces, kmip.AttributeText)
+		}
+	}
+	for _, c := range d.Conflicts {
+		out.NameConflicts = append(out.NameConflicts, wire.KMIPNameConflict(c))
+	}
+	out.Replaced = wireKMIPLists(d.Replaced, kmip.FullAttributeText) // the owner gets the only copy
 	return out
+}
+
+// wireKMIPLists returns the names, links and other attributes of an object, which may be nil.
+func wireKMIPLists(o *directory.Object, text func(directory.ObjectAttribute) string) (list []wire.KMIPAttribute) {
+	if o == nil {
+		return nil
+	}
+	for _, name := range o.Names {
+		list = append(list, wire.KMIPAttribute{Name: "Name", Value: name.Value})
+	}
+	for _, link := range o.Links {
+		list = append(list, wire.KMIPAttribute{Name: "Link", Value: link.ID})
+	}
+	for _, a := range o.Attributes {
+		list = append(list, wire.KMIPAttribute{Name: a.Name, Value: text(a)})
+	}
+	return list
 }

@@ -3147,8 +3147,9 @@ paths:
       operationId: recoverKMIPObject
       summary: Recovers a destroyed or locked KMIP object
       description: >-
-        A destroyed object that has not been erased returns to its previous state. If the caller is an owner, the
-        object's locks are also undone. If another object has taken one of its names, its ID is appended to that name.
+        A destroyed object that has not been erased returns to its previous state, and keeps its locks. If the object is
+        not destroyed, its locks are undone, which needs an owner. If another object has taken one of its names, its ID
+        is appended to that name.
       tags: [kmip]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -10727,6 +10728,19 @@ components:
         locks: { type: array, items: { $ref: "#/components/schemas/KMIPLock" } }
         links: { type: array, items: { type: string }, description: The IDs of linked objects. }
         attributes: { type: array, items: { $ref: "#/components/schemas/KMIPAttribute" } }
+        name_conflicts: { type: array, items: { $ref: "#/components/schemas/KMIPNameConflict" }, description: Absent in lists. }
+        replaced:
+          type: array
+          items: { $ref: "#/components/schemas/KMIPAttribute" }
+          description: The values that undoing the locks has just removed, with byte strings in hexadecimal. Only recoverKMIPObject returns them.
+    KMIPNameConflict:
+      type: object
+      additionalProperties: false
+      description: A name that a recovery cannot or could not return to an object, because another object has it.
+      required: [name, object]
+      properties:
+        name: { type: string }
+        object: { type: string, description: The ID of the object that has the name. }
     KMIPLock:
       type: object
       additionalProperties: false
@@ -10738,10 +10752,18 @@ components:
         cause: { type: string, x-extensible-enum: [sensitive, not-extractable, process-start-date, revoked-before-activation, attributes] }
         locked_at: { type: string, format: date-time }
         undo_until: { type: string, format: date-time, description: Absent if the change can be undone at any time. }
+        restores:
+          type: array
+          items: { $ref: "#/components/schemas/KMIPAttribute" }
+          description: The previous names, links and other values that undoing an attributes lock brings back. Absent in lists.
+        replaces:
+          type: array
+          items: { $ref: "#/components/schemas/KMIPAttribute" }
+          description: The current values that it removes. Absent in lists.
     KMIPAttribute:
       type: object
       additionalProperties: false
-      description: An attribute of a KMIP object that has no field of its own.
+      description: An attribute of a KMIP object.
       required: [name, value]
       properties:
         name: { type: string }

@@ -828,8 +828,9 @@ func (c *Client) DestroyKMIPObject(ctx context.Context, id string, req wire.Dest
 
 // RecoverKMIPObject recovers a destroyed or locked KMIP object.
 //
-// A destroyed object that has not been erased returns to its previous state. If the caller is an owner, the
-// object's locks are also undone. If another object has taken one of its names, its ID is appended to that name.
+// A destroyed object that has not been erased returns to its previous state, and keeps its locks. If the object is
+// not destroyed, its locks are undone, which needs an owner. If another object has taken one of its names, its ID
+// is appended to that name.
 //
 // It calls POST /api/v1/kmip/objects/{object}/recover. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RecoverKMIPObject(ctx context.Context, id string) (wire.KMIPObject, error) {

@@ -152,23 +152,32 @@ func firstStored(o *directory.Object, name kmip.AttributeName) any {
 // AttributeText returns the value of a stored attribute for display. It shows only the size of a byte string, which may
 // be a secret.
 func AttributeText(stored directory.ObjectAttribute) string {
-	var value ttlv.Value
-	if decodeLeniently(item{tag: kmip.TagAttributeValue, raw: slices.Clone(stored.Value)}, &value) != nil {
-		return fmt.Sprintf("%d bytes", len(stored.Value))
-	}
-	return valueText(value)
+	return attributeText(stored, func(b []byte) string { return fmt.Sprintf("%d bytes", len(b)) })
 }
 
-func valueText(value ttlv.Value) string {
+// FullAttributeText is like AttributeText, but shows byte strings in hexadecimal.
+func FullAttributeText(stored directory.ObjectAttribute) string {
+	return attributeText(stored, func(b []byte) string { return fmt.Sprintf("0x%x", b) })
+}
+
+func attributeText(stored directory.ObjectAttribute, bytesText func([]byte) string) string {
+	var value ttlv.Value
+	if decodeLeniently(item{tag: kmip.TagAttributeValue, raw: slices.Clone(stored.Value)}, &value) != nil {
+		return bytesText(stored.Value)
+	}
+	return valueText(value, bytesText)
+}
+
+func valueText(value ttlv.Value, bytesText func([]byte) string) string {
 	switch v := value.Value.(type) {
 	case []byte:
-		return fmt.Sprintf("%d bytes", len(v))
+		return bytesText(v)
 	case time.Time:
 		return v.UTC().Format(time.RFC3339)
 	case ttlv.Struct:
 		fields := make([]string, len(v))
 		for i, field := range v {
-			fields[i] = ttlv.TagString(field.Tag) + ": " + valueText(field)
+			fields[i] = ttlv.TagString(field.Tag) + ": " + valueText(field, bytesText)
 		}
 		return "{" + strings.Join(fields, ", ") + "}"
 	default:

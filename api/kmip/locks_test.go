@@ -41,7 +41,8 @@ func (c *client) checkUndo(what, id string, want directory.LockCause, by ...kmip
 	if len(d.Locks) != 1 || d.Locks[0].Cause != want {
 		c.tb.Errorf("%s: the locks are %+v, want %q", what, d.Locks, want)
 	}
-	if _, err := c.Engine.RecoverKMIPObject(c.tb.Context(), enginetest.UserCall("owner"), id); err != nil || !c.obtainable(id, decryption(id), by...) {
+	_, err = c.Engine.RecoverKMIPObject(c.tb.Context(), enginetest.UserCall("owner"), id, adapter.AttributeText)
+	if err != nil || !c.obtainable(id, decryption(id), by...) {
 		c.tb.Errorf("%s: the key is still unobtainable after the undo: %v", what, err)
 	}
 }
@@ -121,7 +122,7 @@ func TestInvariant17EveryModifiableAttributeIsHarmlessOrCanBeUndone(t *testing.T
 
 func TestInvariant17EveryKMIPWriteIsHarmlessOrCanBeUndone(t *testing.T) {
 	classified := []string{
-		"Create", "CreateKeyPair", "Register", "Activate", // these take nothing away
+		"Create", "CreateKeyPair", "Register", "Activate", // these make no object unobtainable
 		"AddAttribute", "ModifyAttribute", "DeleteAttribute", // see the test of the attributes
 		"Destroy", // has its own waiting period
 		"Revoke",  // see below

@@ -2012,6 +2012,11 @@ type KMIPObject struct {
 	// The IDs of linked objects.
 	Links      []string        `json:"links,omitempty"`
 	Attributes []KMIPAttribute `json:"attributes,omitempty"`
+	// Absent in lists.
+	NameConflicts []KMIPNameConflict `json:"name_conflicts,omitempty"`
+	// The values that undoing the locks has just removed, with byte strings in hexadecimal. Only recoverKMIPObject
+	// returns them.
+	Replaced []KMIPAttribute `json:"replaced,omitempty"`
 }
 
 // KMIPLock is used in KMIPObject.Locks.
@@ -2025,15 +2030,28 @@ type KMIPLock struct {
 	LockedAt string `json:"locked_at"`
 	// Absent if the change can be undone at any time. An RFC 3339 time.
 	UndoUntil string `json:"undo_until,omitempty"`
+	// The previous names, links and other values that undoing an attributes lock brings back. Absent in lists.
+	Restores []KMIPAttribute `json:"restores,omitempty"`
+	// The current values that it removes. Absent in lists.
+	Replaces []KMIPAttribute `json:"replaces,omitempty"`
 }
 
-// KMIPAttribute is used in KMIPObject.Attributes.
+// KMIPAttribute is used in KMIPLock.Restores.
 //
-// An attribute of a KMIP object that has no field of its own.
+// An attribute of a KMIP object.
 type KMIPAttribute struct {
 	Name string `json:"name"`
 	// The value as text for display. Only the size of a byte string is shown.
 	Value string `json:"value"`
+}
+
+// KMIPNameConflict is used in KMIPObject.NameConflicts.
+//
+// A name that a recovery cannot or could not return to an object, because another object has it.
+type KMIPNameConflict struct {
+	Name string `json:"name"`
+	// The ID of the object that has the name.
+	Object string `json:"object"`
 }
 
 // KMIPObjectsResponse is the response of GET /api/v1/kmip/objects.

@@ -45,6 +45,20 @@ func TestSavedPolicyShowsWarnings(t *testing.T) {
 	}
 }
 
+func TestKMIPRecoveryShowsWhatRemainsAndWhatItReplaced(t *testing.T) {
+	if out := recoveredKMIPObject(&wire.KMIPObject{}); len(out.sections) != 0 {
+		t.Errorf("a complete recovery: %+v", out)
+	}
+	out := recoveredKMIPObject(&wire.KMIPObject{
+		Locks: []wire.KMIPLock{{Cause: "sensitive"}}, NameConflicts: []wire.KMIPNameConflict{{Name: "lb", Object: "id-3"}},
+		Replaced: []wire.KMIPAttribute{{Name: "x-host", Value: "esx2"}},
+	})
+	if lines := out.sections[0].Alerts[0].Lines; !strings.Contains(lines[0], "id-3") || !strings.Contains(lines[1], "Locks remain") ||
+		out.sections[1].Table.Rows[0][1].Text != "esx2" {
+		t.Errorf("%+v", out)
+	}
+}
+
 func TestApprovalDetailsSpellDurations(t *testing.T) {
 	for detail, want := range map[string]string{
 		"waiting period: 168h0m0s after the final approval": "Waiting period: 7 days after the final approval.",

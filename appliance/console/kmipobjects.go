@@ -90,13 +90,13 @@ func kmipStateCell(o *wire.KMIPObject) cell {
 }
 
 func kmipLocksSection(o *wire.KMIPObject) section {
-	t := &table{Columns: []string{"Cause", "Since", "Can be undone until"}}
+	t := &table{Columns: []string{"Cause", "Since", "Can be undone until", "Effect"}}
 	for _, l := range o.Locks {
 		until := text("no limit")
 		if l.UndoUntil != "" {
 			until = timeCell(l.UndoUntil)
 		}
-		t.Rows = append(t.Rows, []cell{text(l.Cause), timeCell(l.LockedAt), until})
+		t.Rows = append(t.Rows, []cell{text(l.Cause), timeCell(l.LockedAt), until, text(clientText(l.UndoEffect()))})
 	}
 	return section{Title: "Locks", Table: t}
 }
@@ -126,16 +126,15 @@ func kmipObjectPage(v *request) (*page, error) {
 		Title: o.ID, Parent: &link{Text: "KMIP objects", URL: pageURL("kmip-objects")},
 		Sections: []section{{Facts: slices.DeleteFunc(facts, func(f fact) bool { return f.Value.Text == "" })}},
 	}
+	if len(o.NameConflicts) > 0 {
+		p.Sections[0].Alerts = []alert{{Level: "warn", Lines: o.NameWarnings()}}
+	}
 	if len(o.Locks) > 0 {
 		p.Lead = "A client made changes that can keep clients from using this object. An owner can undo them with Recover."
 		p.Sections = append(p.Sections, kmipLocksSection(&o))
 	}
 	if len(o.Attributes) > 0 {
-		t := &table{Columns: []string{"Name", "Value"}}
-		for _, a := range o.Attributes {
-			t.Rows = append(t.Rows, []cell{text(clientText(a.Name)), text(clientText(a.Value))})
-		}
-		p.Sections = append(p.Sections, section{Title: "Other attributes", Table: t})
+		p.Sections = append(p.Sections, kmipAttributesSection("Other attributes", o.Attributes))
 	}
 	switch {
 	case o.Erased:
@@ -148,6 +147,50 @@ func kmipObjectPage(v *request) (*page, error) {
 		p.Buttons = v.buttons(o.ID, "destroy-kmip-object")
 	}
 	return p, nil
+}
+
+// kmipRecoveryEffects describes what recovering an object would do now.
+func kmipRecoveryEffects(v *request, id string) (lines []string, err error) {
+	o, err := v.api.KMIPObject(v.ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case o.Erased:
+		lines = []string{"The object was erased and cannot be recovered."}
+	case o.DestroyedAt != "":
+		lines = []string{"The object returns to the state that it had before it was destroyed."}
+		if len(o.Locks) > 0 {
+			lines = append(lines, "Its locks remain: "+strings.Join(o.LockCauses(), ", ")+". An owner can undo them afterward.")
+		}
+	case len(o.Locks) == 0:
+		lines = []string{"The object is not destroyed and has no locks, so there is nothing to recover."}
+	default:
+		lines = []string{"This undoes all locks of the object, and requires the owner role."}
+		for _, l := range o.Locks {
+			lines = append(lines, clientText(l.UndoEffect()))
+		}
+	}
+	return append(lines, o.NameWarnings()...), nil
+}
+
+// recoveredKMIPObject shows what a recovery left undone, and the values that it replaced.
+func recoveredKMIPObject(o *wire.KMIPObject) (out outcome) {
+	if warnings := o.RecoveryWarnings(); len(warnings) > 0 {
+		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: warnings}}}}
+	}
+	if len(o.Replaced) > 0 {
+		out.sections = append(out.sections, kmipAttributesSection("Replaced values", o.Replaced))
+	}
+	return out
+}
+
+func kmipAttributesSection(title string, attributes []wire.KMIPAttribute) section {
+	t := &table{Columns: []string{"Name", "Value"}}
+	for _, a := range attributes {
+		t.Rows = append(t.Rows, []cell{text(clientText(a.Name)), text(clientText(a.Value))})
+	}
+	return section{Title: title, Table: t}
 }
 
 func kmipObjectURL(id string) string { return pageURL("kmip-objects", id) }
@@ -185,9 +228,10 @@ var kmipObjectOperations = []*operation{
 	{
 		name: "recover-kmip-object", permission: rbac.RecoverKMIPObject, label: "Recover", title: "Recover KMIP object {}",
 		returnURL: kmipObjectURL, command: "cryptoserve kmip object recover {}", notice: "The object was recovered.",
+		plan: kmipRecoveryEffects,
 		run: func(v *request, id string, _ formValues) (outcome, error) {
-			_, err := v.api.RecoverKMIPObject(v.ctx, id)
-			return outcome{}, err
+			o, err := v.api.RecoverKMIPObject(v.ctx, id)
+			return recoveredKMIPObject(&o), err
 		},
 	},
 }

@@ -71,12 +71,13 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 		return rejection(fault.Conflict, "the KMIP object is not scheduled for erasure")
 	}
 	next := withObject(s, s.Object, c.At)
+	taken := func(name directory.ObjectName) bool { return nameTaken(txn, s, name) }
 	if c.Unlock {
 		next.Object = next.Unlocked()
-		next.SetLocks(nil)
+		next.SetLocks(locksOfTakenNames(s, taken))
 	}
 	next.Object.DestroyedAt = 0
-	next.Object.Names = freeNames(next, func(name directory.ObjectName) bool { return nameTaken(txn, s, name) })
+	next.Object.Names = freeNames(next, taken)
 	recount(txn, tableSecrets, s, next)
 	if !s.Object.Destroyed() {
 		return accepted

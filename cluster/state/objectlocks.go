@@ -37,6 +37,17 @@ func recordLocks(txn *memdb.Txn, old, next *directory.Secret, c command.UpdateKM
 	}
 }
 
+// locksOfTakenNames returns what an undo leaves of an object's locks: the previous names that other objects have. An
+// owner can then free them and repeat the undo.
+func locksOfTakenNames(s *directory.Secret, taken func(directory.ObjectName) bool) (locks []directory.ObjectLock) {
+	for _, l := range s.CurrentLocks() {
+		if names := slices.DeleteFunc(slices.Clone(l.Names), func(n directory.ObjectName) bool { return !taken(n) }); len(names) > 0 {
+			locks = append(locks, directory.ObjectLock{Cause: l.Cause, At: l.At, Until: l.Until, Names: names})
+		}
+	}
+	return locks
+}
+
 // mergeLocks sets the locks of the record that a restore writes. The cluster may be using the object, so a lost
 // restriction gets a new waiting period, even if it was permanent in the backup.
 func (p *planner) mergeLocks(current, backup, merged *directory.Secret) {

@@ -68,15 +68,24 @@ func excludes(other, s *directory.Secret, name directory.ObjectName) bool {
 
 // nameTaken reports whether one of the objects in txn keeps s from having a name.
 func nameTaken(txn *memdb.Txn, s *directory.Secret, name directory.ObjectName) bool {
+	return nameHolder(txn, s, name) != nil
+}
+
+func nameHolder(txn *memdb.Txn, s *directory.Secret, name directory.ObjectName) *directory.Secret {
 	if name.Shared { // any number of objects may have it, so do not visit them
-		return false
+		return nil
 	}
 	for other := range kmipObjectsNamed(txn, s.Tenant, s.Store, name.Value) {
 		if excludes(other, s, name) {
-			return true
+			return other
 		}
 	}
-	return false
+	return nil
+}
+
+// KMIPNameHolder returns the object that keeps the KMIP object s from having a name, or nil.
+func (t *TenantView) KMIPNameHolder(s *directory.Secret, name directory.ObjectName) *directory.Secret {
+	return nameHolder(t.view.txn, s, name)
 }
 
 func checkObjectNames(txn *memdb.Txn, s *directory.Secret) command.Outcome {

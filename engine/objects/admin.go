@@ -20,6 +20,12 @@ type Details struct {
 	Reason  string
 	// Locks are the changes that an owner can undo.
 	Locks []directory.ObjectLock
+	// Restores and Replaces hold the names, links and attributes that undoing the locks would add and remove. They and
+	// Conflicts are not set in a list.
+	Restores, Replaces *directory.Object
+	Conflicts          []NameConflict
+	// Replaced holds those that an undo has just removed, and is otherwise nil.
+	Replaced *directory.Object
 }
 
 func detailsOf(tenant usecase.TenantView, record *directory.Secret, now int64) Details {
@@ -37,9 +43,6 @@ func detailsOf(tenant usecase.TenantView, record *directory.Secret, now int64) D
 var (
 	errUnknownObject = fault.New(fault.NotFound, op, "KMIP object not found; find its ID with 'cryptoserve kmip object list'")
 	errUnknownStore  = fault.New(fault.NotFound, op, "KMIP store not found; see 'cryptoserve secret store list'")
-	errErased        = fault.New(fault.Conflict, op, "the object was erased when its waiting period ended and cannot be recovered")
-	errNotDestroyed  = fault.New(fault.Conflict, op, "the object is not destroyed and has no lock that can be undone, so there is nothing to recover")
-	errNeedsOwner    = fault.New(fault.Forbidden, op, "only an owner may undo the locks of an object; ask an owner to run this command")
 )
 
 // Filter selects objects. An empty field selects all.
@@ -117,7 +120,10 @@ func (s *Service) findForUser(c *usecase.Call, id string) (Details, error) {
 	if record == nil {
 		return Details{}, errUnknownObject
 	}
-	return detailsOf(tenant, record, s.now()), nil
+	d, undone := detailsOf(tenant, record, s.now()), record.Unlocked()
+	d.Restores, d.Replaces = undone.ListsWithout(record.Object), record.Object.ListsWithout(undone)
+	d.Conflicts = nameConflicts(tenant, record, slices.Concat(record.Object.Names, d.Restores.Names))
+	return d, nil
 }
 
 func (d Details) ref(c *usecase.Call) directory.SecretRef {
@@ -127,32 +133,6 @@ func (d Details) ref(c *usecase.Call) directory.SecretRef {
 // KMIPObject describes an object, even an erased one.
 func (s *Service) KMIPObject(_ context.Context, c *usecase.Call, id string) (Details, error) {
 	return usecase.Read(s.base, c, rbac.ReadKMIPObject, id, func() (Details, error) { return s.findForUser(c, id) })
-}
-
-// RecoverKMIPObject returns a destroyed object to its previous state, unless it has been erased. For an owner, it also
-// undoes the changes that the object's locks record.
-func (s *Service) RecoverKMIPObject(ctx context.Context, c *usecase.Call, id string) (Details, error) {
-	r := c.Begin(rbac.RecoverKMIPObject)
-	r.Resource = id
-	err := s.base.ChangeAs(ctx, c, &r, rbac.RecoverKMIPObject, func(user *directory.User) (command.Command, error) {
-		d, err := s.findForUser(c, id)
-		unlock := len(d.Locks) > 0 && user != nil && rbac.MayUnlock(user.Roles)
-		switch {
-		case err != nil:
-			return nil, err
-		case d.Erased:
-			return nil, errErased
-		case !d.Destroyed() && len(d.Locks) == 0:
-			return nil, errNotDestroyed
-		case !d.Destroyed() && !unlock:
-			return nil, errNeedsOwner
-		}
-		return command.RecoverKMIPObject{Secret: d.ref(c), At: s.now(), Unlock: unlock}, nil
-	})
-	if err != nil {
-		return Details{}, err
-	}
-	return s.findForUser(c, id)
 }
 
 // ExpireLocks drops some of a tenant's locks whose waiting period is over at the given time, in Unix milliseconds. It

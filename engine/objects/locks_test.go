@@ -17,7 +17,8 @@ func notExtractable(o *directory.Object) { o.NotExtractable = true }
 // recoverAs recovers an object as a new user with the given role.
 func (f *fixture) recoverAs(name string, role directory.Role, id string) error {
 	f.AddUser(directory.User{ID: name, Name: name, Email: name + "@example.com", Roles: []directory.Role{role}})
-	return errorOf(f.Engine.RecoverKMIPObject(f.t.Context(), enginetest.UserCall(name), id))
+	text := func(a directory.ObjectAttribute) string { return string(a.Value) }
+	return errorOf(f.Engine.RecoverKMIPObject(f.t.Context(), enginetest.UserCall(name), id, text))
 }
 
 func TestInvariant17OnlyAnOwnerUndoesALock(t *testing.T) {
@@ -30,6 +31,8 @@ func TestInvariant17OnlyAnOwnerUndoesALock(t *testing.T) {
 	f.fails(errorOf(f.get(id)), objects.ErrSensitive)
 	f.Check(f.destroy(id))
 	f.Check(f.recoverAs("cy", directory.Owner, id))
+	f.fails(errorOf(f.get(id)), objects.ErrSensitive)
+	f.Check(f.recoverAs("cy2", directory.Owner, id))
 	f.material(id)
 
 	f.fails(f.recoverAs("di", directory.Owner, born), fault.Conflict)

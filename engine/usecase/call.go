@@ -6,6 +6,8 @@ import (
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/diff"
 )
 
 // Call holds the metadata of one request to the engine. The engine stores the receipt for the request's audit record in
@@ -44,6 +46,8 @@ type Call struct {
 	periodic bool
 	// effects holds the old and new values for the next outcome record, or is nil. See values.go.
 	effects *effects
+	// describe is set by TraceAlso.
+	describe func(command.Write) []diff.Change
 	// names holds texts that the audit records of the current operation do not redact. See auditnames.go.
 	names []string
 }

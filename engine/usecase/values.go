@@ -13,7 +13,7 @@ import (
 
 // This file puts old and new values in the audit log. The state machine reports the writes of each command that a call
 // commits, and the call's next outcome record lists the fields that they changed. Use cases take no part in this,
-// unless they change something outside the replicated state.
+// unless they change something outside the replicated state or call TraceAlso.
 
 // effects is what a call has changed since its last outcome record.
 type effects struct {
@@ -21,6 +21,10 @@ type effects struct {
 	index   uint64 // log index of the last write
 	unknown bool   // a write may have been applied, but its effects are not known
 }
+
+// TraceAlso adds the changes that describe derives from each of the call's writes to its audit record. It is for values
+// that package diff hides, if an operation would otherwise lose them.
+func (c *Call) TraceAlso(describe func(command.Write) []diff.Change) { c.describe = describe }
 
 func (c *Call) effectsSoFar() *effects {
 	if c.effects == nil {
@@ -36,6 +40,11 @@ func (c *Call) Traced(ctx context.Context, write func(context.Context) error) er
 	err := write(ctx)
 	e := c.effectsSoFar()
 	e.changes, e.index = append(e.changes, diff.Of(trace.Writes)...), trace.Index
+	if c.describe != nil {
+		for _, w := range trace.Writes {
+			e.changes = append(e.changes, c.describe(w)...)
+		}
+	}
 	e.unknown = e.unknown || trace.Index == 0
 	return err
 }

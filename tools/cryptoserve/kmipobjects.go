@@ -22,16 +22,30 @@ func (a *app) kmipObjectCommand() *cobra.Command {
 		{
 			Use: "recover ID", Short: "Recover a destroyed or locked KMIP object",
 			Long: `Return a destroyed object to its previous state. This is possible until the object is
-erased at the end of its waiting period. If another object has taken one of its names, the
-recovered object is named 'NAME (ID)' instead.
+erased at the end of its waiting period. Its locks remain.
 
-If you are an owner, this also undoes the locks that 'cryptoserve kmip object show' lists:
-changes by a client that keep clients from finding, fetching or decrypting with the object.`,
+If the object is not destroyed, undo its locks: changes by a client that keep clients from
+finding, fetching or decrypting with it. This requires the owner role, and can make a
+sensitive key exportable. 'cryptoserve kmip object show' lists the effects beforehand.
+
+If another object has taken one of its names, the object is named 'NAME (ID)' instead.`,
 			Example: "  cryptoserve kmip object list --state destroyed\n  cryptoserve kmip object recover " + exampleKMIPObject,
-			RunE:    printResultOfArg(a, (*client.Client).RecoverKMIPObject, kmipObjectView),
+			RunE:    a.recoverKMIPObject,
 		},
 		a.kmipObjectDestroyCommand(), a.kmipObjectDestroyAllCommand(),
 	})
+}
+
+func (a *app) recoverKMIPObject(cmd *cobra.Command, args []string) error {
+	o, err := call(cmd.Context(), a, withArg((*client.Client).RecoverKMIPObject, args[0]))
+	if err != nil {
+		return err
+	}
+	err = a.print(o, kmipObjectView(o))
+	for _, warning := range o.RecoveryWarnings() {
+		a.note("%s", stripControlChars(warning))
+	}
+	return err
 }
 
 const exampleKMIPObject = "0b9f6c1e-5d0a-4c7e-9a53-2f1d8e7b6a40"
@@ -68,10 +82,18 @@ func kmipObjectView(o wire.KMIPObject) table {
 		if l.UndoUntil != "" {
 			until = "until " + l.UndoUntil
 		}
-		view = append(view, []any{"lock", l.Cause + " since " + l.LockedAt + "; can be undone " + until})
+		view = append(view, []any{"lock", l.Cause + " since " + l.LockedAt + "; can be undone " + until}, []any{"", l.UndoEffect()})
 	}
 	if len(o.Locks) > 0 {
-		view = append(view, []any{"undo", "as an owner, run 'cryptoserve kmip object recover " + o.ID + "'"})
+		undo := "as an owner, run 'cryptoserve kmip object recover " + o.ID + "'"
+		if o.DestroyedAt != "" {
+			undo = "recover the destroyed object first; then, " + undo
+		}
+		view = append(view, []any{"undo", undo})
+	}
+	view = view.addAll("name conflict", o.NameWarnings())
+	for _, attribute := range o.Replaced {
+		view = append(view, []any{"replaced", attribute})
 	}
 	if o.Erased {
 		view = append(view, []any{"erased", true})

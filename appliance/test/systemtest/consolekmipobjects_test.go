@@ -64,7 +64,9 @@ func TestConsoleKMIPObjects(t *testing.T) {
 	}).Err(); err != nil {
 		t.Fatal(err)
 	}
-	for page, want := range map[string]string{object: "An owner can undo", store: "locks: sensitive"} {
+	for page, want := range map[string]string{
+		object: "An owner can undo", store: "locks: sensitive", "/console/do/recover-kmip-object/" + id: "can export the key material",
+	} {
 		if _, text := b.open(page, nil); !strings.Contains(text, want) {
 			t.Errorf("%s does not show the lock: %s", page, text)
 		}

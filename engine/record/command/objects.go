@@ -74,7 +74,8 @@ func (c DestroyKMIPObject) StartingAt(at int64) Command {
 type RecoverKMIPObject struct {
 	Secret directory.SecretRef `cbor:"1,keyasint"`
 	At     int64               `cbor:"2,keyasint"`
-	// Unlock also undoes the changes that the object's locks record. The object then need not be destroyed.
+	// Unlock also undoes the changes that the object's locks record. The object then need not be destroyed. A previous
+	// name that is taken stays in its lock.
 	Unlock bool `cbor:"3,keyasint,omitempty" since:"5"`
 }
 

@@ -172,9 +172,23 @@ func (s *Secret) Unlocked() *Object {
 
 // hasListsOf reports whether o has every name, link and attribute value of another object, at any index.
 func (o *Object) hasListsOf(other *Object) bool {
-	return containsAll(o.Names, other.Names, func(a, b ObjectName) bool { return a.Value == b.Value && a.Type == b.Type }) &&
+	return containsAll(o.Names, other.Names, sameName) &&
 		containsAll(o.Links, other.Links, sameLink) && containsAll(o.Attributes, other.Attributes, sameAttribute)
 }
+
+// ListsWithout returns an object that has only those names, links and attribute values of o that another object lacks.
+func (o *Object) ListsWithout(other *Object) *Object {
+	return &Object{
+		Names: without(o.Names, other.Names, sameName), Links: without(o.Links, other.Links, sameLink),
+		Attributes: without(o.Attributes, other.Attributes, sameAttribute),
+	}
+}
+
+func without[E any](list, other []E, same func(a, b E) bool) []E {
+	return slices.DeleteFunc(slices.Clone(list), func(e E) bool { return containsAll(other, []E{e}, same) })
+}
+
+func sameName(a, b ObjectName) bool { return a.Value == b.Value && a.Type == b.Type }
 
 func sameLink(a, b ObjectLink) bool { return a.ID == b.ID && a.Type == b.Type }
 

@@ -1220,12 +1220,21 @@ class KMIPObject(TypedDict):
     locks: NotRequired[list[KMIPLock]]
     links: NotRequired[list[str]]
     attributes: NotRequired[list[KMIPAttribute]]
+    name_conflicts: NotRequired[list[KMIPNameConflict]]
+    replaced: NotRequired[list[KMIPAttribute]]
+
+
+class KMIPNameConflict(TypedDict):
+    name: str
+    object: str
 
 
 class KMIPLock(TypedDict):
     cause: str
     locked_at: str
     undo_until: NotRequired[str]
+    restores: NotRequired[list[KMIPAttribute]]
+    replaces: NotRequired[list[KMIPAttribute]]
 
 
 class KMIPAttribute(TypedDict):

@@ -1,0 +1,104 @@
+package objects
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/diff"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/redact"
+	"cryptoserve/engine/usecase"
+)
+
+var (
+	errErased       = fault.New(fault.Conflict, op, "the object was erased when its waiting period ended and cannot be recovered")
+	errNotDestroyed = fault.New(fault.Conflict, op, "the object is not destroyed and has no lock that can be undone, so there is nothing to recover")
+	errNeedsOwner   = fault.New(fault.Forbidden, op, "only an owner may undo the locks of an object; ask an owner to run this command")
+)
+
+// NameConflict is a name that a recovery cannot or could not return to an object, because another object has it.
+type NameConflict struct{ Name, Object string }
+
+// nameConflicts checks the given names of an object. A name "NAME (ID)" stands for the name that a recovery or a restore
+// found taken.
+func nameConflicts(tenant usecase.TenantView, record *directory.Secret, names []directory.ObjectName) (list []NameConflict) {
+	for _, name := range names {
+		name.Value = strings.TrimSuffix(name.Value, " ("+record.Path+")")
+		if holder := tenant.KMIPNameHolder(record, name); holder != nil {
+			list = withConflict(list, NameConflict{name.Value, holder.Path})
+		}
+	}
+	return list
+}
+
+func withConflict(list []NameConflict, c NameConflict) []NameConflict {
+	if slices.Contains(list, c) {
+		return list
+	}
+	return append(list, c)
+}
+
+// RecoverKMIPObject returns a destroyed object to its previous state, with its locks, unless it has been erased. Of an
+// object that is not destroyed, it undoes the locks, which needs an owner. The audit record lists the values that the
+// undo replaces, as text formats them.
+func (s *Service) RecoverKMIPObject(
+	ctx context.Context, c *usecase.Call, id string, text func(directory.ObjectAttribute) string,
+) (Details, error) {
+	r := c.Begin(rbac.RecoverKMIPObject)
+	r.Resource = id
+	var before Details
+	var replaced *directory.Object
+	c.TraceAlso(func(w command.Write) []diff.Change {
+		old, _ := w.Old.(*directory.Secret)
+		next, _ := w.New.(*directory.Secret)
+		if old == nil || next == nil || before.Destroyed() {
+			return nil
+		}
+		replaced = old.Object.ListsWithout(next.Object)
+		return replacedValues(old, replaced, text)
+	})
+	err := s.base.ChangeAs(ctx, c, &r, rbac.RecoverKMIPObject, func(user *directory.User) (_ command.Command, err error) {
+		switch before, err = s.findForUser(c, id); {
+		case err != nil:
+			return nil, err
+		case before.Erased:
+			return nil, errErased
+		case before.Destroyed():
+		case len(before.Locks) == 0:
+			return nil, errNotDestroyed
+		case user == nil || !rbac.MayUnlock(user.Roles):
+			return nil, errNeedsOwner
+		}
+		return command.RecoverKMIPObject{Secret: before.ref(c), At: s.now(), Unlock: !before.Destroyed()}, nil
+	})
+	if err != nil {
+		return Details{}, err
+	}
+	d, err := s.findForUser(c, id)
+	d.Replaced = replaced
+	for _, conflict := range before.Conflicts { // a name that is too long for the suffix leaves no trace
+		d.Conflicts = withConflict(d.Conflicts, conflict)
+	}
+	return d, err
+}
+
+// replacedValues describes the links and attributes that an undo removed from an object. Package diff lists the names.
+func replacedValues(of *directory.Secret, replaced *directory.Object, text func(directory.ObjectAttribute) string) (changes []diff.Change) {
+	add := func(name, value string) {
+		changes = append(changes, diff.Change{Tenant: of.Tenant, Change: audit.Change{
+			Object: "kmip-object", ID: of.Name(), Field: "replaced." + redact.Text(name), Old: redact.Text(value),
+		}})
+	}
+	for _, l := range replaced.Links {
+		add("Link", l.ID)
+	}
+	for _, a := range replaced.Attributes {
+		add(a.Name, text(a))
+	}
+	return changes
+}
