@@ -9,9 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/diff"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/redact"
 	"cryptoserve/engine/usecase"
 )
 
@@ -53,7 +51,7 @@ func (s *Service) RecoverKMIPObject(
 	r.Resource = id
 	var before Details
 	var replaced *directory.Object
-	c.TraceAlso(func(w command.Write) []diff.Change {
+	c.TraceAlso(func(w command.Write) []audit.Change {
 		old, _ := w.Old.(*directory.Secret)
 		next, _ := w.New.(*directory.Secret)
 		if old == nil || next == nil || before.Destroyed() {
@@ -88,11 +86,9 @@ func (s *Service) RecoverKMIPObject(
 }
 
 // replacedValues describes the links and attributes that an undo removed from an object. Package diff lists the names.
-func replacedValues(of *directory.Secret, replaced *directory.Object, text func(directory.ObjectAttribute) string) (changes []diff.Change) {
+func replacedValues(of *directory.Secret, replaced *directory.Object, text func(directory.ObjectAttribute) string) (changes []audit.Change) {
 	add := func(name, value string) {
-		changes = append(changes, diff.Change{Tenant: of.Tenant, Change: audit.Change{
-			Object: "kmip-object", ID: of.Name(), Field: "replaced." + redact.Text(name), Old: redact.Text(value),
-		}})
+		changes = append(changes, audit.Change{Object: "kmip-object", ID: of.Name(), Field: "replaced." + name, Old: value})
 	}
 	for _, l := range replaced.Links {
 		add("Link", l.ID)

@@ -7,7 +7,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/diff"
 )
 
 // Call holds the metadata of one request to the engine. The engine stores the receipt for the request's audit record in
@@ -47,7 +46,7 @@ type Call struct {
 	// effects holds the old and new values for the next outcome record, or is nil. See values.go.
 	effects *effects
 	// describe is set by TraceAlso.
-	describe func(command.Write) []diff.Change
+	describe func(command.Write) []audit.Change
 	// names holds texts that the audit records of the current operation do not redact. See auditnames.go.
 	names []string
 }

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/diff"
+	"cryptoserve/engine/redact"
 )
 
 // This file puts old and new values in the audit log. The state machine reports the writes of each command that a call
@@ -23,8 +24,9 @@ type effects struct {
 }
 
 // TraceAlso adds the changes that describe derives from each of the call's writes to its audit record. It is for values
-// that package diff hides, if an operation would otherwise lose them.
-func (c *Call) TraceAlso(describe func(command.Write) []diff.Change) { c.describe = describe }
+// that package diff hides, if an operation would otherwise lose them. They must belong to the caller's tenant, and
+// are redacted like free text.
+func (c *Call) TraceAlso(describe func(command.Write) []audit.Change) { c.describe = describe }
 
 func (c *Call) effectsSoFar() *effects {
 	if c.effects == nil {
@@ -42,7 +44,10 @@ func (c *Call) Traced(ctx context.Context, write func(context.Context) error) er
 	e.changes, e.index = append(e.changes, diff.Of(trace.Writes)...), trace.Index
 	if c.describe != nil {
 		for _, w := range trace.Writes {
-			e.changes = append(e.changes, c.describe(w)...)
+			for _, ch := range c.describe(w) {
+				ch.Field, ch.Old, ch.New = redact.Text(ch.Field), redact.Text(ch.Old), redact.Text(ch.New)
+				e.changes = append(e.changes, diff.Change{Change: ch, Tenant: c.Tenant()})
+			}
 		}
 	}
 	e.unknown = e.unknown || trace.Index == 0

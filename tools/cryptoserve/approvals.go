@@ -11,7 +11,6 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rbac"
 )
 
 func (a *app) approvalCommand() *cobra.Command {
@@ -64,7 +63,7 @@ func (a *app) readUserNames(ctx context.Context) (userNames, error) {
 	}
 	_, err := call(ctx, a, func(c *client.Client, ctx context.Context) (userNames, error) {
 		caller, err := c.WhoAmI(ctx)
-		if err != nil || !slices.Contains(caller.Actions, string(rbac.ListUsers)) { // a denial would be audited
+		if err != nil || !slices.Contains(caller.Actions, "user.list") { // a denial would be audited
 			return names, err
 		}
 		for u, err := range c.AllUsers(ctx, &client.Page{Limit: maxUserNames}) {
