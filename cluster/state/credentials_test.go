@@ -170,13 +170,21 @@ func TestRestoreOfDeletedUserRevivesNoRevokedPassword(t *testing.T) {
 			command.AddPasskey{Tenant: "ten-a", User: intruder, Passkey: directory.Passkey{
 				ID: "phone", Name: "phone", RelyingParty: "example.org", Credential: []byte{1}, PublicKey: []byte{1},
 			}})
-		b := takeBackup(t, db)
+		older := takeBackup(t, db)
+		site := rebuiltFrom(t, older, "cls_new")
 		mustApply(t, db, c.later...)
+		newer := takeBackup(t, db)
 		for range 2 {
-			db = restoredDB(t, b, db)
-			if u := tenantA(db).User(intruder); (u.Password != "") != c.password || (len(u.Passkeys) > 0) != c.passkey {
-				t.Errorf("%s: the user has the password %q and %d passkeys", name, u.Password, len(u.Passkeys))
+			db, site = restoredDB(t, older, db), restoredDB(t, newer, site)
+			for backup, u := range map[string]*directory.User{"older": tenantA(db).User(intruder), "newer": tenantA(site).User(intruder)} {
+				if (u.Password != "") != c.password || (len(u.Passkeys) > 0) != c.passkey {
+					t.Errorf("%s, %s backup: the user has the password %q and %d passkeys", name, backup, u.Password, len(u.Passkeys))
+				}
 			}
+		}
+		mustApply(t, site, command.SetPassword{Tenant: "ten-a", User: intruder, Password: "reset"})
+		if tenantA(restoredDB(t, newer, site)).User(intruder).Password != "reset" {
+			t.Errorf("%s: a repeated restore removed a newer password", name)
 		}
 	}
 }

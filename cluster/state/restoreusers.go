@@ -86,7 +86,7 @@ func userRecovery() recovery[directory.User] {
 		lost:    addLost[directory.User](tableUsers),
 		deleted: restoreDeletedUser,
 		both:    mergeUser,
-		revoked: func(p *planner, r *directory.User) { p.revoke(tableUsers, r, disabledCopy(r), "is disabled") },
+		revoked: disableDeletedUser,
 		newer: func(p *planner, r *directory.User) {
 			if p.RollBack {
 				p.change("is newer than the backup and is disabled", p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
@@ -114,24 +114,39 @@ func userRecovery() recovery[directory.User] {
 	}
 }
 
-// restoreDeletedUser restores a user as disabled, without the credentials that the cluster is known to have revoked.
+// restoreDeletedUser restores a user whom the cluster has deleted as disabled.
 func restoreDeletedUser(p *planner, r *directory.User) {
-	next, text := *r, "was deleted after the backup and is restored as disabled"
+	next := *r
 	next.Status, next.Contained, next.Stamps = directory.Disabled, p.now, stamp.Set{Born: r.Stamps.Born, Changed: p.now}
-	if d := deletedUserOf(p.cluster.txn, r.Tenant, r.ID); d != nil {
-		contained := !d.Contained.IsZero()
-		if r.Password != "" && (contained || d.Rekeyed != r.Rekeyed) {
-			next.Password, next.PasswordBy, next.Rekeyed = "", "", p.now
-			text += "; its password was revoked or replaced, so reset it"
-		}
-		next.Passkeys = nil
-		for _, k := range r.Passkeys {
-			if !contained && slices.Contains(d.Passkeys, k.ID) {
-				next.Passkeys = append(next.Passkeys, k)
-			}
-		}
+	note := p.removeRevokedLogins(&next, p.cluster.View, func(stamp.Stamp) bool { return true })
+	p.addAs("was deleted after the backup and is restored as disabled"+note, p.adding(tableUsers, &next))
+}
+
+// disableDeletedUser disables a user whom the backup's state has deleted.
+func disableDeletedUser(p *planner, r *directory.User) {
+	next := disabledCopy(r)
+	note := p.removeRevokedLogins(next, p.backup.View, p.backup.saw)
+	p.revoke(tableUsers, r, next, "is disabled"+note)
+}
+
+// removeRevokedLogins removes the password and passkeys that the state which deleted a user had revoked or replaced,
+// among those for which "known" holds. It returns an addition to the plan's text.
+func (p *planner) removeRevokedLogins(u *directory.User, deletedIn *View, known func(stamp.Stamp) bool) (note string) {
+	d := deletedUserOf(deletedIn.txn, u.Tenant, u.ID)
+	if d == nil {
+		return ""
 	}
-	p.addAs(text, p.adding(tableUsers, &next))
+	contained := !d.Contained.IsZero()
+	if u.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k directory.Passkey) bool {
+		return known(k.Born) && (contained || !slices.Contains(d.Passkeys, k.ID))
+	}); len(u.Passkeys) == 0 {
+		u.Passkeys = nil
+	}
+	if u.Password == "" || !known(u.Rekeyed) || !contained && d.Rekeyed == u.Rekeyed {
+		return ""
+	}
+	u.Password, u.PasswordBy, u.Rekeyed = "", "", p.now
+	return "; its password was revoked or replaced, so reset it"
 }
 
 func deletedUserRecovery() recovery[directory.DeletedUser] {
