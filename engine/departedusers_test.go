@@ -81,8 +81,8 @@ func TestDirectoryVerdictIsStored(t *testing.T) {
 	w.checkDirectory(false)
 
 	// During a rolling restart, the leader may lack a provider that the other nodes have.
-	w.skipAhead(iam.DefaultOutageGrace)
 	w.engine.SetDirectories(nil)
+	w.skipAhead(iam.DefaultOutageGrace)
 	for _, departed := range []bool{false, true} {
 		w.check(w.engine.EndOrphanedSessions(t.Context()))
 		if w.currentUser(directoryUserID).Departed != departed {

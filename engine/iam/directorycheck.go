@@ -205,8 +205,8 @@ const DefaultOutageGrace = time.Hour
 const causeNoProvider fault.Cause = "provider-removed"
 
 // EndOrphanedSessions handles directory users whose provider is not configured on this node. It revokes their
-// sessions once DefaultOutageGrace has passed since their login. It marks them as departed only if this node has also
-// run for that long, because nodes differ during a rolling restart. It does nothing unless this node is the leader.
+// sessions once DefaultOutageGrace has passed since their login. It marks them as departed only if the provider has also
+// been missing for that long, because nodes differ during a rolling restart. It does nothing unless this node is the leader.
 func (p *Manager) EndOrphanedSessions(ctx context.Context) error {
 	if !p.store.Leads() {
 		return nil
@@ -217,7 +217,8 @@ func (p *Manager) EndOrphanedSessions(ctx context.Context) error {
 		d := p.directoryOf(t.Name)
 		for _, u := range view.Tenant(t.ID).Users() {
 			if strings.HasPrefix(u.Issuer, directoryIssuerPrefix) && (d == nil || u.Issuer != d.issuer()) {
-				if !p.confirmedWithin(u, p.configuredAt, DefaultOutageGrace) {
+				since, _ := p.missingSince.LoadOrStore(u.Issuer, p.now())
+				if !p.confirmedWithin(u, since.(time.Time), DefaultOutageGrace) {
 					_, err := p.storeVerdict(ctx, u, causeNoProvider)
 					errs = append(errs, err)
 				}

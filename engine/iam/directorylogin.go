@@ -74,9 +74,7 @@ func (d *DirectoryProvider) identity(u *DirectoryUser) *Identity {
 }
 
 // SetDirectories sets the directory providers, at most one per tenant. Call it before the first login.
-func (p *Manager) SetDirectories(list []*DirectoryProvider) {
-	p.directories, p.configuredAt = list, p.now()
-}
+func (p *Manager) SetDirectories(list []*DirectoryProvider) { p.directories = list }
 
 // directoryOf returns the directory provider of the tenant with the given name, or nil.
 func (p *Manager) directoryOf(tenant string) *DirectoryProvider {

@@ -4,6 +4,7 @@ package iam
 
 import (
 	"log/slog"
+	"sync"
 	"time"
 
 	"cryptoserve/engine/access/limit"
@@ -39,8 +40,8 @@ type Manager struct {
 	// hash, so that the response time does not reveal those cases.
 	decoy       string
 	directories []*DirectoryProvider
-	// configuredAt is when the directories were set, which is when the node started.
-	configuredAt time.Time
+	// missingSince maps the issuer of directory users to when this node, as the leader, first found no provider for it.
+	missingSince sync.Map
 }
 
 // New returns a Manager that derives its keys in hsm. If verify is nil, password.Verify is used.
@@ -56,6 +57,6 @@ func New(
 		deletionMinimum: deletionMinimum, verify: verify, clientCA: clientCA,
 		registrations: limit.NewBuckets[string](maxRegistrationKeys), touches: limit.NewBuckets[[32]byte](maxPollers),
 		devicePolls: limit.NewBuckets[[32]byte](maxPollers), decoy: password.Decoy(fips.Choose(algs.Argon2id)),
-		tokenLogins: limit.NewBuckets[string](maxPollers), tokens: newTokenCache(), configuredAt: base.Now(),
+		tokenLogins: limit.NewBuckets[string](maxPollers), tokens: newTokenCache(),
 	}
 }
