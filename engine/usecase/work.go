@@ -77,8 +77,9 @@ var errCreationsBusy = &fault.Error{
 }
 
 // PaceCreation limits a tenant's concurrent key creations to half the number of CPUs, because even a cheap key costs as
-// much as dozens of encryptions. Each subject has the same limit, so that it cannot fill the tenant's queue. It does nothing
-// for other actions. Call it before authorization, which the wait would outdate.
+// much as dozens of encryptions. Each subject has the same limit, so that it cannot fill the tenant's queue. Administrators
+// have only their own, so that an emergency rotation does not wait. It does nothing for other actions. Call it before
+// authorization, which the wait would outdate.
 func (b *Base) PaceCreation(ctx context.Context, c *Call, action rbac.Action) (end func(), err error) {
 	if c.Subject == nil || c.Subject.Kind == rbac.KindAppliance || !slices.Contains(keyCreations, action) {
 		return func() {}, nil
@@ -86,6 +87,9 @@ func (b *Base) PaceCreation(ctx context.Context, c *Call, action rbac.Action) (e
 	endOwn, ok := b.work.keyCreations.Lock(ctx, c.Subject.ID, patience(ctx))
 	if !ok {
 		return nil, errCreationsBusy
+	}
+	if c.Subject.Privileged {
+		return endOwn, nil
 	}
 	endShared, ok := b.work.keyCreations.Lock(ctx, "tenant "+c.Subject.Tenant, patience(ctx))
 	if !ok {

@@ -22,6 +22,10 @@ func TestKeyCreationsArePacedPerTenant(t *testing.T) {
 	if _, err := pace(canceled, "one", "app_b"); !errors.Is(err, errCreationsBusy) {
 		t.Errorf("another caller of the tenant: %v", err)
 	}
+	admin := &Call{Subject: &rbac.Subject{Kind: rbac.KindUser, Tenant: "one", ID: "user_a", Privileged: true}}
+	if _, err := b.PaceCreation(t.Context(), admin, rbac.RotateKey); err != nil {
+		t.Errorf("an administrator of the tenant: %v", err)
+	}
 	if _, err := pace(t.Context(), "two", "app_c"); err != nil {
 		t.Errorf("another tenant: %v", err)
 	}
