@@ -81,12 +81,12 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 // someObjects stands for a count of KMIP objects other than 0.
 type someObjects struct{}
 
-// worldWithObject gives only ten-a a deleted user and a KMIP object. The object's name is its identifier, so that
+// worldWithObject gives only ten-a a deleted user and two KMIP objects. An object's name is its identifier, so that
 // argumentsFrom finds the name.
 func worldWithObject(t *testing.T) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
-	mustApply(t, db, createShed, createObject("disk", "disk"))
+	mustApply(t, db, createShed, createObject("disk", "disk"), createObject("spare", "spare"))
 	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "user_gone")) })
 	return db
 }

@@ -83,9 +83,14 @@ func nameHolder(txn *memdb.Txn, s *directory.Secret, name directory.ObjectName) 
 	return nil
 }
 
-// KMIPNameHolder returns the object that keeps the KMIP object s from having a name, or nil.
-func (t *TenantView) KMIPNameHolder(s *directory.Secret, name directory.ObjectName) *directory.Secret {
-	return nameHolder(t.view.txn, s, name)
+// KMIPNameHolder returns the object that keeps the KMIP object with the given identifier from having an exclusive name,
+// or nil.
+func (t *TenantView) KMIPNameHolder(id, name string) *directory.Secret {
+	s := t.KMIPObject(id)
+	if s == nil {
+		return nil
+	}
+	return nameHolder(t.view.txn, s, directory.ObjectName{Value: name})
 }
 
 func checkObjectNames(txn *memdb.Txn, s *directory.Secret) command.Outcome {

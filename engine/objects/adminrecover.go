@@ -27,7 +27,10 @@ type NameConflict struct{ Name, Object string }
 func nameConflicts(tenant usecase.TenantView, record *directory.Secret, names []directory.ObjectName) (list []NameConflict) {
 	for _, name := range names {
 		name.Value = strings.TrimSuffix(name.Value, " ("+record.Path+")")
-		if holder := tenant.KMIPNameHolder(record, name); holder != nil {
+		if name.Shared {
+			continue
+		}
+		if holder := tenant.KMIPNameHolder(record.Path, name.Value); holder != nil {
 			list = withConflict(list, NameConflict{name.Value, holder.Path})
 		}
 	}

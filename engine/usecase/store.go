@@ -202,8 +202,8 @@ type TenantSecrets interface {
 	KMIPObject(id string) *directory.Secret
 	// KMIPObjectsNamed iterates over the objects of a store that have a name and are not destroyed.
 	KMIPObjectsNamed(store, name string) iter.Seq[*directory.Secret]
-	// KMIPNameHolder returns the object that keeps the KMIP object s from having a name, or nil.
-	KMIPNameHolder(s *directory.Secret, name directory.ObjectName) *directory.Secret
+	// KMIPNameHolder returns the object that keeps a KMIP object from having an exclusive name, or nil.
+	KMIPNameHolder(id, name string) *directory.Secret
 	// KMIPObjectCount returns the number of a store's objects that have not been erased.
 	KMIPObjectCount(store string) int
 }
