@@ -107,7 +107,7 @@ type Seal struct {
 	At      time.Time `json:"sealed_at"`
 	Receipt string    `json:"receipt"`
 	// Partial marks the seal of an earlier release, which does not cover the files of the export. The records are
-	// verified all the same, but the pack's copy of the trust policy, for example, may have been edited.
+	// still verified, but the pack's copy of the trust policy, for example, may have been edited.
 	Partial bool `json:"partial,omitempty"`
 }
 
