@@ -167,22 +167,32 @@ func (e *Engine) openFrame(
 		return o, err
 	}
 	key, cause, err := e.keyForFrame(ctx, p, &o)
-	if err != nil {
+	switch {
+	case err != nil:
 		return o, err
+	case cause != "":
+		err = e.decoyDecrypt(f, in, cause)
+	default:
+		err = o.openWith(key, in)
 	}
-	if cause != "" {
-		return o, e.decoyDecrypt(f, in, cause)
+	if err != nil && f.Format <= 3 && !f.OriginalHybrid {
+		err = e.openWithReplaced(ctx, p, &o, in, err)
 	}
+	return o, err
+}
+
+// openWith decrypts the frame and releases the key.
+func (o *decryptedFrame) openWith(key frameKey, in *DecryptRequest) (err error) {
 	if o.legacy {
-		o.plaintext, err = f.OpenImported(in.Dst[:0], key.bytes(), in.AssociatedData)
+		o.plaintext, err = o.frame.OpenImported(in.Dst[:0], key.bytes(), in.AssociatedData)
 	} else {
-		o.plaintext, err = f.Open(in.Dst[:0], key.bytes(), in.AssociatedData)
+		o.plaintext, err = o.frame.Open(in.Dst[:0], key.bytes(), in.AssociatedData)
 	}
 	key.release()
 	if err != nil {
-		return o, decryptFailed(decryptCause(err))
+		return decryptFailed(decryptCause(err))
 	}
-	return o, nil
+	return nil
 }
 
 // checkDecryptPolicies evaluates the policies that apply to decrypting f. It uses the algorithm in the ciphertext
@@ -280,7 +290,7 @@ func (e *Engine) recheckDecrypt(
 		return err
 	}
 	if o.legacy {
-		if cause := unusableLegacyCause(now.tenant.LegacyKey(o.frame.KeyID), now); cause != "" {
+		if cause := unusableLegacyCause(now.tenant.LegacyKey(o.imported.KeyID), now); cause != "" {
 			return cmp.Or(e.base.RequireReadable(), decryptFailed(cause))
 		}
 		return nil

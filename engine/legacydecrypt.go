@@ -46,22 +46,40 @@ func (e *Engine) legacyKey(
 	if err := e.checkFIPS(row, algs.Process); err != nil {
 		return frameKey{}, "", err
 	}
-	o.keyID, o.legacy, o.imported = k.KeyID, true, k
+	o.keyID, o.legacy, o.imported = f.KeyID, true, k
 	if f.OriginalHybrid {
 		return e.legacySharedSecret(ctx, k, o)
 	}
 	size := f.LegacyKeyBytes()
 	derived := upstream.Version{Context: k.Context, Tenant: k.OriginalTenant, Number: k.Number}
 	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
-	d, err := e.deks.get(ctx, fmt.Sprintf("legacy/%d/%s/%s/%d", k.Master, k.Tenant, k.KeyID, size), of,
+	info := derived.Info(size)
+	d, err := e.deks.get(ctx, fmt.Sprintf("legacy/%d/%s/%s", k.Master, k.Tenant, info), of,
 		func(ctx context.Context) (secret.Bytes, error) {
 			master := p.tenant.LegacyMaster(k.Master)
 			if master == nil {
 				return secret.Bytes{}, fault.New(fault.Internal, "engine.legacy", "the imported master key is missing")
 			}
-			return e.hsm.LegacyExpand(ctx, master.Number, master.Wrapped, master.KCV, derived.Info(size), size)
+			return e.hsm.LegacyExpand(ctx, master.Number, master.Wrapped, master.KCV, info, size)
 		})
 	return frameKey{cached: d}, "", err
+}
+
+// openWithReplaced tries the key versions that later imports replaced, after a decryption has failed. It returns that
+// failure unless one of them decrypts the ciphertext.
+func (e *Engine) openWithReplaced(ctx context.Context, p *plan, o *decryptedFrame, in *DecryptRequest, failure error) error {
+	for _, id := range keys.LegacyIDs(o.frame.KeyID)[1:] {
+		attempt := decryptedFrame{frame: o.frame}
+		key, cause, err := e.legacyKey(ctx, p, p.tenant.LegacyKey(id), &attempt)
+		if err != nil {
+			return err
+		}
+		if cause == "" && attempt.openWith(key, in) == nil {
+			*o = attempt
+			return nil
+		}
+	}
+	return failure
 }
 
 // legacySharedSecret decapsulates the shared secret of a hybrid ciphertext created by upstream CryptoServe.

@@ -55,7 +55,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 		t.Fatalf("keys that opened something were replaced: %v, %v", err, opens())
 	}
 	list, err := w.engine.Legacies(ctx, w.owner())
-	if err != nil || len(list) != 2 || len(list[0].Contexts) != 0 || len(list[1].Contexts) == 0 {
+	if err != nil || len(list) != 2 || len(list[0].Contexts) != len(list[1].Contexts) || len(list[1].Contexts) == 0 {
 		t.Fatalf("%+v, %v", list, err)
 	}
 	for _, c := range list[1].Contexts {
@@ -140,5 +140,59 @@ func TestLegacyImportOfManyPairs(t *testing.T) {
 	}
 	if pairs != 251 {
 		t.Errorf("%d pairs are here", pairs)
+	}
+}
+
+// An import cannot tell whether an unused key version is wrong, so the version that it replaces keeps decrypting until its
+// own master key is destroyed.
+func TestInvariant17ImportLosesNoKey(t *testing.T) {
+	w := newFixture(t)
+	ctx := t.Context()
+	o := readUpstreamSample(t)
+	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
+	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
+	importAs := func(prk []byte, tenant string) uint32 {
+		t.Helper()
+		pair, err := w.engine.CreateImport(ctx, w.owner(), keys.HSM)
+		if err != nil {
+			t.Fatal(err)
+		}
+		in := o.request()
+		in.Pairs, in.Import, in.Wrapped = nil, pair.ID, wrapFor(t, pair, prk)
+		for i := range in.Versions {
+			in.Versions[i].Tenant += tenant
+		}
+		out, err := w.engine.ImportLegacy(ctx, w.owner(), &in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out.Master
+	}
+	first := o.Ciphertexts[0]
+	opens := func() error {
+		_, err := w.decrypt(first.Context, first.Packed, string(first.AAD))
+		return err
+	}
+	importAs(o.prk(), "-wrong")
+	if !errors.Is(opens(), fault.DecryptFailed) {
+		t.Fatalf("with the wrong upstream tenant: %v", opens())
+	}
+	right := importAs(o.prk(), "")
+	wrong := importAs(make([]byte, 32), "")
+	if err := opens(); err != nil {
+		t.Fatalf("after the replacement: %v", err)
+	}
+	if _, err := w.engine.DestroyLegacy(ctx, w.owner(), wrong, "wrong salt"); err != nil {
+		t.Fatal(err)
+	}
+	w.clock.Store(int64(400 * day))
+	for range 2 {
+		if err := errors.Join(w.engine.FlushUsage(ctx), w.engine.RunDuties(ctx), opens()); err != nil {
+			t.Fatalf("after the destruction of the replacement: %v", err)
+		}
+		w.clock.Add(int64(400 * day))
+	}
+	if _, err := w.engine.DestroyLegacy(ctx, w.owner(), right, "over"); err != nil || !errors.Is(opens(), fault.DecryptFailed) {
+		t.Errorf("after the destruction of its own master key: %v, %v", err, opens())
 	}
 }

@@ -178,7 +178,7 @@ func (c *consistencyChecker) checkVersion(v *keys.Version) {
 }
 
 func (c *consistencyChecker) checkLegacyKey(k *keys.LegacyKey) {
-	c.checkValid(k.Validate())
+	c.checkValid(k.AsImported().Validate())
 	t := c.requireTenant(k.Tenant, "imported key version "+k.KeyID)
 	if t.Context(k.Context) == nil {
 		c.problem("imported key version %s belongs to context %s, which does not exist", k.KeyID, k.Context)

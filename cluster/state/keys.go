@@ -180,8 +180,7 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 		}
 		masters[m.Number] = true
 	}
-	tenant := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
-	if tenant == nil {
+	if first[directory.Tenant](txn, tableTenants, indexID, c.Tenant) == nil {
 		return rejection(fault.NotFound, "the tenant does not exist")
 	}
 	var pair *keys.Import
@@ -219,10 +218,14 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			if !since3(txn) || legacyKeyVerified(txn, before) {
 				return rejection(fault.Conflict, "an imported key version exists already, and is another")
 			}
-			// An unused key may be correct, and its parameters may be known nowhere else.
-			if since5(txn) && tenant.EffectiveSettings().Approvers(directory.ActionDestroyKey) > 0 &&
-				!first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(before.Master)).Scheduled() {
-				return rejection(fault.Conflict, "replacing an imported key version would bypass the approval of destructions")
+			if since5(txn) { // an unused key may be correct, and its parameters may be known nowhere else
+				kept, ok := asReplaced(txn, before)
+				if !ok {
+					return rejection(fault.Conflict, "an imported key version was replaced too often")
+				}
+				if kept != nil {
+					changes = append(changes, change{nil, kept})
+				}
 			}
 		}
 		changes = append(changes, change{before, k})
@@ -237,6 +240,22 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 		replaceLegacy(txn, c.before, c.k)
 	}
 	return accepted
+}
+
+// asReplaced returns a copy of an imported key version under a free ID for replaced versions, or nil if it has one already.
+// The second result is false if no ID is free.
+func asReplaced(txn *memdb.Txn, k *keys.LegacyKey) (kept *keys.LegacyKey, ok bool) {
+	k = k.AsImported()
+	for _, id := range keys.LegacyIDs(k.KeyID)[1:] {
+		switch other := legacyKey(txn, k.Tenant, id); {
+		case other != nil && sameLegacyKey(other.AsImported(), k):
+			return nil, true
+		case other == nil && kept == nil:
+			kept = k.AsImported()
+			kept.KeyID = id
+		}
+	}
+	return kept, kept != nil
 }
 
 // legacyKeyVerified reports whether an imported key version is known to be correct. An imported key pair is always

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/go-memdb"
@@ -185,20 +186,37 @@ func TestLegacyImportMayBeRepeated(t *testing.T) {
 	}
 }
 
-func TestInvariant17ImportReplacesNoKeyWithoutApproval(t *testing.T) {
-	other := statetest.NewLegacy("ten-a", statetest.Orchard, "key_orchard_a1b2c3d4", 1)
-	other.Keys[0].OriginalTenant = "other"
-	if out := applyAll(t, worldAtProtocol(t, 4), other)[0]; out.Refused != 0 {
-		t.Errorf("the outcome %+v differs from that of the previous release", out)
+func TestInvariant17ImportKeepsWhatItReplaces(t *testing.T) {
+	const id = "key_orchard_a1b2c3d4"
+	as := func(tenant string) command.ImportLegacy {
+		c := statetest.NewLegacy("ten-a", statetest.Orchard, id, 1)
+		c.Keys[0].OriginalTenant = tenant
+		return c
 	}
-	db := worldAtProtocol(t, 5)
-	if out := applyAll(t, db, other)[0]; out.Refused != fault.Conflict {
-		t.Fatalf("without approval: %+v", out)
+	tenants := func(db *memdb.MemDB) (list []string) {
+		for _, id := range keys.LegacyIDs(id) {
+			if k := tenantA(db).LegacyKey(id); k != nil {
+				list = append(list, k.OriginalTenant)
+			}
+		}
+		return list
 	}
-	edit(db, func(txn *memdb.Txn) {
-		replace(txn, tableMasters, tenantA(db).LegacyMaster(1), func(n *keys.LegacyMaster) { n.DestroyAt = 1000 })
-	})
-	mustApply(t, db, other)
+	old := worldAtProtocol(t, 4)
+	if mustApply(t, old, as("a")); !slices.Equal(tenants(old), []string{"a"}) {
+		t.Errorf("the result %q differs from that of the previous release", tenants(old))
+	}
+	db := stampedWorld(t)
+	original, site := tenants(db)[0], rebuiltFrom(t, takeBackup(t, db), "cls_new")
+	mustApply(t, db, as("a"), as("b"), as("a"), as("b"), as("c"))
+	if out := applyAll(t, db, as("d"))[0]; out.Refused != fault.Conflict || !slices.Equal(tenants(db), []string{"c", original, "a", "b"}) {
+		t.Errorf("%+v leaves %q", out, tenants(db))
+	}
+	for range 2 {
+		site = restoredDB(t, takeBackup(t, db), site)
+		if got := slices.Sorted(slices.Values(tenants(site))); !slices.Equal(got, slices.Sorted(slices.Values(tenants(db)))) {
+			t.Errorf("a restore leaves %q", got)
+		}
+	}
 }
 
 // TestLegacyPairMayBeSealedAgain checks that a repeated import may carry a different ciphertext of the same length,

@@ -49,7 +49,7 @@ func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	}
 }
 
-// LegacyKeysAdded returns the maximum number of imported keys that a command adds to memory.
+// LegacyKeysAdded estimates the number of imported keys that a command adds to memory.
 func LegacyKeysAdded(c command.Command) (n int) {
 	switch c := c.(type) {
 	case command.ImportLegacy:

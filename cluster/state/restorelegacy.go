@@ -54,14 +54,35 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 func legacyKeyRecovery() recovery[keys.LegacyKey] {
 	return recovery[keys.LegacyKey]{
 		class: classKey,
-		lost: func(p *planner, r *keys.LegacyKey) {
-			next := *r
-			if next.Master = p.masters[r.Master]; next.Master != 0 && !p.isGone(tableContexts, r.Tenant, r.Context) &&
-				!underRetiredMasterKey(p.txn, tablesByName[tableLegacy], r) {
-				p.add(tableLegacy, &next)
+		lost:  restoreLegacyKey,
+		both: func(p *planner, current, backup *keys.LegacyKey, _ order) {
+			if p.masters[backup.Master] != current.Master || backup.Algorithm == "" && !sameLegacyKey(current, backup) {
+				restoreLegacyKey(p, backup)
 			}
 		},
-		both: keepCurrent[keys.LegacyKey],
+	}
+}
+
+// restoreLegacyKey adds an imported key version. If the cluster has another with its ID, either may be the correct one, so
+// the lost one is added as a replaced version.
+func restoreLegacyKey(p *planner, r *keys.LegacyKey) {
+	next := *r
+	t := tablesByName[tableLegacy]
+	if next.Master = p.masters[r.Master]; next.Master == 0 || p.isGone(tableContexts, r.Tenant, r.Context) ||
+		underRetiredMasterKey(p.txn, t, r) {
+		return
+	}
+	imported := next.AsImported()
+	switch current := legacyKey(p.txn, r.Tenant, imported.KeyID); {
+	case current == nil && imported.KeyID == r.KeyID:
+		p.add(tableLegacy, &next)
+	case r.Algorithm != "", current != nil && sameLegacyKey(current, imported):
+	default:
+		if kept, ok := asReplaced(p.txn, imported); !ok {
+			p.skipKey(t, r, "is not restored, because too many imports have used its ID; destroy the wrong ones and repeat the restore")
+		} else if kept != nil {
+			p.add(tableLegacy, kept)
+		}
 	}
 }
 

@@ -141,8 +141,8 @@ type CreateImport struct {
 func (c CreateImport) Author() string { return c.Import.CreatedBy }
 
 // ImportLegacy adds key versions from a deployment of upstream CryptoServe. An existing identical key version is
-// skipped. A conflicting one is replaced if it has never decrypted anything, and its destruction needs no approval
-// or is approved. Otherwise, the whole command is rejected.
+// skipped. A conflicting one is replaced if it has never decrypted anything; otherwise, the whole command is rejected.
+// From protocol version 5 on, the replaced version is kept; see keys.LegacyIDs.
 //
 // Masters holds that deployment's master key, which must have an unused number. It is empty if the master key was
 // imported earlier. Import, if set, is the ID of the pending import that the command consumes.

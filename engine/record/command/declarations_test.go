@@ -50,7 +50,7 @@ var notApprovable = map[string]string{
 		DeleteTenant DestroyVersion ShredLegacy ShredSecrets`,
 	"cannot wait for approval, so an owner can undo it at any time if destructions need approval": `
 		ExpireKMIPLocks UpdateKMIPObject`,
-	"replaces no key version whose destruction still needs approval": `
+	"keeps the key versions that it replaces": `
 		ImportLegacy`,
 	"is rejected until the material is erased": `
 		DeleteContext DeleteSecretStore`,

@@ -33,9 +33,9 @@ var rejectionMessages = []struct{ frozen, message string }{
 			"bypass; use another application",
 	},
 	{
-		"replacing an imported key version would bypass the approval of destructions",
-		"an imported key version with this ID has other parameters, and this tenant requires approval to destroy keys; " +
-			"request the destruction of the earlier import with 'cryptoserve legacy destroy' first",
+		"an imported key version was replaced too often",
+		"four imports have already given this key ID different parameters; destroy a wrongly imported master key with " +
+			"'cryptoserve legacy destroy', and import again after its waiting period",
 	},
 	{"no lock of a KMIP object is due", "no lock of a KMIP object is due to expire"},
 	{"a context with this name exists already", "a context with this name already exists; choose another name"},

@@ -122,6 +122,26 @@ func (k *LegacyKey) Kind() LegacyCount {
 	return c
 }
 
+// replacedLegacyKeys is the number of replaced versions that are kept for each imported key ID.
+const replacedLegacyKeys = 3
+
+// LegacyIDs returns the IDs under which the key for a ciphertext may be stored: the ciphertext's key ID, and then those of
+// the versions that later imports replaced. These have a suffix that Validate rejects, so no import can name them.
+func LegacyIDs(keyID string) []string {
+	ids := []string{keyID}
+	for n := range replacedLegacyKeys {
+		ids = append(ids, keyID+"~"+strconv.Itoa(n+1))
+	}
+	return ids
+}
+
+// AsImported returns a copy of k with the ID that its ciphertexts have.
+func (k *LegacyKey) AsImported() *LegacyKey {
+	imported := *k
+	imported.KeyID, _, _ = strings.Cut(k.KeyID, "~")
+	return &imported
+}
+
 var legacyID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
 
 // Validate returns an error for the first invalid field.
