@@ -244,6 +244,7 @@ func deleteApplication(txn *memdb.Txn, c command.DeleteApplication) command.Outc
 	if a == nil {
 		return applicationNotFound
 	}
+	rememberLastKeys(txn, a)
 	dropApplication(txn, a)
 	return accepted
 }

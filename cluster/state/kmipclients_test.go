@@ -78,7 +78,8 @@ func TestRestoreKeepsTheCurrentKMIPCertificate(t *testing.T) {
 		want  *directory.KMIPCertificate
 	}{
 		"renewed": {[]command.Command{renewal(70)}, kmipCertificate(2)}, "new key": {[]command.Command{rekey(kmipCertificate(3))}, kmipCertificate(3)},
-		"no certificate": {[]command.Command{rekey(nil)}, nil}, "deleted": {[]command.Command{remove}, kmipCertificate(1)},
+		"no certificate": {[]command.Command{rekey(nil)}, nil},
+		"deleted at version 4, which keeps no record of the last certificate": {[]command.Command{remove}, nil},
 		"key reused": {[]command.Command{remove, reuse}, nil},
 	} {
 		after, _ := restoredAfter(t, afterVersion4(t, enrollArray), c.since)

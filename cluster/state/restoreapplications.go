@@ -26,19 +26,20 @@ func applicationRecovery() recovery[directory.Application] {
 			p.add(tableApplications, next)
 		},
 		deleted: func(p *planner, r *directory.Application) {
-			text := "was deleted after the backup and is restored as disabled"
-			if r.RequiresOwnKey() { // the deletion left no record of a later key
-				text += "; if its key or certificate was replaced since, replace it again before you enable it"
-			}
-			p.addDisabled(r, text)
+			next := *r
+			note := p.removeReplacedKeys(&next, p.cluster.View)
+			p.addDisabled(&next, "was deleted after the backup and is restored as disabled"+note)
 		},
 		both: mergeApplication,
 		revoked: func(p *planner, r *directory.Application) {
-			next := disabledApplication(r)
+			next, note := disabledApplication(r), ""
 			if len(r.ClientKeys) > 0 || r.Status == directory.Enabled {
-				next.ClientKeys, next.Contained = nil, p.now
+				next.ClientKeys, next.Contained, next.NotBefore = nil, p.now, max(r.NotBefore, p.At)
 			}
-			p.revoke(tableApplications, r, next, "is disabled")
+			if p.backup.saw(r.Rekeyed) {
+				note = p.removeReplacedKeys(next, p.backup.View)
+			}
+			p.revoke(tableApplications, r, next, "is disabled"+note)
 		},
 		newer: func(p *planner, r *directory.Application) {
 			if p.RollBack && !p.usesOnlyNewerKMIPStores(r) {

@@ -34,7 +34,8 @@ func tombstoneRecovery() recovery[deletedRecord] {
 	return recovery[deletedRecord]{
 		class: classTombstone,
 		lost: func(p *planner, r *deletedRecord) {
-			if r.Version == "" || p.hasTenant(r.Tenant) {
+			// An application may have been deleted again since, with another key.
+			if r.Version == "" || p.hasTenant(r.Tenant) && !r.holdsLastKeys() {
 				p.addAs("", p.adding(tableDeleted, r))
 			}
 		},

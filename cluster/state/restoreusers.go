@@ -129,14 +129,11 @@ func disableDeletedUser(p *planner, r *directory.User) {
 	p.revoke(tableUsers, r, next, "is disabled"+note)
 }
 
-// removeRevokedLogins removes the password and passkeys that the state which deleted a user had revoked or replaced,
+// removeRevokedLogins removes the password and passkeys that the state which deleted a user may have revoked or replaced,
 // among those for which "known" holds. It returns an addition to the plan's text.
 func (p *planner) removeRevokedLogins(u *directory.User, deletedIn *View, known func(stamp.Stamp) bool) (note string) {
 	d := deletedUserOf(deletedIn.txn, u.Tenant, u.ID)
-	if d == nil {
-		return ""
-	}
-	contained := !d.Contained.IsZero()
+	contained := d == nil || !d.Contained.IsZero() // without a record, nothing shows which were the last ones
 	if u.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k directory.Passkey) bool {
 		return known(k.Born) && (contained || !slices.Contains(d.Passkeys, k.ID))
 	}); len(u.Passkeys) == 0 {
@@ -146,7 +143,7 @@ func (p *planner) removeRevokedLogins(u *directory.User, deletedIn *View, known 
 		return ""
 	}
 	u.Password, u.PasswordBy, u.Rekeyed = "", "", p.now
-	return "; its password was revoked or replaced, so reset it"
+	return "; its password may have been revoked or replaced, so reset it"
 }
 
 func deletedUserRecovery() recovery[directory.DeletedUser] {

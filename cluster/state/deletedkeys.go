@@ -1,0 +1,89 @@
+package state
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/directory"
+)
+
+// A restore brings a deleted application back from a backup, whose key or certificate may have been replaced before the
+// deletion. The state therefore remembers the last ones, and a restore removes any that it cannot match.
+
+const (
+	// lastKeysPrefix starts the deletedRecord.Version of such a record, and is followed by the application's ID.
+	lastKeysPrefix = "@"
+	// maxLastKeys is the number of these records that a tenant keeps.
+	maxLastKeys = 1000
+)
+
+// ownKeysDigest identifies an application's self-managed key and its certificate. It is zero if it has neither.
+func ownKeysDigest(a *directory.Application) (digest [32]byte) {
+	key := a.PublicKey
+	if len(a.SealedKey) > 0 {
+		key = nil
+	}
+	if len(key)+len(a.Certificate) == 0 {
+		return digest
+	}
+	return sha256.Sum256(fmt.Appendf(nil, "%x %x", key, a.Certificate))
+}
+
+// rememberLastKeys records the key and certificate of an application that is being deleted.
+func rememberLastKeys(txn *memdb.Txn, a *directory.Application) {
+	if !since5(txn) {
+		return
+	}
+	next := &deletedRecord{Tenant: a.Tenant, Version: lastKeysPrefix + a.ID, Keys: ownKeysDigest(a)}
+	if old := first[deletedRecord](txn, tableDeleted, indexID, a.Tenant, next.Version); old != nil {
+		drop(txn, tableDeleted, old)
+	}
+	if next.Keys == [32]byte{} {
+		return
+	}
+	others := lastKeysOf(txn, a.Tenant)
+	slices.SortStableFunc(others, func(a, b *deletedRecord) int { return cmp.Compare(b.At, a.At) })
+	for i, o := range others {
+		if next.At = max(next.At, o.At+1); i >= maxLastKeys-1 {
+			drop(txn, tableDeleted, o)
+		}
+	}
+	put(txn, tableDeleted, next)
+}
+
+func lastKeysOf(txn *memdb.Txn, tenant string) (list []*deletedRecord) {
+	found, err := txn.LowerBound(tableDeleted, indexID, tenant, lastKeysPrefix)
+	if err != nil {
+		panic(fmt.Sprintf("cluster: seek in %s: %v", tableDeleted, err)) // the schema is fixed
+	}
+	for {
+		r, more := found.Next().(*deletedRecord)
+		if !more || r.Tenant != tenant || !r.holdsLastKeys() {
+			return list
+		}
+		list = append(list, r)
+	}
+}
+
+func (r *deletedRecord) holdsLastKeys() bool { return strings.HasPrefix(r.Version, lastKeysPrefix) }
+
+// removeReplacedKeys removes an application's self-managed key and certificate, unless they are known to be the last ones
+// in the state that deleted it. It returns an addition to the plan's text.
+func (p *planner) removeReplacedKeys(a *directory.Application, deletedIn *View) (note string) {
+	digest := ownKeysDigest(a)
+	last := first[deletedRecord](deletedIn.txn, tableDeleted, indexID, a.Tenant, lastKeysPrefix+a.ID)
+	if digest == [32]byte{} || last != nil && last.Keys == digest {
+		return ""
+	}
+	if len(a.SealedKey) == 0 {
+		removeSigningKey(a)
+	}
+	removeCertificate(a)
+	a.Rekeyed = p.now
+	return "; its key or certificate may have been revoked or replaced, so register a new one"
+}

@@ -1,0 +1,60 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+func TestRestoreOfForgottenUserRevivesNoPassword(t *testing.T) {
+	db := stampedWorld(t)
+	mustApply(t, db, command.SetPassword{Tenant: "ten-a", User: intruder, Password: "old"})
+	older := takeBackup(t, db)
+	site := rebuiltFrom(t, older, "cls_new")
+	mustApply(t, db, command.DeleteUser{Tenant: "ten-a", User: intruder})
+	edit(db, func(txn *memdb.Txn) { drop(txn, tableDeletedUsers, deletedUserOf(txn, "ten-a", intruder)) })
+	for _, restored := range []*memdb.MemDB{restoredDB(t, takeBackup(t, db), site), restoredDB(t, older, db)} {
+		if u := tenantA(restored).User(intruder); u.Password != "" {
+			t.Errorf("the user has the password %q", u.Password)
+		}
+	}
+}
+
+func TestRestoreOfDeletedApplicationRevivesNoReplacedKey(t *testing.T) {
+	const app = "app-keyless"
+	deletion := command.DeleteApplication{Tenant: "ten-a", Application: app}
+	for name, c := range map[string]struct {
+		later []command.Command
+		kept  bool
+	}{
+		"only deleted": {[]command.Command{deletion}, true},
+		"replaced":     {[]command.Command{intruderCertificate(app, 41), deletion}, false},
+		"revoked":      {[]command.Command{containIntruder(false), deletion}, false},
+	} {
+		db := stampedWorld(t)
+		mustApply(t, db, intruderCertificate(app, 40))
+		older := takeBackup(t, db)
+		site := rebuiltFrom(t, older, "cls_new")
+		mustApply(t, db, c.later...)
+		newer := takeBackup(t, db)
+		for range 2 {
+			db, site = restoredDB(t, older, db), restoredDB(t, newer, site)
+			for backup, a := range map[string]*directory.Application{"older": tenantA(db).Application(app), "newer": tenantA(site).Application(app)} {
+				if (len(a.Certificate) > 0) != c.kept {
+					t.Errorf("%s, %s backup: the application has the certificate %x", name, backup, a.Certificate)
+				}
+			}
+		}
+		mustApply(t, site, intruderCertificate(app, 42))
+		if len(tenantA(restoredDB(t, newer, site)).Application(app).Certificate) == 0 {
+			t.Errorf("%s: a repeated restore removed a newer certificate", name)
+		}
+		mustApply(t, db, intruderCertificate(app, 43), deletion)
+		if len(tenantA(restoredDB(t, older, db)).Application(app).Certificate) > 0 {
+			t.Errorf("%s: the certificate from before the first deletion came back after the second", name)
+		}
+	}
+}
