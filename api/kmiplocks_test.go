@@ -34,7 +34,10 @@ func TestRecoveringADestroyedObjectKeepsItsLocks(t *testing.T) {
 	f.changeKMIPKey(func(o *directory.Object) { o.Sensitive, o.Attributes = true, nil })
 	f.mustRun(destroyKMIPKey)
 	f.expectResponse(recoverKMIPKey, 200, `"state":"active"`, `"sensitive":true`, `"cause":"sensitive"`, `"cause":"attributes"`)
-	f.expectWithout(recoverKMIPKey, "sensitive")
+	f.expectResponse(recoverKMIPKey, 409, "already recovered", "kmip object unlock")
+	f.expectResponse(showKMIPKey, 200, `"sensitive":true`)
+	f.expectWithout(unlockKMIPKey, "sensitive")
+	f.expectResponse(unlockKMIPKey, 409, "no lock")
 }
 
 func TestUndoShowsTheValuesThatItReplaces(t *testing.T) {

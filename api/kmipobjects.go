@@ -21,6 +21,7 @@ func kmipObjectRoutes(l Limits) []route {
 		getRoute(l, one, rbac.ReadKMIPObject, (*Server).getKMIPObject),
 		writeRoute(l, http.MethodPost, one+"/destroy", rbac.DestroyKMIPObject, withBody((*Server).destroyKMIPObject)),
 		writeRoute(l, http.MethodPost, one+"/recover", rbac.RecoverKMIPObject, withoutBody((*Server).recoverKMIPObject)),
+		writeRoute(l, http.MethodPost, one+"/unlock", rbac.RecoverKMIPObject, withoutBody((*Server).unlockKMIPObject)),
 		writeRoute(l, http.MethodPost, "/api/v1/kmip/stores/:store/destroy-objects", rbac.DestroyKMIPObject,
 			withBody((*Server).destroyKMIPObjects)),
 	}
@@ -60,6 +61,10 @@ func (s *Server) destroyKMIPObjects(x *exchange, in *wire.DestroyKMIPObjectReque
 
 func (s *Server) recoverKMIPObject(x *exchange) error {
 	return respondAs(x, wireKMIPObject)(s.config.Engine.RecoverKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmip.AttributeText))
+}
+
+func (s *Server) unlockKMIPObject(x *exchange) error {
+	return respondAs(x, wireKMIPObject)(s.config.Engine.UnlockKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmip.AttributeText))
 }
 
 // kmipUsages names the bits of the cryptographic usage mask, lowest first (KMIP 1.4, section 9.1.3.3.1).

@@ -18,14 +18,19 @@ const (
 	kmipObjects    = "/api/v1/kmip/objects"
 	destroyKMIPKey = "POST " + kmipObjects + `/id-1/destroy {"reason":"retired","wait_days":30}`
 	recoverKMIPKey = "POST " + kmipObjects + "/id-1/recover {}"
+	unlockKMIPKey  = "POST " + kmipObjects + "/id-1/unlock {}"
 	destroyArray   = `POST /api/v1/kmip/stores/array/destroy-objects {"reason":"retired","wait_days":30}`
 )
 
 var kmipObjectOperations = map[string]operation{
-	"listKMIPObjects":    {prepare: withKMIPObjects, request: "GET " + kmipObjects + "?limit=2"},
-	"readKMIPObject":     {prepare: withKMIPObjects, request: "GET " + kmipObjects + "/id-1"},
-	"destroyKMIPObject":  {prepare: withKMIPObjects, request: destroyKMIPKey},
-	"recoverKMIPObject":  {prepare: withKMIPObjects, setup: []string{destroyKMIPKey}, request: recoverKMIPKey},
+	"listKMIPObjects":   {prepare: withKMIPObjects, request: "GET " + kmipObjects + "?limit=2"},
+	"readKMIPObject":    {prepare: withKMIPObjects, request: "GET " + kmipObjects + "/id-1"},
+	"destroyKMIPObject": {prepare: withKMIPObjects, request: destroyKMIPKey},
+	"recoverKMIPObject": {prepare: withKMIPObjects, setup: []string{destroyKMIPKey}, request: recoverKMIPKey},
+	"unlockKMIPObject": {prepare: func(f *fixture) {
+		withKMIPObjects(f)
+		f.changeKMIPKey(func(o *directory.Object) { o.Sensitive = true })
+	}, request: unlockKMIPKey},
 	"destroyKMIPObjects": {prepare: withKMIPObjects, request: destroyArray, then: []string{"GET " + kmipObjects + "?state=destroyed"}},
 }
 

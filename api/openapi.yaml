@@ -3147,9 +3147,9 @@ paths:
       operationId: recoverKMIPObject
       summary: Recovers a destroyed or locked KMIP object
       description: >-
-        A destroyed object that has not been erased returns to its previous state, and keeps its locks. If the object is
-        not destroyed, its locks are undone, which needs an owner. If another object has taken one of its names, its ID
-        is appended to that name.
+        A destroyed object that has not been erased returns to its previous state, and keeps its locks. If another object
+        has taken one of its names, its ID is appended to that name. For an object that is not destroyed, this operation
+        acts as unlockKMIPObject, unless an earlier recovery kept those locks, so repeating a recovery changes nothing.
       tags: [kmip]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3164,6 +3164,46 @@ paths:
       responses:
         "200":
           description: The recovered object.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPObject" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/objects/{object}/unlock:
+    post:
+      operationId: unlockKMIPObject
+      summary: Undoes the locks of a KMIP object
+      description: >-
+        Undoes all locks of an object that is not destroyed, which needs an owner.
+        This can make a sensitive key exportable, and replaces newer
+        attribute values. If another object has taken one of its previous names, its ID is appended to that name.
+      tags: [kmip]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/KMIPObject" }
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Empty" }
+      responses:
+        "200":
+          description: The unlocked object.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
@@ -10732,7 +10772,7 @@ components:
         replaced:
           type: array
           items: { $ref: "#/components/schemas/KMIPAttribute" }
-          description: The values that undoing the locks has just removed, with byte strings in hexadecimal. Only recoverKMIPObject returns them.
+          description: The values that undoing the locks has just removed, with byte strings in hexadecimal. Only the request that undoes them returns them.
     KMIPNameConflict:
       type: object
       additionalProperties: false
@@ -10746,7 +10786,7 @@ components:
       additionalProperties: false
       description: >-
         A client's change that keeps clients from finding, fetching or decrypting with an object. An owner can undo it
-        with recoverKMIPObject.
+        with unlockKMIPObject.
       required: [cause, locked_at]
       properties:
         cause: { type: string, x-extensible-enum: [sensitive, not-extractable, process-start-date, revoked-before-activation, attributes] }

@@ -357,7 +357,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"RenewOwnToken", // a write, or reads like LookUpOwnToken
 		"CreateSecretStore", "DeleteSecretStore", "WriteSecret", "PatchSecret", "SetSecretMetadata", "DeleteSecretVersions",
 		"UndeleteSecretVersions", "DestroySecret", "CancelSecretDestruction",
-		"EnrollKMIPClient", "RenewKMIPClient", "DestroyKMIPObject", "DestroyKMIPObjects", "RecoverKMIPObject",
+		"EnrollKMIPClient", "RenewKMIPClient", "DestroyKMIPObject", "DestroyKMIPObjects", "RecoverKMIPObject", "UnlockKMIPObject",
 		"CreateObject", "CreateObjectPair", "RegisterObject", "UpdateObject", "ActivateObject", "RevokeObject", "DestroyObject",
 		// These replace an expired lease with a barrier; package objects has their tests for invariant 4.
 		"GetObject", "DescribeObject", "LocateObjects", "EncryptWithObject", "DecryptWithObject",

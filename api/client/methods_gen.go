@@ -828,15 +828,30 @@ func (c *Client) DestroyKMIPObject(ctx context.Context, id string, req wire.Dest
 
 // RecoverKMIPObject recovers a destroyed or locked KMIP object.
 //
-// A destroyed object that has not been erased returns to its previous state, and keeps its locks. If the object is
-// not destroyed, its locks are undone, which needs an owner. If another object has taken one of its names, its ID
-// is appended to that name.
+// A destroyed object that has not been erased returns to its previous state, and keeps its locks. If another object
+// has taken one of its names, its ID is appended to that name. For an object that is not destroyed, this operation
+// acts as unlockKMIPObject, unless an earlier recovery kept those locks, so repeating a recovery changes nothing.
 //
 // It calls POST /api/v1/kmip/objects/{object}/recover. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RecoverKMIPObject(ctx context.Context, id string) (wire.KMIPObject, error) {
 	return call[wire.KMIPObject](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("kmip/objects", id, "recover"),
+		authenticated: true,
+	})
+}
+
+// UnlockKMIPObject undoes the locks of a KMIP object.
+//
+// Undoes all locks of an object that is not destroyed, which needs an owner. This can make a sensitive key
+// exportable, and replaces newer attribute values. If another object has taken one of its previous names, its ID is
+// appended to that name.
+//
+// It calls POST /api/v1/kmip/objects/{object}/unlock. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) UnlockKMIPObject(ctx context.Context, id string) (wire.KMIPObject, error) {
+	return call[wire.KMIPObject](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("kmip/objects", id, "unlock"),
 		authenticated: true,
 	})
 }

@@ -77,7 +77,7 @@ func (o *KMIPObject) NameWarnings() (warnings []string) {
 		restores := func(l KMIPLock) bool { return slices.Contains(l.Restores, KMIPAttribute{Name: "Name", Value: c.Name}) }
 		next := "have a client rename this object"
 		if o.DestroyedAt != "" && slices.Contains(o.Names, c.Name) || slices.ContainsFunc(o.Locks, restores) {
-			next = "recover this object"
+			next = "recover or unlock this object"
 		}
 		warnings = append(warnings, fmt.Sprintf("Object %s has the name %q, so Locate returns that object, and recovery names "+
 			"this one %q. To get the name back, destroy that object or have a client rename it, then %s.",
@@ -91,5 +91,5 @@ func (o *KMIPObject) RecoveryWarnings() []string {
 	if len(o.Locks) == 0 {
 		return o.NameWarnings()
 	}
-	return append(o.NameWarnings(), "Locks remain: "+strings.Join(o.LockCauses(), ", ")+". To undo them, an owner recovers the object again.")
+	return append(o.NameWarnings(), "Locks remain: "+strings.Join(o.LockCauses(), ", ")+". An owner can undo them with 'cryptoserve kmip object unlock'.")
 }

@@ -2014,15 +2014,15 @@ type KMIPObject struct {
 	Attributes []KMIPAttribute `json:"attributes,omitempty"`
 	// Absent in lists.
 	NameConflicts []KMIPNameConflict `json:"name_conflicts,omitempty"`
-	// The values that undoing the locks has just removed, with byte strings in hexadecimal. Only recoverKMIPObject
-	// returns them.
+	// The values that undoing the locks has just removed, with byte strings in hexadecimal. Only the request that
+	// undoes them returns them.
 	Replaced []KMIPAttribute `json:"replaced,omitempty"`
 }
 
 // KMIPLock is used in KMIPObject.Locks.
 //
 // A client's change that keeps clients from finding, fetching or decrypting with an object. An owner can undo it
-// with recoverKMIPObject.
+// with unlockKMIPObject.
 type KMIPLock struct {
 	// One of: sensitive, not-extractable, process-start-date, revoked-before-activation, attributes.
 	Cause string `json:"cause"`

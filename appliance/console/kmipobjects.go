@@ -130,7 +130,7 @@ func kmipObjectPage(v *request) (*page, error) {
 		p.Sections[0].Alerts = []alert{{Level: "warn", Lines: o.NameWarnings()}}
 	}
 	if len(o.Locks) > 0 {
-		p.Lead = "A client made changes that can keep clients from using this object. An owner can undo them with Recover."
+		p.Lead = "A client made changes that can keep clients from using this object. An owner can undo them with Unlock."
 		p.Sections = append(p.Sections, kmipLocksSection(&o))
 	}
 	if len(o.Attributes) > 0 {
@@ -142,14 +142,14 @@ func kmipObjectPage(v *request) (*page, error) {
 	case o.DestroyedAt != "":
 		p.Buttons = v.buttons(o.ID, "recover-kmip-object")
 	case len(o.Locks) > 0:
-		p.Buttons = v.buttons(o.ID, "recover-kmip-object", "destroy-kmip-object")
+		p.Buttons = v.buttons(o.ID, "unlock-kmip-object", "destroy-kmip-object")
 	default:
 		p.Buttons = v.buttons(o.ID, "destroy-kmip-object")
 	}
 	return p, nil
 }
 
-// kmipRecoveryEffects describes what recovering an object would do now.
+// kmipRecoveryEffects describes what recovering or unlocking an object would do now.
 func kmipRecoveryEffects(v *request, id string) (lines []string, err error) {
 	o, err := v.api.KMIPObject(v.ctx, id)
 	if err != nil {
@@ -231,6 +231,15 @@ var kmipObjectOperations = []*operation{
 		plan: kmipRecoveryEffects,
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			o, err := v.api.RecoverKMIPObject(v.ctx, id)
+			return recoveredKMIPObject(&o), err
+		},
+	},
+	{
+		name: "unlock-kmip-object", permission: rbac.RecoverKMIPObject, label: "Unlock", title: "Unlock KMIP object {}",
+		returnURL: kmipObjectURL, command: "cryptoserve kmip object unlock {}", notice: "The locks were undone.",
+		plan: kmipRecoveryEffects,
+		run: func(v *request, id string, _ formValues) (outcome, error) {
+			o, err := v.api.UnlockKMIPObject(v.ctx, id)
 			return recoveredKMIPObject(&o), err
 		},
 	},

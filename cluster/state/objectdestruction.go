@@ -75,6 +75,12 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 	if c.Unlock {
 		next.Object = next.Unlocked()
 		next.SetLocks(locksOfTakenNames(s, taken))
+	} else {
+		locks := s.CurrentLocks()
+		for i := range locks {
+			locks[i].Recovered = true
+		}
+		next.SetLocks(locks)
 	}
 	next.Object.DestroyedAt = 0
 	next.Object.Names = freeNames(next, taken)

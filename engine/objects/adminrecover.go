@@ -14,9 +14,12 @@ import (
 )
 
 var (
-	errErased       = fault.New(fault.Conflict, op, "the object was erased when its waiting period ended and cannot be recovered")
-	errNotDestroyed = fault.New(fault.Conflict, op, "the object is not destroyed and has no lock that can be undone, so there is nothing to recover")
-	errNeedsOwner   = fault.New(fault.Forbidden, op, "only an owner may undo the locks of an object; ask an owner to run this command")
+	errErased         = fault.New(fault.Conflict, op, "the object was erased when its waiting period ended and cannot be recovered")
+	errNotDestroyed   = fault.New(fault.Conflict, op, "the object is not destroyed and has no lock that can be undone, so there is nothing to recover")
+	errNotLocked      = fault.New(fault.Conflict, op, "the object has no lock that can be undone")
+	errStillDestroyed = fault.New(fault.Conflict, op, "the object is destroyed; run 'cryptoserve kmip object recover' first")
+	errRecovered      = fault.New(fault.Conflict, op, "the object was already recovered; to undo its locks, run 'cryptoserve kmip object unlock'")
+	errNeedsOwner     = fault.New(fault.Forbidden, op, "only an owner may undo the locks of an object; ask an owner to run this command")
 )
 
 // NameConflict is a name that a recovery cannot or could not return to an object, because another object has it.
@@ -45,11 +48,39 @@ func withConflict(list []NameConflict, c NameConflict) []NameConflict {
 }
 
 // RecoverKMIPObject returns a destroyed object to its previous state, with its locks, unless it has been erased. Of an
-// object that is not destroyed, it undoes the locks, which needs an owner. The audit record lists the values that the
-// undo replaces, as text formats them.
-func (s *Service) RecoverKMIPObject(
-	ctx context.Context, c *usecase.Call, id string, text func(directory.ObjectAttribute) string,
-) (Details, error) {
+// object that is not destroyed, it undoes the locks, unless the call may be the repetition of a recovery.
+func (s *Service) RecoverKMIPObject(ctx context.Context, c *usecase.Call, id string, text AttributeText) (Details, error) {
+	return s.recoverObject(ctx, c, id, text, func(d *Details) error {
+		switch {
+		case d.Destroyed():
+		case len(d.Locks) == 0:
+			return errNotDestroyed
+		case slices.ContainsFunc(d.Locks, func(l directory.ObjectLock) bool { return l.Recovered }):
+			return errRecovered
+		}
+		return nil
+	})
+}
+
+// UnlockKMIPObject undoes the locks of an object.
+func (s *Service) UnlockKMIPObject(ctx context.Context, c *usecase.Call, id string, text AttributeText) (Details, error) {
+	return s.recoverObject(ctx, c, id, text, func(d *Details) error {
+		switch {
+		case d.Destroyed():
+			return errStillDestroyed
+		case len(d.Locks) == 0:
+			return errNotLocked
+		}
+		return nil
+	})
+}
+
+// AttributeText formats an attribute's value for the audit record.
+type AttributeText = func(directory.ObjectAttribute) string
+
+// recoverObject recovers a destroyed object, or else undoes its locks, which needs an owner. The audit record lists the
+// values that the undo replaces.
+func (s *Service) recoverObject(ctx context.Context, c *usecase.Call, id string, text AttributeText, check func(*Details) error) (Details, error) {
 	r := c.Begin(rbac.RecoverKMIPObject)
 	r.Resource = id
 	var before Details
@@ -69,10 +100,11 @@ func (s *Service) RecoverKMIPObject(
 			return nil, err
 		case before.Erased:
 			return nil, errErased
-		case before.Destroyed():
-		case len(before.Locks) == 0:
-			return nil, errNotDestroyed
-		case user == nil || !rbac.MayUnlock(user.Roles):
+		}
+		if err := check(&before); err != nil {
+			return nil, err
+		}
+		if !before.Destroyed() && (user == nil || !rbac.MayUnlock(user.Roles)) {
 			return nil, errNeedsOwner
 		}
 		return command.RecoverKMIPObject{Secret: before.ref(c), At: s.now(), Unlock: !before.Destroyed()}, nil
@@ -89,7 +121,7 @@ func (s *Service) RecoverKMIPObject(
 }
 
 // replacedValues describes the links and attributes that an undo removed from an object. Package diff lists the names.
-func replacedValues(of *directory.Secret, replaced *directory.Object, text func(directory.ObjectAttribute) string) (changes []audit.Change) {
+func replacedValues(of *directory.Secret, replaced *directory.Object, text AttributeText) (changes []audit.Change) {
 	add := func(name, value string) {
 		changes = append(changes, audit.Change{Object: "kmip-object", ID: of.Name(), Field: "replaced." + name, Old: value})
 	}

@@ -32,7 +32,9 @@ func TestInvariant17OnlyAnOwnerUndoesALock(t *testing.T) {
 	f.Check(f.destroy(id))
 	f.Check(f.recoverAs("cy", directory.Owner, id))
 	f.fails(errorOf(f.get(id)), objects.ErrSensitive)
-	f.Check(f.recoverAs("cy2", directory.Owner, id))
+	f.fails(f.recoverAs("cy2", directory.Owner, id), fault.Conflict) // a repetition
+	f.fails(errorOf(f.Engine.UnlockKMIPObject(t.Context(), enginetest.UserCall("bob"), id, nil)), fault.Forbidden)
+	f.Check(errorOf(f.Engine.UnlockKMIPObject(t.Context(), enginetest.UserCall("cy"), id, nil)))
 	f.material(id)
 
 	f.fails(f.recoverAs("di", directory.Owner, born), fault.Conflict)

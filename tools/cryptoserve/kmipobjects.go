@@ -19,33 +19,62 @@ func (a *app) kmipObjectCommand() *cobra.Command {
 			Example: "  cryptoserve kmip object show " + exampleKMIPObject,
 			RunE:    printResultOfArg(a, (*client.Client).KMIPObject, kmipObjectView),
 		},
-		{
+		a.kmipRecoveryCommand((*client.Client).RecoverKMIPObject, &cobra.Command{
 			Use: "recover ID", Short: "Recover a destroyed or locked KMIP object",
 			Long: `Return a destroyed object to its previous state. This is possible until the object is
 erased at the end of its waiting period. Its locks remain.
 
-If the object is not destroyed, undo its locks: changes by a client that keep clients from
-finding, fetching or decrypting with it. This requires the owner role, and can make a
-sensitive key exportable. 'cryptoserve kmip object show' lists the effects beforehand.
+If another object has taken one of its names, the object is named 'NAME (ID)' instead.
 
-If another object has taken one of its names, the object is named 'NAME (ID)' instead.`,
+For a locked object that is not destroyed, this command acts as 'kmip object unlock',
+unless an earlier recovery kept those locks. Repeating a recovery changes nothing.`,
 			Example: "  cryptoserve kmip object list --state destroyed\n  cryptoserve kmip object recover " + exampleKMIPObject,
-			RunE:    a.recoverKMIPObject,
-		},
+		}),
+		a.kmipRecoveryCommand((*client.Client).UnlockKMIPObject, &cobra.Command{
+			Use: "unlock ID", Short: "Undo the locks of a KMIP object",
+			Long: `Undo the locks of an object: changes by a client that keep clients from finding, fetching
+or decrypting with it. This requires the owner role, and can make a sensitive key
+exportable. On a terminal, the command shows the effects and asks for confirmation.`,
+			Example: "  cryptoserve kmip object unlock " + exampleKMIPObject,
+		}),
 		a.kmipObjectDestroyCommand(), a.kmipObjectDestroyAllCommand(),
 	})
 }
 
-func (a *app) recoverKMIPObject(cmd *cobra.Command, args []string) error {
-	o, err := call(cmd.Context(), a, withArg((*client.Client).RecoverKMIPObject, args[0]))
-	if err != nil {
+// kmipRecoveryCommand completes a command that recovers or unlocks an object with the given request.
+func (a *app) kmipRecoveryCommand(request func(*client.Client, context.Context, string) (wire.KMIPObject, error), cmd *cobra.Command) *cobra.Command {
+	yes := cmd.Flags().Bool("yes", false, "skip the confirmation prompt")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*yes && isTerminal(a.stdin) {
+			if err := a.confirmUnlock(cmd.Context(), args[0]); err != nil {
+				return err
+			}
+		}
+		o, err := call(cmd.Context(), a, withArg(request, args[0]))
+		if err != nil {
+			return err
+		}
+		err = a.print(o, kmipObjectView(o))
+		for _, warning := range o.RecoveryWarnings() {
+			a.note("%s", stripControlChars(warning))
+		}
 		return err
 	}
-	err = a.print(o, kmipObjectView(o))
-	for _, warning := range o.RecoveryWarnings() {
-		a.note("%s", stripControlChars(warning))
+	return cmd
+}
+
+// confirmUnlock asks for confirmation if the object has locks that the command may undo.
+func (a *app) confirmUnlock(ctx context.Context, id string) error {
+	o, err := call(ctx, a, withArg((*client.Client).KMIPObject, id))
+	if err != nil || o.DestroyedAt != "" || len(o.Locks) == 0 {
+		return err
 	}
-	return err
+	var plan wire.ActPlan
+	for _, l := range o.Locks {
+		plan.Effects = append(plan.Effects, l.UndoEffect())
+	}
+	operationPlanText(a.stderr, &plan)
+	return a.promptForWord(ctx, "unlock")
 }
 
 const exampleKMIPObject = "0b9f6c1e-5d0a-4c7e-9a53-2f1d8e7b6a40"
@@ -56,7 +85,7 @@ func (a *app) kmipObjectListCommand() *cobra.Command {
 		Use: "list", Short: "List KMIP objects",
 		Long: `List the objects that KMIP clients have created or registered, sorted by store and ID.
 A destroyed object is listed, and can be recovered, until the time in ERASE AT. LOCKS
-names the changes that an owner can undo with 'cryptoserve kmip object recover'.`,
+names the changes that an owner can undo with 'cryptoserve kmip object unlock'.`,
 		Example: "  cryptoserve kmip object list --store vcenter --state active",
 	}, true, func(c *client.Client, ctx context.Context, p *client.Page) iter.Seq2[wire.KMIPObject, error] {
 		return c.AllKMIPObjects(ctx, filter, p)
@@ -85,7 +114,7 @@ func kmipObjectView(o wire.KMIPObject) table {
 		view = append(view, []any{"lock", l.Cause + " since " + l.LockedAt + "; can be undone " + until}, []any{"", l.UndoEffect()})
 	}
 	if len(o.Locks) > 0 {
-		undo := "as an owner, run 'cryptoserve kmip object recover " + o.ID + "'"
+		undo := "as an owner, run 'cryptoserve kmip object unlock " + o.ID + "'"
 		if o.DestroyedAt != "" {
 			undo = "recover the destroyed object first; then, " + undo
 		}

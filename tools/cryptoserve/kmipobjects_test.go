@@ -8,7 +8,7 @@ func init() {
 	cannedOf = append(cannedOf, map[string]string{
 		"GET /api/v1/kmip/objects/id-1":          locked,
 		"POST /api/v1/kmip/objects/id-1/recover": locked,
-		"POST /api/v1/kmip/objects/id-2/recover": `{"id":"id-2","store":"lb","type":"symmetric-key","state":"active","names":["lb (id-2)"],` +
+		"POST /api/v1/kmip/objects/id-2/unlock": `{"id":"id-2","store":"lb","type":"symmetric-key","state":"active","names":["lb (id-2)"],` +
 			`"name_conflicts":[{"name":"lb","object":"id-3"}],"replaced":[{"name":"x-host","value":"esx2"}]}`,
 	})
 }

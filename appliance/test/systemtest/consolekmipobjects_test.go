@@ -65,7 +65,7 @@ func TestConsoleKMIPObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	for page, want := range map[string]string{
-		object: "An owner can undo", store: "locks: sensitive", "/console/do/recover-kmip-object/" + id: "can export the key material",
+		object: "An owner can undo", store: "locks: sensitive", "/console/do/unlock-kmip-object/" + id: "can export the key material",
 	} {
 		if _, text := b.open(page, nil); !strings.Contains(text, want) {
 			t.Errorf("%s does not show the lock: %s", page, text)
@@ -75,7 +75,7 @@ func TestConsoleKMIPObjects(t *testing.T) {
 		page, operation, confirm string
 		readable                 bool
 	}{
-		{object, "recover-kmip-object/" + id, "", true},
+		{object, "unlock-kmip-object/" + id, "", true},
 		{object, "destroy-kmip-object/" + id, id, false},
 		{object, "recover-kmip-object/" + id, "", true},
 		{store, "destroy-kmip-objects/kmip", "kmip", false},

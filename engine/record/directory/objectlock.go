@@ -31,6 +31,9 @@ type ObjectLock struct {
 	Names          []ObjectName      `cbor:"5,keyasint,omitempty"`
 	Links          []ObjectLink      `cbor:"6,keyasint,omitempty"`
 	Attributes     []ObjectAttribute `cbor:"7,keyasint,omitempty"`
+
+	// Recovered means that the object was destroyed and recovered with this lock. A repeated recovery must not undo it.
+	Recovered bool `cbor:"8,keyasint,omitempty"`
 }
 
 // lockRule declares a lock cause. The state machine applies the rules, so changing one needs a protocol version.

@@ -500,6 +500,11 @@ def recover_kmip_object(object: str) -> Request[wire.KMIPObject]:
     return Request("POST", f"/api/v1/kmip/objects/{one(object)}/recover", {})
 
 
+def unlock_kmip_object(object: str) -> Request[wire.KMIPObject]:
+    """Undoes the locks of a KMIP object."""
+    return Request("POST", f"/api/v1/kmip/objects/{one(object)}/unlock", {})
+
+
 def destroy_kmip_objects(
     store: str,
     body: wire.DestroyKMIPObjectRequest,
