@@ -215,9 +215,12 @@ func (p *Manager) EndOrphanedSessions(ctx context.Context) error {
 	view := p.store.View()
 	for _, t := range view.Tenants() {
 		d := p.directoryOf(t.Name)
+		if d != nil {
+			p.missingSince.Delete([2]string{t.ID, d.issuer()})
+		}
 		for _, u := range view.Tenant(t.ID).Users() {
 			if strings.HasPrefix(u.Issuer, directoryIssuerPrefix) && (d == nil || u.Issuer != d.issuer()) {
-				since, _ := p.missingSince.LoadOrStore(u.Issuer, p.now())
+				since, _ := p.missingSince.LoadOrStore([2]string{t.ID, u.Issuer}, p.now())
 				if !p.confirmedWithin(u, since.(time.Time), DefaultOutageGrace) {
 					_, err := p.storeVerdict(ctx, u, causeNoProvider)
 					errs = append(errs, err)

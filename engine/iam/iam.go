@@ -40,7 +40,8 @@ type Manager struct {
 	// hash, so that the response time does not reveal those cases.
 	decoy       string
 	directories []*DirectoryProvider
-	// missingSince maps the issuer of directory users to when this node, as the leader, first found no provider for it.
+	// missingSince maps a tenant and the issuer of its directory users to when this node, as the leader, first found no
+	// provider for them.
 	missingSince sync.Map
 }
 
