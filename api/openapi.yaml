@@ -3149,7 +3149,7 @@ paths:
       description: >-
         A destroyed object that has not been erased returns to its previous state, and keeps its locks. If another object
         has taken one of its names, its ID is appended to that name. For an object that is not destroyed, this operation
-        acts as unlockKMIPObject, unless an earlier recovery kept those locks, so repeating a recovery changes nothing.
+        acts as unlockKMIPObject, unless an earlier recovery kept any of its locks.
       tags: [kmip]
       x-roles: [admin, owner]
       x-states: [operational, degraded]

@@ -830,7 +830,7 @@ func (c *Client) DestroyKMIPObject(ctx context.Context, id string, req wire.Dest
 //
 // A destroyed object that has not been erased returns to its previous state, and keeps its locks. If another object
 // has taken one of its names, its ID is appended to that name. For an object that is not destroyed, this operation
-// acts as unlockKMIPObject, unless an earlier recovery kept those locks, so repeating a recovery changes nothing.
+// acts as unlockKMIPObject, unless an earlier recovery kept any of its locks.
 //
 // It calls POST /api/v1/kmip/objects/{object}/recover. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RecoverKMIPObject(ctx context.Context, id string) (wire.KMIPObject, error) {

@@ -43,7 +43,7 @@ func rememberLastKeys(txn *memdb.Txn, a *directory.Application) {
 	if old := first[deletedRecord](txn, tableDeleted, indexID, a.Tenant, next.Version); old != nil {
 		drop(txn, tableDeleted, old)
 	}
-	if next.Keys == [32]byte{} {
+	if next.Keys == [32]byte{} && a.Rekeyed.IsZero() { // it never had any
 		return
 	}
 	others := lastKeysOf(txn, a.Tenant)

@@ -58,3 +58,24 @@ func TestRestoreOfDeletedApplicationRevivesNoReplacedKey(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreLearnsOfAReplacementBeforeTheOtherSitesDeletion(t *testing.T) {
+	const app = "app-keyless"
+	password := func(p string) command.Command {
+		return command.SetPassword{Tenant: "ten-a", User: intruder, Password: p}
+	}
+	for _, deletion := range []command.Command{
+		command.DeleteApplication{Tenant: "ten-a", Application: app}, command.DeleteUser{Tenant: "ten-a", User: intruder},
+	} {
+		db := stampedWorld(t)
+		mustApply(t, db, intruderCertificate(app, 40), password("old"))
+		older := takeBackup(t, db)
+		site := rebuiltFrom(t, older, "cls_new")
+		mustApply(t, db, intruderCertificate(app, 41), password("new"), deletion)
+		mustApply(t, site, deletion)
+		after := tenantA(restoredDB(t, older, restoredDB(t, takeBackup(t, db), site)))
+		if c, p := after.Application(app).Certificate, after.User(intruder).Password; len(c) > 0 && c[0] == 40 || p == "old" {
+			t.Errorf("%T: the certificate is %x and the password %q", deletion, c, p)
+		}
+	}
+}

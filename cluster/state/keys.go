@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"reflect"
 
 	"github.com/hashicorp/go-memdb"
@@ -219,7 +220,7 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 				return rejection(fault.Conflict, "an imported key version exists already, and is another")
 			}
 			if since5(txn) { // an unused key may be correct, and its parameters may be known nowhere else
-				kept, ok := asReplaced(txn, before)
+				kept, ok := asReplaced(txn, before, nil)
 				if !ok {
 					return rejection(fault.Conflict, "an imported key version was replaced too often")
 				}
@@ -243,11 +244,11 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 }
 
 // asReplaced returns a copy of an imported key version under a free ID for replaced versions, or nil if it has one already.
-// The second result is false if no ID is free.
-func asReplaced(txn *memdb.Txn, k *keys.LegacyKey) (kept *keys.LegacyKey, ok bool) {
+// The second result is false if no ID is free. "planned" has the replaced versions that txn does not show yet, by legacyID.
+func asReplaced(txn *memdb.Txn, k *keys.LegacyKey, planned map[string]*keys.LegacyKey) (kept *keys.LegacyKey, ok bool) {
 	k = k.AsImported()
 	for _, id := range keys.LegacyIDs(k.KeyID)[1:] {
-		switch other := legacyKey(txn, k.Tenant, id); {
+		switch other := cmp.Or(planned[legacyID(k.Tenant, id)], legacyKey(txn, k.Tenant, id)); {
 		case other != nil && sameLegacyKey(other.AsImported(), k):
 			return nil, true
 		case other == nil && kept == nil:

@@ -217,6 +217,13 @@ func TestInvariant17ImportKeepsWhatItReplaces(t *testing.T) {
 			t.Errorf("a restore leaves %q", got)
 		}
 	}
+	db = stampedWorld(t)
+	site = rebuiltFrom(t, takeBackup(t, db), "cls_new")
+	mustApply(t, db, as("a"), as("b"))
+	mustApply(t, site, as("x"), as("y"))
+	if plan := mustPlan(takeBackup(t, db), NewView(site, 60)); plan.Added.Count != 1 || plan.Skipped.Count != 1 {
+		t.Errorf("with one free ID for two lost versions, the plan is %+v", plan)
+	}
 }
 
 // TestLegacyPairMayBeSealedAgain checks that a repeated import may carry a different ciphertext of the same length,

@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -39,6 +40,8 @@ type planner struct {
 	spared  map[string]bool                           // caches spares
 	erased  map[directory.SecretRef]directory.Numbers // caches the backup's erasedVersions
 	masters map[uint32]uint32                         // maps the numbers of the backup's imported master keys to the cluster's
+
+	replaced map[string]*keys.LegacyKey // the replaced imported key versions that the plan adds; txn does not show them
 }
 
 // plan plans the restore that has begun in a state. txn must be a private copy of that state.
@@ -53,7 +56,7 @@ func (b *Backup) plan(
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     here.restoreStamp(),
 		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{},
-		erased: map[directory.SecretRef]directory.Numbers{}, blocked: map[string]bool{},
+		erased: map[directory.SecretRef]directory.Numbers{}, blocked: map[string]bool{}, replaced: map[string]*keys.LegacyKey{},
 	}
 	p.cluster.other, p.backup.other, p.cluster.sawAll = p.backup, p.cluster, here.vector().Covers(there.vector()...)
 	if there.vector().Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {

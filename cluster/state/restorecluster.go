@@ -39,6 +39,11 @@ func tombstoneRecovery() recovery[deletedRecord] {
 				p.addAs("", p.adding(tableDeleted, r))
 			}
 		},
-		both: keepCurrent[deletedRecord],
+		both: func(p *planner, current, backup *deletedRecord, _ order) {
+			next := *current
+			if next.Keys = [32]byte{}; current.Keys != backup.Keys && next != *current { // either may have replaced the other's
+				p.change("", write{tablesByName[tableDeleted], current, &next})
+			}
+		},
 	}
 }

@@ -78,10 +78,10 @@ func restoreLegacyKey(p *planner, r *keys.LegacyKey) {
 		p.add(tableLegacy, &next)
 	case r.Algorithm != "", current != nil && sameLegacyKey(current, imported):
 	default:
-		if kept, ok := asReplaced(p.txn, imported); !ok {
+		if kept, ok := asReplaced(p.txn, imported, p.replaced); !ok {
 			p.skipKey(t, r, "is not restored, because too many imports have used its ID; destroy the wrong ones and repeat the restore")
-		} else if kept != nil {
-			p.add(tableLegacy, kept)
+		} else if kept != nil && p.add(tableLegacy, kept) {
+			p.replaced[legacyID(kept.Tenant, kept.KeyID)] = kept
 		}
 	}
 }

@@ -156,7 +156,12 @@ func deletedUserRecovery() recovery[directory.DeletedUser] {
 		},
 		both: func(p *planner, current, backup *directory.DeletedUser, _ order) {
 			next := *current
-			if next.Contained = p.laterContainment(current.Contained, backup.Contained); next.Contained != current.Contained {
+			next.Contained = p.laterContainment(current.Contained, backup.Contained)
+			if !backup.Rekeyed.IsZero() && backup.Rekeyed != current.Rekeyed && !p.cluster.saw(backup.Rekeyed) {
+				next.Rekeyed = p.now // matches no password
+			}
+			next.Passkeys = slices.DeleteFunc(slices.Clone(current.Passkeys), func(id string) bool { return !slices.Contains(backup.Passkeys, id) })
+			if next.Contained != current.Contained || next.Rekeyed != current.Rekeyed || len(next.Passkeys) != len(current.Passkeys) {
 				p.change("", write{tablesByName[tableDeletedUsers], current, &next})
 			}
 		},

@@ -27,7 +27,7 @@ erased at the end of its waiting period. Its locks remain.
 If another object has taken one of its names, the object is named 'NAME (ID)' instead.
 
 For a locked object that is not destroyed, this command acts as 'kmip object unlock',
-unless an earlier recovery kept those locks. Repeating a recovery changes nothing.`,
+unless an earlier recovery kept any of its locks.`,
 			Example: "  cryptoserve kmip object list --state destroyed\n  cryptoserve kmip object recover " + exampleKMIPObject,
 		}),
 		a.kmipRecoveryCommand((*client.Client).UnlockKMIPObject, &cobra.Command{
