@@ -79,3 +79,20 @@ func TestRestoreLearnsOfAReplacementBeforeTheOtherSitesDeletion(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreOfAnOlderBackupKeepsTheRecordOfTheLastKey(t *testing.T) {
+	const app = "app-keyless"
+	deletion := command.DeleteApplication{Tenant: "ten-a", Application: app}
+	db := stampedWorld(t)
+	mustApply(t, db, intruderCertificate(app, 40))
+	first := takeBackup(t, db)
+	mustApply(t, db, deletion)
+	deleted := takeBackup(t, db)
+	db = restoredDB(t, first, db)
+	mustApply(t, db, intruderCertificate(app, 41))
+	second := takeBackup(t, db)
+	mustApply(t, db, deletion)
+	if len(tenantA(restoredDB(t, second, restoredDB(t, deleted, db))).Application(app).Certificate) == 0 {
+		t.Error("the certificate that was valid at the deletion was removed")
+	}
+}

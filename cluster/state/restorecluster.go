@@ -41,7 +41,8 @@ func tombstoneRecovery() recovery[deletedRecord] {
 		},
 		both: func(p *planner, current, backup *deletedRecord, _ order) {
 			next := *current
-			if next.Keys = [32]byte{}; current.Keys != backup.Keys && next != *current { // either may have replaced the other's
+			next.Keys = [32]byte{}
+			if !p.cluster.sawAll && current.Keys != backup.Keys && next != *current { // either may have replaced the other's
 				p.change("", write{tablesByName[tableDeleted], current, &next})
 			}
 		},

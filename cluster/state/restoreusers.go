@@ -160,7 +160,9 @@ func deletedUserRecovery() recovery[directory.DeletedUser] {
 			if !backup.Rekeyed.IsZero() && backup.Rekeyed != current.Rekeyed && !p.cluster.saw(backup.Rekeyed) {
 				next.Rekeyed = p.now // matches no password
 			}
-			next.Passkeys = slices.DeleteFunc(slices.Clone(current.Passkeys), func(id string) bool { return !slices.Contains(backup.Passkeys, id) })
+			next.Passkeys = slices.DeleteFunc(slices.Clone(current.Passkeys), func(id string) bool {
+				return !p.cluster.sawAll && !slices.Contains(backup.Passkeys, id)
+			})
 			if next.Contained != current.Contained || next.Rekeyed != current.Rekeyed || len(next.Passkeys) != len(current.Passkeys) {
 				p.change("", write{tablesByName[tableDeletedUsers], current, &next})
 			}
