@@ -140,11 +140,16 @@ func (n *node) reloadListener(certificates *pki.BootstrapCertificates) error {
 	if changed := n.cfg.RestartRequired(&next); len(changed) > 0 {
 		return fmt.Errorf("nothing was reloaded because these settings require a restart: %s", strings.Join(changed, ", "))
 	}
+	commitProxies, _, err := n.prepareProxies(&next)
+	if err != nil {
+		return err
+	}
 	if err := certificates.Load(next.ServerConfig().Files); err != nil {
 		return err
 	}
 	host.SetLogLevel(n.log, next.Log.Level)
-	return n.applyProxies(&next)
+	commitProxies()
+	return nil
 }
 
 // pages returns a function that creates the console: the setup wizard of an unprovisioned node, or the status page of a

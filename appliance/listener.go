@@ -104,23 +104,24 @@ func (n *node) transportSettings(
 	return settings, n.proxyProtocol, nil
 }
 
-// applyProxies applies the proxies and proxy_protocol settings of a validated configuration.
-func (n *node) applyProxies(next *Config) error {
+// prepareProxies prepares the proxies and proxy_protocol settings.
+func (n *node) prepareProxies(next *Config) (commit, abort func(), err error) {
 	proxies, err := next.ProxyNetworks()
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	senders, err := next.ProxyProtocolNetworks()
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	if n.proxyProtocol != nil {
-		n.proxyProtocol.SetSenders(senders)
-	}
-	if n.apiServer == nil {
-		return nil
-	}
-	return n.apiServer.SetProxies(proxies)
+	return func() {
+		if n.proxyProtocol != nil {
+			n.proxyProtocol.SetSenders(senders)
+		}
+		if n.apiServer != nil {
+			_ = n.apiServer.SetProxies(proxies) // accepts any networks
+		}
+	}, nil, nil
 }
 
 // announce writes a status line to standard output. A failure is only logged: the node must keep running when the

@@ -38,7 +38,8 @@ import (
 
 // node is a running node. Its components are listed in the order in which they are opened.
 type node struct {
-	cfg      Config
+	cfg      Config // as the node started; see the config method
+	live     liveConfig
 	identity *datadir.Identity
 	log      *slog.Logger
 

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"cryptoserve/appliance/config"
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fleet"
 )
 
@@ -41,17 +40,10 @@ func (n *node) applyConfig(next *Config) error {
 	if changed := n.cfg.RestartRequired(next); len(changed) > 0 {
 		return fmt.Errorf("nothing was reloaded because these settings require a restart: %s", strings.Join(changed, ", "))
 	}
-	commitRetention, err := n.retention.Prepare(&next.Audit)
+	commit, _, err := n.prepareConfig(next)
 	if err != nil {
 		return err
 	}
-	if err := n.pki.Reconfigure(next.ServerConfig()); err != nil {
-		return err
-	}
-	if err := n.applyProxies(next); err != nil {
-		return err
-	}
-	host.SetLogLevel(n.log, next.Log.Level)
-	commitRetention()
+	commit()
 	return nil
 }

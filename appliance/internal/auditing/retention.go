@@ -36,7 +36,7 @@ type Retention struct {
 
 // NewRetention returns a Retention that applies the retention periods from the given audit configuration.
 func NewRetention(c RetentionConfig, settings *config.AuditConfig) (r *Retention, err error) {
-	r = &Retention{cfg: c, next: make(chan *audit.RetentionWorker)}
+	r = &Retention{cfg: c, next: make(chan *audit.RetentionWorker, 1)}
 	if r.initial, err = r.newWorker(settings); err != nil {
 		return nil, err
 	}
@@ -50,14 +50,20 @@ func (r *Retention) newWorker(settings *config.AuditConfig) (*audit.RetentionWor
 	})
 }
 
-// Prepare validates new retention periods and returns a function that applies them. That function blocks until Run has
-// accepted the new periods.
+// Prepare validates new retention periods and returns a function that applies them. Calls of that function must
+// not overlap.
 func (r *Retention) Prepare(settings *config.AuditConfig) (commit func(), err error) {
 	worker, err := r.newWorker(settings)
 	if err != nil {
 		return nil, err
 	}
-	return func() { r.next <- worker }, nil
+	return func() {
+		select {
+		case <-r.next: // Run has not picked up the previous worker
+		default:
+		}
+		r.next <- worker
+	}, nil
 }
 
 // Run applies the retention periods until ctx is canceled.

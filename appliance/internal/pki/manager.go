@@ -3,6 +3,7 @@ package pki
 import (
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -87,21 +88,24 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 // Server returns the certificates of the API, or nil before OpenServer has succeeded.
 func (m *Manager) Server() *ServerCertificates { return m.server.Load() }
 
-// Reconfigure applies new hostnames and certificate files to the API certificates in use. If it returns an error,
-// nothing was changed.
-func (m *Manager) Reconfigure(c ServerConfig) error {
+// PrepareServer loads or issues the API certificates for new hostnames and certificate files, and returns a function
+// that switches to them. Its errors start with the configuration key.
+func (m *Manager) PrepareServer(c ServerConfig) (commit func(), err error) {
 	s := m.Server()
-	commit, err := s.external.prepare(c.Files)
+	commitFiles, err := s.external.prepare(c.Files)
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("tls.certificate_file: %w", err)
 	}
-	if err := s.setNames(c.Names, host.Now()); err != nil {
-		return err
+	commitNames, err := s.prepareNames(c.Names, host.Now())
+	if err != nil {
+		return nil, fmt.Errorf("names: %w", err)
 	}
-	commit()
-	s.onChange()
-	m.updateRequest(c)
-	return nil
+	return func() {
+		commitNames()
+		commitFiles()
+		s.onChange()
+		m.updateRequest(c)
+	}, nil
 }
 
 // Validity is the validity period of a certificate, with its purpose. Peers exchange it as JSON.

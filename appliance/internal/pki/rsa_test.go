@@ -44,9 +44,11 @@ func TestKMIPCertificateForRSAClients(t *testing.T) {
 		t.Error("the certificate is issued for each handshake")
 	}
 
-	if err := r.setNames([]string{"192.0.2.8"}, time.Now()); err != nil {
+	rename, err := r.prepareNames([]string{"192.0.2.8"}, time.Now())
+	if err != nil {
 		t.Fatal(err)
 	}
+	rename()
 	if r.down.Store(true); get(array) != first {
 		t.Error("the certificate is not kept during an HSM outage")
 	}

@@ -51,30 +51,31 @@ type ServerCertificates struct {
 	rsa     rsaCertificate
 }
 
-// setNames reissues the certificates for new names. On failure the previous certificates stay in use.
-func (c *ServerCertificates) setNames(names []string, now time.Time) error {
+// prepareNames issues certificates for new names, and returns a function that switches to them.
+func (c *ServerCertificates) prepareNames(names []string, now time.Time) (commit func(), err error) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	before := c.names
-	if slices.Equal(names, before) {
-		return nil
+	same := slices.Equal(names, c.names)
+	c.mu.Unlock()
+	if same {
+		return func() {}, nil
 	}
-	c.names = names
-	err := c.issueLocked(now)
-	if err != nil {
-		c.names = before
+	next := &ServerCertificates{currentIssuer: c.currentIssuer, nodeKey: c.nodeKey, nodeID: c.nodeID, names: names}
+	if err := next.issue(now); err != nil {
+		return nil, err
 	}
-	return err
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.names = names
+		c.node.Store(next.node.Load())
+		c.standby.Store(next.standby.Load())
+	}, nil
 }
 
 // issue replaces the node certificate and the standby certificate.
 func (c *ServerCertificates) issue(now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.issueLocked(now)
-}
-
-func (c *ServerCertificates) issueLocked(now time.Time) error {
 	node, err := c.issueLeaf(c.nodeKey, now, nodeLifetime)
 	if err != nil {
 		return fmt.Errorf("node certificate: %w", err)
