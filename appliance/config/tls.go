@@ -28,6 +28,10 @@ type TLSConfig struct {
 	// Subject is the subject of the certificate signing request, such as `OU=Security,O=Example,C=US`. Unless it has a
 	// CN, the first of `names` with at most 64 characters is added as the CN.
 	Subject string `yaml:"subject,omitempty"`
+	// DefaultCertificate is the certificate for clients that send no server name, such as those that connect by IP
+	// address: `external` for the one from an external CA, `cluster` for the one from the cluster CA, or `auto` to
+	// choose by the connection. Default: `auto`.
+	DefaultCertificate string `yaml:"default_certificate,omitempty"`
 }
 
 // Values of ClientCertificates. Empty means off.
@@ -42,6 +46,12 @@ func (c *TLSConfig) problems() (problems []error) {
 	default:
 		problems = append(problems,
 			fmt.Errorf("tls.client_certificates: %q must be 'off' or 'request'", c.ClientCertificates))
+	}
+	switch pki.DefaultCertificate(c.DefaultCertificate) {
+	case "", pki.DefaultAuto, pki.DefaultExternal, pki.DefaultCluster:
+	default:
+		problems = append(problems,
+			fmt.Errorf("tls.default_certificate: %q must be 'auto', 'external' or 'cluster'", c.DefaultCertificate))
 	}
 	if c.KeyFile != "" && c.CertificateFile == "" {
 		problems = append(problems, errors.New("tls.certificate_file: is required with tls.key_file"))
@@ -86,6 +96,6 @@ func (c *Config) certificateWarnings() (list []error) {
 func (c *Config) ServerConfig() pki.ServerConfig {
 	return pki.ServerConfig{
 		Names: c.CertificateNames(), RequestedNames: c.RequestedNames(), Files: c.certificateFiles(),
-		Subject: c.TLS.Subject,
+		Subject: c.TLS.Subject, Default: pki.DefaultCertificate(c.TLS.DefaultCertificate),
 	}
 }

@@ -32,6 +32,8 @@ type externalCertificate struct {
 	loaded   atomic.Pointer[keyPair]         // nil for none
 	current  atomic.Pointer[tls.Certificate] // the loaded key pair as it is served; nil for none
 	rejected atomic.Bool                     // the current files are unusable or have an invalid chain
+
+	byDefault atomic.Pointer[DefaultCertificate] // nil means DefaultAuto
 }
 
 // use switches to a key pair, which may be nil.
@@ -114,7 +116,11 @@ func (c *externalCertificate) forHandshake(
 	if current == nil || hello == nil || current.PrivateKey == c.nodeKey && hsmDown {
 		return nil
 	}
-	if host.Now().After(current.Leaf.NotAfter) || !wantsExternal(hello, current.Leaf, own) ||
+	byDefault := DefaultAuto
+	if d := c.byDefault.Load(); d != nil {
+		byDefault = *d
+	}
+	if host.Now().After(current.Leaf.NotAfter) || !byDefault.selects(hello, current.Leaf, own) ||
 		hello.SupportsCertificate(current) != nil {
 		return nil
 	}

@@ -53,6 +53,7 @@ type ServerConfig struct {
 	RequestedNames []string // names to request from an external CA; if empty, no request is written
 	Subject        string   // subject of the request, in the format of certfile.Name; may be empty
 	Files          Files
+	Default        DefaultCertificate
 }
 
 // OpenServer issues the certificates of the API, loads the external one and prepares the signing request.
@@ -79,6 +80,7 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 		return err
 	}
 	s.external = &externalCertificate{nodeKey: s.nodeKey, files: c.Files, log: s.log}
+	s.external.byDefault.Store(&c.Default)
 	s.external.reload()
 	m.updateRequest(c)
 	m.server.Store(s)
@@ -103,6 +105,7 @@ func (m *Manager) PrepareServer(c ServerConfig) (commit func(), err error) {
 	return func() {
 		commitNames()
 		commitFiles()
+		s.external.byDefault.Store(&c.Default)
 		s.onChange()
 		m.updateRequest(c)
 	}, nil

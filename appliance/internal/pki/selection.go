@@ -10,6 +10,24 @@ import (
 // statusRequestExtension is the TLS extension that asks for a stapled OCSP response (RFC 6066, section 8).
 const statusRequestExtension = 5
 
+// DefaultCertificate selects the certificate for clients that send no server name (SNI). The zero value is DefaultAuto.
+type DefaultCertificate string
+
+// Values of DefaultCertificate.
+const (
+	DefaultAuto     DefaultCertificate = "auto"     // guess from the connection; see wantsExternal
+	DefaultExternal DefaultCertificate = "external" // the certificate from an external CA, if there is a usable one
+	DefaultCluster  DefaultCertificate = "cluster"  // the certificate that the node issued itself
+)
+
+// selects reports whether a client should get the certificate from an external CA rather than own.
+func (d DefaultCertificate) selects(hello *tls.ClientHelloInfo, external, own *x509.Certificate) bool {
+	if hello.ServerName == "" && (d == DefaultExternal || d == DefaultCluster) {
+		return d == DefaultExternal
+	}
+	return wantsExternal(hello, external, own)
+}
+
 // wantsExternal reports whether a client should get the certificate from an external CA rather than own, the
 // certificate that the node issued itself.
 //

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"net"
 	"testing"
+	"time"
 )
 
 // dialed is a connection to 192.0.2.1.
@@ -52,4 +53,36 @@ func TestCertificateSelection(t *testing.T) {
 			t.Errorf("%s: external certificate %t, want %t", what, got, tt.want)
 		}
 	}
+}
+
+// A client dials an address of the external certificate, which NAT translates to 192.0.2.1.
+func TestDefaultCertificate(t *testing.T) {
+	own, err := TemporaryCertificate([]string{"192.0.2.1", "localhost"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	external, err := TemporaryCertificate([]string{"203.0.113.1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &BootstrapCertificates{Temporary: own}
+	c.external.current.Store(external)
+	expect := func(d DefaultCertificate, what string, hello tls.ClientHelloInfo, want *tls.Certificate) {
+		t.Helper()
+		c.SetDefault(d)
+		hello.Conn = dialed{}
+		if got, err := c.GetCertificate(&hello); err != nil || got != want {
+			t.Errorf("%s, %s: external certificate %t, %v", d, what, got == external, err)
+		}
+	}
+	byAddress := goHello(t)
+	proxy, byName := byAddress, byAddress
+	proxy.Extensions, byName.ServerName = nil, "localhost"
+	expect(DefaultAuto, "NAT", byAddress, own)
+	expect(DefaultExternal, "NAT", byAddress, external)
+	expect(DefaultExternal, "server name", byName, own)
+	expect(DefaultAuto, "proxy", proxy, external)
+	expect(DefaultCluster, "proxy", proxy, own)
+	external.Leaf.NotAfter = time.Unix(1, 0)
+	expect(DefaultExternal, "expired", byAddress, own)
 }

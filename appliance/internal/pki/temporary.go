@@ -74,6 +74,9 @@ func (c *BootstrapCertificates) Load(files Files) error {
 	return err
 }
 
+// SetDefault selects the certificate for clients that send no server name.
+func (c *BootstrapCertificates) SetDefault(d DefaultCertificate) { c.external.byDefault.Store(&d) }
+
 // GetCertificate implements tls.Config.GetCertificate.
 func (c *BootstrapCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return cmp.Or(c.external.forHandshake(hello, c.Temporary.Leaf, false), c.Temporary), nil
