@@ -47,6 +47,7 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 		return err
 	}
 	certificates := &pki.BootstrapCertificates{Temporary: certificate}
+	certificates.SetDefault(n.cfg.ServerConfig().Default)
 	if err := certificates.Load(n.cfg.ServerConfig().Files); err != nil {
 		n.log.Error("failed to load external API certificate; using temporary certificate", "error", err)
 	}
@@ -147,6 +148,7 @@ func (n *node) reloadListener(certificates *pki.BootstrapCertificates) error {
 	if err := certificates.Load(next.ServerConfig().Files); err != nil {
 		return err
 	}
+	certificates.SetDefault(next.ServerConfig().Default)
 	host.SetLogLevel(n.log, next.Log.Level)
 	commitProxies()
 	return nil

@@ -27,7 +27,10 @@ func (n *node) components() []component {
 	return []component{
 		{[]string{"log"}, n.prepareLog},
 		{
-			[]string{"names", "tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject"},
+			[]string{
+				"names", "tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject",
+				"tls.default_certificate",
+			},
 			n.prepareCertificates,
 		},
 		{[]string{"proxies", "proxy_protocol"}, n.prepareProxies},

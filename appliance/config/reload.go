@@ -11,7 +11,7 @@ import (
 func LiveKeys() []string {
 	return []string{
 		"proxies", "proxy_protocol", "names", "log", "audit.searchable", "audit.keep",
-		"tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject",
+		"tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject", "tls.default_certificate",
 	}
 }
 
