@@ -60,6 +60,7 @@ var layers = []layer{
 	{path: "engine/record/keys", never: []string{"api/wire"}},
 	{path: "engine/record/classify", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/record/directory", never: []string{"api/wire"}},
+	{path: "engine/record/clustersettings", std: true, only: []string{"engine/fault"}},
 	{path: "engine/record/credential", only: []string{"engine/record/directory"}},
 	{path: "engine/access/rules", only: []string{"engine/crypto/algs", "engine/fault"}},
 	{path: "engine/access/rbac", never: []string{"api/wire"}},
@@ -200,6 +201,7 @@ var layers = []layer{
 		"appliance/internal/pki", "engine/audit", "engine/audit/checkpoint", "engine/audit/notary",
 		"engine/audit/sink", "engine/audit/witness", "engine/backup", "engine/crypto/algs", "engine/fault",
 		"engine/fleet", "engine/iam", "engine/record/directory", "engine/secret", "engine/sys/atomicfile",
+		"engine/record/clustersettings",
 		"engine/sys/userfile", "engine/sys/yamlfile", "api/interview", "hsm", "hsm/p11uri", "softhsm",
 	}},
 	{path: "appliance/internal/ceremony", only: []string{
@@ -209,7 +211,7 @@ var layers = []layer{
 	{path: "appliance/internal/peers", only: []string{
 		"api/join", "appliance/internal/datadir", "appliance/internal/pki", "cluster", "cluster/transport", "engine",
 		"engine/audit", "engine/auditquery", "engine/backup", "engine/clock", "engine/fault", "engine/fleet",
-		"engine/record/directory", "engine/sys/atomicfile", "engine/usecase",
+		"engine/record/clustersettings", "engine/record/directory", "engine/sys/atomicfile", "engine/usecase",
 	}},
 	{path: "appliance/internal/hsmops", only: []string{
 		"cluster/state", "cluster/storage", "engine/backup", "engine/crypto/keyenc",

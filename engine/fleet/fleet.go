@@ -57,6 +57,8 @@ type Config struct {
 	// NodeInfo collects the node-local status of every active member, including this node. Unreachable members are
 	// omitted. NodeInfo may be nil.
 	NodeInfo func(ctx context.Context) []NodeInfo
+	// Settings is required for changes to the cluster settings.
+	Settings SettingsNodes
 	// FIPSSetting returns a member's FIPS configuration, or "" if it is unknown. FIPSSetting may be nil.
 	FIPSSetting func(ctx context.Context, node string) string
 	// Authority returns the current DER certificate of the cluster CA. That certificate is renewed outside the Raft

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/clock"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -31,6 +32,8 @@ type NodeInfo struct {
 	Clock *clock.Reading
 	// Generations lists the master key generations in the node's HSM, including any that the cluster has not recorded.
 	Generations []uint32
+	// Settings describes the settings in effect. It is nil if the node runs an older version.
+	Settings *clustersettings.Report
 }
 
 // HSMState is the status of a node's HSM.

@@ -1,0 +1,101 @@
+// Package clustersettings defines the settings that a cluster replicates: their keys, their secrets, and how nodes
+// compare them. Keys and values are those of the configuration file, without anything that names a file. Package
+// appliance/config interprets and validates the values.
+package clustersettings
+
+import (
+	"slices"
+	"strings"
+)
+
+// Key declares a replicated setting.
+type Key struct {
+	Name    string
+	Summary string
+	// List is true if the value is a list of named entries.
+	List bool
+	// Restart is true if a change takes effect only when a node restarts.
+	Restart bool
+}
+
+// Keys lists the replicated settings.
+var Keys = []Key{
+	{Name: "service_name", Summary: "DNS name at which clients reach the active site"},
+	{Name: "proxies", Summary: "Reverse proxies whose X-Forwarded-For header is trusted"},
+	{Name: "proxy_protocol", Summary: "Load balancers that may send a PROXY protocol header"},
+	{Name: "tls.allow_tls12", Summary: "Accept TLS 1.2"},
+	{Name: "tls.client_certificates", Summary: "Request client certificates"},
+	{Name: "tls.default_certificate", Summary: "Certificate for clients that send no server name"},
+	{Name: "vault.enabled", Summary: "Serve the Vault-compatible API"},
+	{Name: "vault.transit_mounts", Summary: "Paths of the transit engine"},
+	{Name: "kmip.listen", Summary: "Address of the KMIP port"},
+	{Name: "sign_in.base_url", Summary: "URL of the console, for single sign-on and passkeys"},
+	{Name: "sign_in.providers", Summary: "Identity providers and directories", List: true},
+	{Name: "workload_identity.discovery", Summary: "Issuers whose keys the nodes may fetch", List: true},
+	{Name: "audit.sinks", Summary: "Collectors that receive the audit log", List: true},
+	{Name: "audit.searchable", Summary: "Time until audit records are compressed"},
+	{Name: "audit.keep", Summary: "Time until audit records are deleted"},
+	{Name: "backup.targets", Summary: "S3 backup targets", List: true},
+	{Name: "metrics.listen", Summary: "Address of the Prometheus endpoint"},
+	{Name: "metrics.token", Summary: "Bearer token of the Prometheus endpoint"},
+	{Name: "limits.connections", Summary: "Open API connections per node"},
+	{Name: "limits.streams", Summary: "Concurrent streaming operations per node"},
+	{Name: "limits.request_memory_bytes", Summary: "Memory for in-flight requests per node"},
+	{Name: "fips.mode", Summary: "FIPS mode", Restart: true},
+	{Name: "fips.validated_only", Summary: "Use only validated services", Restart: true},
+}
+
+// Lookup returns the declaration of a key.
+func Lookup(name string) (Key, bool) {
+	i := slices.IndexFunc(Keys, func(k Key) bool { return k.Name == name })
+	if i < 0 {
+		return Key{}, false
+	}
+	return Keys[i], true
+}
+
+// Section returns the top-level key of a setting, such as audit for audit.sinks[0].name.
+func Section(key string) string {
+	if i := strings.IndexAny(key, ".["); i >= 0 {
+		return key[:i]
+	}
+	return key
+}
+
+// fileSuffix ends the name of a field that refers to a file. The cluster stores the file's content in the field without
+// the suffix.
+const fileSuffix = "_file"
+
+// Content describes a field that holds what the configuration file refers to by path.
+type Content struct {
+	Secret bool // encrypted, and never returned
+	PEM    bool // certificates or a private key, as opposed to one line of text
+}
+
+// contents declares those fields by their path, in which a list has no index.
+var contents = map[string]Content{
+	"sign_in.providers.ca":            {PEM: true},
+	"sign_in.providers.client_secret": {Secret: true},
+	"sign_in.providers.bind_password": {Secret: true},
+	"workload_identity.discovery.ca":  {PEM: true},
+	"audit.sinks.ca":                  {PEM: true},
+	"audit.sinks.certificate":         {PEM: true},
+	"audit.sinks.key":                 {PEM: true, Secret: true},
+	"audit.sinks.token":               {Secret: true},
+	"audit.sinks.hmac_key":            {Secret: true},
+	"backup.targets.s3.ca":            {PEM: true},
+	"backup.targets.s3.secret_key":    {Secret: true},
+	"metrics.token":                   {Secret: true},
+}
+
+// ContentOf returns the declaration of the field with the given path, such as audit.sinks.token.
+func ContentOf(path string) (Content, bool) {
+	c, ok := contents[path]
+	return c, ok
+}
+
+// hostPaths lists the fields that name a place on a host although they lack fileSuffix.
+var hostPaths = []string{"audit.sinks.path", "backup.targets.directory"}
+
+// destinations lists the fields of a list entry that decide who receives its secrets.
+var destinations = []string{"preset", "issuer", "tenant_id", "urls", "kind", "address", "url", "unencrypted", "endpoint", "ca"}
