@@ -40,7 +40,7 @@ func (f fipsNodes) CheckHost(ctx context.Context, q engine.FIPSQuery) (issues []
 	defer cancel()
 	var mu sync.Mutex
 	var probes sync.WaitGroup
-	for _, e := range f.node.cfg.TLSEndpoints() {
+	for _, e := range f.node.config().TLSEndpoints() {
 		probes.Go(func() {
 			problem, err := tlscheck.Probe(ctx, &e)
 			mu.Lock()

@@ -19,7 +19,7 @@ func (n *node) watchFiles(ctx context.Context) {
 	for logged := map[string]bool{}; ; {
 		var settings []string
 		failing := map[string]bool{}
-		for _, p := range n.cfg.UnusableFiles() {
+		for _, p := range n.config().UnusableFiles() {
 			if failing[p.Setting] = true; !logged[p.Setting] {
 				n.log.Error("configured file is unusable", "setting", p.Setting, "error", p.Err)
 			}
