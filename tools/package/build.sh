@@ -76,6 +76,7 @@ done
 put tools/package/files/cryptoserve.service "$stage/usr/lib/systemd/system/cryptoserve.service"
 put tools/package/files/sysusers.conf "$stage/usr/lib/sysusers.d/cryptoserve.conf"
 put tools/package/files/tmpfiles.conf "$stage/usr/lib/tmpfiles.d/cryptoserve.conf"
+put tools/package/files/config.yaml "$share/cryptoserve/config.example.yaml"
 for file in tools/package/dropins/*.conf; do
 	put "$file" "$share/cryptoserve/dropins/$(basename "$file")"
 done
@@ -103,6 +104,7 @@ mkdir -p "$kms/usr/share/man/man8"
 gzip -9n "$kms"/usr/share/man/man8/*
 put tools/package/kms/cryptoserve-kms.service "$kms/usr/lib/systemd/system/cryptoserve-kms.service"
 put tools/package/kms/sysusers.conf "$kms/usr/lib/sysusers.d/cryptoserve-kms.conf"
+put tools/package/kms/config.yaml "$kms/usr/share/cryptoserve-kms/config.example.yaml"
 put tools/package/kms/encryption-configuration.yaml "$kms/usr/share/cryptoserve-kms/encryption-configuration.yaml"
 put appliance/docs/operate/kubernetes-kms.md "$kms/usr/share/doc/cryptoserve-kms/kubernetes-kms.md"
 document cryptoserve-kms "$kms" ./tools/cryptoserve-kms

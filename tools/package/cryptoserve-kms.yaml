@@ -15,7 +15,9 @@ umask: 0o022
 rpm: { buildhost: localhost }
 contents:
   - { src: $STAGE/usr, dst: /usr, type: tree, expand: true }
-  - { src: tools/package/kms/config.yaml, dst: /etc/cryptoserve-kms/config.yaml, type: config|noreplace, file_info: { mode: 0o644 } }
+  # config.yaml is not a conffile, for the reasons in cryptoserve.yaml.
+  - { dst: /etc/cryptoserve-kms, type: dir, file_info: { mode: 0o755 } }
+  - { dst: /etc/cryptoserve-kms/config.yaml, type: ghost, packager: rpm, file_info: { mode: 0o644 } }
   - { src: tools/package/kms/lintian-overrides, dst: /usr/share/lintian/overrides/cryptoserve-kms, packager: deb, file_info: { mode: 0o644 } }
 scripts:
   postinstall: tools/package/kms/postinstall

@@ -19,7 +19,10 @@ deb: { breaks: ["systemd (<< 251)"] }
 rpm: { buildhost: localhost }
 contents:
   - { src: $STAGE/usr, dst: /usr, type: tree, expand: true }
-  - { src: tools/package/files/config.yaml, dst: /etc/cryptoserve/config.yaml, type: config|noreplace, file_info: { mode: 0o644 } }
+  # The scripts create config.yaml from the example. As a conffile, it would stop unattended upgrades at dpkg's prompt.
+  # Up to 1.2.0 it was one. dpkg keeps an obsolete conffile, but rpm deletes or renames it unless it is a ghost.
+  - { dst: /etc/cryptoserve, type: dir, packager: deb, file_info: { mode: 0o755 } }
+  - { dst: /etc/cryptoserve/config.yaml, type: ghost, packager: rpm, file_info: { mode: 0o644 } }
   - { src: tools/package/files/needrestart.conf, dst: /etc/needrestart/conf.d/cryptoserve.conf, type: config|noreplace, file_info: { mode: 0o644 } }
   - { src: tools/package/files/lintian-overrides, dst: /usr/share/lintian/overrides/cryptoserve, packager: deb, file_info: { mode: 0o644 } }
 overrides:

@@ -2,8 +2,8 @@
 #   runuser -u cryptoserve -- cryptoserved config check /etc/cryptoserve/config.yaml
 version: 1
 
-# The address of the API. To accept clients from other hosts, change it to 0.0.0.0:8443 and set names.
-listen: 127.0.0.1:8443
+# The address of the API, by default 127.0.0.1:8443. To accept clients from other hosts, set listen and names.
+#listen: 0.0.0.0:8443
 # The DNS names that clients use to reach this host, starting with the host's own name. The API certificate covers these
 # names and the host part of the listen address.
 #names: [node-1.example.com]
