@@ -257,7 +257,7 @@ var layers = []layer{
 	}},
 	{path: "tools/cryptoserve", only: []string{
 		"engine/format/joincode", "engine/format/transitbackup", "api/cbom", "api/grantspec",
-		"tools/manifest",
+		"tools/manifest", "engine/record/clustersettings",
 		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/upstream", "engine/redact", "engine/sys/userfile", "engine/sys/yamlfile", "appliance/cmd/cmdutil",
 		"engine/sys/certfile", "appliance/release",
 	}},

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/sys/yamlfile"
+)
+
+// settingsFileBytes limits a file of cluster settings, and each file that it refers to.
+const settingsFileBytes = 1 << 20
+
+// readClusterSettings converts a decoded YAML document to cluster settings, and changes the document in doing so. It
+// replaces each field such as ca_file with the content of that file; a relative path starts at dir. An error about a
+// setting is a *yamlfile.Error with the key, to which the caller can add the line.
+func readClusterSettings(document map[string]any, dir string) (clustersettings.Values, error) {
+	err := clustersettings.InlineFiles(document, func(path string, kind clustersettings.Content) (string, error) {
+		relative := !filepath.IsAbs(path)
+		if relative {
+			path = filepath.Join(dir, path)
+		}
+		content, err := readSettingContent(path, kind)
+		if relative && errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%w; a relative path starts at the directory %q", err, dir)
+		}
+		return content, err
+	})
+	if err != nil {
+		return nil, settingError(err)
+	}
+	values, err := clustersettings.Parse(document)
+	return values, settingError(err)
+}
+
+// settingError converts an error of package clustersettings, whose own text omits the key.
+func settingError(err error) error {
+	if bad, ok := errors.AsType[*fault.Error](err); ok && len(bad.Fields) > 0 {
+		return &yamlfile.Error{Key: bad.Fields[0].Name, Err: errors.New(bad.Fields[0].Detail)}
+	}
+	return err
+}
+
+// readSettingContent returns a secret as one line, and certificates or a private key as PEM. Its errors omit the path,
+// in case the user gave the secret itself.
+func readSettingContent(path string, kind clustersettings.Content) (string, error) {
+	data, err := userfile.Read(context.Background(), path, settingsFileBytes)
+	if err != nil {
+		return "", fmt.Errorf("cannot read the file: %w", err)
+	}
+	defer clear(data)
+	switch {
+	case !kind.PEM:
+		line, err := userfile.PIN(data) // as a node reads a secret file
+		return string(line), err
+	case !kind.Secret: // a private key in the same file must not reach a field that the API returns
+		certificates, err := certfile.Certificates(data, nil)
+		return string(certfile.EncodePEM(certificates...)), err
+	}
+	key, err := certfile.Key(data, nil)
+	if err != nil {
+		return "", err
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	defer clear(der)
+	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), err
+}
