@@ -29,7 +29,7 @@ func (n *node) components() []component {
 		{
 			[]string{
 				"names", "tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject",
-				"tls.default_certificate",
+				"tls.default_certificate", "service_name",
 			},
 			n.prepareCertificates,
 		},

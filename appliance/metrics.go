@@ -32,7 +32,7 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 	c := metrics.Config{
 		Log: n.log.With("part", "metrics"), Read: func() *metrics.Snapshot { return n.readMetrics(server) },
 	}
-	if n.cfg.Metrics.TokenFile != "" {
+	if n.cfg.Metrics.HasToken() {
 		c.Token = n.cfg.Metrics.ReadToken
 	}
 	s := &http.Server{

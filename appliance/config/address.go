@@ -42,6 +42,7 @@ func (c *Config) CertificateNames() []string {
 	if len(names) == 0 {
 		names = []string{localhost}
 	}
+	names = c.withServiceName(names)
 	for _, address := range []string{c.Listen, c.KMIP.Listen} {
 		name, _, _ := strings.Cut(hostOf(address), "%") // a certificate cannot name an IPv6 zone
 		bound := []string{name}
@@ -61,7 +62,7 @@ func (c *Config) CertificateNames() []string {
 // configured explicitly, because few CAs accept them.
 func (c *Config) RequestedNames() []string {
 	if names := c.usableNames(); len(names) > 0 {
-		return names
+		return c.withServiceName(names)
 	}
 	return slices.DeleteFunc(slices.Clone(c.CertificateNames()),
 		func(name string) bool { return name == localhost || net.ParseIP(name).IsLoopback() })

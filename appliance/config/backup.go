@@ -18,9 +18,9 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// BackupConfig lists the backup targets. All nodes of a cluster should list the same targets.
+// BackupConfig lists the backup targets.
 type BackupConfig struct {
-	// Targets lists the backup targets, which should be the same on all nodes. Each has either `directory` or `s3`.
+	// Targets lists the backup targets. Each has either `directory` or `s3`.
 	// If none is set, initial setup adds one in `DATA_DIR/backups`. Default: none.
 	Targets []BackupTargetConfig `yaml:"targets"`
 }
@@ -50,10 +50,14 @@ type S3Config struct {
 	AccessKey string `yaml:"access_key"`
 	// SecretKeyFile is the absolute path of a secret file with the secret access key. Required.
 	SecretKeyFile string `yaml:"secret_key_file"`
+	// SecretKey is the content of `secret_key_file`, in the cluster settings only.
+	SecretKey string `yaml:"secret_key,omitempty"`
 	// PathStyle selects path-style addressing (`https://HOST/BUCKET`) instead of virtual-hosted addressing.
 	PathStyle bool `yaml:"path_style,omitempty"`
 	// CAFile is the absolute path of the PEM CA certificates that verify the server. Default: system roots.
 	CAFile string `yaml:"ca_file,omitempty"`
+	// CA is the content of `ca_file`, in the cluster settings only.
+	CA string `yaml:"ca,omitempty"`
 }
 
 var targetName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
@@ -82,7 +86,7 @@ func (c *BackupConfig) problems() []error {
 			if _, err := backup.NewS3(t.S3.targetConfig(secret.New([]byte("to be read")), nil)); err != nil {
 				bad(".s3: %v", err)
 			}
-			if !filepath.IsAbs(t.S3.SecretKeyFile) {
+			if t.S3.SecretKey == "" && !filepath.IsAbs(t.S3.SecretKeyFile) {
 				bad(".s3.secret_key_file: %q is not an absolute path", t.S3.SecretKeyFile)
 			}
 			if t.S3.CAFile != "" && !filepath.IsAbs(t.S3.CAFile) {
@@ -117,16 +121,14 @@ func (t *BackupTargetConfig) open() (backup.Target, error) {
 	if t.S3 == nil {
 		return backup.NewDirectory(t.Directory)
 	}
-	key, err := host.ReadSecret(t.S3.SecretKeyFile, "S3 secret key")
+	key, err := readSecret(t.S3.SecretKey, t.S3.SecretKeyFile, "S3 secret key")
 	if err != nil {
 		return nil, err
 	}
 	defer key.Destroy() // the target copies it
-	var roots *x509.CertPool
-	if t.S3.CAFile != "" {
-		if roots, err = host.ReadCertPool(t.S3.CAFile); err != nil {
-			return nil, err
-		}
+	roots, err := readRoots(t.S3.CA, t.S3.CAFile)
+	if err != nil {
+		return nil, err
 	}
 	target := t.S3.targetConfig(key, roots)
 	target.CurrentSecretKey = host.RotatingSecret(t.S3.SecretKeyFile, "S3 secret key", key)

@@ -15,8 +15,8 @@ import (
 // Version is the configuration file version that this build reads.
 const Version = 1
 
-// Config is the boot configuration of a node: the settings it needs before it can read the replicated state. A setting
-// is stored either here or in the replicated state, never in both.
+// Config is the configuration of a node. The keys in clustersettings.Keys can also come from the replicated state; see
+// WithCluster.
 //
 // The field comments of Config and its sections are published in docs/reference/configuration.md.
 type Config struct {
@@ -37,6 +37,9 @@ type Config struct {
 	// Names lists the DNS names and IP addresses for the API certificate, without schemes, ports or brackets. The host
 	// part of `listen` is added automatically. Default: `[localhost]`.
 	Names []string `yaml:"names"`
+	// ServiceName is the DNS name or IP address at which clients reach the active site, followed by `:PORT` if that
+	// differs from the port in `listen`. It is added to the API certificate, and new credential files and logins use it.
+	ServiceName string `yaml:"service_name,omitempty"`
 	// Cluster configures the connection to the other nodes. Without this section the node is standalone.
 	Cluster ClusterConfig `yaml:"cluster"`
 	// Backup configures where backups are stored.
@@ -73,9 +76,12 @@ type Config struct {
 	written *yamlfile.Document   // its content; nil if c was not read from a file
 	stored  []*yamlfile.Document // settings from initial setup
 	flags   []string             // keys set by Override
+	layer   *clusterLayer        // nil without cluster settings
+	// generated is true if the file starts with generatedHeader.
+	generated bool
 }
 
-// AuditConfig configures audit log storage, retention and forwarding. These settings cannot be changed through the API.
+// AuditConfig configures audit log storage, retention and forwarding.
 type AuditConfig struct {
 	// Dir is the absolute path of the audit log directory. Default: `DATA_DIR/audit`.
 	Dir string `yaml:"dir"`

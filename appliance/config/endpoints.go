@@ -7,7 +7,6 @@ import (
 	"net/url"
 
 	"cryptoserve/api/signin"
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/tlscheck"
 )
 
@@ -31,33 +30,30 @@ func (c *Config) TLSEndpoints() (list []tlscheck.Endpoint) {
 		}
 	}
 	for _, w := range c.Audit.Witnesses {
-		add("witness", w.URL, trusting(w.CAFile))
+		add("witness", w.URL, trusting("", w.CAFile))
 	}
 	for _, t := range c.Backup.Targets {
 		if t.S3 != nil {
-			add("backup target "+t.Name, t.S3.Endpoint, trusting(t.S3.CAFile))
+			add("backup target "+t.Name, t.S3.Endpoint, trusting(t.S3.CA, t.S3.CAFile))
 		}
 	}
 	for i := range c.SignIn.Providers {
 		p := &c.SignIn.Providers[i]
 		for _, location := range p.URLs {
-			add("directory "+p.Name, location, trusting(p.CAFile))
+			add("directory "+p.Name, location, trusting(p.CA, p.CAFile))
 		}
-		add("identity provider "+p.Name, cmp.Or(p.Issuer, signin.Preset(p.Preset).Server()), trusting(p.CAFile))
+		add("identity provider "+p.Name, cmp.Or(p.Issuer, signin.Preset(p.Preset).Server()), trusting(p.CA, p.CAFile))
 	}
 	for _, d := range c.WorkloadIdentity.Discovery {
-		add("workload issuer", d.Issuer, trusting(d.CAFile))
+		add("workload issuer", d.Issuer, trusting(d.CA, d.CAFile))
 	}
 	return list
 }
 
-// trusting returns a function that loads a TLS client configuration. An empty caFile selects the system roots.
-func trusting(caFile string) func() (*tls.Config, error) {
-	return func() (config *tls.Config, err error) {
-		config = &tls.Config{MinVersion: tls.VersionTLS12}
-		if caFile != "" {
-			config.RootCAs, err = host.ReadCertPool(caFile)
-		}
-		return config, err
+// trusting returns a function that loads a TLS client configuration; see readRoots.
+func trusting(ca, caFile string) func() (*tls.Config, error) {
+	return func() (*tls.Config, error) {
+		roots, err := readRoots(ca, caFile)
+		return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, err
 	}
 }

@@ -8,7 +8,7 @@ import (
 // KMIPConfig configures the KMIP port.
 type KMIPConfig struct {
 	// Listen is the host:port of the KMIP port, usually `0.0.0.0:5696`. It uses the API certificate and always accepts
-	// TLS 1.2. Set it on every node. If unset, KMIP is disabled.
+	// TLS 1.2. If unset, KMIP is disabled.
 	Listen string `yaml:"listen,omitempty"`
 }
 

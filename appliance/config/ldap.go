@@ -54,11 +54,11 @@ func (p *ProviderConfig) misplacedKeys() (list []error) {
 		directory, set bool
 	}{
 		{"issuer", false, p.Issuer != ""}, {"tenant_id", false, p.TenantID != ""},
-		{"client_id", false, p.ClientID != ""}, {"client_secret_file", false, p.ClientSecretFile != ""},
+		{"client_id", false, p.ClientID != ""}, {"client_secret_file", false, p.ClientSecretFile+p.ClientSecret != ""},
 		{"scopes", false, len(p.Scopes) > 0}, {"allowed_domains", false, len(p.AllowedDomains) > 0},
 		{"groups_claim", false, p.GroupsClaim != ""}, {"organisations", false, len(p.Organisations) > 0},
 		{"urls", true, len(p.URLs) > 0}, {"bind_dn", true, p.BindDN != ""},
-		{"bind_password_file", true, p.BindPasswordFile != ""}, {"base_dn", true, p.BaseDN != ""},
+		{"bind_password_file", true, p.BindPasswordFile+p.BindPassword != ""}, {"base_dn", true, p.BaseDN != ""},
 		{"user_filter", true, p.UserFilter != ""}, {"name_attributes", true, len(p.NameAttributes) > 0},
 		{"id_attribute", true, p.IDAttribute != ""}, {"group_base_dn", true, p.GroupBaseDN != ""},
 		{"group_filter", true, p.GroupFilter != ""}, {"timeout", true, p.Timeout != 0},
@@ -83,7 +83,7 @@ func (c *SignInConfig) directoryProblems(index int) []error {
 	if p.Tenant == "" {
 		bad("tenant: must name the tenant of the directory's users, such as default")
 	}
-	if p.BindPasswordFile == "" {
+	if p.BindPasswordFile+p.BindPassword == "" {
 		bad("bind_password_file: must name the file that holds the service account's password")
 	}
 	for i := range c.Providers {

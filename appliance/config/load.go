@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,8 +35,8 @@ func Check(path string) error {
 	return c.Check()
 }
 
-// Parse reads a configuration file without validating it. Values in the file override the settings saved by initial
-// setup, which override the defaults.
+// Parse reads a configuration file without validating it. Values in the file override the cluster settings in
+// startSections, which override the settings saved by initial setup, which override the defaults.
 func Parse(path string) (Config, error) {
 	c := Default()
 	c.file = path
@@ -43,19 +44,25 @@ func Parse(path string) (Config, error) {
 	if err != nil {
 		return c, err
 	}
+	generated := c.generated
 	if c, err = build(path, file, nil); err != nil {
 		return c, err
 	}
 	// Ignore a damaged identity file here; it is reported when the node starts.
-	if id, err := c.Dir().ReadIdentity(); err == nil && len(id.Settings) > 0 {
-		dir := c.DataDir
-		c, err = build(path, file, id.Settings)
-		c.HSM.owner = host.OwnerOf(filepath.Join(dir, datadir.IdentityFile))
-		return c, err
+	if id, err := c.Dir().ReadIdentity(); err == nil {
+		if dir := c.DataDir; len(id.Settings) > 0 {
+			c, err = build(path, file, id.Settings)
+			c.HSM.owner = host.OwnerOf(filepath.Join(dir, datadir.IdentityFile))
+		}
+		if c.generated = generated; err != nil {
+			return c, err
+		}
+		return *new(c).forStart(), nil
 	} else if errors.Is(err, fs.ErrPermission) {
 		return c, fmt.Errorf("config %s: cannot read the settings from initial setup: %w; run this command as the "+
 			"service account, which must own the node's files", path, err)
 	}
+	c.generated = generated
 	return c, nil
 }
 
@@ -73,6 +80,7 @@ func (c *Config) readFile() (*yamlfile.Document, error) {
 	if err != nil {
 		return nil, fmt.Errorf("config %s: %w", c.file, err)
 	}
+	c.generated = bytes.HasPrefix(raw, []byte(generatedHeader))
 	file.NullIsText = interview.NullIsText(file.Has, "")
 	file.DropFractions = true // as earlier releases did; a template may compute a size
 	return file, nil
@@ -97,7 +105,7 @@ func build(path string, file *yamlfile.Document, settings []byte) (Config, error
 		problems = append(problems, err)
 	}
 	c.HSM.keepFormerLabel(file, inheritedLabel)
-	return c, errors.Join(problems...)
+	return c, errors.Join(append(problems, c.locate(c.misplacedContents()...))...)
 }
 
 // applyStored applies settings in the JSON format of the node's identity file.
@@ -119,11 +127,14 @@ func (c *Config) applyStored(settings []byte) error {
 	return errors.Join(problems...)
 }
 
-// Write atomically replaces the file at path with c, in the format that Load reads.
+// generatedHeader starts a file that lists keys which nobody chose to set.
+const generatedHeader = "# While this line is first, a key with its initial value does not override a cluster setting.\n"
+
+// Write atomically replaces the file at path with the node's own part of c, in the format that Load reads.
 func (c *Config) Write(path string) error {
-	raw, err := yaml.Marshal(c)
+	raw, err := yaml.Marshal(c.Own())
 	if err != nil {
 		return err
 	}
-	return atomicfile.Replace(path, raw)
+	return atomicfile.Replace(path, append([]byte(generatedHeader), raw...))
 }

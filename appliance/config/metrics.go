@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/secret"
 )
 
@@ -17,6 +16,8 @@ type MetricsConfig struct {
 	// TokenFile is a secret file with the bearer token that scrapers must present. Required unless `metrics.listen` is
 	// a loopback address.
 	TokenFile string `yaml:"token_file,omitempty"`
+	// Token is the content of `token_file`, in the cluster settings only.
+	Token string `yaml:"token,omitempty"`
 }
 
 func (c *MetricsConfig) problems() []error {
@@ -30,13 +31,16 @@ func (c *MetricsConfig) problems() []error {
 	if err != nil {
 		return []error{fmt.Errorf("metrics.listen: %q is not host:port", c.Listen)}
 	}
-	if ip := net.ParseIP(host); c.TokenFile == "" && host != localhost && !ip.IsLoopback() {
+	if ip := net.ParseIP(host); !c.HasToken() && host != localhost && !ip.IsLoopback() {
 		return []error{errors.New("metrics.token_file: is required unless metrics.listen is a loopback address")}
 	}
 	return nil
 }
 
+// HasToken reports whether scrapers must present a token.
+func (c *MetricsConfig) HasToken() bool { return c.Token != "" || c.TokenFile != "" }
+
 // ReadToken reads the bearer token that scrapers must present.
 func (c *MetricsConfig) ReadToken() (secret.Bytes, error) {
-	return host.ReadSecret(c.TokenFile, "metrics token")
+	return readSecret(c.Token, c.TokenFile, "metrics token")
 }

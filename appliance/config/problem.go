@@ -78,7 +78,9 @@ func (c *Config) locate(problems ...error) error {
 			p.Key, text = p.Key+"."+m[1], text[len(m[0]):]
 		}
 		p.Err = detailError{err, text}
-		if p.Stored = c.source(p.Key) == SourceSetup; !p.Stored && c.file != "" && c.written != nil {
+		if p.Stored = c.source(p.Key) == SourceSetup; c.fromCluster(p.Key) {
+			p.File = ""
+		} else if !p.Stored && c.file != "" && c.written != nil {
 			p.Line = c.written.Line(p.Key)
 		}
 		list = append(list, p)
@@ -94,6 +96,8 @@ func (c *Config) source(key string) Source {
 	switch {
 	case slices.Contains(c.flags, key):
 		return SourceFlag
+	case c.fromCluster(key):
+		return SourceCluster
 	case c.inFile(key):
 		return SourceFile
 	case inList && c.inFile(list):

@@ -26,7 +26,8 @@ const referenceIntro = `# Configuration reference
 A node reads one YAML file, given with ´--config FILE´. Unknown keys are errors. Validate a file with
 ´cryptoserved config check FILE´.
 
-- **Precedence:** the file overrides the settings saved by initial setup, which override the defaults below.
+- **Precedence:** the file overrides the [cluster settings](../operate/settings.md), which override the settings saved
+  by initial setup, which override the defaults below.
   ´cryptoserved config show FILE´ prints each effective value and its source. Set a key to ´""´ or ´[]´ to clear a saved
   value; a key without a value overrides nothing.
 - **Strings** keep their literal text, even ´0012´ or ´yes´. An unquoted ´null´ or ´~´ leaves an optional setting unset.

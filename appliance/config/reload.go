@@ -10,7 +10,7 @@ import (
 // LiveKeys returns the settings and sections that a running node applies. All others require a restart.
 func LiveKeys() []string {
 	return []string{
-		"proxies", "proxy_protocol", "names", "log", "audit.searchable", "audit.keep",
+		"proxies", "proxy_protocol", "names", "service_name", "log", "audit.searchable", "audit.keep",
 		"tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject", "tls.default_certificate",
 	}
 }

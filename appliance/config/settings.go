@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net/url"
@@ -24,6 +25,7 @@ type Source string
 const (
 	SourceDefault     Source = "default"
 	SourceSetup       Source = "setup" // stored in the identity file by initial setup, a join or a restore
+	SourceCluster     Source = "cluster"
 	SourceFile        Source = "file"
 	SourceEnvironment Source = "environment" // a variable or a systemd credential
 	SourceFlag        Source = "flag"
@@ -133,9 +135,13 @@ func display(key string, v reflect.Value) any {
 // redact removes what may be a secret: module parameters, environment values, the PIN in a PKCS#11 URI, and the user
 // information and query of a URL.
 func redact(key, text string) string {
-	switch {
+	switch content, isContent := contentOf(key); {
 	case text == "":
 		return text
+	case content.Secret:
+		return redacted
+	case isContent:
+		return fmt.Sprintf("PEM with SHA-256 %x", sha256.Sum256([]byte(text)))
 	case key == "hsm.parameters", strings.Contains(strings.ToLower(text), "pin-value"):
 		return redacted
 	case strings.HasSuffix(key, ".env"):

@@ -40,10 +40,14 @@ type ProviderConfig struct {
 	TenantID string `yaml:"tenant_id"`
 	// CAFile is the path of the PEM CA certificates that verify the provider. Default: system roots.
 	CAFile string `yaml:"ca_file"`
+	// CA is the content of `ca_file`, in the cluster settings only.
+	CA string `yaml:"ca,omitempty"`
 	// ClientID is the OAuth client ID. Required for single sign-on.
 	ClientID string `yaml:"client_id"`
 	// ClientSecretFile is a secret file with the OAuth client secret. Required for single sign-on.
 	ClientSecretFile string `yaml:"client_secret_file"`
+	// ClientSecret is the content of `client_secret_file`, in the cluster settings only.
+	ClientSecret string `yaml:"client_secret,omitempty"`
 	// Scopes lists OAuth scopes to request in addition to those needed to identify the user.
 	Scopes []string `yaml:"scopes"`
 	// AllowedDomains restricts login to users with a verified email address in one of these domains. Subdomains do not
@@ -71,6 +75,8 @@ type ProviderConfig struct {
 	BindDN string `yaml:"bind_dn,omitempty"`
 	// BindPasswordFile is a secret file with the service account's password. Required for a directory.
 	BindPasswordFile string `yaml:"bind_password_file,omitempty"`
+	// BindPassword is the content of `bind_password_file`, in the cluster settings only.
+	BindPassword string `yaml:"bind_password,omitempty"`
 	// BaseDN is the DN under which users are searched. Required for a directory.
 	BaseDN string `yaml:"base_dn,omitempty"`
 	// UserFilter is the LDAP filter that selects the entries that may log in. Default: set by the preset.
@@ -110,7 +116,7 @@ func (c *SignInConfig) problems() []error {
 		problems := p.misplacedKeys()
 		if p.isDirectory() {
 			problems = append(problems, c.directoryProblems(i)...)
-		} else if p.ClientSecretFile == "" {
+		} else if p.ClientSecretFile+p.ClientSecret == "" {
 			bad("%s.client_secret_file: must name the file that holds the client secret", place)
 		}
 		for _, err := range problems {
@@ -148,7 +154,7 @@ func (c *SignInConfig) fileProblems() []error {
 	for i := range c.Providers {
 		p := &c.Providers[i]
 		if p.ClientSecretFile == "" && p.BindPasswordFile == "" {
-			continue // reported by problems
+			continue // a cluster setting, or reported by problems
 		}
 		key, _, err := p.readFiles()
 		key.Destroy()
@@ -161,15 +167,15 @@ func (c *SignInConfig) fileProblems() []error {
 
 // readFiles reads the provider's client secret or bind password, and its CA certificates.
 func (p *ProviderConfig) readFiles() (secret.Bytes, *x509.CertPool, error) {
-	file, what := p.ClientSecretFile, "client secret"
+	content, file, what := p.ClientSecret, p.ClientSecretFile, "client secret"
 	if p.isDirectory() {
-		file, what = p.BindPasswordFile, "bind password"
+		content, file, what = p.BindPassword, p.BindPasswordFile, "bind password"
 	}
-	clientSecret, err := host.ReadSecret(file, what)
-	if err != nil || p.CAFile == "" {
+	clientSecret, err := readSecret(content, file, what)
+	if err != nil {
 		return clientSecret, nil, err
 	}
-	pool, err := host.ReadCertPool(p.CAFile)
+	pool, err := readRoots(p.CA, p.CAFile)
 	if err != nil {
 		return clientSecret, nil, fmt.Errorf("ca_file: %w", err)
 	}

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/secret"
@@ -43,16 +42,26 @@ type SinkConfig struct {
 	Unencrypted bool `yaml:"unencrypted,omitempty"`
 	// CAFile is the absolute path of the PEM CA certificates that verify the collector. Default: system roots.
 	CAFile string `yaml:"ca_file,omitempty"`
+	// CA is the content of `ca_file`, in the cluster settings only.
+	CA string `yaml:"ca,omitempty"`
 	// CertificateFile is the absolute path of a PEM client certificate for mTLS.
 	CertificateFile string `yaml:"certificate_file,omitempty"`
+	// Certificate is the content of `certificate_file`, in the cluster settings only.
+	Certificate string `yaml:"certificate,omitempty"`
 	// KeyFile is the absolute path of the PEM private key for the client certificate.
 	KeyFile string `yaml:"key_file,omitempty"`
+	// Key is the content of `key_file`, in the cluster settings only.
+	Key string `yaml:"key,omitempty"`
 	// TokenFile is a secret file with the credential for the Authorization header, for `https`.
 	TokenFile string `yaml:"token_file,omitempty"`
+	// Token is the content of `token_file`, in the cluster settings only.
+	Token string `yaml:"token,omitempty"`
 	// TokenScheme is the scheme of the Authorization header. Default: `Bearer`.
 	TokenScheme string `yaml:"token_scheme,omitempty"`
 	// HMACKeyFile is a secret file with the HMAC key that signs each batch, for `https`.
 	HMACKeyFile string `yaml:"hmac_key_file,omitempty"`
+	// HMACKey is the content of `hmac_key_file`, in the cluster settings only.
+	HMACKey string `yaml:"hmac_key,omitempty"`
 }
 
 // Values of SinkConfig.Kind.
@@ -82,6 +91,11 @@ func (c *SinkConfig) kindSettings() []struct{ name, value, kinds string } {
 		{"ca_file", c.CAFile, "relp syslog https"},
 		{"certificate_file", c.CertificateFile, "relp syslog https"},
 		{"key_file", c.KeyFile, "relp syslog https"},
+		{"ca", c.CA, "relp syslog https"},
+		{"certificate", c.Certificate, "relp syslog https"},
+		{"key", c.Key, "relp syslog https"},
+		{"token", c.Token, "https"},
+		{"hmac_key", c.HMACKey, "https"},
 		{"token_file", c.TokenFile, "https"},
 		{"token_scheme", c.TokenScheme, "https"},
 		{"hmac_key_file", c.HMACKeyFile, "https"},
@@ -136,7 +150,7 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 			} else if c.OrgID != "" && (!lokiTenant.MatchString(c.OrgID) || c.OrgID == "." || c.OrgID == "..") {
 				bad("org_id: %q is not a Loki tenant ID; use up to 150 letters, digits and characters from !-_.*'()", c.OrgID)
 			}
-			if c.TokenScheme != "" && c.TokenFile == "" {
+			if c.TokenScheme != "" && c.TokenFile+c.Token == "" {
 				bad("token_file: is required with token_scheme")
 			}
 		case sinkFile:
@@ -147,11 +161,11 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 			if host, port, err := net.SplitHostPort(c.Address); err != nil || host == "" || port == "" {
 				bad("address: %q is not host:port", c.Address)
 			}
-			if c.Unencrypted && c.CAFile+c.CertificateFile+c.KeyFile != "" {
+			if c.Unencrypted && c.CAFile+c.CertificateFile+c.KeyFile+c.CA+c.Certificate+c.Key != "" {
 				bad("unencrypted: conflicts with ca_file, certificate_file and key_file")
 			}
 		}
-		if (c.CertificateFile == "") != (c.KeyFile == "") {
+		if (c.CertificateFile+c.Certificate == "") != (c.KeyFile+c.Key == "") {
 			bad("certificate_file: must be set together with key_file")
 		}
 	}
@@ -213,26 +227,26 @@ func checkReadable(read func() (secret.Bytes, error)) error {
 }
 
 func (c *SinkConfig) readToken() (secret.Bytes, error) {
-	return host.ReadSecret(c.TokenFile, "collector token")
+	return readSecret(c.Token, c.TokenFile, "collector token")
 }
 
 func (c *SinkConfig) readHMACKey() (secret.Bytes, error) {
-	return host.ReadSecret(c.HMACKeyFile, "HMAC key")
+	return readSecret(c.HMACKey, c.HMACKeyFile, "HMAC key")
 }
 
 // tlsConfig loads the TLS client configuration for the collector.
 func (c *SinkConfig) tlsConfig() (*tls.Config, error) {
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	var err error
-	if c.CAFile != "" {
-		if cfg.RootCAs, err = host.ReadCertPool(c.CAFile); err != nil {
-			return nil, err
-		}
-	}
-	if c.CertificateFile == "" {
+	cfg, err := trusting(c.CA, c.CAFile)()
+	var own *tls.Certificate
+	switch {
+	case err != nil:
+	case c.Certificate != "":
+		own, err = inlineCertificate(c.Certificate, c.Key)
+	case c.CertificateFile != "":
+		own, _, err = c.clientFiles().ClientCertificate() // UnusableFiles reports an invalid chain
+	default:
 		return cfg, nil
 	}
-	own, _, err := c.clientFiles().ClientCertificate() // UnusableFiles reports an invalid chain
 	if err != nil {
 		return nil, err
 	}
@@ -261,10 +275,10 @@ func (c *SinkConfig) Target() sink.Target {
 	}
 	body, _ := sink.ParseBody(c.Body) // Validate has checked it
 	to := &sink.HTTPS{URL: c.URL, Body: body, TLS: c.tlsConfig, Scheme: cmp.Or(c.TokenScheme, "Bearer"), OrgID: c.OrgID}
-	if c.TokenFile != "" {
+	if c.TokenFile+c.Token != "" {
 		to.Token = c.readToken
 	}
-	if c.HMACKeyFile != "" {
+	if c.HMACKeyFile+c.HMACKey != "" {
 		to.Key = c.readHMACKey
 	}
 	return to

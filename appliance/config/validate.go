@@ -28,6 +28,7 @@ func (c *Config) valueProblems() error {
 		bad("listen: %q is not host:port", c.Listen)
 	}
 	problems = append(problems, c.portProblems()...)
+	problems = append(problems, inSetting("service_name", c.checkServiceName()))
 	if _, err := c.ProxyNetworks(); err != nil {
 		bad("proxies: %w", err)
 	}

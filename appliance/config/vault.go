@@ -12,7 +12,7 @@ const DefaultTransitMount = "transit"
 
 // VaultConfig configures the Vault-compatible API.
 type VaultConfig struct {
-	// Enabled serves the API under `/v1/` on the API port. Use the same value on every node.
+	// Enabled serves the API under `/v1/` on the API port.
 	Enabled bool `yaml:"enabled,omitempty"`
 	// TransitMounts lists the paths under which transit is served, such as `transit` or `team/transit`. All mounts show
 	// the same keys. A mount hides a secret store of the same name. Default: `[transit]`.

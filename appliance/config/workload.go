@@ -7,13 +7,12 @@ import (
 
 	"cryptoserve/api/auth"
 	"cryptoserve/api/signin"
-	"cryptoserve/appliance/internal/host"
 )
 
 // WorkloadIdentityConfig configures how the node obtains the keys of workload token issuers.
 type WorkloadIdentityConfig struct {
-	// Discovery lists the issuers whose keys the node may fetch through OpenID Connect discovery. Use the same list on
-	// every node. Tenants can trust other issuers only with a static JWKS.
+	// Discovery lists the issuers whose keys the node may fetch through OpenID Connect discovery. Tenants can trust
+	// other issuers only with a static JWKS.
 	Discovery []DiscoveryConfig `yaml:"discovery,omitempty"`
 }
 
@@ -23,6 +22,8 @@ type DiscoveryConfig struct {
 	Issuer string `yaml:"issuer"`
 	// CAFile is the path of the PEM CA certificates that verify the issuer. Default: system roots.
 	CAFile string `yaml:"ca_file,omitempty"`
+	// CA is the content of `ca_file`, in the cluster settings only.
+	CA string `yaml:"ca,omitempty"`
 }
 
 // problems reports all invalid values in the workload_identity section.
@@ -52,10 +53,7 @@ func (c *WorkloadIdentityConfig) fileProblems() []error {
 
 // readRoots reads the CA file of the issuer at index i. It returns nil if the system roots apply.
 func (c *WorkloadIdentityConfig) readRoots(i int) (*x509.CertPool, error) {
-	if c.Discovery[i].CAFile == "" {
-		return nil, nil
-	}
-	roots, err := host.ReadCertPool(c.Discovery[i].CAFile)
+	roots, err := readRoots(c.Discovery[i].CA, c.Discovery[i].CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("workload_identity.discovery[%d].ca_file: %w", i, err)
 	}

@@ -39,7 +39,7 @@ func ShowConfig(cfg *config.Config, asJSON bool, out, notes io.Writer) error {
 			_, _ = fmt.Fprintf(notes, "note: a node started with %s does not read %s\n", cfg.File(), unused) // best effort
 		}
 	}
-	settings := cfg.Settings()
+	settings := cfg.SettingsWithCluster()
 	if asJSON {
 		e := json.NewEncoder(out)
 		e.SetIndent("", "  ")

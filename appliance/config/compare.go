@@ -1,0 +1,112 @@
+package config
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/sys/yamlfile"
+)
+
+// comparedValues lists the keys that affect clients through their value.
+var comparedValues = []string{
+	"service_name", "tls.allow_tls12", "tls.client_certificates", "tls.default_certificate", "vault.enabled",
+	"vault.transit_mounts", "sign_in.base_url", "limits.connections", "limits.streams", "limits.request_memory_bytes",
+	"audit.public", "keys.destroy_minimum", keyFIPSMode, "fips.validated_only",
+}
+
+// Visible describes the settings that affect clients, for clustersettings.Report. It omits what sites may choose for
+// themselves, such as addresses and the servers of a directory.
+func (c *Config) Visible() map[string]string {
+	visible, effective, defaults := map[string]string{}, c.withDefaults(), c.implicitDefaults()
+	defaults["tls.default_certificate"] = "auto"
+	for _, key := range comparedValues {
+		v := effective.field(key)
+		value := display(key, v)
+		if implicit, ok := defaults[key]; ok && (v.IsZero() || v.Kind() == reflect.Slice && v.Len() == 0) {
+			value = implicit
+		}
+		visible[key] = describeValue(value)
+	}
+	if !c.Vault.Enabled {
+		delete(visible, "vault.transit_mounts")
+	}
+	for key, set := range map[string]bool{
+		"kmip.listen": c.KMIP.Listen != "", "proxies": len(c.Proxies) > 0, "proxy_protocol": len(c.ProxyProtocol) > 0,
+	} {
+		visible[key] = map[bool]string{true: "set", false: "unset"}[set]
+	}
+	var providers, issuers, stores []any
+	for i := range c.SignIn.Providers {
+		providers = append(providers, c.SignIn.Providers[i].describe())
+	}
+	for _, d := range c.WorkloadIdentity.Discovery {
+		issuers = append(issuers, redact("", d.Issuer))
+	}
+	for i := range c.HSM.Stores {
+		stores = append(stores, c.HSM.Stores[i].Name)
+	}
+	visible["sign_in.providers"], visible["hsm.stores"] = describeValue(providers), describeValue(stores)
+	visible["workload_identity.discovery"] = describeValue(issuers)
+	return visible
+}
+
+// describeValue formats a value, and a list regardless of its order.
+func describeValue(value any) string {
+	list, isList := value.([]any)
+	if !isList {
+		list = []any{value}
+	}
+	texts := make([]string, len(list))
+	for i := range list {
+		texts[i] = fmt.Sprint(list[i])
+	}
+	slices.Sort(texts)
+	if text := strings.Join(texts, " "); text != "" {
+		return text
+	}
+	return "unset"
+}
+
+// describe returns the provider's name and a digest of the fields that decide who logs in, and with which roles.
+func (p *ProviderConfig) describe() string {
+	fields, _ := plain(reflect.ValueOf(p)).(map[string]any)
+	for name := range fields {
+		_, isContent := contentOf("sign_in.providers." + name)
+		if isContent || strings.HasSuffix(name, "_file") ||
+			slices.Contains([]string{"urls", "bind_dn", "timeout", "check_interval", "outage_grace"}, name) {
+			delete(fields, name)
+		}
+	}
+	raw, _ := json.Marshal(fields) // plain returns only what JSON can represent
+	return fmt.Sprintf("%s@%.4x", p.Name, sha256.Sum256(raw))
+}
+
+// plain returns a value in the form of the configuration file, including secrets but without its empty fields.
+func plain(v reflect.Value) any {
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.Struct:
+		fields := map[string]any{}
+		for _, f := range reflect.VisibleFields(v.Type()) {
+			value := v.FieldByIndex(f.Index)
+			isEmpty := value.IsZero() || (value.Kind() == reflect.Slice || value.Kind() == reflect.Map) && value.Len() == 0
+			if name := yamlfile.FieldName(f); name != "" && !isEmpty {
+				fields[name] = plain(value)
+			}
+		}
+		return fields
+	case reflect.Slice:
+		items := make([]any, v.Len())
+		for i := range items {
+			items[i] = plain(v.Index(i))
+		}
+		return items
+	case reflect.String, reflect.Map:
+		return v.Interface()
+	default:
+		return display("", v)
+	}
+}
