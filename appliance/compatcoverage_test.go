@@ -25,6 +25,7 @@ import (
 // reason is that the release cannot create one, as with a table that was added later.
 var emptyTables = map[string]string{
 	"history": "added in cluster protocol version 5", "deletedusers": "added in cluster protocol version 5",
+	"clustersettings": "added in cluster protocol version 5", "settingsrequests": "added in cluster protocol version 5",
 }
 
 // TestCompatDataCoversEveryTable keeps a kind of record from being forgotten when a release is recorded. A rehearsal

@@ -94,7 +94,7 @@ var layers = []layer{
 	{path: "engine/format/joincode", only: []string{"engine/record/directory", "engine/format/lp"}},
 	{path: "engine/access/incident", only: []string{"engine/record/credential", "engine/record/directory", "engine/record/keys", "engine/format/lp"}},
 	{path: "engine/record/command", never: []string{"api/wire"}},
-	{path: "engine/record/diff", only: append([]string{"engine/audit", "engine/record/command", "engine/redact"}, values...)},
+	{path: "engine/record/diff", only: append([]string{"engine/audit", "engine/record/clustersettings", "engine/record/command", "engine/redact"}, values...)},
 	{path: "engine/access/impact", only: []string{
 		"engine/access/rbac", "engine/crypto/keyenc", "engine/fault", "engine/record/command", "engine/record/diff",
 		"engine/record/credential", "engine/record/directory", "engine/record/keys", "engine/format/lp",

@@ -253,7 +253,7 @@ var unfencedMethods = []string{
 }
 
 // applianceOnly are those that only the appliance itself calls, whose commands name what they found.
-var applianceOnly = []string{"ApplianceCall", "CreateCluster", "CreateTenant", "RestoreSite", "StartSession"}
+var applianceOnly = []string{"ApplianceCall", "CreateCluster", "CreateTenant", "InitializeSettings", "RestoreSite", "StartSession"}
 
 // TestInvariant05NothingWithoutALease checks that every operation on a partitioned node fails without doing any work or
 // revealing anything but the partition.

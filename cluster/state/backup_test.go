@@ -28,6 +28,7 @@ func backedUp(t testing.TB) (*View, []byte) {
 	edit(db, func(txn *memdb.Txn) { put(txn, tableKeyDeletions, &keys.Deletion{Label: keys.ResidentLabel(nil)}) })
 	edit(db, func(txn *memdb.Txn) { copyAuditMemberships(txn, txn, 6, nil) })
 	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "usr-gone")) })
+	edit(db, addClusterSettings)
 	v := NewView(db, 77)
 	return v, recordsOf(t, v)
 }

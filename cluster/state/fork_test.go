@@ -51,6 +51,7 @@ func TestInvariant06RestoreKeepsKeys(t *testing.T) {
 	}
 	for _, table := range []string{
 		tableTenants, tableUsers, tableMasters, tableLegacy, tablePolicies, tableUsage, tableAuditHolds, tableRevoked,
+		tableClusterSettings,
 	} {
 		a, b := encodedTable(before, table), encodedTable(after, table)
 		if len(a) == 0 || !bytes.Equal(a, b) {
@@ -81,7 +82,7 @@ func TestRestoreKeepsTheClusterItself(t *testing.T) {
 // pending requests, because they may have been revoked since the backup.
 func TestRestoreKeepsRevocations(t *testing.T) {
 	before, after := restoredOnto(t, 5000)
-	for _, table := range []string{tableSessions, tableRefresh, tableInvitations, tableDevices, tableImports} {
+	for _, table := range []string{tableSessions, tableRefresh, tableInvitations, tableDevices, tableImports, tableSettingsRequests} {
 		if len(encodedTable(before, table)) == 0 || len(encodedTable(after, table)) != 0 {
 			t.Errorf("table %s is not emptied", table)
 		}

@@ -19,6 +19,8 @@ func init() {
 	declare(auditLogKind())
 	declare(auditMembershipKind())
 	declare(historyKind())
+	declare(clusterSettingsKind())
+	declare(settingsRequestKind())
 }
 
 func clusterKind() recordKind[directory.Cluster] {
@@ -50,6 +52,35 @@ func historyKind() recordKind[history] {
 		id:      func(*history) []string { return []string{""} },
 		display: func(*history) (string, string) { return "history", "" },
 		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
+	}
+}
+
+func clusterSettingsKind() recordKind[directory.ClusterSettings] {
+	return recordKind[directory.ClusterSettings]{
+		number: 43, name: tableClusterSettings, recovery: clusterSettingsRecovery(),
+		id: func(*directory.ClusterSettings) []string { return []string{""} },
+		display: func(r *directory.ClusterSettings) (string, string) {
+			return "cluster settings revision", fmt.Sprint(r.Revision)
+		},
+		material: &keyMaterial[directory.ClusterSettings]{
+			// The key is derived from the first master key generation, which is never retired.
+			underOtherKeys: []string{"Secrets"},
+			none:           noNeeds | noInventory | noKeysUnder | noReseal,
+		},
+		none: noOwner | noQuota | noCheck | noDeadline,
+	}
+}
+
+func settingsRequestKind() recordKind[directory.SettingsRequest] {
+	return recordKind[directory.SettingsRequest]{
+		number: 44, name: tableSettingsRequests, recovery: recovery[directory.SettingsRequest]{class: classEphemeral},
+		id:      func(*directory.SettingsRequest) []string { return []string{""} },
+		display: func(r *directory.SettingsRequest) (string, string) { return "settings request", r.ID },
+		material: &keyMaterial[directory.SettingsRequest]{
+			underOtherKeys: []string{"Settings.Secrets"},
+			none:           noNeeds | noInventory | noKeysUnder | noReseal,
+		},
+		none: noOwner | noQuota | noCheck | noDeadline,
 	}
 }
 

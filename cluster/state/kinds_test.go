@@ -32,7 +32,7 @@ var plainBytes = []string{
 	"KeyCheckValues.WrapPrivate", "KeyCheckValues.WrapSecret", "LegacyMaster.KCV", "ObjectMaterial.Digest",
 	"RefreshFamily.Previous",
 	// Other data. The only keys in a command that awaits approval are adopted ones, which need no master key.
-	"Approval.Command", "ObjectAttribute.Value", "Passkey.Credential", "Version.Salt",
+	"Approval.Command", "ClusterSettings.Values", "ObjectAttribute.Value", "Passkey.Credential", "Version.Salt",
 }
 
 // otherNumbers lists the names of the int64 fields that schedule no destruction. Names that end in "edAt" record a past

@@ -15,6 +15,9 @@ import (
 func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 	dropWhere(txn, tableInvitations, func(i *directory.Invitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
 	dropWhere(txn, tableJoinCodes, func(i *directory.JoinInvitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
+	if r := settingsRequestOf(txn); r != nil && r.Settings.ChangedBy == u.ID && r.Settings.ChangedAt >= since {
+		drop(txn, tableSettingsRequests, r)
+	}
 	for _, j := range all[directory.Join](txn, tableJoins, indexID) {
 		if j.State == directory.JoinApproved && j.DecidedBy == u.ID && j.DecidedAt >= since {
 			denyJoin(txn, j)

@@ -37,8 +37,9 @@ var permissionsByTable = map[string]string{
 	tableSecretStores: "none", tableSecrets: "none", tableSecretVersions: "none",
 	tableCustodians: "none: a share opens a backup, not a node",
 	tableAuditLogs:  "none", tableAuditMemberships: "none", tableHistory: "none",
-	tableAuditHolds: "none: it takes one away, and somebody else releases it",
-	tableMembers:    "none of a person's: an operator removes it",
+	tableAuditHolds:      "none: it takes one away, and somebody else releases it",
+	tableClusterSettings: "none", tableSettingsRequests: "settings request",
+	tableMembers: "none of a person's: an operator removes it",
 }
 
 // revokedUser is the user whose access is revoked: user 2 of ten-a, an owner and operator with every possible kind of
@@ -100,6 +101,7 @@ func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 		request,
 		command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{User: revokedUser, At: 110, Approve: true}},
 		code(7), code(8), three, decision,
+		statetest.NewSettingsRequest(1, tenantA(db).User(revokedUser)),
 	)
 	return db
 }
@@ -146,6 +148,11 @@ var residualPermissions = map[string]func(db *memdb.MemDB) bool{
 			}})
 		}
 		return out.Approval == directory.ApprovalExecuted
+	},
+	"settings request": func(db *memdb.MemDB) bool {
+		return wouldSucceed(db, command.DecideClusterSettings{
+			ID: statetest.SettingsRequestOne, Approve: true, By: statetest.UserID("ten-b", 3), At: 200,
+		})
 	},
 	"code for a node": func(db *memdb.MemDB) bool { return wouldSucceed(db, currentVersionJoin(7, 200)) },
 	"node let in": func(db *memdb.MemDB) bool {
@@ -200,7 +207,7 @@ func TestInvariant04NothingIsLeftBehind(t *testing.T) {
 		"her device was lost":                 {command.ContainPerson{Tenant: "ten-a", User: revokedUser}, nil},
 		"she has left":                        {command.ContainPerson{Tenant: "ten-a", User: revokedUser, Left: true}, nil},
 		"her tenant is disabled":              {command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled}, []string{"password"}},
-		"a node was in somebody else's hands": {command.ContainNode{Member: statetest.JoinNodeID(4), At: 150}, []string{"password", "passkey", "approval given", "approval asked for"}},
+		"a node was in somebody else's hands": {command.ContainNode{Member: statetest.JoinNodeID(4), At: 150}, []string{"password", "passkey", "approval given", "approval asked for", "settings request"}},
 		"the same password is stored anew":    {command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$hers", RehashOf: "$hers"}, everything},
 	} {
 		t.Run(name, func(t *testing.T) {

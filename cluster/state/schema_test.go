@@ -17,7 +17,7 @@ var writeSchema = flag.String("write-schema", "", "write the schema of the open 
 
 // unreleasedTables lists the tables that no release has. An older node cannot read a snapshot or backup with such a
 // record, so rules must leave these tables empty until the open protocol version is finalized.
-var unreleasedTables = []string{tableHistory, tableDeletedUsers}
+var unreleasedTables = []string{tableHistory, tableDeletedUsers, tableClusterSettings, tableSettingsRequests}
 
 // TestReleasedSchemaIsFrozen requires that the commands and records, less the parts that are declared as newer, are
 // encoded exactly as in the last release.

@@ -49,6 +49,9 @@ const (
 	tableHistory          = "history"
 	tableDeletedUsers     = "deletedusers"
 
+	tableClusterSettings  = "clustersettings"
+	tableSettingsRequests = "settingsrequests"
+
 	tableSecretStores   = "secretstores"
 	tableSecrets        = "secrets"
 	tableSecretVersions = "secretversions"

@@ -17,6 +17,7 @@ func FuzzItems(f *testing.F) {
 	edit(db, func(txn *memdb.Txn) {
 		copyAuditMemberships(txn, txn, 50, nil)
 		startHistory(txn)
+		addClusterSettings(txn)
 		rememberUser(txn, *directory.ForgottenUser("ten-a", "usr-gone"))
 		rememberUser(txn, *directory.ForgottenUser("ten-b", "usr-left"))
 	})
@@ -25,7 +26,7 @@ func FuzzItems(f *testing.F) {
 		seeds++
 		return nil
 	})
-	if err != nil || seeds < 2*len(tables)-2 {
+	if err != nil || seeds < 2*len(tables)-4 { // some tables hold only one record
 		f.Fatalf("%d seeds, %v", seeds, err)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

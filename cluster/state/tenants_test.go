@@ -97,7 +97,7 @@ func TestDeleteTenantLeavesNothing(t *testing.T) {
 	mustApply(t, db, deletion(10, 5))
 	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "usr-gone")) })
 	before := countRecordsContaining(t, db, "ten-a")
-	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableOutcomes, tableMasterKeys, tableCustodians, tableAuditLogs, tableAuditMemberships, tableDeleted, tableKeyDeletions, tableHistory}
+	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableOutcomes, tableMasterKeys, tableCustodians, tableAuditLogs, tableAuditMemberships, tableDeleted, tableKeyDeletions, tableHistory, tableClusterSettings, tableSettingsRequests}
 	for _, table := range tables {
 		if before[table.name] == 0 && !slices.Contains(ofNoTenant, table.name) {
 			t.Errorf("everything has no record in %s: this test would not see one that stays", table.name)

@@ -25,6 +25,7 @@ const (
 	Session           = "session"       // encrypts browser state during login; bound to the cluster ID
 	Backup            = "backup"        // encrypts backups; any cluster with this master key can read them
 	Authority         = "ca-key"        // encrypts the cluster CA key if the HSM cannot wrap it
+	Settings          = "settings"      // encrypts the cluster settings; any cluster with this master key can read them
 	purposeCustodians = "custodians"    // see CustodianProof
 )
 

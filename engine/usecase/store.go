@@ -55,6 +55,8 @@ type View interface {
 	Joins() []*directory.Join // sorted by ID
 	JoinInvitationsIn(s directory.Span) iter.Seq[*directory.JoinInvitation]
 	JoinsIn(s directory.Span) iter.Seq[*directory.Join]
+	ClusterSettings() *directory.ClusterSettings // nil if they were never set
+	SettingsRequest() *directory.SettingsRequest // may have expired
 	// AuditLogs returns the audit log metadata of all nodes, including removed ones.
 	AuditLogs() []*directory.AuditLog
 	// AuditMemberships returns the past memberships, oldest first, and then the current one.

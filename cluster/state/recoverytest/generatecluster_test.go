@@ -109,7 +109,23 @@ func handOverMasterKey(g *gen) command.Command {
 	}}
 }
 
+// changeClusterSettings takes the next step of a change of the cluster settings.
+func changeClusterSettings(g *gen) command.Command {
+	view := g.site.view()
+	if r := view.SettingsRequest(); r != nil && g.coin() {
+		return command.DecideClusterSettings{ID: r.ID, Approve: g.coin(), By: g.operator(), At: g.now}
+	}
+	next := view.ClusterSettings().CurrentRevision() + 1
+	if next == 1 {
+		return statetest.NewClusterSettings(next, "")
+	}
+	c := statetest.NewSettingsRequest(next, view.User(g.operator()))
+	c.Request.ExpiresAt = g.now + year
+	return c
+}
+
 var clusterCommands = []generator{
+	changeClusterSettings,
 	join, join, join, rotateMasterKey, rotateMasterKey, rotateMasterKey, rotateMasterKey, reseal, handOverMasterKey,
 	func(g *gen) command.Command {
 		m := g.masterKey(func(m *directory.MasterKey) bool { return m.Live() && !g.site.view().Protects(m) })

@@ -12,8 +12,9 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// MaxBytes limits the JSON form of the settings, including secrets and certificates.
-const MaxBytes = 256 << 10
+// MaxBytes limits the JSON form of the settings, including secrets and certificates. Their record holds them twice,
+// and must fit into one step of a restore.
+const MaxBytes = 64 << 10
 
 // Values maps the names in Keys to values as encoding/json represents them. No method changes its receiver.
 type Values map[string]any

@@ -55,7 +55,8 @@ var notApprovable = map[string]string{
 	"is rejected until the material is erased": `
 		DeleteContext DeleteSecretStore`,
 	"is guarded by the dual control of operators": `
-		BeginRestore FinishRestore RestoreRecords RetireMasterKey`,
+		BeginRestore FinishRestore RestoreRecords RetireMasterKey DecideClusterSettings RequestClusterSettings
+		SetClusterSettings`,
 	"has no approval rule": `
 		AcceptInvitation ActivateMasterKey AddClientKey AddMember AddPasskey AddTransitVersions AskMasterKey
 		BeginMasterKey CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext CompleteJoin

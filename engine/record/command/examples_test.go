@@ -379,6 +379,16 @@ var examples = [len(kinds)]Command{
 	138: StartHistory{History: 7, At: 1760000000114},
 	139: ExpireKMIPLocks{Tenant: tenantID, At: 1760000000130},
 	140: SetUserDeparted{Tenant: tenantID, User: userID, Departed: true, At: 1760000000145},
+	141: SetClusterSettings{fullClusterSettings},
+	142: RequestClusterSettings{directory.SettingsRequest{
+		ID: "settings_0123456789abcdef", Settings: fullClusterSettings, UserRevision: 3, ExpiresAt: 1760000000147,
+	}},
+	143: DecideClusterSettings{ID: "settings_0123456789abcdef", Approve: true, By: userID, At: 1760000000148},
+}
+
+var fullClusterSettings = directory.ClusterSettings{
+	Revision: 2, Values: []byte(`{"metrics.token":"REDACTED"}`), Secrets: fill(70, 146), ChangedBy: userID,
+	ChangedAt: 1760000000146, ApprovedBy: "user_2", SecretRevisions: []directory.SecretRevision{{Field: "metrics.token", Revision: 1}},
 }
 
 var fullSecretVersion = directory.SecretVersion{

@@ -153,6 +153,9 @@ var kinds = [...]kind{
 	138: kindOf[StartHistory](5),
 	139: kindOf[ExpireKMIPLocks](5),
 	140: kindOf[SetUserDeparted](5),
+	141: kindOf[SetClusterSettings](5),
+	142: kindOf[RequestClusterSettings](5),
+	143: kindOf[DecideClusterSettings](5),
 }
 
 // kind describes one command type.

@@ -18,6 +18,16 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"another restore or a recovery has started since",
 		"another restore or a recovery has started since this restore began",
 	},
+	{"the cluster settings are not valid", "the cluster settings need values, an operator and cluster protocol version 5"},
+	{"the cluster settings need a second approver", "a change of the cluster settings requires a second approver"},
+	{
+		"the cluster settings were changed concurrently",
+		"the cluster settings were changed concurrently; review them and retry",
+	},
+	{
+		"the settings request is not pending",
+		"the settings request has expired, or was decided or replaced; see 'cryptoserve cluster settings show'",
+	},
 	{
 		"a new history needs an ID, a time and cluster protocol version 5",
 		"a new history requires an ID, a time and cluster protocol version 5",

@@ -78,6 +78,10 @@ func describeCluster(record any) *object {
 		return masterKey(r)
 	case *directory.Custodians:
 		return custodians(r)
+	case *directory.ClusterSettings:
+		return clusterSettings(r)
+	case *directory.SettingsRequest:
+		return settingsRequest(r)
 	case *keys.Deletion:
 		return keyDeletion(r)
 	default:

@@ -1,0 +1,107 @@
+package state
+
+import (
+	"bytes"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+var settingsNeedApprover = rejection(fault.Forbidden, "the cluster settings need a second approver")
+
+// ClusterSettings returns the cluster settings, or nil if they were never set.
+func (v *View) ClusterSettings() *directory.ClusterSettings { return clusterSettingsOf(v.txn) }
+
+// SettingsRequest returns the latest undecided request to change the cluster settings, or nil. It may have expired.
+func (v *View) SettingsRequest() *directory.SettingsRequest { return settingsRequestOf(v.txn) }
+
+func clusterSettingsOf(txn *memdb.Txn) *directory.ClusterSettings {
+	return first[directory.ClusterSettings](txn, tableClusterSettings, indexID, "")
+}
+
+func settingsRequestOf(txn *memdb.Txn) *directory.SettingsRequest {
+	return first[directory.SettingsRequest](txn, tableSettingsRequests, indexID, "")
+}
+
+// checkNextSettings rejects settings that cannot be the next revision.
+func checkNextSettings(txn *memdb.Txn, s *directory.ClusterSettings) command.Outcome {
+	switch {
+	case !since5(txn) || len(s.Values) == 0 || len(s.Secrets) == 0 || s.ChangedAt <= 0 || s.ApprovedBy != "",
+		s.ChangedBy == "" && s.Revision != 1, !isEnabledOperator(txn, s.ChangedBy):
+		return rejection(fault.Malformed, "the cluster settings are not valid")
+	case s.Revision != clusterSettingsOf(txn).CurrentRevision()+1:
+		return rejection(fault.Conflict, "the cluster settings were changed concurrently")
+	}
+	return accepted
+}
+
+func setClusterSettings(txn *memdb.Txn, c command.SetClusterSettings) command.Outcome {
+	s := &c.Settings
+	if out := checkNextSettings(txn, s); out.Refused != 0 {
+		return out
+	}
+	if s.ChangedBy != "" {
+		by := first[directory.User](txn, tableUsers, indexID, s.ChangedBy)
+		if by == nil || !dualControl(txn, s.ChangedAt).Satisfied(nil, by) {
+			return settingsNeedApprover
+		}
+	}
+	dropAll(txn, tableSettingsRequests, indexID)
+	put(txn, tableClusterSettings, s)
+	return accepted
+}
+
+func requestClusterSettings(txn *memdb.Txn, c command.RequestClusterSettings) command.Outcome {
+	r := &c.Request
+	if out := checkNextSettings(txn, &r.Settings); out.Refused != 0 {
+		return out
+	}
+	if !validKey(r.ID) || !requestIsOpen(txn, r, r.Settings.ChangedAt) {
+		return rejection(fault.Malformed, "the cluster settings are not valid")
+	}
+	put(txn, tableSettingsRequests, r)
+	return accepted
+}
+
+func requestIsOpen(txn *memdb.Txn, r *directory.SettingsRequest, at int64) bool {
+	return r.Open(first[directory.User](txn, tableUsers, indexID, r.Settings.ChangedBy), at)
+}
+
+func decideClusterSettings(txn *memdb.Txn, c command.DecideClusterSettings) command.Outcome {
+	r, by := settingsRequestOf(txn), first[directory.User](txn, tableUsers, indexID, c.By)
+	switch {
+	case r == nil || r.ID != c.ID || !requestIsOpen(txn, r, c.At):
+		return rejection(fault.NotFound, "the settings request is not pending")
+	case by == nil || c.At <= 0 || !isEnabledOperator(txn, c.By):
+		return rejection(fault.Malformed, "the decision is not valid")
+	}
+	if c.Approve {
+		next := r.Settings
+		if out := checkNextSettings(txn, &next); out.Refused != 0 {
+			return out
+		}
+		if !dualControl(txn, c.At).Satisfied(first[directory.User](txn, tableUsers, indexID, next.ChangedBy), by) {
+			return settingsNeedApprover
+		}
+		next.ApprovedBy, next.ChangedAt = c.By, c.At
+		put(txn, tableClusterSettings, &next)
+	}
+	drop(txn, tableSettingsRequests, r)
+	return accepted
+}
+
+// clusterSettingsRecovery gives the backup's settings to a cluster that has none. It never replaces current settings,
+// because no node has validated the backup's.
+func clusterSettingsRecovery() recovery[directory.ClusterSettings] {
+	return recovery[directory.ClusterSettings]{
+		class: classAccess, lost: addLost[directory.ClusterSettings](tableClusterSettings),
+		both: func(p *planner, current, backup *directory.ClusterSettings, _ order) {
+			if !bytes.Equal(current.Values, backup.Values) {
+				p.note(&p.plan.Kept, tablesByName[tableClusterSettings], current, "differs from the backup and is kept")
+			}
+		},
+	}
+}

@@ -1,0 +1,33 @@
+package command
+
+import "cryptoserve/engine/record/directory"
+
+// SetClusterSettings stores the next revision of the cluster settings, and drops a pending request. It is rejected with
+// fault.Conflict unless the revision follows the current one, and with fault.Forbidden if the user needs a second
+// approver. Only revision 1 can be stored without a user.
+type SetClusterSettings struct {
+	Settings directory.ClusterSettings `cbor:"1,keyasint"`
+}
+
+// Author implements Authored.
+func (c SetClusterSettings) Author() string { return c.Settings.ChangedBy }
+
+// RequestClusterSettings stores the next revision of the cluster settings for a second approver. It replaces a pending
+// request.
+type RequestClusterSettings struct {
+	Request directory.SettingsRequest `cbor:"1,keyasint"`
+}
+
+// Author implements Authored.
+func (c RequestClusterSettings) Author() string { return c.Request.Settings.ChangedBy }
+
+// DecideClusterSettings applies or drops the pending request. Approval is subject to the dual control of operators.
+type DecideClusterSettings struct {
+	ID      string `cbor:"1,keyasint"`
+	Approve bool   `cbor:"2,keyasint"`
+	By      string `cbor:"3,keyasint"`
+	At      int64  `cbor:"4,keyasint"`
+}
+
+// Author implements Authored.
+func (c DecideClusterSettings) Author() string { return c.By }
