@@ -58,6 +58,8 @@ func clusterRoutes(l Limits) []route {
 			withoutBody((*Server).shutdownCluster)),
 		writeRoute(l, http.MethodPost, clusterPath+"/upgrade", rbac.UpgradeNode,
 			withOptionalBody((*Server).upgradeNode)),
+		writeRoute(l, http.MethodPost, clusterPath+"/restart", rbac.RestartNode,
+			withOptionalBody((*Server).restartNode)),
 		getRoute(l, clusterPath+"/digest", rbac.ReadDigest, (*Server).getClusterDigest),
 		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rbac.FinalizeVersion,
 			withBody((*Server).finalizeVersion)),
@@ -91,7 +93,7 @@ func (s *Server) getCluster(x *exchange) error {
 		Voters: status.Quorum.Voters, Healthy: status.Quorum.Healthy, Majority: status.Quorum.Majority,
 		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups,
 		Tokens: status.HSMRedundancy, CACertificate: certificatesPEM(status.Trusted),
-		Members: make([]wire.ClusterMember, 0, len(status.Members)),
+		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: (*wire.NodeProcess)(status.Process),
 	}
 	if u := status.Upgrade; u != nil {
 		resp.Upgrade = u.Detail + " " + u.NextStep
@@ -116,7 +118,7 @@ func (s *Server) getCluster(x *exchange) error {
 	}
 	for _, m := range status.Members {
 		one := wireMember(m.Record)
-		one.Installed = m.Installed
+		one.Installed, one.Process = m.Installed, (*wire.NodeProcess)(m.Process)
 		if t := m.HSM; t != nil {
 			one.Token = &wire.MemberToken{
 				Profile: t.Profile, Keys: t.Keys, Answers: t.Responsive, Busy: t.Busy, Sessions: t.Open, Lacks: t.Unsupported,
@@ -281,6 +283,14 @@ func (s *Server) upgradeNode(x *exchange, in *wire.UpgradeNodeRequest) error {
 		return err
 	}
 	return x.respond(wire.UpgradedNode(*u))
+}
+
+func (s *Server) restartNode(x *exchange, in *wire.RestartNodeRequest) error {
+	id, err := s.config.Engine.RestartNode(x.r.Context(), &x.call, in.Node, in.Interrupt)
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.RestartedNode{ID: id})
 }
 
 func (s *Server) getClusterDigest(x *exchange) error {

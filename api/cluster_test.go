@@ -50,6 +50,7 @@ var clusterOperations = map[string]operation{
 	},
 	"switchOver":        {request: "POST " + clusterPath + `/switchover {"to":["node_1","node_2"]}`},
 	"shutdownCluster":   {request: "POST " + clusterPath + "/shutdown {}"},
+	"restartNode":       {request: "POST " + clusterPath + `/restart {"node":"node_2","interrupt":true}`},
 	"upgradeNode":       {request: "POST " + clusterPath + `/upgrade {"node":"node_2","interrupt":true}`},
 	"clusterDigest":     {request: "GET " + clusterPath + "/digest"},
 	"listHSMKeys":       {request: "GET " + clusterPath + "/hsm-keys"},

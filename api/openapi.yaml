@@ -7730,6 +7730,47 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/restart:
+    post:
+      operationId: restartNode
+      summary: Restarts a node
+      description: >-
+        Applies to the responding node or another node. The node transfers leadership, finishes in-flight requests and
+        restarts. Returns 503 if the cluster cannot tolerate losing a node. Returns 409 if the node's configuration is
+        invalid, another version is installed on its host, or it runs a version without this operation.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/RestartNodeRequest" }
+      responses:
+        "200":
+          description: >-
+            The node is restarting. The restart is complete when the node's `process` in the cluster status has another
+            ID and is ready.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/RestartedNode" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/cluster/digest:
     get:
       operationId: clusterDigest
@@ -10373,6 +10414,7 @@ components:
         - cluster.seal
         - cluster.shutdown
         - node.upgrade
+        - node.restart
         - cluster.transfer
         - cluster.switchover
         - cluster.confirm-clock
@@ -12228,6 +12270,7 @@ components:
         master_kcv: { type: string, pattern: "^[0-9a-f]*$", description: Key check value of the master key. }
         ca_fingerprint: { $ref: "#/components/schemas/HexDigest", description: "The SHA-256 fingerprint of the cluster CA certificate, in hexadecimal." }
         node: { type: string, description: The ID of the responding node. }
+        process: { $ref: "#/components/schemas/NodeProcess", description: The process of the responding node. }
         leader: { type: string, description: The leader's node ID. Absent if there is no leader. }
         voters: { type: integer, minimum: 0 }
         healthy: { type: integer, minimum: 0, description: The number of healthy voters. }
@@ -12290,6 +12333,7 @@ components:
         command_version: { type: integer, minimum: 0, maximum: 4294967295, description: The newest cluster protocol version that the node supports. }
         program: { type: string }
         installed: { type: string, description: "The version installed on the host, which runs after a restart. Absent if unknown." }
+        process: { $ref: "#/components/schemas/NodeProcess", description: Absent if the node is unreachable or runs an older version. }
         token: { $ref: "#/components/schemas/MemberToken", description: The HSM status. Absent if the node is unreachable. }
         now: { $ref: "#/components/schemas/MemberState", description: The current status. Absent for a removed node. }
         standby: { type: boolean, description: "True for a standby, a permanent non-voter that serves no requests." }
@@ -12570,6 +12614,27 @@ components:
         id: { type: string }
         from: { type: string, description: The version before the restart. }
         to: { type: string, description: The version after the restart. }
+    RestartNodeRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        node: { type: string, maxLength: 64, description: The node ID. The default is the responding node. }
+        interrupt: { type: boolean, description: Restarts even if that interrupts writes or all service. }
+    RestartedNode:
+      type: object
+      description: The node that is restarting.
+      additionalProperties: false
+      required: [id]
+      properties:
+        id: { type: string }
+    NodeProcess:
+      type: object
+      description: The running process of a node.
+      additionalProperties: false
+      required: [id, ready]
+      properties:
+        id: { type: string, description: An opaque value that changes with every restart. }
+        ready: { type: boolean, description: Whether the node serves requests. A standby is never ready. }
     InviteMemberRequest:
       type: object
       additionalProperties: false

@@ -147,6 +147,7 @@ var specialTriggers = map[string]map[int]trigger{
 	"seal":               {404: unknownNode},
 	"transferLeadership": {404: unknownNode, 409: replaceInBody("node_2", enginetest.NodeID)},
 	"switchOver":         {404: unknownNode, 409: replaceInBody("node_2", "node_3")},
+	"restartNode":        {404: unknownNode, 409: replaceInBody("true", "false")},
 	"upgradeNode":        {404: unknownNode, 409: replaceInBody("true", "false")},
 	"shutdownCluster": {409: func(s *statusTest, _ *http.Request) {
 		s.Peers.Outdated.Store(true)

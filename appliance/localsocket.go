@@ -45,7 +45,8 @@ func (n *node) serveLocalIn(dir string) (stop func()) {
 		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSocketRequest)).Decode(&in)
 		var done peers.UpgradeResponse
 		if err == nil {
-			done, err = n.auditedUpgrade(r.Context(), peers.UpgradeRequest{Interrupt: in.Interrupt}, localRecord())
+			done, err = n.auditedRestart(r.Context(), rbac.UpgradeNode, peers.UpgradeRequest{Interrupt: in.Interrupt},
+				localRecord())
 		}
 		switch {
 		case err == nil:

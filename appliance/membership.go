@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -104,7 +105,8 @@ func (n *node) servePeers() {
 	})
 	peers.MethodSeal.Handle(n.peers, n.handleSeal)
 	peers.MethodShutdown.Handle(n.peers, n.handleShutdown)
-	peers.MethodUpgrade.Handle(n.peers, n.handleUpgrade)
+	peers.MethodUpgrade.Handle(n.peers, n.restartHandler(rbac.UpgradeNode))
+	peers.MethodRestart.Handle(n.peers, n.restartHandler(rbac.RestartNode))
 }
 
 // clusterRecord returns the cluster record, or nil until the replicated state has one.

@@ -262,7 +262,7 @@ func (n *node) openEngine() error {
 
 		Ledger: clusterAdapter{n.cluster}, Nodes: n.cluster, Standalone: n.standalone(), Facts: n.allFacts,
 		FIPSNodes: fipsNodes{n.peers, n},
-		Seal:      n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode,
+		Seal:      n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
 		Authority: n.pki.CABytes, NewAuthority: n.pki.NewAPICA, ClientCA: n.pki,
 
 		Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.backupTargets, Elsewhere: n.peers.RemoteBackups,

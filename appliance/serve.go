@@ -95,6 +95,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 		serving.Go(func() { served <- server.ServeKMIP(l) })
 	}
 
+	n.upgrades.listening.Store(true)
 	stopLocal := n.serveLocal()
 	defer stopLocal()
 	// The unit becomes active without waiting for a quorum, which may need nodes that are started after this one.

@@ -46,7 +46,7 @@ func (n *node) state() wire.State {
 // local components, not whether the node's replicated state is current.
 func (n *node) notReadyReason() string {
 	if n.upgrades.leaving.Load() {
-		return "it is restarting into another version"
+		return "it is restarting"
 	}
 	if token := n.hsm.Status(); token.Down {
 		return "its HSM is unavailable"
@@ -325,7 +325,7 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 	if n.pki.Server() != nil {                                  // if so, n.engine is already set
 		f.MasterKeyProblem = n.engine.MasterKeyProblem()
 	}
-	f.Clock = new(n.clock.Read())
+	f.Clock, f.Process = new(n.clock.Read()), n.process()
 	f.Generations = slices.Sorted(maps.Keys(n.hsm.Generations()))
 	return f
 }

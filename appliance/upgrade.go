@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -14,11 +15,12 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 )
 
-// ErrUpgrade is returned when the node stops in order to restart into the installed version. In a rollback, that
-// version is older than the running one.
+// ErrUpgrade is returned when the node stops in order to restart into the installed version. That version is
+// the running one in a plain restart, and an older one in a rollback.
 var ErrUpgrade = errors.New("the node is restarting into the installed version")
 
 // upgradeState coordinates the restart of this node into the installed version, which happens at most once per process.
@@ -28,37 +30,60 @@ type upgradeState struct {
 	installedVersion atomic.Pointer[string] // result of the latest check
 	mu               sync.Mutex
 	leaving          atomic.Bool // this node is about to restart, so its peers must not
+	listening        atomic.Bool // this process accepts API connections
 	restart          stopSignal
+}
+
+// processID distinguishes this process from the node's earlier and later ones. A restart can keep the PID.
+var processID = sync.OnceValue(rand.Text)
+
+// process describes this process to the other members.
+func (n *node) process() *fleet.Process {
+	u := &n.upgrades
+	return &fleet.Process{ID: processID(), Ready: u.listening.Load() && !u.leaving.Load() && n.ready() == nil}
 }
 
 // upgradeNode restarts a node into the version that is installed on its host.
 func (n *node) upgradeNode(ctx context.Context, id, by string, interrupt bool) (from, to string, err error) {
 	if id == n.identity.NodeID {
-		return n.upgradeSelf(ctx, interrupt, func() error { return nil }) // already audited by the engine
+		return n.restartSelf(ctx, rbac.UpgradeNode, interrupt, auditedByEngine)
 	}
 	return n.peers.Upgrade(ctx, id, peers.UpgradeRequest{By: by, Interrupt: interrupt})
 }
 
-// handleUpgrade restarts this node at the request of another member.
-func (n *node) handleUpgrade(
-	ctx context.Context, from string, request peers.UpgradeRequest,
-) (peers.UpgradeResponse, error) {
-	response, err := n.auditedUpgrade(ctx, request, n.peerRecord(from, request.By))
-	if err != nil {
-		response = peers.UpgradeResponse{Refused: publicDetail(err), Later: fault.Of(err).Retryable()}
+// restartNode restarts a node into the version that it runs.
+func (n *node) restartNode(ctx context.Context, id, by string, interrupt bool) error {
+	if id == n.identity.NodeID {
+		_, _, err := n.restartSelf(ctx, rbac.RestartNode, interrupt, auditedByEngine)
+		return err
 	}
-	return response, nil
+	return n.peers.Restart(ctx, id, peers.UpgradeRequest{By: by, Interrupt: interrupt})
 }
 
-// auditedUpgrade restarts this node and writes an audit record. The "who" argument is a partial audit record that
+func auditedByEngine() error { return nil }
+
+// restartHandler returns the handler that upgrades or restarts this node at the request of another member.
+func (n *node) restartHandler(
+	action rbac.Action,
+) func(context.Context, string, peers.UpgradeRequest) (peers.UpgradeResponse, error) {
+	return func(ctx context.Context, from string, request peers.UpgradeRequest) (peers.UpgradeResponse, error) {
+		response, err := n.auditedRestart(ctx, action, request, n.peerRecord(from, request.By))
+		if err != nil {
+			response = peers.UpgradeResponse{Refused: publicDetail(err), Later: fault.Of(err).Retryable()}
+		}
+		return response, nil
+	}
+}
+
+// auditedRestart restarts this node and writes an audit record. The "who" argument is a partial audit record that
 // identifies the caller.
-func (n *node) auditedUpgrade(
-	ctx context.Context, request peers.UpgradeRequest, who audit.Record,
+func (n *node) auditedRestart(
+	ctx context.Context, action rbac.Action, request peers.UpgradeRequest, who audit.Record,
 ) (response peers.UpgradeResponse, err error) {
-	response.From, response.To, err = n.upgradeSelf(ctx, request.Interrupt,
-		func() error { return n.recordOperation(rbac.UpgradeNode, who, nil) })
+	response.From, response.To, err = n.restartSelf(ctx, action, request.Interrupt,
+		func() error { return n.recordOperation(action, who, nil) })
 	if err != nil {
-		err = errors.Join(err, n.recordOperation(rbac.UpgradeNode, who, err))
+		err = errors.Join(err, n.recordOperation(action, who, err))
 	}
 	return response, err
 }
@@ -71,10 +96,13 @@ func publicDetail(err error) string {
 	return "the restart failed; see the node's log for the cause"
 }
 
-// upgradeSelf stops this node so that it restarts into the installed version. Unless interrupt is true, it first
-// verifies that the cluster can tolerate the restart. Just before stopping, it calls the "record" callback to write the
-// audit record.
-func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() error) (from, to string, err error) {
+// restartSelf stops this node so that it restarts into the installed version. The action is rbac.UpgradeNode, which
+// does nothing if that version is running, or rbac.RestartNode, which requires that it is. Unless interrupt is true,
+// restartSelf first verifies that the cluster can tolerate the restart. Just before stopping, it calls the "record"
+// callback to write the audit record.
+func (n *node) restartSelf(
+	ctx context.Context, action rbac.Action, interrupt bool, record func() error,
+) (from, to string, err error) {
 	const op = "appliance.upgrade"
 	u := &n.upgrades
 	u.mu.Lock()
@@ -85,7 +113,10 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 		return "", "", fault.Wrap(fault.Conflict, op,
 			"the installed binary cannot be executed, so the node keeps running its current version; reinstall "+
 				"the package", err)
-	case u.leaving.Load(), to == Version: // already restarting, or already on the installed version
+	case action == rbac.RestartNode && to != Version:
+		return "", "", fault.New(fault.Conflict, op, fmt.Sprintf("a restart would replace the running version %s "+
+			"with the installed version %s; run 'cryptoserve upgrade --all' instead", Version, to))
+	case u.leaving.Load(), action == rbac.UpgradeNode && to == Version: // already restarting, or nothing to do
 		return Version, to, nil
 	}
 	if err := n.checkInstalled(ctx, to); err != nil {

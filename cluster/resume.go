@@ -85,7 +85,7 @@ func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guar
 		}
 		wait.Go(func() {
 			var r guardResponse
-			if err := n.call(ctx, id, methodGuard, struct{}{}, &r); err == nil || isUnknownMethod(err, methodGuard) {
+			if err := n.call(ctx, id, methodGuard, struct{}{}, &r); err == nil || IsUnknownMethod(err, methodGuard) {
 				mu.Lock()
 				defer mu.Unlock()
 				states[id] = r

@@ -64,7 +64,7 @@ func (n *Node) callFork(ctx context.Context, id string, c forkMessage) (r forkMe
 	if id == n.cfg.NodeID {
 		return n.serveFork(c)
 	}
-	if err = n.call(ctx, id, methodFork, c, &r); err != nil && isUnknownMethod(err, methodFork) {
+	if err = n.call(ctx, id, methodFork, c, &r); err != nil && IsUnknownMethod(err, methodFork) {
 		return forkMessage{}, nil
 	}
 	return r, err

@@ -194,7 +194,7 @@ func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsRespo
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				unsupported = unsupported || isUnknownMethod(err, methodCompareLogs)
+				unsupported = unsupported || IsUnknownMethod(err, methodCompareLogs)
 				return
 			}
 			each(r)

@@ -167,8 +167,8 @@ func decodeAndHandle[Q, A any](request []byte, result func(Q) (A, error)) (any, 
 	return result(q)
 }
 
-// isUnknownMethod reports whether a call failed because the other node runs a version without the method.
-func isUnknownMethod(err error, method string) bool {
+// IsUnknownMethod reports whether a call failed because the other node runs a version without the method.
+func IsUnknownMethod(err error, method string) bool {
 	return strings.Contains(err.Error(), fmt.Sprintf(frozenUnknownMethod, method))
 }
 

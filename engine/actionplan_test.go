@@ -90,8 +90,8 @@ func TestActionPlans(t *testing.T) {
 		"tenant.disable":    {"acme", "0 users"}, "tenant.delete": {"acme", "0 messages"},
 		"cluster.remove": {member(1), "No other node"}, "node.seal": {"", "No other node"}, "cluster.seal": {"", "(currently 1)"}, "node.upgrade": {"", "transfers leadership"},
 		"cluster.shutdown": {"", "(currently 1)"}, "cluster.confirm-clock": {"", "retention period"},
-		"cluster.switchover": {"", "stop serving"},
-		"cluster.transfer":   {"", "Writes pause"}, "cluster.finalise": {"", "roll back"}, "cluster.master-key-rotate": {"", "keeps serving"},
+		"cluster.switchover": {"", "stop serving"}, "node.restart": {"", "transfers leadership"},
+		"cluster.transfer": {"", "Writes pause"}, "cluster.finalise": {"", "roll back"}, "cluster.master-key-rotate": {"", "keeps serving"},
 		"key.adopt":     {"", ""},                                            // needs a key store; see TestAdoptionPlanBindsThePublicKey
 		"secret.delete": {}, "secret.destroy": {}, "secret-store.delete": {}, // see TestSecretPlans in package api
 		"kmip-object.destroy": {}, "kmip-object.destroy-all": {}, // see TestPlansAccountForKMIPObjects in package api

@@ -104,6 +104,7 @@ type Config struct {
 	Seal      func(ctx context.Context, ids []string, by string) []error
 	Shutdown  func(ctx context.Context, ids []string, by string) []error
 	Upgrade   func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
+	Restart   func(ctx context.Context, id, by string, interrupt bool) error // copied like Upgrade
 	Facts     func(ctx context.Context) []fleet.NodeInfo
 	Elsewhere func(ctx context.Context) []fleet.BackupTarget
 	Authority func() []byte
@@ -240,8 +241,8 @@ func New(c Config) (*Engine, error) {
 		HSM:        hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, MasterKeys: c.Masters, Archive: c.Archive,
 		Targets: c.Targets, Version: c.Program,
 		Seal: c.Seal, Upgrade: c.Upgrade, NodeInfo: c.Facts, RemoteTargets: c.Elsewhere, Authority: c.Authority,
-		NewAuthority: c.NewAuthority,
-		Shutdown:     c.Shutdown, CheckKey: e.checkKeyOf, CheckKeysOn: e.checkKeysOn, FIPSSetting: e.fipsSettingOf,
+		NewAuthority: c.NewAuthority, Restart: c.Restart,
+		Shutdown: c.Shutdown, CheckKey: e.checkKeyOf, CheckKeysOn: e.checkKeysOn, FIPSSetting: e.fipsSettingOf,
 	})
 	e.Queries = auditquery.New(base, auditquery.Config{
 		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,

@@ -350,7 +350,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"Preauthorize", "PreauthorizeTarget", "PreauthorizeTransit", // the operation authorizes again after reading the body
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans go through the Raft log
 		"CreateTransitKey", "RotateTransitKey", "ConfigureTransitKey", "DeleteTransitKey",
-		"UpgradeNode", "ShutdownCluster", "SwitchOver",
+		"UpgradeNode", "RestartNode", "ShutdownCluster", "SwitchOver",
 		"ImportTransitKey", "AddClientKey", "RemoveClientKey", "IssueCredential", "RevokeCredential",
 		"CreateIssuer", "SetIssuerKeys", "DeleteIssuer", "CreateBinding", "DeleteBinding",
 		"IssueOpaqueToken", "RevokeOpaqueToken", "LoginForToken", "RevokeOwnToken",

@@ -39,6 +39,9 @@ var clusterRoutes = []routeTest{
 	}, `POST /api/v1/cluster/upgrade {"node":"node_1","interrupt":true}`, `{"id":"node_1"}`, false},
 	{"switchover", func(ctx context.Context, c *Client) (any, error) { return nil, c.SwitchOver(ctx, []string{"n"}) },
 		`POST /api/v1/cluster/switchover {"to":["n"]}`, `{}`, true},
+	{"restart", func(ctx context.Context, c *Client) (any, error) {
+		return c.RestartNode(ctx, wire.RestartNodeRequest{Node: "node_1", Interrupt: true})
+	}, `POST /api/v1/cluster/restart {"node":"node_1","interrupt":true}`, `{"id":"node_1"}`, false},
 	{"shutdown", func(ctx context.Context, c *Client) (any, error) { return c.ShutdownCluster(ctx) },
 		`POST /api/v1/cluster/shutdown `, `{"nodes":[{}]}`, false},
 	{"seal", func(ctx context.Context, c *Client) (any, error) { return c.Seal(ctx, wire.SealRequest{All: true}) },

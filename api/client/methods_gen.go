@@ -2624,6 +2624,22 @@ func (c *Client) UpgradeNode(ctx context.Context, req wire.UpgradeNodeRequest) (
 	})
 }
 
+// RestartNode restarts a node.
+//
+// Applies to the responding node or another node. The node transfers leadership, finishes in-flight requests and
+// restarts. Returns 503 if the cluster cannot tolerate losing a node. Returns 409 if the node's configuration is
+// invalid, another version is installed on its host, or it runs a version without this operation.
+//
+// It calls POST /api/v1/cluster/restart. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) RestartNode(ctx context.Context, req wire.RestartNodeRequest) (wire.RestartedNode, error) {
+	return call[wire.RestartedNode](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/restart"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // ClusterDigest compares the state digests of all nodes.
 //
 // It calls GET /api/v1/cluster/digest.

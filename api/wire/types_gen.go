@@ -1584,9 +1584,10 @@ type ActPlan struct {
 	// client-key.remove, token.delete, issuer.delete, binding.delete, user.disable, user.delete, user.sessions-end,
 	// user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete, secret.delete,
 	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
-	// cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.switchover, cluster.confirm-clock,
-	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.master-key-waive,
-	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change, approval.decide.
+	// cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
+	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
+	// cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
+	// settings.change, approval.decide.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
 	// The target's display name.
@@ -1614,9 +1615,10 @@ type ActRequest struct {
 	// client-key.remove, token.delete, issuer.delete, binding.delete, user.disable, user.delete, user.sessions-end,
 	// user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete, secret.delete,
 	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
-	// cluster.seal, cluster.shutdown, node.upgrade, cluster.transfer, cluster.switchover, cluster.confirm-clock,
-	// cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire, cluster.master-key-waive,
-	// cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore, settings.change, approval.decide.
+	// cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
+	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
+	// cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
+	// settings.change, approval.decide.
 	Act string `json:"act"`
 	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT,
 	// APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use
@@ -3286,6 +3288,8 @@ type Cluster struct {
 	CAFingerprint string `json:"ca_fingerprint"`
 	// The ID of the responding node.
 	Node string `json:"node"`
+	// The process of the responding node.
+	Process *NodeProcess `json:"process,omitempty"`
 	// The leader's node ID. Absent if there is no leader.
 	Leader string `json:"leader,omitempty"`
 	Voters int    `json:"voters"`
@@ -3315,6 +3319,16 @@ type Cluster struct {
 	Activity []Minute `json:"activity,omitempty"`
 }
 
+// NodeProcess is used in Cluster.Process.
+//
+// The running process of a node.
+type NodeProcess struct {
+	// An opaque value that changes with every restart.
+	ID string `json:"id"`
+	// Whether the node serves requests. A standby is never ready.
+	Ready bool `json:"ready"`
+}
+
 // ClusterMember is the response of DELETE /api/v1/cluster/members/{member}.
 type ClusterMember struct {
 	ID   string `json:"id"`
@@ -3340,6 +3354,8 @@ type ClusterMember struct {
 	Now *MemberState `json:"now,omitempty"`
 	// A warning that a removed node's HSM still holds the cluster keys, with the recommended operator action.
 	StillKnows string `json:"still_knows,omitempty"`
+	// Absent if the node is unreachable or runs an older version.
+	Process *NodeProcess `json:"process,omitempty"`
 	// The HSM status. Absent if the node is unreachable.
 	Token *MemberToken `json:"token,omitempty"`
 	// True for a standby, a permanent non-voter that serves no requests.
@@ -3683,6 +3699,21 @@ type UpgradedNode struct {
 	From string `json:"from"`
 	// The version after the restart.
 	To string `json:"to"`
+}
+
+// RestartNodeRequest is the request body of POST /api/v1/cluster/restart.
+type RestartNodeRequest struct {
+	// The node ID. The default is the responding node.
+	Node string `json:"node,omitempty"`
+	// Restarts even if that interrupts writes or all service.
+	Interrupt bool `json:"interrupt,omitempty"`
+}
+
+// RestartedNode is the response of POST /api/v1/cluster/restart.
+//
+// The node that is restarting.
+type RestartedNode struct {
+	ID string `json:"id"`
 }
 
 // InviteMemberRequest is the request body of POST /api/v1/cluster/invitations.

@@ -87,6 +87,8 @@ func nodeActions(c *wire.Cluster, m *wire.ClusterMember) (names []string) {
 	}
 	if m.Now.Reachable && m.Installed != "" && m.Installed != m.Program {
 		names = append(names, "upgrade-node")
+	} else if m.Now.Reachable && m.Process != nil {
+		names = append(names, "restart-node")
 	}
 	if m.Now.Reachable {
 		names = append(names, "seal-node")

@@ -183,14 +183,21 @@ var clusterOperations = []*operation{
 			}
 			return nil, errNotFound
 		},
-		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "interrupt", Label: "Restart even if this interrupts service", Kind: checkboxField}}, nil
-		},
+		fields: interruptField,
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			node, err := v.api.UpgradeNode(v.ctx, wire.UpgradeNodeRequest{Node: id, Interrupt: f.checked("interrupt")})
 			if err == nil && node.From == node.To {
 				return outcome{sections: []section{{Text: []string{"The node already runs the installed version, " + node.From + ", and was not restarted."}}}}, nil
 			}
+			return outcome{}, err
+		},
+	},
+	{
+		name: "restart-node", permission: rbac.RestartNode, label: "Restart", title: "Restart {}",
+		button: "Restart node", targetName: nodeName, planName: "node.restart", returnURL: nodesURL,
+		command: "cryptoserve cluster restart {}", notice: "The node is restarting.", fields: interruptField,
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			_, err := v.api.RestartNode(v.ctx, wire.RestartNodeRequest{Node: id, Interrupt: f.checked("interrupt")})
 			return outcome{}, err
 		},
 	},
@@ -426,4 +433,8 @@ var compareDigestsOperation = &operation{
 		}
 		return outcome{sections: []section{{Alerts: []alert{verdict}, Table: t}}}, nil
 	},
+}
+
+func interruptField(*request, string) ([]field, error) {
+	return []field{{Name: "interrupt", Label: "Restart even if this interrupts service", Kind: checkboxField}}, nil
 }

@@ -143,6 +143,9 @@ func TestOnlyApplicableActionsAreOffered(t *testing.T) {
 	check("cluster", clusterActions(c), "invite-node", "transfer", "compare-nodes", "seal-all", "shutdown")
 	check("leader", nodeActions(c, &c.Members[0]), "seal-node", "remove-node", "contain-node")
 	check("outdated follower", nodeActions(c, &c.Members[1]), "lead", "upgrade-node", "seal-node", "remove-node", "contain-node")
+	c.Members[0].Process = &wire.NodeProcess{ID: "a", Ready: true}
+	check("current leader", nodeActions(c, &c.Members[0]), "restart-node", "seal-node", "remove-node", "contain-node")
+	c.Members[0].Process = nil
 	disconnect(c, 1)
 	check("unreachable node", nodeActions(c, &c.Members[2]), "remove-node", "contain-node")
 

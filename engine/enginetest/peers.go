@@ -65,6 +65,13 @@ func (p *Peers) configure(c *engine.Config) {
 		p.record("upgrade %s by %s", id, by)
 		return "1.0", "1.1", nil
 	}
+	c.Restart = func(_ context.Context, id, by string, interrupt bool) error {
+		if !interrupt {
+			return fault.New(fault.Conflict, "enginetest.Restart", "no other node can take over")
+		}
+		p.record("restart %s by %s", id, by)
+		return nil
+	}
 	c.NewAuthority = func(context.Context) (directory.Authority, error) {
 		return directory.Authority{Certificate: []byte("next CA"), Key: []byte("next CA key")}, nil
 	}

@@ -22,6 +22,8 @@ type MemberInfo struct {
 	Certificates []Certificate
 	// Installed is the version installed on the node's host, or empty if unknown.
 	Installed string
+	// Process is nil if the node is unreachable or runs an older version.
+	Process *Process
 	// HSM is the status of the node's HSM, or nil if the node is unreachable. HSMLatency covers the HSM calls of the
 	// last hour.
 	HSM        *HSMState
@@ -35,6 +37,7 @@ type ClusterStatus struct {
 	Record  *directory.Cluster
 	Trusted [][]byte     // DER CA certificates that clients must trust, active CA first
 	Node    string       // the node that handled the request
+	Process *Process     // of that node
 	Leader  string       // empty if there is no leader
 	Members []MemberInfo // sorted by ID; includes removed members
 	Quorum  Quorum
@@ -76,10 +79,14 @@ func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterSta
 		facts := f.config.NodeInfo(ctx)
 		s.HSMRedundancy, _ = f.hsmRedundancy(facts)
 		s.Activity = mergeActivity(facts)
+		if i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == s.Node }); i >= 0 {
+			s.Process = facts[i].Process
+		}
 		for i := range s.Members {
 			for _, n := range facts {
 				if m := &s.Members[i]; m.Record.ID == n.ID {
 					m.Certificates, m.Installed, m.HSM = n.Certificates, n.Installed, n.HSM
+					m.Process = n.Process
 					for i := range n.Activity {
 						m.HSMLatency.Add(&n.Activity[i].Token)
 					}

@@ -79,6 +79,8 @@ type Config struct {
 	Shutdown func(ctx context.Context, ids []string, by string) []error
 	// Upgrade restarts a node into the version installed on its host and returns the previous and new versions.
 	Upgrade func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
+	// Restart restarts a node into the version that it runs.
+	Restart func(ctx context.Context, id, by string, interrupt bool) error
 	// CheckKey verifies a resident or adopted version of the named tenant on this node with a test operation. It is
 	// required for backups.
 	CheckKey func(ctx context.Context, tenantName string, v *keys.Version) error

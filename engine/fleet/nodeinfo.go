@@ -23,6 +23,8 @@ type NodeInfo struct {
 	MasterKeyProblem string
 	// Installed is the version installed on the node's host.
 	Installed string
+	// Process is nil if the node runs an older version.
+	Process *Process
 	// HSM is the status of the node's HSM, or nil if the node does not report it.
 	HSM *HSMState
 	// Activity holds the node's per-minute request statistics for the last hour, oldest first.
@@ -34,6 +36,12 @@ type NodeInfo struct {
 	Generations []uint32
 	// Settings describes the settings in effect. It is nil if the node runs an older version.
 	Settings *clustersettings.Report
+}
+
+// Process describes the running process of a node.
+type Process struct {
+	ID    string `json:"id"`    // random; it changes with every restart
+	Ready bool   `json:"ready"` // the API is open and the readiness probe succeeds
 }
 
 // HSMState is the status of a node's HSM.

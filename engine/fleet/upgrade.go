@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -23,21 +24,9 @@ type NodeUpgrade struct {
 // UpgradeNode restarts a node into the version installed on its host, which may be an older version. An empty id
 // selects this node. Unless interrupt is set, the node rejects the restart if the cluster would lose quorum without it.
 func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, interrupt bool) (*NodeUpgrade, error) {
-	r := c.Begin(rbac.UpgradeNode)
-	if r.Resource = id; id == "" {
-		r.Resource = f.config.NodeID
-	}
-	user, err := f.base.AuthorizeUser(c, rbac.UpgradeNode)
-	if err == nil {
-		err = f.checkUpgrade(r.Resource)
-	}
-	if err != nil {
-		return nil, f.base.Finish(c, &r, err)
-	}
-	r.Administrative = true
-	done := &NodeUpgrade{ID: r.Resource}
-	err = f.base.AuditBeforeAndAfter(c, &r, func() (err error) {
-		done.From, done.To, err = f.config.Upgrade(ctx, done.ID, user.ID, interrupt)
+	done := &NodeUpgrade{ID: cmp.Or(id, f.config.NodeID)}
+	err := f.restartAs(c, rbac.UpgradeNode, done.ID, func(by string) (err error) {
+		done.From, done.To, err = f.config.Upgrade(ctx, done.ID, by, interrupt)
 		if err == nil {
 			f.nodeChanged(c, done.ID, "version", done.From, done.To)
 		}
@@ -49,8 +38,36 @@ func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, int
 	return done, nil
 }
 
-func (f *Fleet) checkUpgrade(id string) error {
-	if f.config.Upgrade == nil {
+// RestartNode is like UpgradeNode, but restarts the node into the version that it runs, and returns its ID. The node
+// rejects the restart if another version is installed.
+func (f *Fleet) RestartNode(ctx context.Context, c *usecase.Call, id string, interrupt bool) (string, error) {
+	id = cmp.Or(id, f.config.NodeID)
+	return id, f.restartAs(c, rbac.RestartNode, id, func(by string) error {
+		err := f.config.Restart(ctx, id, by, interrupt)
+		if err == nil {
+			f.nodeChanged(c, id, "running", "yes", "restarting")
+		}
+		return err
+	})
+}
+
+// restartAs authorizes and audits an action that restarts a node. It passes the user's ID to restart.
+func (f *Fleet) restartAs(c *usecase.Call, action rbac.Action, id string, restart func(by string) error) error {
+	r := c.Begin(action)
+	r.Resource = id
+	user, err := f.base.AuthorizeUser(c, action)
+	if err == nil {
+		err = f.checkRestart(action, id)
+	}
+	if err != nil {
+		return f.base.Finish(c, &r, err)
+	}
+	r.Administrative = true
+	return f.base.AuditBeforeAndAfter(c, &r, func() error { return restart(user.ID) })
+}
+
+func (f *Fleet) checkRestart(action rbac.Action, id string) error {
+	if action == rbac.UpgradeNode && f.config.Upgrade == nil || action == rbac.RestartNode && f.config.Restart == nil {
 		return errClusterUnavailable
 	}
 	if m := f.replica.View().Member(id); id != f.config.NodeID && (m == nil || m.Status != directory.MemberActive) {

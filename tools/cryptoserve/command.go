@@ -55,7 +55,7 @@ func argsValidator(use string) cobra.PositionalArgs {
 		if word[0] != '[' {
 			required = append(required, strings.TrimSuffix(word, "..."))
 		}
-		repeated = repeated || strings.HasSuffix(word, "...")
+		repeated = repeated || strings.HasSuffix(strings.TrimSuffix(word, "]"), "...")
 	}
 	if most == 0 {
 		return cobra.NoArgs

@@ -78,6 +78,7 @@ func TestProgressBar(t *testing.T) {
 func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	announced := map[string]bool{
 		"backup.restore": true, // requires --confirm and shows the plan on a terminal
+		"node.restart":   true, // like node.upgrade
 		"node.upgrade":   true, // its plan changes while it waits until the node can restart
 	}
 	var walk func(cmd *cobra.Command)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"time"
@@ -22,27 +21,17 @@ import (
 // hostSocket is the local administration socket in a packaged installation.
 const hostSocket = wire.NodeSocket
 
-// progressInterval is the minimum time between "waiting" messages. Most restarts finish sooner.
-const progressInterval = 10 * time.Second
-
-// errUnhealthy means that an upgrade cannot continue without operator action.
-var errUnhealthy = errors.New("the upgrade has stopped")
-
 // upgrade restarts nodes so that they run the version installed on their hosts. It keeps no state of its own and reads
 // its progress from the nodes, so running the command again resumes an interrupted upgrade.
 type upgrade struct {
-	app       *app
-	interrupt bool
-	wait      time.Duration
+	rollout
 
-	done         []wire.UpgradedNode
-	since        time.Time // when the last node was restarted
-	lastReason   string    // last reported reason for waiting
-	lastProgress time.Time // when lastReason was reported
+	done []wire.UpgradedNode
 }
 
 func (a *app) upgradeCommand() *cobra.Command {
-	u := upgrade{app: a}
+	u := upgrade{rollout: rollout{app: a, name: "upgrade", resume: "run the same command again to upgrade the " +
+		"remaining nodes"}}
 	var all bool
 	var socket string
 	cmd := &cobra.Command{
@@ -83,9 +72,7 @@ at the same time.`,
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "upgrade every node in the cluster")
-	cmd.Flags().BoolVar(&u.interrupt, "interrupt", false, "restart even if service is interrupted, for example in a "+
-		"single-node cluster")
-	cmd.Flags().DurationVar(&u.wait, "wait", 2*time.Minute, "maximum time to wait for a node to become healthy")
+	u.addFlags(cmd)
 	cmd.Flags().StringVar(&socket, "socket", hostSocket, "`path` of the node's local socket")
 	return cmd
 }
@@ -124,7 +111,7 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 			for _, d := range u.done {
 				if d.ID == next.ID {
 					return &hintError{
-						err:  fmt.Errorf("%w: %s restarted with version %s instead of %s", errUnhealthy, name, next.Program, d.To),
+						err:  u.stopped(fmt.Sprintf("%s restarted with version %s instead of %s", name, next.Program, d.To)),
 						hint: "check the node's log with 'journalctl --unit cryptoserve' on its host",
 					}
 				}
@@ -150,7 +137,7 @@ func restartBlocker(s *wire.Cluster, only string) string {
 		switch n := m.Now; {
 		case n == nil, m.Standby && only != m.ID: // the cluster does not depend on a standby
 		case !n.Reachable:
-			return name + " is unreachable; check its host, and run 'cryptoserve unseal' there if it is sealed"
+			return unreachableNode(name)
 		case !n.Healthy:
 			return name + " is unhealthy: " + n.Reason
 		case m.Standby:
@@ -262,40 +249,9 @@ func callHostSocket(ctx context.Context, socket, method, path string, body, answ
 
 // noteRestart records and reports a node's restart.
 func (u *upgrade) noteRestart(name string, done wire.UpgradedNode) {
-	u.done, u.since, u.lastReason = append(u.done, done), time.Now(), ""
-	u.lastProgress = u.since
+	u.done = append(u.done, done)
+	u.progressed()
 	u.app.note("restarting %s: %s -> %s", stripControlChars(name), stripControlChars(done.From), stripControlChars(done.To))
-}
-
-// pause sleeps before the next poll. It returns an error if err is not transient or the upgrade has been blocked for
-// longer than --wait.
-func (u *upgrade) pause(ctx context.Context, why string, err error) error {
-	if err != nil {
-		refused, isRefused := errors.AsType[*client.Error](err)
-		_, isAway := errors.AsType[*client.ConnectError](err)
-		switch {
-		case isRefused && refused.Status == http.StatusServiceUnavailable:
-			why = refused.Detail
-		case isAway:
-			why = "the queried node is unreachable"
-		default:
-			return err
-		}
-	}
-	if why != "" && time.Since(u.since) > u.wait {
-		return &hintError{err: fmt.Errorf("%w: %s", errUnhealthy, stripControlChars(why)), hint: "fix the problem, then run the " +
-			"same command again to upgrade the remaining nodes"}
-	}
-	if why != "" && why != u.lastReason && time.Since(u.lastProgress) > progressInterval {
-		u.lastReason, u.lastProgress = why, time.Now()
-		u.app.note("waiting: %s", stripControlChars(why))
-	}
-	select {
-	case <-time.After(time.Second/2 + rand.N(time.Second)): //nolint:gosec // jitter keeps concurrent upgrades out of lockstep
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 // finish prints the upgraded nodes and any remaining step.

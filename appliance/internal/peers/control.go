@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"cryptoserve/cluster"
 	"cryptoserve/engine/fault"
 )
 
@@ -83,22 +84,42 @@ type UpgradeResponse struct {
 
 // Upgrade restarts another member into the version that is installed on its host, and returns both versions.
 func (s *Service) Upgrade(ctx context.Context, id string, request UpgradeRequest) (from, to string, err error) {
-	const op = "appliance.upgrade"
+	response, err := s.restart(ctx, MethodUpgrade, id, request,
+		"the node is unreachable or runs an older version; run 'cryptoserve upgrade' on its host")
+	return response.From, response.To, err
+}
+
+// Restart restarts another member into the version that it runs.
+func (s *Service) Restart(ctx context.Context, id string, request UpgradeRequest) error {
+	_, err := s.restart(ctx, MethodRestart, id, request, "the node is unreachable; check the service on its host")
+	if err != nil && cluster.IsUnknownMethod(err, MethodRestart.name) {
+		return fault.New(fault.Conflict, opRestart, "the node runs an older version that cannot be restarted "+
+			"remotely; upgrade it, or run 'systemctl restart cryptoserve' on its host")
+	}
+	return err
+}
+
+const opRestart = "appliance.upgrade"
+
+// restart calls MethodUpgrade or MethodRestart. unreachable is the message for a call that gets no response.
+func (s *Service) restart(
+	ctx context.Context, method Method[UpgradeRequest, UpgradeResponse], id string, request UpgradeRequest,
+	unreachable string,
+) (none UpgradeResponse, _ error) {
 	m, ok := s.members.Find(id)
 	if !ok || s.Standalone() {
-		return "", "", fault.New(fault.Unavailable, op, "the node's address is unknown")
+		return none, fault.New(fault.Unavailable, opRestart, "the node's address is unknown")
 	}
-	response, err := MethodUpgrade.Call(ctx, s, m, request)
+	response, err := method.Call(ctx, s, m, request)
 	switch malformed, ok := errors.AsType[decodeError](err); {
 	case ok:
-		return "", "", malformed.error
+		return none, malformed.error
 	case err != nil:
-		return "", "", fault.Wrap(fault.Unavailable, op,
-			"the node is unreachable or runs an older version; run 'cryptoserve upgrade' on its host", err)
+		return none, fault.Wrap(fault.Unavailable, opRestart, unreachable, err)
 	case response.Later:
-		return "", "", fault.New(fault.Unavailable, op, response.Refused)
+		return none, fault.New(fault.Unavailable, opRestart, response.Refused)
 	case response.Refused != "":
-		return "", "", fault.New(fault.Conflict, op, response.Refused)
+		return none, fault.New(fault.Conflict, opRestart, response.Refused)
 	}
-	return response.From, response.To, nil
+	return response, nil
 }

@@ -21,6 +21,7 @@ type Facts struct {
 	// Installed is the version of the binary that is installed on the node's host.
 	Installed string          `json:"installed,omitempty"`
 	State     *fleet.HSMState `json:"state,omitempty"`
+	Process   *fleet.Process  `json:"process,omitempty"`
 	// Activity, Clock and Generations are described in fleet.NodeInfo.
 	Activity    []fleet.MinuteActivity `json:"activity,omitempty"`
 	Clock       *clock.Reading         `json:"clock,omitempty"`
@@ -30,7 +31,7 @@ type Facts struct {
 func (f Facts) toFleet(id string) fleet.NodeInfo {
 	facts := fleet.NodeInfo{
 		ID: id, HSMID: f.Token, Check: f.Check, MasterKeyProblem: f.MasterKeyProblem, Installed: f.Installed,
-		HSM: f.State, Activity: f.Activity,
+		HSM: f.State, Process: f.Process, Activity: f.Activity,
 	}
 	facts.Clock, facts.Generations = f.Clock, f.Generations
 	for _, c := range f.Certificates {

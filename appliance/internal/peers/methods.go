@@ -61,6 +61,9 @@ var (
 	MethodSeal = newMethod("seal", asJSON[StopRequest](), empty)
 	// MethodShutdown stops a node as part of a cluster shutdown.
 	MethodShutdown = newMethod("shutdown", asJSON[StopRequest](), empty)
+	// MethodRestart restarts a node into the version that it runs. It is not a field of UpgradeRequest, which an older
+	// node would ignore.
+	MethodRestart = newMethod("restart", asJSON[UpgradeRequest](), asJSON[UpgradeResponse]())
 	// MethodUpgrade restarts a node so that it runs the version installed on its host.
 	MethodUpgrade = newMethod("upgrade", asJSON[UpgradeRequest](), asJSON[UpgradeResponse]())
 )

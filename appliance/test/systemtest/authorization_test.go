@@ -82,7 +82,7 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if op.ID == "seal" || op.ID == "upgradeNode" { // these default to the node under test
+		if op.ID == "seal" || op.ID == "upgradeNode" || op.ID == "restartNode" { // these default to the node under test
 			body = []byte(`{"node":"` + missing["member"] + `"}`)
 		}
 		if op.ID == "createImport" { // the default, host protection, generates an RSA key that PreloadRSAKeys cannot supply

@@ -10,10 +10,12 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
+	"cryptoserve/tools/testenv"
 )
 
 // TestThreeNodeCluster is the cluster smoke test of the short tier: three daemons on loopback, each with its own HSM,
 // and no privileges. A key rotation through any node takes effect on all, and each decrypts what the others encrypted.
+// The slow tier adds a rolling restart.
 func TestThreeNodeCluster(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node-1")
@@ -36,6 +38,9 @@ func TestThreeNodeCluster(t *testing.T) {
 		for _, reader := range nodes {
 			reader.retrying(appToken).requireDecrypts("user-pii", encrypted.Ciphertext, "hello")
 		}
+	}
+	if !testenv.Short(t) {
+		restartUnderLoad(t, owner, nodes)
 	}
 	for _, n := range nodes {
 		n.stop()

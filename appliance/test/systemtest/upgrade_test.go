@@ -40,6 +40,14 @@ func TestUpgrade(t *testing.T) {
 		}
 	}
 	upgrade(0, "nothing to do")
+	f.requireSignIn(&record, 0)
+	f.expect(5, "--interrupt", "", "cluster", "restart")
+	valid := f.read(f.config)
+	f.write(f.config, valid+"\nno_such_key: 1\n")
+	f.expect(5, "rejects the configuration", "", "cluster", "restart", "--interrupt")
+	f.write(f.config, valid)
+	f.expect(0, "running again", "", "cluster", "restart", "--interrupt")
+	f.awaitState(d, lines, "ready")
 	for _, installed := range []struct{ version, commands, check, says string }{
 		{"exit 1", "", "", "cannot be executed"},
 		{"echo cryptoserve 9.9", "", "", "cannot be executed"},
@@ -64,6 +72,7 @@ esac
 		}
 		upgrade(5, installed.says)
 	}
+	f.expect(5, "cryptoserve upgrade", "", "cluster", "restart", "--interrupt")
 	upgrade(0, release.Version+" -> 9.9", "--interrupt")
 	f.awaitState(d, lines, "ready")
 	f.requireSignIn(&record, 0)

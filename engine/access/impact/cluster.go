@@ -35,12 +35,8 @@ var clusterOperations = []Operation{
 		return newPlan("all nodes", effect("Every node (currently %d) finishes its requests and exits. No "+
 			"application is served until an operator starts a quorum of nodes on their hosts.", len(f.Nodes()))), nil
 	}},
-	{Action: rbac.UpgradeNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
-		return []Effect{
-			effect("The node transfers leadership if it is the leader, finishes its requests and restarts. The " +
-				"node and its console are unavailable for a few seconds."), f.quorumWithout(m.ID, false),
-		}
-	})},
+	{Action: rbac.UpgradeNode, plan: onMember(restartEffects)},
+	{Action: rbac.RestartNode, plan: onMember(restartEffects)},
 	{Action: rbac.TransferLeadership, NonDestructive: true, plan: func(f *Facts, id string) (*Plan, error) {
 		name := "another node"
 		if id != "" {
@@ -190,4 +186,11 @@ func (f *Facts) requireSecondOperator(p *Plan) *Plan {
 			"within 24 hours."))
 	}
 	return p
+}
+
+func restartEffects(f *Facts, m *directory.Member) []Effect {
+	return []Effect{
+		effect("The node transfers leadership if it is the leader, finishes its requests and restarts. The " +
+			"node and its console are unavailable for a few seconds."), f.quorumWithout(m.ID, false),
+	}
 }

@@ -248,6 +248,7 @@ var (
 	SealNode           = define("node.seal", operator, mutating, ConfirmName, EventUpdate)
 	// UpgradeNode restarts a node into the installed version.
 	UpgradeNode      = define("node.upgrade", operator, mutating, ConfirmPlan, EventUpdate)
+	RestartNode      = define("node.restart", operator, mutating, ConfirmPlan, EventUpdate)
 	ContainNode      = define("incident.node", operator, mutating, ConfirmName, EventUpdate)
 	ContainRecovered = define("incident.recovery", operator, mutating, ConfirmName, EventUpdate)
 	ShutdownCluster  = define("cluster.shutdown", operator, mutating, ConfirmName, EventUpdate)

@@ -1202,6 +1202,11 @@ def upgrade_node(body: wire.UpgradeNodeRequest) -> Request[wire.UpgradedNode]:
     return Request("POST", "/api/v1/cluster/upgrade", body)
 
 
+def restart_node(body: wire.RestartNodeRequest) -> Request[wire.RestartedNode]:
+    """Restarts a node."""
+    return Request("POST", "/api/v1/cluster/restart", body)
+
+
 def cluster_digest() -> Request[wire.ClusterDigest]:
     """Compares the state digests of all nodes."""
     return Request("GET", "/api/v1/cluster/digest", repeatable=True)

@@ -2172,6 +2172,7 @@ class Cluster(TypedDict):
     master_kcv: str
     ca_fingerprint: str
     node: str
+    process: NotRequired[NodeProcess]
     leader: NotRequired[str]
     voters: int
     healthy: int
@@ -2200,6 +2201,7 @@ class ClusterMember(TypedDict):
     command_version: int
     program: NotRequired[str]
     installed: NotRequired[str]
+    process: NotRequired[NodeProcess]
     token: NotRequired[MemberToken]
     now: NotRequired[MemberState]
     standby: NotRequired[bool]
@@ -2401,6 +2403,20 @@ UpgradedNode = TypedDict(
         "to": "str",
     },
 )
+
+
+class RestartNodeRequest(TypedDict):
+    node: NotRequired[str]
+    interrupt: NotRequired[bool]
+
+
+class RestartedNode(TypedDict):
+    id: str
+
+
+class NodeProcess(TypedDict):
+    id: str
+    ready: bool
 
 
 class InviteMemberRequest(TypedDict):
