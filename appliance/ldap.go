@@ -32,7 +32,7 @@ func (n *node) watchDirectory(ctx context.Context, d *iam.DirectoryProvider) {
 	var led, failed bool
 	for {
 		period := d.CheckInterval / 2
-		if failed || d.Unavailable() {
+		if failed || d.Unavailable() || d.Misconfigured() {
 			period = min(period, directoryRetryInterval)
 		}
 		if leads := n.cluster.Leads(); n.engine.HasLease() && (time.Since(last) >= period || leads && !led) {
@@ -51,15 +51,29 @@ func (n *node) watchDirectory(ctx context.Context, d *iam.DirectoryProvider) {
 	}
 }
 
-// directoryFindings returns a finding if a directory is unavailable. It names no provider, because every tenant sees it.
-func (n *node) directoryFindings() []finding.Finding {
-	if !slices.ContainsFunc(n.directories, (*iam.DirectoryProvider).Unavailable) {
-		return nil
+// directoryFindings returns the findings about directories. They name no provider, because every tenant sees them.
+func (n *node) directoryFindings() (list []finding.Finding) {
+	add := func(applies func(*iam.DirectoryProvider) bool, f finding.Finding) {
+		if slices.ContainsFunc(n.directories, applies) {
+			list = append(list, f)
+		}
 	}
-	return []finding.Finding{{
+	add((*iam.DirectoryProvider).Unavailable, finding.Finding{
 		Code: "directory-unavailable",
-		Detail: "An LDAP directory is unavailable on this node. Its users cannot log in, and their sessions are " +
-			"revoked when the outage grace period ends.",
+		Detail: "An LDAP directory is unavailable on this node, or returns none of its users. They cannot log in, " +
+			"and their sessions are revoked when the outage grace period ends.",
 		NextStep: "See the node's log for the cause. Local users can still log in.",
-	}}
+	})
+	add((*iam.DirectoryProvider).Misconfigured, finding.Finding{
+		Code: "directory-misconfigured",
+		Detail: "The tenant, a mapped group or the users of an LDAP directory cannot be found. Users may lose roles " +
+			"or be unable to log in.",
+		NextStep: "See the node's log for the setting. Correct it, or restore the service account's permissions.",
+	})
+	add((*iam.DirectoryProvider).Incomplete, finding.Finding{
+		Code:     "directory-check-incomplete",
+		Detail:   "The last check of an LDAP directory did not cover every user, so removals may take effect late.",
+		NextStep: "See the node's log. If the check timed out, raise check_interval or use a closer server.",
+	})
+	return list
 }

@@ -23,7 +23,10 @@ type fakeDirectory struct {
 	user     iam.DirectoryUser
 	outage   error
 	received []string // names and passwords
+	problems []string
 }
+
+func (f *fakeDirectory) Problems() []string { return f.problems }
 
 func (f *fakeDirectory) Authenticate(_ context.Context, name string, password []byte) (iam.DirectoryUser, error) {
 	f.received = append(f.received, name, string(password))

@@ -33,11 +33,12 @@ func (c *SignInConfig) redirects() bool {
 }
 
 func (p *ProviderConfig) ldapConfig() ldap.Config {
+	_, grace := p.checkPeriods()
 	return ldap.Config{
 		ActiveDirectory: p.Preset == presetActiveDirectory, URLs: p.URLs, BindDN: p.BindDN, Credentials: p.readFiles,
 		BaseDN: p.BaseDN, UserFilter: p.UserFilter, NameAttributes: p.NameAttributes, IDAttribute: p.IDAttribute,
 		GroupBaseDN: p.GroupBaseDN, GroupFilter: p.GroupFilter, RoleMapping: p.RoleMapping,
-		DefaultRoles: p.DefaultRoles, Timeout: p.Timeout,
+		DefaultRoles: p.DefaultRoles, Timeout: p.Timeout, OutageGrace: grace,
 	}
 }
 

@@ -61,6 +61,8 @@ var Kinds = []Kind{
 	{"clock-untrusted", Ticket},
 	{"key-store-unavailable", Ticket},
 	{"directory-unavailable", Ticket},
+	{"directory-misconfigured", Ticket},
+	{"directory-check-incomplete", Ticket},
 	{"configuration-not-taken", Ticket},
 	{"master-key-missing", Ticket},
 	{"master-key-rotation-stalled", Ticket},

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,39 +22,24 @@ const minLookupTimeout = 30 * time.Second
 // the sessions of users who no longer have access or have been unconfirmed for d.OutageGrace, and updates the roles of
 // the others. The other nodes only record the result, which they need if they become the leader during an outage.
 //
-// The error reports failed writes. DirectoryProvider.Unavailable reports an outage.
+// The error reports failed writes. The methods of DirectoryProvider report the state of the directory.
 func (p *Manager) CheckDirectory(ctx context.Context, d *DirectoryProvider) error {
 	d.checking.Lock()
 	defer d.checking.Unlock()
 	users := directoryUsers(p.store.View(), d)
-	subjects := make([]string, len(users))
-	for i, u := range users {
-		subjects[i] = u.Subject
-	}
-	started := p.now()
-	lookup, cancel := context.WithTimeout(ctx, max(d.CheckInterval/2, minLookupTimeout))
-	found, err := d.Directory.Lookup(lookup, subjects)
-	cancel()
-	if ctx.Err() != nil {
+	found := p.lookUpUsers(ctx, d, users)
+	if ctx.Err() != nil || !p.store.Leads() {
 		return ctx.Err()
-	}
-	p.noteDirectoryResult(d, err)
-
-	confirmed := make(map[string]time.Time, len(users))
-	for i, u := range users {
-		confirmed[u.ID] = d.confirmed[u.ID]
-		if i < len(found) && found[i].Denied == "" {
-			confirmed[u.ID] = started
-		}
-	}
-	d.confirmed = confirmed
-	if !p.store.Leads() {
-		return nil
 	}
 	var errs []error
 	// The verdicts come first, because they decide who is the last owner or operator when roles are mapped.
 	for i := range found {
-		if u := p.store.View().User(users[i].ID); u != nil {
+		// The loss of all users is an outage, but only for the grace period, because they may really have been removed.
+		since := cmp.Or(d.checks[users[i].ID].confirmed, d.lostSince)
+		if d.usersLost.Load() && !users[i].Departed && p.confirmedWithin(users[i], since, d.OutageGrace) {
+			found[i] = DirectoryUser{Unchecked: true}
+		}
+		if u := p.store.View().User(users[i].ID); u != nil && !found[i].Unchecked {
 			_, err := p.storeVerdict(ctx, u, d.denial(&found[i]))
 			errs = append(errs, err)
 		}
@@ -62,17 +48,52 @@ func (p *Manager) CheckDirectory(ctx context.Context, d *DirectoryProvider) erro
 	for i, u := range users {
 		switch u = p.store.View().User(u.ID); {
 		case u == nil || u.Status != directory.Enabled:
-		case i < len(found):
-			errs = append(errs, p.applyDirectoryResult(ctx, u, d.identity(&found[i]), d.denial(&found[i]), pending[u.ID]))
+		case found[i].Unchecked:
+			errs = append(errs, p.endUnconfirmedSessions(ctx, u, d.checks[u.ID].confirmed, d.OutageGrace))
 		default:
-			errs = append(errs, p.endUnconfirmedSessions(ctx, u, confirmed[u.ID], d.OutageGrace))
+			errs = append(errs, p.applyDirectoryResult(ctx, u, d.identity(&found[i]), d.denial(&found[i]), pending[u.ID]))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// directoryUsers returns a provider's users. Those with sessions come first and disabled ones last, in case the lookup
-// times out.
+// lookUpUsers returns one result for each user and records the state of the directory, unless ctx is canceled.
+func (p *Manager) lookUpUsers(ctx context.Context, d *DirectoryProvider, users []*directory.User) []DirectoryUser {
+	subjects := make([]string, len(users))
+	for i, u := range users {
+		subjects[i] = u.Subject
+	}
+	started := p.now()
+	lookup, cancel := context.WithTimeout(ctx, max(d.CheckInterval/2, minLookupTimeout))
+	defer cancel()
+	found, err := d.Directory.Lookup(lookup, subjects)
+	if ctx.Err() != nil {
+		return nil
+	}
+	for len(found) < len(users) {
+		found = append(found, DirectoryUser{Unchecked: true})
+	}
+	p.noteLookup(d, found, err, lookup.Err() != nil)
+	p.noteLoss(d, users, found)
+	p.noteProblems(d)
+
+	checks := make(map[string]userCheck, len(users))
+	for i, u := range users {
+		check := d.checks[u.ID]
+		if result := &found[i]; !result.Unchecked {
+			check.checked, check.missing = started, result.Missing()
+			if result.Denied == "" && !result.Presumed {
+				check.confirmed = started
+			}
+		}
+		checks[u.ID] = check
+	}
+	d.checks = checks
+	return found
+}
+
+// directoryUsers returns a provider's users. In case the lookup times out, those who have waited longest for a check
+// come first, and among them those with sessions.
 func directoryUsers(view usecase.View, d *DirectoryProvider) []*directory.User {
 	t := view.TenantNamed(d.Tenant)
 	if t == nil {
@@ -91,7 +112,11 @@ func directoryUsers(view usecase.View, d *DirectoryProvider) []*directory.User {
 			idle = append(idle, u)
 		}
 	}
-	return slices.Concat(active, idle, disabled)
+	users := slices.Concat(active, idle, disabled)
+	slices.SortStableFunc(users, func(a, b *directory.User) int {
+		return d.checks[a.ID].checked.Compare(d.checks[b.ID].checked)
+	})
+	return users
 }
 
 // usersWithPendingGrants returns the IDs of the users who have invitations, approval requests or approvals that

@@ -2,6 +2,7 @@ package iam
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -18,15 +19,26 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Directory is an LDAP directory. An error from either method means that the directory gave no usable response, and
+// Directory is an LDAP directory. An error from a method means that the directory gave no usable response, and
 // says nothing about the user.
 type Directory interface {
 	// Authenticate verifies a user's name and password.
 	Authenticate(ctx context.Context, name string, password []byte) (DirectoryUser, error)
 	// Lookup returns the current state of each subject, in order. With an error, it returns the results obtained so
-	// far. Without subjects, it only tests the connection.
+	// far, or nil. Without subjects, it only tests the connection and the configuration.
 	Lookup(ctx context.Context, subjects []string) ([]DirectoryUser, error)
+	// Problems returns the mistakes in the configuration that Lookup last found, such as a missing group.
+	Problems() []string
 }
+
+// ErrUserRefused marks an error of Directory.Authenticate that concerns only one user, and so is no outage.
+var ErrUserRefused = errors.New("the server refused a search")
+
+// Causes with which a Directory denies a user whose entry it cannot see.
+const (
+	CauseNoEntry                = causeUser    // no entry matches
+	CauseAttributes fault.Cause = "attributes" // the entry's ID or status cannot be read
+)
 
 // DirectoryUser is a directory's response about one user.
 type DirectoryUser struct {
@@ -36,6 +48,15 @@ type DirectoryUser struct {
 	Subject                  string
 	Name, DisplayName, Email string
 	Roles                    []directory.Role
+	// Presumed means that Roles includes those of a group that has become unreadable.
+	Presumed bool
+	// Unchecked means that a lookup has no result for the user. The other fields are then empty.
+	Unchecked bool
+}
+
+// Missing reports whether the user's entry is absent or unreadable.
+func (u *DirectoryUser) Missing() bool {
+	return u.Denied == CauseNoEntry || u.Denied == CauseAttributes
 }
 
 // directoryIssuerPrefix starts the User.Issuer of directory users. The provider's name follows it.
@@ -52,13 +73,20 @@ type DirectoryProvider struct {
 	// OutageGrace is how long a user keeps their sessions after the directory last confirmed the user.
 	OutageGrace time.Duration
 
-	unavailable atomic.Bool
-	checking    sync.Mutex           // held during a check; guards confirmed
-	confirmed   map[string]time.Time // by user ID: when a check on this node last confirmed the user
+	unavailable, usersLost, misconfigured, incomplete atomic.Bool
+
+	checking  sync.Mutex           // held during a check; guards the fields below
+	checks    map[string]userCheck // by user ID
+	lostSince time.Time            // when this node noticed the loss of all users; zero if there is none
+	problems  []string             // of the last check
 }
 
-// Unavailable reports whether this node's last request to the directory failed.
-func (d *DirectoryProvider) Unavailable() bool { return d.unavailable.Load() }
+// userCheck is what the checks on this node have learned about a user.
+type userCheck struct {
+	checked   time.Time // of the last result
+	confirmed time.Time // of the last result that confirmed the user's access
+	missing   bool      // in the last result
+}
 
 func (d *DirectoryProvider) issuer() string { return directoryIssuerPrefix + d.Name }
 
@@ -82,16 +110,6 @@ func (p *Manager) directoryOf(tenant string) *DirectoryProvider {
 		return p.directories[i]
 	}
 	return nil
-}
-
-// noteDirectoryResult records the outcome of a request to a directory, and logs the start and end of an outage.
-func (p *Manager) noteDirectoryResult(d *DirectoryProvider, err error) {
-	switch was := d.unavailable.Swap(err != nil); {
-	case err != nil && !was:
-		p.log.Warn("directory is unavailable", "provider", d.Name, "error", err)
-	case err == nil && was:
-		p.log.Info("directory is available again", "provider", d.Name)
-	}
 }
 
 // FoldName returns the form in which directory user names are compared: without differences in case, Unicode

@@ -18,7 +18,7 @@ import (
 
 // accountAttributes are read from each user's entry. Servers ignore those that they do not know.
 var accountAttributes = []string{
-	"displayName", "cn", "mail", "uid",
+	"displayName", "cn", "mail", "uid", "x500UniqueIdentifier",
 	"userAccountControl", "accountExpires", "objectSid", "primaryGroupID", principalNameAttribute, // Active Directory
 	"pwdAccountLockedTime", "pwdFailureTime", "pwdStartTime", "pwdEndTime", // OpenLDAP's password policy overlay
 	"shadowExpire",                            // RFC 2307
@@ -26,10 +26,10 @@ var accountAttributes = []string{
 }
 
 const (
-	accountDisable = 0x2             // the ACCOUNTDISABLE flag of userAccountControl
-	fileTimeEpoch  = 11_644_473_600  // seconds from 1601, where accountExpires starts, to 1970
-	fileTimeTicks  = 10_000_000      // units of accountExpires per second
-	permanentLock  = "000001010000Z" // the pwdAccountLockedTime that only an administrator can remove
+	accountDisable = 0x2            // the ACCOUNTDISABLE flag of userAccountControl
+	fileTimeEpoch  = 11_644_473_600 // seconds from 1601, where accountExpires starts, to 1970
+	fileTimeTicks  = 10_000_000     // units of accountExpires per second
+	permanentLock  = "00000101"     // the date of a pwdAccountLockedTime that only an administrator can remove
 	secondsPerDay  = 24 * 60 * 60
 	maxIDBytes     = 127
 	// binaryPrefix marks a subject that is the hex form of an ID such as objectGUID.
@@ -38,17 +38,17 @@ const (
 
 // userOf returns the user that an entry describes, without roles.
 func (c *Config) userOf(e *goldap.Entry, now time.Time) iam.DirectoryUser {
-	value := e.GetEqualFoldAttributeValue
+	value := func(attribute string) string { return valueOf(e, attribute) }
 	user := iam.DirectoryUser{DisplayName: cmp.Or(value("displayName"), value("cn")), Email: value("mail")}
 	for _, attribute := range c.NameAttributes {
 		user.Name = cmp.Or(user.Name, value(attribute))
 	}
-	ids := e.GetEqualFoldAttributeValues(c.IDAttribute)
+	ids := valuesOf(e, c.IDAttribute)
 	if len(ids) != 1 || ids[0] == "" || len(ids[0]) > maxIDBytes || c.ActiveDirectory && value("userAccountControl") == "" {
 		user.Denied = causeAttributes
 		return user
 	}
-	user.Subject, user.Denied = c.subjectOf(ids[0]), accountStatus(value, now)
+	user.Subject, user.Denied = c.subjectOf(ids[0]), accountStatus(e, now)
 	return user
 }
 
@@ -72,7 +72,8 @@ func idOf(subject string) string {
 
 // accountStatus returns why an account may not be used, or "". A lockout after wrong passwords does not count: the
 // server enforces it on binds, and revoking sessions for it would let anyone log a user out.
-func accountStatus(value func(attribute string) string, now time.Time) fault.Cause {
+func accountStatus(e *goldap.Entry, now time.Time) fault.Cause {
+	value := func(attribute string) string { return valueOf(e, attribute) }
 	unreadable := false
 	number := func(attribute string, absent int64) int64 {
 		if value(attribute) == "" {
@@ -92,8 +93,8 @@ func accountStatus(value func(attribute string) string, now time.Time) fault.Cau
 		return !t.After(now)
 	}
 	lock := value("pwdAccountLockedTime")
-	disabled := number("userAccountControl", 0)&accountDisable != 0 || strings.EqualFold(value("nsAccountLock"), "true") ||
-		lock == permanentLock || lock != "" && value("pwdFailureTime") == ""
+	disabled := number("userAccountControl", 0)&accountDisable != 0 || hasValue(e, "nsAccountLock", "true") ||
+		strings.HasPrefix(lock, permanentLock) || lock != "" && value("pwdFailureTime") == ""
 	ticks, days := number("accountExpires", 0), number("shadowExpire", -1)
 	expired := ticks > 0 && ticks/fileTimeTicks-fileTimeEpoch <= now.Unix() ||
 		days >= 0 && days <= now.Unix()/secondsPerDay ||

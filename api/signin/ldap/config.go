@@ -17,6 +17,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 )
@@ -51,6 +52,8 @@ type Config struct {
 	RoleMapping  map[string][]string
 	DefaultRoles []string
 	Timeout      time.Duration // optional
+	// OutageGrace is how long the members of a mapped group keep its roles once it is missing or unreadable.
+	OutageGrace time.Duration
 }
 
 func (c Config) withDefaults() Config {
@@ -121,10 +124,11 @@ func (c Config) Problems() (list []error) {
 	if len(c.RoleMapping) == 0 && len(c.DefaultRoles) == 0 {
 		bad("role_mapping: no user could log in; map a group to a role, or set default_roles")
 	}
-	base, baseErr := foldDN(c.GroupBaseDN)
+	base, baseErr := foldDNWith(c.GroupBaseDN, iam.FoldName)
 	for _, group := range slices.Sorted(maps.Keys(c.RoleMapping)) {
 		checkDN("role_mapping", group)
-		if dn, err := foldDN(group); err == nil && baseErr == nil && !strings.HasSuffix(","+dn, ","+base) {
+		dn, err := foldDNWith(group, iam.FoldName)
+		if err == nil && baseErr == nil && !strings.HasSuffix(","+dn, ","+base) {
 			bad("role_mapping: the group %q is not under %q; set group_base_dn to an entry above all groups",
 				group, c.GroupBaseDN)
 		}
@@ -154,23 +158,6 @@ func parseServer(text string) (server, bool) {
 	number, err := strconv.ParseUint(port, 10, 16)
 	s := server{url: text, host: u.Hostname(), address: net.JoinHostPort(u.Hostname(), port), startTLS: u.Scheme == "ldap"}
 	return s, known && err == nil && number > 0
-}
-
-// foldDN returns a form of a DN that is the same for all spellings of its case, spacing and escapes.
-func foldDN(text string) (string, error) {
-	dn, err := goldap.ParseDN(text)
-	if err != nil {
-		return "", err
-	}
-	if len(dn.RDNs) == 0 {
-		return "", fmt.Errorf("the DN %q is empty", text)
-	}
-	for _, rdn := range dn.RDNs {
-		for _, a := range rdn.Attributes {
-			a.Value = strings.ToLower(a.Value)
-		}
-	}
-	return dn.String(), nil
 }
 
 func toRoles(names []string) (roles []directory.Role) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	goldap "github.com/go-ldap/ldap/v3"
@@ -17,6 +18,8 @@ import (
 // conn is a TLS connection to one server. It is not safe for concurrent use.
 type conn struct {
 	cfg      *Config
+	server   server
+	roots    *x509.CertPool
 	raw      net.Conn
 	ldap     *goldap.Conn
 	password secret.Bytes // of the service account
@@ -36,8 +39,8 @@ func (d *Directory) withServer(ctx context.Context, first int, work func(*conn) 
 	var errs []error
 	for i := range d.servers {
 		at := (first + i) % len(d.servers)
-		c := &conn{cfg: &d.cfg, password: password}
-		err := c.run(ctx, d.servers[at], roots, work)
+		c := &conn{cfg: &d.cfg, server: d.servers[at], roots: roots, password: password}
+		err := c.run(ctx, work)
 		if err == nil {
 			d.preferred.Store(int64(at))
 			return nil
@@ -51,14 +54,20 @@ func (d *Directory) withServer(ctx context.Context, first int, work func(*conn) 
 	return errors.Join(errs...)
 }
 
+// sibling returns an unconnected conn for the same server.
+func (c *conn) sibling() *conn {
+	return &conn{cfg: c.cfg, server: c.server, roots: c.roots, password: c.password}
+}
+
 // run connects to a server, calls work and closes the connection.
-func (c *conn) run(ctx context.Context, s server, roots *x509.CertPool, work func(*conn) error) (err error) {
+func (c *conn) run(ctx context.Context, work func(*conn) error) (err error) {
+	s := c.server
 	if c.raw, err = (&net.Dialer{Timeout: c.cfg.Timeout}).DialContext(ctx, "tcp", s.address); err != nil {
 		return err
 	}
 	defer func() { _ = c.raw.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = c.raw.Close() })()
-	config := &tls.Config{ServerName: s.host, RootCAs: roots, MinVersion: tls.VersionTLS12}
+	config := &tls.Config{ServerName: s.host, RootCAs: c.roots, MinVersion: tls.VersionTLS12}
 	c.extendDeadline()
 	transport := c.raw
 	if !s.startTLS {
@@ -105,7 +114,7 @@ func (c *conn) bindService() error {
 // checkBases verifies that the service account can read the search bases. Otherwise a server that has lost its data or
 // the account's permissions would appear to report that every user was deleted.
 func (c *conn) checkBases() error {
-	for _, base := range []string{c.cfg.BaseDN, c.cfg.GroupBaseDN} {
+	for _, base := range slices.Compact([]string{c.cfg.BaseDN, c.cfg.GroupBaseDN}) {
 		entries, err := c.search(base, goldap.ScopeBaseObject, "(objectClass=*)", 1, noAttributes)
 		if err != nil {
 			return err
@@ -138,6 +147,14 @@ func (c *conn) search(base string, scope int, filter string, limit int, attribut
 		return nil, fmt.Errorf("search under %q: %w", base, err)
 	}
 	return result.Entries, nil
+}
+
+// isRefusal reports whether a working server has rejected one request, as opposed to being unreachable or overloaded.
+// Servers differ in their result codes; lldap, for example, rejects a bind to an unknown DN as a naming violation.
+func isRefusal(err error) bool {
+	e, ok := errors.AsType[*goldap.Error](err)
+	return ok && e.ResultCode <= goldap.LDAPResultOther && e.ResultCode != goldap.LDAPResultBusy &&
+		e.ResultCode != goldap.LDAPResultUnavailable
 }
 
 // equals returns a filter that matches a value literally.

@@ -13,18 +13,18 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
 )
 
 // Audit causes for a user whom the directory denies. See appliance/docs/operate/ldap.md.
 const (
-	causeUser       fault.Cause = "user"             // no entry matches
-	causePassword   fault.Cause = "password"         // the directory rejected the bind
-	causeAmbiguous  fault.Cause = "ambiguous"        // several entries match
-	causeDisabled   fault.Cause = "account-disabled" // the entry is disabled
-	causeExpired    fault.Cause = "account-expired"  // the entry is outside its validity period
-	causeAttributes fault.Cause = "attributes"       // the entry's ID or status cannot be read
-	causeGroups     fault.Cause = "groups"           // the groups exceed maxGroups or maxDepth
+	causeUser       = iam.CauseNoEntry
+	causeAttributes = iam.CauseAttributes
+
+	causePassword  fault.Cause = "password"         // the directory rejected the bind
+	causeAmbiguous fault.Cause = "ambiguous"        // several entries match
+	causeDisabled  fault.Cause = "account-disabled" // the entry is disabled
+	causeExpired   fault.Cause = "account-expired"  // the entry is outside its validity period
+	causeGroups    fault.Cause = "groups"           // the groups exceed maxGroups or maxDepth
 )
 
 // maxLogins limits the connections that concurrent logins hold.
@@ -34,9 +34,10 @@ const maxLogins = 32
 type Directory struct {
 	cfg       Config
 	servers   []server
-	roles     map[string][]directory.Role // by folded group DN
-	logins    chan struct{}               // semaphore
-	preferred atomic.Int64                // index of the server that a login tries first
+	mapping   mapping
+	problems  atomic.Pointer[[]string] // of the last lookup
+	logins    chan struct{}            // semaphore
+	preferred atomic.Int64             // index of the server that a login tries first
 }
 
 // New validates the configuration and returns a Directory. It contacts no server, so an outage does not prevent a node
@@ -45,17 +46,11 @@ func New(c Config) (*Directory, error) {
 	if err := errors.Join(c.Problems()...); err != nil {
 		return nil, err
 	}
-	d := &Directory{cfg: c.withDefaults(), roles: map[string][]directory.Role{}, logins: make(chan struct{}, maxLogins)}
+	d := &Directory{cfg: c.withDefaults(), logins: make(chan struct{}, maxLogins)}
+	d.mapping.seen = map[membership]time.Time{}
 	for _, text := range c.URLs {
 		s, _ := parseServer(text)
 		d.servers = append(d.servers, s)
-	}
-	for group, roles := range c.RoleMapping {
-		dn, err := foldDN(group)
-		if err != nil {
-			return nil, err
-		}
-		d.roles[dn] = append(d.roles[dn], toRoles(roles)...)
 	}
 	return d, nil
 }
@@ -75,7 +70,9 @@ func (d *Directory) Authenticate(ctx context.Context, name string, password []by
 	}
 	var user iam.DirectoryUser
 	err := d.withServer(ctx, int(d.preferred.Load()), func(c *conn) (err error) {
-		user, err = d.authenticate(c, name, password)
+		if user, err = d.authenticate(c, name, password); isRefusal(err) {
+			return fmt.Errorf("%w: %w", iam.ErrUserRefused, err)
+		}
 		return err
 	})
 	if err != nil {
@@ -86,7 +83,9 @@ func (d *Directory) Authenticate(ctx context.Context, name string, password []by
 
 func (d *Directory) authenticate(c *conn, name string, password []byte) (iam.DirectoryUser, error) {
 	entry, user, err := c.findByName(name)
-	if err != nil {
+	if goldap.IsErrorAnyOf(err, goldap.LDAPResultInvalidAttributeSyntax, goldap.LDAPResultInvalidDNSyntax) {
+		user.Denied = causeUser // no entry can have this name
+	} else if err != nil {
 		return user, err
 	}
 	// For a denied user, bind to an entry that does not exist, so that every failed login makes the same requests.
@@ -97,7 +96,7 @@ func (d *Directory) authenticate(c *conn, name string, password []byte) (iam.Dir
 	c.final = true
 	err = c.bind(dn, secret)
 	switch {
-	case err != nil && !goldap.IsErrorAnyOf(err, bindDenials...):
+	case err != nil && !isRefusal(err):
 		return user, fmt.Errorf("bind as the user: %w", err)
 	case user.Denied != "":
 		return user, nil
@@ -110,31 +109,6 @@ func (d *Directory) authenticate(c *conn, name string, password []byte) (iam.Dir
 	}
 	err = d.assignRoles(c, entry, &user)
 	return user, err
-}
-
-// bindDenials are the results with which servers reject a user's credentials, as opposed to failing.
-var bindDenials = []uint16{
-	goldap.LDAPResultInvalidCredentials, goldap.LDAPResultInappropriateAuthentication, goldap.LDAPResultNoSuchObject,
-	goldap.LDAPResultInsufficientAccessRights, goldap.LDAPResultUnwillingToPerform, goldap.LDAPResultConstraintViolation,
-}
-
-// Lookup implements iam.Directory. It starts at the first server, so that logins return to a server that has recovered.
-func (d *Directory) Lookup(ctx context.Context, subjects []string) ([]iam.DirectoryUser, error) {
-	var users []iam.DirectoryUser
-	err := d.withServer(ctx, 0, func(c *conn) error {
-		for _, subject := range subjects[len(users):] {
-			entry, user, err := c.findUser(equals(d.cfg.IDAttribute, idOf(subject)))
-			if err == nil && user.Denied == "" {
-				err = d.assignRoles(c, entry, &user)
-			}
-			if err != nil {
-				return err
-			}
-			users = append(users, user)
-		}
-		return nil
-	})
-	return users, err
 }
 
 // findUser returns the only user who matches a filter. The entry is nil if there is none or more than one.

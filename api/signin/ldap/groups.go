@@ -3,7 +3,6 @@ package ldap
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +23,7 @@ const (
 
 // assignRoles sets a user's roles from their groups, or denies the user if the groups exceed the limits.
 func (d *Directory) assignRoles(c *conn, entry *goldap.Entry, user *iam.DirectoryUser) error {
-	if len(d.roles) > 0 {
+	if len(d.cfg.RoleMapping) > 0 {
 		groups, err := c.groupsOf(entry)
 		if errors.Is(err, errTooMany) {
 			user.Denied = causeGroups
@@ -33,8 +32,12 @@ func (d *Directory) assignRoles(c *conn, entry *goldap.Entry, user *iam.Director
 		if err != nil {
 			return err
 		}
-		for dn := range groups {
-			user.Roles = append(user.Roles, d.roles[dn]...)
+		var mapped []string
+		if mapped, user.Presumed, err = d.mappedGroups(c, user.Subject, groups); err != nil {
+			return err
+		}
+		for _, group := range mapped {
+			user.Roles = append(user.Roles, toRoles(d.cfg.RoleMapping[group])...)
 		}
 	}
 	if len(user.Roles) == 0 {
@@ -60,8 +63,8 @@ func (c *conn) groupsOf(user *goldap.Entry) (map[string]bool, error) {
 			}
 			for _, group := range entries {
 				dn, err := foldDN(group.DN)
-				if err != nil {
-					return nil, fmt.Errorf("the server returned the invalid DN %q: %w", group.DN, err)
+				if err != nil { // such a group cannot be mapped, but can be nested in one that is
+					dn = group.DN
 				}
 				if groups[dn] { // a cycle, or a second path to the same group
 					continue
@@ -86,19 +89,23 @@ func (c *conn) memberFilter(dn string) string {
 	return equals("member", dn) + equals("uniqueMember", dn)
 }
 
-// implicitMemberFilter matches a user's groups that do not list the user's DN: the primary group in Active Directory,
-// and POSIX groups elsewhere.
+// implicitMemberFilter matches a user's groups that do not list the user's plain DN: the primary group in Active
+// Directory, and elsewhere POSIX groups and those that add a unique identifier to the DN.
 func (c *conn) implicitMemberFilter(user *goldap.Entry) string {
 	if !c.cfg.ActiveDirectory {
-		if uid := user.GetEqualFoldAttributeValues("uid"); len(uid) == 1 {
-			return equals("memberUid", uid[0])
+		var filter strings.Builder
+		for _, uid := range valuesOf(user, "uid") {
+			filter.WriteString(equals("memberUid", uid))
 		}
-		return ""
+		for _, id := range valuesOf(user, "x500UniqueIdentifier") { // RFC 4517 section 3.3.21
+			filter.WriteString(equals("uniqueMember", user.DN+"#"+id))
+		}
+		return filter.String()
 	}
 	// The group's SID is the user's SID with the last four bytes, the relative ID, replaced.
 	const ridBytes = 4
-	sid := user.GetEqualFoldRawAttributeValue("objectSid")
-	rid, err := strconv.ParseUint(user.GetEqualFoldAttributeValue("primaryGroupID"), 10, 32)
+	sid := []byte(valueOf(user, "objectSid"))
+	rid, err := strconv.ParseUint(valueOf(user, "primaryGroupID"), 10, 32)
 	if err != nil || len(sid) <= ridBytes {
 		return ""
 	}

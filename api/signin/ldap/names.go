@@ -60,7 +60,7 @@ func (c *Config) accountName(name string) (account string, ok bool) {
 func (c *Config) hasName(entry *goldap.Entry, name string) bool {
 	var names []string
 	for _, attribute := range c.NameAttributes {
-		names = append(names, entry.GetEqualFoldAttributeValues(attribute)...)
+		names = append(names, valuesOf(entry, attribute)...)
 	}
 	if c.usesAccountNames() {
 		names = append(names, qualifiedNames(entry)...)
@@ -74,16 +74,16 @@ func qualifiedNames(entry *goldap.Entry) []string {
 	var labels []string
 	if dn, err := goldap.ParseDN(entry.DN); err == nil {
 		for _, rdn := range dn.RDNs {
-			if len(rdn.Attributes) == 1 && strings.EqualFold(rdn.Attributes[0].Type, "dc") {
+			if len(rdn.Attributes) == 1 && attributeType(rdn.Attributes[0].Type) == "dc" {
 				labels = append(labels, rdn.Attributes[0].Value)
 			}
 		}
 	}
-	account := entry.GetEqualFoldAttributeValue(accountNameAttribute)
+	account := valueOf(entry, accountNameAttribute)
 	if account == "" || len(labels) == 0 {
 		return nil
 	}
-	downLevel := entry.GetEqualFoldAttributeValue(principalNameAttribute)
+	downLevel := valueOf(entry, principalNameAttribute)
 	if downLevel == "" {
 		downLevel = labels[0] + `\` + account
 	}

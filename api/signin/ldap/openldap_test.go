@@ -160,7 +160,7 @@ func TestAccountChanges(t *testing.T) {
 		attribute, value string
 		want             fault.Cause
 	}{
-		{"pwdAccountLockedTime", permanentLock, causeDisabled},
+		{"pwdAccountLockedTime", "000001010000Z", causeDisabled},
 		{"pwdEndTime", "20200101000000Z", causeExpired},
 		{"shadowExpire", "1", causeExpired},
 	} {

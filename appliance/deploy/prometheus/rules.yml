@@ -406,6 +406,22 @@ groups:
           summary: "A node cannot use an LDAP directory"
           description: "Directory users cannot log in on this node, and lose their sessions after outage_grace. See the node's log."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedirectoryunavailable
+      - alert: CryptoServeDirectoryMisconfigured
+        expr: cryptoserve_finding{code="directory-misconfigured"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The tenant, a mapped group or the users of an LDAP directory cannot be found"
+          description: "Users may lose roles or be unable to log in. The node's log names the setting."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedirectorymisconfigured
+      - alert: CryptoServeDirectoryCheckIncomplete
+        expr: cryptoserve_finding{code="directory-check-incomplete"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A check of an LDAP directory did not cover every user"
+          description: "Removals and role changes may take effect late. See the node's log."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedirectorycheckincomplete
       - alert: CryptoServeClockSkew
         expr: cryptoserve_finding{code="clock-skew"} == 1
         for: 5m

@@ -43,6 +43,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-blocked"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-mode-mismatch"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-unavailable"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-misconfigured"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-check-incomplete"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-skew"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-untrusted"}', values: '1x15'}
     promql_expr_test:
@@ -87,6 +89,8 @@ tests:
           - {labels: '{alertname="CryptoServeFIPSBlocked"}', value: 1}
           - {labels: '{alertname="CryptoServeFIPSModeMismatch"}', value: 1}
           - {labels: '{alertname="CryptoServeDirectoryUnavailable"}', value: 1}
+          - {labels: '{alertname="CryptoServeDirectoryMisconfigured"}', value: 1}
+          - {labels: '{alertname="CryptoServeDirectoryCheckIncomplete"}', value: 1}
           - {labels: '{alertname="CryptoServeClockSkew"}', value: 1}
           - {labels: '{alertname="CryptoServeClockUntrusted"}', value: 1}
   - name: new keys get time for their triggered backup
@@ -143,6 +147,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-blocked"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-mode-mismatch"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-unavailable"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-misconfigured"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-check-incomplete"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-skew"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-untrusted"}', values: '0x60'}
       - {series: 'up{job="cryptoserve", instance="a"}', values: '1x60'}

@@ -31,10 +31,11 @@ func TestLDAP(t *testing.T) {
 	provider := slapd.ProviderYAML() + "    check_interval: 1s\n    timeout: 10s\n"
 	d := serve(t, dir, signInSection.FindString(string(raw)), provider)
 	const loginPath, me = "/api/v1/auth/login", "/api/v1/session"
-	unavailable := func() bool {
+	reports := func(code string) bool {
 		s := requestOK[wire.State](d.as(""), http.MethodGet, "/health/state", nil)
-		return slices.ContainsFunc(s.Reasons, func(r wire.Reason) bool { return r.Code == "directory-unavailable" })
+		return slices.ContainsFunc(s.Reasons, func(r wire.Reason) bool { return r.Code == code })
 	}
+	unavailable := func() bool { return reports("directory-unavailable") }
 
 	resp, text := browse(t, d, "").signIn(url.Values{"username": {"alice"}, "password": {ldaptest.Password}})
 	if len(resp.Cookies()) != 1 {
@@ -46,6 +47,12 @@ func TestLDAP(t *testing.T) {
 	if u := session.User; u.Name != "bob" || !slices.Equal(u.Roles, []string{"admin"}) {
 		t.Errorf("logged in as %+v", u)
 	}
+	slapd.Hide("dn.children=" + ldaptest.People)
+	waitFor(t, "the loss of all users", func() bool { return reports("directory-misconfigured") && unavailable() })
+	slapd.Hide()
+	waitFor(t, "the return of the users", func() bool { return !reports("directory-misconfigured") && !unavailable() })
+	requestOK[wire.User](d.with(session.Token), http.MethodGet, "/api/v1/users/"+session.User.ID, nil)
+
 	slapd.Set(bob, "pwdAccountLockedTime", "000001010000Z")
 	waitFor(t, "the revocation of the disabled user's session", func() bool {
 		status, _, _ := d.with(session.Token).do(http.MethodGet, me, nil)

@@ -40,6 +40,7 @@ include %[2]s/etc/ldap/schema/nis.schema
 modulepath %[2]s/usr/lib/ldap
 moduleload back_mdb
 moduleload ppolicy
+moduleload retcode
 TLSCertificateFile %[1]s/server.pem
 TLSCertificateKeyFile %[1]s/server.key
 # Like Active Directory, accept a name with an empty password as an anonymous bind.
@@ -51,6 +52,7 @@ directory %[1]s
 suffix "` + Base + `"
 rootdn "` + root + `"
 rootpw "` + ServicePassword + `"
+include %[1]s/extra.conf
 access to attrs=userPassword by anonymous auth
 access to * by dn.exact="` + Service + `" read by anonymous auth
 overlay ppolicy
@@ -84,7 +86,7 @@ func Start(tb testing.TB) *Server {
 	must(tb, os.WriteFile(s.PasswordFile, []byte(ServicePassword+"\n"), 0o600))
 	must(tb, os.WriteFile(filepath.Join(dir, "slapd.conf"), fmt.Appendf(nil, slapdConfig, dir, servers), 0o600))
 	tb.Cleanup(s.Stop)
-	s.Resume()
+	s.Reconfigure()
 	s.Add(Base, "objectClass: dcObject", "objectClass: organization", "o: Example")
 	s.Add(People, "objectClass: organizationalUnit")
 	s.Add(Groups, "objectClass: organizationalUnit")
@@ -134,6 +136,25 @@ func (s *Server) Resume() {
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
+}
+
+// Hide restarts the server with access rules that hide the targets from the service account, such as "attrs=member".
+// The rules replace those of earlier calls.
+func (s *Server) Hide(targets ...string) {
+	s.tb.Helper()
+	var rules []string
+	for _, target := range targets {
+		rules = append(rules, "access to "+target+" by anonymous auth")
+	}
+	s.Reconfigure(rules...)
+}
+
+// Reconfigure restarts the server with further directives for its database, which replace those of earlier calls.
+func (s *Server) Reconfigure(directives ...string) {
+	s.tb.Helper()
+	s.Stop()
+	must(s.tb, os.WriteFile(filepath.Join(s.dir, "extra.conf"), []byte(strings.Join(directives, "\n")+"\n"), 0o600))
+	s.Resume()
 }
 
 // Stop stops the server if it is running.
