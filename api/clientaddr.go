@@ -74,7 +74,7 @@ func (s *Server) publicHost(r *http.Request) string {
 	if err != nil {
 		forwarded = new(url.URL)
 	}
-	base, err := url.Parse(cmp.Or(s.passkeyOrigin(), s.config.BaseURL))
+	base, err := url.Parse(cmp.Or(s.passkeyOrigin(), s.signIn.Load().BaseURL))
 	if err == nil && base.Host != "" && (forwarded.Host == "" || strings.EqualFold(forwarded.Hostname(), base.Hostname())) {
 		return base.Host
 	}

@@ -218,7 +218,7 @@ func (x *exchange) preauthorize(ctx context.Context) error {
 	if err := x.server.config.Engine.Preauthorize(ctx, &x.call, x.route.action); err != nil || x.route.adapted == nil {
 		return err
 	}
-	return x.server.vault.Preauthorize(ctx, x.route.adapted, &x.vault.Params, &x.call)
+	return x.route.adapter.Preauthorize(ctx, x.route.adapted, &x.vault.Params, &x.call)
 }
 
 func (x *exchange) hasCredential() bool {
@@ -390,7 +390,7 @@ func (x *exchange) setCommonHeaders(h http.Header, id []string) {
 	h["X-Content-Type-Options"] = conn.NoSniff
 	id[0] = x.call.RequestID
 	h["X-Request-Id"] = id
-	if x.server.draining.Load() {
+	if x.server.draining.Load() || x.server.hasPreviousTLS(x.r) {
 		h["Connection"] = connectionClose
 	}
 }

@@ -44,10 +44,10 @@ type kmipPort struct {
 	stats                   map[string]*routeStats // by operation
 }
 
-func newKMIPPort(s *Server) *kmipPort {
+func newKMIPPort(s *Server, settings *KMIPConfig) *kmipPort {
 	c := &s.config
 	p := &kmipPort{
-		server: s, handler: kmip.New(kmip.Config{Engine: c.Engine, Now: c.Now, Version: c.KMIP.Version}),
+		server: s, handler: kmip.New(kmip.Config{Engine: c.Engine, Now: c.Now, Version: settings.Version}),
 		handshakes: quota.NewPool(quota.KMIPHandshakes()), connections: quota.NewPool(quota.KMIPConnections()),
 		stats: map[string]*routeStats{otherOperation: newRouteStats()},
 	}
@@ -55,27 +55,30 @@ func newKMIPPort(s *Server) *kmipPort {
 		p.stats[operation] = newRouteStats()
 	}
 	p.transport = transport.New(transport.Config{
-		Handler: p, TLS: c.KMIP.TLS, Handshakes: p.handshakes, Connections: p.connections, Memory: s.memory,
+		Handler: p, TLS: settings.TLS, Handshakes: p.handshakes, Connections: p.connections, Memory: s.memory,
 		ProxyProtocol: c.ProxyProtocol, Log: c.Log,
 	})
 	return p
 }
 
-// ServeKMIP accepts KMIP connections on l and closes l before returning. It returns nil after Shutdown is called.
+// ServeKMIP accepts KMIP connections on l and closes l before returning. It returns nil after Shutdown is called
+// or KMIP is disabled. If the caller closes l, the connections stay open and the error is net.ErrClosed.
 func (s *Server) ServeKMIP(l net.Listener) error {
-	if s.kmip == nil {
+	p := s.kmip.Load()
+	if p == nil {
 		return errors.Join(errors.New("api: Config.KMIP is not set"), l.Close())
 	}
-	return s.kmip.transport.Serve(l)
+	return p.transport.Serve(l)
 }
 
 // shutdownKMIP starts to drain the KMIP port, and returns a function that waits for the result.
 func (s *Server) shutdownKMIP(ctx context.Context) (wait func() error) {
-	if s.kmip == nil {
+	p := s.kmip.Load()
+	if p == nil {
 		return func() error { return nil }
 	}
 	result := make(chan error, 1)
-	go func() { result <- s.kmip.transport.Shutdown(ctx) }()
+	go func() { result <- p.transport.Shutdown(ctx) }()
 	return func() error { return <-result }
 }
 
@@ -87,13 +90,14 @@ type KMIPTraffic struct {
 
 // KMIPTraffic returns the statistics of the KMIP port, which are empty if it is disabled.
 func (s *Server) KMIPTraffic() (t KMIPTraffic) {
-	if s.kmip == nil {
+	p := s.kmip.Load()
+	if p == nil {
 		return t
 	}
-	for operation, stats := range s.kmip.stats {
+	for operation, stats := range p.stats {
 		t.Operations = append(t.Operations, stats.snapshot("", operation))
 	}
-	t.Connections = s.kmip.transport.Attempts()
+	t.Connections = p.transport.Attempts()
 	return t
 }
 

@@ -38,18 +38,20 @@ func passkeyRoutes(l Limits) []route {
 
 // relyingParty returns the WebAuthn relying party, or an error if passkeys are disabled.
 func (s *Server) relyingParty() (*passkey.RelyingParty, error) {
-	if s.config.Passkeys == nil {
+	party := s.signIn.Load().Passkeys
+	if party == nil {
 		return nil, iam.ErrNoPasskeys
 	}
-	return s.config.Passkeys, nil
+	return party, nil
 }
 
 // passkeyOrigin returns the origin for which passkeys are valid, or the empty string if they are disabled.
 func (s *Server) passkeyOrigin() string {
-	if s.config.Passkeys == nil {
+	party := s.signIn.Load().Passkeys
+	if party == nil {
 		return ""
 	}
-	return s.config.Passkeys.Origin()
+	return party.Origin()
 }
 
 // respondCeremony starts a WebAuthn ceremony by calling the "begin" callback, and responds with the ceremony's options

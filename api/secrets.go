@@ -43,7 +43,7 @@ func (s *Server) listSecretStores(x *exchange) error {
 }
 
 func (s *Server) createSecretStore(x *exchange, in *wire.CreateSecretStoreRequest) error {
-	if v := s.config.Vault; v != nil && slices.Contains(v.TransitMounts, in.Name) {
+	if v := s.vault.Load(); v != nil && slices.Contains(v.TransitMounts, in.Name) {
 		return codec.InvalidField("name", "is reserved for a transit mount, which would hide the store; choose another name")
 	}
 	store, err := s.config.Engine.CreateSecretStore(x.r.Context(), &x.call, in.Name)

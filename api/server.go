@@ -23,7 +23,6 @@ import (
 	"cryptoserve/api/internal/conn"
 	"cryptoserve/api/passkey"
 	"cryptoserve/api/spool"
-	"cryptoserve/api/vault"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
@@ -190,9 +189,11 @@ type Server struct {
 	proxies     atomic.Pointer[trustedProxies]
 	pages       http.Handler // nil if there is no console
 
-	vault       *vault.Adapter // nil if disabled
-	vaultRoutes []route        // indexed like vault.Routes()
-	kmip        *kmipPort      // nil if disabled
+	// Settings that can change while the server runs. See live.go.
+	vault  atomic.Pointer[vaultAPI] // nil if disabled
+	kmip   atomic.Pointer[kmipPort] // nil if disabled
+	signIn atomic.Pointer[SignInConfig]
+	tls    atomic.Pointer[tls.Config] // nil until SetTLS is called
 
 	// Resource quotas.
 	connections, memory, streams, spoolQuota *quota.Pool
@@ -227,12 +228,8 @@ func New(c Config) (*Server, error) {
 		c.Now = time.Now
 	}
 	c.Limits = c.Limits.withDefaults()
-	if l := c.Limits; min(l.CryptoBodyBytes, l.ImportBodyBytes, l.BodyBytes) < 0 ||
-		min(l.HeaderBytes, l.HTTP2Streams, l.Connections, l.Streams) < 0 {
-		return nil, errors.New("api: Config.Limits has a negative size")
-	}
-	if l := c.Limits; l.RequestMemory < max(l.CryptoBodyBytes, l.ImportBodyBytes, l.BodyBytes)+quota.RequestBytes {
-		return nil, errors.New("api: Config.Limits.RequestMemory is too small for the largest allowed request body")
+	if err := c.Limits.validate(); err != nil {
+		return nil, err
 	}
 	table := routes(c.Limits)
 	for i := range table {
@@ -272,12 +269,9 @@ func New(c Config) (*Server, error) {
 	}
 	s.exchanges.New = func() any { return new(exchange) }
 	s.router = s.newRouter()
-	if c.Vault != nil {
-		s.enableVault()
-	}
-	if c.KMIP != nil {
-		s.kmip = newKMIPPort(s)
-	}
+	s.SetVault(c.Vault)
+	s.SetKMIP(c.KMIP)
+	s.SetSignIn(SignInConfig{SignIn: c.SignIn, Rules: c.Rules, Passkeys: c.Passkeys, BaseURL: c.BaseURL})
 	if c.Pages != nil {
 		if s.pages, err = c.Pages(http.HandlerFunc(s.dispatch)); err != nil {
 			return nil, fmt.Errorf("api: %w", err)
@@ -285,7 +279,7 @@ func New(c Config) (*Server, error) {
 	}
 	s.http = &http.Server{
 		Handler:           http.HandlerFunc(s.serveHTTP),
-		TLSConfig:         c.TLS,
+		TLSConfig:         s.replaceableTLS(),
 		ReadHeaderTimeout: c.Limits.ReadHeaderTimeout,
 		ReadTimeout:       c.Limits.ReadTimeout,
 		WriteTimeout:      c.Limits.WriteTimeout,
@@ -306,6 +300,17 @@ func New(c Config) (*Server, error) {
 		DisableGeneralOptionsHandler: true,
 	}
 	return s, nil
+}
+
+func (l *Limits) validate() error {
+	if min(l.CryptoBodyBytes, l.ImportBodyBytes, l.BodyBytes) < 0 ||
+		min(l.HeaderBytes, l.HTTP2Streams, l.Connections, l.Streams) < 0 {
+		return errors.New("api: Config.Limits has a negative size")
+	}
+	if l.RequestMemory < max(l.CryptoBodyBytes, l.ImportBodyBytes, l.BodyBytes)+quota.RequestBytes {
+		return errors.New("api: Config.Limits.RequestMemory is too small for the largest allowed request body")
+	}
+	return nil
 }
 
 func (l Limits) withDefaults() Limits {
@@ -426,6 +431,7 @@ func (s *Server) connState(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		s.openConns.Add(1)
+		conn.From(c).TLS = s.tls.Load()
 	case http.StateClosed, http.StateHijacked:
 		if s.openConns.Add(-1) == 0 && s.draining.Load() {
 			select {

@@ -146,8 +146,8 @@ func (s *Server) listProviders(x *exchange) error {
 		return err
 	}
 	resp := wire.ProvidersResponse{Providers: []wire.Provider{}, PasskeyAddress: s.passkeyOrigin()}
-	if s.config.SignIn != nil {
-		for _, p := range s.config.SignIn.Providers() {
+	if sso := s.signIn.Load().SignIn; sso != nil {
+		for _, p := range sso.Providers() {
 			resp.Providers = append(resp.Providers, wire.Provider{
 				Name: p.Name, Preset: string(p.Preset), DisplayName: p.DisplayName, LoginPath: loginPath + p.Name,
 			})
@@ -169,10 +169,11 @@ func (s *Server) beginSignIn(x *exchange) error {
 	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rbac.BeginSignIn, provider); err != nil {
 		return err
 	}
-	if s.config.SignIn == nil {
+	settings := s.signIn.Load()
+	if settings.SignIn == nil {
 		return errProviderNotFound
 	}
-	to, state, err := s.config.SignIn.Begin(x.r.Context(), provider, options)
+	to, state, err := settings.SignIn.Begin(x.r.Context(), provider, options)
 	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rbac.BeginSignIn, provider, err); err != nil {
 		return err
 	}
@@ -212,20 +213,21 @@ func (s *Server) finishSignIn(x *exchange) error {
 	if err != nil {
 		return &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "invalid query string"}
 	}
-	if s.config.SignIn == nil {
+	settings := s.signIn.Load()
+	if settings.SignIn == nil {
 		return errInvalidCode
 	}
 	cookie := ""
 	if list := x.r.CookiesNamed(signin.CookieName); len(list) == 1 {
 		cookie = list[0].Value
 	}
-	found, to, err := s.config.SignIn.Finish(x.r.Context(), x.params.ByName("provider"), query, cookie)
+	found, to, err := settings.SignIn.Finish(x.r.Context(), x.params.ByName("provider"), query, cookie)
 	if err != nil {
 		return err
 	}
 	identity := &iam.Identity{
 		Provider: found.Provider, Tenant: found.Tenant, Issuer: found.Issuer, Subject: found.Subject,
-		Email: found.Email, Name: found.Name, Roles: parseRoles(found.Roles), Rules: s.config.Rules[found.Provider],
+		Email: found.Email, Name: found.Name, Roles: parseRoles(found.Roles), Rules: settings.Rules[found.Provider],
 	}
 	if hash, ok := auth.HashInvite(found.Invitation); ok {
 		identity.Invitation = &hash
@@ -245,7 +247,7 @@ func (s *Server) createDevice(x *exchange, in *wire.DeviceRequest) error {
 	if err != nil {
 		return err
 	}
-	base := s.config.BaseURL
+	base := s.signIn.Load().BaseURL
 	if base == "" {
 		base = "https://" + s.publicHost(x.r)
 	}

@@ -186,13 +186,16 @@ type Held struct {
 
 // Held returns the usage of the server's limited resources.
 func (s *Server) Held() []Held {
-	of := func(name string, p *quota.Pool) Held { return Held{name, p.Held(), p.Capacity} }
+	of := func(name string, p *quota.Pool) Held {
+		held, capacity := p.Usage()
+		return Held{name, held, capacity}
+	}
 	list := []Held{
 		of("connections", s.connections), of("request_memory_bytes", s.memory), of("streams", s.streams),
 		of("spool_bytes", s.spoolQuota),
 	}
-	if s.kmip != nil {
-		list = append(list, of("kmip_connections", s.kmip.connections), of("kmip_handshakes", s.kmip.handshakes))
+	if p := s.kmip.Load(); p != nil {
+		list = append(list, of("kmip_connections", p.connections), of("kmip_handshakes", p.handshakes))
 	}
 	return list
 }

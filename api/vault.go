@@ -24,21 +24,32 @@ var vaultDisabledRoute = route{
 	handle: func(*Server, *exchange) error { return vault.ErrDisabled },
 }
 
-// enableVault creates the adapter, and a route for each of its routes.
-func (s *Server) enableVault() {
-	c := &s.config
-	s.vault = vault.New(vault.Config{
-		Engine: c.Engine, Auth: c.Auth, TransitMounts: c.Vault.TransitMounts, Status: s.vaultStatus, Now: c.Now,
-		KeyTimeout: c.Limits.KeyTimeout,
-	})
-	for _, v := range s.vault.Routes() {
-		s.vaultRoutes = append(s.vaultRoutes, newVaultRoute(c.Limits, v))
-	}
+// vaultAPI is the adapter for one set of transit mounts.
+type vaultAPI struct {
+	*vault.Adapter
+	routes []route // indexed like Adapter.Routes
 }
 
-func newVaultRoute(l Limits, v *vault.Route) route {
+// newVaultAPI creates the adapter, and a route for each of its routes. It continues the statistics of previous, which
+// may be nil.
+func (s *Server) newVaultAPI(settings *VaultConfig, previous *vaultAPI) *vaultAPI {
+	c := &s.config
+	a := &vaultAPI{Adapter: vault.New(vault.Config{
+		Engine: c.Engine, Auth: c.Auth, TransitMounts: settings.TransitMounts, Status: s.vaultStatus, Now: c.Now,
+		KeyTimeout: c.Limits.KeyTimeout,
+	})}
+	for i, v := range a.Routes() {
+		a.routes = append(a.routes, newVaultRoute(c.Limits, a.Adapter, v))
+		if previous != nil {
+			a.routes[i].stats = previous.routes[i].stats
+		}
+	}
+	return a
+}
+
+func newVaultRoute(l Limits, a *vault.Adapter, v *vault.Route) route {
 	r := writeRoute(l, v.Method, "", v.Action, func(_ *Server, x *exchange) error { return x.serveVault(v) })
-	r.vault, r.adapted, r.query, r.secretResponse = true, v, true, true
+	r.vault, r.adapter, r.adapted, r.query, r.secretResponse = true, a, v, true, true
 	if !v.Unsupported {
 		r.path, r.stats = vault.Prefix+v.Path, newRouteStats()
 	}
@@ -73,15 +84,15 @@ func (s *Server) dispatchVault(w http.ResponseWriter, q *http.Request) bool {
 	if !vault.Owns(q.URL.Path) {
 		return false
 	}
-	fromClient := vault.FromClient(q.Header)
-	if s.vault == nil {
+	a, fromClient := s.vault.Load(), vault.FromClient(q.Header)
+	if a == nil {
 		if !fromClient || s.allowedMethods(canonicalPath(q.URL.Path)) != "" {
 			return false
 		}
 		s.serve(&vaultDisabledRoute, w, q, nil)
 		return true
 	}
-	v, params := s.vault.Match(q)
+	v, params := a.Match(q)
 	if !fromClient {
 		// If neither API supports the method on a native path, the native API reports that.
 		if native := s.allowedMethods(canonicalPath(q.URL.Path)); native != "" && (v.Unsupported || strings.Contains(native, q.Method)) {
@@ -90,7 +101,7 @@ func (s *Server) dispatchVault(w http.ResponseWriter, q *http.Request) bool {
 	}
 	x := s.exchanges.Get().(*exchange)
 	x.vault.Params = params
-	s.serveExchange(x, &s.vaultRoutes[v.Index], w, q, nil)
+	s.serveExchange(x, &a.routes[v.Index], w, q, nil)
 	return true
 }
 
@@ -114,7 +125,7 @@ func (x *exchange) serveVault(v *vault.Route) error {
 	if cap(x.body) > codec.MaxRetainedBytes {
 		r.ReleaseBody = x.releaseBody
 	}
-	err := x.server.vault.Serve(v, r, x.body)
+	err := x.route.adapter.Serve(v, r, x.body)
 	x.status, x.out = r.Status, r.Out
 	if err != nil {
 		clear(x.out)
@@ -143,9 +154,13 @@ func (q *vaultQuotas) Pace(out []byte) ([]byte, error) {
 
 // vaultTraffic returns the response statistics of the adapter's routes.
 func (s *Server) vaultTraffic() (list []Traffic) {
-	for i := range s.vaultRoutes {
-		if r := &s.vaultRoutes[i]; r.known() {
-			list = append(list, r.stats.snapshot(r.displayName(), s.vault.Routes()[i].Operation))
+	a := s.vault.Load()
+	if a == nil {
+		return nil
+	}
+	for i := range a.routes {
+		if r := &a.routes[i]; r.known() {
+			list = append(list, r.stats.snapshot(r.displayName(), a.Routes()[i].Operation))
 		}
 	}
 	return list

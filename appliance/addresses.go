@@ -21,13 +21,13 @@ func (n *node) logConfigProblems() {
 // watchAddresses keeps the warnings about this node's addresses up to date. It logs the first warnings about the
 // configuration.
 func (n *node) watchAddresses(ctx context.Context) {
-	for _, p := range n.cfg.Warnings(ctx) {
+	for _, p := range n.config().Warnings(ctx) {
 		n.log.Warn("questionable configuration setting", "problem", p.Error())
 	}
 	tick := time.NewTicker(addressCheckInterval)
 	defer tick.Stop()
 	for {
-		n.addressWarnings.Store(new(n.cfg.AddressWarnings(ctx)))
+		n.addressWarnings.Store(new(n.config().AddressWarnings(ctx)))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -58,26 +58,33 @@ func (n *node) peerRecord(from, user string) audit.Record {
 // startSinks starts forwarding the audit log to the configured collectors. Forwarding continues until the node closes,
 // even while the node is sealed. startSinks is idempotent.
 func (n *node) startSinks() error {
-	if len(n.cfg.Audit.Sinks) == 0 || n.sinks != nil {
+	n.live.mu.Lock()
+	defer n.live.mu.Unlock()
+	if n.live.sinks {
 		return nil
 	}
-	sinks, stop, err := auditing.StartSinks(&n.cfg, n.audit, n.identity.NodeID, n.log)
+	commit, err := n.sinks.Prepare(n.config(), n.audit, n.identity.NodeID, n.log)
 	if err != nil {
 		return err
 	}
-	n.sinks = sinks
-	n.onClose(closerFunc(func() error {
-		stop()
-		return nil
-	}))
+	commit()
+	n.live.sinks = true
+	n.onClose(&n.sinks)
 	return nil
 }
 
-// openRetention prepares the worker that compresses and deletes old audit log segments. It must be called after
-// startSinks.
+func (n *node) prepareSinks(next *Config) (commit, abort func(), err error) {
+	if !n.live.sinks {
+		return nil, nil, nil
+	}
+	commit, err = n.sinks.Prepare(next, n.audit, n.identity.NodeID, n.log)
+	return commit, nil, err
+}
+
+// openRetention prepares the worker that compresses and deletes old audit log segments.
 func (n *node) openRetention() (err error) {
 	n.retention, err = auditing.NewRetention(auditing.RetentionConfig{
-		Audit: n.audit, Key: n.hsm.NodeSigner(), Clock: n.clock, Engine: n.engine, Sinks: n.sinks, Log: n.log,
-	}, &n.cfg.Audit)
+		Audit: n.audit, Key: n.hsm.NodeSigner(), Clock: n.clock, Engine: n.engine, Sinks: &n.sinks, Log: n.log,
+	}, &n.config().Audit)
 	return err
 }

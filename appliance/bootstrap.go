@@ -42,13 +42,13 @@ type bootstrapState struct {
 // serveBootstrap serves the limited API of an unprovisioned or sealed node, until mode.done is closed or ctx is
 // canceled.
 func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrapState) (err error) {
-	certificate, err := pki.TemporaryCertificate(n.cfg.CertificateNames())
+	certificate, err := pki.TemporaryCertificate(n.config().CertificateNames())
 	if err != nil {
 		return err
 	}
 	certificates := &pki.BootstrapCertificates{Temporary: certificate}
-	certificates.SetDefault(n.cfg.ServerConfig().Default)
-	if err := certificates.Load(n.cfg.ServerConfig().Files); err != nil {
+	certificates.SetDefault(n.config().ServerConfig().Default)
+	if err := certificates.Load(n.config().ServerConfig().Files); err != nil {
 		n.log.Error("failed to load external API certificate; using temporary certificate", "error", err)
 	}
 	tlsConfig, proxyProtocol, err := n.transportSettings(certificates.GetCertificate)
@@ -59,7 +59,7 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 	server, err := api.NewClosed(api.ClosedConfig{
 		State: mode.state, Code: code, Setup: mode.setup, Unseal: mode.unseal, Log: n.log.With("part", "setup"),
 		Pages: mode.pages(certificate.Leaf, n.log),
-		TLS:   tlsConfig, ProxyProtocol: proxyProtocol, Vault: n.cfg.Vault.Enabled,
+		TLS:   tlsConfig, ProxyProtocol: proxyProtocol, Vault: n.config().Vault.Enabled,
 	})
 	if err != nil {
 		return err

@@ -136,7 +136,7 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 				return fmt.Errorf("%s: %w", devVaultTokenFile, err)
 			}
 		}
-		if n.kmipAddress == "" {
+		if n.kmipAddress() == "" {
 			n.printReady(out, address)
 			return nil
 		}
@@ -145,7 +145,7 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", devKMIPCertificateFile, err)
 		}
-		n.printReady(out, address+"\nkmip "+n.kmipAddress) // one write; scripts expect the ready line first
+		n.printReady(out, address+"\nkmip "+n.kmipAddress()) // one write; scripts expect the ready line first
 		return nil
 	})
 }

@@ -1,43 +1,55 @@
 package appliance
 
 import (
-	"context"
-	"fmt"
 	"net"
+	"sync"
 
 	"cryptoserve/api"
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/tlscheck"
 )
 
-// listenKMIP opens the sockets of the KMIP port, if it is enabled, and sets n.kmipAddress. Unlike the API port, it is
-// closed while the node is unprovisioned, sealed or restarting, so that clients try their next server.
-func (n *node) listenKMIP(ctx context.Context) ([]net.Listener, error) {
-	if n.cfg.KMIP.Listen == "" {
-		return nil, nil
+// prepareKMIP opens, moves or closes the KMIP port. A move keeps the open connections, because many clients never
+// reconnect. Unlike the API port, it is closed while the node is unprovisioned, sealed or restarting, so that clients
+// try their next server.
+func (n *node) prepareKMIP(next *Config) (commit, abort func(), err error) {
+	server := n.apiServer
+	return n.preparePort(&n.kmipPort, portChange{
+		key: "kmip.listen", address: next.KMIP.Listen,
+		switched: func() {
+			server.SetKMIP(n.kmipConfig(next))
+			if listeners := n.kmipPort.listeners; listeners != nil { // the names may have changed
+				n.kmipBound.Store(new(next.BoundKMIPAddress(listeners)))
+			}
+		},
+		serve: func(listeners []net.Listener) (stop func()) {
+			n.kmipBound.Store(new(next.BoundKMIPAddress(listeners)))
+			n.log.Info("serving KMIP", "address", listeners[0].Addr().String())
+			var serving sync.WaitGroup
+			for _, l := range listeners {
+				serving.Go(func() { _ = server.ServeKMIP(l) }) // fails only when l is closed
+			}
+			return func() {
+				n.kmipBound.Store(nil)
+				serving.Wait()
+			}
+		},
+	})
+}
+
+// kmipAddress returns the host:port of the KMIP port for local clients, or "" if it is closed.
+func (n *node) kmipAddress() string {
+	if address := n.kmipBound.Load(); address != nil {
+		return *address
 	}
-	listeners, err := host.Listen(ctx, n.cfg.KMIP.Listen)
-	if err != nil {
-		return nil, fmt.Errorf("kmip.listen: %w", err)
-	}
-	n.kmipAddress = n.cfg.BoundKMIPAddress(listeners)
-	n.log.Info("serving KMIP", "address", listeners[0].Addr().String())
-	return listeners, nil
+	return ""
 }
 
 // kmipConfig returns the settings of the KMIP port, or nil if it is disabled.
-func (n *node) kmipConfig() *api.KMIPConfig {
-	if n.cfg.KMIP.Listen == "" {
+func (n *node) kmipConfig(c *Config) *api.KMIPConfig {
+	if c.KMIP.Listen == "" {
 		return nil
 	}
 	settings := api.KMIPTLSConfig(n.pki.Server().GetKMIPCertificate)
 	tlscheck.Watch(settings, n.rememberTLSClient)
 	return &api.KMIPConfig{TLS: settings, Version: Version}
-}
-
-// closeListeners closes sockets that no server has taken over. Closing a socket again has no effect.
-func closeListeners(listeners []net.Listener) {
-	for _, l := range listeners {
-		_ = l.Close()
-	}
 }

@@ -17,10 +17,30 @@ const directoryRetryInterval = 15 * time.Second
 // that one that hangs delays neither the others nor the periodic tasks.
 func (n *node) watchDirectories(ctx context.Context) {
 	var loops sync.WaitGroup
-	for _, d := range n.directories {
-		loops.Go(func() { n.watchDirectory(ctx, d) })
+	defer loops.Wait()
+	watched := map[*iam.DirectoryProvider]context.CancelFunc{}
+	for {
+		current := n.engine.Directories()
+		for d, stop := range watched {
+			if !slices.Contains(current, d) {
+				stop()
+				delete(watched, d)
+				n.failing.Delete("directory " + d.Name)
+			}
+		}
+		for _, d := range current {
+			if watched[d] == nil {
+				watching, stop := context.WithCancel(ctx) // #nosec G118 -- the map keeps stop
+				watched[d] = stop
+				loops.Go(func() { n.watchDirectory(watching, d) })
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.signIn.changed:
+		}
 	}
-	loops.Wait()
 }
 
 // watchDirectory starts a check twice per interval, so that a change takes effect within the interval even though a
@@ -54,7 +74,7 @@ func (n *node) watchDirectory(ctx context.Context, d *iam.DirectoryProvider) {
 // directoryFindings returns the findings about directories. They name no provider, because every tenant sees them.
 func (n *node) directoryFindings() (list []finding.Finding) {
 	add := func(applies func(*iam.DirectoryProvider) bool, f finding.Finding) {
-		if slices.ContainsFunc(n.directories, applies) {
+		if slices.ContainsFunc(n.engine.Directories(), applies) {
 			list = append(list, f)
 		}
 	}

@@ -31,7 +31,7 @@ func (n *node) openListener(ctx context.Context) (*apiListener, error) {
 	if a := n.listener; a != nil {
 		n.listener = nil
 		if a.configured == n.cfg.Listen {
-			a.address = n.cfg.BoundAddress(a.listeners)
+			a.address = n.config().BoundAddress(a.listeners)
 			return a, nil
 		}
 		if err := a.Close(); err != nil { // setup changed the address
@@ -42,7 +42,7 @@ func (n *node) openListener(ctx context.Context) (*apiListener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &apiListener{configured: n.cfg.Listen, listeners: listeners, address: n.cfg.BoundAddress(listeners)}, nil
+	return &apiListener{configured: n.cfg.Listen, listeners: listeners, address: n.config().BoundAddress(listeners)}, nil
 }
 
 // access returns the addresses of the API for datadir.AccessFile.
@@ -92,16 +92,33 @@ func (n *node) transportSettings(
 	getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
 ) (*tls.Config, *api.ProxyProtocol, error) {
 	if n.proxyProtocol == nil { // otherwise keep the list, which a reload may have changed while the node was sealed
-		senders, err := n.cfg.ProxyProtocolNetworks()
+		senders, err := n.config().ProxyProtocolNetworks()
 		if err != nil {
 			return nil, nil, err
 		}
 		n.proxyProtocol = api.NewProxyProtocol(senders, n.log.With("part", "api"))
 	}
-	clientCertificates := n.cfg.TLS.ClientCertificates == config.ClientCertificatesRequest
-	settings := api.TLSConfig(n.cfg.TLS.Allow12, clientCertificates, getCertificate)
+	return n.tlsSettings(&n.config().TLS, getCertificate), n.proxyProtocol, nil
+}
+
+func (n *node) tlsSettings(
+	c *config.TLSConfig, getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
+) *tls.Config {
+	settings := api.NewTLSSessions(api.TLSConfig(c.Allow12, requestsCertificates(c), getCertificate))
 	tlscheck.Watch(settings, n.rememberTLSClient)
-	return settings, n.proxyProtocol, nil
+	return settings
+}
+
+func requestsCertificates(c *config.TLSConfig) bool {
+	return c.ClientCertificates == config.ClientCertificatesRequest
+}
+
+// prepareTLS prepares tls.allow_tls12 and tls.client_certificates.
+func (n *node) prepareTLS(next *Config) (commit, abort func(), err error) {
+	if c := &n.config().TLS; c.Allow12 == next.TLS.Allow12 && requestsCertificates(c) == requestsCertificates(&next.TLS) {
+		return nil, nil, nil
+	}
+	return n.onServer(func(s *api.Server) { s.SetTLS(n.tlsSettings(&next.TLS, n.pki.Server().GetCertificate)) }), nil, nil
 }
 
 // prepareProxies prepares the proxies and proxy_protocol settings.

@@ -1,18 +1,54 @@
 package appliance
 
 import (
+	"errors"
 	"fmt"
+	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"cryptoserve/api"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/fleet"
 )
 
 // liveConfig is the configuration in effect on a running node.
 type liveConfig struct {
 	mu      sync.Mutex             // held from prepareConfig until its commit or abort
 	current atomic.Pointer[Config] // nil until the first commit
+	phase   phase                  // guarded by mu
+	sinks   bool                   // guarded by mu; the node forwards its audit log
 }
+
+// phase is the part of a node's life that decides what a new configuration can affect.
+type phase int
+
+const (
+	phaseClosed  phase = iota // the components are not open, and no configuration can be prepared
+	phaseOpen                 // no ports are served; serve starts with the configuration in effect
+	phaseServing              // n.apiServer is running
+)
+
+// enter waits until no configuration is being applied, and changes the phase.
+func (l *liveConfig) enter(p phase) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.phase = p
+}
+
+// onServer returns a commit function that calls change, or nil unless the API server is running. The caller must hold
+// n.live.mu.
+func (n *node) onServer(change func(*api.Server)) func() {
+	if n.live.phase != phaseServing {
+		return nil
+	}
+	return func() { change(n.apiServer) }
+}
+
+// errNotOpen is the error of prepareConfig on a node that is starting, sealed or closed.
+var errNotOpen = errors.New("the node is starting or stopping; retry when it is running")
 
 // component is a part of a node that applies settings without a restart.
 type component struct {
@@ -35,6 +71,16 @@ func (n *node) components() []component {
 		},
 		{[]string{"proxies", "proxy_protocol"}, n.prepareProxies},
 		{[]string{"audit.searchable", "audit.keep"}, n.prepareRetention},
+		{[]string{"tls.allow_tls12", "tls.client_certificates"}, n.prepareTLS},
+		{[]string{"limits"}, n.prepareLimits},
+		{[]string{"vault"}, n.prepareVault},
+		{[]string{"sign_in"}, n.prepareSignIn},
+		{[]string{"workload_identity"}, n.prepareDiscovery},
+		{[]string{"backup"}, n.prepareBackupTargets},
+		{[]string{"metrics"}, n.prepareMetrics},
+		// These come last, because they wait for what they stop.
+		{[]string{"kmip"}, n.prepareKMIP},
+		{[]string{"audit.sinks"}, n.prepareSinks},
 	}
 }
 
@@ -47,11 +93,15 @@ func (n *node) config() *Config {
 	return &n.cfg
 }
 
-// prepareConfig prepares a serving node for the settings in a validated configuration, and ignores those that require a
+// prepareConfig prepares an open node for the settings in a validated configuration, and ignores those that require a
 // restart. Its errors start with the key. Unless it fails, the caller must call either commit or abort, and other calls
 // wait until then. Neither can fail, and abort leaves the node unchanged.
 func (n *node) prepareConfig(next *Config) (commit, abort func(), err error) {
 	n.live.mu.Lock()
+	if n.live.phase == phaseClosed {
+		n.live.mu.Unlock()
+		return nil, nil, errNotOpen
+	}
 	next = n.cfg.Reloaded(next)
 	var commits, aborts []func()
 	finish := func(steps []func()) {
@@ -84,8 +134,93 @@ func (n *node) prepareCertificates(next *Config) (commit, abort func(), err erro
 }
 
 func (n *node) prepareRetention(next *Config) (commit, abort func(), err error) {
+	if n.retention == nil {
+		return nil, nil, nil // serve creates it
+	}
 	if commit, err = n.retention.Prepare(&next.Audit); err != nil {
 		return nil, nil, fmt.Errorf("audit.keep: %w", err)
 	}
 	return commit, nil, nil
+}
+
+// hasEntry reports whether a list of settings has an entry that equals the given one.
+func hasEntry[T any](list []T, entry T) bool {
+	return slices.ContainsFunc(list, func(other T) bool { return reflect.DeepEqual(other, entry) })
+}
+
+func (n *node) prepareVault(next *Config) (commit, abort func(), err error) {
+	return n.onServer(func(s *api.Server) { s.SetVault(vaultConfig(next)) }), nil, nil
+}
+
+// vaultConfig returns the settings of the Vault-compatible API, or nil if it is disabled.
+func vaultConfig(c *Config) *api.VaultConfig {
+	if !c.Vault.Enabled {
+		return nil
+	}
+	return &api.VaultConfig{TransitMounts: c.Vault.Mounts()}
+}
+
+func (n *node) prepareLimits(next *Config) (commit, abort func(), err error) {
+	if n.live.phase != phaseServing {
+		return nil, nil, nil
+	}
+	if commit, err = n.apiServer.PrepareLimits(apiLimits(&next.Limits)); err != nil {
+		return nil, nil, fmt.Errorf("limits: %w", err)
+	}
+	return commit, nil, nil
+}
+
+func apiLimits(c *config.LimitsConfig) api.Limits {
+	return api.Limits{Connections: c.Connections, Streams: c.Streams, RequestMemory: c.RequestMemoryBytes}
+}
+
+// prepareDiscovery keeps the cached keys of the issuers whose settings are unchanged.
+func (n *node) prepareDiscovery(next *Config) (commit, abort func(), err error) {
+	current := &n.config().WorkloadIdentity
+	if reflect.DeepEqual(current, &next.WorkloadIdentity) {
+		return nil, nil, nil
+	}
+	fetchers, err := next.WorkloadIdentity.Open()
+	if err != nil {
+		return nil, nil, err
+	}
+	var kept []string
+	for _, d := range next.WorkloadIdentity.Discovery {
+		if hasEntry(current.Discovery, d) {
+			kept = append(kept, d.Issuer)
+		}
+	}
+	return func() { n.verifier.SetDiscovery(fetchers, kept) }, nil, nil
+}
+
+// prepareBackupTargets opens the targets that are new or changed.
+func (n *node) prepareBackupTargets(next *Config) (commit, abort func(), err error) {
+	var targets []fleet.BackupTarget
+	current := n.currentBackupTargets()
+	for i, t := range next.Backup.Targets {
+		open := slices.IndexFunc(current, func(c fleet.BackupTarget) bool { return c.Name == t.Name })
+		if open >= 0 && hasEntry(n.config().Backup.Targets, t) {
+			targets = append(targets, current[open])
+			continue
+		}
+		one := next.Backup
+		one.Targets = one.Targets[i : i+1]
+		opened, err := one.Open(n.cfg.DataDir, n.log)
+		if err != nil {
+			return nil, nil, fmt.Errorf("backup.targets[%d]: %w", i, err)
+		}
+		targets = append(targets, opened...)
+	}
+	return func() {
+		n.backupTargets.Store(&targets)
+		n.engine.SetBackupTargets(targets)
+	}, nil, nil
+}
+
+// currentBackupTargets returns the open backup targets, in the order of backup.targets.
+func (n *node) currentBackupTargets() []fleet.BackupTarget {
+	if targets := n.backupTargets.Load(); targets != nil {
+		return *targets
+	}
+	return nil
 }

@@ -96,7 +96,7 @@ func (n *node) openNetwork() error {
 
 // servePeers registers the peer RPC handlers. RPCs can arrive as soon as the replicated state is open.
 func (n *node) servePeers() {
-	n.peers.ServeBackups(n.backupTargets)
+	n.peers.ServeBackups(n.currentBackupTargets)
 	n.allFacts = n.peers.ServeFacts(n.facts)
 	n.auditLogs = n.peers.ServeAuditLog(n.audit)
 	n.signer = auditing.NewSigner(auditing.SignerConfig{

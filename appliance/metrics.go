@@ -1,9 +1,9 @@
 package appliance
 
 import (
-	"context"
+	"crypto/tls"
 	"errors"
-	"fmt"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -20,37 +20,52 @@ import (
 // metricsConnections limits connections to the metrics port. At the limit, the longest-idle connection is evicted.
 const metricsConnections = 64
 
-// serveMetrics serves Prometheus metrics until stop is called. It does nothing if metrics.listen is unset.
-func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(), err error) {
-	if n.cfg.Metrics.Listen == "" {
-		return func() {}, nil
-	}
-	l, err := host.ListenTCP(ctx, n.cfg.Metrics.Listen)
-	if err != nil {
-		return nil, fmt.Errorf("metrics.listen: %w", err)
-	}
+// prepareMetrics opens, moves or closes the Prometheus endpoint, and replaces its token.
+func (n *node) prepareMetrics(next *Config) (commit, abort func(), err error) {
+	server := n.apiServer
 	c := metrics.Config{
 		Log: n.log.With("part", "metrics"), Read: func() *metrics.Snapshot { return n.readMetrics(server) },
 	}
-	if n.cfg.Metrics.HasToken() {
-		c.Token = n.cfg.Metrics.ReadToken
+	if next.Metrics.HasToken() {
+		c.Token = next.Metrics.ReadToken
+	}
+	return n.preparePort(&n.metricsPort, portChange{
+		key: "metrics.listen", address: next.Metrics.Listen, serve: n.serveMetrics,
+		switched: func() {
+			if next.Metrics.Listen != "" {
+				n.scrapes.Store(new(metrics.Handler(c)))
+			}
+		},
+	})
+}
+
+// serveMetrics serves Prometheus metrics until stop is called.
+func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
+	log := n.log.With("part", "metrics")
+	settings := func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return api.TLSConfig(n.config().TLS.Allow12, false, n.pki.Server().GetCertificate), nil
 	}
 	s := &http.Server{
-		Handler: metrics.Handler(c), TLSConfig: api.TLSConfig(n.cfg.TLS.Allow12, false, n.pki.Server().GetCertificate),
-		ErrorLog: api.ServerLog(c.Log), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
+		Handler:   http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*n.scrapes.Load()).ServeHTTP(w, r) }),
+		TLSConfig: api.TLSConfig(false, false, n.pki.Server().GetCertificate),
+		ErrorLog:  api.ServerLog(log), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
 		IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
 	}
-	c.Log.Info("serving metrics", "address", l.Addr().String())
+	s.TLSConfig.GetConfigForClient = settings
+	log.Info("serving metrics", "address", listeners[0].Addr().String())
 	var ended sync.WaitGroup
-	ended.Go(func() {
-		if err := s.ServeTLS(api.Bounded(l, metricsConnections), "", ""); !errors.Is(err, http.ErrServerClosed) {
-			c.Log.Error("metrics server failed", "error", err)
-		}
-	})
+	for _, l := range listeners {
+		ended.Go(func() {
+			err := s.ServeTLS(api.Bounded(l, metricsConnections), "", "")
+			if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+				log.Error("metrics server failed", "error", err)
+			}
+		})
+	}
 	return func() {
 		_ = s.Close() // scrapers retry an interrupted scrape
 		ended.Wait()
-	}, nil
+	}
 }
 
 // readMetrics takes a snapshot of the node's metrics.

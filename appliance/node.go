@@ -5,14 +5,13 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net/http"
 	"os"
 	"sync"
 	"sync/atomic"
 
 	"cryptoserve/api"
 	"cryptoserve/api/auth"
-	"cryptoserve/api/passkey"
-	"cryptoserve/api/signin"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/appliance/internal/datadir"
@@ -26,10 +25,8 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/inventory"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
@@ -51,13 +48,13 @@ type node struct {
 
 	audit         *audit.Log
 	clock         *clock.Guard
-	sinks         sink.Group
+	sinks         auditing.Sinks
 	stores        *hsmops.Stores
 	hsmOps        *hsmops.Manager
 	hsm           *hsm.Token
 	pki           *pki.Manager
 	peers         *peers.Service
-	backupTargets []fleet.BackupTarget
+	backupTargets atomic.Pointer[[]fleet.BackupTarget]
 	auditLogs     *peers.AuditLogs // reads the audit logs of all members
 	allFacts      func(context.Context) []fleet.NodeInfo
 	tlsClients    inventory.Recent[tlscheck.Client] // those that would fail in FIPS mode
@@ -68,12 +65,13 @@ type node struct {
 	engine        *engine.Engine
 	issuer        *auth.Issuer
 	verifier      *auth.Verifier
-	signIn        *signin.SignIn // nil if no identity provider is configured
-	directories   []*iam.DirectoryProvider
-	passkeys      *passkey.RelyingParty // nil unless sign_in.base_url has a DNS name
+	signIn        signInState
 	retention     *auditing.Retention
 	listener      *apiListener // sockets left open after setup or unsealing; may be nil
-	kmipAddress   string       // host:port of the open KMIP port for local clients; empty if it is disabled
+	kmipPort      port
+	kmipBound     atomic.Pointer[string] // see kmipAddress
+	metricsPort   port
+	scrapes       atomic.Pointer[http.Handler] // serves metricsPort with the current token
 	closers       []io.Closer
 
 	// These signals stop or interrupt the serve method.
@@ -107,7 +105,10 @@ func (c closerFunc) Close() error { return c() }
 func (n *node) onClose(c io.Closer) { n.closers = append(n.closers, c) }
 
 // Close closes the components in reverse order and returns all errors.
-func (n *node) Close() error { return n.closeFrom(0) }
+func (n *node) Close() error {
+	n.live.enter(phaseClosed)
+	return n.closeFrom(0)
+}
 
 // closeFrom closes the components whose index is at least the given one, in reverse order.
 func (n *node) closeFrom(first int) error {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cryptoserve/api/auth"
-	"cryptoserve/api/passkey"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/hsmops"
@@ -16,7 +15,6 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/selftest"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/secret"
 )
 
@@ -197,9 +195,11 @@ func (n *node) openCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if n.backupTargets, err = n.cfg.Backup.Open(n.cfg.DataDir, n.log); err != nil {
+	targets, err := n.config().Backup.Open(n.cfg.DataDir, n.log)
+	if err != nil {
 		return err
 	}
+	n.backupTargets.Store(&targets)
 	n.servePeers()
 	cfg := cluster.Config{
 		Dir: n.cfg.Dir().RaftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key,
@@ -252,7 +252,7 @@ func (n *node) openEngine() error {
 	n.engine, err = engine.New(engine.Config{
 		NodeID: n.identity.NodeID, Program: Version, FIPS: mode, ValidatedOnly: n.cfg.FIPS.ValidatedOnly,
 		Now: host.Now, Clock: n.clock,
-		Log: n.log.With("part", "engine"), RelyingParty: n.cfg.SignIn.RelyingPartyID(),
+		Log: n.log.With("part", "engine"), RelyingParty: n.config().SignIn.RelyingPartyID(),
 
 		Vault: n.hsm, Keys: n.hsmOps.MasterKeys(), Masters: n.hsmOps.MasterKeys(),
 		Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), KeyPeers: n.peers, Stores: storeAdapter{n.stores},
@@ -265,7 +265,7 @@ func (n *node) openEngine() error {
 		Seal:      n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
 		Authority: n.pki.CABytes, NewAuthority: n.pki.NewAPICA, ClientCA: n.pki,
 
-		Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.backupTargets, Elsewhere: n.peers.RemoteBackups,
+		Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.currentBackupTargets(), Elsewhere: n.peers.RemoteBackups,
 
 		Audit: n.audit, Signed: n.signer, Witnesses: n.cfg.Audit.WitnessKeys(),
 		Trails: n.auditLogs.Search, Work: n.auditLogs.Usage, Extents: n.auditLogs.Extents, Lines: n.auditLogs.Lines,
@@ -284,16 +284,17 @@ func (n *node) openEngine() error {
 		return nil
 	}))
 
-	if n.directories, err = n.cfg.SignIn.Directories(); err != nil {
+	directories, err := n.config().SignIn.Directories()
+	if err != nil {
 		return err
 	}
-	n.engine.SetDirectories(n.directories)
+	n.engine.SetDirectories(directories)
 	n.issuer, err = auth.NewIssuer(n.engine, host.Now)
 	if err != nil {
 		return err
 	}
 	workloads := &auth.WorkloadConfig{Directory: n.engine, FIPS: mode, Log: n.log.With("part", "auth")}
-	if workloads.Discovery, err = n.cfg.WorkloadIdentity.Open(); err != nil {
+	if workloads.Discovery, err = n.config().WorkloadIdentity.Open(); err != nil {
 		return err
 	}
 	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{Directory: n.engine, Now: host.Now, Workloads: workloads})
@@ -315,32 +316,7 @@ func engineDestroyMinimum(configured time.Duration) time.Duration {
 }
 
 // openCertificates issues the API certificates.
-func (n *node) openCertificates() error { return n.pki.OpenServer(n.cfg.ServerConfig()) }
-
-// openSignIn sets up the identity providers and the passkey relying party. The login state that they store in the
-// browser is encrypted under a derived key that is the same on every node.
-func (n *node) openSignIn(ctx context.Context) error {
-	if n.cfg.SignIn.BaseURL == "" {
-		return nil
-	}
-	key, err := derive.Key(ctx, n.hsm, 1, derive.Session, n.identity.ClusterID)
-	if err != nil {
-		return err
-	}
-	n.onClose(closerFunc(func() error { key.Destroy(); return nil }))
-	if n.cfg.SignIn.RelyingPartyID() != "" {
-		if n.passkeys, err = passkey.New(n.cfg.SignIn.BaseURL, key, nil); err != nil {
-			return err
-		}
-	}
-	if len(n.cfg.SignIn.Providers) == 0 {
-		return nil
-	}
-	if n.signIn, err = n.cfg.SignIn.Open(key); err != nil {
-		return fmt.Errorf("identity providers: %w", err)
-	}
-	return nil
-}
+func (n *node) openCertificates() error { return n.pki.OpenServer(n.config().ServerConfig()) }
 
 // quorumNoticeDelay is how long a starting node waits for a quorum before it logs that it is waiting.
 const quorumNoticeDelay = 5 * time.Second

@@ -64,7 +64,7 @@ func (n *node) createCluster(ctx context.Context) error {
 		InheritedKeys: n.identity.TokenAdopted,
 	}
 	if !n.dev {
-		cluster.Backups = n.cfg.DefaultBackupSchedule()
+		cluster.Backups = n.config().DefaultBackupSchedule()
 	}
 	if err := n.engine.CreateCluster(ctx, n.engine.ApplianceCall("first-run", ""), cluster); err != nil {
 		return err
@@ -178,7 +178,7 @@ func (n *node) provisionFirstNode(
 	record.Name = n.cfg.Cluster.NodeName(n.identity.NodeID)
 	record.Cluster = n.identity.ClusterID
 	record.MadeAt = n.identity.CreatedAt
-	record.Server = "https://" + n.cfg.ClientAddress()
+	record.Server = "https://" + n.config().ClientAddress()
 	record.CA = string(n.pki.Server().TrustPEM())
 	record.MasterKCV = n.identity.MasterKCV
 	record.FIPS, record.Custodians = cmp.Or(n.cfg.FIPS.Mode, "disabled"), wire.NoCustodians
@@ -190,10 +190,10 @@ func (n *node) provisionFirstNode(
 		}
 		record.Custodians += "recovery key " + ceremony.RecoveryFingerprint(custodians)
 	}
-	record.Retention, record.Notes, record.Backups = n.cfg.DescribeRetention(), n.setupNotes(), []string{}
-	for _, t := range n.backupTargets {
+	record.Retention, record.Notes, record.Backups = n.config().DescribeRetention(), n.setupNotes(), []string{}
+	for _, t := range n.currentBackupTargets() {
 		line := t.Name + ": " + t.Storage.String()
-		if t.Name == n.cfg.DefaultBackupSchedule().Target {
+		if t.Name == n.config().DefaultBackupSchedule().Target {
 			line += " (hourly; see 'cryptoserve backup schedule')"
 		}
 		record.Backups = append(record.Backups, line)
@@ -301,7 +301,7 @@ const firstBackupTimeout = 8 * time.Second
 // that backup would be lost along with the keys.
 func (n *node) firstBackup(ctx context.Context) {
 	outside := func(t BackupTargetConfig) bool { return !t.Inside(n.cfg.DataDir) }
-	if !slices.ContainsFunc(n.cfg.Backup.Targets, outside) {
+	if !slices.ContainsFunc(n.config().Backup.Targets, outside) {
 		return
 	}
 	select {

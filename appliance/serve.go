@@ -25,21 +25,7 @@ const stopTimeout = 10 * time.Second
 // serve handles requests until ctx is canceled or a component fails, then drains in-flight requests. It calls the
 // "ready" callback once the node can serve. Before returning, it waits up to stopTimeout for its goroutines to stop.
 func (n *node) serve(ctx context.Context, ready func(address string) error) error {
-	kmipListeners, err := n.listenKMIP(ctx)
-	if err != nil {
-		return err
-	}
-	defer closeListeners(kmipListeners)
-	server, err := n.newAPIServer()
-	if err != nil {
-		return err
-	}
-	n.apiServer = server
-	n.activity.Watch(server, n.hsm)
 	if err := n.startSinks(); err != nil {
-		return err
-	}
-	if err := n.openRetention(); err != nil {
 		return err
 	}
 	listener, err := n.openListener(ctx)
@@ -47,12 +33,11 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 		return fmt.Errorf("cannot listen on the API address: %w", err)
 	}
 	listeners, address := listener.listeners, listener.address
-
-	stopMetrics, err := n.serveMetrics(ctx, server)
+	defer n.closePorts()
+	server, err := n.startServer()
 	if err != nil {
-		return err
+		return errors.Join(err, listener.Close())
 	}
-	defer stopMetrics()
 
 	// Write the certificates to the local access file before the first connection is accepted, so that commands on this
 	// host can verify the server.
@@ -86,13 +71,10 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.peers.RelaySupersession(background) })
 	loops.Go(func() { n.signer.Watch(background, n.auditLogs, n.engine.HasLease) })
 	loops.Go(func() { n.peers.ShareBudgets(background) })
-	served := make(chan error, len(listeners)+len(kmipListeners))
+	served := make(chan error, len(listeners))
 	var serving sync.WaitGroup
 	for _, l := range listeners {
 		serving.Go(func() { served <- server.Serve(l) })
-	}
-	for _, l := range kmipListeners {
-		serving.Go(func() { served <- server.ServeKMIP(l) })
 	}
 
 	n.upgrades.listening.Store(true)
@@ -117,6 +99,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	}
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
+	n.live.enter(phaseOpen)
 	err = server.Shutdown(drain)
 	serving.Wait()
 	close(served)
@@ -194,9 +177,42 @@ func waitFor(goroutines *sync.WaitGroup, timeout time.Duration) error {
 	}
 }
 
-// newAPIServer returns the API server of the open node.
+// startServer creates the API server and the retention worker from the configuration in effect, and opens the KMIP and
+// metrics ports. The caller must call closePorts, even after an error.
+func (n *node) startServer() (server *api.Server, err error) {
+	n.live.mu.Lock()
+	defer n.live.mu.Unlock()
+	if server, err = n.newAPIServer(); err != nil {
+		return nil, err
+	}
+	n.apiServer, n.live.phase = server, phaseServing
+	n.activity.Watch(server, n.hsm)
+	if err := n.openRetention(); err != nil {
+		return nil, err
+	}
+	for _, prepare := range []func(*Config) (commit, abort func(), err error){n.prepareMetrics, n.prepareKMIP} {
+		commit, _, err := prepare(n.config())
+		if err != nil {
+			return nil, err
+		}
+		commit()
+	}
+	return server, nil
+}
+
+// closePorts closes the KMIP and metrics ports.
+func (n *node) closePorts() {
+	n.live.mu.Lock()
+	defer n.live.mu.Unlock()
+	n.live.phase = phaseOpen
+	n.kmipPort.close()
+	n.metricsPort.close()
+}
+
+// newAPIServer returns the API server of the open node. The caller must hold n.live.mu.
 func (n *node) newAPIServer() (*api.Server, error) {
-	proxies, err := n.cfg.ProxyNetworks()
+	c, signIn := n.config(), &n.signIn.settings
+	proxies, err := c.ProxyNetworks()
 	if err != nil {
 		return nil, err
 	}
@@ -209,19 +225,9 @@ func (n *node) newAPIServer() (*api.Server, error) {
 		Health: n.health, Ready: n.ready, Standby: n.cluster.Standby, Sealing: n.seal.done(),
 		Stopped: n.stopped, Log: n.log.With("part", "api"),
 		TLS: tlsConfig, ProxyProtocol: proxyProtocol,
-		Rules: n.cfg.SignIn.Rules(), BaseURL: n.cfg.SignIn.BaseURL, Passkeys: n.passkeys,
+		SignIn: signIn.SignIn, Rules: signIn.Rules, BaseURL: signIn.BaseURL, Passkeys: signIn.Passkeys,
 		SpoolDir: n.cfg.Dir().Path("spool"),
-		KMIP:     n.kmipConfig(), KMIPAddress: func() string { return n.kmipAddress },
-		Limits: api.Limits{
-			Connections: n.cfg.Limits.Connections, Streams: n.cfg.Limits.Streams,
-			RequestMemory: n.cfg.Limits.RequestMemoryBytes,
-		},
-	}
-	if n.signIn != nil {
-		cfg.SignIn = n.signIn
-	}
-	if n.cfg.Vault.Enabled {
-		cfg.Vault = &api.VaultConfig{TransitMounts: n.cfg.Vault.Mounts()}
+		Vault:    vaultConfig(c), KMIPAddress: n.kmipAddress, Limits: apiLimits(&c.Limits),
 	}
 	if n.cfg.Audit.Public {
 		cfg.LogFiles = n.signer.File

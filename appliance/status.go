@@ -228,6 +228,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	_, unavailable := n.countStores()
 	list = append(list, finding.CheckStores(unavailable)...)
 	list = append(list, n.directoryFindings()...)
+	list = append(list, n.portFindings()...)
 	if installed := n.upgrades.installedVersion.Load(); installed != nil {
 		list = append(list, finding.CheckInstalledVersion(Version, *installed)...)
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -99,7 +100,8 @@ type Workload struct {
 // workloadVerifier verifies the tokens of external issuers. It is safe for concurrent use.
 type workloadVerifier struct {
 	directory  WorkloadDirectory
-	discovered map[string]*discoveredKeys // by issuer; the map is immutable
+	log        *slog.Logger
+	discovered atomic.Pointer[discovery]
 	fips       algs.Mode
 	now        func() time.Time
 	parser     *jwt.Parser
@@ -107,20 +109,18 @@ type workloadVerifier struct {
 
 func newWorkloadVerifier(c *WorkloadConfig, now func() time.Time) *workloadVerifier {
 	w := &workloadVerifier{
-		directory: c.Directory, discovered: map[string]*discoveredKeys{}, fips: c.FIPS, now: now,
+		directory: c.Directory, log: c.Log, fips: c.FIPS, now: now,
 		// The claims are checked by checkTimes and match, on the strictly parsed payload.
 		parser: jwt.NewParser(jwt.WithValidMethods(workloadAlgorithms), jwt.WithStrictDecoding(),
 			jwt.WithoutClaimsValidation()),
 	}
-	for issuer, fetch := range c.Discovery {
-		w.discovered[issuer] = &discoveredKeys{issuer: issuer, fetch: fetch, now: now, log: c.Log}
-	}
+	w.discovered.Store(w.newDiscovery(c.Discovery))
 	return w
 }
 
 // Discoverable reports whether the node may fetch an issuer's keys.
 func (v *Verifier) Discoverable(issuer string) bool {
-	return v.workloads != nil && v.workloads.discovered[issuer] != nil
+	return v.workloads != nil && v.workloads.discovered.Load().issuers[issuer] != nil
 }
 
 // VerifyWorkload verifies a JWT of a trusted issuer, without the token cache, and returns the application and binding
@@ -138,7 +138,7 @@ func (v *Verifier) VerifyWorkload(token string) (*Workload, error) {
 func (v *Verifier) needsRecheck(s *rbac.Subject, now time.Time) bool {
 	w := s.Workload
 	return w != nil && (w.Epoch != v.workloads.directory.WorkloadEpoch() || !now.Before(s.Expires) ||
-		now.Sub(w.VerifiedAt).Abs() >= workloadRecheck)
+		now.Sub(w.VerifiedAt).Abs() >= workloadRecheck || !w.VerifiedAt.After(v.workloads.discovered.Load().since))
 }
 
 func (w *workloadVerifier) verify(t *workloadToken) (*Workload, error) {
@@ -249,7 +249,7 @@ func (w *workloadVerifier) checkSignature(
 ) (*directory.IssuerKey, fault.Cause) {
 	keys := issuer.Keys
 	if issuer.UsesDiscovery() {
-		source, ok := w.discovered[issuer.Issuer]
+		source, ok := w.discovered.Load().issuers[issuer.Issuer]
 		if ok {
 			keys, ok = source.get(t.header.KeyID)
 		}

@@ -23,7 +23,7 @@ func TestKMIPListen(t *testing.T) {
 	}
 	next := c
 	next.KMIP.Listen = "127.0.0.1:5696"
-	if changed := c.RestartRequired(&next); !slices.Equal(changed, []string{"kmip"}) {
+	if changed := c.RestartRequired(&next); len(changed) > 0 {
 		t.Errorf("restart required for %v", changed)
 	}
 	if warnings := fmt.Sprint(next.Warnings(t.Context())); !strings.Contains(warnings, "kmip.listen: is a loopback address") {

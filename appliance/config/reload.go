@@ -12,6 +12,8 @@ func LiveKeys() []string {
 	return []string{
 		"proxies", "proxy_protocol", "names", "service_name", "log", "audit.searchable", "audit.keep",
 		"tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject", "tls.default_certificate",
+		"tls.allow_tls12", "tls.client_certificates", "vault", "kmip", "sign_in", "workload_identity", "audit.sinks",
+		"backup", "metrics", "limits",
 	}
 }
 
@@ -46,7 +48,6 @@ func (c *Config) withDefaults() *Config {
 	e.Audit.Dir = c.AuditDir()
 	e.Keys.DestroyMinimum, e.HSM.Grace = new(c.Keys.MinimumDestroyWait()), new(c.HSM.GracePeriod())
 	e.Audit.Durability = cmp.Or(c.Audit.Durability, "strict")
-	e.TLS.ClientCertificates = cmp.Or(c.TLS.ClientCertificates, ClientCertificatesOff)
 	e.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, DefaultShutdownTimeout)
 	return &e
 }

@@ -59,7 +59,8 @@ func (f *Fleet) latestIn(ctx context.Context, dest *BackupTarget) (string, error
 // silently selecting an older backup, it fails if any target is unavailable. It also fails if a possibly newer backup
 // is unreadable or hidden by an S3 delete marker.
 func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string, err error) {
-	if len(f.config.Targets) == 0 {
+	targets := f.BackupTargets()
+	if len(targets) == 0 {
 		return nil, "", errNoBackupTarget
 	}
 	keys, err := f.backupKeys(ctx)
@@ -68,8 +69,8 @@ func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string
 	}
 	defer destroyAll(keys)
 	var all []BackupInfo
-	for i := range f.config.Targets {
-		t := &f.config.Targets[i]
+	for i := range targets {
+		t := &targets[i]
 		found, err := f.listTarget(ctx, t, keys)
 		if err != nil {
 			return nil, "", fault.Wrap(fault.Unavailable, opBackup, fmt.Sprintf("backup target %s is unavailable "+

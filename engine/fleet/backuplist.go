@@ -50,7 +50,7 @@ type BackupList struct {
 func (f *Fleet) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList, error) {
 	r := c.Begin(rbac.ListBackups)
 	_, err := f.base.AuthorizeUser(c, rbac.ListBackups)
-	if err == nil && (f.config.Archive == nil || len(f.config.Targets) == 0) {
+	if err == nil && (f.config.Archive == nil || len(f.BackupTargets()) == 0) {
 		err = errNoBackupTarget
 	}
 	list := &BackupList{}
@@ -71,8 +71,9 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 	}
 	defer destroyAll(keys)
 	list.Schedule, list.Runs, list.Problem = f.schedule(), f.replica.View().BackupRuns(), f.BackupProblem()
-	for i := range f.config.Targets {
-		t := &f.config.Targets[i]
+	targets := f.BackupTargets()
+	for i := range targets {
+		t := &targets[i]
 		info := TargetInfo{Name: t.Name, Place: t.Storage.String()}
 		found, err := f.listTarget(ctx, t, keys)
 		if err != nil {

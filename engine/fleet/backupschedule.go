@@ -240,8 +240,8 @@ func (f *Fleet) SetBackupSchedule(
 	r := c.Begin(rbac.SetBackupSchedule)
 	r.Resource = s.Target
 	err := f.base.ChangeAs(ctx, c, &r, rbac.SetBackupSchedule, func(*directory.User) (command.Command, error) {
-		if s.Target == "" && len(f.config.Targets) == 1 {
-			s.Target = f.config.Targets[0].Name
+		if targets := f.BackupTargets(); s.Target == "" && len(targets) == 1 {
+			s.Target = targets[0].Name
 		}
 		if _, err := f.target(s.Target); err != nil {
 			return nil, err

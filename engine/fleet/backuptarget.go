@@ -21,31 +21,43 @@ type BackupTarget struct {
 }
 
 var errNoBackupTarget = fault.New(fault.Unavailable, opBackup,
-	"this node has no backup target; set backup.targets in its configuration and restart it")
+	"this node has no backup target; set backup.targets in its configuration and reload it")
 
 var errNoBackup = fault.New(fault.NotFound, opBackup,
 	"backup not found in this node's targets or in the backup directories of reachable nodes")
 
+// SetBackupTargets replaces Config.Targets. A running backup or restore keeps the target that it has selected.
+func (f *Fleet) SetBackupTargets(targets []BackupTarget) { f.targets.Store(&targets) }
+
+// BackupTargets returns this node's backup targets. The caller must not modify them.
+func (f *Fleet) BackupTargets() []BackupTarget {
+	if targets := f.targets.Load(); targets != nil {
+		return *targets
+	}
+	return f.config.Targets
+}
+
 // target returns the backup target with the given name. If name is empty, it returns the only configured target or, if
 // there are several, the target of the backup schedule.
 func (f *Fleet) target(name string) (*BackupTarget, error) {
-	if f.config.Archive == nil || len(f.config.Targets) == 0 {
+	targets := f.BackupTargets()
+	if f.config.Archive == nil || len(targets) == 0 {
 		return nil, errNoBackupTarget
 	}
 	if name == "" {
-		if len(f.config.Targets) == 1 {
-			return &f.config.Targets[0], nil
+		if len(targets) == 1 {
+			return &targets[0], nil
 		}
 		if s := f.schedule(); s != nil {
 			name = s.Target
 		}
 	}
 	var names []string
-	for i := range f.config.Targets {
-		if f.config.Targets[i].Name == name {
-			return &f.config.Targets[i], nil
+	for i := range targets {
+		if targets[i].Name == name {
+			return &targets[i], nil
 		}
-		names = append(names, f.config.Targets[i].Name)
+		names = append(names, targets[i].Name)
 	}
 	return nil, fault.BadField("target",
 		"must be one of the targets in the node's configuration: "+strings.Join(names, ", "))
@@ -60,7 +72,7 @@ func (f *Fleet) locate(ctx context.Context, id, target string) (*BackupTarget, e
 	if f.config.Archive == nil {
 		return nil, errNoBackupTarget
 	}
-	places := f.config.Targets
+	places := f.BackupTargets()
 	if target != "" {
 		dest, err := f.target(target)
 		if err != nil {
@@ -110,10 +122,11 @@ func (f *Fleet) localTarget(dest *BackupTarget) (*BackupTarget, error) {
 	if own, err := f.target(dest.Name); err == nil {
 		return own, nil
 	}
-	if len(f.config.Targets) == 0 {
+	targets := f.BackupTargets()
+	if len(targets) == 0 {
 		return nil, errNoBackupTarget
 	}
-	return &f.config.Targets[0], nil
+	return &targets[0], nil
 }
 
 // storageFault converts an error from package backup to a fault with a message that is safe to return to the caller.

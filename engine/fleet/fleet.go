@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cryptoserve/engine/access/limit"
@@ -93,6 +94,7 @@ type Fleet struct {
 	log       *slog.Logger
 	now       func() time.Time
 	config    Config
+	targets   atomic.Pointer[[]BackupTarget] // replaces config.Targets
 	backups   backupState
 	checker   backupChecker
 	keyCount  keyCountCache

@@ -183,7 +183,7 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 	conflict := func(format string, args ...any) error {
 		return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...)+", or add --lose-backups to accept losing those backups")
 	}
-	if f.config.Archive == nil || len(f.config.Targets) == 0 {
+	if f.config.Archive == nil || len(f.BackupTargets()) == 0 {
 		return conflict("this node has no backup target and cannot check whether backups need this master key; " +
 			"send the request to a node that has one")
 	}

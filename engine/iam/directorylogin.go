@@ -101,13 +101,23 @@ func (d *DirectoryProvider) identity(u *DirectoryUser) *Identity {
 	return principal
 }
 
-// SetDirectories sets the directory providers, at most one per tenant. Call it before the first login.
-func (p *Manager) SetDirectories(list []*DirectoryProvider) { p.directories = list }
+// SetDirectories replaces the directory providers, at most one per tenant.
+func (p *Manager) SetDirectories(list []*DirectoryProvider) { p.directories.Store(&list) }
+
+// Directories returns the directory providers. The caller must not modify the list.
+func (p *Manager) Directories() []*DirectoryProvider {
+	if list := p.directories.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
 
 // directoryOf returns the directory provider of the tenant with the given name, or nil.
 func (p *Manager) directoryOf(tenant string) *DirectoryProvider {
-	if i := slices.IndexFunc(p.directories, func(d *DirectoryProvider) bool { return d.Tenant == tenant }); i >= 0 {
-		return p.directories[i]
+	for _, d := range p.Directories() {
+		if d.Tenant == tenant {
+			return d
+		}
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ package iam
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cryptoserve/engine/access/limit"
@@ -39,7 +40,7 @@ type Manager struct {
 	// decoy is a dummy password hash. A login checks the password against it if the user is unknown or has no usable
 	// hash, so that the response time does not reveal those cases.
 	decoy       string
-	directories []*DirectoryProvider
+	directories atomic.Pointer[[]*DirectoryProvider]
 	// missingSince maps a tenant and the issuer of its directory users to when this node, as the leader, first found no
 	// provider for them.
 	missingSince sync.Map

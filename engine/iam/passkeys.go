@@ -31,7 +31,7 @@ var ErrNoPasskeys = fault.New(fault.Conflict, "engine.passkey", "passkeys are no
 // requirePasskeySupport returns an error if this node or cluster cannot use passkeys.
 func (p *Manager) requirePasskeySupport() error {
 	switch {
-	case p.base.RelyingParty == "":
+	case p.base.RelyingParty() == "":
 		return ErrNoPasskeys
 	case !p.base.Since3():
 		return fault.New(fault.Conflict, "engine.passkey", "passkeys require cluster protocol version 3; ask an "+
@@ -143,7 +143,7 @@ func (p *Manager) AddPasskey(
 		if k, err = verify(); err != nil {
 			return nil, err
 		}
-		k.ID, k.Name, k.RelyingParty, k.CreatedAt = id, name, p.base.RelyingParty, p.now().UnixMilli()
+		k.ID, k.Name, k.RelyingParty, k.CreatedAt = id, name, p.base.RelyingParty(), p.now().UnixMilli()
 		switch {
 		case !validName(k.Name, directory.PasskeyNameMax):
 			return nil, fault.BadField("name", "must be 1 to 64 bytes, without control characters or surrounding "+
@@ -223,7 +223,7 @@ func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*dire
 	}
 	var u *directory.User
 	if err == nil && c.Subject != nil {
-		if u, err = p.callingUser(c, rbac.WhoAmI); err == nil && !u.HasPasskeyFor(p.base.RelyingParty) {
+		if u, err = p.callingUser(c, rbac.WhoAmI); err == nil && !u.HasPasskeyFor(p.base.RelyingParty()) {
 			err = fault.New(fault.Conflict, "engine.passkey", "you have no passkey for this hostname; add one first")
 		}
 	}
@@ -316,7 +316,7 @@ func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.
 		return nil, 0, signInDenied(causePasskey)
 	}
 	k := u.PasskeyOf(in.Credential)
-	if k == nil || k.RelyingParty != p.base.RelyingParty {
+	if k == nil || k.RelyingParty != p.base.RelyingParty() {
 		return nil, 0, signInDenied(causePasskey)
 	}
 	if !p.allowsPasskey(k.Algorithm) {
@@ -337,3 +337,6 @@ func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.
 	}
 	return k, counter, nil
 }
+
+// SetRelyingParty replaces the WebAuthn relying party ID. An empty ID disables passkeys.
+func (p *Manager) SetRelyingParty(id string) { p.base.SetRelyingParty(id) }

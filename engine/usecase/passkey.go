@@ -21,13 +21,24 @@ const (
 	PasskeyEnrollNeeded  PasskeyNeed = "add"  // the user has no passkey for this relying party
 )
 
+// RelyingParty returns the WebAuthn relying party ID. If it is empty, this node neither accepts nor requires passkeys.
+func (b *Base) RelyingParty() string {
+	if id := b.relyingParty.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
+// SetRelyingParty replaces the WebAuthn relying party ID.
+func (b *Base) SetRelyingParty(id string) { b.relyingParty.Store(&id) }
+
 // NeedsPasskey returns the passkey step that a session still requires. A node with passkeys disabled requires none.
 // Service users are exempt.
 func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *directory.Session) PasskeyNeed {
-	switch {
-	case b.RelyingParty == "" || u.Service || s.Passkey != "" || !tenant.EffectiveSettings().NeedsPasskey(u.Roles):
+	switch id := b.RelyingParty(); {
+	case id == "" || u.Service || s.Passkey != "" || !tenant.EffectiveSettings().NeedsPasskey(u.Roles):
 		return PasskeyNotNeeded
-	case u.HasPasskeyFor(b.RelyingParty):
+	case u.HasPasskeyFor(id):
 		return PasskeyPresentNeeded
 	default:
 		return PasskeyEnrollNeeded
@@ -81,5 +92,5 @@ func (b *Base) voidIfPasskeyRequired(session [32]byte, cmd command.Command) bool
 	}
 	view := b.Store.View()
 	s := view.Session(session)
-	return b.RelyingParty != "" && view.Cluster().Since3() && s != nil && s.Passkey == ""
+	return b.RelyingParty() != "" && view.Cluster().Since3() && s != nil && s.Passkey == ""
 }

@@ -22,8 +22,6 @@ type Base struct {
 	Now   func() time.Time
 	// Guard protects irreversible operations from jumps of the system clock. If it is nil, Now is trusted.
 	Guard *clock.Guard
-	// RelyingParty is the WebAuthn relying party ID. If it is empty, this node neither accepts nor requires passkeys.
-	RelyingParty string
 
 	audit      AuditLog
 	limits     *limits
@@ -33,12 +31,16 @@ type Base struct {
 	background sync.WaitGroup
 	userAgents userAgentCache
 	since3     atomic.Bool // cached result of Since3
+
+	relyingParty atomic.Pointer[string]
 }
 
 // New returns a Base with empty rate limiters.
 func New(store Store, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
-	return &Base{Store: store, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(),
+	b := &Base{Store: store, Log: log, Now: now, audit: audit, limits: newLimits(),
 		throttles: newThrottles(), work: newWorkQueues(), rotations: NewKeyedLock()}
+	b.SetRelyingParty(relyingParty)
+	return b
 }
 
 // Clock returns a clock reading that is protected against jumps of the system clock. Use it to start a waiting period

@@ -68,6 +68,8 @@ func (l *listener) Close() error { return l.close() }
 type Conn struct {
 	net.Conn
 	Hold quota.Hold
+	// TLS is for the server, which notes the TLS settings that were current when it accepted the connection.
+	TLS *tls.Config
 
 	listener *listener
 	started  sync.Once // reads the preamble

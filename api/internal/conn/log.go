@@ -29,7 +29,7 @@ func (s logWriter) Write(line []byte) (int, error) {
 		s.versionLog.Do(func() {
 			s.log.Warn("TLS handshake rejected; client does not offer TLS 1.3", "error", string(bytes.TrimSpace(line)),
 				"next_step", "Enable TLS 1.3 in the client or proxy (nginx: proxy_ssl_protocols TLSv1.3). To accept "+
-					"TLS 1.2, set tls.allow_tls12 and restart the node. Older versions are never accepted.")
+					"TLS 1.2, set tls.allow_tls12. Older versions are never accepted.")
 		})
 		return len(line), nil
 	}

@@ -113,9 +113,9 @@ prints "ready https://ADDRESS" once it is serving, and logs to standard error.
 A new node prints "unprovisioned https://ADDRESS" and waits for 'cryptoserve init'. A
 sealed node prints "sealed" and waits for 'cryptoserve unseal'.
 
-SIGHUP reloads log, names, proxies, proxy_protocol, the tls files, tls.subject,
-audit.searchable and audit.keep from the configuration file. If the file is invalid or
-any other setting has changed, nothing is applied.`,
+SIGHUP reloads the configuration file. docs/reference/configuration.md marks the
+settings that can be reloaded. If the file is invalid or any other setting has changed,
+nothing is applied.`,
 		Example: "  cryptoserved serve --config /etc/cryptoserve/config.yaml",
 	}, func(c *cobra.Command, config appliance.Config) error {
 		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)

@@ -11,7 +11,6 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/clock"
 )
 
@@ -21,7 +20,7 @@ type RetentionConfig struct {
 	Key    crypto.Signer // signs retention statements
 	Clock  *clock.Guard
 	Engine *engine.Engine // provides the legal holds
-	Sinks  sink.Group
+	Sinks  *Sinks
 	Log    *slog.Logger
 }
 

@@ -35,12 +35,12 @@ type backupPartRequest struct {
 
 // ServeBackups lets other members list and read the backups in this node's directory targets. S3 targets are not
 // served, because all nodes use the same buckets.
-func (s *Service) ServeBackups(targets []fleet.BackupTarget) {
+func (s *Service) ServeBackups(targets func() []fleet.BackupTarget) {
 	methodBackups.Handle(s, func(ctx context.Context, _ string, _ None) ([]backupListing, error) {
-		return listBackups(ctx, targets), nil
+		return listBackups(ctx, targets()), nil
 	})
 	methodBackupPart.Handle(s, func(_ context.Context, _ string, p backupPartRequest) ([]byte, error) {
-		for _, t := range targets {
+		for _, t := range targets() {
 			if d, ok := t.Storage.(*backup.Directory); ok && t.Name == p.Target {
 				return d.Part(p.Name, p.Offset, partBytes)
 			}

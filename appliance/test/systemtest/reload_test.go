@@ -45,7 +45,8 @@ func TestReload(t *testing.T) {
 
 	for _, wrong := range []struct{ from, to, says string }{
 		{"level: info", "level: loud", "log.level"},
-		{"other.example.com]", "other.example.com, more.example.com]\nlimits: {connections: 99}", "limits"},
+		{"other.example.com]", "other.example.com, more.example.com]\nlimits: {connections: 9}", "limits"},
+		{"shutdown_timeout: 30s", "shutdown_timeout: 31s", "require a restart: shutdown_timeout"},
 	} {
 		edit(t, config, wrong.from, wrong.to)
 		reload()

@@ -71,6 +71,20 @@ type balance struct {
 // NewPool returns an empty pool for r.
 func NewPool(r Resource) *Pool { return &Pool{Resource: r, accounts: map[account]*balance{}} }
 
+// Resize sets the capacity and the reserve to those of r. Existing claims stay, even if they exceed the new capacity.
+func (p *Pool) Resize(r Resource) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.Capacity, p.Reserved = r.Capacity, r.Reserved
+}
+
+// Usage returns the total amount held by all callers, and the capacity.
+func (p *Pool) Usage() (held, capacity int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.held, p.Capacity
+}
+
 // EvictIdle finds the caller that uses the most of the resource, and evicts that caller's longest-idle Hold. It reports
 // whether a Hold was evicted.
 func (p *Pool) EvictIdle() bool {

@@ -1,0 +1,121 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"cryptoserve/api"
+	"cryptoserve/api/passkey"
+	"cryptoserve/api/signin"
+	"cryptoserve/appliance/config"
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/iam"
+	"cryptoserve/engine/secret"
+)
+
+// signInKeyTimeout limits how long a change of sign_in waits for the HSM.
+const signInKeyTimeout = 5 * time.Second
+
+// signInState holds what the node has built from the sign_in section. It is guarded by node.live.mu.
+type signInState struct {
+	// key encrypts the login state that is stored in the browser. It is derived when it is first needed, and is the same
+	// on every node.
+	key       secret.Bytes
+	settings  api.SignInConfig
+	providers *signin.SignIn // the latest that were in effect, which know the used states; may be nil
+	changed   chan struct{}  // tells watchDirectories to reread the list; does not change once the node is open
+}
+
+// openSignIn sets up the identity providers and the passkey relying party. It is the last step in opening a node, which
+// then accepts a new configuration.
+func (n *node) openSignIn(ctx context.Context) error {
+	n.live.mu.Lock()
+	defer n.live.mu.Unlock()
+	n.signIn = signInState{changed: make(chan struct{}, 1)}
+	n.onClose(closerFunc(func() error { n.signIn.key.Destroy(); return nil }))
+	commit, err := n.prepareProviders(ctx, &n.config().SignIn)
+	if err != nil {
+		return err
+	}
+	commit()
+	n.live.phase = phaseOpen
+	return nil
+}
+
+func (n *node) prepareSignIn(next *Config) (commit, abort func(), err error) {
+	if reflect.DeepEqual(&n.config().SignIn, &next.SignIn) {
+		return nil, nil, nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), signInKeyTimeout)
+	defer cancel()
+	commitProviders, err := n.prepareProviders(ctx, &next.SignIn)
+	if err != nil {
+		return nil, nil, err
+	}
+	directories, err := n.nextDirectories(&next.SignIn)
+	if err != nil {
+		return nil, nil, err
+	}
+	return func() {
+		n.engine.SetRelyingParty(next.SignIn.RelyingPartyID())
+		n.engine.SetDirectories(directories)
+		commitProviders()
+		select {
+		case n.signIn.changed <- struct{}{}:
+		default: // a notification is pending
+		}
+	}, nil, nil
+}
+
+// prepareProviders prepares single sign-on and passkeys.
+func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (commit func(), err error) {
+	state := &n.signIn
+	if c.BaseURL != "" && state.key.Len() == 0 {
+		if state.key, err = derive.Key(ctx, n.hsm, 1, derive.Session, n.identity.ClusterID); err != nil {
+			return nil, fmt.Errorf("sign_in.base_url: %w", err)
+		}
+	}
+	settings, providers := api.SignInConfig{Rules: c.Rules(), BaseURL: c.BaseURL}, state.providers
+	if c.RelyingPartyID() != "" {
+		if settings.Passkeys, err = passkey.New(c.BaseURL, state.key, nil); err != nil {
+			return nil, fmt.Errorf("sign_in.base_url: %w", err)
+		}
+	}
+	if c.BaseURL != "" && len(c.Providers) > 0 {
+		if providers, err = c.Open(state.key); err != nil {
+			return nil, err
+		}
+		if state.providers != nil {
+			providers.Replace(state.providers)
+		}
+		settings.SignIn = providers
+	}
+	return func() {
+		state.settings, state.providers = settings, providers
+		if n.live.phase == phaseServing {
+			n.apiServer.SetSignIn(settings)
+		}
+	}, nil
+}
+
+// nextDirectories returns the directories in c. One whose settings are unchanged is the current one, which knows
+// whether it is unavailable and when it last confirmed each user.
+func (n *node) nextDirectories(c *config.SignInConfig) ([]*iam.DirectoryProvider, error) {
+	list, err := c.Directories()
+	if err != nil {
+		return nil, err
+	}
+	for _, current := range n.engine.Directories() {
+		unchanged := func(p config.ProviderConfig) bool {
+			return p.Name == current.Name && hasEntry(n.config().SignIn.Providers, p)
+		}
+		i := slices.IndexFunc(list, func(d *iam.DirectoryProvider) bool { return d.Name == current.Name })
+		if i >= 0 && slices.ContainsFunc(c.Providers, unchanged) {
+			list[i] = current
+		}
+	}
+	return list, nil
+}
