@@ -85,6 +85,7 @@ func (n *node) prepareSinks(next *Config) (commit, abort func(), err error) {
 func (n *node) openRetention() (err error) {
 	n.retention, err = auditing.NewRetention(auditing.RetentionConfig{
 		Audit: n.audit, Key: n.hsm.NodeSigner(), Clock: n.clock, Engine: n.engine, Sinks: &n.sinks, Log: n.log,
+		Current: func() bool { return n.usesCurrent("audit") },
 	}, &n.config().Audit)
 	return err
 }

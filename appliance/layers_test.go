@@ -172,7 +172,7 @@ var layers = []layer{
 	{path: "api/evidence", only: []string{"api/cbom", "api/grantspec", "engine/sys/atomicfile", "api/client", "api/wire", "engine/access/rbac", "engine/audit", "engine/audit/checkpoint"}},
 
 	// The appliance, which wires all components together, and its daemon.
-	{path: "appliance/finding", only: []string{"engine/fleet"}},
+	{path: "appliance/finding", only: []string{"engine/fleet", "engine/record/clustersettings"}},
 	{path: "appliance/metrics", never: []string{"api/client", "engine/record/command"}},
 	{path: "appliance/console/openapi", alone: true},
 	{path: "appliance/console", only: []string{

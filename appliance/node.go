@@ -37,6 +37,7 @@ import (
 type node struct {
 	cfg      Config // as the node started; see the config method
 	live     liveConfig
+	settings settingsState
 	identity *datadir.Identity
 	log      *slog.Logger
 
@@ -56,6 +57,7 @@ type node struct {
 	peers         *peers.Service
 	backupTargets atomic.Pointer[[]fleet.BackupTarget]
 	auditLogs     *peers.AuditLogs // reads the audit logs of all members
+	settingsNodes *peers.Settings
 	allFacts      func(context.Context) []fleet.NodeInfo
 	tlsClients    inventory.Recent[tlscheck.Client] // those that would fail in FIPS mode
 	signer        *auditing.Signer

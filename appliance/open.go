@@ -261,8 +261,8 @@ func (n *node) openEngine() error {
 		DestroyMinimum: engineDestroyMinimum(n.cfg.Keys.MinimumDestroyWait()),
 
 		Ledger: clusterAdapter{n.cluster}, Nodes: n.cluster, Standalone: n.standalone(), Facts: n.allFacts,
-		FIPSNodes: fipsNodes{n.peers, n},
-		Seal:      n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
+		FIPSNodes: fipsNodes{n.peers, n}, Settings: n.settingsNodes,
+		Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
 		Authority: n.pki.CABytes, NewAuthority: n.pki.NewAPICA, ClientCA: n.pki,
 
 		Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.currentBackupTargets(), Elsewhere: n.peers.RemoteBackups,

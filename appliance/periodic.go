@@ -44,8 +44,10 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 	if err := n.pki.SaveTrusted(); n.isNewFailure("trusted", err) {
 		n.log.Error("failed to write node identity file", "error", err)
 	}
-	if err := n.engine.EndOrphanedSessions(ctx); n.isNewFailure("orphaned sessions", err) {
-		n.log.Warn("failed to revoke sessions of a directory that is no longer configured; retrying", "error", err)
+	if n.usesCurrent("sign_in") {
+		if err := n.engine.EndOrphanedSessions(ctx); n.isNewFailure("orphaned sessions", err) {
+			n.log.Warn("failed to revoke sessions of a directory that is no longer configured; retrying", "error", err)
+		}
 	}
 	if err := n.engine.RunDuties(ctx); n.isNewFailure("duties", err) {
 		n.log.Warn("periodic task failed; retrying", "error", err)

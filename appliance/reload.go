@@ -34,16 +34,17 @@ func (n *node) reload() {
 	n.log.Info("configuration reloaded")
 }
 
-// applyConfig applies the settings of a new configuration that can change without a restart. It fails if any other
-// setting has changed.
-func (n *node) applyConfig(next *Config) error {
-	if changed := n.cfg.RestartRequired(next); len(changed) > 0 {
-		return fmt.Errorf("nothing was reloaded because these settings require a restart: %s", strings.Join(changed, ", "))
-	}
-	commit, _, err := n.prepareConfig(next)
-	if err != nil {
-		return err
-	}
-	commit()
-	return nil
+// applyConfig applies a new configuration file together with the cluster settings. It fails if the file changes a
+// setting that requires a restart.
+func (n *node) applyConfig(file *Config) error {
+	n.settings.mu.Lock()
+	defer n.settings.mu.Unlock()
+	next := *n.appliedSettings()
+	next.file = file.Own()
+	return n.applySettings(next, func(wanted *Config) error {
+		if changed := n.cfg.FileRequiresRestart(wanted); len(changed) > 0 {
+			return fmt.Errorf("nothing was reloaded because these settings require a restart: %s", strings.Join(changed, ", "))
+		}
+		return nil
+	})
 }

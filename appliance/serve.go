@@ -38,6 +38,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
+	n.startSettings(ctx)
 
 	// Write the certificates to the local access file before the first connection is accepted, so that commands on this
 	// host can verify the server.
@@ -54,6 +55,8 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.watchState(background) })
 	loops.Go(func() { n.watchClock(background) })
 	loops.Go(func() { n.watchFiles(background) })
+	loops.Go(func() { n.watchSettings(background) })
+	loops.Go(func() { n.watchDifferences(background) })
 	periodic := time.NewTicker(periodicInterval)
 	defer periodic.Stop()
 	loops.Go(func() { n.runPeriodicTasks(background, periodic.C) })
@@ -121,6 +124,7 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 	go func() {
 		defer close(leased)
 		n.awaitQuorum(waiting)
+		n.syncSettings(waiting)
 		n.syncClock(waiting)
 		n.clockSynced.Store(true)
 		n.awaitMasterKeys(waiting)

@@ -201,6 +201,9 @@ func (n *node) ready() error {
 	if !n.engine.HasLease() {
 		return fault.New(fault.StaleReplica, "appliance.ready", health.NoQuorum)
 	}
+	if n.awaitsSettings() {
+		return fault.New(fault.Unavailable, "appliance.ready", "The node is applying the cluster settings.")
+	}
 	if s := n.state(); s.State == wire.StateFailed {
 		return fault.New(fault.Unavailable, "appliance.ready", s.Reasons[0].Detail)
 	}
@@ -239,6 +242,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 		list = append(list, health.BackupFindings(n.engine.BackupStatus(), n.dev)...)
 		list = append(list, finding.CheckFIPS(n.engine.BlockedByFIPS())...)
 	}
+	list = append(list, n.settingsFindings()...)
 	list = append(list, n.addressFindings()...)
 	list = append(list, finding.CheckExportable(n.hsm.Unexportable())...)
 	if p := n.engine.UnusableKeysFinding(); p != nil {
@@ -327,6 +331,7 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 		f.MasterKeyProblem = n.engine.MasterKeyProblem()
 	}
 	f.Clock, f.Process = new(n.clock.Read()), n.process()
+	f.Settings = localSettings{n}.Report()
 	f.Generations = slices.Sorted(maps.Keys(n.hsm.Generations()))
 	return f
 }

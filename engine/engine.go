@@ -117,6 +117,8 @@ type Config struct {
 	// The Signed and Witnesses fields are copied to auditquery.Config.
 	Signed    auditquery.SignedLogs
 	Witnesses []string
+	// Settings is required for changes to the cluster settings.
+	Settings fleet.SettingsNodes
 	// NewAuthority is passed to fleet.Config.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
 	// ClientCA is required to issue certificates to KMIP clients.
@@ -237,8 +239,8 @@ func New(c Config) (*Engine, error) {
 	}
 	e.fipsCheck.nodes, e.fipsCheck.observer, e.fipsCheck.startedAt = c.FIPSNodes, observer, c.Now().UnixMilli()
 	e.Fleet = fleet.New(base, fleet.Config{
-		Standalone: c.Standalone,
-		HSM:        hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, MasterKeys: c.Masters, Archive: c.Archive,
+		Standalone: c.Standalone, Settings: c.Settings,
+		HSM: hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, MasterKeys: c.Masters, Archive: c.Archive,
 		Targets: c.Targets, Version: c.Program,
 		Seal: c.Seal, Upgrade: c.Upgrade, NodeInfo: c.Facts, RemoteTargets: c.Elsewhere, Authority: c.Authority,
 		NewAuthority: c.NewAuthority, Restart: c.Restart,

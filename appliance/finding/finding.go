@@ -64,6 +64,8 @@ var Kinds = []Kind{
 	{"directory-misconfigured", Ticket},
 	{"directory-check-incomplete", Ticket},
 	{"configuration-not-taken", Ticket},
+	{"settings-rejected", Ticket},
+	{"settings-differ", Ticket},
 	{"master-key-missing", Ticket},
 	{"master-key-rotation-stalled", Ticket},
 	{"restart-needed", Ticket},

@@ -390,6 +390,22 @@ groups:
           summary: "A node's FIPS mode blocks users, contexts or keys"
           description: "Their logins and operations fail on this node. Run 'cryptoserve fips check'."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservefipsblocked
+      - alert: CryptoServeSettingsRejected
+        expr: cryptoserve_finding{code="settings-rejected"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A node cannot apply some cluster settings"
+          description: "The node runs without them. Run 'cryptoserve cluster settings show'."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservesettingsrejected
+      - alert: CryptoServeSettingsDiffer
+        expr: cryptoserve_finding{code="settings-differ"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Nodes differ in settings that affect clients"
+          description: "A request can succeed on one node and fail on another. Run 'cryptoserve cluster settings show'."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservesettingsdiffer
       - alert: CryptoServeFIPSModeMismatch
         expr: cryptoserve_finding{code="fips-mode-mismatch"} == 1
         for: 10m

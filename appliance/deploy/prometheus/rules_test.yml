@@ -41,6 +41,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-blocked"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-rejected"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-differ"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-mode-mismatch"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-misconfigured"}', values: '1x15'}
@@ -87,6 +89,8 @@ tests:
           - {labels: '{alertname="CryptoServeSlowDisk"}', value: 1}
           - {labels: '{alertname="CryptoServeKeyStoreUnavailable"}', value: 1}
           - {labels: '{alertname="CryptoServeFIPSBlocked"}', value: 1}
+          - {labels: '{alertname="CryptoServeSettingsRejected"}', value: 1}
+          - {labels: '{alertname="CryptoServeSettingsDiffer"}', value: 1}
           - {labels: '{alertname="CryptoServeFIPSModeMismatch"}', value: 1}
           - {labels: '{alertname="CryptoServeDirectoryUnavailable"}', value: 1}
           - {labels: '{alertname="CryptoServeDirectoryMisconfigured"}', value: 1}
@@ -145,6 +149,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-blocked"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-rejected"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-differ"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-mode-mismatch"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-misconfigured"}', values: '0x60'}

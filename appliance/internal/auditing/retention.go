@@ -22,6 +22,8 @@ type RetentionConfig struct {
 	Engine *engine.Engine // provides the legal holds
 	Sinks  *Sinks
 	Log    *slog.Logger
+	// Current reports whether the periods and the sinks are up to date. Nothing is deleted otherwise.
+	Current func() bool
 }
 
 // Retention compresses and deletes old segments of the audit log. It keeps segments that are under a legal hold or that
@@ -84,7 +86,7 @@ func (r *Retention) Run(ctx context.Context) {
 // needed reports whether an expired segment must be kept because it is under a legal hold or an audit sink has not yet
 // delivered it.
 func (r *Retention) needed(s audit.Span, nearlyFull bool) bool {
-	return r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
+	return !r.cfg.Current() || r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
 }
 
 // held reports whether a legal hold covers a segment. If the legal holds cannot be determined, it returns true so that

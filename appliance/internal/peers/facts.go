@@ -7,6 +7,7 @@ import (
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -19,9 +20,10 @@ type Facts struct {
 	// MasterKeyProblem is the reason why a master key rotation is stalled on the node.
 	MasterKeyProblem string `json:"master_trouble,omitempty"`
 	// Installed is the version of the binary that is installed on the node's host.
-	Installed string          `json:"installed,omitempty"`
-	State     *fleet.HSMState `json:"state,omitempty"`
-	Process   *fleet.Process  `json:"process,omitempty"`
+	Installed string                  `json:"installed,omitempty"`
+	State     *fleet.HSMState         `json:"state,omitempty"`
+	Process   *fleet.Process          `json:"process,omitempty"`
+	Settings  *clustersettings.Report `json:"settings,omitempty"`
 	// Activity, Clock and Generations are described in fleet.NodeInfo.
 	Activity    []fleet.MinuteActivity `json:"activity,omitempty"`
 	Clock       *clock.Reading         `json:"clock,omitempty"`
@@ -31,7 +33,7 @@ type Facts struct {
 func (f Facts) toFleet(id string) fleet.NodeInfo {
 	facts := fleet.NodeInfo{
 		ID: id, HSMID: f.Token, Check: f.Check, MasterKeyProblem: f.MasterKeyProblem, Installed: f.Installed,
-		HSM: f.State, Process: f.Process, Activity: f.Activity,
+		HSM: f.State, Process: f.Process, Activity: f.Activity, Settings: f.Settings,
 	}
 	facts.Clock, facts.Generations = f.Clock, f.Generations
 	for _, c := range f.Certificates {

@@ -4,6 +4,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/usecase"
 )
 
@@ -33,6 +34,13 @@ var (
 	// methodFIPSReport returns what FIPS mode would break on a node, and methodFIPSSetting its FIPS configuration.
 	methodFIPSReport  = newMethod("fips-report", asJSON[engine.FIPSQuery](), asJSON[engine.NodeFIPSReport]())
 	methodFIPSSetting = newMethod("fips-setting", empty, asJSON[string]())
+
+	// methodCheckSettings tests proposed cluster settings on a node, and methodExportSettings returns a node's own
+	// values for them. Both messages contain secrets.
+	methodCheckSettings  = newMethod("settings-check", asBytes, asJSON[settingsResponse]())
+	methodExportSettings = newMethod("settings-export", empty, asJSON[settingsResponse]())
+	// methodSettingsReport describes the settings in effect on a node.
+	methodSettingsReport = newMethod("settings-report", empty, asJSON[*clustersettings.Report]())
 
 	// methodBackups lists the backups in a node's directories.
 	methodBackups = newMethod("backups", empty, asJSON[[]backupListing]())

@@ -1,0 +1,229 @@
+package appliance
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/directory"
+)
+
+const (
+	// settingsInterval is how often a node looks for new cluster settings in its replica.
+	settingsInterval = 200 * time.Millisecond
+	// settingsRetry is the time until a node tries again what it could not apply, such as a port that was in use.
+	settingsRetry = 5 * time.Second
+	// settingsTimeout limits the HSM call that decrypts the settings.
+	settingsTimeout = 10 * time.Second
+)
+
+// allSections stands for every section in appliedSettings.rejected.
+const allSections = "all"
+
+// settingsState tracks the cluster settings on a node. Its zero value is ready to use.
+type settingsState struct {
+	mu          sync.Mutex // held while settings are applied
+	applied     atomic.Pointer[appliedSettings]
+	saved       *directory.ClusterSettings // guarded by mu; the node's copy in the data directory
+	restarting  bool                       // guarded by mu
+	synced      atomic.Bool                // the node has processed the replicated settings since it started
+	differences atomic.Pointer[[]clustersettings.Difference]
+}
+
+// appliedSettings is the immutable result of applying a configuration file and the cluster settings.
+type appliedSettings struct {
+	file     *Config                    // without cluster settings
+	wanted   *Config                    // with them, as after a restart
+	record   *directory.ClusterSettings // nil if the cluster has none
+	values   clustersettings.Values     // the latest that the node could decrypt
+	rejected map[string]error           // by section
+	report   clustersettings.Report
+	at       time.Time
+}
+
+// appliedSettings returns the settings in effect.
+func (n *node) appliedSettings() *appliedSettings {
+	if a := n.settings.applied.Load(); a != nil {
+		return a
+	}
+	return &appliedSettings{file: n.cfg.Own()}
+}
+
+func sameSettings(a, b *directory.ClusterSettings) bool {
+	return a == b || a != nil && b != nil && a.Revision == b.Revision && bytes.Equal(a.Secrets, b.Secrets)
+}
+
+// usesCurrent reports whether a section of the current cluster settings is in effect. A task that destroys something on
+// the basis of a setting must check this first.
+func (n *node) usesCurrent(section string) bool {
+	a := n.appliedSettings()
+	return n.engine.HasLease() && sameSettings(a.record, n.cluster.View().ClusterSettings()) &&
+		a.rejected[section] == nil && a.rejected[allSections] == nil
+}
+
+// awaitsSettings reports whether the node has started with settings that may be out of date.
+func (n *node) awaitsSettings() bool {
+	return !n.settings.synced.Load() && n.cluster.View().ClusterSettings() != nil
+}
+
+// startSettings applies the node's copy of the cluster settings, so that they are in effect without a quorum.
+func (n *node) startSettings(ctx context.Context) {
+	n.settings.mu.Lock()
+	defer n.settings.mu.Unlock()
+	saved, err := n.cfg.Dir().ReadClusterSettings()
+	if err != nil {
+		n.log.Warn("failed to read the copy of the cluster settings; waiting for the replicated state", "error", err)
+	}
+	if saved == nil {
+		n.publishSettings(*n.appliedSettings(), n.config())
+		return
+	}
+	n.settings.saved = &directory.ClusterSettings{Revision: saved.Revision, Values: saved.Values, Secrets: saved.Secrets}
+	n.applyRecord(ctx, n.settings.saved)
+}
+
+// watchSettings applies the replicated settings until ctx is canceled.
+func (n *node) watchSettings(ctx context.Context) {
+	tick := time.NewTicker(settingsInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			n.syncSettings(ctx)
+		}
+	}
+}
+
+// syncSettings applies the replicated settings if they are new, and retries those that failed.
+func (n *node) syncSettings(ctx context.Context) {
+	s := &n.settings
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := n.appliedSettings()
+	record, known := a.record, n.engine.HasLease() || n.cluster.Replicating()
+	if known { // otherwise, the replica may be older than the node's copy
+		record = n.cluster.View().ClusterSettings()
+	}
+	if !sameSettings(record, a.record) || len(a.rejected) > 0 && time.Since(a.at) >= settingsRetry {
+		n.applyRecord(ctx, record)
+	}
+	if !known {
+		return
+	}
+	// A node that joins, or that was down during a change, learns only now that it needs another FIPS mode.
+	isNew := n.saveSettings(record)
+	if !s.synced.Load() && isNew && len(n.appliedSettings().report.Pending) > 0 && n.canRestart() {
+		n.log.Info("restarting to apply cluster settings", "settings", n.appliedSettings().report.Pending)
+		n.upgrades.restart.fire()
+		s.restarting = true
+	}
+	s.synced.Store(!s.restarting)
+}
+
+// canRestart reports whether a new process image would read the same configuration.
+func (n *node) canRestart() bool { return !n.dev && n.cfg.File() != "" && !isPipe(n.cfg.File()) }
+
+// saveSettings updates the node's copy of the cluster settings, and reports whether it has written a new one.
+func (n *node) saveSettings(record *directory.ClusterSettings) bool {
+	if sameSettings(record, n.settings.saved) {
+		return false
+	}
+	var saved *datadir.ClusterSettings
+	if record != nil {
+		saved = &datadir.ClusterSettings{Revision: record.Revision, Values: record.Values, Secrets: record.Secrets}
+	}
+	err := n.cfg.Dir().WriteClusterSettings(saved)
+	if n.isNewFailure("cluster settings", err) {
+		n.log.Warn("failed to write the copy of the cluster settings; retrying", "error", err)
+	}
+	if err == nil {
+		n.settings.saved = record
+	}
+	return err == nil
+}
+
+// applyRecord applies one revision of the cluster settings as far as it can. The caller holds n.settings.mu.
+func (n *node) applyRecord(ctx context.Context, record *directory.ClusterSettings) {
+	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
+	defer cancel()
+	next := *n.appliedSettings()
+	next.record, next.rejected = record, nil
+	values, err := fleet.OpenSettings(ctx, n.hsm, record)
+	if err == nil {
+		next.values = values
+		err = n.applySettings(next, func(*Config) error { return nil })
+	}
+	if err != nil {
+		next.rejected = map[string]error{allSections: err}
+		n.publishSettings(next, n.config())
+	}
+}
+
+// applySettings puts next.file into effect with the usable sections of next.values, unless the function accept rejects
+// the result. If it fails, nothing has changed. The caller holds n.settings.mu.
+func (n *node) applySettings(next appliedSettings, accept func(*Config) error) error {
+	unread := next.rejected[allSections]
+	wanted, rejected := next.file.WithUsable(next.values, n.tryConfig)
+	if err := accept(wanted); err != nil {
+		return err
+	}
+	commit, _, err := n.prepareConfig(wanted)
+	if err != nil {
+		return err
+	}
+	commit()
+	if next.rejected = rejected; unread != nil { // until the retry
+		next.rejected = map[string]error{allSections: unread}
+	}
+	n.publishSettings(next, wanted)
+	return nil
+}
+
+// tryConfig reports why the node could not apply a configuration.
+func (n *node) tryConfig(next *Config) error {
+	_, abort, err := n.prepareConfig(next)
+	if err == nil {
+		abort()
+	}
+	return err
+}
+
+// publishSettings records and logs the result of applying settings.
+func (n *node) publishSettings(next appliedSettings, wanted *Config) {
+	next.wanted, next.at = wanted, time.Now()
+	next.report = clustersettings.Report{
+		Revision: next.record.CurrentRevision(), Visible: n.config().Visible(), Overridden: wanted.Overridden(),
+		Pending: n.cfg.Pending(wanted),
+	}
+	for _, section := range slices.Sorted(maps.Keys(next.rejected)) {
+		next.report.Rejected = append(next.report.Rejected, describeRejection(next.rejected[section]))
+	}
+	before := n.appliedSettings().report
+	n.settings.applied.Store(&next)
+	switch now := &next.report; {
+	case now.Revision == before.Revision && slices.Equal(now.Rejected, before.Rejected):
+	case len(now.Rejected) > 0:
+		n.log.Error("failed to apply cluster settings; retrying", "revision", now.Revision, "errors", now.Rejected)
+	default:
+		n.log.Info("cluster settings applied", "revision", now.Revision, "overridden", now.Overridden)
+	}
+}
+
+// describeRejection returns "key: cause" for an error of WithCluster or prepareConfig.
+func describeRejection(err error) string {
+	if f, ok := errors.AsType[*fault.Error](err); ok && len(f.Fields) == 1 {
+		return f.Fields[0].Name + ": " + f.Fields[0].Detail
+	}
+	return err.Error()
+}
