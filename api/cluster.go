@@ -246,7 +246,7 @@ func (s *Server) transferLeadership(x *exchange, in *wire.TransferRequest) error
 }
 
 func (s *Server) switchOver(x *exchange, in *wire.SwitchoverRequest) error {
-	return x.respondEmpty(s.config.Engine.SwitchOver(x.r.Context(), &x.call, in.To))
+	return x.respondEmpty(s.config.Engine.SwitchOver(x.r.Context(), &x.call, in.To, in.IgnoreSettings))
 }
 
 func (s *Server) confirmClock(x *exchange) error {

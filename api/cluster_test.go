@@ -48,7 +48,7 @@ var clusterOperations = map[string]operation{
 		request: "POST " + clusterPath + `/seal {"node":"node_2"}`, extraFields: `"all":true`,
 		then: []string{"POST " + clusterPath + `/seal {"all":true}`},
 	},
-	"switchOver":        {request: "POST " + clusterPath + `/switchover {"to":["node_1","node_2"]}`},
+	"switchOver":        {request: "POST " + clusterPath + `/switchover {"to":["node_1","node_2"],"ignore_settings":true}`},
 	"shutdownCluster":   {request: "POST " + clusterPath + "/shutdown {}"},
 	"restartNode":       {request: "POST " + clusterPath + `/restart {"node":"node_2","interrupt":true}`},
 	"upgradeNode":       {request: "POST " + clusterPath + `/upgrade {"node":"node_2","interrupt":true}`},

@@ -7574,14 +7574,191 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/settings:
+    get:
+      operationId: clusterSettings
+      summary: Returns the cluster settings and their effect on each node
+      description: >-
+        Each secret reads REDACTED.
+      tags: [cluster]
+      x-roles: [operator, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      responses:
+        "200":
+          description: The settings.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/ClusterSettings" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    patch:
+      operationId: changeClusterSettings
+      summary: Changes cluster settings
+      description: >-
+        Every reachable node validates the change first. Returns 400 if one rejects a setting, or if the change would
+        lock out the caller or all operators. Returns 409 if the change has warnings and confirm is not set. Under dual
+        control, the change stays pending for one day, until a second operator approves it or sends the same request; it
+        replaces an earlier pending change. The sections sign_in, workload_identity and audit also require the owner
+        role. Requires cluster protocol version 5.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/ChangeClusterSettingsRequest" }
+      responses:
+        "200":
+          description: The change and its outcome.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/ClusterSettingsChange" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/settings/adopt:
+    post:
+      operationId: adoptClusterSettings
+      summary: Makes a node's own settings the cluster's
+      description: >-
+        Copies the replicated keys that the node's configuration sets, with the contents of the files that they name.
+        Other cluster settings keep their values. The rules of changeClusterSettings apply.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/AdoptClusterSettingsRequest" }
+      responses:
+        "200":
+          description: The change and its outcome.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/ClusterSettingsChange" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/settings/approve:
+    post:
+      operationId: approveClusterSettings
+      summary: Approves a pending change of the cluster settings
+      description: >-
+        The caller must be independent of the requester. The nodes validate the change again.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/ApproveClusterSettingsRequest" }
+      responses:
+        "200":
+          description: The change and its outcome.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/ClusterSettingsChange" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/settings/reject:
+    post:
+      operationId: rejectClusterSettings
+      summary: Rejects or withdraws a pending change of the cluster settings
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/RejectClusterSettingsRequest" }
+      responses:
+        "200":
+          description: The change is no longer pending.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Empty" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/cluster/switchover:
     post:
       operationId: switchOver
       summary: Moves the service to other nodes
       description: >-
         Makes the listed nodes the only voters and all other nodes standbys, without losing a write. Returns 409 if a
-        listed node is unhealthy or lagging, or its HSM lacks a key. After an interruption, repeat the request on a node
-        that is not a standby.
+        listed node is unhealthy or lagging, its HSM lacks a key, or its settings differ from the voters'. After an
+        interruption, repeat the request on a node that is not a standby.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -12718,12 +12895,205 @@ components:
       properties:
         force: { type: boolean, description: Removes the node even if the remaining nodes would lose quorum. }
         reason: { type: string, maxLength: 512 }
+    ClusterSettings:
+      type: object
+      additionalProperties: false
+      required: [revision, values, keys, nodes]
+      properties:
+        revision: { type: integer, format: uint32, minimum: 0, description: "0 if the settings were never set." }
+        values:
+          type: object
+          description: "The settings that are set, by dotted name. Each secret reads REDACTED."
+        changed_by: { type: string, description: "The name of the user who requested the revision." }
+        changed_at: { type: string, format: date-time }
+        keys:
+          type: array
+          items: { $ref: "#/components/schemas/SettingKey" }
+          description: "Every setting that the cluster can store."
+        nodes: { type: array, items: { $ref: "#/components/schemas/NodeSettings" } }
+        differences:
+          type: array
+          items: { $ref: "#/components/schemas/SettingDifference" }
+          description: "The settings that affect clients and differ between the nodes that reported."
+        request: { $ref: "#/components/schemas/PendingSettings" }
+    SettingKey:
+      type: object
+      additionalProperties: false
+      required: [name, summary, list, restart]
+      properties:
+        name: { type: string }
+        summary: { type: string }
+        list: { type: boolean, description: "The value is a list of named entries." }
+        restart: { type: boolean, description: "A change takes effect when a node restarts." }
+    NodeSettings:
+      type: object
+      additionalProperties: false
+      required: [id, name, reachable, reported, revision]
+      properties:
+        id: { type: string }
+        name: { type: string }
+        reachable: { type: boolean }
+        reported:
+          type: boolean
+          description: "False if the node is unreachable or runs an older version. The other fields are then empty."
+        revision:
+          type: integer
+          format: uint32
+          minimum: 0
+          description: "The revision that the node has processed."
+        overridden:
+          type: array
+          items: { type: string }
+          description: "The keys for which the node's own configuration wins."
+        pending:
+          type: array
+          items: { type: string }
+          description: "The keys that take effect when the node restarts."
+        rejected:
+          type: array
+          items: { type: string }
+          description: "The settings that the node cannot use, each with the cause."
+    SettingDifference:
+      type: object
+      additionalProperties: false
+      required: [key, nodes]
+      properties:
+        key: { type: string }
+        nodes: { type: array, items: { $ref: "#/components/schemas/SettingOnNode" } }
+    SettingOnNode:
+      type: object
+      additionalProperties: false
+      required: [node, value]
+      properties:
+        node: { type: string, description: "The node's name." }
+        value: { type: string, description: "A description of the value." }
+    PendingSettings:
+      type: object
+      additionalProperties: false
+      required: [id, requested_by, requested_at, expires_at, changes]
+      properties:
+        id: { type: string }
+        requested_by: { type: string, description: "The requester's name." }
+        requested_at: { type: string, format: date-time }
+        expires_at: { type: string, format: date-time }
+        changes: { type: array, items: { $ref: "#/components/schemas/SettingChange" } }
+        approvers:
+          type: array
+          items: { type: string }
+          description: "The names of the operators who can approve the change."
+    SettingChange:
+      type: object
+      additionalProperties: false
+      required: [field]
+      properties:
+        field: { type: string, description: "Such as sign_in.providers[corp].urls." }
+        before:
+          type: string
+          description: "JSON, REDACTED for a secret, or a digest of certificates. Absent if the field was unset."
+        after: { type: string, description: "Like before." }
+    ChangeClusterSettingsRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        set:
+          type: object
+          description: "New values, by dotted name or nested. A list replaces the whole list. REDACTED keeps a secret."
+        unset:
+          type: array
+          items: { type: string, maxLength: 64 }
+          description: "The dotted names of the settings to remove."
+        revision:
+          type: integer
+          format: uint32
+          minimum: 0
+          description: "If given, the request fails unless this is the current revision."
+        dry_run: { type: boolean, description: "Validate and describe the change without making it." }
+        confirm: { type: boolean, description: "Accept the warnings that a dry run returns." }
+    AdoptClusterSettingsRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        node:
+          type: string
+          maxLength: 64
+          description: "The node's ID or name. The default is the responding node."
+        revision:
+          type: integer
+          format: uint32
+          minimum: 0
+          description: "If given, the request fails unless this is the current revision."
+        dry_run: { type: boolean, description: "Validate and describe the change without making it." }
+        confirm: { type: boolean, description: "Accept the warnings that a dry run returns." }
+    ApproveClusterSettingsRequest:
+      type: object
+      additionalProperties: false
+      required: [request]
+      properties:
+        request: { type: string, maxLength: 64, description: "The ID of the pending change." }
+        dry_run: { type: boolean, description: "Validate and describe the change without making it." }
+        confirm: { type: boolean, description: "Accept the warnings that a dry run returns." }
+    RejectClusterSettingsRequest:
+      type: object
+      additionalProperties: false
+      required: [request]
+      properties:
+        request: { type: string, maxLength: 64, description: "The ID of the pending change." }
+    ClusterSettingsChange:
+      type: object
+      additionalProperties: false
+      required: [outcome, revision, changes, needs_approval]
+      properties:
+        outcome:
+          type: string
+          x-extensible-enum: [planned, unchanged, pending, applied]
+          description: "Only applied changes the settings."
+        revision:
+          type: integer
+          format: uint32
+          minimum: 0
+          description: "The current revision after the request."
+        changes: { type: array, items: { $ref: "#/components/schemas/SettingChange" } }
+        warnings: { type: array, items: { type: string }, description: "Consequences that require confirm." }
+        needs_approval:
+          type: boolean
+          description: "The change takes effect only when a second operator approves it."
+        approvers:
+          type: array
+          items: { type: string }
+          description: "The names of the operators who can approve the change."
+        request: { type: string, description: "The ID of the change, if it is pending." }
+        nodes: { type: array, items: { $ref: "#/components/schemas/NodeSettingsCheck" } }
+        skipped:
+          type: array
+          items: { type: string }
+          description: "The entries that an adoption leaves in the node's file, each with the reason."
+    NodeSettingsCheck:
+      type: object
+      additionalProperties: false
+      required: [id, name, checked]
+      properties:
+        id: { type: string }
+        name: { type: string }
+        checked:
+          type: boolean
+          description: "False if the node did not respond. It later ignores any setting that it cannot use."
+        overridden:
+          type: array
+          items: { type: string }
+          description: "The changed keys for which the node's own configuration wins."
+        restart:
+          type: array
+          items: { type: string }
+          description: "The keys that take effect when the node restarts."
     SwitchoverRequest:
       type: object
       additionalProperties: false
       required: [to]
       properties:
         to: { type: array, items: { type: string, maxLength: 64 }, description: The IDs of the nodes that become the voters. }
+        ignore_settings:
+          type: boolean
+          description: Proceed although the nodes differ in settings that affect clients, or lack a cluster setting.
     TransferRequest:
       type: object
       additionalProperties: false

@@ -49,7 +49,7 @@ func operations() map[string]operation {
 		importOperations, lifecycleOperations, policyOperations, applicationOperations, accountOperations,
 		signInOperations, passkeyOperations, tenantOperations, settingsOperations, clusterOperations, backupOperations,
 		incidentOperations, auditOperations, keyStoreOperations, secretOperations, workloadOperations, opaqueTokenOperations,
-		kmipClientOperations, kmipObjectOperations,
+		kmipClientOperations, kmipObjectOperations, clusterSettingsOperations,
 	} {
 		maps.Copy(all, area)
 	}

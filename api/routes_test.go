@@ -65,7 +65,7 @@ func bodyFieldsOf(tb testing.TB, s *jsonschema.Schema, place string, object json
 		for of.Ref != nil {
 			of = of.Ref
 		}
-		if value.Kind() == '{' {
+		if value.Kind() == '{' && len(of.Properties) > 0 { // the use case validates a free-form object
 			inner := func(text string) string { return with(fmt.Sprintf("%q:%s", name, text)) }
 			list = append(list, bodyFieldsOf(tb, of, place+name+".", value, inner)...)
 		}

@@ -143,6 +143,8 @@ var specialTriggers = map[string]map[int]trigger{
 		replaceInBody(`"revision":1`, `"revision":2`)(s, r)
 	}},
 
+	"adoptClusterSettings": {404: unknownNode},
+
 	"containNode":        {404: unknownNode},
 	"seal":               {404: unknownNode},
 	"transferLeadership": {404: unknownNode, 409: replaceInBody("node_2", enginetest.NodeID)},

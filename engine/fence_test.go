@@ -351,6 +351,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans go through the Raft log
 		"CreateTransitKey", "RotateTransitKey", "ConfigureTransitKey", "DeleteTransitKey",
 		"UpgradeNode", "RestartNode", "ShutdownCluster", "SwitchOver",
+		"ChangeClusterSettings", "AdoptClusterSettings", "ApproveClusterSettings", "RejectClusterSettings",
 		"ImportTransitKey", "AddClientKey", "RemoveClientKey", "IssueCredential", "RevokeCredential",
 		"CreateIssuer", "SetIssuerKeys", "DeleteIssuer", "CreateBinding", "DeleteBinding",
 		"IssueOpaqueToken", "RevokeOpaqueToken", "LoginForToken", "RevokeOwnToken",

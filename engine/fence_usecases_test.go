@@ -118,6 +118,7 @@ func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (an
 		t.Fatal(err)
 	}
 	read("ClusterStatus", func() (any, error) { return e.ClusterStatus(ctx, call()) })
+	read("ClusterSettings", func() (any, error) { return e.ClusterSettings(ctx, call()) })
 	read("MasterKeys", func() (any, error) { return e.MasterKeys(ctx, call()) })
 	read("HSMKeys", func() (any, error) { return e.HSMKeys(ctx, call()) })
 	read("Inventory", func() (any, error) { return listAll(e.Inventory)(ctx, call()) })

@@ -90,6 +90,23 @@ func (e *Engine) CheckFIPS(ctx context.Context, c *usecase.Call, q FIPSQuery) (*
 	return report, nil
 }
 
+// fipsObservationPeriod is how far back countFIPSIssues considers requests and connections.
+const fipsObservationPeriod = 7 * 24 * time.Hour
+
+// countFIPSIssues implements fleet.Config.CheckFIPS.
+func (e *Engine) countFIPSIssues(ctx context.Context, operator *directory.User, validatedOnly bool) (int, []string) {
+	q := FIPSQuery{ValidatedOnly: validatedOnly, Host: true, Since: e.now().Add(-fipsObservationPeriod).UnixMilli()}
+	report := &FIPSReport{}
+	e.checkTenantsForFIPS(operator, q, e.askNodesForFIPS(ctx, q, report), report)
+	issues := len(report.Issues) + report.Omitted
+	for _, t := range report.Tenants {
+		for _, n := range t.Counts {
+			issues += n
+		}
+	}
+	return issues, report.Failed
+}
+
 // LocalFIPSReport returns this node's part of CheckFIPS.
 func (e *Engine) LocalFIPSReport(ctx context.Context, q FIPSQuery) NodeFIPSReport {
 	out := NodeFIPSReport{StartedAt: e.fipsCheck.startedAt}

@@ -7,8 +7,11 @@ import (
 	"slices"
 	"testing"
 
+	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -51,7 +54,7 @@ func TestSwitchOver(t *testing.T) {
 	c.propose(command.SetStandby{Members: []string{member(2), member(3)}, Standby: true})
 	switchOver := func(ctx context.Context, to string, kind fault.Kind, voters ...string) {
 		t.Helper()
-		err := c.engine.SwitchOver(ctx, c.operator, []string{to})
+		err := c.engine.SwitchOver(ctx, c.operator, []string{to}, false)
 		var got []string
 		for _, m := range c.store.View().Members() {
 			if m.Primary() {
@@ -101,7 +104,51 @@ func TestSwitchOverTestsResidentKeys(t *testing.T) {
 	key, err := c.create("lost")
 	c.Check(err)
 	both := []string{member(1), member(2)}
-	c.Check(c.Engine.SwitchOver(t.Context(), c.owner(), both))
+	c.Check(c.Engine.SwitchOver(t.Context(), c.owner(), both, false))
 	c.Check(c.hsm.DropKey(t.Context(), keys.ResidentLabel(key.Versions[0].Wrapped)))
-	c.require(c.Engine.SwitchOver(t.Context(), c.owner(), both[1:]), fault.Conflict, 0)
+	c.require(c.Engine.SwitchOver(t.Context(), c.owner(), both[1:], false), fault.Conflict, 0)
+}
+
+func TestSwitchOverComparesSettings(t *testing.T) {
+	t.Parallel()
+	report := func(revision uint64, vault string, rejected ...string) *clustersettings.Report {
+		return &clustersettings.Report{Revision: revision, Visible: map[string]string{"vault.enabled": vault}, Rejected: rejected}
+	}
+	var standby *clustersettings.Report
+	nodes := &reconciledNodes{}
+	c := &clusterFixture{giver: &fakeKeyTransfer{}}
+	c.fixture = newFixture(t, func(cfg *engine.Config) {
+		cfg.NodeID, cfg.Nodes, cfg.Keys = "node_1", nodes, c.giver
+		cfg.Ledger = leasedStore{Store: cfg.Ledger, lease: math.MaxInt64}
+		cfg.Facts = func(context.Context) []fleet.NodeInfo {
+			return []fleet.NodeInfo{
+				{ID: member(1), Settings: report(1, "true")}, {ID: member(2), Settings: standby},
+				{ID: member(3), Settings: report(0, "false")}, // stays a standby, so it does not matter
+			}
+		}
+	})
+	nodes.view, c.operator = c.store.View, c.userNamed("operator", directory.Operator)
+	for n := range 3 {
+		c.addMember(n + 1)
+	}
+	c.propose(command.SetStandby{Members: []string{member(2), member(3)}, Standby: true})
+	c.propose(statetest.NewClusterSettings(1, ""))
+	switchOver := func(to int, ignore bool) error {
+		return c.engine.SwitchOver(t.Context(), c.operator, []string{member(to)}, ignore)
+	}
+	for want, r := range map[string]*clustersettings.Report{
+		"differ in vault.enabled":       report(1, "false"),
+		"has not applied revision 1":    report(0, "true"),
+		"cannot use kmip.listen: taken": report(1, "true", "kmip.listen: taken"),
+	} {
+		standby = r
+		wantError(t, switchOver(2, false), fault.Conflict, want)
+	}
+	if err := switchOver(2, true); err != nil {
+		t.Fatal(err)
+	}
+	standby = report(1, "true")
+	if err := switchOver(1, false); err != nil {
+		t.Fatal(err)
+	}
 }

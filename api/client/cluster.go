@@ -39,3 +39,12 @@ func (c *Client) ConfirmRecord(ctx context.Context, record wire.FirstRunRecord) 
 	_, err := call[struct{}](ctx, c, post(apiPath("setup/confirm"), wire.ConfirmFirstRun{Node: record.Node, Cluster: record.Cluster}))
 	return err
 }
+
+// SwitchOverIgnoringSettings is like SwitchOver, but proceeds although the nodes differ in settings that affect clients.
+func (c *Client) SwitchOverIgnoringSettings(ctx context.Context, to []string) error {
+	_, err := call[struct{}](ctx, c, operation{
+		method: http.MethodPost, endpoint: apiPath("cluster/switchover"), authenticated: true, repeatable: true,
+		body: wire.SwitchoverRequest{To: to, IgnoreSettings: true},
+	})
+	return err
+}

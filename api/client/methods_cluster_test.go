@@ -39,6 +39,23 @@ var clusterRoutes = []routeTest{
 	}, `POST /api/v1/cluster/upgrade {"node":"node_1","interrupt":true}`, `{"id":"node_1"}`, false},
 	{"switchover", func(ctx context.Context, c *Client) (any, error) { return nil, c.SwitchOver(ctx, []string{"n"}) },
 		`POST /api/v1/cluster/switchover {"to":["n"]}`, `{}`, true},
+	{"switchover, ignoring settings", func(ctx context.Context, c *Client) (any, error) {
+		return nil, c.SwitchOverIgnoringSettings(ctx, []string{"n"})
+	}, `POST /api/v1/cluster/switchover {"to":["n"],"ignore_settings":true}`, `{}`, true},
+	{"cluster settings", func(ctx context.Context, c *Client) (any, error) { return c.ClusterSettings(ctx) },
+		`GET /api/v1/cluster/settings `, `{"revision":1}`, true},
+	{"change cluster settings", func(ctx context.Context, c *Client) (any, error) {
+		return c.ChangeClusterSettings(ctx, wire.ChangeClusterSettingsRequest{Set: map[string]any{"vault.enabled": true}, Revision: new(uint32)})
+	}, `PATCH /api/v1/cluster/settings {"set":{"vault.enabled":true},"revision":0}`, `{"revision":1}`, false},
+	{"adopt cluster settings", func(ctx context.Context, c *Client) (any, error) {
+		return c.AdoptClusterSettings(ctx, wire.AdoptClusterSettingsRequest{Node: "n"})
+	}, `POST /api/v1/cluster/settings/adopt {"node":"n"}`, `{"revision":1}`, false},
+	{"approve cluster settings", func(ctx context.Context, c *Client) (any, error) {
+		return c.ApproveClusterSettings(ctx, wire.ApproveClusterSettingsRequest{Request: "r"})
+	}, `POST /api/v1/cluster/settings/approve {"request":"r"}`, `{"revision":1}`, false},
+	{"reject cluster settings", func(ctx context.Context, c *Client) (any, error) {
+		return nil, c.RejectClusterSettings(ctx, wire.RejectClusterSettingsRequest{Request: "r"})
+	}, `POST /api/v1/cluster/settings/reject {"request":"r"}`, `{}`, false},
 	{"restart", func(ctx context.Context, c *Client) (any, error) {
 		return c.RestartNode(ctx, wire.RestartNodeRequest{Node: "node_1", Interrupt: true})
 	}, `POST /api/v1/cluster/restart {"node":"node_1","interrupt":true}`, `{"id":"node_1"}`, false},

@@ -2558,11 +2558,85 @@ func (c *Client) TransferLeadership(ctx context.Context, to string) error {
 	return err
 }
 
+// ClusterSettings returns the cluster settings and their effect on each node.
+//
+// Each secret reads REDACTED.
+//
+// It calls GET /api/v1/cluster/settings.
+func (c *Client) ClusterSettings(ctx context.Context) (wire.ClusterSettings, error) {
+	return call[wire.ClusterSettings](ctx, c, operation{
+		method:        http.MethodGet,
+		endpoint:      apiPath("cluster/settings"),
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// ChangeClusterSettings changes cluster settings.
+//
+// Every reachable node validates the change first. Returns 400 if one rejects a setting, or if the change would
+// lock out the caller or all operators. Returns 409 if the change has warnings and confirm is not set. Under dual
+// control, the change stays pending for one day, until a second operator approves it or sends the same request; it
+// replaces an earlier pending change. The sections sign_in, workload_identity and audit also require the owner
+// role. Requires cluster protocol version 5.
+//
+// It calls PATCH /api/v1/cluster/settings. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) ChangeClusterSettings(ctx context.Context, req wire.ChangeClusterSettingsRequest) (wire.ClusterSettingsChange, error) {
+	return call[wire.ClusterSettingsChange](ctx, c, operation{
+		method:        http.MethodPatch,
+		endpoint:      apiPath("cluster/settings"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
+// AdoptClusterSettings makes a node's own settings the cluster's.
+//
+// Copies the replicated keys that the node's configuration sets, with the contents of the files that they name.
+// Other cluster settings keep their values. The rules of changeClusterSettings apply.
+//
+// It calls POST /api/v1/cluster/settings/adopt. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) AdoptClusterSettings(ctx context.Context, req wire.AdoptClusterSettingsRequest) (wire.ClusterSettingsChange, error) {
+	return call[wire.ClusterSettingsChange](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/settings/adopt"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
+// ApproveClusterSettings approves a pending change of the cluster settings.
+//
+// The caller must be independent of the requester. The nodes validate the change again.
+//
+// It calls POST /api/v1/cluster/settings/approve. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) ApproveClusterSettings(ctx context.Context, req wire.ApproveClusterSettingsRequest) (wire.ClusterSettingsChange, error) {
+	return call[wire.ClusterSettingsChange](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/settings/approve"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
+// RejectClusterSettings rejects or withdraws a pending change of the cluster settings.
+//
+// It calls POST /api/v1/cluster/settings/reject. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) RejectClusterSettings(ctx context.Context, req wire.RejectClusterSettingsRequest) error {
+	_, err := call[struct{}](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/settings/reject"),
+		body:          req,
+		authenticated: true,
+	})
+	return err
+}
+
 // SwitchOver moves the service to other nodes.
 //
 // Makes the listed nodes the only voters and all other nodes standbys, without losing a write. Returns 409 if a
-// listed node is unhealthy or lagging, or its HSM lacks a key. After an interruption, repeat the request on a node
-// that is not a standby.
+// listed node is unhealthy or lagging, its HSM lacks a key, or its settings differ from the voters'. After an
+// interruption, repeat the request on a node that is not a standby.
 //
 // It calls POST /api/v1/cluster/switchover.
 func (c *Client) SwitchOver(ctx context.Context, to []string) error {

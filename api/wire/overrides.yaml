@@ -197,6 +197,10 @@ fields:
   FinaliseRequest: {version: uint32}
   FinaliseResponse: {command_version: uint32}
   RotateMasterKeyRequest: {generation: uint32}
+  ChangeClusterSettingsRequest: {revision: "*uint32 omitzero", dry_run: omitzero, confirm: omitzero}
+  AdoptClusterSettingsRequest: {revision: "*uint32 omitzero", dry_run: omitzero, confirm: omitzero}
+  ApproveClusterSettingsRequest: {dry_run: omitzero, confirm: omitzero}
+  SwitchoverRequest: {ignore_settings: omitzero}
   WaiveStandbysRequest: {generation: uint32}
   MasterKeys: {active: uint32}
   MasterKey: {generation: uint32}

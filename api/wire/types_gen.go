@@ -3796,10 +3796,169 @@ type RemoveMemberRequest struct {
 	Reason string `json:"reason,omitempty"`
 }
 
+// ClusterSettings is the response of GET /api/v1/cluster/settings.
+type ClusterSettings struct {
+	// 0 if the settings were never set.
+	Revision uint32 `json:"revision"`
+	// The settings that are set, by dotted name. Each secret reads REDACTED.
+	Values map[string]any `json:"values"`
+	// The name of the user who requested the revision.
+	ChangedBy string `json:"changed_by,omitempty"`
+	// An RFC 3339 time.
+	ChangedAt string `json:"changed_at,omitempty"`
+	// Every setting that the cluster can store.
+	Keys  []SettingKey   `json:"keys"`
+	Nodes []NodeSettings `json:"nodes"`
+	// The settings that affect clients and differ between the nodes that reported.
+	Differences []SettingDifference `json:"differences,omitempty"`
+	Request     *PendingSettings    `json:"request,omitempty"`
+}
+
+// SettingKey is used in ClusterSettings.Keys.
+type SettingKey struct {
+	Name    string `json:"name"`
+	Summary string `json:"summary"`
+	// The value is a list of named entries.
+	List bool `json:"list"`
+	// A change takes effect when a node restarts.
+	Restart bool `json:"restart"`
+}
+
+// NodeSettings is used in ClusterSettings.Nodes.
+type NodeSettings struct {
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	Reachable bool   `json:"reachable"`
+	// False if the node is unreachable or runs an older version. The other fields are then empty.
+	Reported bool `json:"reported"`
+	// The revision that the node has processed.
+	Revision uint32 `json:"revision"`
+	// The keys for which the node's own configuration wins.
+	Overridden []string `json:"overridden,omitempty"`
+	// The keys that take effect when the node restarts.
+	Pending []string `json:"pending,omitempty"`
+	// The settings that the node cannot use, each with the cause.
+	Rejected []string `json:"rejected,omitempty"`
+}
+
+// SettingDifference is used in ClusterSettings.Differences.
+type SettingDifference struct {
+	Key   string          `json:"key"`
+	Nodes []SettingOnNode `json:"nodes"`
+}
+
+// SettingOnNode is used in SettingDifference.Nodes.
+type SettingOnNode struct {
+	// The node's name.
+	Node string `json:"node"`
+	// A description of the value.
+	Value string `json:"value"`
+}
+
+// PendingSettings is used in ClusterSettings.Request.
+type PendingSettings struct {
+	ID string `json:"id"`
+	// The requester's name.
+	RequestedBy string `json:"requested_by"`
+	// An RFC 3339 time.
+	RequestedAt string `json:"requested_at"`
+	// An RFC 3339 time.
+	ExpiresAt string          `json:"expires_at"`
+	Changes   []SettingChange `json:"changes"`
+	// The names of the operators who can approve the change.
+	Approvers []string `json:"approvers,omitempty"`
+}
+
+// SettingChange is used in PendingSettings.Changes.
+type SettingChange struct {
+	// Such as sign_in.providers[corp].urls.
+	Field string `json:"field"`
+	// JSON, REDACTED for a secret, or a digest of certificates. Absent if the field was unset.
+	Before string `json:"before,omitempty"`
+	// Like before.
+	After string `json:"after,omitempty"`
+}
+
+// ChangeClusterSettingsRequest is the request body of PATCH /api/v1/cluster/settings.
+type ChangeClusterSettingsRequest struct {
+	// New values, by dotted name or nested. A list replaces the whole list. REDACTED keeps a secret.
+	Set map[string]any `json:"set,omitempty"`
+	// The dotted names of the settings to remove.
+	Unset []string `json:"unset,omitempty"`
+	// If given, the request fails unless this is the current revision.
+	Revision *uint32 `json:"revision,omitzero"`
+	// Validate and describe the change without making it.
+	DryRun bool `json:"dry_run,omitzero"`
+	// Accept the warnings that a dry run returns.
+	Confirm bool `json:"confirm,omitzero"`
+}
+
+// AdoptClusterSettingsRequest is the request body of POST /api/v1/cluster/settings/adopt.
+type AdoptClusterSettingsRequest struct {
+	// The node's ID or name. The default is the responding node.
+	Node string `json:"node,omitempty"`
+	// If given, the request fails unless this is the current revision.
+	Revision *uint32 `json:"revision,omitzero"`
+	// Validate and describe the change without making it.
+	DryRun bool `json:"dry_run,omitzero"`
+	// Accept the warnings that a dry run returns.
+	Confirm bool `json:"confirm,omitzero"`
+}
+
+// ApproveClusterSettingsRequest is the request body of POST /api/v1/cluster/settings/approve.
+type ApproveClusterSettingsRequest struct {
+	// The ID of the pending change.
+	Request string `json:"request"`
+	// Validate and describe the change without making it.
+	DryRun bool `json:"dry_run,omitzero"`
+	// Accept the warnings that a dry run returns.
+	Confirm bool `json:"confirm,omitzero"`
+}
+
+// RejectClusterSettingsRequest is the request body of POST /api/v1/cluster/settings/reject.
+type RejectClusterSettingsRequest struct {
+	// The ID of the pending change.
+	Request string `json:"request"`
+}
+
+// ClusterSettingsChange is the response of PATCH /api/v1/cluster/settings, and is used by other operations.
+type ClusterSettingsChange struct {
+	// Only applied changes the settings. One of: planned, unchanged, pending, applied.
+	Outcome string `json:"outcome"`
+	// The current revision after the request.
+	Revision uint32          `json:"revision"`
+	Changes  []SettingChange `json:"changes"`
+	// Consequences that require confirm.
+	Warnings []string `json:"warnings,omitempty"`
+	// The change takes effect only when a second operator approves it.
+	NeedsApproval bool `json:"needs_approval"`
+	// The names of the operators who can approve the change.
+	Approvers []string `json:"approvers,omitempty"`
+	// The ID of the change, if it is pending.
+	Request string              `json:"request,omitempty"`
+	Nodes   []NodeSettingsCheck `json:"nodes,omitempty"`
+	// The entries that an adoption leaves in the node's file, each with the reason.
+	Skipped []string `json:"skipped,omitempty"`
+}
+
+// NodeSettingsCheck is used in ClusterSettingsChange.Nodes.
+type NodeSettingsCheck struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// False if the node did not respond. It later ignores any setting that it cannot use.
+	Checked bool `json:"checked"`
+	// The changed keys for which the node's own configuration wins.
+	Overridden []string `json:"overridden,omitempty"`
+	// The keys that take effect when the node restarts.
+	Restart []string `json:"restart,omitempty"`
+}
+
 // SwitchoverRequest is the request body of POST /api/v1/cluster/switchover.
 type SwitchoverRequest struct {
 	// The IDs of the nodes that become the voters.
 	To []string `json:"to"`
+	// Proceed although the nodes differ in settings that affect clients, or lack a cluster setting.
+	IgnoreSettings bool `json:"ignore_settings,omitzero"`
 }
 
 // TransferRequest is the request body of POST /api/v1/cluster/transfer.

@@ -57,6 +57,7 @@ func (p *Peers) record(format string, args ...any) {
 
 func (p *Peers) configure(c *engine.Config) {
 	c.Nodes, c.Keys, c.Masters, c.Facts = p, p, masterKeys{peers: p}, p.facts
+	c.Settings = p
 	c.Seal, c.Shutdown = p.broadcast("seal"), p.broadcast("shutdown")
 	c.Upgrade = func(_ context.Context, id, by string, interrupt bool) (from, to string, err error) {
 		if !interrupt {

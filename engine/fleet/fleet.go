@@ -60,6 +60,9 @@ type Config struct {
 	NodeInfo func(ctx context.Context) []NodeInfo
 	// Settings is required for changes to the cluster settings.
 	Settings SettingsNodes
+	// CheckFIPS counts what would stop working in FIPS mode "enabled", and lists the checks that could not be completed.
+	// It is required with Settings.
+	CheckFIPS func(ctx context.Context, operator *directory.User, validatedOnly bool) (issues int, failed []string)
 	// FIPSSetting returns a member's FIPS configuration, or "" if it is unknown. FIPSSetting may be nil.
 	FIPSSetting func(ctx context.Context, node string) string
 	// Authority returns the current DER certificate of the cluster CA. That certificate is renewed outside the Raft

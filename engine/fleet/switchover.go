@@ -28,12 +28,14 @@ const (
 //
 // The IDs describe the result rather than a change, so a call can be repeated after an interruption at any step, and a
 // call with the previous voters undoes it.
-func (f *Fleet) SwitchOver(ctx context.Context, c *usecase.Call, to []string) error {
+//
+// Unless ignoreSettings is set, the members must have the same settings as the voters.
+func (f *Fleet) SwitchOver(ctx context.Context, c *usecase.Call, to []string, ignoreSettings bool) error {
 	r := c.Begin(rbac.SwitchOver)
 	user, err := f.base.AuthorizeUser(c, rbac.SwitchOver)
 	if err == nil {
 		to = slices.Compact(slices.Sorted(slices.Values(to)))
-		err = f.checkSwitchover(ctx, to)
+		err = f.checkSwitchover(ctx, to, ignoreSettings)
 	}
 	if err != nil {
 		return f.base.Finish(c, &r, err)
@@ -53,6 +55,9 @@ func (f *Fleet) SwitchOver(ctx context.Context, c *usecase.Call, to []string) er
 		return f.base.Commit(ctx, c, cmd)
 	}
 	r.Resource, r.Administrative = to[0], true
+	if ignoreSettings {
+		r.Cause = "ignore-settings"
+	}
 	return f.base.AuditBeforeAndAfter(c, &r, func() error {
 		c.SkipLease() // the commands are guarded, and a repeated call may wait beyond its lease without committing any
 		f.log.Warn("switching over", "voters", to, "request", c.RequestID)
@@ -64,7 +69,7 @@ func (f *Fleet) SwitchOver(ctx context.Context, c *usecase.Call, to []string) er
 			return err
 		}
 		// Check again, because keys that were created during the first check did not have to reach a standby.
-		if err := f.checkSwitchover(ctx, to); err != nil {
+		if err := f.checkSwitchover(ctx, to, ignoreSettings); err != nil {
 			return err
 		}
 		others := otherMembers(f.replica.View(), to)
@@ -88,7 +93,7 @@ func otherMembers(view usecase.View, ids []string) (others []string) {
 }
 
 // checkSwitchover returns an error unless each of the given members is healthy, is caught up and can use every key.
-func (f *Fleet) checkSwitchover(ctx context.Context, to []string) error {
+func (f *Fleet) checkSwitchover(ctx context.Context, to []string, ignoreSettings bool) error {
 	if len(to) == 0 {
 		return fault.BadField("to", "must list the nodes that become the voters")
 	}
@@ -114,7 +119,10 @@ func (f *Fleet) checkSwitchover(ctx context.Context, to []string) error {
 		return fault.New(fault.Conflict, opSwitchover, "cannot switch over: "+strings.Join(problems, "; ")+
 			". Fix this and repeat the switchover")
 	}
-	return nil
+	if ignoreSettings {
+		return nil
+	}
+	return f.checkSettingsForSwitchover(facts, to)
 }
 
 // takeoverProblem returns why a member cannot serve the cluster's clients, as a predicate such as "is unreachable", or

@@ -60,12 +60,18 @@ func (c *Checker) Stored() []Issue {
 	return list
 }
 
+// BlockedPassword returns the algorithm of a user's password hash, and whether a policy keeps it from being verified.
+func BlockedPassword(policy algs.Policy, u *directory.User) (name algs.Name, blocked bool) {
+	name, err := password.Identify(u.Password)
+	return name, err == nil && !policy.Allows(password.Row(name), algs.Process)
+}
+
 func (c *Checker) users() (list []Issue) {
 	for u := range c.UsersIn(directory.Span{}) {
 		if u.Status != directory.Enabled {
 			continue
 		}
-		if name, err := password.Identify(u.Password); err == nil && !c.Policy.Allows(password.Row(name), algs.Process) {
+		if name, blocked := BlockedPassword(c.Policy, u); blocked {
 			list = append(list, Issue{
 				KindUser, u.Name, fmt.Sprintf("password login fails: the password hash is %s", name),
 				"have the user log in with the password on a node in mode preferred, or run 'cryptoserve user " +

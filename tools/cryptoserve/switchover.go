@@ -10,10 +10,12 @@ import (
 )
 
 func (a *app) clusterSwitchoverCommand() *cobra.Command {
-	return a.requireConfirmation("cluster.switchover", true, noTarget, &cobra.Command{
+	var ignoreSettings bool
+	cmd := &cobra.Command{
 		Use: "switchover NODE... --yes", Short: "Move the service to the standby nodes",
 		Long: `Make the named nodes the voters, and all other nodes standbys. No write is lost. The
-command first checks that each named node is caught up and that its HSM has every key.
+command first checks that each named node is caught up, that its HSM has every key, and
+that its settings match those of the voters.
 
 Keep both sites running until the command succeeds. If it is interrupted, run it again. To
 fail back, name the nodes of the original site. If that site is lost, use
@@ -28,11 +30,17 @@ fail back, name the nodes of the original site. If that site is lost, use
 						return nil, err
 					}
 				}
-				return map[string][]string{"voters": ids}, c.SwitchOver(ctx, ids)
+				result := map[string][]string{"voters": ids}
+				if ignoreSettings {
+					return result, c.SwitchOverIgnoringSettings(ctx, ids)
+				}
+				return result, c.SwitchOver(ctx, ids)
 			}
 			return callAndPrint(cmd.Context(), a, switchOver, func(map[string][]string) table {
 				return table{{"voters", strings.Join(args, ", ")}, {"standbys", "all other nodes"}}
 			})
 		},
-	})
+	}
+	cmd.Flags().BoolVar(&ignoreSettings, "ignore-settings", false, "proceed although the nodes differ in settings that affect clients")
+	return a.requireConfirmation("cluster.switchover", true, noTarget, cmd)
 }

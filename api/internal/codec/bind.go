@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"math"
 	"reflect"
@@ -115,6 +117,8 @@ func (d *Decoder) bind(v reflect.Value, name string, optional bool) error {
 		return d.bind(v.Elem(), name, true)
 	case reflect.Struct:
 		return d.bindObject(v, name, optional)
+	case reflect.Map:
+		return d.bindDocument(v, name)
 	case reflect.Slice:
 		if v.Type().Elem().Kind() != reflect.Uint8 {
 			return d.bindList(v, name)
@@ -175,6 +179,23 @@ func (d *Decoder) bindNumber(v reflect.Value, name string) error {
 		return InvalidField(name, "is out of range")
 	default:
 		return InvalidField(name, "must be an integer")
+	}
+	return nil
+}
+
+// bindDocument decodes an object with arbitrary members into a map[string]any. Numbers become json.Number.
+func (d *Decoder) bindDocument(v reflect.Value, name string) error {
+	if err := d.expect('{', name, "an object"); err != nil {
+		return err
+	}
+	raw, err := d.reader.ReadValue() // rejects duplicate names and invalid UTF-8
+	if err != nil {
+		return syntaxError(err)
+	}
+	decoder := json.NewDecoder(bytes.NewReader(raw))
+	decoder.UseNumber()
+	if decoder.Decode(v.Addr().Interface()) != nil {
+		return InvalidField(name, "is nested too deeply")
 	}
 	return nil
 }

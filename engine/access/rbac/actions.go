@@ -256,6 +256,15 @@ var (
 	ConfirmClock     = define("cluster.confirm-clock", operator, mutating, ConfirmPlan, EventUpdate)
 )
 
+// Cluster settings. Some of them also require the owner role; see package fleet.
+var (
+	ReadClusterSettings    = define("cluster.settings", operator|auditor, 0, NoConfirm, EventRead)
+	ChangeClusterSettings  = define("cluster.settings-change", operator, mutating, NoConfirm, EventUpdate)
+	AdoptClusterSettings   = define("cluster.settings-adopt", operator, mutating, NoConfirm, EventUpdate)
+	ApproveClusterSettings = define("cluster.settings-approve", operator, mutating, NoConfirm, EventUpdate)
+	RejectClusterSettings  = define("cluster.settings-reject", operator, mutating, NoConfirm, EventUpdate)
+)
+
 // Master keys and the cluster CA.
 var (
 	RotateMasterKey = define("cluster.master-key-rotate", operator, mutating, ConfirmPlan, EventUpdate)

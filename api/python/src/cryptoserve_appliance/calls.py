@@ -1182,6 +1182,31 @@ def transfer_leadership(body: wire.TransferRequest) -> Request[dict[str, object]
     return Request("POST", "/api/v1/cluster/transfer", body)
 
 
+def cluster_settings() -> Request[wire.ClusterSettings]:
+    """Returns the cluster settings and their effect on each node."""
+    return Request("GET", "/api/v1/cluster/settings", repeatable=True)
+
+
+def change_cluster_settings(body: wire.ChangeClusterSettingsRequest) -> Request[wire.ClusterSettingsChange]:
+    """Changes cluster settings."""
+    return Request("PATCH", "/api/v1/cluster/settings", body)
+
+
+def adopt_cluster_settings(body: wire.AdoptClusterSettingsRequest) -> Request[wire.ClusterSettingsChange]:
+    """Makes a node's own settings the cluster's."""
+    return Request("POST", "/api/v1/cluster/settings/adopt", body)
+
+
+def approve_cluster_settings(body: wire.ApproveClusterSettingsRequest) -> Request[wire.ClusterSettingsChange]:
+    """Approves a pending change of the cluster settings."""
+    return Request("POST", "/api/v1/cluster/settings/approve", body)
+
+
+def reject_cluster_settings(body: wire.RejectClusterSettingsRequest) -> Request[dict[str, object]]:
+    """Rejects or withdraws a pending change of the cluster settings."""
+    return Request("POST", "/api/v1/cluster/settings/reject", body)
+
+
 def switch_over(body: wire.SwitchoverRequest) -> Request[dict[str, object]]:
     """Moves the service to other nodes."""
     return Request("POST", "/api/v1/cluster/switchover", body)

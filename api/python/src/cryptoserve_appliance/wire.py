@@ -2476,8 +2476,108 @@ class RemoveMemberRequest(TypedDict):
     reason: NotRequired[str]
 
 
+class ClusterSettings(TypedDict):
+    revision: int
+    values: dict[str, object]
+    changed_by: NotRequired[str]
+    changed_at: NotRequired[str]
+    keys: list[SettingKey]
+    nodes: list[NodeSettings]
+    differences: NotRequired[list[SettingDifference]]
+    request: NotRequired[PendingSettings]
+
+
+class SettingKey(TypedDict):
+    name: str
+    summary: str
+    list: bool
+    restart: bool
+
+
+class NodeSettings(TypedDict):
+    id: str
+    name: str
+    reachable: bool
+    reported: bool
+    revision: int
+    overridden: NotRequired[list[str]]
+    pending: NotRequired[list[str]]
+    rejected: NotRequired[list[str]]
+
+
+class SettingDifference(TypedDict):
+    key: str
+    nodes: list[SettingOnNode]
+
+
+class SettingOnNode(TypedDict):
+    node: str
+    value: str
+
+
+class PendingSettings(TypedDict):
+    id: str
+    requested_by: str
+    requested_at: str
+    expires_at: str
+    changes: list[SettingChange]
+    approvers: NotRequired[list[str]]
+
+
+class SettingChange(TypedDict):
+    field: str
+    before: NotRequired[str]
+    after: NotRequired[str]
+
+
+class ChangeClusterSettingsRequest(TypedDict):
+    set: NotRequired[dict[str, object]]
+    unset: NotRequired[list[str]]
+    revision: NotRequired[int]
+    dry_run: NotRequired[bool]
+    confirm: NotRequired[bool]
+
+
+class AdoptClusterSettingsRequest(TypedDict):
+    node: NotRequired[str]
+    revision: NotRequired[int]
+    dry_run: NotRequired[bool]
+    confirm: NotRequired[bool]
+
+
+class ApproveClusterSettingsRequest(TypedDict):
+    request: str
+    dry_run: NotRequired[bool]
+    confirm: NotRequired[bool]
+
+
+class RejectClusterSettingsRequest(TypedDict):
+    request: str
+
+
+class ClusterSettingsChange(TypedDict):
+    outcome: str
+    revision: int
+    changes: list[SettingChange]
+    warnings: NotRequired[list[str]]
+    needs_approval: bool
+    approvers: NotRequired[list[str]]
+    request: NotRequired[str]
+    nodes: NotRequired[list[NodeSettingsCheck]]
+    skipped: NotRequired[list[str]]
+
+
+class NodeSettingsCheck(TypedDict):
+    id: str
+    name: str
+    checked: bool
+    overridden: NotRequired[list[str]]
+    restart: NotRequired[list[str]]
+
+
 class SwitchoverRequest(TypedDict):
     to: list[str]
+    ignore_settings: NotRequired[bool]
 
 
 class TransferRequest(TypedDict):

@@ -1,0 +1,37 @@
+package enginetest
+
+import (
+	"context"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/clustersettings"
+)
+
+// CheckSettings implements fleet.SettingsNodes. node_2 overrides service_name, and rejects the KMIP address ":1".
+func (p *Peers) CheckSettings(
+	_ context.Context, node string, proposed clustersettings.Values,
+) (check clustersettings.Check, err error) {
+	switch {
+	case node == unreachableNode:
+		return check, errUnreachable
+	case node == "node_2" && proposed["kmip.listen"] == ":1":
+		return check, fault.BadField("kmip.listen", "is in use")
+	case node == "node_2":
+		check.Overridden = []string{"service_name"}
+	}
+	if proposed["fips.mode"] != nil {
+		check.Restart = []string{"fips.mode"}
+	}
+	return check, nil
+}
+
+// ExportSettings implements fleet.SettingsNodes.
+func (p *Peers) ExportSettings(_ context.Context, node string) (clustersettings.Export, error) {
+	if node == unreachableNode {
+		return clustersettings.Export{}, errUnreachable
+	}
+	return clustersettings.Export{
+		Values:  clustersettings.Values{"vault.enabled": true, "metrics.token": "token of " + node},
+		Skipped: []string{"backup.targets[local]: is a path on this host"},
+	}, nil
+}

@@ -1,0 +1,206 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/inventory"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/usecase"
+)
+
+// Keys whose changes have guards of their own.
+const (
+	keyProviders     = "sign_in.providers"
+	keyBaseURL       = "sign_in.base_url"
+	keyAuditKeep     = "audit.keep"
+	keyFIPSMode      = "fips.mode"
+	keyValidatedOnly = "fips.validated_only"
+)
+
+// affects reports whether the proposal changes a key, and at least one node would use the new value.
+func (p *settingsProposal) affects(key string) bool {
+	return slices.Contains(p.keys, key) &&
+		slices.ContainsFunc(p.Nodes, func(n NodeCheck) bool { return !slices.Contains(n.Overridden, key) })
+}
+
+// checkLogins rejects a proposal that locks out its requester or every operator, or invalidates an operator's
+// required passkeys. It warns if a tenant loses its last administrator, or if all operators depend on a provider that
+// changes.
+func (p *settingsProposal) checkLogins(view usecase.View) error {
+	var operators []*directory.User
+	var stranded []string
+	for _, t := range view.Tenants() {
+		users := slices.DeleteFunc(view.Tenant(t.ID).Users(), func(u *directory.User) bool {
+			return t.Status != directory.Enabled || !u.Active() || u.Service || !u.HasCredential()
+		})
+		admins, remaining := 0, 0
+		for _, u := range users {
+			locked := p.lockout(t, u)
+			if locked != nil && (u.ID == p.requester.ID || u.Has(directory.Operator) && p.invalidatesPasskeys(t, u)) {
+				return locked
+			}
+			if u.Has(directory.Operator) {
+				operators = append(operators, u)
+			}
+			if u.Administers() {
+				admins++
+			}
+			if u.Administers() && locked == nil {
+				remaining++
+			}
+		}
+		if admins > 0 && remaining == 0 {
+			stranded = append(stranded, t.Name)
+		}
+	}
+	if len(stranded) > 0 {
+		p.Warnings = append(p.Warnings, "The administrators of these tenants can no longer log in as they do now: "+
+			summarizeNames(stranded)+".")
+	}
+	return p.checkOperators(view, operators)
+}
+
+func (p *settingsProposal) checkOperators(view usecase.View, operators []*directory.User) error {
+	var locked error
+	unverified := false
+	for _, u := range operators {
+		tenant := view.Tenant(u.Tenant).Record()
+		if err := p.lockout(tenant, u); err != nil {
+			locked = err
+		} else if u.Password != "" || !p.changesProviderOf(tenant, u) {
+			return nil
+		} else {
+			unverified = true
+		}
+	}
+	if !unverified {
+		return locked
+	}
+	p.Warnings = append(p.Warnings, "Every operator logs in through a provider that changes. If the new values are "+
+		"wrong, only root on a node can restore access.")
+	return nil
+}
+
+// lockout returns a fault.BadField if the proposal takes away a user's way to log in.
+func (p *settingsProposal) lockout(t *directory.Tenant, u *directory.User) error {
+	locks := "would lock out " + u.Name
+	sso := u.Issuer != "" && (!p.affects(keyProviders) || providerOf(p.next[keyProviders], t, u) != nil)
+	policy, restricts := p.fipsPolicy()
+	_, passwordBlocked := inventory.BlockedPassword(policy, u)
+	switch {
+	case !sso && u.Password == "" && u.Issuer != "":
+		return fault.BadField(keyProviders, locks+", who logs in through "+u.Issuer+"; keep that provider with its "+
+			"tenant, or have an operator who logs in another way make the change")
+	case !sso && restricts && passwordBlocked:
+		return fault.BadField(keyFIPSMode, locks+", whose password hash is not approved; set the mode to preferred, "+
+			"restart the nodes and log in once (see runbooks/enable-fips.md)")
+	case p.invalidatesPasskeys(t, u):
+		return fault.BadField(keyBaseURL, "would invalidate the required passkeys of "+u.Name+", which are bound to "+
+			u.Passkeys[0].RelyingParty+"; keep that name, or first remove the passkey requirement from the tenant's settings")
+	}
+	return nil
+}
+
+// invalidatesPasskeys reports whether a user must use a passkey and is left without one. A password alone would then
+// be enough to enroll another.
+func (p *settingsProposal) invalidatesPasskeys(t *directory.Tenant, u *directory.User) bool {
+	return p.affects(keyBaseURL) && len(u.Passkeys) > 0 && t.EffectiveSettings().NeedsPasskey(u.Roles) &&
+		!u.HasPasskeyFor(hostOf(p.next[keyBaseURL]))
+}
+
+func hostOf(baseURL any) string {
+	text, _ := baseURL.(string)
+	u, err := url.Parse(text)
+	if err != nil {
+		return ""
+	}
+	return strings.ToLower(u.Hostname())
+}
+
+// changesProviderOf reports whether the proposal edits the provider through which a user logs in.
+func (p *settingsProposal) changesProviderOf(t *directory.Tenant, u *directory.User) bool {
+	before, next := providerOf(p.before[keyProviders], t, u), providerOf(p.next[keyProviders], t, u)
+	return p.affects(keyProviders) && !reflect.DeepEqual(before, next)
+}
+
+// providerOf returns the entry of sign_in.providers through which a user logs in, or nil.
+func providerOf(providers any, t *directory.Tenant, u *directory.User) map[string]any {
+	list, _ := providers.([]any)
+	for _, item := range list {
+		entry, _ := item.(map[string]any)
+		text := func(name string) string { return fmt.Sprint(cmp.Or(entry[name], any(""))) }
+		issuer := text("issuer")
+		switch text("preset") {
+		case "ldap", "active-directory":
+			issuer = "ldap:" + text("name")
+		case "google":
+			issuer = cmp.Or(issuer, "https://accounts.google.com")
+		case "azure":
+			issuer = cmp.Or(issuer, "https://login.microsoftonline.com/"+text("tenant_id")+"/v2.0")
+		case "github":
+			issuer = strings.TrimSuffix(cmp.Or(issuer, "https://github.com"), "/")
+		}
+		if issuer == u.Issuer && text("tenant") == t.Name {
+			return entry
+		}
+	}
+	return nil
+}
+
+// fipsPolicy returns the proposed FIPS policy, and whether the proposal restricts the algorithms.
+func (p *settingsProposal) fipsPolicy() (policy algs.Policy, restricts bool) {
+	name, _ := p.next[keyFIPSMode].(string)
+	policy.Mode, _ = algs.ParseMode(name) // the nodes have validated it
+	policy.ValidatedOnly = p.next[keyValidatedOnly] == true
+	if policy.ValidatedOnly && p.affects(keyValidatedOnly) {
+		return algs.Policy{Mode: algs.Enabled, ValidatedOnly: true}, true // a node's file may set the mode
+	}
+	return policy, policy.Mode == algs.Enabled && p.affects(keyFIPSMode)
+}
+
+// warnOfFIPS runs the FIPS check if the proposal restricts the algorithms.
+func (f *Fleet) warnOfFIPS(ctx context.Context, p *settingsProposal) {
+	policy, restricts := p.fipsPolicy()
+	if !restricts {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, settingsPeerTimeout)
+	defer cancel()
+	issues, failed := f.config.CheckFIPS(ctx, p.requester, policy.ValidatedOnly)
+	if issues > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("The FIPS check finds users, keys, requests or connections that "+
+			"stop working when the nodes restart (%d in total); list them with 'cryptoserve fips check'.", issues))
+	}
+	if len(failed) > 0 {
+		p.Warnings = append(p.Warnings, "The FIPS check is incomplete: "+strings.Join(failed, "; ")+".")
+	}
+}
+
+// warnOfAuditDeletion warns unless the proposal is certain to keep audit records at least as long as before.
+func (p *settingsProposal) warnOfAuditDeletion() {
+	if !slices.Contains(p.keys, keyAuditKeep) {
+		return
+	}
+	period := func(value any) time.Duration {
+		d, _ := userfile.Duration(fmt.Sprint(value)) // 0, which keeps all records, if it is unset
+		return d
+	}
+	switch before, next := period(p.before[keyAuditKeep]), period(p.next[keyAuditKeep]); {
+	case p.next[keyAuditKeep] == nil:
+		p.Warnings = append(p.Warnings, "Each node returns to its own audit.keep, and permanently deletes older audit "+
+			"records that no legal hold covers.")
+	case next > 0 && (before == 0 || next < before):
+		p.Warnings = append(p.Warnings, "Each node permanently deletes the audit records that are older than "+
+			userfile.DurationText(next)+" and not covered by a legal hold.")
+	}
+}
