@@ -230,6 +230,8 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	}
 	_, unavailable := n.countStores()
 	list = append(list, finding.CheckStores(unavailable)...)
+	list = append(list, finding.CheckUnstableStores(n.unstableStores())...)
+	list = append(list, finding.CheckAuditSinks(len(n.sinks.Status()), n.dev)...)
 	list = append(list, n.directoryFindings()...)
 	list = append(list, n.portFindings()...)
 	if installed := n.upgrades.installedVersion.Load(); installed != nil {

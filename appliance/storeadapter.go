@@ -42,3 +42,13 @@ func (n *node) countStores() (configured, unavailable int) {
 	}
 	return len(states), unavailable
 }
+
+// unstableStores returns the number of key stores that keep failing and reconnecting.
+func (n *node) unstableStores() (unstable int) {
+	for _, s := range n.stores.States() {
+		if s.Unstable {
+			unstable++
+		}
+	}
+	return unstable
+}

@@ -138,7 +138,11 @@ func (p transportNetwork) Streams() raft.StreamLayer {
 }
 
 func (p transportNetwork) Call(ctx context.Context, node, address, method string, request []byte) ([]byte, error) {
-	return p.Transport.Call(ctx, transport.Peer{ID: node, Address: address}, method, request)
+	peer := transport.Peer{ID: node, Address: address}
+	if method == methodStatus || method == methodDigest {
+		return p.Query(ctx, peer, method, request)
+	}
+	return p.Transport.Call(ctx, peer, method, request)
 }
 
 func (p transportNetwork) Handle(h func(ctx context.Context, from, method string, request []byte) ([]byte, error)) {

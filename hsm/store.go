@@ -35,6 +35,8 @@ type StoreState struct {
 	Err error
 	// Since is when the store last became available or unavailable.
 	Since time.Time
+	// Unstable is set if the store has recently lost several connections, even if it is available now.
+	Unstable bool
 }
 
 // Store uses key pairs that other applications created in a PKCS#11 token. It never creates, changes or deletes an
@@ -59,6 +61,7 @@ type Store struct {
 	mu        sync.Mutex
 	conn      *storeConn // nil while unavailable
 	state     StoreState
+	flaps     flapHistory
 	waitUntil time.Time     // until then, callers wait for a connection instead of failing
 	changed   chan struct{} // closed and replaced when the fields above change
 }
@@ -109,7 +112,9 @@ func (s *Store) Close() {
 func (s *Store) State() StoreState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.state
+	state := s.state
+	state.Unstable = s.flaps.unstable(time.Now())
+	return state
 }
 
 // run keeps the store connected until Close.
@@ -202,6 +207,9 @@ func (s *Store) setState(conn *storeConn, cause error, wait bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.state.Err
+	if s.conn != nil && cause != nil {
+		s.flaps.record(time.Now())
+	}
 	s.conn, s.state.Err, s.waitUntil = conn, nil, time.Time{}
 	if cause != nil {
 		s.state.Err = s.unavailable(cause)

@@ -30,65 +30,74 @@ type Kind struct {
 	Urgency Urgency
 }
 
-// Kinds lists every finding that a node can report. Each has an alert in appliance/deploy/prometheus/rules.yml, unless
-// its urgency is Notice.
+// Kinds lists every finding that a node can report. The order ranks the findings of one urgency by consequence, with
+// permanent loss first. Each has an alert in appliance/deploy/prometheus/rules.yml, unless its urgency is Notice.
 var Kinds = []Kind{
-	// Findings that appear as reasons in /health/state.
+	// Histories differ, so writes or evidence are being lost.
+	{"split-brain", Page},
+	{"state-conflict", Page},
+	{"state-diverged", Page},
+	{"audit-log-changed", Page},
+	// Requests fail, or will after one more failure.
 	{"hsm-unavailable", Page},
 	{"audit-unavailable", Page},
 	{"stale-replica", Page},
+	{"no-majority", Page},
 	{"ledger-unavailable", Page},
-	{"split-brain", Page},
-	{"audit-log-changed", Page},
-	{"state-diverged", Page},
-	{"state-conflict", Page},
+	{"data-disk-full", Page},
 	{"peer-diverged", Page},
-	{"audit-log-unsigned", Ticket},
-	{"audit-disk-filling", Ticket},
-	{"audit-sink-behind", Ticket},
-	{"audit-sink-gap", Ticket},
-	{"records-put-back", Ticket},
+	{"no-spare-node", Page},
+	// Keys, data or audit records are lost, or would be with the cluster.
+	{"master-key-missing", Ticket},
 	{"backup-failed", Ticket},
-	{"backup-late", Ticket},
 	{"backup-missing", Ticket},
 	{"keys-not-backed-up", Ticket},
-	{"backup-future-dated", Ticket},
+	{"backup-late", Ticket},
 	{"restore-unfinished", Ticket},
-	{"backup-unscheduled", Notice},
-	{"backup-on-host", Notice},
-	{"certificate-ends", Ticket},
-	{"kmip-certificate-expiring", Ticket},
-	{"clock-untrusted", Ticket},
+	{"records-put-back", Ticket},
+	{"standby-keys-missing", Ticket},
+	{"standby-disconnected", Ticket},
+	{"standby-behind", Ticket},
+	{"audit-sink-gap", Ticket},
+	{"audit-sink-behind", Ticket},
+	{"audit-log-unsigned", Ticket},
+	// Access may be compromised.
+	{"access-recovered", Ticket},
+	// Some requests fail.
+	{"hsm-key-unusable", Ticket},
 	{"key-store-unavailable", Ticket},
+	{"key-store-unstable", Ticket},
 	{"directory-unavailable", Ticket},
 	{"directory-misconfigured", Ticket},
 	{"directory-check-incomplete", Ticket},
-	{"configuration-not-taken", Ticket},
-	{"settings-rejected", Ticket},
 	{"settings-differ", Ticket},
-	{"master-key-missing", Ticket},
-	{"master-key-rotation-stalled", Ticket},
-	{"restart-needed", Ticket},
-	{"access-recovered", Ticket},
-	{"upgrade-not-finalised", Notice},
-	{"one-operator", Notice},
-	{"one-owner", Notice},
-	{"master-key-not-exportable", Notice},
-	{"standby", Notice},
-	{"standby-disconnected", Ticket},
-	// Cluster and host findings.
-	{"no-majority", Page},
-	{"no-spare-node", Page},
-	{"data-disk-full", Page},
-	{"slow-disk", Ticket},
-	{"clock-skew", Ticket},
-	{"standby-behind", Ticket},
-	{"standby-keys-missing", Ticket},
-	{"hsm-key-unusable", Ticket},
+	{"settings-rejected", Ticket},
 	{"fips-blocked", Ticket},
 	{fleet.FIPSMismatch, Ticket},
+	// Requests will fail unless an operator acts.
+	{"certificate-ends", Ticket},
+	{"kmip-certificate-expiring", Ticket},
+	{"audit-disk-filling", Ticket},
+	{"clock-untrusted", Ticket},
+	{"clock-skew", Ticket},
+	// Maintenance is unfinished, or the service is slow.
+	{"master-key-rotation-stalled", Ticket},
+	{"configuration-not-taken", Ticket},
+	{"backup-future-dated", Ticket},
+	{"restart-needed", Ticket},
+	{"slow-disk", Ticket},
+	// The setup risks a permanent loss.
+	{"master-key-not-exportable", Notice},
+	{"backup-unscheduled", Notice},
+	{"backup-on-host", Notice},
+	{"audit-not-forwarded", Notice},
+	{"one-owner", Notice},
+	{"one-operator", Notice},
+	// Other notices.
 	{"address-unreachable", Notice},
 	{"name-not-applied", Notice},
+	{"upgrade-not-finalised", Notice},
+	{"standby", Notice},
 }
 
 // Finding is a condition that requires operator action.
@@ -99,16 +108,25 @@ type Finding struct {
 
 // Urgency returns the urgency of the finding's code. An unknown code gets the highest urgency, Page.
 func (f *Finding) Urgency() Urgency {
-	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Code == f.Code }); i >= 0 {
+	if i := f.rank(); i < len(Kinds) {
 		return Kinds[i].Urgency
 	}
 	return Page
 }
 
-// Sort sorts findings by urgency, most urgent first. The sort is stable.
+// rank returns the position of the finding's code in Kinds, or len(Kinds) for an unknown code.
+func (f *Finding) rank() int {
+	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Code == f.Code }); i >= 0 {
+		return i
+	}
+	return len(Kinds)
+}
+
+// Sort sorts findings by urgency and then by consequence, most serious first. The sort is stable.
 func Sort(list []Finding) {
 	slices.SortStableFunc(list, func(a, b Finding) int {
-		return cmp.Compare(slices.Index(urgencyOrder, a.Urgency()), slices.Index(urgencyOrder, b.Urgency()))
+		return cmp.Or(cmp.Compare(slices.Index(urgencyOrder, a.Urgency()), slices.Index(urgencyOrder, b.Urgency())),
+			cmp.Compare(a.rank(), b.rank()))
 	})
 }
 
@@ -232,5 +250,31 @@ func CheckStores(unavailable int) []Finding {
 	return []Finding{{
 		"key-store-unavailable", "A key store is unavailable on this node, so its adopted keys cannot be used.",
 		"Run 'cryptoserve key stores' or see the node's log for the cause.",
+	}}
+}
+
+// CheckUnstableStores returns a finding if key stores keep failing and reconnecting. Like CheckStores, it does not name
+// them.
+func CheckUnstableStores(unstable int) []Finding {
+	if unstable == 0 {
+		return nil
+	}
+	return []Finding{{
+		"key-store-unstable", "A key store keeps failing and reconnecting on this node, so requests for its adopted " +
+			"keys may fail.",
+		"See the node's log for the cause. If the store's module writes files, add their directory to ReadWritePaths= " +
+			"in the systemd unit.",
+	}}
+}
+
+// CheckAuditSinks returns a notice if a node has no audit sink. A development node gets none.
+func CheckAuditSinks(sinks int, dev bool) []Finding {
+	if sinks > 0 || dev {
+		return nil
+	}
+	return []Finding{{
+		"audit-not-forwarded", "No audit sink is configured. Each audit log exists only on its node, is not in " +
+			"backups, and would be lost with that node.",
+		"Add a collector to audit.sinks.",
 	}}
 }

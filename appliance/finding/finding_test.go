@@ -43,7 +43,7 @@ func TestCheckCluster(t *testing.T) {
 	cluster := func(voters, healthy int, edit func(*directory.NodeStatus)) *fleet.ClusterStatus {
 		s := &fleet.ClusterStatus{
 			Quorum:         fleet.Quorum{Voters: voters, Healthy: healthy, Majority: voters/2 + 1},
-			FaultTolerance: "2 of 3 nodes are healthy: one more failure stops writes; start or repair node-2, or remove it and add another",
+			FaultTolerance: "2 of 3 nodes are healthy: one more failure stops all requests, including encryption; start or repair node-2, or remove it and add another",
 		}
 		now := &directory.NodeStatus{ID: "n1", Reachable: true}
 		edit(now)
@@ -58,7 +58,7 @@ func TestCheckCluster(t *testing.T) {
 	}{
 		{"all is well", cluster(3, 3, healthyDetail), ""},
 		{"a cluster of one", cluster(1, 1, healthyDetail), ""},
-		{"one of three away", cluster(3, 2, healthyDetail), "no-spare-node|one more failure stops writes.|Start or repair node-2"},
+		{"one of three away", cluster(3, 2, healthyDetail), "no-spare-node|one more failure stops all requests, including encryption.|Start or repair node-2"},
 		{"two of three away", cluster(3, 1, healthyDetail), "no-majority||"},
 		{"a clock ahead", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = 1500 }), "clock-skew|node-1 by 1.5s|chrony"},
 		{"a clock behind", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = -90_000 }), "clock-skew|node-1 by -1m30s|chrony"},
@@ -83,13 +83,16 @@ func TestCheckCluster(t *testing.T) {
 }
 
 func TestSort(t *testing.T) {
-	list := []Finding{{Code: "one-owner"}, {Code: "backup-late"}, {Code: "hsm-unavailable"}, {Code: "backup-failed"}, {Code: "unheard-of"}}
+	list := []Finding{
+		{Code: "one-owner"}, {Code: "slow-disk"}, {Code: "backup-late"}, {Code: "hsm-unavailable"},
+		{Code: "keys-not-backed-up"}, {Code: "unheard-of"}, {Code: "backup-unscheduled"},
+	}
 	Sort(list)
 	var got []string
 	for _, f := range list {
 		got = append(got, f.Code)
 	}
-	if s := strings.Join(got, " "); s != "hsm-unavailable unheard-of backup-late backup-failed one-owner" {
+	if s := strings.Join(got, " "); s != "hsm-unavailable unheard-of keys-not-backed-up backup-late slow-disk backup-unscheduled one-owner" {
 		t.Error(s)
 	}
 }
@@ -108,5 +111,20 @@ func TestSummary(t *testing.T) {
 		if got := Summary(tt.list, "3 nodes serve."); got != tt.want {
 			t.Errorf("%q, want %q", got, tt.want)
 		}
+	}
+}
+
+func TestCheckAuditSinks(t *testing.T) {
+	if list := slices.Concat(CheckAuditSinks(1, false), CheckAuditSinks(0, true)); len(list) > 0 {
+		t.Errorf("found %v", list)
+	}
+	if list := CheckAuditSinks(0, false); len(list) != 1 || list[0].Urgency() != Notice {
+		t.Errorf("found %v", list)
+	}
+}
+
+func TestCheckUnstableStores(t *testing.T) {
+	if list := CheckUnstableStores(1); len(list) != 1 || list[0].Urgency() != Ticket || CheckUnstableStores(0) != nil {
+		t.Errorf("found %v", list)
 	}
 }

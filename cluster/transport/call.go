@@ -82,6 +82,8 @@ type peerLink struct {
 	peer  Peer
 	slots chan struct{}
 
+	silence silence
+
 	mu       sync.Mutex
 	client   *clientConn
 	dialing  chan struct{} // closed when the dial finishes; nil if none is running
@@ -344,12 +346,9 @@ func (c *clientConn) keepAliveLoop() {
 		}
 		c.mu.Lock()
 		ping := len(c.pending) > 0 || quiet >= idlePingTicks
-		if ping {
-			c.pinged = time.Now()
-		}
 		c.mu.Unlock()
 		if ping {
-			c.tryEnqueue(outgoingFrame{head: appendHeader(nil, kindPing, 0, 0)})
+			c.ping()
 			asked, quiet = true, 0
 		}
 	}

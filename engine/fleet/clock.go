@@ -49,13 +49,16 @@ func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
 func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	r := c.Begin(rbac.ConfirmClock)
 	r.Resource = f.config.NodeID
-	user, err := f.base.AuthorizeUser(c, rbac.ConfirmClock)
-	if err != nil {
+	if _, err := f.base.AuthorizeUser(c, rbac.ConfirmClock); err != nil {
 		return f.base.Finish(c, &r, err)
 	}
 	f.confirming.Lock() // concurrent confirmations would postpone deletions twice
 	defer f.confirming.Unlock()
 	disagree := f.SyncClock(ctx)
+	user, err := f.base.ReauthorizeUser(c, rbac.ConfirmClock) // the wait may outlast the read lease
+	if err != nil {
+		return f.base.Finish(c, &r, err)
+	}
 	now := f.base.Clock()
 	r.Administrative, r.Cause = true, "gap "+now.Gap().Round(time.Second).String()
 	return f.base.AuditBeforeAndAfter(c, &r, func() error {

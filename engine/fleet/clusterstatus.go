@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
@@ -65,18 +66,24 @@ func (q Quorum) Spare() int { return q.Healthy - q.Majority }
 
 // ClusterStatus returns the status of the cluster and of each node.
 func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterStatus, error) {
-	return usecase.Read(f.base, c, rbac.ReadCluster, "", func() (*ClusterStatus, error) {
-		f.RefreshBackupStatus()
+	return usecase.ReadFromPeers(f.base, c, rbac.ReadCluster, func() (*ClusterStatus, error) {
+		var facts []NodeInfo
+		var waits sync.WaitGroup // concurrent, because each of the three may wait for an unreachable node
+		waits.Go(f.RefreshBackupStatus)
+		if f.config.NodeInfo != nil {
+			waits.Go(func() { facts = f.config.NodeInfo(ctx) })
+		}
 		s, err := f.clusterStatus(ctx)
+		waits.Wait()
 		if err != nil {
 			return nil, err
 		}
+		s.Backups = f.backupSummary() // now includes the refreshed status
 		notices := collectNotices(f.replica.View(), f.now().UnixMilli(), f.base.NameFilter(c))
 		s.Notices = append(s.Notices, f.notices.relevant(notices)...)
 		if f.config.NodeInfo == nil {
 			return s, nil
 		}
-		facts := f.config.NodeInfo(ctx)
 		s.HSMRedundancy, _ = f.hsmRedundancy(facts)
 		s.Activity = mergeActivity(facts)
 		if i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == s.Node }); i >= 0 {
@@ -173,7 +180,7 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 	case len(unhealthy) == 0 && q.Voters == 1:
 		return "no fault tolerance: this is a single-node cluster; add two nodes"
 	case len(unhealthy) == 0 && spare == 0:
-		return "no fault tolerance: one node failure stops writes; add a node"
+		return "no fault tolerance: one node failure stops all requests, including encryption; add a node"
 	case len(unhealthy) == 0:
 		return fmt.Sprintf("%d of %d nodes can fail", spare, q.Voters)
 	case spare < 0:
@@ -182,8 +189,8 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 			"majority is permanently lost",
 			q.Healthy, q.Voters, names)
 	case spare == 0:
-		return fmt.Sprintf("%d of %d nodes are healthy: one more failure stops writes; start, repair or replace %s",
-			q.Healthy, q.Voters, names)
+		return fmt.Sprintf("%d of %d nodes are healthy: one more failure stops all requests, including encryption; "+
+			"start, repair or replace %s", q.Healthy, q.Voters, names)
 	default:
 		return fmt.Sprintf("%d of %d nodes are healthy: the cluster tolerates the failure of %d more; start, "+
 			"repair or replace %s",
@@ -219,6 +226,7 @@ func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeD
 				"digests", list)
 			r.Cause = "different"
 		}
+		err = f.base.RecheckUser(c, rbac.ReadDigest) // the wait may outlast the read lease
 	}
 	if err := f.base.Finish(c, &r, err); err != nil {
 		return nil, Unknown, err

@@ -74,7 +74,7 @@ type MasterKeyNode struct {
 
 // MasterKeys lists the master key generations, the nodes that hold each one and the records that depend on it.
 func (f *Fleet) MasterKeys(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
-	return usecase.Read(f.base, c, rbac.ReadMasterKeys, "", func() (*MasterKeys, error) {
+	return usecase.ReadFromPeers(f.base, c, rbac.ReadMasterKeys, func() (*MasterKeys, error) {
 		if f.replica.View().Cluster() == nil {
 			return nil, errNoCluster
 		}

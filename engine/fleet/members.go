@@ -216,8 +216,8 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	}
 	rest.Majority = rest.Voters/2 + 1
 	if rest.Spare() < 0 {
-		return fault.New(fault.Conflict, "engine.cluster", fmt.Sprintf("removing the node would stop writes: only "+
-			"%d of the %d remaining nodes are healthy, and a quorum requires %d; start the other nodes first, "+
+		return fault.New(fault.Conflict, "engine.cluster", fmt.Sprintf("removing the node would stop all requests: "+
+			"only %d of the %d remaining nodes are healthy, and a quorum requires %d; start the other nodes first, "+
 			"or force the removal if they are permanently lost", rest.Healthy, rest.Voters,
 			rest.Majority))
 	}
@@ -239,8 +239,7 @@ func (f *Fleet) TransferLeadership(ctx context.Context, c *usecase.Call, to stri
 	if err != nil {
 		return f.base.Finish(c, &r, err)
 	}
-	r.Administrative = true
-	return f.base.AuditBeforeAndAfter(c, &r, func() error {
+	return f.base.AuditOnPeers(c, &r, rbac.TransferLeadership, func() error {
 		if err := f.config.Nodes.TransferLeadership(ctx, to); err != nil {
 			return err
 		}

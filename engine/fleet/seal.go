@@ -32,8 +32,7 @@ func (f *Fleet) Seal(ctx context.Context, c *usecase.Call, id string, all bool) 
 	if err != nil {
 		return nil, f.base.Finish(c, &r, err)
 	}
-	r.Administrative = true
-	err = f.base.AuditBeforeAndAfter(c, &r, func() error {
+	err = f.base.AuditOnPeers(c, &r, rbac.SealNode, func() error {
 		ids := make([]string, len(nodes))
 		for i := range nodes {
 			ids[i] = nodes[i].ID

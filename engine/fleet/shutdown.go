@@ -41,8 +41,7 @@ func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopped
 			ids = append(ids, m.ID)
 		}
 	}
-	r.Administrative = true
-	err = f.base.AuditBeforeAndAfter(c, &r, func() error {
+	err = f.base.AuditOnPeers(c, &r, rbac.ShutdownCluster, func() error {
 		for i, err := range f.config.Shutdown(ctx, ids, user.ID) {
 			nodes = append(nodes, StoppedNode{ID: ids[i], Name: memberName(view.Member(ids[i]), ids[i])})
 			if err != nil {

@@ -34,6 +34,18 @@ func Read[T any](b *Base, c *Call, action rbac.Action, resource string, find fun
 	return found, nil
 }
 
+// ReadFromPeers is like Read for a function that waits for other nodes. An unreachable node can make it outlast the
+// call's read lease, so the user is authorized again afterward.
+func ReadFromPeers[T any](b *Base, c *Call, action rbac.Action, find func() (T, error)) (T, error) {
+	return Read(b, c, action, "", func() (T, error) {
+		found, err := find()
+		if err == nil {
+			err = b.RecheckUser(c, action)
+		}
+		return found, err
+	})
+}
+
 // ListRecords runs an operation that lists records of the calling user's tenant.
 func ListRecords[T any](b *Base, c *Call, action rbac.Action, find func(View, TenantView) List[T]) (List[T], error) {
 	return Read(b, c, action, "", func() (List[T], error) {

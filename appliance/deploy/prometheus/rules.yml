@@ -382,6 +382,14 @@ groups:
           summary: "A node cannot reach a key store"
           description: "The store's adopted keys cannot sign or decrypt on this node. Run 'cryptoserve key stores'."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekeystoreunavailable
+      - alert: CryptoServeKeyStoreUnstable
+        expr: cryptoserve_finding{code="key-store-unstable"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A key store keeps failing and reconnecting"
+          description: "Requests for the store's adopted keys may fail on this node. See the node's log for the cause."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekeystoreunstable
       - alert: CryptoServeFIPSBlocked
         expr: cryptoserve_finding{code="fips-blocked"} == 1
         for: 5m

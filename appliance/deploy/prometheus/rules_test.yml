@@ -40,6 +40,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unavailable"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unstable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-blocked"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-rejected"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-differ"}', values: '1x15'}
@@ -88,6 +89,7 @@ tests:
           - {labels: '{alertname="CryptoServeAccessRecovered"}', value: 1}
           - {labels: '{alertname="CryptoServeSlowDisk"}', value: 1}
           - {labels: '{alertname="CryptoServeKeyStoreUnavailable"}', value: 1}
+          - {labels: '{alertname="CryptoServeKeyStoreUnstable"}', value: 1}
           - {labels: '{alertname="CryptoServeFIPSBlocked"}', value: 1}
           - {labels: '{alertname="CryptoServeSettingsRejected"}', value: 1}
           - {labels: '{alertname="CryptoServeSettingsDiffer"}', value: 1}
@@ -148,6 +150,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unavailable"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unstable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-blocked"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-rejected"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-differ"}', values: '0x60'}

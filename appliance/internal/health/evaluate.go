@@ -91,8 +91,8 @@ func Evaluate(
 			nonVoterNextStep(raft, c.Socket))
 	case !c.Current:
 		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum,
-			"Check the network, the other nodes and this node's disk. The node resumes automatically when it "+
-				"reaches a quorum.")
+			"Start the stopped nodes, and check the network and this node's disk. The node resumes automatically when "+
+				"it reaches a quorum. If a majority of the nodes is permanently lost, follow runbooks/quorum-loss.md.")
 	case !raft.Healthy:
 		r.add(wire.StateDegraded, fault.LedgerUnavailable, "Writes cannot be committed. Encryption and decryption "+
 			"are still available.",
@@ -102,8 +102,8 @@ func Evaluate(
 	if isolated && !diverged && c.RejectedBy == 0 && (raft.Voteless == "" || raft.Waits) && len(c.Dialed) > 0 {
 		last := &r.Reasons[len(r.Reasons)-1]
 		last.Detail += " Addresses tried: " + strings.Join(c.Dialed, ", ") + "."
-		last.NextStep = "If the other nodes are running at other addresses, set cluster.address_map; see " +
-			"operate/addresses.md. Otherwise: " + last.NextStep
+		last.NextStep += " If the other nodes are running at other addresses, set cluster.address_map; see " +
+			"operate/addresses.md."
 	}
 	r.addDigests(raft.Digests)
 	if raft.PutBack && raft.Voteless == "" {

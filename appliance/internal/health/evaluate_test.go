@@ -149,3 +149,13 @@ func TestStatusNamesResumeCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceForAnIsolatedNodeEndsWithAddresses(t *testing.T) {
+	for first, raft := range map[string]cluster.Status{"Start the stopped nodes": {}, "Check the primary site": {Standby: true}} {
+		r := Evaluate(hsm.Status{}, time.Minute, audit.Status{}, raft, Conditions{Dialed: []string{"a:1"}}, time.Now())
+		next := r.Reasons[len(r.Reasons)-1].NextStep
+		if !strings.HasPrefix(next, first) || !strings.HasSuffix(next, "operate/addresses.md.") {
+			t.Errorf("next step: %s", next)
+		}
+	}
+}

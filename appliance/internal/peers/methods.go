@@ -16,7 +16,7 @@ var (
 	// methodAuthority returns the certificate of the cluster CA, in DER.
 	methodAuthority = newMethod("authority", empty, asBytes)
 	// methodFacts returns a node's Facts.
-	methodFacts = newMethod("facts", empty, asJSON[Facts]())
+	methodFacts = newQuery("facts", empty, asJSON[Facts]())
 	// methodSpent reports how much the calling node has decrypted, so that peers can update their decryption budget
 	// counts.
 	methodSpent = newMethod("spent", asJSON[[]usecase.Spent](), empty)
@@ -29,11 +29,11 @@ var (
 	// methodCheckKey verifies a resident or adopted key with a test operation.
 	methodCheckKey = newMethod("check-key", asJSON[engine.KeyCheck](), asJSON[engine.KeyCheckResult]())
 	// methodHSMKeys lists the resident key objects in a node's HSM.
-	methodHSMKeys = newMethod("hsm-keys", empty, asJSON[engine.NodeHSMKeys]())
+	methodHSMKeys = newQuery("hsm-keys", empty, asJSON[engine.NodeHSMKeys]())
 
 	// methodFIPSReport returns what FIPS mode would break on a node, and methodFIPSSetting its FIPS configuration.
-	methodFIPSReport  = newMethod("fips-report", asJSON[engine.FIPSQuery](), asJSON[engine.NodeFIPSReport]())
-	methodFIPSSetting = newMethod("fips-setting", empty, asJSON[string]())
+	methodFIPSReport  = newQuery("fips-report", asJSON[engine.FIPSQuery](), asJSON[engine.NodeFIPSReport]())
+	methodFIPSSetting = newQuery("fips-setting", empty, asJSON[string]())
 
 	// methodCheckSettings tests proposed cluster settings on a node, and methodExportSettings returns a node's own
 	// values for them. Both messages contain secrets.
@@ -43,27 +43,27 @@ var (
 	methodSettingsReport = newMethod("settings-report", empty, asJSON[*clustersettings.Report]())
 
 	// methodBackups lists the backups in a node's directories.
-	methodBackups = newMethod("backups", empty, asJSON[[]backupListing]())
+	methodBackups = newQuery("backups", empty, asJSON[[]backupListing]())
 	// methodBackupPart returns one part of a backup file, or an empty response at the end of the file. Backups are
 	// encrypted under a key that every member's HSM has.
 	methodBackupPart = newMethod("backup-part", asJSON[backupPartRequest](), asBytes)
 
 	// methodAudit searches a node's audit log.
-	methodAudit = newMethod("audit", asJSON[audit.Query](), asUnescapedJSON[audit.SearchResult]())
+	methodAudit = newQuery("audit", asJSON[audit.Query](), asUnescapedJSON[audit.SearchResult]())
 	// methodWork returns the request counts in a node's audit log, for usage reports.
-	methodWork = newMethod("audit-work", asJSON[audit.UsageQuery](), asUnescapedJSON[audit.Usage]())
+	methodWork = newQuery("audit-work", asJSON[audit.UsageQuery](), asUnescapedJSON[audit.Usage]())
 	// methodExtent returns the range of audit records within a time span.
-	methodExtent = newMethod("audit-extent", asJSON[timeSpan](), asUnescapedJSON[audit.Extent]())
+	methodExtent = newQuery("audit-extent", asJSON[timeSpan](), asUnescapedJSON[audit.Extent]())
 	// methodLines returns lines of a node's audit log as they are stored.
-	methodLines = newMethod("audit-lines", asJSON[audit.LinesQuery](), asBytes)
+	methodLines = newQuery("audit-lines", asJSON[audit.LinesQuery](), asBytes)
 
 	// MethodCosign takes the body of an add-checkpoint request (c2sp.org/tlog-witness). It returns the HTTP status as
 	// 2 bytes, big endian, followed by the response body.
 	MethodCosign = newMethod("audit-cosign", asBytes, asBytes)
 	// MethodProve takes an audit.Receipt and returns the Merkle inclusion proof of that audit record.
-	MethodProve = newMethod("audit-prove", asText, asBytes)
+	MethodProve = newQuery("audit-prove", asText, asBytes)
 	// MethodTile takes the path of a checkpoint or Merkle tree tile of a node's audit log, and returns its content.
-	MethodTile = newMethod("audit-tile", asText, asBytes)
+	MethodTile = newQuery("audit-tile", asText, asBytes)
 
 	// MethodSeal seals a node.
 	MethodSeal = newMethod("seal", asJSON[StopRequest](), empty)

@@ -16,6 +16,7 @@ type Method[Request, Response any] struct {
 	name     string
 	request  codec[Request]
 	response codec[Response]
+	query    bool // see newQuery
 }
 
 // None is the request or response of a method that has none.
@@ -28,7 +29,15 @@ type handler func(ctx context.Context, from string, request []byte) ([]byte, err
 func newMethod[Request, Response any](
 	name string, request codec[Request], response codec[Response],
 ) Method[Request, Response] {
-	return Method[Request, Response]{name, request, response}
+	return Method[Request, Response]{name: name, request: request, response: response}
+}
+
+// newQuery declares a read-only method for which a user may be waiting. All queries share one short wait for a member
+// that does not respond; see [transport.Transport.Query].
+func newQuery[Request, Response any](
+	name string, request codec[Request], response codec[Response],
+) Method[Request, Response] {
+	return Method[Request, Response]{name: name, request: request, response: response, query: true}
 }
 
 // Handle registers the handler of the method. The handler's "from" argument is the ID of the calling member. All
@@ -68,7 +77,11 @@ func (m Method[Request, Response]) callOver(
 	if err != nil {
 		return response, err
 	}
-	if raw, err = port.Call(ctx, transport.Peer{ID: to.ID, Address: to.Address}, m.name, raw); err != nil {
+	call := port.Call
+	if m.query {
+		call = port.Query
+	}
+	if raw, err = call(ctx, transport.Peer{ID: to.ID, Address: to.Address}, m.name, raw); err != nil {
 		return response, err
 	}
 	if response, err = m.response.decode(raw); err != nil {
