@@ -60,6 +60,9 @@ func ShowConfig(d DevConfig, asJSON bool, out, notes io.Writer) error {
 	return offline.ShowConfig(&cfg, asJSON, out, notes)
 }
 
+// ShareConfig calls [offline.ShareConfig].
+func ShareConfig(path string, out io.Writer) error { return offline.ShareConfig(path, out) }
+
 // NewLog returns the node's logger, which writes JSON lines. level is a log.level value.
 func NewLog(w io.Writer, level string) (*slog.Logger, error) { return host.NewLog(w, level) }
 

@@ -244,7 +244,7 @@ var layers = []layer{
 		"api/localnode", "api/wire", "appliance/config", "appliance/finding", "appliance/internal/ceremony",
 		"appliance/internal/datadir", "appliance/internal/host", "appliance/internal/hsmops",
 		"appliance/internal/pki", "engine/audit", "engine/custodian", "engine/record/directory", "engine/secret",
-		"engine/sys/atomicfile", "hsm",
+		"engine/sys/atomicfile", "engine/sys/yamlfile", "hsm",
 	}},
 	{path: "appliance", never: []string{"api/client"}},
 	{path: "appliance/cmd/cryptoserved", only: []string{"appliance", "engine/sys/atomicfile", "appliance/cmd/cmdutil", "engine/audit", "engine/fault"}},

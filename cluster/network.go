@@ -139,7 +139,7 @@ func (p transportNetwork) Streams() raft.StreamLayer {
 
 func (p transportNetwork) Call(ctx context.Context, node, address, method string, request []byte) ([]byte, error) {
 	peer := transport.Peer{ID: node, Address: address}
-	if method == methodStatus || method == methodDigest {
+	if method == methodStatus || method == methodNodes || method == methodDigest {
 		return p.Query(ctx, peer, method, request)
 	}
 	return p.Transport.Call(ctx, peer, method, request)

@@ -184,8 +184,8 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 	case len(unhealthy) == 0:
 		return fmt.Sprintf("%d of %d nodes can fail", spare, q.Voters)
 	case spare < 0:
-		return fmt.Sprintf("%d of %d nodes are healthy, which is below quorum: writes may fail and nodes may stop "+
-			"serving; start or repair %s, and force a new cluster ('cryptoserved cluster force-new') only if a "+
+		return fmt.Sprintf("%d of %d nodes are healthy, which is below quorum: all requests may fail, including "+
+			"encryption; start or repair %s, and force a new cluster ('cryptoserved cluster force-new') only if a "+
 			"majority is permanently lost",
 			q.Healthy, q.Voters, names)
 	case spare == 0:

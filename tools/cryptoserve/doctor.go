@@ -62,16 +62,20 @@ not serving or is unreachable.`,
 	return a.localFlag(cmd)
 }
 
-// examineHost runs 'cryptoserved doctor', which can inspect the node's local files.
-func (a *app) examineHost(ctx context.Context, config string) error {
+// daemonProgram returns the cryptoserved that is installed beside this program, or else its name for a PATH search.
+func daemonProgram() string {
 	const name = "cryptoserved"
-	program := name
 	if self, err := os.Executable(); err == nil {
 		if beside := filepath.Join(filepath.Dir(self), name); isExecutable(beside) {
-			program = beside
+			return beside
 		}
 	}
-	cmd := exec.CommandContext(ctx, program, "doctor", "--config", config) // #nosec G204 -- runs the companion binary
+	return name
+}
+
+// examineHost runs 'cryptoserved doctor', which can inspect the node's local files.
+func (a *app) examineHost(ctx context.Context, config string) error {
+	cmd := exec.CommandContext(ctx, daemonProgram(), "doctor", "--config", config) // #nosec G204 -- the companion binary
 	cmd.Stdout, cmd.Stderr = a.stdout, a.stderr
 	err := cmd.Run()
 	if errors.Is(err, exec.ErrNotFound) {

@@ -30,7 +30,12 @@ func (a *app) setupPath(ctx context.Context, named string) string {
 	if path := a.getenv("CRYPTOSERVE_SETUP"); path != "" {
 		return path
 	}
-	text, err := userfile.Read(ctx, daemonConfig, caFileBytes)
+	return setupPathOf(ctx, daemonConfig)
+}
+
+// setupPathOf returns the path of the setup.json in the data directory that a node's configuration file sets.
+func setupPathOf(ctx context.Context, configFile string) string {
+	text, err := userfile.Read(ctx, configFile, caFileBytes)
 	if err != nil {
 		return defaultSetupPath
 	}

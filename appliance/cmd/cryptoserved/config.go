@@ -31,6 +31,7 @@ command changes nothing and does not use the PIN.`,
 func configShowCommand() *cobra.Command {
 	var d appliance.DevConfig
 	var output string
+	var shareable bool
 	c := &cobra.Command{
 		Use:   "show [FILE]",
 		Short: "Print the effective configuration and the source of each value",
@@ -56,11 +57,16 @@ and values that can contain a secret are redacted. Run this command as the servi
 			if output != "table" && output != "json" {
 				return usageError{errors.New("--output must be table or json")}
 			}
+			if shareable {
+				return appliance.ShareConfig(d.Config, c.OutOrStdout())
+			}
 			return appliance.ShowConfig(d, output == "json", c.OutOrStdout(), c.ErrOrStderr())
 		},
 	}
 	c.Flags().StringVar(&d.Config, "config", "", "configuration `FILE`, instead of the argument")
 	c.Flags().StringVar(&output, "output", "table", "output `format`: table or json")
+	c.Flags().BoolVar(&shareable, "shareable", false,
+		"print JSON for a support bundle: locate each problem and withhold the values of its section")
 	c.Flags().StringVar(&d.Listen, "listen", "", "override listen with `ADDR`")
 	c.Flags().StringVar(&d.Cluster, "cluster", "", "override cluster.listen with `ADDR`")
 	c.Flags().StringVar(&d.Name, "name", "", "override cluster.name with `NAME`")

@@ -10,6 +10,7 @@ import (
 
 // The peer RPCs. Released versions depend on these names and messages, so you may add fields and methods but must not
 // change existing ones. During an upgrade a member may not know a method yet, so every caller must tolerate a failure.
+// Declare a method that changes nothing with newQuery if a user waits for it.
 var (
 	// methodMembers returns the members that a node knows.
 	methodMembers = newMethod("members", empty, asJSON[[]Member]())
@@ -27,7 +28,7 @@ var (
 	methodSuperseded = newMethod("superseded", asJSON[datadir.Promotion](), empty)
 
 	// methodCheckKey verifies a resident or adopted key with a test operation.
-	methodCheckKey = newMethod("check-key", asJSON[engine.KeyCheck](), asJSON[engine.KeyCheckResult]())
+	methodCheckKey = newQuery("check-key", asJSON[engine.KeyCheck](), asJSON[engine.KeyCheckResult]())
 	// methodHSMKeys lists the resident key objects in a node's HSM.
 	methodHSMKeys = newQuery("hsm-keys", empty, asJSON[engine.NodeHSMKeys]())
 
@@ -46,7 +47,7 @@ var (
 	methodBackups = newQuery("backups", empty, asJSON[[]backupListing]())
 	// methodBackupPart returns one part of a backup file, or an empty response at the end of the file. Backups are
 	// encrypted under a key that every member's HSM has.
-	methodBackupPart = newMethod("backup-part", asJSON[backupPartRequest](), asBytes)
+	methodBackupPart = newQuery("backup-part", asJSON[backupPartRequest](), asBytes)
 
 	// methodAudit searches a node's audit log.
 	methodAudit = newQuery("audit", asJSON[audit.Query](), asUnescapedJSON[audit.SearchResult]())

@@ -42,7 +42,7 @@ func TestSilentNode(t *testing.T) {
 	requireReadRoutes(t, first, token)
 	requireConsolePages(t, browse(t, first, token))
 
-	i := slices.IndexFunc(status.Members, func(m wire.Member) bool { return m.Name == "node-3" })
+	i := slices.IndexFunc(status.Members, func(m wire.ClusterMember) bool { return m.Name == "node-3" })
 	if code, _, body := owner.do(http.MethodDelete, "/api/v1/cluster/members/"+status.Members[i].ID, nil); code >= 300 {
 		t.Errorf("removing the frozen node: %d %s", code, body)
 	}

@@ -127,7 +127,8 @@ func (f *Facts) quorumWithout(id string, removed bool) Effect {
 		return effect("Afterward, %d of %d nodes are healthy, which is not a quorum: writes fail and the "+
 			"remaining nodes stop serving.", healthy, voters)
 	case spare == 0:
-		return effect("Afterward, %d of %d nodes are healthy, and the cluster cannot tolerate another failure.", healthy, voters)
+		return effect("Afterward, %d of %d nodes are healthy, and the cluster cannot tolerate another failure: it "+
+			"would stop all requests, including encryption.", healthy, voters)
 	default:
 		return effect("Afterward, %d of %d nodes are healthy, and the cluster can tolerate the failure of %d more.", healthy, voters, spare)
 	}
