@@ -3,6 +3,7 @@ package systemtest
 import (
 	"html"
 	"net/http"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,10 +42,28 @@ func TestSilentNode(t *testing.T) {
 	}
 	requireReadRoutes(t, first, token)
 	requireConsolePages(t, browse(t, first, token))
+	requireSupportBundle(t, frozen)
 
 	i := slices.IndexFunc(status.Members, func(m wire.ClusterMember) bool { return m.Name == "node-3" })
 	if code, _, body := owner.do(http.MethodDelete, "/api/v1/cluster/members/"+status.Members[i].ID, nil); code >= 300 {
 		t.Errorf("removing the frozen node: %d %s", code, body)
+	}
+}
+
+// requireSupportBundle requires a bundle from the host of a frozen node, without a login.
+func requireSupportBundle(t *testing.T, frozen *daemon) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), cliPath(t), "support", "bundle", "--timeout", "200ms", "--config",
+		filepath.Join(frozen.dir, "config.yaml"), "--log", writeTempFile(t, []byte("first line\n"+frozen.stderr.String())))
+	cmd.Env = []string{"CRYPTOSERVE_HOME=" + t.TempDir(), "PATH=" + filepath.Dir(binary)}
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`"key": "cluster.listen"`, `"cpus":`, `"first line"`, `"missing":`} {
+		if !strings.Contains(string(out), want) {
+			t.Errorf("the bundle lacks %s: %s", want, out)
+		}
 	}
 }
 
