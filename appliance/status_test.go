@@ -18,10 +18,10 @@ import (
 )
 
 // TestEveryReasonCodeIsRegistered checks that every status reason and notice code in the source is listed in
-// finding.Kinds. An unlisted code would have no metric and no alert.
+// finding.Kinds. An unlisted code would have no rank, no metric and no alert.
 func TestEveryReasonCodeIsRegistered(t *testing.T) {
 	found := map[string]bool{}
-	for _, pattern := range []string{"*.go", "internal/*/*.go", "../engine/fleet/*.go"} {
+	for _, pattern := range []string{"*.go", "finding/*.go", "internal/*/*.go", "../engine/fleet/*.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)
@@ -34,7 +34,7 @@ func TestEveryReasonCodeIsRegistered(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, m := range regexp.MustCompile(`(?:\bCode: +|addCode\(\w+, )"([a-z-]+)"`).FindAllStringSubmatch(string(source), -1) {
+			for _, m := range regexp.MustCompile(`(?:\bCode: +|addCode\(\w+, |Finding\{+\s*)"([a-z-]+)"`).FindAllStringSubmatch(string(source), -1) {
 				found[m[1]] = true
 			}
 		}
@@ -44,7 +44,7 @@ func TestEveryReasonCodeIsRegistered(t *testing.T) {
 	}
 	for code := range found {
 		if !slices.ContainsFunc(finding.Kinds, func(k finding.Kind) bool { return k.Code == code }) {
-			t.Errorf("%s is not in finding.Kinds: add it there, with an alert if it is no notice", code)
+			t.Errorf("%s is not in finding.Kinds: add it at its rank, with an alert if it is no notice", code)
 		}
 	}
 }

@@ -42,8 +42,8 @@ func TestClusterTiles(t *testing.T) {
 		want   [4]string // health, failure tolerance, HSM, certificate
 	}{
 		"healthy":         {func(*wire.Cluster) {}, [4]string{"good Healthy", "good 1 node", "good Available", "good in 20 days"}},
-		"node down":       {func(c *wire.Cluster) { disconnect(c, 1) }, [4]string{"warn Degraded", "warn 0 nodes", "quiet Unknown", "quiet in 20 days"}},
-		"quorum loss":     {func(c *wire.Cluster) { disconnect(c, 2) }, [4]string{"bad No quorum", "bad 0 nodes", "quiet Unknown", "quiet in 20 days"}},
+		"node down":       {func(c *wire.Cluster) { disconnect(c, 1) }, [4]string{"warn Degraded", "warn 0 nodes", "warn 2 of 3", "quiet in 20 days"}},
+		"quorum loss":     {func(c *wire.Cluster) { disconnect(c, 2) }, [4]string{"bad No quorum", "bad 0 nodes", "warn 1 of 3", "quiet in 20 days"}},
 		"HSM down":        {func(c *wire.Cluster) { c.Members[1].Token.Answers = false }, [4]string{"good Healthy", "good 1 node", "bad Unavailable", "good in 20 days"}},
 		"CA expiring":     {func(c *wire.Cluster) { c.Certificates[0].Use = "api-ca" }, [4]string{"good Healthy", "good 1 node", "good Available", "warn in 1 hour"}},
 		"renewal overdue": {func(c *wire.Cluster) { c.Certificates[2].NotAfter = stamp(2 * time.Hour) }, [4]string{"good Healthy", "good 1 node", "good Available", "warn in 2 hours"}},

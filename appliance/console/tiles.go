@@ -111,7 +111,7 @@ func hsmTile(o *wire.Overview, c *wire.Cluster) tile {
 	case up == 0:
 		return t.unknown("No node reported its HSM status")
 	case up < total:
-		return t.unknown(detail + "; no report from the rest")
+		return t.with("warn", fmt.Sprintf("%d of %d", up, total), detail+"; no report from the rest")
 	default:
 		return t.with("good", "Available", detail)
 	}
