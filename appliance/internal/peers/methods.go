@@ -38,10 +38,10 @@ var (
 
 	// methodCheckSettings tests proposed cluster settings on a node, and methodExportSettings returns a node's own
 	// values for them. Both messages contain secrets.
-	methodCheckSettings  = newMethod("settings-check", asBytes, asJSON[settingsResponse]())
-	methodExportSettings = newMethod("settings-export", empty, asJSON[settingsResponse]())
+	methodCheckSettings  = newQuery("settings-check", asBytes, asJSON[settingsResponse]())
+	methodExportSettings = newQuery("settings-export", empty, asJSON[settingsResponse]())
 	// methodSettingsReport describes the settings in effect on a node.
-	methodSettingsReport = newMethod("settings-report", empty, asJSON[*clustersettings.Report]())
+	methodSettingsReport = newQuery("settings-report", empty, asJSON[*clustersettings.Report]())
 
 	// methodBackups lists the backups in a node's directories.
 	methodBackups = newQuery("backups", empty, asJSON[[]backupListing]())
