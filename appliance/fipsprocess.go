@@ -22,10 +22,16 @@ func FollowFIPSMode(cfg *Config) error {
 	return nil
 }
 
+// setupFIPSVariable is set in the environment of an unprovisioned node that has restarted to be set up in FIPS mode.
+const setupFIPSVariable = "CRYPTOSERVE_SETUP_IN_FIPS_MODE"
+
 func fipsRestart(cfg *Config) *RestartError {
 	mode, err := cfg.FIPS.EffectiveMode()
 	if err != nil || isPipe(cfg.File()) { // validation reports the error
 		return nil
+	}
+	if os.Getenv(setupFIPSVariable) != "" {
+		mode = algs.Enabled
 	}
 	return host.FIPSRestart(mode)
 }
@@ -43,7 +49,7 @@ func (n *node) checkModule() error {
 		return err
 	}
 	module := algs.RunningModule()
-	if mode != algs.Enabled && module.Enabled {
+	if mode != algs.Enabled && module.Enabled && os.Getenv(setupFIPSVariable) == "" {
 		n.log.Warn("TLS is restricted as in FIPS mode; to follow fips.mode, remove fips140 from GODEBUG and read the "+
 			"configuration from a regular file", "mode", mode.String())
 	}
@@ -53,6 +59,9 @@ func (n *node) checkModule() error {
 // restartAfterSetup returns a *RestartError if initial setup or a join has chosen another FIPS mode than the process
 // started with.
 func (n *node) restartAfterSetup() error {
+	if err := os.Unsetenv(setupFIPSVariable); err != nil {
+		return err
+	}
 	restart := fipsRestart(&n.cfg)
 	if restart == nil {
 		return nil

@@ -163,6 +163,9 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 				"a join with another invitation is in progress; restart the node to abandon it")
 		}
 	}
+	if s.restart != nil {
+		return nil, errEntersFIPS
+	}
 	if s.confirmed || s.provisioned != nil {
 		return nil, fault.New(fault.Conflict, "setup.join", "initial setup has already created a cluster on this node")
 	}

@@ -52,6 +52,7 @@ var layers = []layer{
 	{path: "engine/sys/filelock", alone: true, std: true},
 	{path: "appliance/cmd/cmdutil", alone: true},
 	{path: "appliance/release", alone: true, std: true},
+	{path: "appliance/deploy", alone: true, std: true},
 
 	// Data types and algorithms.
 	{path: "engine/crypto/algs"},
@@ -236,7 +237,7 @@ var layers = []layer{
 	}},
 	{path: "appliance/internal/setup", only: []string{
 		"api/wire", "appliance/config", "appliance/internal/ceremony", "appliance/internal/host", "engine/backup",
-		"engine/fault", "engine/iam", "engine/sys/userfile", "hsm", "softhsm",
+		"engine/fault", "engine/iam", "engine/record/clustersettings", "engine/sys/userfile", "hsm", "softhsm",
 	}},
 	{path: "appliance/offline", only: []string{
 		"engine/sys/certfile",
@@ -259,7 +260,7 @@ var layers = []layer{
 		"engine/format/joincode", "engine/format/transitbackup", "api/cbom", "api/grantspec",
 		"tools/manifest", "engine/record/clustersettings",
 		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/upstream", "engine/redact", "engine/sys/userfile", "engine/sys/yamlfile", "appliance/cmd/cmdutil",
-		"engine/sys/certfile", "appliance/release",
+		"engine/sys/certfile", "appliance/release", "appliance/deploy",
 	}},
 	{path: "tools/cryptoserve-kms", only: []string{
 		"api/client", "api/credentials", "api/sdk", "api/wire", "appliance/cmd/cmdutil", "appliance/release", "engine/sys/...",

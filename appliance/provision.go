@@ -15,6 +15,7 @@ import (
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/setup"
 	"cryptoserve/engine"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
@@ -148,10 +149,10 @@ func (n *node) createInitialTenant(ctx context.Context, contexts []engine.Contex
 // provisionFirstNode provisions the first node of a cluster. The result is provisional until ConfirmFirstRun writes the
 // identity file.
 func (n *node) provisionFirstNode(
-	ctx context.Context, in *wire.FirstRun, settings json.RawMessage,
+	ctx context.Context, in *wire.FirstRun, checked *setup.Result,
 ) (wire.FirstRunRecord, error) {
 	var record wire.FirstRunRecord
-	if err := n.beginSetup(settings); err != nil {
+	if err := n.beginSetup(checked.Settings); err != nil {
 		return record, err
 	}
 	plan, err := ceremony.ParsePlan(in)
@@ -165,6 +166,11 @@ func (n *node) provisionFirstNode(
 	n.setupCustodians = custodians
 	var first string
 	err = n.provision(ctx, func(ctx context.Context) (err error) {
+		if len(checked.Cluster) > 0 {
+			if err := n.engine.InitializeSettings(ctx, n.engine.ApplianceCall("first-run", ""), checked.Cluster); err != nil {
+				return err
+			}
+		}
 		if record.Owners, first, err = n.createOwners(ctx, in); err != nil || custodians == nil {
 			return err
 		}

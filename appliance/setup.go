@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"sync"
 	"time"
 
@@ -38,6 +39,7 @@ type setupServer struct {
 	accepting   sync.WaitGroup // waits for the setup server's accept loops
 	join        *joinRun       // nil until a join starts
 	joins       sync.WaitGroup
+	restart     *RestartError // set by enterFIPS
 }
 
 // awaitSetup waits for initial setup or a join and returns the open node, or nil if ctx is canceled first.
@@ -62,6 +64,9 @@ func (n *node) awaitSetup(ctx context.Context, out io.Writer) (*node, error) {
 	s.joins.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.restart != nil && err == nil {
+		return nil, s.restart
+	}
 	if s.provisioned != nil && !s.confirmed {
 		return nil, errors.Join(err, s.provisioned.Close())
 	}
@@ -100,6 +105,9 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.restart != nil {
+		return wire.FirstRunRecord{}, errEntersFIPS
+	}
 	if s.confirmed {
 		return wire.FirstRunRecord{}, fault.New(fault.Conflict, "setup", "this node has already been set up")
 	}
@@ -124,17 +132,42 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 	if err != nil {
 		return wire.FirstRunRecord{}, err
 	}
+	if checked.EnterFIPS {
+		return wire.FirstRunRecord{}, s.enterFIPS()
+	}
 	n := &node{cfg: checked.Config, log: s.node.log}
-	record, err := n.provisionFirstNode(ctx, in, checked.Settings)
+	record, err := n.provisionFirstNode(ctx, in, &checked)
 	if err != nil {
 		return wire.FirstRunRecord{}, errors.Join(exposeError(err, s.cfg.DataDir), n.Close())
 	}
 	if n, err = n.reopenProvisioned(ctx); err != nil {
 		return wire.FirstRunRecord{}, exposeError(err, s.cfg.DataDir)
 	}
-	record.Notes = append(checked.Notes, record.Notes...)
+	record.Notes, record.Prometheus = append(checked.Notes, record.Notes...), checked.Prometheus
 	s.provisioned, s.request, s.record = n, request, record
 	return record, nil
+}
+
+var errEntersFIPS = &fault.Error{
+	Kind: fault.Conflict, Op: "setup", Detail: "the node is restarting in FIPS mode; nothing was created",
+	Fields: []fault.Field{{
+		Name: "cluster_settings.fips.mode", Detail: "submit the setup again with the new code in the node's setup.json",
+	}},
+}
+
+// enterFIPS restarts the unprovisioned node in FIPS mode, so that setup generates its keys in that mode. s.mu must be
+// held.
+func (s *setupServer) enterFIPS() error {
+	if err := os.Setenv(setupFIPSVariable, "1"); err != nil {
+		return err
+	}
+	if s.restart = fipsRestart(&s.cfg); s.restart == nil {
+		return errors.Join(os.Unsetenv(setupFIPSVariable), fault.BadField("cluster_settings.fips.mode",
+			"the node cannot restart itself; start it from a regular configuration file"))
+	}
+	s.node.log.Info("restarting to set up the node in FIPS mode")
+	s.handOff()
+	return errEntersFIPS
 }
 
 // reopenProvisioned closes a newly provisioned node and opens it again through the normal startup path. This ensures

@@ -186,6 +186,43 @@ components:
           description: >-
             The custodian scheme: a threshold such as "3 of 5" to generate shares during setup, the contents of a
             ceremony.pem whose shares the custodians already hold, or "none, I accept the loss".
+        host: { $ref: "#/components/schemas/SetupHost" }
+        cluster_settings:
+          type: object
+          description: >-
+            The first revision of the replicated settings, including their secrets. With service_name, the API listens
+            on all addresses unless the node's settings name one.
+        prometheus_targets:
+          type: array
+          items: { type: string }
+          description: >-
+            The DNS names or IP addresses of the hosts that Prometheus scrapes. If there are any, metrics.listen
+            defaults to 0.0.0.0:9464.
+    SetupHost:
+      type: object
+      description: >-
+        A short form of the node settings. The API and the cluster port listen on all addresses, at ports 8443 and 8444,
+        unless the node's other settings name addresses.
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: { type: string, description: The DNS name or IP address at which clients and other nodes reach the host. }
+        hsm:
+          type: string
+          description: >-
+            The path of the HSM's PKCS#11 module, or "softhsm". Required unless the node's other settings select an HSM.
+        backup_dir: { type: string, description: The directory of the backup target named "share". }
+    PrometheusJob:
+      type: object
+      description: The values of a Prometheus scrape job for the cluster.
+      additionalProperties: false
+      required: [targets]
+      properties:
+        targets:
+          type: array
+          items: { type: string }
+          description: The metrics endpoints, as host:port.
+        token: { type: string, description: The bearer token. Absent if the endpoint needs none. }
     SetupPlace:
       type: object
       description: Host information that the setup questions depend on.
@@ -258,6 +295,7 @@ components:
         invitation: { type: string, description: An invitation for the next node to join. Absent if there is no cluster port. }
         invitation_ends: { type: string, format: date-time }
         notes: { $ref: "#/components/schemas/AnswerNotes" }
+        prometheus: { $ref: "#/components/schemas/PrometheusJob" }
     ConfirmFirstRun:
       type: object
       additionalProperties: false
@@ -279,6 +317,7 @@ components:
         code: { type: string, description: The join code printed by 'cryptoserve cluster invite'. }
         method: { type: string, enum: [wrap, shared, preloaded], description: How the node's HSM obtains the cluster keys. The default is wrap. }
         standby: { type: boolean, description: "Joins as a standby, a permanent non-voter that serves no requests." }
+        host: { $ref: "#/components/schemas/SetupHost" }
     JoinProgress:
       type: object
       additionalProperties: false

@@ -19,7 +19,9 @@ type Question struct {
 	Consequence string // help text
 	Default     string // empty if an answer is required
 	// Choices lists the allowed or suggested answers. It is nil for free text.
-	Choices    []string
+	Choices []string
+	// Optional is true if a node that joins a cluster works without an answer.
+	Optional   bool
 	configKeys []string // skip the question if the configuration file sets any of these
 	set        func(in *wire.FirstRun, text string)
 }
@@ -87,14 +89,14 @@ func Settings(p wire.SetupPlace) []Question {
 			},
 		},
 		{
-			Field: "config.fips", Name: "FIPS mode",
+			Field: "config.fips", Name: "FIPS mode", Optional: true,
 			Consequence: "Choose 'disabled', 'preferred' (the appliance selects FIPS-approved algorithms by default) " +
 				"or 'enabled' (only approved algorithms are allowed).",
 			Default: "disabled", Choices: []string{"disabled", "preferred", "enabled"}, configKeys: []string{"fips.mode"}, set: configSetter("fips.mode"),
 		},
 		{
 			Field: "config.backup", Name: "Backup directory", Consequence: "Backups on a local disk are lost if this host is lost.",
-			Default: filepath.Join(p.DataDir, "backups"), configKeys: []string{"backup.targets"},
+			Default: filepath.Join(p.DataDir, "backups"), Optional: true, configKeys: []string{"backup.targets"},
 			set: func(in *wire.FirstRun, text string) {
 				in.Config["backup"] = map[string]any{"targets": []any{map[string]any{"name": "first", "directory": text}}}
 			},

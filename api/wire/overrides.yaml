@@ -92,6 +92,7 @@ layouts:
 fields:
   ChangeSecretMetadataRequest: {require_cas: "*bool omitzero name=RequireCAS"}
   SecretMetadata: {require_cas: name=RequireCAS}
+  SetupHost: {hsm: name=HSM}
   SecretEntry: {current_version: omitzero, removed: omitzero}
   SecretStore: {objects: omitzero}
   KMIPObject: {bits: omitzero, erased: omitzero, sensitive: omitzero, not_extractable: omitzero}

@@ -4248,7 +4248,37 @@ type FirstRun struct {
 	Owners []string `json:"owners"`
 	// The custodian scheme: a threshold such as "3 of 5" to generate shares during setup, the contents of a
 	// ceremony.pem whose shares the custodians already hold, or "none, I accept the loss".
-	Custodians string `json:"custodians"`
+	Custodians string     `json:"custodians"`
+	Host       *SetupHost `json:"host,omitempty"`
+	// The first revision of the replicated settings, including their secrets. With service_name, the API listens on all
+	// addresses unless the node's settings name one.
+	ClusterSettings map[string]any `json:"cluster_settings,omitempty"`
+	// The DNS names or IP addresses of the hosts that Prometheus scrapes. If there are any, metrics.listen defaults to
+	// 0.0.0.0:9464.
+	PrometheusTargets []string `json:"prometheus_targets,omitempty"`
+}
+
+// SetupHost is used in FirstRun.Host.
+//
+// A short form of the node settings. The API and the cluster port listen on all addresses, at ports 8443 and 8444,
+// unless the node's other settings name addresses.
+type SetupHost struct {
+	// The DNS name or IP address at which clients and other nodes reach the host.
+	Name string `json:"name"`
+	// The path of the HSM's PKCS#11 module, or "softhsm". Required unless the node's other settings select an HSM.
+	HSM string `json:"hsm,omitempty"`
+	// The directory of the backup target named "share".
+	BackupDir string `json:"backup_dir,omitempty"`
+}
+
+// PrometheusJob is used in FirstRunRecord.Prometheus.
+//
+// The values of a Prometheus scrape job for the cluster.
+type PrometheusJob struct {
+	// The metrics endpoints, as host:port.
+	Targets []string `json:"targets"`
+	// The bearer token. Absent if the endpoint needs none.
+	Token string `json:"token,omitempty"`
 }
 
 // SetupPlace is the response of GET /api/v1/setup.
@@ -4309,7 +4339,8 @@ type FirstRunRecord struct {
 	// An RFC 3339 time.
 	InvitationEnds string `json:"invitation_ends,omitempty"`
 	// Notes about the setup answers.
-	Notes []AnswerNote `json:"notes"`
+	Notes      []AnswerNote   `json:"notes"`
+	Prometheus *PrometheusJob `json:"prometheus,omitempty"`
 }
 
 // FirstOwner is used in FirstRunRecord.Owners.
@@ -4340,7 +4371,8 @@ type JoinCluster struct {
 	// How the node's HSM obtains the cluster keys. The default is wrap. One of: wrap, shared, preloaded.
 	Method string `json:"method,omitempty"`
 	// Joins as a standby, a permanent non-voter that serves no requests.
-	Standby bool `json:"standby,omitempty"`
+	Standby bool       `json:"standby,omitempty"`
+	Host    *SetupHost `json:"host,omitempty"`
 }
 
 // JoinProgress is the response of POST /api/v1/setup/join.

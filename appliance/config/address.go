@@ -110,8 +110,8 @@ var dnsName = regexp.MustCompile(`^(\*\.)?([\w][\w-]{0,62}\.)*[\w][\w-]{0,62}$`)
 // maxDNSName is the length limit of a DNS name in its text form (RFC 1035 section 2.3.4).
 const maxDNSName = 253
 
-// checkName verifies that a client could match an entry of names in a certificate.
-func checkName(name string) error {
+// CheckName verifies that a client could match an entry of names in a certificate.
+func CheckName(name string) error {
 	fix := "use letters, digits, hyphens and dots"
 	switch {
 	case net.ParseIP(name) != nil:
@@ -138,7 +138,7 @@ func checkName(name string) error {
 
 func (c *Config) nameProblems() (problems []error) {
 	for i, name := range c.Names {
-		if err := checkName(name); err != nil {
+		if err := CheckName(name); err != nil {
 			problems = append(problems, fmt.Errorf("names[%d]: %w", i, err))
 		}
 	}
@@ -148,7 +148,7 @@ func (c *Config) nameProblems() (problems []error) {
 // usableNames returns the valid entries of names. A trailing dot is dropped, because clients ignore it when matching.
 func (c *Config) usableNames() (names []string) {
 	for _, name := range c.Names {
-		if name = strings.TrimSuffix(name, "."); checkName(name) == nil {
+		if name = strings.TrimSuffix(name, "."); CheckName(name) == nil {
 			names = append(names, name)
 		}
 	}

@@ -76,7 +76,7 @@ func (c *ClusterConfig) unusableValues() (problems []error) {
 		return problems // unset, or reported by the problems method
 	}
 	name, _, _ = strings.Cut(strings.TrimSuffix(name, "."), "%")
-	if !directory.ValidNodeAddress(c.Advertise) || checkName(name) != nil || strings.HasPrefix(name, "*") {
+	if !directory.ValidNodeAddress(c.Advertise) || CheckName(name) != nil || strings.HasPrefix(name, "*") {
 		problems = append(problems, fmt.Errorf("cluster.advertise: %q must be a DNS name or an IP address, followed "+
 			"by a port from 1 to 65535", c.Advertise))
 	}

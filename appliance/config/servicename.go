@@ -30,7 +30,7 @@ func (c *Config) checkServiceName() error {
 	if strings.HasPrefix(name, "*") || unspecified(name) {
 		return errors.New("must be one name that clients can connect to, such as keys.example.org")
 	}
-	return checkName(name)
+	return CheckName(name)
 }
 
 // ServiceURL returns the URL at which clients reach the active site, or "" if service_name is unset.
@@ -43,7 +43,7 @@ func (c *Config) ServiceURL() string {
 
 // withServiceName adds the host of service_name to a list of certificate names.
 func (c *Config) withServiceName(names []string) []string {
-	if name, _ := c.splitServiceName(); checkName(name) == nil && !slices.Contains(names, name) {
+	if name, _ := c.splitServiceName(); CheckName(name) == nil && !slices.Contains(names, name) {
 		return append(names, name)
 	}
 	return names

@@ -87,6 +87,11 @@ func (c *Config) setupDefaults() map[string]any {
 	return more
 }
 
+// SetPath sets a dotted key, such as hsm.module, in a document.
+func SetPath(document map[string]any, key string, value any) {
+	setPath(document, strings.Split(key, "."), value)
+}
+
 func setPath(in map[string]any, path []string, value any) {
 	for ; len(path) > 1; path = path[1:] {
 		next, ok := in[path[0]].(map[string]any)

@@ -276,6 +276,7 @@ func leaseText(ms int64) string {
 
 func (a *app) clusterInviteCommand() *cobra.Command {
 	var req wire.InviteMemberRequest
+	var count int
 	cmd := &cobra.Command{
 		Use: "invite", Short: "Create a join invitation",
 		Long: `Print a single-use invitation code for a new node. The code is shown only once and is
@@ -288,20 +289,37 @@ the node is admitted only after an operator runs 'cryptoserve cluster approve'.`
 			if cmd.Flags().Changed("expires-minutes") && req.ExpiresMinutes < 1 {
 				return commandUsageError(cmd, "--expires-minutes must be 1 to 1440")
 			}
-			i, err := call(cmd.Context(), a, withArg((*client.Client).InviteMember, req))
-			if err != nil {
-				return err
+			if count < 1 || count > maxInviteCount {
+				return commandUsageError(cmd, "--count must be 1 to %d", maxInviteCount)
 			}
-			// Print the code on its own line so that it is easy to copy.
-			err = a.print(i, table{{i.Code}})
-			if err == nil && a.output != outputJSON {
-				a.note("invitation %s expires at %s; on the new node, run: cryptoserve join CODE", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
+			for range count {
+				if err := a.inviteNode(cmd.Context(), req); err != nil {
+					return err
+				}
 			}
-			return err
+			return nil
 		},
 	}
 	cmd.Flags().IntVar(&req.ExpiresMinutes, "expires-minutes", 0, "validity of the code in `minutes` (default 60, maximum 1440)")
+	cmd.Flags().IntVar(&count, "count", 1, "`number` of codes to print, one for each new node")
 	return cmd
+}
+
+// maxInviteCount limits 'cluster invite --count' to a plausible number of new nodes.
+const maxInviteCount = 8
+
+func (a *app) inviteNode(ctx context.Context, req wire.InviteMemberRequest) error {
+	i, err := call(ctx, a, withArg((*client.Client).InviteMember, req))
+	if err != nil {
+		return err
+	}
+	// Print the code on its own line so that it is easy to copy.
+	err = a.print(i, table{{i.Code}})
+	if err == nil && a.output != outputJSON {
+		a.note("invitation %s expires at %s; on the new node, run: cryptoserve join CODE --name NAME --hsm MODULE",
+			stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
+	}
+	return err
 }
 
 func joinView(j wire.Join) table {

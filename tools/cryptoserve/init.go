@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,18 +31,23 @@ func (a *app) initCommand() *cobra.Command {
 this command on an unprovisioned node's host, as root or the service account. Without
 --file, it prompts for the settings. The node validates all settings before saving any.
 
+As root on a host with the package, the command also starts and enables the service, and
+lets it write to the backup directory in FILE.
+
 --out-dir writes one file per recipient and never overwrites a file:
 
-  ca.pem, record.txt   CA certificate and setup record (not secret)
-  password-USER.txt    initial password for each owner
-  share-N.txt          recovery share for each custodian
-  invitation.txt       invitation for the second node
+  ca.pem, record.txt     CA certificate and setup record (not secret)
+  password-USER.txt      initial password for each owner
+  share-N.txt            recovery share for each custodian
+  invitation.txt         invitation for the second node
+  force-new.credential   credential for quorum loss, if FILE has a "host" section
+  prometheus/            scrape job and alert rules, if FILE enables metrics for the cluster
 
 Without --out-dir, everything is written to standard output or --out, so one person sees
 every secret. Secrets are shown only once. If the command is interrupted, run it again.`,
 		Example: `  cryptoserve init --out-dir /root/cryptoserve-setup
-  cryptoserve init --file first-run.yaml --out-dir /root/cryptoserve-setup
-  cryptoserve init --file first-run.yaml --out-dir setup --setup /srv/node-1/setup.json`,
+  cryptoserve init --file cluster.yaml --out-dir /root/cryptoserve-setup
+  cryptoserve init --file cluster.yaml --out-dir setup --setup /srv/node-1/setup.json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if answers == "" && !isTerminal(a.stdin) {
 				return commandUsageError(cmd, "--file FILE is required without a terminal")
@@ -47,60 +55,18 @@ every secret. Secrets are shown only once. If the command is interrupted, run it
 			if out != "" && outDir != "" {
 				return commandUsageError(cmd, "--out and --out-dir cannot be used together")
 			}
-			setup = a.setupPath(cmd.Context(), setup)
-			access, err := readSetup(cmd.Context(), setup)
+			node, err := a.openNewNode(cmd.Context(), setup)
 			if err != nil {
 				return err
 			}
 			switch {
-			case access.State == wire.StateSealed:
+			case node.access.State == wire.StateSealed:
 				return &hintError{err: fmt.Errorf("%w: it is already set up and is sealed", errNotReady), hint: "run 'cryptoserve unseal'"}
-			case access.Code == "":
+			case node.access.Code == "":
 				a.note("this node is already set up; nothing was changed")
-				return a.awaitUnsealed(cmd.Context(), setup, nil)
+				return a.awaitUnsealed(cmd.Context(), node.setup, nil)
 			}
-			if answers == "" && out == "" && outDir == "" {
-				a.note("all passwords and shares will be printed here; use --out-dir DIR to get a separate file for each")
-			} else if answers == "" && outDir != "" { // fail before the first prompt
-				if _, err := a.openRecordDir(outDir, &wire.FirstRun{}); err != nil {
-					return err
-				}
-			}
-			c, err := a.setupClient(cmd.Context(), &access)
-			if err != nil {
-				return err
-			}
-			in, err := a.setupInput(cmd.Context(), c, answers)
-			if err != nil {
-				return err
-			}
-			typed := ""
-			if answers == "" { // save the typed answers in the setup record
-				text, err := yaml.Marshal(in)
-				if err != nil {
-					return err
-				}
-				typed = string(text)
-			}
-			if err := readCeremony(&in); err != nil {
-				return a.setupFile.at("custodians", err)
-			}
-			if answers != "" && in.Custodians == wire.NoCustodians {
-				if check, err := c.CheckFirstRun(cmd.Context(), in); err == nil { // provision reports any error
-					a.showCustodianNotes(check.Notes)
-				}
-			}
-			output, err := a.openRecordOutput(out, outDir, &in)
-			if err != nil {
-				return err
-			}
-			made, err := provision(cmd.Context(), c, in, typed, output)
-			if err != nil {
-				return a.setupFile.locate(err)
-			}
-			return a.awaitUnsealed(cmd.Context(), setup, &wire.SetupAccess{
-				Server: made.Server, Address: access.Address, Certificate: made.CA,
-			})
+			return a.initNode(cmd.Context(), node, answers, out, outDir)
 		},
 	}
 	cmd.Flags().StringVar(&answers, "file", "", "YAML `file` with the setup answers (default: prompt)")
@@ -110,6 +76,67 @@ every secret. Secrets are shown only once. If the command is interrupted, run it
 	cmd.Flags().StringVar(&outDir, "out-dir", "", "`directory` for the CA certificate, the setup record and one "+
 		"file per secret")
 	return cmd
+}
+
+// initNode sets up an unprovisioned node. The other arguments are the values of --file, --out and --out-dir.
+func (a *app) initNode(ctx context.Context, node *newNode, answers, out, outDir string) error {
+	if answers == "" && out == "" && outDir == "" {
+		a.note("all passwords and shares will be printed here; use --out-dir DIR to get a separate file for each")
+	} else if answers == "" && outDir != "" { // fail before the first prompt
+		if _, err := a.openRecordDir(outDir, &wire.FirstRun{}); err != nil {
+			return err
+		}
+	}
+	in, err := a.setupInput(ctx, node.client, answers)
+	if err != nil {
+		return err
+	}
+	var typed []byte
+	if answers == "" { // save the typed answers in the setup record
+		if typed, err = yaml.Marshal(in); err != nil {
+			return err
+		}
+	}
+	if err := readCeremony(&in); err != nil {
+		return a.setupFile.at("custodians", err)
+	}
+	if err := a.setupFile.inlineSettings(&in); err != nil {
+		return err
+	}
+	output, err := a.openRecordOutput(out, outDir, &in)
+	if err != nil {
+		return err
+	}
+	if dir, ok := output.(*recordDir); ok && in.Host != nil {
+		dir.forceNew = filepath.Join(filepath.Dir(node.setup), forceNewFile)
+	}
+	if answers != "" {
+		if err := a.checkAnswers(ctx, node, &in); err != nil {
+			output.Discard()
+			return a.setupFile.locate(err)
+		}
+	}
+	made, err := provision(ctx, node, in, string(typed), output)
+	if err != nil {
+		return a.setupFile.locate(err)
+	}
+	return a.awaitUnsealed(ctx, node.setup, &wire.SetupAccess{
+		Server: made.Server, Address: node.access.Address, Certificate: made.CA,
+	})
+}
+
+// checkAnswers prepares the host for the answers of a setup file, and prints the node's warnings about custodians.
+func (a *app) checkAnswers(ctx context.Context, node *newNode, in *wire.FirstRun) error {
+	if in.Custodians != wire.NoCustodians && !node.packaged {
+		return nil // provision runs the same checks
+	}
+	return node.prepare(ctx, in.Host, in.Config, func() error {
+		check, err := node.client.CheckFirstRun(ctx, *in)
+		if err == nil && in.Custodians == wire.NoCustodians {
+			a.showCustodianNotes(check.Notes)
+		}
+		return err
+	})
 }
 
 func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutput, error) {
@@ -198,9 +225,12 @@ func readCeremony(in *wire.FirstRun) error {
 // provision sets up the node. It confirms the setup only after it has stored the setup record, which holds the initial
 // secrets.
 func provision(
-	ctx context.Context, c *client.Client, in wire.FirstRun, typed string, out recordOutput,
+	ctx context.Context, node *newNode, in wire.FirstRun, typed string, out recordOutput,
 ) (wire.FirstRunRecord, error) {
-	made, err := c.FirstRun(ctx, in)
+	made, err := node.client.FirstRun(ctx, in)
+	if entersFIPS(err) && node.reconnect(ctx) == nil {
+		made, err = node.client.FirstRun(ctx, in)
+	}
 	if problemCode(err) == "unauthenticated" {
 		err = &hintError{err: err, hint: "the setup code may have changed; run the same command again"}
 	}
@@ -213,9 +243,16 @@ func provision(
 	}
 	// Keep the setup record even if the confirmation fails: the node may have committed the setup before the response
 	// was lost.
-	if err := c.ConfirmRecord(ctx, made); err != nil {
+	if err := node.client.ConfirmRecord(ctx, made); err != nil {
 		return made, &hintError{err: err, hint: "run 'cryptoserve status': if the node is still unprovisioned, " +
 			"discard the setup record and run init again; otherwise the setup succeeded and the record is valid"}
 	}
 	return made, out.Done(&made)
+}
+
+// entersFIPS reports whether the node has answered that it restarts to be set up in FIPS mode.
+func entersFIPS(err error) bool {
+	rejected, ok := errors.AsType[*client.Error](err)
+	return ok && rejected.Status == http.StatusConflict && len(rejected.Fields) == 1 &&
+		rejected.Fields[0].Field == "cluster_settings.fips.mode"
 }

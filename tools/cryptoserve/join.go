@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,45 +20,58 @@ import (
 func (a *app) joinCommand() *cobra.Command {
 	var answers, setup string
 	var ifNeeded bool
+	var host wire.SetupHost
 	req := wire.JoinCluster{Version: 1}
 	cmd := &cobra.Command{
-		Use: "join CODE [--file FILE]", Short: "Join this node to an existing cluster",
+		Use: "join CODE [--name NAME --hsm MODULE] [--file FILE]", Short: "Join this node to an existing cluster",
 		Long: `Join this node to a cluster with an invitation from 'cryptoserve cluster invite'. Run this
-command on an unprovisioned node's host, as root or the service account. The command
-prompts for any settings that the node's configuration file lacks. With --file, it reads
-them from the "config" section of FILE instead.
+command on an unprovisioned node's host, as root or the service account. The node inherits
+the cluster settings, so it needs only --name and --hsm. It then listens on all addresses,
+unless its configuration file names some. As root on a host with the package, the command
+also starts and enables the service, and lets it write to --backup-dir.
+
+Without --name, the command prompts for any settings that the node's configuration file
+lacks. With --file, it reads them from the "host" and "config" sections of FILE instead.
 
 The command prints a fingerprint, then waits for an operator to verify the fingerprint and
 run 'cryptoserve cluster approve'. If the command is interrupted, run it again. With
 --output json, it prints the join ID and the fingerprint as soon as they are known.`,
-		Example: `  cryptoserve join csj1_...
+		Example: `  cryptoserve join csj1_... --name node-2.example.com --hsm softhsm --backup-dir /mnt/backups
+  cryptoserve join csj1_... --name dr-1.example.com --hsm /opt/vendor/lib/libpkcs11.so --standby
   cryptoserve join csj1_... --file first-run.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			setup = a.setupPath(cmd.Context(), setup)
-			access, err := readSetup(cmd.Context(), setup)
+			if host.Name == "" && answers == "" && host != (wire.SetupHost{}) {
+				return commandUsageError(cmd, "--hsm and --backup-dir require --name, the DNS name of this host")
+			}
+			node, err := a.openNewNode(cmd.Context(), setup)
 			if err != nil {
 				return err
 			}
-			if access.State != wire.StateUnprovisioned && ifNeeded {
-				return a.checkJoined(cmd.Context(), &access, args[0])
+			if node.access.State != wire.StateUnprovisioned && ifNeeded {
+				return a.checkJoined(cmd.Context(), &node.access, args[0])
 			}
-			if access.State != wire.StateUnprovisioned {
+			if node.access.State != wire.StateUnprovisioned {
 				return &hintError{err: errors.New("this node is already set up"), hint: "check its state with 'cryptoserve status'"}
 			}
-			c, err := a.setupClient(cmd.Context(), &access)
-			if err != nil {
-				return err
-			}
 			req.Code = args[0]
-			if req.Config, err = a.joinSettings(cmd, c, req, answers); err != nil {
+			if answers != "" || host.Name != "" {
+				err = a.describeNode(cmd.Context(), &req, answers, host)
+			} else {
+				req.Config, err = a.joinSettings(cmd, node.client, req)
+			}
+			if err != nil {
 				return withMethodHint(err)
 			}
-			if err := a.awaitJoin(cmd.Context(), c, req, setup); err != nil {
+			if err := a.awaitJoin(cmd.Context(), node, req); err != nil {
 				return withMethodHint(a.setupFile.locate(err))
 			}
-			return a.awaitUnsealed(cmd.Context(), setup, nil)
+			return a.awaitUnsealed(cmd.Context(), node.setup, nil)
 		},
 	}
+	cmd.Flags().StringVar(&host.Name, "name", "", "DNS `name` or IP address at which clients and other nodes reach "+
+		"this host")
+	cmd.Flags().StringVar(&host.HSM, "hsm", "", "path of the HSM's PKCS#11 `module`, or softhsm")
+	cmd.Flags().StringVar(&host.BackupDir, "backup-dir", "", "`directory` at which this host mounts the backup share")
 	cmd.Flags().BoolVar(&ifNeeded, "if-needed", false, "succeed without changes if the node is already a member "+
 		"of the code's cluster")
 	cmd.Flags().StringVar(&answers, "file", "", "YAML `file` with the setup answers (default: prompt)")
@@ -93,25 +108,44 @@ func (a *app) checkJoined(ctx context.Context, access *wire.SetupAccess, invitat
 	return a.print(wire.JoinProgress{State: wire.JoinJoined}, nil)
 }
 
-// joinSettings reads the settings of the new node from a file, or prompts for those that it still needs.
-func (a *app) joinSettings(
-	cmd *cobra.Command, c *client.Client, req wire.JoinCluster, file string,
-) (map[string]any, error) {
+// describeNode fills in the settings of the new node from a setup file, if there is one, and from the flags, which take
+// precedence.
+func (a *app) describeNode(ctx context.Context, req *wire.JoinCluster, file string, flags wire.SetupHost) error {
 	if file != "" {
-		in, err := a.setupFile.read(cmd.Context(), file)
-		return in.Config, err
+		in, err := a.setupFile.read(ctx, file)
+		if err != nil {
+			return err
+		}
+		req.Config, req.Host = in.Config, in.Host
 	}
+	if flags != (wire.SetupHost{}) {
+		h := cmp.Or(req.Host, &flags)
+		req.Host = &wire.SetupHost{
+			Name: cmp.Or(flags.Name, h.Name), HSM: cmp.Or(flags.HSM, h.HSM), BackupDir: cmp.Or(flags.BackupDir, h.BackupDir),
+		}
+	}
+	if req.Host != nil && len(backupDirs(req.Host, req.Config)) == 0 {
+		a.note("no --backup-dir was given; if the cluster backs up to a share, this node cannot take those backups")
+	}
+	return nil
+}
+
+// joinSettings prompts for the settings that the new node still needs.
+func (a *app) joinSettings(cmd *cobra.Command, c *client.Client, req wire.JoinCluster) (map[string]any, error) {
 	place, err := c.SetupPlace(cmd.Context())
 	if err != nil {
 		return nil, err
 	}
 	questions := interview.Settings(place)
+	if !isTerminal(a.stdin) {
+		questions = slices.DeleteFunc(questions, func(q interview.Question) bool { return q.Optional })
+	}
 	switch {
 	case len(questions) == 0:
 		return map[string]any{}, nil
 	case !isTerminal(a.stdin):
-		return nil, commandUsageError(cmd, "--file FILE is required without a terminal: the configuration file does not set %s",
-			strings.TrimPrefix(questions[0].Field, "config."))
+		return nil, commandUsageError(cmd, "--name and --hsm, or --file FILE, are required without a terminal: the "+
+			"configuration file does not set %s", strings.TrimPrefix(questions[0].Field, "config."))
 	}
 	in, err := a.interview(cmd.Context(), questions, func(ctx context.Context, in wire.FirstRun) error {
 		req.Config = in.Config
@@ -122,15 +156,17 @@ func (a *app) joinSettings(
 }
 
 // awaitJoin starts the join and waits until the node has received the cluster's keys.
-func (a *app) awaitJoin(ctx context.Context, c *client.Client, req wire.JoinCluster, setup string) error {
+func (a *app) awaitJoin(ctx context.Context, node *newNode, req wire.JoinCluster) error {
+	var now wire.JoinProgress
+	poll := func() (err error) {
+		now, err = node.client.JoinCluster(ctx, req)
+		return err
+	}
 	told := false
-	for {
-		now, err := c.JoinCluster(ctx, req)
-		var gone *client.ConnectError
-		if errors.As(err, &gone) { // the node may have joined and switched to its API listener
-			if access, err := readSetup(ctx, setup); err == nil && access.Code == "" {
-				return nil
-			}
+	for err := node.prepare(ctx, req.Host, req.Config, poll); ; err = poll() {
+		_, gone := errors.AsType[*client.ConnectError](err)
+		if gone && node.leftSetup(ctx, told && req.Host != nil) {
+			return nil
 		}
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/deploy"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -21,7 +22,12 @@ type recordDir struct {
 	app     *app
 	dir     string
 	created []string // paths that Discard removes
+	// forceNew is the path of the node's force-new credential, if that file is to be moved to the directory.
+	forceNew string
 }
+
+// forceNewFile is the name of the force-new credential, in the data directory and in the node's notes.
+const forceNewFile = "force-new.credential"
 
 // recordPart is one file of a recordDir.
 type recordPart struct {
@@ -33,7 +39,7 @@ const (
 	publicMode = 0o644
 	secretMode = 0o600
 	// probeBytes is the size of the placeholder files that openRecordDir writes to test the directory. It exceeds the
-	// size of any real file.
+	// size of any file that the node generates.
 	probeBytes = 8 << 10
 	// maxShares limits how many placeholder files openRecordDir writes for recovery shares. The node rejects a setup
 	// with more shares.
@@ -54,9 +60,15 @@ func (a *app) openRecordDir(dir string, in *wire.FirstRun) (*recordDir, error) {
 		count, _ := strconv.Atoi(numbers[1]) // only digits; an overflow returns the maximum
 		expected.Shares = make([]string, min(count, maxShares))
 	}
+	if len(in.PrometheusTargets) > 0 || in.ClusterSettings["metrics.listen"] != nil {
+		expected.Prometheus = &wire.PrometheusJob{}
+	}
 	parts := recordParts(&expected, "")
+	if in.Host != nil {
+		parts = append(parts, forceNewPart(""))
+	}
 	for i := range parts {
-		parts[i].content = strings.Repeat("\n", probeBytes)
+		parts[i].content = strings.Repeat("\n", max(probeBytes, len(parts[i].content)))
 	}
 	d := &recordDir{app: a, dir: dir}
 	defer d.Discard()
@@ -85,7 +97,30 @@ func recordParts(r *wire.FirstRunRecord, typed string) []recordPart {
 		purpose := "single-use join invitation, expires " + r.InvitationEnds
 		parts = append(parts, recordPart{"invitation.txt", r.Invitation + "\n", purpose, secretMode})
 	}
+	if r.Prometheus != nil {
+		parts = append(parts, prometheusParts(r.Prometheus, r.CA)...)
+	}
 	return parts
+}
+
+// prometheusParts returns the files of a Prometheus job, with the script that installs them.
+func prometheusParts(job *wire.PrometheusJob, ca string) []recordPart {
+	targets := "- targets:\n"
+	for _, target := range job.Targets {
+		targets += fmt.Sprintf("    - %q\n", target)
+	}
+	return []recordPart{
+		{"prometheus/install.sh", deploy.PrometheusInstaller, "run it as root on the Prometheus host", publicMode},
+		{"prometheus/job.yml", deploy.PrometheusJob, "scrape job", publicMode},
+		{"prometheus/rules.yml", deploy.PrometheusRules, "alert rules", publicMode},
+		{"prometheus/targets.yml", targets, "nodes to scrape", publicMode},
+		{"prometheus/ca.pem", strings.TrimSpace(ca) + "\n", "CA certificate", publicMode},
+		{"prometheus/token", job.Token + "\n", "bearer token, for Prometheus only", secretMode},
+	}
+}
+
+func forceNewPart(credential string) recordPart {
+	return recordPart{forceNewFile, credential, "needed after a quorum loss; store it offline", secretMode}
 }
 
 // unsafeInFileName matches the characters of a user name that must be percent-encoded in a file name: those that Linux
@@ -97,6 +132,9 @@ func percentEncode(character string) string { return fmt.Sprintf("%%%02X", chara
 func (d *recordDir) create(parts []recordPart) error {
 	for _, part := range parts {
 		path := filepath.Join(d.dir, part.name)
+		if os.Mkdir(filepath.Dir(path), 0o700) == nil { // otherwise it exists, or creating the file fails
+			d.created = append(d.created, filepath.Dir(path))
+		}
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, part.mode) // #nosec G304 -- user-supplied path
 		if errors.Is(err, fs.ErrExist) {
 			return &hintError{
@@ -108,7 +146,7 @@ func (d *recordDir) create(parts []recordPart) error {
 		if err == nil {
 			d.created = append(d.created, path)
 			_, err = f.WriteString(part.content)
-			err = errors.Join(err, f.Sync(), f.Close())
+			err = errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path)))
 		}
 		if err != nil {
 			return fmt.Errorf("write %s: %w", path, withoutPath(err))
@@ -124,12 +162,25 @@ func (d *recordDir) create(parts []recordPart) error {
 }
 
 func (d *recordDir) Write(r *wire.FirstRunRecord, typed string) error {
-	return d.create(recordParts(r, typed))
+	credential, err := os.ReadFile(d.forceNew)
+	if err != nil { // not wanted, or the node is on another host; its note tells the operator to move the file
+		d.forceNew = ""
+		return d.create(recordParts(r, typed))
+	}
+	r.Notes = slices.DeleteFunc(r.Notes, func(n wire.AnswerNote) bool { return n.Answer == forceNewFile })
+	return d.create(append(recordParts(r, typed), forceNewPart(string(credential))))
 }
 
 func (d *recordDir) Done(r *wire.FirstRunRecord) error {
+	parts := recordParts(r, "")
+	if d.forceNew != "" {
+		parts = append(parts, forceNewPart(""))
+		if err := os.Remove(d.forceNew); err != nil {
+			d.app.note("delete the node's copy of %s: %v", forceNewFile, err)
+		}
+	}
 	view := table{{"FILE", "CONTENTS"}}
-	for _, part := range recordParts(r, "") {
+	for _, part := range parts {
 		view = append(view, []any{filepath.Join(d.dir, part.name), part.purpose})
 	}
 	if err := d.app.print(withoutRecordSecrets(r), view); err != nil {
@@ -143,7 +194,7 @@ func (d *recordDir) Done(r *wire.FirstRunRecord) error {
 }
 
 func (d *recordDir) Discard() {
-	for _, path := range d.created {
+	for _, path := range slices.Backward(d.created) {
 		_ = os.Remove(path) // best effort: the next init reports any leftover file
 	}
 	d.created = nil

@@ -18,8 +18,13 @@ func TestRecordDirSeparatesSecrets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	out.forceNew = filepath.Join(t.TempDir(), forceNewFile)
+	if err := os.WriteFile(out.forceNew, []byte("SECRET-7\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	record := &wire.FirstRunRecord{
-		CA: "the CA", Shares: []string{"SECRET-1\n", "SECRET-2\n"}, Invitation: "SECRET-3",
+		Prometheus: &wire.PrometheusJob{Targets: []string{"node-1:9464"}, Token: "SECRET-6"},
+		CA:         "the CA", Shares: []string{"SECRET-1\n", "SECRET-2\n"}, Invitation: "SECRET-3",
 		Owners: []wire.FirstOwner{{Name: "alice", Password: "SECRET-4"}, {Name: "../bob", Password: "SECRET-5"}},
 	}
 	if err := out.Write(record, "version: 1"); err != nil {
@@ -31,6 +36,7 @@ func TestRecordDirSeparatesSecrets(t *testing.T) {
 	for name, want := range map[string]string{
 		"share-1.txt": "SECRET-1\n", "share-2.txt": "SECRET-2\n", "invitation.txt": "SECRET-3\n",
 		"password-alice.txt": "SECRET-4\n", "password-..%2Fbob.txt": "SECRET-5\n",
+		"prometheus/token": "SECRET-6\n", forceNewFile: "SECRET-7\n",
 	} {
 		got, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil || string(got) != want {
@@ -40,7 +46,10 @@ func TestRecordDirSeparatesSecrets(t *testing.T) {
 			t.Errorf("%s: %v, %v; want mode 0600", name, info, err)
 		}
 	}
-	for _, name := range []string{"ca.pem", "record.txt"} {
+	if _, err := os.Stat(out.forceNew); err == nil {
+		t.Error("the node still has the force-new credential")
+	}
+	for _, name := range []string{"ca.pem", "record.txt", "prometheus/job.yml", "prometheus/targets.yml"} {
 		if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || bytes.Contains(got, []byte("SECRET")) {
 			t.Errorf("%s holds %q, %v", name, got, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"strings"
 
 	"cryptoserve/api/client"
@@ -57,7 +58,7 @@ func (f *answerFile) read(ctx context.Context, name string) (in wire.FirstRun, e
 		doc, err = yamlfile.Parse(text)
 	}
 	if err == nil {
-		doc.NormalizeKeys("version", "config", "owners", "custodians")
+		doc.NormalizeKeys("version", "config", "owners", "custodians", "host", "cluster_settings", "prometheus_targets")
 		doc.NullIsText = interview.NullIsText(doc.Has, "config.")
 		err = doc.Decode(&in)
 	}
@@ -71,6 +72,22 @@ func (f *answerFile) read(ctx context.Context, name string) (in wire.FirstRun, e
 	}
 	f.name, f.doc = name, doc
 	return in, nil
+}
+
+// inlineSettings replaces the files that cluster_settings names with their contents. A relative path starts at the
+// directory of the setup file.
+func (f *answerFile) inlineSettings(in *wire.FirstRun) error {
+	if len(in.ClusterSettings) == 0 {
+		return nil
+	}
+	values, err := readClusterSettings(in.ClusterSettings, filepath.Dir(f.name))
+	if bad, ok := errors.AsType[*yamlfile.Error](err); ok {
+		return f.at("cluster_settings."+bad.Key, bad.Err)
+	} else if err != nil {
+		return f.at("cluster_settings", err)
+	}
+	in.ClusterSettings = nil
+	return json.Unmarshal(values.Encode(), &in.ClusterSettings)
 }
 
 // at prefixes an error about a key with the file and the line, if the answers come from a file.
@@ -91,7 +108,7 @@ func (f *answerFile) locate(err error) error {
 		field := &rejected.Fields[i]
 		line := f.doc.Line(field.Field)
 		section, _, _ := strings.Cut(strings.TrimPrefix(field.Field, "config."), ".")
-		if line > 0 && (f.doc.Has(field.Field) || f.doc.Has("config."+section)) {
+		if line > 0 && (f.doc.Has(field.Field) || f.doc.Has("config."+section) || section == "cluster_settings") {
 			field.Detail += fmt.Sprintf(" (%s, line %d)", f.name, line)
 		}
 	}

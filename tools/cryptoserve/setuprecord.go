@@ -42,6 +42,9 @@ func withoutRecordSecrets(r *wire.FirstRunRecord) wire.FirstRunRecord {
 	for i := range public.Owners {
 		public.Owners[i].Password = ""
 	}
+	if r.Prometheus != nil {
+		public.Prometheus = &wire.PrometheusJob{Targets: r.Prometheus.Targets}
+	}
 	return public
 }
 
@@ -57,6 +60,9 @@ func recordText(r *wire.FirstRunRecord, typed string) string {
 			row = append(row, "first password "+o.Password) // do not reword: credentials.Scrub and scripts match this text
 		}
 		view = append(view, row)
+	}
+	if r.Prometheus != nil && r.Prometheus.Token != "" {
+		view = append(view, []any{"metrics", "bearer token", r.Prometheus.Token})
 	}
 	if r.Invitation != "" {
 		view = append(view, []any{"next node", "expires " + r.InvitationEnds, "cryptoserve join " + r.Invitation})

@@ -1,29 +1,34 @@
-# Setup file for 'cryptoserve init --file FILE --out-dir DIR' and 'cryptoserve join CODE --file FILE'.
+# Setup file for 'cryptoserve init --file FILE --out-dir DIR'.
 # The node validates every setting before it saves any.
 version: 1
 
-# Node settings, named as in the configuration file. Omit those that the configuration file already sets.
-config:
-  cluster:
-    listen: 0.0.0.0:8444                # without a cluster port, no other node can join
-    advertise: node-1.example.com:8444  # the address that other nodes dial
-    name: node-1
-  hsm:
-    # For an HSM, the PKCS#11 token must be initialized and empty. Test it with 'cryptoserved hsm probe'.
-    #   module: /opt/vendor/lib/libpkcs11.so
-    #   token_label: cryptoserve
-    #   pin_file: /etc/cryptoserve/token.pin
-    #   so_pin_file: /etc/cryptoserve/token.so-pin
-    # Or create a SoftHSM2 token. It is stored in files, so anyone who copies the disk has the keys.
-    softhsm_dir: /var/lib/cryptoserve/token
+# This host. On the other hosts, these are the flags --name, --hsm and --backup-dir of 'cryptoserve join'.
+host:
+  name: node-1.example.com              # the name at which clients and other nodes reach it
+  # softhsm creates a SoftHSM2 token. It is stored in files, so anyone who copies the disk has the keys. For an HSM, give
+  # its PKCS#11 module. The token must be initialized and empty; test it with 'cryptoserved hsm probe'.
+  #   hsm: /opt/vendor/lib/libpkcs11.so
+  hsm: softhsm
+  # A mounted share. Without it, backups stay in the data directory.
+  #   backup_dir: /mnt/backups
+
+# Other settings of this node, named as in the configuration file.
+#   config:
+#     hsm: {token_label: cryptoserve, pin_file: /etc/cryptoserve/token.pin}
+
+# The settings that all nodes share, including standbys and a site that is rebuilt from a backup. 'join' ignores them.
+cluster_settings:
+  service_name: keys.example.com        # the name that clients use
+  vault: {enabled: false}
+  # kmip: {listen: "0.0.0.0:5696"}
   fips:
     mode: disabled                      # enabled rejects algorithms that are not FIPS-approved
   audit:
     searchable: 90d                     # then compressed
     keep: 400d                          # then deleted; 0 keeps records indefinitely. "m" means minutes
-  backup:
-    targets:                            # use storage outside the node in production
-      - {name: safe, directory: /var/lib/cryptoserve/backups}
+
+# The hosts for the Prometheus job that 'init' writes to --out-dir.
+#   prometheus_targets: [node-1.example.com, node-2.example.com, node-3.example.com]
 
 # The first users. Dual control needs at least two.
 owners: [alice, bob]

@@ -22,14 +22,33 @@ import (
 type checks struct {
 	notes    []wire.AnswerNote
 	problems []fault.Field
+	origins  []origin
+	// enterFIPS is true if the process must restart in FIPS mode before setup.
+	enterFIPS bool
 }
 
+// origin names the field of the setup input from which a node setting is derived.
+type origin struct{ setting, field string }
+
+// field returns the field of the setup input in which the operator can correct a node setting.
+func (k *checks) field(setting string) string {
+	for _, o := range k.origins {
+		if rest, ok := strings.CutPrefix(setting, o.setting); ok && (rest == "" || rest[0] == '[') {
+			return o.field
+		}
+	}
+	return setting
+}
+
+// derived reports whether a node setting comes from another section of the setup input.
+func (k *checks) derived(setting string) bool { return k.field(setting) != setting }
+
 func (k *checks) note(field, format string, args ...any) {
-	k.notes = append(k.notes, wire.AnswerNote{Answer: field, Detail: fmt.Sprintf(format, args...)})
+	k.notes = append(k.notes, wire.AnswerNote{Answer: k.field(field), Detail: fmt.Sprintf(format, args...)})
 }
 
 func (k *checks) problem(field, detail string) {
-	k.problems = append(k.problems, fault.Field{Name: field, Detail: detail})
+	k.problems = append(k.problems, fault.Field{Name: k.field(field), Detail: detail})
 }
 
 // settingProblems adds each problem in an error from package config.
@@ -59,7 +78,8 @@ func (k *checks) err() error {
 	}
 }
 
-// fips checks the FIPS settings against the module as it will run after setup.
+// fips checks the FIPS settings against the module as it will run after setup. For a mode from the cluster settings, the
+// node restarts before setup instead.
 func (k *checks) fips(c *config.Config) {
 	mode, err := c.FIPS.EffectiveMode()
 	restarts := false
@@ -70,6 +90,8 @@ func (k *checks) fips(c *config.Config) {
 	switch {
 	case err != nil:
 		k.problem("config.fips.mode", err.Error())
+	case restarts && k.derived("config.fips.mode"):
+		k.enterFIPS = true
 	case restarts && c.FIPS.ValidatedOnly:
 		k.problem("config.fips.validated_only", "requires that the node already runs in FIPS mode; "+fix)
 	case restarts:
@@ -182,7 +204,7 @@ func (k *checks) retention(c *config.Config, input map[string]any) {
 		period time.Duration
 		reject bool
 	}{
-		{"config.audit.keep", c.Audit.Keep, config.AuditSetting(input, "keep") != nil},
+		{"config.audit.keep", c.Audit.Keep, config.AuditSetting(input, "keep") != nil || k.derived("config.audit.keep")},
 		{"config.audit.searchable", c.Audit.Searchable, false},
 		{"config.keys.destroy_minimum", c.Keys.MinimumDestroyWait(), false},
 	} {

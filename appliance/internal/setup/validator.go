@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -16,6 +17,7 @@ import (
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backup"
+	"cryptoserve/engine/record/clustersettings"
 )
 
 // Validator checks setup input for an unprovisioned node.
@@ -36,6 +38,12 @@ type Result struct {
 	Settings json.RawMessage
 	// Notes are warnings and hints for the operator.
 	Notes []wire.AnswerNote
+	// Cluster is the first revision of the cluster settings, which Config includes. It may be empty.
+	Cluster clustersettings.Values
+	// Prometheus is nil unless Cluster enables metrics.
+	Prometheus *wire.PrometheusJob
+	// EnterFIPS is true if the process must restart in FIPS mode before it generates keys.
+	EnterFIPS bool
 }
 
 // Version is the first-run.yaml version that this build reads.
@@ -60,12 +68,26 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 		found.note("clock", "This host's clock is not synchronized; it reads %s. %s",
 			host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
 	}
-	c, settings, err := v.Base.MergeSettings(in.Config)
+	before := len(found.problems)
+	node := v.expand(found, in.Config, in.Host)
+	values := found.clusterValues(node, in)
+	if len(found.problems) > before {
+		return Result{}, found.err()
+	}
+	c, settings, err := v.Base.MergeSettings(node.input)
 	if err != nil {
 		found.settingProblems(err)
 		return Result{}, found.err()
 	}
-	v.checkSettings(ctx, found, &c, in.Config)
+	if len(values) > 0 && c.Validate() == nil { // otherwise checkSettings reports the node's own problems
+		layered, err := c.WithCluster(values)
+		if err = cmp.Or(c.CheckCluster(values), err); err != nil {
+			found.clusterProblems(err)
+			return Result{}, found.err()
+		}
+		c = *layered
+	}
+	v.checkSettings(ctx, found, &c, node.input)
 	if c.FIPS.ValidatedOnly && custodians.New() {
 		found.problem("custodians", "secret sharing is not an approved service, and fips.validated_only is set; run "+
 			"'cryptoserved custodians new' on an offline host and use its ceremony.pem")
@@ -73,7 +95,23 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 	if len(found.problems) == 0 { // probe the HSM last, because a wrong PIN uses up a login attempt
 		found.hsm(ctx, &c, custodians.Wanted())
 	}
-	return Result{Config: c, Settings: settings, Notes: found.notes}, found.err()
+	return Result{
+		Config: c, Settings: settings, Notes: found.notes, Cluster: values,
+		Prometheus: prometheusJob(&c, values, in.PrometheusTargets), EnterFIPS: found.enterFIPS,
+	}, found.err()
+}
+
+// expand returns the node settings of the input, including those that h stands for if it is not nil.
+func (v *Validator) expand(found *checks, input map[string]any, h *wire.SetupHost) nodeSettings {
+	s := nodeSettings{input: input}
+	if s.input == nil {
+		s.input = map[string]any{}
+	}
+	s.file, _ = v.Base.FileSettings() // MergeSettings reports the error
+	if h != nil {
+		found.expandHost(s, h, v.Base.DataDir)
+	}
+	return s
 }
 
 // CheckJoin validates the input of a join. The returned error has one field entry for each problem.
@@ -82,12 +120,16 @@ func (v *Validator) CheckJoin(ctx context.Context, in *wire.JoinCluster) (Result
 	if in.Version != Version {
 		found.problem("version", "must be 1")
 	}
-	c, settings, err := v.Base.MergeSettings(in.Config)
+	node := v.expand(found, in.Config, in.Host)
+	if len(found.problems) > 0 {
+		return Result{}, found.err()
+	}
+	c, settings, err := v.Base.MergeSettings(node.input)
 	if err != nil {
 		found.settingProblems(err)
 		return Result{}, found.err()
 	}
-	v.checkSettings(ctx, found, &c, in.Config)
+	v.checkSettings(ctx, found, &c, node.input)
 	if c.Cluster.Listen == "" {
 		found.problem("config.cluster.listen", "is required so that the other nodes can reach this node")
 	}
@@ -132,8 +174,12 @@ func (v *Validator) checkAddresses(ctx context.Context, found *checks, c *config
 		open = append(open, l)
 	}
 	if c.Listen != v.Base.Listen { // otherwise the setup server has it open
+		address := c.Listen
+		if name, port, _ := net.SplitHostPort(address); strings.HasSuffix(v.Base.Listen, ":"+port) {
+			address = net.JoinHostPort(name, "0") // the setup server releases the port first
+		}
 		var err error
-		if open, err = host.Listen(ctx, c.Listen); err != nil {
+		if open, err = host.Listen(ctx, address); err != nil {
 			found.problem("config.listen", host.WithAdvice(err, c.DataDir).Error())
 		}
 	}
@@ -170,6 +216,10 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		}
 		if err != nil {
 			found.problem(name, host.WithAdvice(err, c.Backup.Targets[i].Directory).Error())
+		}
+		if d, ok := target.Storage.(*backup.Directory); ok && !d.Mounted() && found.derived(name) &&
+			!c.Backup.Targets[i].Inside(c.DataDir) {
+			found.note(name, "This directory is not a mounted share, so its backups would be lost with this host.")
 		}
 		if below, err := filepath.Rel(c.DataDir, c.Backup.Targets[i].Directory); err == nil &&
 			filepath.IsLocal(below) && c.Backup.Targets[i].S3 == nil {

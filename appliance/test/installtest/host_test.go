@@ -23,8 +23,8 @@ var packages = flag.String("packages", "", "the folder of the packages and their
 // basePackages are the Debian packages preinstalled on the hosts; later lists those that apt can install offline.
 const (
 	basePackages   = "procps iproute2 curl ca-certificates"
-	cachedPackages = "softhsm2 rpm gpg gpg-agent dnf haproxy slapd"
-	tree           = "bookworm-6" // increment when the package lists change
+	cachedPackages = "softhsm2 rpm gpg gpg-agent dnf haproxy slapd openssh-server prometheus"
+	tree           = "bookworm-7" // increment when the package lists change
 )
 
 // lab manages the hosts of a test.

@@ -9,15 +9,21 @@ import (
 	"testing"
 )
 
-// codeBlocks returns the indented and fenced code blocks of a page of the manual. With a heading, it returns only those
-// of that section.
-func codeBlocks(t *testing.T, page, heading string) []string {
+// pageText returns a page of the manual.
+func pageText(t *testing.T, page string) string {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join("../../docs", page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(content)
+	return string(content)
+}
+
+// codeBlocks returns the indented and fenced code blocks of a page of the manual. With a heading, it returns only those
+// of that section.
+func codeBlocks(t *testing.T, page, heading string) []string {
+	t.Helper()
+	text := pageText(t, page)
 	if heading != "" {
 		_, text, _ = strings.Cut(text, "\n## "+heading+"\n")
 		text, _, _ = strings.Cut(text, "\n## ")

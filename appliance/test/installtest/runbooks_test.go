@@ -3,13 +3,12 @@
 package installtest
 
 import (
-	"crypto/rand"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // Pages of the manual.
@@ -37,6 +36,10 @@ func TestRunbooks(t *testing.T) {
 	s.desk.requireOutput(noninteractive+manual(t, "Verify the signing key"), s.signingKey())
 
 	s.setUp()
+	s.enrollClients()
+	if !testenv.Quick() {
+		s.switchOverAndBack()
+	}
 	s.alice("cryptoserve app create till --grant user-pii --out-dir apps")
 	s.alice("cryptoserve app create reports --grant user-pii --save")
 	s.encrypt(s.nodes[0], "after-setup")
@@ -44,12 +47,13 @@ func TestRunbooks(t *testing.T) {
 	s.installCorporateCertificate()
 	s.restoreInPlace()
 
+	s.checkMonitoring()
+
 	beforeRotation := s.backUp()
 	s.rotateMasterKey()
 	s.plannedShutdown()
 	afterRotation := s.backUp()
 
-	config := s.nodes[0].read(configFile)
 	s.nodes[1].run("tar -c -C " + dataDir + " token token.pin token.so-pin >/media/share/hsm-copy.tar")
 	s.parallel(s.nodes, func(m *host) {
 		m.collectDiagnostics()
@@ -61,54 +65,11 @@ func TestRunbooks(t *testing.T) {
 	s.recoverWithShares(standby[0], minimalConfig, beforeRotation, 1, 2, 3)
 	s.restoreWithHSMCopy(standby[1], minimalConfig, afterRotation)
 	standby[2].mountShare()
-	s.recoverWithShares(standby[2], config, afterRotation, 5, 2, 4)
+	withShare := minimalConfig + "backup: {targets: [{name: share, directory: /mnt/backups}]}\n"
+	s.recoverWithShares(standby[2], withShare, afterRotation, 5, 2, 4)
 	s.allowShare(standby[2])
 
 	s.checkNoLeaks(s.secrets, append(standby, s.desk))
-}
-
-// setUp follows "From nothing to three nodes".
-func (s *site) setUp() {
-	first := s.nodes[0]
-	s.parallel(append(s.nodes, s.desk), func(m *host) {
-		for _, node := range s.nodes {
-			m.resolve(node.fqdn(), node)
-		}
-	})
-	s.parallel(s.nodes, func(m *host) {
-		m.mountShare()
-		m.run(s.block(setupPage, "ReadWritePaths="))
-		m.verifyUnit()
-		m.run(s.block(setupPage, "NODE=", first.fqdn(), m.fqdn()))
-	})
-	first.run(s.block(setupPage, "cryptoserve init"))
-	s.secrets.add(first, "/root/setup/force-new.credential")
-	for number := 1; number <= 5; number++ {
-		s.shares[number] = s.secrets.add(first, fmt.Sprintf("/root/setup/share-%d.txt", number))
-	}
-	for _, user := range owners {
-		home, initial := "/home/"+user+"/", "password-"+user+".txt"
-		s.desk.run("useradd --create-home " + user)
-		s.desk.write(user, home+"ca.pem", first.read("/root/setup/ca.pem"))
-		s.desk.write(user, home+initial, s.secrets.add(first, "/root/setup/"+initial))
-		s.desk.write(user, home+"password", rand.Text())
-		s.secrets.add(s.desk, home+"password")
-		s.desk.run(asUser(user, s.block(setupPage, "login --user "+user)+s.line(setupPage, "cryptoserve passwd")+
-			" --current-file "+initial+" --password-file password; rm "+initial))
-	}
-	for _, m := range s.nodes[1:] {
-		s.join(m)
-	}
-	s.awaitHealthy()
-	first.run(s.block(setupPage, "shred"))
-
-	for _, m := range s.nodes {
-		s.secrets.addPINs(m)
-		// The service account runs the package's unmodified binary.
-		m.run(`pid=$(systemctl show --property MainPID --value cryptoserve)
-test "$(stat -c %U /proc/$pid)" = cryptoserve
-dpkg-deb --fsys-tarfile /srv/cryptoserve/cryptoserve_*.deb | tar -xO ./usr/bin/cryptoserved | cmp - /proc/$pid/exe`)
-	}
 }
 
 // verifyUnit requires systemd to understand every line of the unit and its drop-ins.
@@ -117,28 +78,16 @@ func (m *host) verifyUnit() {
 	m.run("! systemd-analyze verify --man=no cryptoserve.service 2>&1 | grep cryptoserve")
 }
 
-func (s *site) join(m *host) {
-	code := s.match(`(csj1_\S+)`, s.alice(s.block(setupPage, "cluster invite")))
-	join := s.line(setupPage, "cryptoserve join CODE", "CODE", code)
-	m.run("(set +e; " + join + "; echo exit status $?) >/root/join.log 2>&1 &")
-	printed := m.await("grep -q 'cluster approve\\|^exit status' /root/join.log; cat /root/join.log")
-	approve := s.line(setupPage, "cluster approve",
-		"JOIN", s.match(`cluster approve (\S+)`, printed),
-		"FINGERPRINT", s.match(`cluster approve \S+ '?([^'\n]+)`, printed))
-	s.desk.run(asUser("bob", approve))
-	m.await("grep '^exit status' /root/join.log")
-	m.requireOutput("cat /root/join.log", "exit status 0")
-}
-
 // reload adds a DNS name to each node, which must serve it without a restart.
 func (s *site) reload() {
 	const pid = "systemctl show --property MainPID cryptoserve"
 	for _, m := range s.nodes {
 		before := m.run(pid)
-		names := s.line(tlsPage, "names:", s.nodes[0].fqdn(), m.fqdn())
-		m.run("sed -i 's/^names:.*/" + names + "/' " + configFile + "\n" + s.block(tlsPage, "systemctl reload"))
-		s.desk.resolve("keys.example.com", m)
-		s.awaitReady("keys.example.com")
+		const alias = "alias.example.com"
+		names := s.line(tlsPage, "names:", s.nodes[0].fqdn(), m.fqdn(), serviceName, alias)
+		m.run("echo '" + names + "' >>" + configFile + "\n" + s.block(tlsPage, "systemctl reload"))
+		s.desk.resolve(alias, m)
+		s.awaitReady(alias)
 		m.requireOutput(pid, before)
 	}
 }
@@ -245,7 +194,7 @@ func (m *host) collectDiagnostics() {
 // restoredBackup is where "Prepare the host" puts the backup.
 const restoredBackup = dataDir + "/site.csbackup"
 
-// prepare follows "Prepare the host" and gives the host the DNS name of the first node.
+// prepare follows "Prepare the host" and gives the host the service name and the DNS name of the first node.
 func (s *site) prepare(m *host, config string, from backup) {
 	if _, err := m.tryWithInput("cat >"+configFile, config); err != nil {
 		s.t.Fatal(err)
@@ -253,12 +202,15 @@ func (s *site) prepare(m *host, config string, from backup) {
 	m.run(s.block(siteGone, "BACKUP_FILE", "BACKUP_FILE", from.file()))
 	m.resolve(s.nodes[0].fqdn(), m)
 	s.desk.resolve(s.nodes[0].fqdn(), m)
+	s.desk.resolve(serviceName, m)
+	s.reachDirectory(m)
 }
 
 // finishRecovery follows "After the restore" and requires the data of the backup to decrypt.
 func (s *site) finishRecovery(m *host, from backup) {
 	node := s.nodes[0] // its DNS name now points to m
 	s.awaitReady(node.fqdn())
+	s.useClients()
 	s.login(node)
 	s.alice("cryptoserve app rotate till --out-dir apps")
 	s.decrypt(node, from.messages)

@@ -147,7 +147,7 @@ func (s *site) login(node *host) {
 	s.t.Helper()
 	for _, user := range owners {
 		s.desk.run(asUser(user, s.block(setupPage, "login --user "+user,
-			"node-1.example.com", node.fqdn(), "password-"+user+".txt", "password")))
+			serviceName, node.fqdn(), "password-"+user+".txt", "password")))
 	}
 }
 

@@ -48,6 +48,24 @@ func TestSetupEnablesFIPS(t *testing.T) {
 	}
 }
 
+// TestClusterSettingsSetUpInFIPSMode requires the node to restart before it generates keys. Otherwise it would reject
+// validated_only, as in TestSetupEnablesFIPS.
+func TestClusterSettingsSetUpInFIPSMode(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
+	f := newFreshHost(t)
+	d, lines := f.serve("unprovisioned")
+	edit(t, f.answers, "config:", "cluster_settings: {fips: {mode: enabled, validated_only: true}}\nconfig:")
+	record := f.init()
+	f.awaitState(d, lines, "unprovisioned")
+	f.awaitState(d, lines, "ready")
+	status := requestOK[wire.FIPSResponse](f.signIn(d, &record), http.MethodGet, fipsPath, nil)
+	if record.FIPS != "enabled" || !status.ValidatedOnly || !status.TLSRestricted || acceptsX25519(d) {
+		t.Errorf("mode %s: %+v", record.FIPS, status)
+	}
+}
+
 // TestValidatedOnlyUnderEnforcement restarts a node with fips.validated_only and GODEBUG=fips140=only.
 func TestValidatedOnlyUnderEnforcement(t *testing.T) {
 	testenv.Slow(t)

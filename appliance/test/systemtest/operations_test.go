@@ -47,12 +47,11 @@ type threeHosts struct {
 // shell returns a block as a user runs it on a host. Owners work in the directory that init wrote.
 func (m *threeHosts) shell(node int, user string, block ...string) *exec.Cmd {
 	f, first := m.nodes[node], m.nodes[0]
-	api, peer := fmt.Sprintf("127.0.0.1:%d", m.port+2*node), fmt.Sprintf("127.0.0.1:%d", m.port+2*node+1)
+	address := func(offset int) string { return fmt.Sprintf("127.0.0.1:%d", m.port+offset) }
 	script := strings.NewReplacer(append([]string{
-		"NODE=node-1.example.com", fmt.Sprintf("NODE=node-%d.invalid", node+1), "node-1.example.com:8443", api,
-		"listen: 0.0.0.0:8443", "listen: " + api + "\ndata_dir: " + f.dir + "/data", "0.0.0.0:8444", peer, "$NODE:8444", peer,
-		"/etc/cryptoserve/config.yaml", f.config, "/var/lib/cryptoserve", f.dir + "/data", "/root", f.dir,
-		"/mnt/backups", m.share, "systemctl enable --now cryptoserve", "",
+		"keys.example.com:8443", address(0), "keys.example.com", address(0), "ldap.example.com", "127.0.0.1:1",
+		"node-2.example.com", fmt.Sprintf("node-%d.invalid", node+1), "example.com", "invalid",
+		"0.0.0.0:5696\"}", "127.0.0.1:0\"}\n  metrics: {listen: \"127.0.0.1:0\"}", "/root", f.dir, "/mnt/backups", m.share,
 	}, m.blanks...)...).Replace(strings.Join(block, "\n"))
 	c := exec.Command("sh", "-ec", script)
 	if c.Dir = f.dir; user != "root" {
@@ -72,10 +71,10 @@ func (m *threeHosts) run(node int, user string, block ...string) string {
 	return string(out)
 }
 
-// join runs the three blocks that invite, join and approve a node.
-func (m *threeHosts) join(node int, invite, join, approve []string) {
+// join runs the blocks that join and approve a node.
+func (m *threeHosts) join(node int, code string, join, approve []string) {
 	m.t.Helper()
-	m.blanks = []string{"CODE", regexp.MustCompile(`csj1_\S+`).FindString(m.run(0, "alice", invite...))}
+	m.blanks = []string{"CODE", code}
 	joining, printed := m.shell(node, "root", join...), new(lockedBuffer)
 	joining.Stdout, joining.Stderr = printed, printed
 	if err := joining.Start(); err != nil {
@@ -99,18 +98,17 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	const (
-		_ = iota // the systemd drop-in
-		configure
+		describe = iota
 		initialize
+		_ // scp
 		loginAlice
 		loginBob
 		passwd
 		invite
 		join
 		approve
-		clusterStatus
-		backup
-		rehearse
+		_ // Prometheus
+		encrypt
 		cleanUp
 		blockCount
 	)
@@ -126,25 +124,34 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 		dir := t.TempDir()
 		f := &freshHost{t: t, cli: cli, dir: dir, config: filepath.Join(dir, "config.yaml"), home: filepath.Join(dir, "home")}
 		m.nodes = append(m.nodes, f)
-		m.run(i, "root", blocks[configure]...)
-		m.run(i, "root", "cryptoserved config check /etc/cryptoserve/config.yaml")
+		f.write(f.config, fmt.Sprintf("version: 1\ndata_dir: %s/data\nlisten: 127.0.0.1:%d\n"+
+			"cluster: {listen: \"127.0.0.1:%d\"}\n", dir, m.port+2*i, m.port+2*i+1))
 		d, out := f.serve("unprovisioned")
 		daemons, lines = append(daemons, d), append(lines, out)
 	}
+	m.run(0, "root", blocks[describe]...)
 	m.run(0, "root", blocks[initialize]...)
 	m.run(0, "alice", blocks[loginAlice]...)
 	m.run(0, "bob", blocks[loginBob]...)
 	m.run(0, "alice", "echo a new long password | "+blocks[passwd][0]+" --current-file password-alice.txt --password-file -")
-	m.join(1, blocks[invite], blocks[join], blocks[approve])
-	m.join(2, blocks[invite], blocks[join], blocks[approve])
+	codes := regexp.MustCompile(`csj1_\S+`).FindAllString(m.run(0, "alice", blocks[invite]...), -1)
+	if len(codes) != 2 {
+		t.Fatalf("got %d invitations", len(codes))
+	}
+	for i, code := range codes {
+		m.join(i+1, code, blocks[join], blocks[approve])
+	}
+	verify := codeBlocks(t, "start/setup.md", "Verify the cluster")
 	waitFor(t, "three nodes of which one can fail", func() bool {
-		out, err := m.shell(0, "alice", blocks[clusterStatus]...).CombinedOutput()
+		out, err := m.shell(0, "alice", verify[0]...).CombinedOutput()
 		return err == nil && strings.Contains(string(out), "1 of 3 nodes can fail")
 	})
-	m.blanks = []string{"BACKUP", regexp.MustCompile(`backup_[\w-]+`).FindString(m.run(0, "alice", blocks[backup]...))}
-	m.run(0, "alice", blocks[rehearse]...)
+	m.blanks = []string{"BACKUP", regexp.MustCompile(`backup_[\w-]+`).FindString(m.run(0, "alice", verify[1]...))}
+	m.run(0, "alice", verify[2]...)
+	m.blanks = []string{"/etc/hostname", "record.txt"}
+	m.run(0, "alice", append(blocks[encrypt], "rm app_shop_*.json")...)
 	m.run(0, "root", blocks[cleanUp]...)
-	if left := m.run(0, "root", "ls /root/setup"); left != "ca.pem\nrecord.txt\n" {
+	if left := m.run(0, "root", "ls /root/setup"); left != "ca.pem\nprometheus\nrecord.txt\n" {
 		t.Errorf("the setup directory still holds\n%s", left)
 	}
 	for i, d := range daemons {

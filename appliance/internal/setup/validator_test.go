@@ -1,0 +1,110 @@
+package setup
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/sys/yamlfile"
+)
+
+// newInput returns a validator for a node with the given lines in its configuration file, and the parsed setup file.
+func newInput(t *testing.T, file, answers string) (*Validator, *wire.FirstRun) {
+	t.Helper()
+	dir := t.TempDir()
+	path := filepath.Join(dir, "config.yaml")
+	if err := os.WriteFile(path, []byte("version: 1\ndata_dir: "+dir+"\n"+file+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	base, err := config.Parse(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := &wire.FirstRun{Version: 1, Owners: []string{"alice"}, Custodians: wire.NoCustodians}
+	doc, err := yamlfile.Parse([]byte(answers))
+	if err == nil {
+		err = doc.Decode(in)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Validator{Base: &base, Log: slog.New(slog.DiscardHandler)}, in
+}
+
+func TestOnlyNewInputOpensThePorts(t *testing.T) {
+	const host = "host: {name: node-2.example.com, hsm: softhsm}"
+	for _, c := range []struct{ file, answers, want string }{
+		{"", "config: {fips: {mode: disabled}}", "127.0.0.1:8443   "},
+		{"", "cluster_settings: {vault: {enabled: true}}", "127.0.0.1:8443   "},
+		{"", "cluster_settings: {service_name: keys.example.com}", "0.0.0.0:8443   "},
+		{"listen: 127.0.0.1:1", "cluster_settings: {service_name: keys.example.com}", "127.0.0.1:1   "},
+		{"", host, "0.0.0.0:8443 0.0.0.0:8444 node-2.example.com:8444 node-2"},
+		{"", "host: {name: '2001:db8::2', hsm: /lib/p11.so}", "0.0.0.0:8443 0.0.0.0:8444 [2001:db8::2]:8444 "},
+		{"cluster: {listen: ':2', name: b}", host + "\nconfig: {listen: ':1'}", ":1 :2 node-2.example.com:2 b"},
+	} {
+		v, in := newInput(t, c.file, c.answers)
+		var found checks
+		node := v.expand(&found, in.Config, in.Host)
+		found.clusterValues(node, in)
+		cfg, _, err := v.Base.MergeSettings(node.input)
+		got := strings.Join([]string{cfg.Listen, cfg.Cluster.Listen, cfg.Cluster.Advertise, cfg.Cluster.Name}, " ")
+		if err != nil || found.err() != nil || got != c.want {
+			t.Errorf("%+v: got %q, %v, %v", c, got, err, found.problems)
+		}
+	}
+}
+
+func TestBadSetupInputIsRejectedByName(t *testing.T) {
+	const node = "listen: 127.0.0.1:0\ncluster: {listen: '127.0.0.1:0'}\n"
+	const host = "host: {name: localhost, hsm: softhsm}\n"
+	for _, c := range []struct{ file, answers, field string }{
+		{"", "host: {name: 'node-1:8443', hsm: softhsm}", "host.name"},
+		{"", "host: {hsm: softhsm}", "host.name"},
+		{"", "host: {name: localhost}", "host.hsm"},
+		{"hsm: {module: /lib/p11.so}", host, "host.hsm"},
+		{"", "host: {name: localhost, hsm: softhsm, backup_dir: backups}", "host.backup_dir"},
+		{"", "host: {name: localhost, hsm: softhsm, backup_dir: /nonexistent/backups}", "host.backup_dir"},
+		{"", host + "prometheus_targets: ['node-1:9464']", "prometheus_targets[0]"},
+		{"metrics: {token_file: /a}", host + "prometheus_targets: [node-1]", "cluster_settings.metrics.token"},
+		{"", host + "cluster_settings: {hsm: {module: /a}}", "cluster_settings.hsm.module"},
+		{"", host + "cluster_settings: {vault: {enabled: maybe}}", "cluster_settings.vault.enabled"},
+		{"", host + "cluster_settings: {service_name: 'https://keys'}", "cluster_settings.service_name"},
+		{"", host + "cluster_settings: {audit: {keep: 13m, searchable: 0}}", "cluster_settings.audit.keep"},
+		{"", host + "cluster_settings: {metrics: {token: REDACTED}}", "cluster_settings.metrics.token"},
+	} {
+		v, in := newInput(t, node+c.file, c.answers)
+		_, err := v.CheckFirstRun(t.Context(), in)
+		bad, ok := errors.AsType[*fault.Error](err)
+		if !ok || len(bad.Fields) != 1 || bad.Fields[0].Name != c.field {
+			t.Errorf("%+v: got %#v", c, err)
+		}
+	}
+}
+
+func TestPrometheusJobMatchesTheSettings(t *testing.T) {
+	for _, c := range []struct {
+		answers string
+		targets []string
+		token   bool
+	}{
+		{"prometheus_targets: [a, '::2', a]", []string{"a:9464", "[::2]:9464"}, true},
+		{"cluster_settings: {metrics: {listen: ':1'}}", []string{"node-1:1"}, true},
+		{"cluster_settings: {metrics: {listen: '127.0.0.1:1'}}", []string{"node-1:1"}, false},
+	} {
+		v, in := newInput(t, "names: [node-1]", c.answers)
+		var found checks
+		values := found.clusterValues(v.expand(&found, nil, nil), in)
+		job := prometheusJob(v.Base, values, in.PrometheusTargets)
+		if job == nil || !slices.Equal(job.Targets, c.targets) || (job.Token != "") != c.token ||
+			c.token && values["metrics.token"] != job.Token {
+			t.Errorf("%+v: got %+v, %v", c, job, found.problems)
+		}
+	}
+}
