@@ -52,7 +52,7 @@ func certificateInstallCommand() *cobra.Command {
 CERTIFICATE files hold the certificate and its intermediates in any order, as PEM, DER,
 PKCS#7 or PKCS#12. A private key in them is stored in the data directory. A running node
 loads the certificate within seconds. An invalid chain is rejected, and the previous
-one stays in use. Run this command as the service account.`,
+one stays in use. Run this command with sudo or as the service account.`,
 		Example: "  cryptoserved certificate install --config /etc/cryptoserve/config.yaml node-1.pem",
 		Args: func(c *cobra.Command, args []string) error {
 			return exactArgs(max(len(args), 1))(c, args)

@@ -21,6 +21,9 @@ func newRootCommand(out, errOut io.Writer) *cobra.Command {
 HSM and serves cryptographic operations over a REST API. It also provides offline
 maintenance and disaster recovery commands.
 
+If root passes the configuration of the systemd service, a command runs with the service's
+account, credentials and sandbox. Set CRYPTOSERVE_DIRECT=1 to prevent this.
+
 Exit codes:
 
   0   success
@@ -29,8 +32,9 @@ Exit codes:
   3   the HSM rejected the PIN; an automatic restart would use up another PIN attempt
   6   the audit log is incomplete
   75  restart requested for an upgrade (only if CRYPTOSERVE_STARTS_AGAIN is set)`,
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		SilenceUsage:      true,
+		SilenceErrors:     true,
+		PersistentPreRunE: runAsService,
 	}
 	root.SetOut(out)
 	root.SetErr(errOut)

@@ -44,7 +44,8 @@ func configShowCommand() *cobra.Command {
   default      the built-in default
 
 The file overrides stored values; set a key to "" to clear one. Secret files are not read,
-and values that can contain a secret are redacted. Run this command as the service account.`,
+and values that can contain a secret are redacted. Run this command with sudo or as the
+service account.`,
 		Example: `  cryptoserved config show /etc/cryptoserve/config.yaml
   cryptoserved config show --config /etc/cryptoserve/config.yaml --output json`,
 		RunE: func(c *cobra.Command, args []string) error {

@@ -3,13 +3,13 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"cryptoserve/appliance"
 	"cryptoserve/appliance/cmd/cmdutil"
+	"cryptoserve/appliance/internal/service"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -40,10 +40,13 @@ func main() {
 	}
 	err := appliance.InitProcess()
 	ctx, stop := cmdutil.SignalContext()
-	root := newRootCommand(os.Stdout, os.Stderr)
+	root := newRootCommand(service.OriginalPaths(os.Stdout), service.OriginalPaths(os.Stderr))
 	root.AddCommand(cmdutil.ManCommand("8"))
 	if err == nil {
 		err = root.ExecuteContext(ctx)
+	}
+	if code, ok := errors.AsType[serviceExit](err); ok {
+		os.Exit(int(code))
 	}
 	restart, _ := errors.AsType[*appliance.RestartError](err)
 	if ctx.Err() != nil && (errors.Is(err, appliance.ErrSealed) || errors.Is(err, appliance.ErrUpgrade)) {
@@ -68,7 +71,7 @@ func main() {
 	if err == nil {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "cryptoserved:", atomicfile.Explain(err))
+	root.PrintErrln("cryptoserved:", atomicfile.Explain(err))
 	os.Exit(exitCode(err))
 }
 

@@ -123,6 +123,7 @@ runuser -u ci -- bash /home/ci/job`, "hello from CI")
 	m.sandbox()
 	m.kmsPlugin()
 	m.kmip()
+	m.commandsAsRoot()
 	m.requireOutput("dpkg-query --show --showformat '${Depends} ${Breaks}' cryptoserve",
 		"libc6 (>= "+m.minimum("glibc")+")", "systemd (<< "+m.minimum("systemd")+")")
 
@@ -131,6 +132,9 @@ runuser -u ci -- bash /home/ci/job`, "hello from CI")
 		m.run("cp /etc/cryptoserve/config.yaml /root/config.yaml; apt-get " + act + " --yes cryptoserve")
 		if out, err := m.try("pgrep cryptoserved"); err == nil {
 			t.Errorf("the node runs after apt-get %s: %s", act, out)
+		}
+		if _, err := m.try("cmp /root/config.yaml " + configFile); (err == nil) != (act == "remove") {
+			t.Errorf("only a purge must delete the configuration; after apt-get %s: %v", act, err)
 		}
 		m.run(noninteractive + "apt-get install --yes cryptoserve; cp /root/config.yaml /etc/cryptoserve/config.yaml; systemctl start cryptoserve; grep 4711 /etc/cryptoserve/token.pin")
 		m.requireOutput(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")

@@ -191,15 +191,15 @@ func (m *host) collectDiagnostics() {
 	m.run("systemctl status --no-pager cryptoserve; cryptoserve doctor --config " + configFile + " || true")
 }
 
-// restoredBackup is where "Prepare the host" puts the backup.
-const restoredBackup = dataDir + "/site.csbackup"
+// restoredBackup is where the operator puts the backup. The service cannot read it there.
+const restoredBackup = "/root/site.csbackup"
 
 // prepare follows "Prepare the host" and gives the host the service name and the DNS name of the first node.
 func (s *site) prepare(m *host, config string, from backup) {
 	if _, err := m.tryWithInput("cat >"+configFile, config); err != nil {
 		s.t.Fatal(err)
 	}
-	m.run(s.block(siteGone, "BACKUP_FILE", "BACKUP_FILE", from.file()))
+	m.run("install -m 600 " + from.file() + " " + restoredBackup)
 	m.resolve(s.nodes[0].fqdn(), m)
 	s.desk.resolve(s.nodes[0].fqdn(), m)
 	s.desk.resolve(serviceName, m)

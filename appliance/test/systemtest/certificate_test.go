@@ -98,7 +98,7 @@ func TestCompanyCertificate(t *testing.T) {
 	port := record.Server[strings.LastIndex(record.Server, ":"):]
 	here := strings.NewReplacer("/etc/cryptoserve/config.yaml", f.config, "node-1.example.com:8443", "localhost"+port,
 		"[node-1.example.com, keys.example.com]", "[localhost, 127.0.0.1]",
-		"runuser -u cryptoserve -- ", "", "/etc/cryptoserve/node-1.pem", "node-1.pem",
+		"/etc/cryptoserve/node-1.pem", "node-1.pem",
 		"/etc/cryptoserve/company-ca.pem", "company-ca.pem")
 	types := func(line string) (string, error) {
 		c := exec.Command("sh", "-c", here.Replace(line))

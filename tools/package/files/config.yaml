@@ -1,5 +1,5 @@
 # Configuration of this node. The manual starts at /usr/share/doc/cryptoserve/manual/README.md. After a change, run:
-#   runuser -u cryptoserve -- cryptoserved config check /etc/cryptoserve/config.yaml
+#   sudo cryptoserved config check /etc/cryptoserve/config.yaml
 version: 1
 
 # The address of the API, by default 127.0.0.1:8443. To accept clients from other hosts, set listen and names.
