@@ -96,7 +96,7 @@ func (s *Server) getCluster(x *exchange) error {
 		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: (*wire.NodeProcess)(status.Process),
 	}
 	if u := status.Upgrade; u != nil {
-		resp.Upgrade = u.Detail + " " + u.NextStep
+		resp.Upgrade, resp.UpgradeWarning = u.Detail+" "+u.NextStep, u.Warning
 	}
 	for _, n := range status.Notices {
 		if len(n.Names) > 0 {

@@ -12455,6 +12455,7 @@ components:
         can_fail: { type: integer, description: The number of additional node failures that the cluster can tolerate. Negative after quorum loss. }
         fault_tolerance: { type: string, description: "A description of how many node failures the cluster can tolerate, with any recommended operator action." }
         upgrade: { type: string, description: The remaining upgrade steps. Absent once the newest cluster protocol version is finalized. }
+        upgrade_warning: { type: string, description: "A reason not to finalize the upgrade yet: no current backup is known to exist." }
         notices:
           description: Items that require operator action but do not affect node health.
           type: array

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,6 +84,33 @@ func TestStatusReportsKeysInNoBackup(t *testing.T) {
 	}
 	k.runBackupDuties(time.Hour)
 	k.wantStored(2, 0) // nothing is triggered without a schedule
+}
+
+func TestBackupWarningBeforeFinalizing(t *testing.T) {
+	t.Parallel()
+	targets, path := newTargets(t)
+	k := newBackupFixture(t, targets, path)
+	want := func(text string) {
+		t.Helper()
+		if got := k.engine.BackupWarning(); !strings.Contains(got, text) || (got == "") != (text == "") {
+			t.Errorf("got the warning %q, want %q", got, text)
+		}
+	}
+	want("none has been created")
+	k.create("local")
+	want("")
+	k.rotate("user-pii")
+	want("lacks keys")
+	k.clock.Add(int64(time.Minute))
+	latest := k.create("local").Backup
+	want("")
+	k.runBackupDuties(25 * time.Hour)
+	want("the latest one is from")
+	if err := os.Remove(filepath.Join(path, backup.FileName(latest))); err != nil {
+		t.Fatal(err)
+	}
+	k.runBackupDuties(time.Hour)
+	want("cannot be retrieved")
 }
 
 func TestStatusReportsLostBackup(t *testing.T) {

@@ -3303,6 +3303,8 @@ type Cluster struct {
 	FaultTolerance string `json:"fault_tolerance"`
 	// The remaining upgrade steps. Absent once the newest cluster protocol version is finalized.
 	Upgrade string `json:"upgrade,omitempty"`
+	// A reason not to finalize the upgrade yet: no current backup is known to exist.
+	UpgradeWarning string `json:"upgrade_warning,omitempty"`
 	// Items that require operator action but do not affect node health.
 	Notices []Reason `json:"notices,omitempty"`
 	// The status of scheduled backups, with any recommended operator action.

@@ -243,7 +243,7 @@ var clusterOperations = []*operation{
 			if err != nil {
 				return nil, err
 			}
-			return planEffects(v, "cluster.finalise", "", c.Upgrade)
+			return planEffects(v, "cluster.finalise", "", strings.TrimSpace(c.Upgrade+" "+c.UpgradeWarning))
 		},
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			c, err := v.api.Cluster(v.ctx)

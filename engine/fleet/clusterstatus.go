@@ -163,6 +163,9 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	s.Quorum.Majority = s.Quorum.Voters/2 + 1
 	s.FaultTolerance = describeFaultTolerance(s.Quorum, unhealthy)
 	s.Upgrade, s.Backups = f.Upgrade(), f.backupSummary()
+	if s.Upgrade != nil {
+		s.Upgrade.Warning = f.BackupWarning()
+	}
 	f.compareFIPS(ctx, s)
 	if len(nonVoters) > 0 {
 		s.FaultTolerance += "; non-voters still catching up: " + strings.Join(nonVoters, ", ")

@@ -113,6 +113,8 @@ type Upgrade struct {
 	Version uint32
 	// Detail describes the state of the upgrade, and NextStep how to complete it.
 	Detail, NextStep string
+	// Warning is the result of Fleet.BackupWarning. Only Fleet.ClusterStatus sets it.
+	Warning string
 }
 
 // Upgrade returns the unfinalized upgrade, or nil if there is none. It does not contact other nodes.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -115,24 +114,7 @@ automatically.`,
 		a.clusterResumeCommand(),
 		a.confirmClockCommand(),
 		a.clusterDigestCommand(),
-		a.requireConfirmation("cluster.finalise", false, noTarget, &cobra.Command{
-			Use: "finalise VERSION", Short: "Finalize an upgrade by raising the cluster protocol version",
-			Long: `Raise the cluster protocol version. Every node must support VERSION;
-'cryptoserve cluster status' shows the versions they support. After this step, nodes can
-no longer be rolled back to the previous release.`,
-			Example: "  cryptoserve cluster finalise 3",
-			RunE: func(cmd *cobra.Command, args []string) error {
-				version, err := strconv.ParseUint(args[0], 10, 32)
-				if err != nil {
-					return commandUsageError(cmd, "VERSION must be a cluster protocol version such as 4, not a release number")
-				}
-				now, err := call(cmd.Context(), a, withArg((*client.Client).FinaliseVersion, uint32(version)))
-				if err != nil {
-					return err
-				}
-				return a.print(wire.FinaliseResponse{CommandVersion: now}, table{{"cluster protocol", fmt.Sprintf("version %d", now)}})
-			},
-		}),
+		a.finalizeCommand(),
 		{
 			Use: "master-key", Short: "Show master key generations and the objects that depend on them",
 			Long: `Show each master key generation, the nodes that hold it and the objects that still depend
@@ -167,7 +149,8 @@ The exit code is 4 if too few nodes are available to commit writes.`,
 				{"fault tolerance", s.FaultTolerance}, {"cluster", s.ID}, {"leader", cmp.Or(s.Leader, "none")}, {"queried node", s.Node},
 				{"cluster protocol", fmt.Sprintf("version %d", s.CommandVersion)}, {"master key", "check value " + s.MasterKCV},
 				{"cluster CA", "SHA-256 " + s.CAFingerprint},
-			}.addIfSet("backups", s.Backups).addIfSet("HSM redundancy", s.Tokens).addIfSet("upgrade", s.Upgrade).addReasons("notice", s.Notices)
+			}.addIfSet("backups", s.Backups).addIfSet("HSM redundancy", s.Tokens).addIfSet("upgrade", s.Upgrade).
+				addIfSet("upgrade warning", s.UpgradeWarning).addReasons("notice", s.Notices)
 			err = a.print(s, slices.Concat(view, table{nil}, membersView(s, false), table{nil}, certificatesView(s), nodeHSMsView(s),
 				standbysView(s)))
 			if err == nil && s.CanFail < 0 {

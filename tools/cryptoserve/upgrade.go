@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -96,7 +97,7 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 			switch {
 			case err != nil:
 			case done.From == done.To:
-				return u.finish(s.Upgrade)
+				return u.finish(strings.TrimSpace(s.Upgrade + " " + s.UpgradeWarning))
 			case len(u.done) == 0:
 				u.noteRestart("the node", done)
 			default:
@@ -105,7 +106,7 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 		default:
 			next := nextOutdatedNode(&s, only)
 			if next == nil {
-				return u.finish(s.Upgrade)
+				return u.finish(strings.TrimSpace(s.Upgrade + " " + s.UpgradeWarning))
 			}
 			name := cmp.Or(next.Name, next.ID)
 			for _, d := range u.done {

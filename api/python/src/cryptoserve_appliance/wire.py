@@ -2180,6 +2180,7 @@ class Cluster(TypedDict):
     can_fail: int
     fault_tolerance: str
     upgrade: NotRequired[str]
+    upgrade_warning: NotRequired[str]
     notices: NotRequired[list[Reason]]
     backups: NotRequired[str]
     tokens: NotRequired[str]
