@@ -29,33 +29,9 @@ type cluster struct {
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	c := &cluster{lab: newLab(t)}
-	for i := range 3 {
-		c.nodes = append(c.nodes, c.start(fmt.Sprintf("node-%d", i+1), fmt.Sprintf("10.78.2.%d", i+1)))
-	}
-	var installing sync.WaitGroup
-	for _, m := range c.nodes {
-		installing.Go(func() {
-			for _, other := range c.nodes {
-				m.run(fmt.Sprintf("grep -q %[1]s /etc/hosts || echo %[2]s %[1]s >>/etc/hosts", other.name, other.address))
-			}
-			m.run(noninteractive + manual(t, "From the repository"))
-		})
-	}
-	installing.Wait()
-	first := c.nodes[0]
-	first.run(begin + firstRun)
-	invitation := regexp.MustCompile(`csj1_\S+`)
-	code := invitation.FindString(first.run("cat /root/record.txt"))
-	for _, m := range c.nodes[1:] {
-		m.run(begin)
-		approve := m.run(fmt.Sprintf(`cryptoserve join %s --file /root/first-run.yaml >/root/join 2>&1 & joining=$!
-until grep -so 'cryptoserve cluster approve .*' /root/join; do kill -0 $joining || { cat /root/join; exit 1; }; sleep 0.1; done`, code))
-		first.run(as("bob") + approve)
-		m.run("until grep 'is operational\\|is degraded' /root/join; do sleep 0.1; done")
-		code = invitation.FindString(first.run(as("alice") + "cryptoserve cluster invite"))
-	}
-	c.awaitHealthy()
-	l := c.newLoad(first.run("cat /root/record.txt"), first.run("cat /root/app.token"))
+	c.startHosts("10.78.2.")
+	c.parallel(c.nodes, func(m *host) { m.run(noninteractive + manual(t, "From the repository")) })
+	l, first := c.form(), c.nodes[0]
 
 	l.underLoad("a machine that dies", func() {
 		c.boot("kill", "node-3")
@@ -75,6 +51,38 @@ systemctl start cryptoserve`)
 		c.awaitHealthy()
 	}
 	l.decryptAll()
+}
+
+// startHosts boots three hosts that know each other's names. network is their address without the last number.
+func (c *cluster) startHosts(network string) {
+	c.t.Helper()
+	for i := range 3 {
+		c.nodes = append(c.nodes, c.start(fmt.Sprintf("node-%d", i+1), fmt.Sprint(network, i+1)))
+	}
+	c.parallel(c.nodes, func(m *host) {
+		for _, other := range c.nodes {
+			m.run(fmt.Sprintf("grep -q %[1]s /etc/hosts || echo %[2]s %[1]s >>/etc/hosts", other.name, other.address))
+		}
+	})
+}
+
+// form creates a cluster from hosts on which the package is installed, and returns a client of it.
+func (c *cluster) form() *load {
+	c.t.Helper()
+	first := c.nodes[0]
+	first.run(begin + firstRun)
+	invitation := regexp.MustCompile(`csj1_\S+`)
+	code := invitation.FindString(first.run("cat /root/record.txt"))
+	for _, m := range c.nodes[1:] {
+		m.run(begin)
+		approve := m.run(fmt.Sprintf(`cryptoserve join %s --file /root/first-run.yaml >/root/join 2>&1 & joining=$!
+until grep -so 'cryptoserve cluster approve .*' /root/join; do kill -0 $joining || { cat /root/join; exit 1; }; sleep 0.1; done`, code))
+		first.run(as("bob") + approve)
+		m.run("until grep 'is operational\\|is degraded' /root/join; do sleep 0.1; done")
+		code = invitation.FindString(first.run(as("alice") + "cryptoserve cluster invite"))
+	}
+	c.awaitHealthy()
+	return c.newLoad(first.run("cat /root/record.txt"), first.run("cat /root/app.token"))
 }
 
 // upgradeAndRollBack upgrades the nodes to a newer package and rolls them back while clients encrypt.
