@@ -124,7 +124,7 @@ func (u *Unit) properties(name string) []string {
 		"BindReadOnlyPaths=-/run/credentials/"+name+":"+credentialsDir,
 		"ProtectClock=no") // doctor reads the clock's status; setting the clock still needs a capability
 	if u.last("SystemCallFilter") != "" {
-		list = append(list, "SystemCallFilter=adjtimex")
+		list = append(list, "SystemCallFilter=adjtimex clock_adjtime")
 	}
 	return list
 }

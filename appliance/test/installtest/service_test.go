@@ -29,7 +29,9 @@ func (m *host) commandsAsRoot() {
 		dropIn = "mkdir -p /run/systemd/system/cryptoserve.service.d; cd /run/systemd/system/cryptoserve.service.d\n"
 	)
 	m.run("test \"$(" + check + configFile + ")\" = '" + configFile + ": ok'; ls /run/cryptoserve/*.sock")
-	m.requireOutput("cryptoserved doctor"+config+" || true", " clock: ", "is running version")
+	// The sandbox must not cost doctor a check, such as that of the clock.
+	const checks = "cryptoserved doctor" + config + " | grep -c ' clock: \\| is running version'"
+	m.run(`test "$(` + checks + `)" = "$(CRYPTOSERVE_DIRECT=1 ` + checks + `)"`)
 
 	// The check sees what the service sees, also for a draft that only root can read.
 	const draft = "cd /root; umask 077; { cat " + configFile + "; echo; echo 'hsm: {so_pin_file: PIN}'; } >draft.yaml\n"
@@ -49,8 +51,9 @@ func (m *host) commandsAsRoot() {
 	m.run("systemctl stop cryptoserve\n" + movePINs)
 	const forceNew = "cd /root; cryptoserved cluster force-new" + config + " --credential "
 	m.requireFailure("echo wrong >/root/wrong; "+forceNew+"wrong", "does not belong to this cluster")
-	m.requireOutput("mv "+dataDir+"/force-new.credential /root; chown root: /root/force-new.credential\n"+
-		forceNew+"force-new.credential", "forced a new single-node cluster")
+	// A single node always has a quorum, which the command checks after the PIN and the credential.
+	m.requireFailure("mv "+dataDir+"/force-new.credential /root; chown root: /root/force-new.credential\n"+
+		forceNew+"force-new.credential", "still has a quorum")
 	m.run(`cryptoserved serve` + config + ` >/root/serve.log 2>&1 & serving=$!
 until grep ^ready /root/serve.log; do kill -0 $serving || { cat /root/serve.log; exit 1; }; sleep 0.1; done
 pgrep -u cryptoserve cryptoserved; kill $serving; wait $serving

@@ -75,7 +75,7 @@ func TestPreviousRelease(t *testing.T) {
 
 	c.parallel(c.nodes, func(m *host) { m.run("systemctl stop cryptoserve") })
 	first.run("cd /root; mv " + dataDir + "/force-new.credential .; rm -r " + dataDir + "\n" +
-		"tar -x -C / -f cryptoserve-node.tar\n" +
+		"tar -x -C / -f cryptoserve-node.tar\n" + movePINs + "cp " + configFile + " edited.yaml\n" +
 		c.line("runbooks/quorum-loss.md", "force-new", "FILE", configFile, "CREDENTIAL", "force-new.credential") +
 		"\nsystemctl start cryptoserve")
 	first.requireOutput(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
