@@ -11066,6 +11066,7 @@ components:
         created_at: { type: string, format: date-time }
         updated_by: { type: string, description: The ID of the user who last set the keys. }
         updated_at: { type: string, format: date-time }
+        warnings: { type: array, items: { type: string }, description: "The skipped keys of the JWK Set just supplied, with the reasons." }
     IssuerKey:
       type: object
       additionalProperties: false

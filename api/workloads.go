@@ -34,25 +34,21 @@ func (s *Server) listIssuers(x *exchange) error {
 	return respondList(x, "issuers", s.config.Engine.Issuers, wireIssuer)
 }
 
-// parseKeySource parses a request's JWKS, if it has one. The engine checks that exactly one source is selected.
-func (s *Server) parseKeySource(jwks string, discovery bool) (iam.KeySource, error) {
-	source := iam.KeySource{Discovery: discovery, Discoverable: s.config.Auth.Discoverable}
+// parseKeySource parses a request's JWKS, if it has one, and returns a warning for each skipped key. The engine checks
+// that exactly one source is selected.
+func (s *Server) parseKeySource(jwks string, discovery bool) (source iam.KeySource, warnings []string, err error) {
+	source = iam.KeySource{Discovery: discovery, Discoverable: s.config.Auth.Discoverable}
 	if jwks == "" {
-		return source, nil
+		return source, nil, nil
 	}
-	var err error
-	if source.Static, err = auth.ParseKeySet([]byte(jwks)); err != nil {
-		return source, codec.InvalidField("jwks", err.Error())
+	if source.Static, warnings, err = auth.ParseKeySet([]byte(jwks)); err != nil {
+		return source, nil, codec.InvalidField("jwks", err.Error())
 	}
-	if len(source.Static) == 0 {
-		return source, codec.InvalidField("jwks", "must contain a signing key: RSA with 2048, 3072 or 4096 bits, "+
-			"P-256, P-384, P-521 or Ed25519")
-	}
-	return source, nil
+	return source, warnings, nil
 }
 
 func (s *Server) createIssuer(x *exchange, in *wire.CreateIssuerRequest) error {
-	keys, err := s.parseKeySource(in.JWKS, in.Discovery)
+	keys, warnings, err := s.parseKeySource(in.JWKS, in.Discovery)
 	if err != nil {
 		return err
 	}
@@ -63,20 +59,29 @@ func (s *Server) createIssuer(x *exchange, in *wire.CreateIssuerRequest) error {
 		return err
 	}
 	x.setCreated(issuersPath + "/" + issuer.Name)
-	return x.respond(wireIssuer(issuer))
+	return x.respond(wireChangedIssuer(issuer, warnings))
 }
 
 func (s *Server) setIssuerKeys(x *exchange, in *wire.SetIssuerKeysRequest) error {
-	keys, err := s.parseKeySource(in.JWKS, in.Discovery)
+	keys, warnings, err := s.parseKeySource(in.JWKS, in.Discovery)
 	if err != nil {
 		return err
 	}
-	return respondAs(x, wireIssuer)(s.config.Engine.SetIssuerKeys(x.r.Context(), &x.call,
-		x.params.ByName("issuer"), keys))
+	issuer, err := s.config.Engine.SetIssuerKeys(x.r.Context(), &x.call, x.params.ByName("issuer"), keys)
+	if err != nil {
+		return err
+	}
+	return x.respond(wireChangedIssuer(issuer, warnings))
 }
 
 func (s *Server) deleteIssuer(x *exchange) error {
 	return x.respondEmpty(s.config.Engine.DeleteIssuer(x.r.Context(), &x.call, x.params.ByName("issuer")))
+}
+
+func wireChangedIssuer(i *directory.WorkloadIssuer, warnings []string) wire.Issuer {
+	out := wireIssuer(i)
+	out.Warnings = warnings
+	return out
 }
 
 func wireIssuer(i *directory.WorkloadIssuer) wire.Issuer {

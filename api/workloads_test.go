@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -255,6 +256,18 @@ func (f *fixture) userCall() *usecase.Call {
 	subject, err := f.config.Auth.Authenticate("Bearer " + sessionToken(alice))
 	f.Check(err)
 	return &usecase.Call{Subject: subject}
+}
+
+func TestSkippedIssuerKeysAreReported(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for i, request := range []string{addIssuer, setKeysRequest(2)} {
+		request = strings.Replace(request, `[{`, `[{\"kid\":\"next\"},{`, 1)
+		issuer := decodeResponse[wire.Issuer](t, f.run(request), []int{http.StatusCreated, http.StatusOK}[i])
+		if len(issuer.Keys) != 1 || len(issuer.Warnings) != 1 || !strings.Contains(issuer.Warnings[0], `"next"`) {
+			t.Errorf("%s: %+v", request, issuer)
+		}
+	}
 }
 
 func TestWorkloadRequestValidation(t *testing.T) {

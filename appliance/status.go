@@ -234,6 +234,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	list = append(list, finding.CheckAuditSinks(len(n.sinks.Status()), n.dev)...)
 	list = append(list, n.directoryFindings()...)
 	list = append(list, n.portFindings()...)
+	list = append(list, n.issuerFindings()...)
 	if installed := n.upgrades.installedVersion.Load(); installed != nil {
 		list = append(list, finding.CheckInstalledVersion(Version, *installed)...)
 	}

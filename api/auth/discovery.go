@@ -2,6 +2,8 @@ package auth
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -14,14 +16,20 @@ import (
 type FetchKeys func(ctx context.Context) ([]byte, error)
 
 const (
-	// keysRefresh is the age at which a request triggers a background fetch of an issuer's keys.
+	// keysRefresh is the age at which an issuer's keys are fetched again in the background.
 	keysRefresh = 5 * time.Minute
 	// keysIdle is the time without any fetch attempt after which a request waits for the fetch. It keeps a rarely used
 	// issuer's withdrawn key from being accepted one more time.
 	keysIdle = 2 * keysRefresh
 	// keysMaxAge limits how long fetched keys are used while the issuer is unreachable.
 	keysMaxAge = 6 * time.Hour
-	// fetchInterval is the minimum time between fetches, so that tokens with made-up key IDs cannot flood the issuer.
+	// keysMaxAgeEmpty replaces keysMaxAge once the issuer publishes no usable key. That is usually a brief fault, but
+	// may be a withdrawal of all keys.
+	keysMaxAgeEmpty = 2 * keysRefresh
+	// probeRetry is the time between the node's own fetches from an issuer that fails.
+	probeRetry = 30 * time.Second
+	// fetchInterval is the minimum time between the fetches that requests trigger, so that forged tokens cannot flood
+	// the issuer.
 	fetchInterval = 10 * time.Second
 	fetchTimeout  = 5 * time.Second
 	// maxFetchWaiters limits the requests that wait for one issuer. They are not authenticated yet, so no quota
@@ -41,7 +49,10 @@ type discoveredKeys struct {
 	keys        []directory.IssuerKey
 	fetchedAt   time.Time     // end of the last successful fetch
 	attemptedAt time.Time     // end of the last fetch
+	requestedAt time.Time     // end of the last fetch that a request triggered
 	failed      bool          // whether the last fetch failed
+	emptied     bool          // whether the issuer has published no usable key since the last successful fetch
+	logged      string        // the problems of the last fetch
 	running     chan struct{} // closed when the running fetch ends; nil if there is none
 	waiters     int
 }
@@ -52,27 +63,69 @@ func (d *discoveredKeys) get(keyID string) ([]directory.IssuerKey, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	known := d.has(keyID)
-	due := !known || !d.within(d.fetchedAt, keysRefresh)
-	if due && d.running == nil && !d.within(d.attemptedAt, fetchInterval) {
-		d.running = make(chan struct{})
-		go d.refresh()
+	if !known || !d.within(d.fetchedAt, keysRefresh) {
+		d.request()
 	}
-	if done := d.running; done != nil && (!known || !d.within(d.attemptedAt, keysIdle)) {
-		if d.waiters >= maxFetchWaiters {
-			return nil, false
-		}
-		d.waiters++
-		d.mu.Unlock()
-		<-done
-		d.mu.Lock()
-		d.waiters--
+	if (!known || !d.within(d.attemptedAt, keysIdle)) && !d.wait() {
+		return nil, false
 	}
 	return d.keys, d.has(keyID) || !d.failed
 }
 
+// refetch returns the keys for a token that those from get did not verify, after a fetch if the rate limit allows one.
+// The issuer may have replaced a key without changing its ID.
+func (d *discoveredKeys) refetch() []directory.IssuerKey {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.request()
+	if !d.wait() || d.failed {
+		return nil
+	}
+	return d.keys
+}
+
+// probe starts a fetch if one is due, and reports whether the last one failed. It does not count toward the rate limit,
+// so it never keeps a request from fetching.
+func (d *discoveredKeys) probe() (failed bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.within(d.attemptedAt, keysRefresh) || d.failed && !d.within(d.attemptedAt, probeRetry) {
+		d.start(false)
+	}
+	return d.failed
+}
+
+// request starts a fetch for a request, unless the rate limit forbids it.
+func (d *discoveredKeys) request() {
+	if !d.within(d.requestedAt, fetchInterval) {
+		d.start(true)
+	}
+}
+
+func (d *discoveredKeys) start(requested bool) {
+	if d.running == nil {
+		d.running = make(chan struct{})
+		go d.refresh(requested)
+	}
+}
+
+// wait releases d.mu until the running fetch, if any, has ended. It returns false if too many requests are waiting.
+func (d *discoveredKeys) wait() bool {
+	done := d.running
+	if done == nil || d.waiters >= maxFetchWaiters {
+		return done == nil
+	}
+	d.waiters++
+	d.mu.Unlock()
+	<-done
+	d.mu.Lock()
+	d.waiters--
+	return true
+}
+
 // has reports whether the cached keys are recent enough to use and include one for the key ID.
 func (d *discoveredKeys) has(keyID string) bool {
-	return d.within(d.fetchedAt, keysMaxAge) &&
+	return d.within(d.fetchedAt, keysMaxAge) && (!d.emptied || d.within(d.fetchedAt, keysMaxAgeEmpty)) &&
 		slices.ContainsFunc(d.keys, func(k directory.IssuerKey) bool { return keyIDMatches(&k, keyID) })
 }
 
@@ -83,25 +136,44 @@ func (d *discoveredKeys) within(t time.Time, limit time.Duration) bool {
 }
 
 // refresh fetches the keys and wakes the waiting requests. It is not tied to any one request.
-func (d *discoveredKeys) refresh() {
+func (d *discoveredKeys) refresh(requested bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
 	document, err := d.fetch(ctx)
 	var keys []directory.IssuerKey
+	var warnings []string
 	if err == nil {
-		keys, err = ParseKeySet(document)
+		keys, warnings, err = ParseKeySet(document)
 	}
-	if err != nil {
-		d.log.Warn("failed to fetch the JWKS of a workload issuer", "issuer", d.issuer, "error", err)
-	}
+	d.report(warnings, err)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.attemptedAt, d.failed = d.now(), err != nil
+	if requested || d.waiters > 0 {
+		d.requestedAt = d.attemptedAt
+	}
 	if err == nil {
-		d.keys, d.fetchedAt = keys, d.attemptedAt
+		d.keys, d.fetchedAt, d.emptied = keys, d.attemptedAt, false
+	} else if errors.Is(err, ErrNoKeys) {
+		d.emptied = true
 	}
 	close(d.running)
 	d.running = nil
+}
+
+// report logs the problems of a fetch, unless they are those of the previous one. Only the running fetch calls it.
+func (d *discoveredKeys) report(warnings []string, err error) {
+	problems := fmt.Sprint(warnings, err)
+	if problems == d.logged {
+		return
+	}
+	d.logged = problems
+	if err != nil {
+		d.log.Warn("failed to fetch the JWKS of a workload issuer", "issuer", d.issuer, "error", err)
+	}
+	for _, warning := range warnings {
+		d.log.Warn("the JWKS of a workload issuer has an unusable key", "issuer", d.issuer, "detail", warning)
+	}
 }
 
 // keyIDMatches reports whether a key is a candidate for a token's kid, which is optional in both (RFC 7515 section

@@ -1,12 +1,15 @@
 package auth
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -39,14 +42,67 @@ var keySetCases = map[string]int{
 	keySet(`"kty":"oct","k":"AA"`):                                                          -1,
 	keySet(slices.Repeat([]string{ed25519Members}, directory.IssuerKeysMax+1)...):           -1,
 	`{` + ed25519Members + `}`:                                                              -1,
+	`{"keys":[]}`:                                                                           0,
+	keySet(ed25519Members + `,"key_ops":1,"d":"AA"`):                                        -1,
+	keySet(ed25519Members + `,"x5t":"a0b1","x5t#S256":"=","x5c":["AA"],"x5u":":","n":1`):    1,
+	keySet(ed25519Members + `,"d":null,"use":null,"key_ops":[]`):                            1,
 	`{"keys":[],"keys":[]}`:                                                                 -1,
 }
 
 func TestParseKeySet(t *testing.T) {
 	for document, want := range keySetCases {
-		keys, err := ParseKeySet([]byte(document))
-		if (err != nil) != (want < 0) || len(keys) != max(want, 0) {
+		keys, _, err := ParseKeySet([]byte(document))
+		if (err != nil) != (want <= 0) || errors.Is(err, ErrNoKeys) != (want == 0) || len(keys) != max(want, 0) {
 			t.Errorf("%.200s: %d keys, %v; want %d", document, len(keys), err, want)
+		}
+	}
+}
+
+func TestKeyEncodings(t *testing.T) {
+	// The x coordinate of 379 times the generator starts with a zero byte.
+	ec, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), append(make([]byte, 30), 1, 123))
+	if err != nil {
+		t.Fatal(err)
+	}
+	point, err := ec.PublicKey.Bytes()
+	if err != nil || point[1] != 0 {
+		t.Fatalf("point %x, %v", point, err)
+	}
+	n := bytes.Repeat([]byte{0xff}, 256)
+	url, padded := base64.RawURLEncoding.EncodeToString, base64.StdEncoding.EncodeToString
+	const rsaKey, ecKey = `"kty":"RSA","n":%q,"e":%q`, `"kty":"EC","crv":"P-256","x":%q,"y":%q`
+	for canonical, variant := range map[string]string{
+		fmt.Sprintf(rsaKey, url(n), "AQAB"): fmt.Sprintf(rsaKey, padded(append([]byte{0}, n...)), "AAEAAQ=="),
+		fmt.Sprintf(ecKey, url(point[1:33]), url(point[33:])): fmt.Sprintf(ecKey,
+			url(point[2:33]), padded(append([]byte{0}, point[33:]...))),
+	} {
+		keys, warnings, err := ParseKeySet([]byte(keySet(canonical, variant)))
+		if len(keys) != 2 || !bytes.Equal(keys[0].PublicKey, keys[1].PublicKey) {
+			t.Errorf("%s: %d keys, %q, %v", variant, len(keys), warnings, err)
+		}
+	}
+}
+
+func TestSkippedKeysAreNamed(t *testing.T) {
+	for members, reason := range map[string]string{
+		`"kty":"AKP"`:                                "kty or crv",
+		ed25519Members + `,"use":"enc"`:              "use",
+		ed25519Members + `,"alg":"RS256"`:            "alg",
+		ed25519Members + `,"key_ops":["sign"]`:       "key_ops",
+		`"kty":"RSA","e":"AQAB"`:                     "n is missing",
+		`"kty":"RSA","e":"AQAB","n":"_w"`:            "the size of RSA-8",
+		`"kty":"RSA","e":"AQ","n":"_w"`:              "the values",
+		`"kty":"OKP","crv":"Ed25519","x":"AQ"`:       "the values",
+		`"kty":"EC","crv":"P-256","x":"AQ","y":"AQ"`: "the values",
+	} {
+		members += `,"kid":"next"`
+		want := `(kid "next"): ` + reason
+		_, warnings, err := ParseKeySet([]byte(keySet(ed25519Members, members)))
+		if err != nil || len(warnings) != 1 || !strings.HasPrefix(warnings[0], "skipped key 2 "+want) {
+			t.Errorf("%s: %q, %v", members, warnings, err)
+		}
+		if _, _, err := ParseKeySet([]byte(keySet(members))); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s alone: %v", members, err)
 		}
 	}
 }
@@ -72,7 +128,7 @@ func TestWorkloadAlgorithms(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		keys, err := ParseKeySet([]byte(`{"keys":[` + string(jwk) + `]}`))
+		keys, _, err := ParseKeySet([]byte(`{"keys":[` + string(jwk) + `]}`))
 		if err != nil || len(keys) != 1 {
 			t.Fatalf("%s: %d keys, %v", names, len(keys), err)
 		}
@@ -103,7 +159,7 @@ func FuzzParseKeySet(f *testing.F) {
 		f.Add([]byte(document))
 	}
 	f.Fuzz(func(t *testing.T, document []byte) {
-		keys, err := ParseKeySet(document)
+		keys, _, err := ParseKeySet(document)
 		if len(keys) > directory.IssuerKeysMax || err != nil && keys != nil {
 			t.Fatalf("%d keys, %v", len(keys), err)
 		}

@@ -40,9 +40,10 @@ const (
 	// workloadRecheck is how long a verified token is cached. It bounds the delay until a key that discovery no longer
 	// returns stops working.
 	workloadRecheck = time.Minute
-	// maxAudiences and maxKeyAttempts bound the signature verifications that an unauthenticated request can cause.
+	// maxAudiences and maxKeyAttempts bound the work that an unauthenticated request can cause. The latter counts the
+	// signature verifications for all audiences, and suffices for a full key set and its replacement.
 	maxAudiences   = 8
-	maxKeyAttempts = 4
+	maxKeyAttempts = 2 * directory.IssuerKeysMax
 )
 
 // Reasons for rejecting a workload's token. They are part of the API.
@@ -71,7 +72,7 @@ var workloadMessages = map[fault.Cause]string{
 	errBadSignature: "the token's signature is invalid; obtain a new token, and check that the issuer's trusted " +
 		"keys are the right ones",
 	errInvalidToken: "the token must be a JWT with sub and exp claims and at most 8 audiences, signed with an " +
-		"allowed RSA, ECDSA or Ed25519 algorithm",
+		"allowed RSA, ECDSA or Ed25519 algorithm; it needs a kid if its audiences have over 64 keys",
 	errNoBinding: "the token's subject and claims are not bound to an application; bind them with " +
 		"'cryptoserve app bind'",
 	errAmbiguousBinding: "the token matches more than one application; request it for a single audience, or " +
@@ -105,6 +106,7 @@ type workloadVerifier struct {
 	fips       algs.Mode
 	now        func() time.Time
 	parser     *jwt.Parser
+	status     atomic.Pointer[IssuerStatus] // of the last CheckIssuers
 }
 
 func newWorkloadVerifier(c *WorkloadConfig, now func() time.Time) *workloadVerifier {
@@ -118,9 +120,14 @@ func newWorkloadVerifier(c *WorkloadConfig, now func() time.Time) *workloadVerif
 	return w
 }
 
+// source returns the cache of an issuer's keys, or nil if the node may not fetch them.
+func (w *workloadVerifier) source(issuer string) *discoveredKeys {
+	return w.discovered.Load().issuers[issuer]
+}
+
 // Discoverable reports whether the node may fetch an issuer's keys.
 func (v *Verifier) Discoverable(issuer string) bool {
-	return v.workloads != nil && v.workloads.discovered.Load().issuers[issuer] != nil
+	return v.workloads != nil && v.workloads.source(issuer) != nil
 }
 
 // VerifyWorkload verifies a JWT of a trusted issuer, without the token cache, and returns the application and binding
@@ -159,7 +166,8 @@ func (w *workloadVerifier) verify(t *workloadToken) (*Workload, error) {
 		}
 		match, err := w.match(view, issuer, t, epoch)
 		switch reason := fault.CauseOf(err); {
-		case reason == errIssuerUnreachable, reason == errAmbiguousBinding: // a second match cannot be ruled out
+		case reason == errIssuerUnreachable, reason == errAmbiguousBinding, t.exhausted:
+			// A second match cannot be ruled out.
 			return nil, err
 		case err != nil:
 			denial = cmp.Or(denial, err)
@@ -247,18 +255,32 @@ func (w *workloadVerifier) match(
 func (w *workloadVerifier) checkSignature(
 	issuer *directory.WorkloadIssuer, t *workloadToken,
 ) (*directory.IssuerKey, fault.Cause) {
-	keys := issuer.Keys
-	if issuer.UsesDiscovery() {
-		source, ok := w.discovered.Load().issuers[issuer.Issuer]
-		if ok {
-			keys, ok = source.get(t.header.KeyID)
-		}
-		if !ok {
-			return nil, errIssuerUnreachable
+	if !issuer.UsesDiscovery() {
+		return w.findSigner(issuer.Keys, t)
+	}
+	source := w.source(issuer.Issuer)
+	if source == nil {
+		return nil, errIssuerUnreachable
+	}
+	keys, ok := source.get(t.header.KeyID)
+	if !ok {
+		return nil, errIssuerUnreachable
+	}
+	key, reason := w.findSigner(keys, t)
+	if reason == errBadSignature || reason == errUnknownKey {
+		if keys = source.refetch(); keys != nil {
+			return w.findSigner(keys, t)
 		}
 	}
-	reason, attempts := errUnknownKey, 0
-	for i := 0; i < len(keys) && attempts < maxKeyAttempts; i++ {
+	return key, reason
+}
+
+// findSigner returns the key that signed the token, or the reason why there is none.
+func (w *workloadVerifier) findSigner(
+	keys []directory.IssuerKey, t *workloadToken,
+) (*directory.IssuerKey, fault.Cause) {
+	reason := errUnknownKey
+	for i := range keys {
 		if !keyIDMatches(&keys[i], t.header.KeyID) {
 			continue
 		}
@@ -266,13 +288,20 @@ func (w *workloadVerifier) checkSignature(
 		if !ok {
 			continue
 		}
-		if !w.fips.Allows(row, algs.Process) {
+		valid, tried := t.signedBy[string(keys[i].PublicKey)]
+		t.exhausted = t.exhausted || !tried && len(t.signedBy) == maxKeyAttempts
+		if t.exhausted || !w.fips.Allows(row, algs.Process) {
 			return nil, errInvalidToken
 		}
-		if _, err := w.parser.Parse(t.text, func(*jwt.Token) (any, error) { return public, nil }); err == nil {
+		if !tried {
+			_, err := w.parser.Parse(t.text, func(*jwt.Token) (any, error) { return public, nil })
+			valid = err == nil
+			t.signedBy[string(keys[i].PublicKey)] = valid
+		}
+		if valid {
 			return &keys[i], ""
 		}
-		reason, attempts = errBadSignature, attempts+1
+		reason = errBadSignature
 	}
 	return nil, reason
 }

@@ -19,6 +19,9 @@ type workloadToken struct {
 	header  header
 	payload jsontext.Value
 	claims  workloadClaims
+
+	signedBy  map[string]bool // result of each signature verification, by public key
+	exhausted bool            // whether the token needs more than maxKeyAttempts verifications
 }
 
 // workloadClaims holds the registered claims that every workload token is checked for.
@@ -37,7 +40,7 @@ func parseWorkloadToken(text string) *workloadToken {
 	if len(text) > MaxTokenBytes || !wellFormed(text) {
 		return nil
 	}
-	t := &workloadToken{text: text}
+	t := &workloadToken{text: text, signedBy: map[string]bool{}}
 	var err error
 	if t.header, err = parseHeader(text); err != nil {
 		return nil

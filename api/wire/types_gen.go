@@ -2093,6 +2093,8 @@ type Issuer struct {
 	UpdatedBy string `json:"updated_by"`
 	// An RFC 3339 time.
 	UpdatedAt string `json:"updated_at"`
+	// The skipped keys of the JWK Set just supplied, with the reasons.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // IssuerKey is used in Issuer.Keys.

@@ -49,6 +49,14 @@ func bindingsSection(v *request, application string, manage bool) (section, erro
 
 func issuersURL(string) string { return pageURL("issuers") }
 
+// savedIssuer shows the warnings about skipped keys, if any, before it returns to the list of issuers.
+func savedIssuer(warnings []string) (out outcome) {
+	if len(warnings) > 0 {
+		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: warnings}}}}
+	}
+	return out
+}
+
 var issuerKeyFields = []field{
 	{Name: "jwks", Label: "JWKS", Kind: textareaField, Help: "The issuer's public keys, as a JWK Set or SPIFFE bundle."},
 	{
@@ -79,11 +87,11 @@ var workloadOperations = []*operation{
 			}, issuerKeyFields...), nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
-			_, err := v.api.CreateIssuer(v.ctx, wire.CreateIssuerRequest{
+			issuer, err := v.api.CreateIssuer(v.ctx, wire.CreateIssuerRequest{
 				Name: f.text("name"), Issuer: f.text("issuer"), Audience: f.text("audience"), JWKS: f.text("jwks"),
 				Discovery: f.checked("discovery"),
 			})
-			return outcome{}, err
+			return savedIssuer(issuer.Warnings), err
 		},
 	},
 	{
@@ -92,10 +100,10 @@ var workloadOperations = []*operation{
 		command: "cryptoserve issuer set-keys {} --jwks FILE", notice: "The keys were replaced on all nodes.",
 		fields: func(*request, string) ([]field, error) { return append([]field{}, issuerKeyFields...), nil },
 		run: func(v *request, name string, f formValues) (outcome, error) {
-			_, err := v.api.SetIssuerKeys(v.ctx, name, wire.SetIssuerKeysRequest{
+			issuer, err := v.api.SetIssuerKeys(v.ctx, name, wire.SetIssuerKeysRequest{
 				JWKS: f.text("jwks"), Discovery: f.checked("discovery"),
 			})
-			return outcome{}, err
+			return savedIssuer(issuer.Warnings), err
 		},
 	},
 	{

@@ -68,6 +68,7 @@ var Kinds = []Kind{
 	{"key-store-unavailable", Ticket},
 	{"key-store-unstable", Ticket},
 	{"directory-unavailable", Ticket},
+	{"issuer-keys-unavailable", Ticket},
 	{"directory-misconfigured", Ticket},
 	{"directory-check-incomplete", Ticket},
 	{"settings-differ", Ticket},
@@ -94,6 +95,7 @@ var Kinds = []Kind{
 	{"one-owner", Notice},
 	{"one-operator", Notice},
 	// Other notices.
+	{"issuer-keys-revoked", Notice},
 	{"address-unreachable", Notice},
 	{"name-not-applied", Notice},
 	{"upgrade-not-finalised", Notice},

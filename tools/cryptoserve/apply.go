@@ -95,7 +95,14 @@ func (a *app) planManifest(cmd *cobra.Command, o *applyOptions) (*manifest.Plan,
 	if err != nil {
 		return nil, err
 	}
-	return manifest.NewPlan(cmd.Context(), c, file, o.reason)
+	plan, err := manifest.NewPlan(cmd.Context(), c, file, o.reason)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range plan.Warnings {
+		a.note("warning: %s", stripControlChars(warning))
+	}
+	return plan, nil
 }
 
 func (a *app) reportProblems(o *applyOptions, problems manifest.Problems) error {

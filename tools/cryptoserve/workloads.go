@@ -49,6 +49,12 @@ func issuerView(i wire.Issuer) table {
 	return table{{"name", i.Name}, {"issuer", i.Issuer}, {"audience", i.Audience}, {"keys", issuerKeysText(i)}}
 }
 
+// changedIssuerView prints the warnings about skipped keys and returns the issuer's view.
+func (a *app) changedIssuerView(i wire.Issuer) table {
+	a.warn(i.Warnings)
+	return issuerView(i)
+}
+
 // issuerKeysOption holds the flags that select the source of an issuer's keys.
 type issuerKeysOption struct {
 	file      string
@@ -105,7 +111,7 @@ issuer under workload_identity.discovery in each node's configuration file.`,
 				return err
 			}
 			req.Name, req.JWKS, req.Discovery = args[0], source.JWKS, source.Discovery
-			return callAndPrint(cmd.Context(), a, withArg((*client.Client).CreateIssuer, req), issuerView)
+			return callAndPrint(cmd.Context(), a, withArg((*client.Client).CreateIssuer, req), a.changedIssuerView)
 		},
 	}
 	cmd.Flags().StringVar(&req.Issuer, "issuer", "", "`URL` in the tokens' iss claim, or spiffe://TRUST-DOMAIN if "+
@@ -131,7 +137,7 @@ tokens that were signed with a removed key. Bindings are unchanged.`,
 			}
 			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Issuer, error) {
 				return c.SetIssuerKeys(ctx, args[0], source)
-			}, issuerView)
+			}, a.changedIssuerView)
 		},
 	}
 	keys.register(cmd)

@@ -101,6 +101,10 @@ func TestDiscoveryAndPasskeyRoles(t *testing.T) {
 	const static = issuer + "jwks: {keys: [{kty: OKP, crv: Ed25519, x: 11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo}]}}]"
 	n.apply(issuer + "discovery: true}]")
 	n.expectChanges(n.apply(static), "update issuer ci")
+	skipping := n.apply(strings.Replace(static, "keys: [", "keys: [{kid: next}, ", 1))
+	if w := skipping.Warnings; len(w) != 1 || !strings.HasPrefix(w[0], `issuer ci: skipped key 1 (kid "next")`) {
+		t.Errorf("warnings: %q", w)
+	}
 	n.apply(issuer + "discovery: true}]\nsettings: {passkey_roles: [backup]}")
 	if m := n.export(); !m.Issuers[0].Discovery || m.Issuers[0].JWKS != nil || encode(m.Settings.PasskeyRoles) != `["backup"]` {
 		t.Errorf("export:\n%s", m.YAML())

@@ -79,6 +79,8 @@ func (c *Change) Title() string {
 // Plan is the ordered list of changes that make a tenant match a manifest.
 type Plan struct {
 	Changes []*Change `json:"changes"`
+	// Warnings describes the parts of the manifest that are skipped.
+	Warnings []string `json:"warnings,omitempty"`
 
 	client *client.Client
 }
@@ -95,6 +97,7 @@ type planner struct {
 	declared map[[2]string]string
 	bindings []boundWorkload // the bindings that will exist after the run
 	changes  []*Change
+	warnings []string
 }
 
 // NewPlan validates a whole manifest and compares it with the tenant. It changes nothing. If the manifest is invalid,
@@ -110,7 +113,7 @@ func NewPlan(ctx context.Context, c *client.Client, f *File, reason string) (*Pl
 		return nil, err
 	}
 	slices.SortStableFunc(p.changes, func(a, b *Change) int { return cmp.Compare(a.phase, b.phase) })
-	return &Plan{Changes: p.changes, client: c}, nil
+	return &Plan{Warnings: p.warnings, Changes: p.changes, client: c}, nil
 }
 
 func newPlanner(ctx context.Context, c *client.Client, f *File) (*planner, error) {

@@ -61,21 +61,18 @@ func keySetOf(keys []wire.IssuerKey) (KeySet, error) {
 	return KeySet{"keys": sortedBy(list, encode)}, nil
 }
 
-// normalized returns the keys and members of the set that the server would store.
-func (s KeySet) normalized() (KeySet, error) {
-	parsed, err := auth.ParseKeySet([]byte(encode(s)))
+// normalized returns the keys and members of the set that the server would store, and a warning for each other key.
+func (s KeySet) normalized() (KeySet, []string, error) {
+	parsed, warnings, err := auth.ParseKeySet([]byte(encode(s)))
 	if err != nil {
-		return nil, err
-	}
-	if len(parsed) == 0 {
-		return nil, errors.New("must contain a signing key: RSA with 2048, 3072 or 4096 bits, P-256, P-384, P-521 or " +
-			"Ed25519")
+		return nil, nil, err
 	}
 	var keys []wire.IssuerKey
 	for _, k := range parsed {
 		keys = append(keys, wire.IssuerKey{ID: k.ID, Algorithm: k.Algorithm, PublicKey: k.PublicKey})
 	}
-	return keySetOf(keys)
+	set, err := keySetOf(keys)
+	return set, warnings, err
 }
 
 func (p *planner) planIssuer(path string, declared Issuer) {
@@ -86,7 +83,11 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 	switch { // declaring one source of keys replaces the other
 	case p.has(path + ".jwks"):
 		want.Discovery = declared.Discovery
-		want.JWKS, err = want.JWKS.normalized()
+		var skipped []string
+		want.JWKS, skipped, err = want.JWKS.normalized()
+		for _, warning := range skipped {
+			p.warnings = append(p.warnings, "issuer "+want.Name+": "+warning)
+		}
 		p.check(path+".jwks", err)
 	case want.Discovery:
 		want.JWKS = nil

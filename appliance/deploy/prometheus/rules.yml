@@ -430,6 +430,14 @@ groups:
           summary: "A node cannot use an LDAP directory"
           description: "Directory users cannot log in on this node, and lose their sessions after outage_grace. See the node's log."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedirectoryunavailable
+      - alert: CryptoServeIssuerKeysUnavailable
+        expr: cryptoserve_finding{code="issuer-keys-unavailable"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A node cannot fetch the keys of a workload issuer"
+          description: "The issuer's tokens are rejected once the node has no cached keys. See the node's log."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveissuerkeysunavailable
       - alert: CryptoServeDirectoryMisconfigured
         expr: cryptoserve_finding{code="directory-misconfigured"} == 1
         for: 5m

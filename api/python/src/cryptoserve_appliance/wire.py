@@ -1266,6 +1266,7 @@ class Issuer(TypedDict):
     created_at: str
     updated_by: str
     updated_at: str
+    warnings: NotRequired[list[str]]
 
 
 class IssuerKey(TypedDict):
