@@ -59,7 +59,8 @@ if pgrep cryptoserved || ls -d /run/cryptoserve-command-*; then exit 1; fi`)
 
 	// After a failback, the data directory is missing.
 	m.run("mv " + dataDir + " /root/previous")
-	m.requireFailure("cryptoserved join"+config+" csj1_invalid", "invitation")
+	m.write("root", "/root/join.yaml", "version: 1\ncluster: {listen: 127.0.0.1:8444}\nhsm: {softhsm_dir: "+dataDir+"/token}\n")
+	m.requireFailure("cryptoserved join --config /root/join.yaml csj1_invalid", "invitation code is mistyped")
 	m.run("test $(stat -c %U " + dataDir + ") = cryptoserve; rm -r " + dataDir + "; mv /root/previous " + dataDir)
 	m.run("systemctl start cryptoserve")
 	m.requireOutput(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
