@@ -115,10 +115,12 @@ func requestsCertificates(c *config.TLSConfig) bool {
 
 // prepareTLS prepares tls.allow_tls12 and tls.client_certificates.
 func (n *node) prepareTLS(next *Config) (commit, abort func(), err error) {
-	if c := &n.config().TLS; c.Allow12 == next.TLS.Allow12 && requestsCertificates(c) == requestsCertificates(&next.TLS) {
+	c := &n.config().TLS
+	if c.Allow12 == next.TLS.Allow12 && requestsCertificates(c) == requestsCertificates(&next.TLS) {
 		return nil, nil, nil
 	}
-	return n.onServer(func(s *api.Server) { s.SetTLS(n.tlsSettings(&next.TLS, n.pki.Server().GetCertificate)) }), nil, nil
+	settings := n.tlsSettings(&next.TLS, n.pki.Server().GetCertificate)
+	return n.onServer(func(s *api.Server) { s.SetTLS(settings) }), nil, nil
 }
 
 // prepareProxies prepares the proxies and proxy_protocol settings.

@@ -389,7 +389,8 @@ func liveTLS(l liveNode) {
 		certificates string
 	}{{true, "off"}, {true, "request"}, {false, "off"}} {
 		l.apply(func(c *Config) { c.TLS.Allow12, c.TLS.ClientCertificates = step.allow12, step.certificates })
-		if accepted, asked := probe(tls.VersionTLS12); accepted != step.allow12 || asked != (step.certificates == "request") {
+		accepted, asked := probe(tls.VersionTLS12)
+		if accepted != step.allow12 || asked != (step.certificates == "request") {
 			l.t.Errorf("%v: TLS 1.2 is accepted: %v, a certificate is requested: %v", step, accepted, asked)
 		}
 		if old, fresh := closes(), closes(); !old || fresh {

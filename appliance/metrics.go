@@ -45,8 +45,9 @@ func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 	settings := func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return api.TLSConfig(n.config().TLS.Allow12, false, n.pki.Server().GetCertificate), nil
 	}
+	scrape := func(w http.ResponseWriter, r *http.Request) { (*n.scrapes.Load()).ServeHTTP(w, r) }
 	s := &http.Server{
-		Handler:   http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*n.scrapes.Load()).ServeHTTP(w, r) }),
+		Handler:   http.HandlerFunc(scrape),
 		TLSConfig: api.TLSConfig(false, false, n.pki.Server().GetCertificate),
 		ErrorLog:  api.ServerLog(log), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
 		IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,

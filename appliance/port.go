@@ -127,7 +127,7 @@ func (n *node) portFindings() []finding.Finding {
 	}
 	return []finding.Finding{{
 		Code:     "configuration-not-taken",
-		Detail:   "The node could not listen on the new address in kmip.listen or metrics.listen, so that port is closed.",
+		Detail:   "The node cannot listen on the new address in kmip.listen or metrics.listen; that port is closed.",
 		NextStep: "See the node's log for the cause. Free the address and reload the node, or change the setting.",
 	}}
 }

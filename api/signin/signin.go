@@ -171,8 +171,8 @@ func newProvider(raw ProviderConfig, c *Config) (*provider, error) {
 	return p, nil
 }
 
-// Replace makes s share the used states of the SignIn that it replaces, so that no callback is accepted by both. Call it
-// before s is used.
+// Replace makes s share the used states of the SignIn that it replaces, so that no callback is accepted by both. Call
+// it before s is used.
 func (s *SignIn) Replace(previous *SignIn) { s.used = previous.used }
 
 // Providers returns the providers in configuration order.
