@@ -69,7 +69,7 @@ func TestSettingsApplyWithoutRestart(t *testing.T) {
 	for name, test := range map[string]func(liveNode){
 		"vault": liveVault, "kmip": liveKMIP, "single sign-on": liveSSO, "directory": liveDirectory, "sinks": liveSinks,
 		"backup": liveBackup, "discovery": liveDiscovery, "metrics": liveMetrics, "limits": liveLimits, "tls": liveTLS,
-		"all or nothing": liveAllOrNothing,
+		"all or nothing": liveAllOrNothing, "default certificate": liveDefaultCertificate,
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, before := l, *l.config()
