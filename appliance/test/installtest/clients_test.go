@@ -32,7 +32,7 @@ func (s *site) useClients() {
 	s.alice("cryptoserve decrypt --context user-pii --token-file app_shop_*.json rest.enc | grep 'for REST'")
 	s.alice(transit("decrypt", `{\"ciphertext\": \"$(cat vault.enc)\"}`) + " | grep VmF1bHQ=")
 	s.alice(kmipLocate(serviceName))
-	s.alice(`export CRYPTOSERVE_HOME=carol; echo directory-password |
+	s.alice(`export CRYPTOSERVE_HOME=$HOME/carol; echo directory-password |
 	cryptoserve login --user carol --password-stdin --server https://` + serviceName + `:8443 --ca ca.pem
 cryptoserve whoami | grep admin`)
 }
@@ -56,16 +56,17 @@ func (s *site) switchOverAndBack() {
 		for _, m := range to {
 			names = append(names, m.name)
 		}
-		s.desk.await(asUser("alice", s.line("runbooks/standby.md", "cluster switchover", "NODES", strings.Join(names, " "))+
-			" --server https://"+serviceName+":8443,https://"+standby.fqdn()+":8443,https://"+s.nodes[0].fqdn()+":8443"))
+		s.desk.await(asUser("alice", s.line("runbooks/standby.md", "cluster switchover", "NODES", strings.Join(names, " "))))
 		s.desk.resolve(serviceName, to[0])
 		s.useClients()
 	}
 	s.desk.resolve(standby.fqdn(), standby)
+	s.alice(s.block(setupPage, "login --user alice", "password-alice.txt", "password",
+		serviceName, s.nodes[0].fqdn()+":8443,https://"+standby.fqdn()))
 	switchOver(standby)
 	s.backUp()
 	switchOver(s.nodes...)
-	s.alice("cryptoserve cluster remove " + standby.name + " --yes")
+	s.alice("cryptoserve cluster remove " + standby.name + " --yes --reason drill")
 	standby.powerOff()
 	s.awaitHealthy()
 }

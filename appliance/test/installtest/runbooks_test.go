@@ -37,6 +37,7 @@ func TestRunbooks(t *testing.T) {
 
 	s.setUp()
 	s.enrollClients()
+	s.checkMonitoring()
 	if !testenv.Quick() {
 		s.switchOverAndBack()
 	}
@@ -46,8 +47,6 @@ func TestRunbooks(t *testing.T) {
 	s.reload() // before the first restart
 	s.installCorporateCertificate()
 	s.restoreInPlace()
-
-	s.checkMonitoring()
 
 	beforeRotation := s.backUp()
 	s.rotateMasterKey()

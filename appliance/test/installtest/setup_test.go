@@ -93,7 +93,7 @@ func (s *site) provideInfrastructure() {
 		}
 		m.mountShare()
 		if m == first {
-			m.run(install + "openssh-client; mkdir /media/usb; ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519")
+			m.run(install + "openssh-client; mkdir -p /media/usb /root/.ssh; ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519")
 		}
 	})
 	s.parallel(s.nodes, s.reachDirectory)
@@ -116,9 +116,9 @@ func (s *site) reachDirectory(m *host) {
 // rejectBadSetups runs init with mistakes in its file. Each error must name the mistake, and leave the host as it was.
 func (m *host) rejectBadSetups(initialize string) {
 	for edit, want := range map[string]string{
-		"s/preset: ldap/preset: ldab/": "cluster_settings.sign_in.providers",
-		"s,/mnt/backups,/mnt/typo,":    "/mnt/typo does not exist",
-		"s,/mnt/backups,/usr/share,":   "host.backup_dir",
+		"s,ldaps:,https:,":           "cluster_settings.sign_in.providers",
+		"s,/mnt/backups,/mnt/typo,":  "/mnt/typo does not exist",
+		"s,/mnt/backups,/usr/share,": "host.backup_dir",
 	} {
 		m.requireOutput("sed '"+edit+"' /root/cluster.yaml >/root/bad.yaml\nif "+
 			strings.Replace(initialize, "cluster.yaml", "bad.yaml", 1)+"then exit 1; fi; shred --remove /root/bad.yaml", want)
