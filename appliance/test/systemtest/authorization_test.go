@@ -85,6 +85,9 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 		if op.ID == "seal" || op.ID == "upgradeNode" || op.ID == "restartNode" { // these default to the node under test
 			body = []byte(`{"node":"` + missing["member"] + `"}`)
 		}
+		if op.ID == "adoptClusterSettings" { // a node's settings may need the owner role too
+			body = []byte(`{"node":"` + missing["member"] + `"}`)
+		}
 		if op.ID == "createImport" { // the default, host protection, generates an RSA key that PreloadRSAKeys cannot supply
 			body = []byte(`{"protection":"hsm"}`)
 		}
