@@ -47,7 +47,8 @@ func (s *Server) getClusterSettings(x *exchange) error {
 	for _, n := range status.Nodes {
 		node := wire.NodeSettings{ID: n.ID, Name: n.Name, Reachable: n.Reachable, Reported: n.Report != nil}
 		if r := n.Report; r != nil {
-			node.Revision, node.Overridden, node.Pending, node.Rejected = wireRevision(r.Revision), r.Overridden, r.Pending, r.Rejected
+			node.Revision = wireRevision(r.Revision)
+			node.Overridden, node.Pending, node.Rejected = r.Overridden, r.Pending, r.Rejected
 		}
 		out.Nodes = append(out.Nodes, node)
 	}

@@ -176,7 +176,8 @@ func (f *Fleet) checkSettingsForSwitchover(facts []NodeInfo, to []string) error 
 		switch {
 		case revision == 0 || !slices.Contains(to, n.ID):
 		case n.Report == nil || n.Report.Revision < revision:
-			problems = append(problems, fmt.Sprintf("node %s has not applied revision %d of the cluster settings", n.Name, revision))
+			problems = append(problems, fmt.Sprintf("node %s has not applied revision %d of the cluster settings",
+				n.Name, revision))
 		case len(n.Report.Rejected) > 0:
 			problems = append(problems, "node "+n.Name+" cannot use "+strings.Join(n.Report.Rejected, ", "))
 		}

@@ -253,7 +253,9 @@ func (f *Fleet) commitSettings(
 	return f.base.CommitRecorded(ctx, c, r, cmd)
 }
 
-func (f *Fleet) settingsCommand(ctx context.Context, p *settingsProposal, user *directory.User) (command.Command, error) {
+func (f *Fleet) settingsCommand(
+	ctx context.Context, p *settingsProposal, user *directory.User,
+) (command.Command, error) {
 	if p.request != nil {
 		return command.DecideClusterSettings{ID: p.request.ID, Approve: true, By: user.ID, At: f.now().UnixMilli()}, nil
 	}
@@ -276,7 +278,9 @@ var ownerSections = []string{"sign_in", "workload_identity", "audit"}
 
 // checkRoles requires for ownerSections that the requester can already assign every role.
 func (p *settingsProposal) checkRoles() error {
-	i := slices.IndexFunc(p.keys, func(key string) bool { return slices.Contains(ownerSections, clustersettings.Section(key)) })
+	i := slices.IndexFunc(p.keys, func(key string) bool {
+		return slices.Contains(ownerSections, clustersettings.Section(key))
+	})
 	if i < 0 || p.requester.Has(directory.Owner) {
 		return nil
 	}

@@ -33,7 +33,9 @@ type NodeCheck struct {
 }
 
 // checkOnMembers has all members validate the proposed settings concurrently. At least one must respond.
-func (f *Fleet) checkOnMembers(ctx context.Context, proposed clustersettings.Values, changed []string) ([]NodeCheck, error) {
+func (f *Fleet) checkOnMembers(
+	ctx context.Context, proposed clustersettings.Values, changed []string,
+) ([]NodeCheck, error) {
 	ctx, cancel := context.WithTimeout(ctx, settingsPeerTimeout)
 	defer cancel()
 	members := f.settingsMembers()
@@ -56,7 +58,8 @@ func (f *Fleet) checkOnMembers(ctx context.Context, proposed clustersettings.Val
 		}
 	}
 	if !slices.Contains(errs, nil) {
-		return nil, fault.Wrap(fault.Unavailable, opSettings, "no node validated the settings in time; retry", errors.Join(errs...))
+		return nil, fault.Wrap(fault.Unavailable, opSettings, "no node validated the settings in time; retry",
+			errors.Join(errs...))
 	}
 	return checks, nil
 }

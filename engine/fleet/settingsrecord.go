@@ -30,7 +30,9 @@ func settingsKey(ctx context.Context, hsm derive.HSM) (*seal.Key, error) {
 }
 
 // OpenSettings returns the values of a record with their secrets. A nil record has no values.
-func OpenSettings(ctx context.Context, hsm derive.HSM, record *directory.ClusterSettings) (clustersettings.Values, error) {
+func OpenSettings(
+	ctx context.Context, hsm derive.HSM, record *directory.ClusterSettings,
+) (clustersettings.Values, error) {
 	if record == nil {
 		return clustersettings.Values{}, nil
 	}
