@@ -73,7 +73,10 @@ func TestSampleSetsEveryField(t *testing.T) {
 	var walk func(path string, v reflect.Value)
 	walk = func(path string, v reflect.Value) {
 		set[path] = set[path] || !isEmpty(v)
-		switch v = indirect(v); v.Kind() {
+		for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
+			v = v.Elem()
+		}
+		switch v.Kind() {
 		case reflect.Struct:
 			for field, value := range v.Fields() {
 				name, _ := fieldName(field)

@@ -1,4 +1,4 @@
-// Package yamlfile reads YAML files that operators write, such as the node configuration and the setup file.
+// Package yamlfile reads and writes YAML files that operators edit, such as the node configuration and the setup file.
 //
 // It accepts the encodings and line endings that package userfile accepts. Unlike a general YAML decoder, it keeps the
 // literal text of a string value (0012 is not the number 10), reports all problems together, and gives the line and the

@@ -1,0 +1,34 @@
+package yamlfile
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestFormatRoundTrip(t *testing.T) {
+	const pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+	want := map[string]any{
+		"limits.bytes": json.Number("201326592"), "empty": []any{}, "none": nil, "flag": false,
+		"texts": []any{"", "0012", "4096", "true", "null", "*a", "a: b #c", " x ", "\x1b[31m\u00a0\"\\", "one\ntwo"},
+		"entries": []any{
+			map[string]any{"ca": pem + pem, "roles": map[string]any{"CN=A: #b,DC=c": []any{"admin"}, "<<x": "y"}},
+			map[string]any{"ca": pem + " indented"},
+		},
+		"mixed": []any{map[string]any{"a, b": "c"}, map[string]any{}, "d"},
+	}
+	text := Format(want)
+	doc, err := Parse([]byte(text))
+	var got map[string]any
+	if err == nil {
+		err = doc.Decode(&got)
+	}
+	gotJSON, gotErr := json.Marshal(got)
+	wantJSON, wantErr := json.Marshal(want)
+	if err != nil || gotErr != nil || wantErr != nil || string(gotJSON) != string(wantJSON) {
+		t.Errorf("read back %s (%v), want %s, from:\n%s", gotJSON, err, wantJSON, text)
+	}
+	if !strings.Contains(text, "  - ca: |\n      -----BEGIN") || strings.Contains(text, "\x1b") {
+		t.Errorf("want PEM as a block, and no control character:\n%s", text)
+	}
+}
