@@ -178,7 +178,7 @@ var layers = []layer{
 	{path: "appliance/console/openapi", alone: true},
 	{path: "appliance/console", only: []string{
 		"appliance/console/openapi", "api/client", "api/grantspec", "api/interview", "api/wire", "engine/access/impact", "engine/access/rbac", "engine/record/directory", "engine/record/classify",
-		"engine/sys/certfile",
+		"engine/fault", "engine/record/clustersettings", "engine/sys/certfile", "engine/sys/yamlfile",
 	}},
 	{path: "appliance/internal/tlscheck", alone: true},
 	{path: "appliance/internal/host", only: []string{

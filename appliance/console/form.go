@@ -64,6 +64,9 @@ type field struct {
 // Optional reports whether the field's label is marked "optional".
 func (f field) Optional() bool { return !f.Required && f.Kind != selectField && f.Kind != numberField }
 
+// Rows returns the height of a text area, which grows with its initial content.
+func (f field) Rows() int { return min(max(6, strings.Count(f.Value, "\n")+2), 30) }
+
 // choice is an option of a select field or checkbox group.
 type choice struct {
 	Value, Label string

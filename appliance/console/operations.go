@@ -56,18 +56,19 @@ type operation struct {
 	notice string
 }
 
-// outcome is the result of an operation. If it has no sections and no approval, the browser is redirected to the return
-// URL.
+// outcome is the result of an operation. If it has no sections, approval or preview, the browser is redirected to the
+// return URL.
 type outcome struct {
 	sections  []section      // displayed once, in the POST response
 	approval  *wire.Approval // set if the operation awaits approval
+	preview   *alert         // if set, shown above the form, which keeps its input
 	returnURL string         // overrides operation.returnURL
 }
 
 // allOperations lists all operations, and operationsByName indexes them.
 var (
 	allOperations = slices.Concat(contextOperations, versionOperations, keyOperations, policyOperations, applicationOperations, userOperations, accountOperations, passkeyOperations, approvalOperations,
-		tenantOperations, clusterOperations, backupOperations, settingsOperations, holdOperations, secretOperations, kmipClientOperations, kmipObjectOperations, workloadOperations, legacyKeyOperations, []*operation{deleteOrphanOperation, compareDigestsOperation, explainContextOperation, adoptKeyOperation})
+		tenantOperations, clusterOperations, clusterSettingsOperations, backupOperations, settingsOperations, holdOperations, secretOperations, kmipClientOperations, kmipObjectOperations, workloadOperations, legacyKeyOperations, []*operation{deleteOrphanOperation, compareDigestsOperation, explainContextOperation, adoptKeyOperation})
 	operationsByName = indexByName(allOperations)
 )
 
@@ -268,6 +269,8 @@ func runOperation(v *request) (*page, error) {
 		back = out.returnURL
 	}
 	switch {
+	case out.preview != nil:
+		return a.page(v, target, &submitted, out.preview)
 	case out.approval != nil:
 		p := pendingApprovalPage(out.approval)
 		p.Sections = append(out.sections, p.Sections...)

@@ -31,6 +31,7 @@ func views() []view {
 		{path: "{$}", group: "Overview", name: "Dashboard", permission: rbac.ReadOverview, show: overviewPage},
 		{path: "approvals", group: "Overview", name: "Approvals", permission: rbac.ListApprovals, show: approvalsPage},
 		{path: "nodes", group: "Cluster", name: "Nodes", permission: rbac.ReadCluster, show: nodesPage},
+		{path: "cluster-settings", group: "Cluster", name: "Cluster settings", permission: rbac.ReadClusterSettings, show: clusterSettingsPage},
 		{path: "backups", group: "Cluster", name: "Backups", permission: rbac.ListBackups, show: backupsPage},
 		{path: "certificates", group: "Cluster", name: "Certificates", permission: rbac.ReadCluster, show: certificatesPage},
 		{path: "tokens", group: "Cluster", name: "HSMs", permission: rbac.ReadCluster, show: hsmPage},

@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) clusterCommand() *cobra.Command {
-	return groupCommand("cluster", "Manage cluster membership, master keys and the CA", []*cobra.Command{
+	return groupCommand("cluster", "Manage cluster membership, settings, master keys and the CA", []*cobra.Command{
 		a.clusterStatusCommand(),
 		{
 			Use: "members", Short: "List current and removed nodes",
@@ -44,6 +44,7 @@ expiry.`,
 				})
 			},
 		},
+		a.clusterSettingsCommand(),
 		a.clusterInviteCommand(),
 		configureList(a, &cobra.Command{
 			Use: "invitations", Short: "List open join invitations", Long: `List the join invitations that are still valid. Their codes are not shown.`,

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"path/filepath"
+	"strings"
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
@@ -72,4 +74,66 @@ func readSettingContent(path string, kind clustersettings.Content) (string, erro
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	defer clear(der)
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), err
+}
+
+// readSettingsFile reads cluster settings from a YAML file, or from standard input for "-".
+func (a *app) readSettingsFile(ctx context.Context, name string) (clustersettings.Values, *yamlfile.Document, error) {
+	text, err := a.read(ctx, name, settingsFileBytes)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer clear(text)
+	var document map[string]any
+	doc, err := yamlfile.Parse(text)
+	if err == nil {
+		err = doc.Decode(&document)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	values, err := readClusterSettings(document, filepath.Dir(name))
+	if at, ok := errors.AsType[*yamlfile.Error](err); ok {
+		at.Line = doc.Line(at.Key)
+	}
+	return values, doc, err
+}
+
+// parseAssignments reads cluster settings from KEY=VALUE arguments. Its errors quote no value.
+func parseAssignments(args []string) (clustersettings.Values, error) {
+	document := map[string]any{}
+	for i, arg := range args {
+		key, text, ok := strings.Cut(arg, "=")
+		if !ok || key == "" {
+			return nil, fmt.Errorf("argument %d must have the form KEY=VALUE", i+1)
+		}
+		if _, repeated := document[key]; repeated {
+			return nil, fmt.Errorf("%s is set twice; remove one", key)
+		}
+		value, err := parseSettingValue(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+		document[key] = value
+	}
+	given := clustersettings.Values(document)
+	if secrets := given.Diff(given.Public()); len(secrets) > 0 {
+		return nil, fmt.Errorf("%s is a secret, and other users can see a command line; put it in a file, and name "+
+			"that in %[1]s_file", secrets[0].Field)
+	}
+	return readClusterSettings(document, ".")
+}
+
+// parseSettingValue returns the YAML value in text, or nil if there is none.
+func parseSettingValue(text string) (value any, err error) {
+	if _, err := netip.ParseAddrPort(text); err == nil {
+		return text, nil // in YAML, [::]:5696 would start a list
+	}
+	doc, err := yamlfile.Parse([]byte(text))
+	if err == nil {
+		err = doc.Decode(&value)
+	}
+	if err != nil && !errors.Is(err, yamlfile.ErrEmpty) {
+		return nil, err
+	}
+	return value, nil
 }

@@ -145,6 +145,26 @@ func (v Values) Nested() map[string]any {
 	return document
 }
 
+// Brief returns a setting in one short line, in which a list of entries appears as their names. It returns "" if the
+// setting is unset.
+func (v Values) Brief(key string) string {
+	value, set := v[key]
+	if text, _ := value.(string); text != "" || !set {
+		return text
+	}
+	var names []string
+	list, _ := value.([]any)
+	for i, item := range list {
+		if entry, ok := item.(map[string]any); ok {
+			names = append(names, entryName(entry, i))
+		}
+	}
+	if len(names) > 0 {
+		return strings.Join(names, ", ")
+	}
+	return string(encode(value))
+}
+
 // Change returns v with the given keys set and removed. Both v and the result contain their secrets. A secret that set
 // gives as Redacted keeps its value, provided that it still goes to the same server.
 func (v Values) Change(set Values, unset []string) (Values, error) {

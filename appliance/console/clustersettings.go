@@ -1,0 +1,267 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/sys/yamlfile"
+)
+
+func clusterSettingsURL(string) string { return pageURL("cluster-settings") }
+
+func clusterSettingsPage(v *request) (*page, error) {
+	s, err := v.api.ClusterSettings(v.ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &page{
+		Title: "Cluster settings", Lead: "All nodes share these settings, unless a node's configuration file sets the same key.",
+		Buttons: v.buttons("", "change-cluster-settings"),
+	}
+	if alerts := settingsAlerts(&s); len(alerts) > 0 {
+		p.Sections = append(p.Sections, section{Alerts: alerts})
+	}
+	if r := s.Request; r != nil {
+		p.Sections = append(p.Sections, section{
+			Title: "Change awaiting approval",
+			Facts: []fact{
+				{"Requester", text(r.RequestedBy)}, {"Expires", timeCell(r.ExpiresAt)}, {"Approvers", listCell(r.Approvers, "none")},
+			},
+			Table:   settingChangesTable(r.Changes),
+			Buttons: v.buttons(r.ID, "approve-cluster-settings", "reject-cluster-settings"),
+		})
+	}
+	values := &table{Columns: []string{"Setting", "Value"}}
+	for _, k := range s.Keys {
+		value := text("not set")
+		if brief := clustersettings.Values(s.Values).Brief(k.Name); brief != "" {
+			value = mono(brief)
+		}
+		values.Rows = append(values.Rows, []cell{{Text: k.Name, Mono: true, Note: k.Summary}, value})
+	}
+	p.Sections = append(p.Sections, section{Title: "Nodes", Table: nodeSettingsTable(v, s.Nodes)}, section{
+		Title: "Settings", Table: values,
+		Facts: []fact{
+			{"Revision", countCell(s.Revision)}, {"Changed", timeCell(s.ChangedAt)}, {"Changed by", text(cmp.Or(s.ChangedBy, "–"))},
+		},
+	})
+	if len(s.Values) > 0 {
+		p.Sections = append(p.Sections, section{Code: &code{Label: "All values", Text: settingsYAML(&s), File: "settings.yaml"}})
+	}
+	return p, nil
+}
+
+func settingsYAML(s *wire.ClusterSettings) string {
+	return yamlfile.Format(clustersettings.Values(s.Values).Nested())
+}
+
+// settingsAlerts reports rejected settings, differences between nodes and pending restarts.
+func settingsAlerts(s *wire.ClusterSettings) (alerts []alert) {
+	rejected := alert{Level: "warn", Next: "Correct the setting, or override it in the node's configuration file."}
+	differ := alert{Level: "warn", Next: "Remove the key from the nodes' configuration files, after adopting it if necessary."}
+	restart := alert{Level: "notice", Next: "Run 'cryptoserve cluster restart'."}
+	for _, n := range s.Nodes {
+		for _, cause := range n.Rejected {
+			rejected.Lines = append(rejected.Lines, sentence("node "+n.Name+" cannot use "+cause))
+		}
+		if len(n.Pending) > 0 {
+			restart.Lines = append(restart.Lines, "Node "+n.Name+" needs a restart for "+strings.Join(n.Pending, ", ")+".")
+		}
+	}
+	for _, d := range s.Differences {
+		difference := clustersettings.Difference{Key: d.Key, Values: map[string]string{}}
+		for _, n := range d.Nodes {
+			difference.Values[n.Node] = n.Value
+		}
+		differ.Lines = append(differ.Lines, "The nodes differ in "+difference.String()+".")
+	}
+	for _, a := range []alert{rejected, differ, restart} {
+		if len(a.Lines) > 0 {
+			alerts = append(alerts, a)
+		}
+	}
+	return alerts
+}
+
+func nodeSettingsTable(v *request, nodes []wire.NodeSettings) *table {
+	t := &table{Columns: []string{"Node", "Revision", "Overridden by its file", ""}}
+	for _, n := range nodes {
+		row := []cell{text(n.Name), stateCell("unreachable"), text("unknown"), {}}
+		if n.Reported {
+			row[1], row[2] = countCell(n.Revision), listCell(n.Overridden, "none")
+			row[3].Buttons = v.buttons(n.ID, "adopt-cluster-settings")
+		} else if n.Reachable {
+			row[1] = text("older version")
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t
+}
+
+func settingChangesTable(changes []wire.SettingChange) *table {
+	t := &table{Columns: []string{"Setting", "Before", "After"}, Empty: "No setting differs."}
+	for _, c := range changes {
+		t.Rows = append(t.Rows, []cell{mono(c.Field), mono(cmp.Or(c.Before, "–")), mono(cmp.Or(c.After, "–"))})
+	}
+	return t
+}
+
+func settingChangeLines(changes []wire.SettingChange) (lines []string) {
+	for _, c := range changes {
+		lines = append(lines, c.Field+": "+cmp.Or(c.Before, "not set")+" → "+cmp.Or(c.After, "not set"))
+	}
+	return lines
+}
+
+// Names of the form fields.
+const (
+	settingsField = "settings"
+	previewField  = "preview"
+	warningsField = "accept-warnings"
+)
+
+func settingsOptionFields(*request, string) ([]field, error) {
+	return []field{
+		{Name: previewField, Label: "Only validate and preview the change", Kind: checkboxField},
+		{Name: warningsField, Label: "Proceed despite warnings", Kind: checkboxField},
+	}, nil
+}
+
+var clusterSettingsOperations = []*operation{
+	{
+		name: "change-cluster-settings", permission: rbac.ChangeClusterSettings, label: "Edit", button: "Save",
+		title: "Edit the cluster settings", command: "cryptoserve cluster settings apply --file FILE",
+		returnURL: clusterSettingsURL, notice: "Cluster settings", run: changeClusterSettings,
+		fields: func(v *request, target string) ([]field, error) {
+			s, err := v.api.ClusterSettings(v.ctx)
+			if err != nil {
+				return nil, err
+			}
+			options, err := settingsOptionFields(v, target)
+			return append([]field{{
+				Name: settingsField, Label: "Settings", Kind: textareaField, Value: settingsYAML(&s),
+				Help: "YAML with the keys of the configuration file, such as “vault.enabled: true”. Delete a key to " +
+					"unset it. Give a file's content instead of its path, such as ca instead of ca_file. REDACTED " +
+					"keeps a stored secret.",
+			}}, options...), err
+		},
+	},
+	{
+		name: "adopt-cluster-settings", permission: rbac.AdoptClusterSettings, label: "Adopt its settings",
+		button: "Adopt settings", title: "Adopt the settings of {}", targetName: settingsNodeName,
+		command: "cryptoserve cluster settings adopt {}", returnURL: clusterSettingsURL, notice: "Cluster settings",
+		plan: func(*request, string) ([]string, error) {
+			return []string{
+				"The settings in this node's configuration become the cluster's, with the secrets and certificates " +
+					"that they refer to. Other cluster settings keep their values.",
+				"A node's file still wins afterward. Remove the adopted keys from each node's file, and reload the node.",
+			}, nil
+		},
+		fields: settingsOptionFields,
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			return settingsOutcome(v.api.AdoptClusterSettings(v.ctx, wire.AdoptClusterSettingsRequest{
+				Node: id, DryRun: f.checked(previewField), Confirm: f.checked(warningsField),
+			}))
+		},
+	},
+	{
+		name: "approve-cluster-settings", permission: rbac.ApproveClusterSettings, label: "Approve",
+		title: "Approve the change of the cluster settings", command: "cryptoserve cluster settings approve {}",
+		returnURL: clusterSettingsURL, notice: "Cluster settings", plan: pendingSettingsLines, fields: settingsOptionFields,
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			return settingsOutcome(v.api.ApproveClusterSettings(v.ctx, wire.ApproveClusterSettingsRequest{
+				Request: id, DryRun: f.checked(previewField), Confirm: f.checked(warningsField),
+			}))
+		},
+	},
+	{
+		name: "reject-cluster-settings", permission: rbac.RejectClusterSettings, label: "Reject",
+		title: "Reject the change of the cluster settings", command: "cryptoserve cluster settings reject {}",
+		returnURL: clusterSettingsURL, notice: "The request was rejected. No changes were made.", plan: pendingSettingsLines,
+		run: func(v *request, id string, _ formValues) (outcome, error) {
+			return outcome{}, v.api.RejectClusterSettings(v.ctx, wire.RejectClusterSettingsRequest{Request: id})
+		},
+	},
+}
+
+// settingsNodeName is like nodeName, but also finds a standalone node, which has no member record.
+func settingsNodeName(v *request, id string) (string, error) {
+	s, err := v.api.ClusterSettings(v.ctx)
+	for _, n := range s.Nodes {
+		if n.ID == id {
+			return n.Name, nil
+		}
+	}
+	return "", cmp.Or(err, error(errNotFound))
+}
+
+func pendingSettingsLines(v *request, id string) ([]string, error) {
+	s, err := v.api.ClusterSettings(v.ctx)
+	if err != nil || s.Request == nil || s.Request.ID != id {
+		return nil, cmp.Or(err, error(errNotFound))
+	}
+	return append([]string{"Requested by " + s.Request.RequestedBy + ":"}, settingChangeLines(s.Request.Changes)...), nil
+}
+
+// changeClusterSettings replaces the cluster settings with those in the form.
+func changeClusterSettings(v *request, _ string, f formValues) (outcome, error) {
+	values, err := parseSettings(f.Get(settingsField))
+	if err != nil {
+		return outcome{}, &fieldError{settingsField, "are invalid: " + err.Error()}
+	}
+	s, err := v.api.ClusterSettings(v.ctx)
+	if err != nil {
+		return outcome{}, err
+	}
+	change := wire.ChangeClusterSettingsRequest{
+		Set: values, Revision: &s.Revision, DryRun: f.checked(previewField), Confirm: f.checked(warningsField),
+	}
+	for key := range s.Values {
+		if _, kept := values[key]; !kept {
+			change.Unset = append(change.Unset, key)
+		}
+	}
+	if len(change.Set)+len(change.Unset) == 0 {
+		return outcome{}, &fieldError{settingsField, "are empty; enter at least one"}
+	}
+	return settingsOutcome(v.api.ChangeClusterSettings(v.ctx, change))
+}
+
+// parseSettings reads a YAML document, which may be empty.
+func parseSettings(source string) (clustersettings.Values, error) {
+	var document map[string]any
+	doc, err := yamlfile.Parse([]byte(source))
+	if err == nil {
+		err = doc.Decode(&document)
+	}
+	if err != nil && !errors.Is(err, yamlfile.ErrEmpty) {
+		return nil, err
+	}
+	values, err := clustersettings.Parse(document)
+	if bad, ok := errors.AsType[*fault.Error](err); ok && len(bad.Fields) > 0 {
+		err = doc.Errorf(bad.Fields[0].Name, "%s", bad.Fields[0].Detail)
+	}
+	return values, err
+}
+
+// settingsOutcome shows the response to a change. A preview keeps the form open.
+func settingsOutcome(c wire.ClusterSettingsChange, err error) (outcome, error) {
+	result := alert{Level: "good", Lines: []string{sentence(c.Summary())}}
+	if c.Outcome == "pending" {
+		result.Level, result.Next = "notice", "Ask one of these operators to approve it: "+strings.Join(c.Approvers, ", ")+"."
+	}
+	result.Lines = append(result.Lines, c.Warnings...)
+	for _, note := range c.Notes() {
+		result.Lines = append(result.Lines, sentence(note))
+	}
+	if c.Outcome == "planned" {
+		result.Level, result.Lines = "notice", append(result.Lines, settingChangeLines(c.Changes)...)
+		return outcome{preview: &result}, err
+	}
+	return outcome{sections: []section{{Alerts: []alert{result}, Table: settingChangesTable(c.Changes)}}}, err
+}
