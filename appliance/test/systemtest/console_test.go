@@ -284,6 +284,34 @@ func TestConsoleActs(t *testing.T) {
 	if _, rejection := b.submit("/console/do/revoke-opaque-token/" + appID + "/" + tokenID); rejection != "" {
 		t.Errorf("revoke token %q: %s", tokenID, rejection)
 	}
+
+	b.editClusterSettings(d.as("owner.token"))
+}
+
+// editClusterSettings previews, saves and removes a setting, and previews the adoption of the node's own settings.
+func (b *browser) editClusterSettings(owner *caller) {
+	const edit = "/console/do/change-cluster-settings/"
+	current := func() wire.ClusterSettings {
+		return requestOK[wire.ClusterSettings](owner, http.MethodGet, "/api/v1/cluster/settings", nil)
+	}
+	for _, c := range []struct {
+		settings, preview, says string
+		stored                  bool
+	}{
+		{"limits:\r\n  stream: 300", "", "line 2: limits.stream: is not a cluster setting", false},
+		{"limits.streams: 300", "yes", "limits.streams: not set → 300", false},
+		{"limits.streams: 300", "", "Applied as revision", true},
+		{"", "", "Applied as revision", false},
+	} {
+		text, _ := b.submit(edit, "settings", c.settings, "preview", c.preview)
+		if _, stored := current().Values["limits.streams"]; !strings.Contains(text, c.says) || stored != c.stored {
+			b.t.Errorf("%q: stored = %t, want %t and %q: %s", c.settings, stored, c.stored, c.says, text)
+		}
+	}
+	text, _ := b.submit("/console/do/adopt-cluster-settings/"+current().Nodes[0].ID, "preview", "yes")
+	if !strings.Contains(text, "The change is valid") && !strings.Contains(text, "Nothing to change") {
+		b.t.Errorf("adopt: %s", text)
+	}
 }
 
 // TestConsoleSignIn checks login and logout, and that a crafted URL cannot redirect the user to another site.
