@@ -209,7 +209,7 @@ func (s *Server) createInvitation(x *exchange, in *wire.CreateInvitationRequest)
 		return err
 	}
 	x.setCreated(invitationsPath + "/" + i.ID)
-	return x.respond(wire.InvitationResponse{Invitation: wireInvitation(i), Code: code})
+	return x.respond(wire.InvitationResponse{Invitation: wireInvitation(i), Code: code, Server: s.serviceURL()})
 }
 
 func (s *Server) deleteInvitation(x *exchange) error {

@@ -35,14 +35,6 @@ func wireClientKeys(a *directory.Application) (list []wire.ClientKey) {
 	return list
 }
 
-// serverURLs returns the base URLs of the cluster's nodes, or nil for a single node.
-func (s *Server) serverURLs() (urls []string) {
-	for _, address := range s.config.Engine.APIAddresses() {
-		urls = append(urls, "https://"+address)
-	}
-	return urls
-}
-
 func (s *Server) addClientKey(x *exchange, in *wire.AddClientKeyRequest) error {
 	key, err := parseClientKey(&in.ClientKey)
 	if err != nil {

@@ -199,7 +199,9 @@ func (x *exchange) run() (err error) {
 func (x *exchange) admit() error {
 	switch {
 	case x.route.access != accessPublic:
-		return x.server.admit(x.r.Context(), &x.call, x.route.action, x)
+		err := x.server.admit(x.r.Context(), &x.call, x.route.action, x)
+		x.discoverAfterAdmission(err)
+		return err
 	case !x.route.audited(): // health probes must work under load, and on a node that is not serving
 		return nil
 	}

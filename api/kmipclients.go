@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"cryptoserve/api/internal/codec"
@@ -111,8 +112,8 @@ func (s *Server) wireEnrollment(x *exchange, client *iam.KMIPClient) wire.KMIPEn
 	}
 }
 
-// kmipServers returns the KMIP address of each node, or nothing if KMIP is disabled on this node. Nodes do not share
-// their configuration, so all are assumed to use this node's port.
+// kmipServers returns the KMIP addresses of the service name and of each node, or nothing if KMIP is disabled on this
+// node. All are assumed to use this node's port.
 func (s *Server) kmipServers(r *http.Request) []string {
 	servers := []string{}
 	if s.config.KMIPAddress == nil {
@@ -122,17 +123,20 @@ func (s *Server) kmipServers(r *http.Request) []string {
 	if err != nil {
 		return servers
 	}
-	for _, address := range s.config.Engine.APIAddresses() {
+	addresses := s.config.Engine.APIAddresses()
+	if len(addresses) == 0 {
+		if addresses = []string{s.publicHost(r)}; host != "" && !net.ParseIP(host).IsUnspecified() {
+			addresses[0] = net.JoinHostPort(host, port)
+		}
+	}
+	if service := s.serviceURL(); service != "" {
+		addresses = slices.Insert(addresses, 0, strings.TrimPrefix(service, "https://"))
+	}
+	for _, address := range addresses {
 		server := net.JoinHostPort((&url.URL{Host: address}).Hostname(), port)
 		if !slices.Contains(servers, server) {
 			servers = append(servers, server)
 		}
 	}
-	if len(servers) > 0 {
-		return servers
-	}
-	if host == "" || net.ParseIP(host).IsUnspecified() {
-		host = (&url.URL{Host: s.publicHost(r)}).Hostname()
-	}
-	return append(servers, net.JoinHostPort(host, port))
+	return servers
 }

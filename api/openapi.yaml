@@ -34,6 +34,9 @@ info:
     cluster, the `Fence-Microseconds` header reports how long that took. A node that has lost quorum rejects requests
     with `stale-replica`. Use `planAct` to preview a destructive operation.
 
+    If an authenticated request or a login has the header `Cluster-Discovery`, the response lists the base URLs of the
+    service name, the nodes and the standbys in `Cluster-Servers`, and that of the service name in `Cluster-Service`.
+
     Requests can be sent to any node, and a write acknowledged by one node is visible on all others. Lists, writes and
     rejected requests wait a few milliseconds for the latest cluster state; successful encryptions and decryptions do
     not.
@@ -11294,8 +11297,8 @@ components:
           type: array
           items: { type: string }
           description: >-
-            The host and KMIP port of each node, assuming that all nodes use the port of the responding node. Empty if
-            KMIP is disabled on that node.
+            The host and KMIP port of the service name, if any, and of each node, assuming that all use the port of the
+            responding node. Empty if KMIP is disabled on that node.
         approval: { $ref: "#/components/schemas/Approval" }
     RotateTokensRequest:
       type: object
@@ -11420,7 +11423,7 @@ components:
         client_key_id: { $ref: "#/components/schemas/RegisteredClientKeyID" }
         servers:
           type: array
-          description: Base URLs of the cluster's nodes, if it has several.
+          description: Base URLs of the service name, if any, and of the cluster's nodes and standbys, if it has several.
           items: { type: string }
     TokensResponse:
       type: object
@@ -11484,7 +11487,7 @@ components:
         message: { type: string }
         servers:
           type: array
-          description: Base URLs of the cluster's nodes, if it has several.
+          description: Base URLs of the service name, if any, and of the cluster's nodes and standbys, if it has several.
           items: { type: string }
         tenant_id: { type: string, description: The tid claim of the application's access tokens. }
         client_key_id: { $ref: "#/components/schemas/RegisteredClientKeyID" }
@@ -11787,6 +11790,7 @@ components:
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time }
         code: { type: string, pattern: ^cs_invite_ }
+        server: { type: string, description: The base URL of the cluster's service name. Absent if it has none. }
     InvitationsResponse:
       type: object
       additionalProperties: false

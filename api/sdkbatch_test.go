@@ -2,9 +2,11 @@ package api_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
@@ -16,8 +18,12 @@ import (
 // openSDK returns the Go SDK, authenticated as the fixture's application.
 func (f *fixture) openSDK() *sdk.App {
 	f.tb.Helper()
+	transport := f.transport(f.tb, false)
+	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return f.connect(ctx, network, f.address) // the SDK learns the addresses of members that do not exist
+	}
 	app, err := sdk.Open(f.tb.Context(), sdk.Config{Client: client.Config{
-		Server: f.url, Token: client.StaticToken(f.token), Transport: f.transport(f.tb, false),
+		Server: f.url, Token: client.StaticToken(f.token), Transport: transport,
 	}})
 	f.Check(err)
 	return app

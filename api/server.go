@@ -146,6 +146,8 @@ type Config struct {
 	ProxyProtocol *ProxyProtocol
 	// BaseURL is the node's external URL, without a trailing slash. If empty, each request's host is used.
 	BaseURL string
+	// ServiceURL returns the base URL of the cluster's service name, or "" if it has none. It may be nil.
+	ServiceURL func() string
 	// Pages builds the web console, which is served under PagesPath and at the device login URL. It receives the API
 	// handler for in-process calls. If nil, there is no console.
 	Pages func(api http.Handler) (http.Handler, error)

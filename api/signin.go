@@ -71,6 +71,7 @@ func signInRoutes(l Limits) []route {
 
 // respondSession responds with the token of a new session.
 func (x *exchange) respondSession(token string, info iam.SessionInfo) error {
+	x.setDiscoveryHeaders()
 	return x.respond(wire.SessionResponse{
 		Token: token, ExpiresAt: formatUnixMilli(info.Record.ExpiresAt), User: wireUser(info.User),
 		PasskeyNeeded: string(info.Needs),

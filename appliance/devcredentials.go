@@ -22,10 +22,7 @@ func (n *node) devCredentials(
 ) ([]byte, error) {
 	file := credentials.App{
 		AppID: app.ID, AppName: app.Name, Environment: app.Environment, Server: "https://" + address,
-		CA: string(n.pki.Server().CAPEM()),
-	}
-	for _, node := range n.engine.APIAddresses() {
-		file.Servers = append(file.Servers, "https://"+node)
+		CA: string(n.pki.Server().CAPEM()), Servers: n.engine.ServerURLs(n.config().ServiceURL()),
 	}
 	var keyID string
 	switch key, err := n.devClientKey(ctx, call, app); {

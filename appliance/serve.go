@@ -231,8 +231,8 @@ func (n *node) newAPIServer() (*api.Server, error) {
 		Stopped: n.stopped, Log: n.log.With("part", "api"),
 		TLS: tlsConfig, ProxyProtocol: proxyProtocol,
 		SignIn: signIn.SignIn, Rules: signIn.Rules, BaseURL: signIn.BaseURL, Passkeys: signIn.Passkeys,
-		SpoolDir: n.cfg.Dir().Path("spool"),
-		Vault:    vaultConfig(c), KMIPAddress: n.kmipAddress, Limits: apiLimits(&c.Limits),
+		SpoolDir: n.cfg.Dir().Path("spool"), ServiceURL: func() string { return n.config().ServiceURL() },
+		Vault: vaultConfig(c), KMIPAddress: n.kmipAddress, Limits: apiLimits(&c.Limits),
 	}
 	if n.cfg.Audit.Public {
 		cfg.LogFiles = n.signer.File

@@ -183,4 +183,8 @@ func TestRegisterReturnsNodeAddresses(t *testing.T) {
 	if got := register(); !slices.Equal(got, []string{"node-1.example.com:8443", "192.0.2.2:8443"}) {
 		t.Errorf("%v", got)
 	}
+	want := []string{"https://keys:8443", "https://node-1.example.com:8443", "https://192.0.2.2:8443"}
+	if got := c.engine.ServerURLs(want[0]); !slices.Equal(got, want) {
+		t.Errorf("with a service name: %v", got)
+	}
 }

@@ -27,7 +27,8 @@ const (
 // Retry configures retries with exponential backoff. The delay after attempt n is a random 50% to 100% of MinWait *
 // 2^(n-1), capped at MaxWait. A longer Retry-After from the server takes precedence.
 type Retry struct {
-	// Attempts is the maximum number of attempts per call. The default is 4; 1 disables retries.
+	// Attempts is the maximum number of attempts per call. 1 disables retries. The default is 4, plus
+	// the attempts that it takes to find a serving node among more than three addresses.
 	Attempts int
 	// MinWait is the base delay after the first attempt. The default is 100 ms.
 	MinWait time.Duration
@@ -144,7 +145,7 @@ func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
 			return none, fmt.Errorf("client: encode request: %w", err)
 		}
 	}
-	renewed := false
+	renewed, extra := false, 0
 	for attempts := 1; ; attempts++ {
 		node, err := c.attempt(ctx, op, body, &answer, attempts >= c.retry.Attempts)
 		if err == nil {
@@ -157,10 +158,21 @@ func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
 			renewed = true
 			continue
 		}
-		if err := c.waitForRetry(ctx, err, attempts, op.repeatable, c.failOver(node, err)); err != nil {
+		canFailOver := c.failOver(ctx, node, err)
+		if canFailOver && c.hasExtraAttempt(extra) {
+			attempts, extra = attempts-1, extra+1
+		}
+		if err := c.waitForRetry(ctx, err, attempts, op.repeatable, canFailOver); err != nil {
 			return none, err
 		}
 	}
+}
+
+// hasExtraAttempt reports whether a call that has used the given number of extra attempts may fail over without
+// counting the failed attempt. After a switchover, a call may have to try every address of the former site.
+func (c *Client) hasExtraAttempt(used int) bool {
+	const covered = 3 // by the default of Retry.Attempts
+	return c.extraAttempts && int64(used) < c.nodes.size.Load()-covered
 }
 
 // invalidateToken tells the TokenSource that the server rejected its token, and reports whether a new token may be
@@ -221,7 +233,7 @@ func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
 }
 
 // attempt sends the request once and decodes the response into out. It returns the node that it chose, which is nil if
-// there is only one server or the attempt failed earlier. The last attempt of a call is never abandoned.
+// the attempt failed earlier. The last attempt of a call is never abandoned.
 func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any, last bool) (*clusterNode, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -231,7 +243,7 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 		return nil, err
 	}
 	on, node := c.pickNode(ctx)
-	if node != nil && op.blocksCalls && !last && c.nodes.shouldLeave(ctx, c, node) {
+	if node != nil && op.blocksCalls && !last && c.nodes.several() && c.nodes.shouldLeave(ctx, c, node) {
 		return node, &ConnectError{Server: node.server, Err: errUnresponsive}
 	}
 	watch := &nodeWatch{client: c, node: node, last: last, abandonSent: op.repeatable || op.blocksCalls}
@@ -253,7 +265,7 @@ func (c *Client) send(ctx context.Context, op operation, token string, body []by
 	if op.body != nil {
 		req.Header.Set("Content-Type", jsonType)
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.do(req)
 	if err != nil {
 		return &ConnectError{Server: c.server, Sent: sent.Load(), Err: c.withCASource(withoutURL(err))}
 	}

@@ -23,6 +23,17 @@ type Config struct {
 	// Server is the base URL, "https://host" or "https://host:port". For a cluster, list the nodes separated by commas.
 	// The client uses the ready node with the lowest latency and fails over to the others.
 	Server string
+	// Discover makes the client learn the addresses of the cluster's service name, nodes and standbys from the responses
+	// to its calls. It uses a learned address only while no server in Server is up, and only after the address has
+	// passed a readiness probe with the same trusted CAs. Discover is implied if Server lists several URLs. Leave it
+	// false to address one particular node.
+	Discover bool
+	// Learned holds the base URLs that an earlier client learned; see OnDiscovery. They are used like learned addresses
+	// until the cluster reports its current ones. Setting Learned implies Discover.
+	Learned []string
+	// OnDiscovery, if set, receives the addresses that the cluster reports, even if Discover is false. It runs during a
+	// call, about once per second at most, and possibly concurrently.
+	OnDiscovery func(Addresses)
 	// CA holds the PEM certificates of the trusted CAs. If it is nil, Roots is used.
 	CA []byte
 	// CASource describes the origin of the CA field's certificates, such as a file name. It is optional and appears in
@@ -49,8 +60,10 @@ type Config struct {
 // Client calls the API of one server or cluster over pooled HTTP/1.1 connections with TLS 1.2 or later. It is safe for
 // concurrent use.
 type Client struct {
-	server           string    // scheme and host, no trailing slash
-	nodes            *nodePool // nil when there is only one server
+	server           string // scheme and host, no trailing slash
+	nodes            *nodePool
+	discovery        *discovery // nil if the client does not ask for the cluster's addresses
+	extraAttempts    bool       // Retry.Attempts is the default; see hasExtraAttempt
 	http             *http.Client
 	token            TokenSource
 	retry            Retry
@@ -63,7 +76,7 @@ type Client struct {
 
 // New validates the configuration and returns a Client. It does not connect.
 func New(cfg Config) (*Client, error) {
-	server, several, err := newNodePool(cfg.Server)
+	server, nodes, err := newNodePool(cfg.Server)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +93,8 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{
 		server:           server,
-		nodes:            several,
+		nodes:            nodes,
+		extraAttempts:    cfg.Retry.Attempts == 0,
 		token:            cfg.Token,
 		retry:            retry,
 		timeout:          orDefault(cfg.Timeout, defaultTimeout),
@@ -88,6 +102,9 @@ func New(cfg Config) (*Client, error) {
 		userAgent:        orDefault(cfg.UserAgent, "cryptoserve-go"),
 		caSource:         cfg.CASource,
 		now:              time.Now,
+	}
+	if c.discovery, err = newDiscovery(&cfg, nodes); err != nil {
+		return nil, err
 	}
 	if cfg.Transport != nil {
 		c.caSource = "" // the transport has its own CAs

@@ -67,7 +67,7 @@ func (p *nodePool) shouldLeave(ctx context.Context, c *Client, node *clusterNode
 // another node is up, and the attempt may be abandoned. An attempt that ends within slowAfter costs only a timer.
 type nodeWatch struct {
 	client *Client
-	node   *clusterNode // nil if there is only one server
+	node   *clusterNode // may be nil
 	// last is set for the last attempt of a call, which is never abandoned. Other attempts may be abandoned until the
 	// request is sent, or at any time if abandonSent is set.
 	last, abandonSent bool
@@ -80,7 +80,7 @@ type nodeWatch struct {
 // start begins to watch the attempt that runs under ctx, and returns the context for its request. The caller must call
 // stop.
 func (w *nodeWatch) start(ctx context.Context, cancel func()) context.Context {
-	if w.node != nil {
+	if w.node != nil && w.client.nodes.several() {
 		w.timer = time.AfterFunc(w.client.nodes.slowAfter, func() { w.run(ctx, cancel) })
 	}
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -106,7 +106,7 @@ func (w *nodeWatch) run(ctx context.Context, cancel func()) {
 
 // stop ends the watch and reports whether it abandoned the attempt. result is the attempt's error.
 func (w *nodeWatch) stop(ctx context.Context, result error) (abandoned bool) {
-	if w.node == nil {
+	if w.timer == nil {
 		return false
 	}
 	w.timer.Stop()

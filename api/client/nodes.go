@@ -28,9 +28,11 @@ const (
 	nodeUnresponsive           // accepts requests, or drops packets, without responding
 )
 
-// nodePool holds the nodes of one cluster and prefers the node with the lowest latency among those that are up.
+// nodePool holds the nodes of one cluster and prefers the node with the lowest latency among those that are up. It
+// probes and uses learned nodes only while no configured node is up.
 type nodePool struct {
-	all []*clusterNode
+	all  []*clusterNode // the configured nodes, then the learned ones
+	size atomic.Int64   // len(all)
 	// These default to the constants of the same names.
 	slowAfter, livenessTimeout, downProbeInterval time.Duration
 
@@ -39,11 +41,13 @@ type nodePool struct {
 	nextProbe atomic.Int64                // when the next readiness probe is due, in nanoseconds since created
 	created   time.Time
 
-	mu sync.Mutex // guards the fields of the nodes
+	mu     sync.Mutex    // guards all, probed and the fields of the nodes
+	probed chan struct{} // closed and replaced when a readiness probe ends
 }
 
 type clusterNode struct {
-	server string
+	server  string
+	learned bool // reported by the cluster, rather than configured
 
 	state    nodeState
 	latency  time.Duration // of the last successful readiness probe; 0 if unknown
@@ -55,12 +59,11 @@ type clusterNode struct {
 	liveness  *livenessProbe // the latest liveness probe, or nil
 }
 
-// newNodePool parses a comma-separated list of base URLs and returns the first URL and a pool of all nodes. The pool is
-// nil if the list has only one URL.
+// newNodePool parses a comma-separated list of base URLs and returns the first URL and a pool of all nodes.
 func newNodePool(servers string) (first string, _ *nodePool, err error) {
 	p := &nodePool{
 		ready: make(chan struct{}), created: time.Now(), slowAfter: slowAfter, livenessTimeout: livenessTimeout,
-		downProbeInterval: downProbeInterval,
+		downProbeInterval: downProbeInterval, probed: make(chan struct{}),
 	}
 	for server := range strings.SplitSeq(servers, ",") {
 		server, err := baseURL(strings.TrimSpace(server))
@@ -69,18 +72,22 @@ func newNodePool(servers string) (first string, _ *nodePool, err error) {
 		}
 		p.all = append(p.all, &clusterNode{server: server})
 	}
-	if len(p.all) == 1 {
-		return p.all[0].server, nil, nil
+	p.size.Store(int64(len(p.all)))
+	if only := p.all[0]; len(p.all) == 1 { // there is nothing to choose, so skip the initial probe
+		only.nextProbe = p.created.Add(upProbeInterval)
+		p.update()
 	}
 	return p.all[0].server, p, nil
 }
 
-// pickNode selects the node for the next attempt and returns a Client that targets it. If only one server is
-// configured, it returns c and a nil node.
+// several reports whether the pool has more than one node. A single node is never probed or marked as down.
+func (p *nodePool) several() bool { return p.size.Load() > 1 }
+
+// pickNode selects the node for the next attempt and returns a Client that targets it.
 func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 	p := c.nodes
-	if p == nil {
-		return c, nil
+	if !p.several() {
+		return c, p.preferred.Load()
 	}
 	p.startDueProbes(c)
 	node := p.preferred.Load()
@@ -89,7 +96,7 @@ func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 		case <-p.ready:
 			node = p.preferred.Load()
 		case <-ctx.Done():
-			node = p.all[0] // the attempt fails with the context's error
+			return c, nil // the attempt fails with the context's error
 		}
 	}
 	on := *c
@@ -99,11 +106,8 @@ func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 
 // update recomputes the preferred node and the time of the next probe. The caller must hold p.mu.
 func (p *nodePool) update() {
-	best, next, probing := p.all[0], time.Since(p.created)+upProbeInterval, false
-	for _, node := range p.all {
-		if node.betterThan(best) {
-			best = node
-		}
+	best, next, probing := p.best(), time.Since(p.created)+upProbeInterval, false
+	for _, node := range p.watched() {
 		if node.probing {
 			probing = true
 		} else {
@@ -117,6 +121,29 @@ func (p *nodePool) update() {
 	if p.preferred.Swap(best) == nil {
 		close(p.ready)
 	}
+}
+
+// best returns the node to use. The caller must hold p.mu.
+func (p *nodePool) best() *clusterNode {
+	best := p.all[0]
+	for _, node := range p.watched() {
+		if (!node.learned || node.state == nodeUp) && node.betterThan(best) {
+			best = node
+		}
+	}
+	return best
+}
+
+// watched returns the nodes to probe and to choose from. The caller must hold p.mu.
+func (p *nodePool) watched() []*clusterNode {
+	up := false
+	for i, node := range p.all {
+		if node.learned && up {
+			return p.all[:i]
+		}
+		up = up || !node.learned && node.state == nodeUp
+	}
+	return p.all
 }
 
 // betterThan orders nodes that are up by latency, and the others by their last failed call, so that retries rotate
@@ -140,7 +167,7 @@ func (p *nodePool) startDueProbes(c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	for _, node := range p.all {
+	for _, node := range p.watched() {
 		if !node.probing && !now.Before(node.nextProbe) {
 			node.probing = true
 			go p.probeReadiness(c, node, node.failures)
@@ -166,6 +193,8 @@ func (p *nodePool) probeReadiness(c *Client, node *clusterNode, failures int) {
 	default:
 		node.state = stateAfter(err)
 	}
+	close(p.probed)
+	p.probed = make(chan struct{})
 	p.update()
 }
 
@@ -223,11 +252,12 @@ func (p *nodePool) hasAlternative(node *clusterNode) bool {
 
 // failOver reports whether a failed request can be retried immediately on another node. If the error means that the
 // node is not serving, failOver also marks the node as down.
-func (c *Client) failOver(node *clusterNode, failed error) bool {
-	if node == nil || !isNodeFailure(failed) {
+func (c *Client) failOver(ctx context.Context, node *clusterNode, failed error) bool {
+	if node == nil || !c.nodes.several() || !isNodeFailure(failed) {
 		return false
 	}
 	c.nodes.markDown(node, failed)
+	c.nodes.awaitLearned(ctx, c)
 	return c.nodes.hasAlternative(node)
 }
 

@@ -148,7 +148,7 @@ func (c *Client) stream(
 
 // openStream sends a repeatable request with retries, until its response begins.
 func (c *Client) openStream(ctx context.Context, op operation, header http.Header, from *source) (*Stream, error) {
-	renewed := false
+	renewed, extra := false, 0
 	for attempts := 1; ; attempts++ {
 		s, node, err := c.attemptStream(ctx, op, header, from, attempts >= c.retry.Attempts)
 		if err == nil {
@@ -167,7 +167,11 @@ func (c *Client) openStream(ctx context.Context, op operation, header http.Heade
 			renewed = true
 			continue
 		}
-		if err := c.waitForRetry(ctx, err, attempts, true, c.failOver(node, err)); err != nil {
+		canFailOver := c.failOver(ctx, node, err)
+		if canFailOver && c.hasExtraAttempt(extra) {
+			attempts, extra = attempts-1, extra+1
+		}
+		if err := c.waitForRetry(ctx, err, attempts, true, canFailOver); err != nil {
 			return nil, err
 		}
 	}
@@ -203,7 +207,7 @@ func (c *Client) attemptStream(
 		req.Header[name] = values
 	}
 	watch := &nodeWatch{client: c, node: node, last: last, abandonSent: from.seeker != nil}
-	resp, err := c.http.Do(req.WithContext(watch.start(ctx, func() { cancel(errUnresponsive) })))
+	resp, err := c.do(req.WithContext(watch.start(ctx, func() { cancel(errUnresponsive) })))
 	if err != nil {
 		if errors.Is(context.Cause(ctx), errStalled) {
 			err = errStalled

@@ -25,22 +25,29 @@ type Session struct {
 	// Local is set if the user logged in without specifying a server, so the CLI connected directly to the node on this
 	// host. Later commands then connect the same way.
 	Local bool `json:"local,omitempty"`
-	// ServerURL and SessionCookie are upstream CryptoServe's names for Server and Token.
+	// ServerURL and SessionCookie are upstream CryptoServe's names for Server and Token. ServerURL is the address that
+	// the user logged in to, without the service name that Server may add.
 	ServerURL     string `json:"server_url,omitempty"`
 	SessionCookie string `json:"session_cookie,omitempty"`
+	// Learned lists the base URLs that the cluster last reported, separated by commas. Clients use them if Server does
+	// not serve.
+	Learned string `json:"learned,omitempty"`
 }
 
 // applyUpstreamLogin copies ServerURL and SessionCookie, which upstream CryptoServe's CLI writes, to Server and Token.
-// The appliance's CLI keeps both pairs of fields equal. If they differ, the user's most recent login was with the
+// The appliance's CLI writes both pairs of fields. If they disagree, the user's most recent login was with the
 // upstream CLI.
 func (s *Session) applyUpstreamLogin() {
 	if s.ServerURL != "" && !SameCluster(s.ServerURL, s.Server) {
-		s.Server, s.CA = s.ServerURL, ""
+		s.Server, s.Learned, s.CA = s.ServerURL, "", ""
 	}
 	if s.SessionCookie != "" {
 		s.Token = s.SessionCookie
 	}
 }
+
+// Nodes returns a comma-separated list of Server and the entries of Learned that it does not already contain.
+func (s *Session) Nodes() string { return JoinServers(s.Server, SplitServers(s.Learned)) }
 
 // Complete reports whether the session has a server and a token.
 func (s *Session) Complete() bool { return s.Server != "" && s.Token != "" }
@@ -61,7 +68,7 @@ type App struct {
 	// Server and CA tell the application how to reach the appliance.
 	Server string `json:"server,omitempty"`
 	CA     string `json:"ca,omitempty"`
-	// Servers lists the base URLs of all nodes at the time the file was written. Released SDKs ignore it.
+	// Servers lists the base URLs of all nodes and standbys when the file was written. Released SDKs ignore it.
 	Servers []string `json:"servers,omitempty"`
 	// ClientKey, if set, is used instead of the tokens, which are then only for released SDKs.
 	ClientKey *ClientKey `json:"client_key,omitempty"`
@@ -71,9 +78,16 @@ type App struct {
 }
 
 // Nodes returns a comma-separated list of Server and the entries of Servers that it does not already contain.
-func (a *App) Nodes() string {
-	nodes := a.Server
-	for _, node := range a.Servers {
+func (a *App) Nodes() string { return JoinServers(a.Server, a.Servers) }
+
+// SplitServers returns the entries of a comma-separated list of base URLs.
+func SplitServers(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// JoinServers appends to a comma-separated list of base URLs those of others that it does not already contain.
+func JoinServers(nodes string, others []string) string {
+	for _, node := range others {
 		if !SameCluster(nodes, node) {
 			nodes += "," + strings.TrimSuffix(node, "/")
 		}

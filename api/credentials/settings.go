@@ -35,6 +35,8 @@ type Settings struct {
 	Server   string // comma-separated base URLs; empty if no source names one
 	CA       []byte // PEM; nil means the system roots
 	CASource string // origin of CA, for error messages
+	// Learned holds the other addresses of the cluster if Server comes from the saved login; see Session.Learned.
+	Learned []string
 	// Token is the value of $CRYPTOSERVE_TOKEN, if that variable is the selected credential.
 	Token string
 	// TokenFile is the path of the selected token file, and App is its content.
@@ -125,7 +127,10 @@ func (s *Settings) UseSession(login *Session) bool {
 	if login == nil {
 		return false
 	}
-	if s.Server = cmp.Or(s.Server, login.Server); !SameCluster(s.Server, login.Server) {
+	if s.Server == "" {
+		s.Server, s.Learned = login.Server, SplitServers(login.Learned)
+	}
+	if !SameCluster(s.Server, login.Nodes()) {
 		return false
 	}
 	s.trust(login.CA, "saved by 'cryptoserve login'")

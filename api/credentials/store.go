@@ -88,6 +88,24 @@ func (s Store) LoadSession(read func(path string) ([]byte, error)) (*Session, er
 	return &file.Session, nil
 }
 
+// UpdateLearned replaces Session.Learned, unless another login has replaced the session with the given token.
+func (s Store) UpdateLearned(token, learned string) error {
+	path, err := filepath.EvalSymlinks(s.SessionPath())
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	doc, err := LoadDocument(path)
+	if err != nil || doc.text("token") != token {
+		return err
+	}
+	doc.setText("learned", learned)
+	return save(path, doc, info)
+}
+
 // RemoveSession deletes the session file, if there is one.
 func (s Store) RemoveSession() error {
 	if err := os.Remove(s.SessionPath()); !errors.Is(err, fs.ErrNotExist) {

@@ -36,8 +36,8 @@ func TestLocate(t *testing.T) {
 // TestFileFormats pins the bytes that other programs read.
 func TestFileFormats(t *testing.T) {
 	for want, content := range map[string]any{
-		`{"server": "s","ca": "c","token": "t","user": "u","expires_at": "e","local": true,"server_url": "l","session_cookie": "k"}`: Session{
-			"s", "c", "t", "u", "e", true, "l", "k",
+		`{"server": "s","ca": "c","token": "t","user": "u","expires_at": "e","local": true,"server_url": "l","session_cookie": "k","learned": "n"}`: Session{
+			"s", "c", "t", "u", "e", true, "l", "k", "n",
 		},
 		`{"app_id": "i","app_name": "n","environment": "e","access_token": "a","refresh_token": "r","server": "s","ca": "c"}`: App{
 			AppID: "i", AppName: "n", Environment: "e", AccessToken: "a", RefreshToken: "r", Server: "s", CA: "c",

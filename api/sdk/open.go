@@ -29,7 +29,7 @@ type Config struct {
 	TokenFile string
 	// Client configures the underlying client. If Client.Server or Client.CA is not set, Open uses $CRYPTOSERVE_SERVER
 	// or the file that $CRYPTOSERVE_CA names. Failing that, it uses the values in the token file, then those saved by
-	// 'cryptoserve login'. If Client.Token is set, no token file is used.
+	// 'cryptoserve login'. If Client.Token is set, no token file is used. Client.Discover is always true.
 	Client client.Config
 	// Coalesce combines concurrent Encrypt and Decrypt calls into batch requests, which raises throughput when many
 	// goroutines make small calls. A lone call is sent immediately, and each call keeps its own result, error and
@@ -117,7 +117,10 @@ func (c *Config) newClient(settings credentials.Settings, token client.TokenSour
 		return nil, errors.New("no server is configured; set CRYPTOSERVE_SERVER to https://HOST:8443")
 	}
 	cfg := c.Client
-	cfg.Server, cfg.Token = settings.Server, token
+	cfg.Server, cfg.Token, cfg.Discover = settings.Server, token, true
+	if cfg.Learned == nil {
+		cfg.Learned = settings.Learned
+	}
 	if settings.CA != nil {
 		cfg.CA, cfg.CASource = settings.CA, settings.CASource
 	}

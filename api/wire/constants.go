@@ -32,3 +32,15 @@ const (
 // NodeSocket is the path of the node's Unix socket for local administration in a packaged installation. Only root and
 // the service account can open it.
 const NodeSocket = "/run/cryptoserve/node.sock"
+
+// The headers of member discovery. If an authenticated request or a login has DiscoveryHeader, the response has
+// ServersHeader, and also ServiceHeader if the cluster has a service name.
+const (
+	// DiscoveryHeader asks for the cluster's addresses. Its value is ignored.
+	DiscoveryHeader = "Cluster-Discovery"
+	// ServersHeader lists the base URLs of the service name, the nodes and the standbys, separated by commas. It is
+	// empty for a single node without a service name.
+	ServersHeader = "Cluster-Servers"
+	// ServiceHeader is the base URL of the service name.
+	ServiceHeader = "Cluster-Service"
+)

@@ -2349,8 +2349,8 @@ type KMIPEnrollment struct {
 	Client KMIPClient `json:"client"`
 	// The PEM certificates that the client must trust.
 	CACertificates string `json:"ca_certificates"`
-	// The host and KMIP port of each node, assuming that all nodes use the port of the responding node. Empty if KMIP
-	// is disabled on that node.
+	// The host and KMIP port of the service name, if any, and of each node, assuming that all use the port of the
+	// responding node. Empty if KMIP is disabled on that node.
 	Servers  []string  `json:"servers"`
 	Approval *Approval `json:"approval,omitempty"`
 }
@@ -2488,7 +2488,7 @@ type IssuedApplication struct {
 	// The ID of the client key in the request. It is absent if the key was not registered, because the cluster has not
 	// finalized protocol version 4 or because a self-registering application already has 32 client keys.
 	ClientKeyID string `json:"client_key_id,omitempty"`
-	// Base URLs of the cluster's nodes, if it has several.
+	// Base URLs of the service name, if any, and of the cluster's nodes and standbys, if it has several.
 	Servers []string `json:"servers,omitempty"`
 }
 
@@ -2548,7 +2548,7 @@ type RegisterResponse struct {
 	Contexts []string `json:"contexts"`
 	IsNew    bool     `json:"is_new"`
 	Message  string   `json:"message"`
-	// Base URLs of the cluster's nodes, if it has several.
+	// Base URLs of the service name, if any, and of the cluster's nodes and standbys, if it has several.
 	Servers []string `json:"servers,omitempty"`
 	// The tid claim of the application's access tokens.
 	TenantID string `json:"tenant_id,omitempty"`
@@ -2841,6 +2841,8 @@ type Invitation struct {
 type InvitationResponse struct {
 	Invitation
 	Code string `json:"code"`
+	// The base URL of the cluster's service name. Absent if it has none.
+	Server string `json:"server,omitempty"`
 }
 
 // InvitationsResponse is the response of GET /api/v1/invitations.

@@ -145,7 +145,7 @@ var userOperations = []*operation{
 			made, err := v.api.CreateInvitation(v.ctx, wire.CreateInvitationRequest{Email: f.text("email"), Roles: f.Values["roles"]})
 			return outcome{sections: []section{{
 				Text: []string{"Send this code to the user. It is single-use, expires " + timeCell(made.ExpiresAt).Text + " and is shown only once. The user enters it at " +
-					pageURL("invitation") + "."},
+					made.Server + pageURL("invitation") + "."},
 				Code: &code{Label: "Invitation code", Text: made.Code},
 			}}}, err
 		},

@@ -176,17 +176,37 @@ func (p *Manager) registerNew(
 	return out, nil
 }
 
-// APIAddresses returns the API addresses (host:port) of a cluster's nodes, or nil in a single-node deployment. It does
+// APIAddresses returns the API addresses (host:port) of a cluster's serving nodes, or nil if there is only one. It does
 // not check permissions.
 func (p *Manager) APIAddresses() []string {
-	var list []string
-	for _, m := range p.store.View().Members() {
-		if address := m.APIAddress(); m.Primary() && address != "" {
-			list = append(list, address)
+	if list := p.apiAddresses(false); len(list) > 1 {
+		return list
+	}
+	return nil
+}
+
+// ServerURLs returns the base URLs at which clients can find the cluster, now or after a switchover: service unless it
+// is empty, then the serving nodes, then the standbys. It omits the node of a single-node deployment, which its clients
+// know already. It does not check permissions.
+func (p *Manager) ServerURLs(service string) (urls []string) {
+	if service != "" {
+		urls = append(urls, service)
+	}
+	addresses := append(p.apiAddresses(false), p.apiAddresses(true)...)
+	for _, address := range addresses {
+		if url := "https://" + address; len(addresses) > 1 && url != service {
+			urls = append(urls, url)
 		}
 	}
-	if len(list) < 2 {
-		return nil
+	return urls
+}
+
+// apiAddresses returns the API addresses of either the standbys or the other active members.
+func (p *Manager) apiAddresses(standbys bool) (list []string) {
+	for _, m := range p.store.View().Members() {
+		if address := m.APIAddress(); m.Status == directory.MemberActive && m.Standby == standbys && address != "" {
+			list = append(list, address)
+		}
 	}
 	return list
 }

@@ -81,7 +81,8 @@ func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forS
 	if err != nil {
 		return err
 	}
-	c.Server, c.CA = from.server, string(from.ca)
+	c.CA = string(from.ca)
+	a.addServers(&c, &from)
 	to.SetName(c.FileName())
 	if err := credentials.Encode(to, c); err != nil {
 		return fmt.Errorf("write %s: %w", to.Path(), withoutPath(err))

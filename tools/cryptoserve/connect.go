@@ -11,7 +11,6 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
-	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/userfile"
 )
@@ -33,6 +32,13 @@ type connection struct {
 	app       *credentials.App
 	// local is set when the server is the node on this host, which is then reached directly.
 	local *wire.SetupAccess
+	// session is the saved login if it belongs to this cluster.
+	session *credentials.Session
+	// loginServer is the address that the user logged in to, if server comes from the saved login.
+	loginServer string
+	// discover is set if requests may go to any node of the cluster, and learned holds its last known addresses.
+	discover bool
+	learned  []string
 }
 
 // connection determines the server, CA and token to use, in the order that credentials.Settings defines. If no source
@@ -55,6 +61,7 @@ func (a *app) connection(withToken bool) (connection, error) {
 			return connection{}, err
 		}
 	}
+	named := s.Server != "" // by a flag, a variable or the token file
 	s.UseSession(saved)
 	c := connection{server: s.Server, ca: s.CA, caFrom: s.CASource}
 	if !hasServer && (a.setup != "" || saved == nil || saved.Local) {
@@ -72,13 +79,17 @@ func (a *app) connection(withToken bool) (connection, error) {
 			return c, noServerError(err)
 		}
 	}
+	if saved != nil && credentials.SameCluster(saved.Nodes(), c.server) {
+		c.session = saved
+	}
+	a.selectNodes(&c, hasServer, !named)
 	switch {
 	case !withToken:
 	case s.App != nil:
 		c.tokenFile, c.app = s.TokenFile, s.App
 	case s.Token != "":
 		c.token = client.StaticToken(s.Token)
-	case saved != nil && credentials.SameCluster(saved.Server, c.server):
+	case c.session != nil:
 		c.token, c.saved = client.StaticToken(saved.Token), true
 	default:
 		return c, client.ErrNoToken
@@ -106,7 +117,7 @@ func (a *app) client() (*client.Client, error) {
 		return nil, err
 	}
 	if a.leader != "" {
-		c.server, c.local = a.leader, nil
+		c.server, c.local, c.discover, c.learned = a.leader, nil, false, nil
 	}
 	return a.connect(c)
 }
@@ -131,10 +142,11 @@ func (a *app) redirectToLeader(ctx context.Context) bool {
 func (a *app) connect(to connection) (*client.Client, error) {
 	cfg := client.Config{
 		Server: to.server, CA: to.ca, CASource: to.caFrom, UserAgent: "cryptoserve/" + version, Timeout: a.timeout,
-		Token: to.token,
+		Token: to.token, Discover: to.discover, Learned: to.learned,
+		OnDiscovery: func(found client.Addresses) { a.noteAddresses(&to, found) },
 	}
 	if to.local != nil {
-		cfg.Transport = localnode.Transport(to.local)
+		cfg.Transport = localTransport(&to)
 	}
 	c, err := client.New(cfg)
 	if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,9 +82,14 @@ func (a *app) saveSession(to connection, s wire.SessionResponse) error {
 		return fmt.Errorf("write to %s: %w", dir, withoutPath(err))
 	}
 	defer out.Discard()
+	found := a.clusterAddresses()
 	c := credentials.Session{
-		Server: to.server, CA: string(to.ca), Token: s.Token, User: s.User.Name, ExpiresAt: s.ExpiresAt,
-		Local: to.local != nil, ServerURL: strings.TrimSuffix(to.server, "/"), SessionCookie: s.Token,
+		Server: to.direct(), CA: string(to.ca), Token: s.Token, User: s.User.Name,
+		ExpiresAt: s.ExpiresAt, Local: to.local != nil, ServerURL: strings.TrimSuffix(to.direct(), "/"),
+		SessionCookie: s.Token, Learned: strings.Join(found.Servers, ","),
+	}
+	if found.Service != "" && !c.Local {
+		c.Server = credentials.JoinServers(found.Service, credentials.SplitServers(to.direct()))
 	}
 	if err := credentials.Encode(out, c); err != nil {
 		return fmt.Errorf("write the credentials: %w", withoutPath(err))
@@ -114,7 +120,8 @@ func (a *app) saveForUpstreamSDK(ctx context.Context, dir string, of credentials
 	defer file.Discard()
 	if err := credentials.Encode(file, credentials.App{
 		AppID: answer.AppID, AppName: answer.AppName, Environment: answer.Environment, AccessToken: answer.AccessToken,
-		RefreshToken: answer.RefreshToken, Contexts: answer.Contexts, ServerURL: strings.TrimSuffix(to.server, "/"),
+		RefreshToken: answer.RefreshToken, Contexts: answer.Contexts,
+		ServerURL: cmp.Or(a.clusterAddresses().Service, strings.TrimSuffix(to.direct(), "/")),
 	}); err != nil {
 		return fmt.Errorf("write %s: %w", file.Path(), withoutPath(err))
 	}

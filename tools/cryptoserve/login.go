@@ -27,7 +27,8 @@ a device login and prints a code. Approve the code in a browser, or run
 'cryptoserve approve-login' in an existing session.
 
 The session, server and CA are saved in ~/.cryptoserve/credentials.json, which only you
-can read. Set CRYPTOSERVE_HOME to use another directory.`,
+can read. Set CRYPTOSERVE_HOME to use another directory. The file also lists the cluster's
+service name, nodes and standbys, so that later commands work after a switchover.`,
 		Example: `  cryptoserve login --user alice --server https://node-1:8443 --ca ca.pem
   cryptoserve login --user alice --tenant payments --password-stdin < secret.txt
   cryptoserve login`,

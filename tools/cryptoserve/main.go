@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cryptoserve/api/client"
 	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/appliance/release"
 )
@@ -78,8 +79,10 @@ type app struct {
 	caWarning                 sync.Once
 	output                    string
 	timeout                   time.Duration
-	setup                     string // --setup of status and doctor
-	leader                    string // if set, the URL that replaces the selected server; see redirectToLeader
+	setup                     string                           // --setup of status and doctor
+	leader                    string                           // if set, the URL that replaces the selected server; see redirectToLeader
+	oneNode                   bool                             // see addressesOneNode
+	addresses                 atomic.Pointer[client.Addresses] // see clusterAddresses
 
 	setupFile answerFile // --file of init and join
 
@@ -109,7 +112,8 @@ func (a *app) root() *cobra.Command {
 		Example:       rootExample,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			a.oneNode = addressesOneNode(cmd, args)
 			if a.output != outputTable && a.output != outputJSON {
 				return usagef("--output must be table or json, not %q", a.output)
 			}

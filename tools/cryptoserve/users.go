@@ -234,6 +234,10 @@ can use it within seven days to create an account with the given roles.`,
 			}
 			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).CreateInvitation, req), func(i wire.InvitationResponse) ([]byte, []string) {
 				a.note("invitation %s expires at %s", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
+				if i.Server != "" {
+					a.note("to accept it, run: cryptoserve invitation accept NAME --server %s",
+						stripControlChars(i.Server))
+				}
 				return []byte(stripControlChars(i.Code) + "\n"), nil
 			})
 		},

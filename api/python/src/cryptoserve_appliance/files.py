@@ -233,10 +233,11 @@ class Place:
     nodes: List[str]
     ca: Optional[str] = None  # PEM; None selects the system CAs
     ca_source: str = "the system CAs"  # where the CA came from, for error messages
+    learned: List[str] = field(default_factory=list, init=False)  # other nodes, which the cluster has reported
 
     def knows(self, nodes: List[str]) -> bool:
         """Whether any of the nodes belongs to this cluster."""
-        return any(node in self.nodes for node in nodes)
+        return any(node in self.nodes or node in self.learned for node in nodes)
 
 
 @dataclass
@@ -259,7 +260,9 @@ def session() -> Optional[Session]:
     # Upstream CryptoServe's CLI updates only its own fields, so a different server there means a newer login.
     if original and not set(original) & set(own):
         return Session(original, token=token)
-    return Session(own, members.get("ca"), f"the CA saved in {path}", token)
+    saved = Session(own, members.get("ca"), f"the CA saved in {path}", token)
+    saved.learned = servers(members.get("learned"))
+    return saved
 
 
 def named(server_url: Union[str, List[str], None]) -> List[str]:
@@ -269,14 +272,19 @@ def named(server_url: Union[str, List[str], None]) -> List[str]:
 
 def place(server_url: Union[str, List[str], None], ca: Optional[str], known: List[Place]) -> Place:
     """Resolves the nodes and CA from the arguments, then the environment, then the saved credentials."""
-    nodes = named(server_url)
-    if not nodes:
-        nodes = next((other.nodes for other in known if other.nodes), [])
-    if not nodes:
+    explicit = named(server_url)
+    source = next((other for other in known if other.nodes and not explicit), Place(explicit))
+    if not source.nodes:
         raise CryptoServeError(
             "no server is configured",
             hint="run 'cryptoserve login --server https://HOST:8443', or set CRYPTOSERVE_SERVER",
         )
+    found = _with_ca(source.nodes, ca, known)
+    found.learned = source.learned
+    return found
+
+
+def _with_ca(nodes: List[str], ca: Optional[str], known: List[Place]) -> Place:
     file = os.fspath(ca or variable("CRYPTOSERVE_CA"))
     if file:
         origin = "the ca argument" if ca else "CRYPTOSERVE_CA"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextvars
 import os
+import re
 import threading
 import time
 from concurrent.futures import Future
@@ -17,6 +18,11 @@ SLOW = 0.2  # seconds after which a pending call starts a liveness probe
 LIVE_TIMEOUT = 0.4  # minimum, in seconds; a distant node gets twice the duration of its last readiness probe
 READY_TIMEOUT = 2.0
 PROBE_INTERVAL = 1.0  # minimum seconds between readiness probes of a node that is down
+DISCOVERY_INTERVAL = 1.0  # minimum seconds between requests for the cluster's addresses
+LEARNED_WAIT = 1.0  # seconds that a failed call waits for the readiness probes of learned nodes
+MAX_LEARNED = 64
+
+_BASE_URL = re.compile(r"https://([a-z0-9._-]+|\[[0-9a-f:.]+\])(:[0-9]{1,5})?")
 
 # Sends a GET request, given the node, path and timeout. Returns the status, or None if there was no response.
 Get = Callable[[str, str, float], Optional[int]]
@@ -43,11 +49,18 @@ def background(work: Callable[[], A]) -> Future[A]:
 class Nodes:
     """The nodes of a cluster, in order of preference.
 
+    ``addresses`` holds the configured nodes. A node that the cluster has reported is used only while all of them are
+    down, and only after it has passed a readiness probe, because a client may be able to reach only a load balancer.
+
     Threads and tasks share it without a lock, so a fork cannot leave it locked. A race costs at most an extra probe.
     """
 
     def __init__(self, addresses: List[str], get: Get) -> None:
         self.addresses = addresses
+        self.discovers = False  # whether to ask the cluster for its addresses
+        self.learned: List[str] = []
+        self._next_discovery = 0.0
+        self._verified: Dict[str, bool] = {}  # whether a learned node passed its last probe and has not failed since
         self._get = get
         self.probed = len(addresses) < 2
         self._down: Dict[str, Tuple[bool, float]] = {}  # whether the node is unresponsive, and when it last failed
@@ -70,6 +83,38 @@ class Nodes:
         """Appends the nodes that are not known yet."""
         self.addresses = list(dict.fromkeys(self.addresses + addresses))
 
+    def discovery_due(self) -> bool:
+        """Whether the next request should ask for the cluster's addresses."""
+        return self.discovers and time.monotonic() >= self._next_discovery
+
+    def learn(self, responder: str, header: Optional[str]) -> None:
+        """Replaces the learned nodes with those in a Cluster-Servers header, unless that is absent or invalid."""
+        found = (header or "").lower().replace(",", " ").split()
+        if header is None or len(found) > MAX_LEARNED or not all(map(_BASE_URL.fullmatch, found)):
+            return
+        self._next_discovery = time.monotonic() + DISCOVERY_INTERVAL
+        # A promoted standby is a single node, which does not list itself.
+        self.learned = [node for node in dict.fromkeys([*found, responder]) if node not in self.addresses]
+
+    def search(self) -> List[Future[bool]]:
+        """If no node is up, probes the learned nodes. Returns the probes of those that did not time out before."""
+        if self.has_alternative(""):
+            return []
+        probes, now = [], time.monotonic()
+        for node in self.learned:
+            unresponsive = self._down.get(node, (False, 0.0))[0]
+            probe = self._probes.get((os.getpid(), node, READY))
+            if now >= self._next_probe.get(node, 0.0):
+                self._next_probe[node] = now + PROBE_INTERVAL
+                probe = self._probe(node, READY, self._check_ready)
+            if probe and not unresponsive:
+                probes.append(probe)
+        return probes
+
+    def usable(self) -> List[str]:
+        """Returns the configured nodes, then the learned nodes that are known to be ready."""
+        return self.addresses + [node for node in self.learned if self._verified.get(node)]
+
     def pick(self, avoid: str = "") -> str:
         """Returns the first node that is up, and starts the readiness probes that are due.
 
@@ -77,25 +122,25 @@ class Nodes:
         It returns ``avoid`` only if no other node is up.
         """
         down = self._down.copy()
-        if not (down or avoid) or len(self.addresses) < 2:
+        if not (down or avoid) or len(self.addresses) + len(self.learned) < 2:
             return self.addresses[0]
         now = time.monotonic()
         for node in down:
-            if now >= self._next_probe.get(node, 0.0):
+            if node in self.addresses and now >= self._next_probe.get(node, 0.0):
                 self._next_probe[node] = now + PROBE_INTERVAL
                 self._probe(node, READY, self._check_ready)
-        return min(self.addresses, key=lambda node: (down.get(node, (False, float("-inf"))), node == avoid))
+        return min(self.usable(), key=lambda node: (down.get(node, (False, float("-inf"))), node == avoid))
 
     def failed(self, node: str, unresponsive: bool = False) -> bool:
         """Marks a node as down until a readiness probe succeeds. Returns whether another node is up."""
         now = time.monotonic()
-        self._down[node] = (unresponsive, now)
+        self._down[node], self._verified[node] = (unresponsive, now), False
         self._next_probe[node] = now + PROBE_INTERVAL
         return self.has_alternative(node)
 
     def has_alternative(self, node: str) -> bool:
         """Whether a node other than the given one is up."""
-        return any(other != node and other not in self._down for other in self.addresses)
+        return any(other != node and other not in self._down for other in self.usable())
 
     def probe_liveness(self, node: str) -> Future[bool]:
         """Probes whether a node responds at all, and marks it as down if it does not."""
@@ -113,6 +158,7 @@ class Nodes:
         alive = self._get(node, LIVE, max(LIVE_TIMEOUT, 2 * self._latency.get(node, 0.0))) is not None
         if not alive:
             self.failed(node, unresponsive=True)
+            self.search()
         return alive
 
     def _check_ready(self, node: str) -> bool:
@@ -126,4 +172,5 @@ class Nodes:
             self._down.pop(node, None)
         else:
             self._latency[node] = elapsed
+        self._verified[node] = True
         return True

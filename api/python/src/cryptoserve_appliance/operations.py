@@ -234,7 +234,7 @@ class Operations:
 
     def health_check(self) -> Steps[bool]:
         """Returns whether any node is ready to serve requests. A node that is sealed or has lost quorum is not."""
-        for _ in self.protocol.nodes.addresses:
+        for _ in self.protocol.nodes.addresses + self.protocol.nodes.learned[:1]:
             try:
                 if (yield from self.protocol.call(calls.ready()))["status"] == "ok":
                     return True

@@ -1,7 +1,7 @@
 """Request, retry and failover logic, without I/O.
 
-The logic is written as generators ("steps") that yield an Exchange, a Pause, a Probe, a Turn or a Delegate. The
-``run`` module performs these actions, either blocking or with asyncio.
+The logic is written as generators ("steps") that yield an Exchange, a Pause, a Probe, a Search, a Turn or a Delegate.
+The ``run`` module performs these actions, either blocking or with asyncio.
 """
 
 from __future__ import annotations
@@ -76,6 +76,10 @@ class Probe:
     node: str = ""
 
 
+class Search:
+    """A step that waits briefly for a learned node to pass its readiness probe; see ``Nodes.search``."""
+
+
 class Turn:
     """A step that waits until the client's concurrency limit admits another request.
 
@@ -91,7 +95,7 @@ class Delegate:
     function: Callable[[], Any] = field(repr=False)
 
 
-Steps = Generator[Union[Exchange, Pause, Probe, Turn, Delegate], Any, A]
+Steps = Generator[Union[Exchange, Pause, Probe, Search, Turn, Delegate], Any, A]
 
 
 class Tokens:
@@ -171,26 +175,30 @@ class Protocol:
             if request.authenticated and shown:  # there is no token if a client certificate is used
                 headers = {**headers, "Authorization": "Bearer " + shown}
             node = yield from self._pick(avoid, check=stream or path == REFRESH_PATH)
-            last = tries >= max(ATTEMPTS, len(self.nodes.addresses) + 1)
-            watch = watched and not last and self.nodes.has_alternative(node)
+            last = tries >= max(ATTEMPTS, len(self.nodes.usable()) + 1)
+            watch = watched and not last and (self.nodes.has_alternative(node) or bool(self.nodes.learned))
+            asks = self.nodes.discovery_due()
+            sent = {**headers, "Cluster-Discovery": "1"} if asks else headers
             at_once = False
             try:
-                answer: Answer = yield Exchange(request.method, node + path, headers, content, stream, watch, queued)
+                answer: Answer = yield Exchange(request.method, node + path, sent, content, stream, watch, queued)
+                if asks:
+                    self.nodes.learn(node, answer.headers.get("cluster-servers"))
                 if _useful(answer):
                     if answer.status == 503 and path == READY:
-                        self.nodes.failed(node)
+                        yield from self._leave(node)
                     return answer
                 names = {"APPLICATION": self.tokens.app_id, "CONTEXT": context}
                 failure = problem(answer.status, answer.headers, answer.body, names)
                 if failure.reason == "issuer-unreachable":  # the node still serves other credentials
                     at_once, avoid = self.nodes.has_alternative(node), node
                 elif answer.status in AWAY:
-                    at_once = self.nodes.failed(node)
+                    at_once = yield from self._leave(node)
                 if answer.status == 401 and (now := http_date(answer.headers.get("date", ""))) is not None:
                     self.tokens.set_node_time(now)
             except ConnectionFailed as error:
                 failure = error
-                at_once = self.nodes.failed(node, error.timed_out)
+                at_once = yield from self._leave(node, error.timed_out)
             renewed = False
             if failure.code in ("unauthenticated", "forbidden") and own_token and not refused:
                 refused = True
@@ -204,6 +212,12 @@ class Protocol:
             if not renewed and not at_once:
                 yield Pause(max(failure.retry_after or 0.0, _pause(tries)))
         raise AssertionError("unreachable")
+
+    def _leave(self, node: str, unresponsive: bool = False) -> Steps[bool]:
+        """Marks a node as down, and returns whether another node is up."""
+        if not self.nodes.failed(node, unresponsive) and self.nodes.learned:
+            yield Search()
+        return self.nodes.has_alternative(node)
 
     def _pick(self, avoid: str, check: bool) -> Steps[str]:
         """Chooses a node. ``check`` first probes its liveness, for a request that cannot be abandoned once sent."""

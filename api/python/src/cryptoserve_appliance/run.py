@@ -16,7 +16,7 @@ import httpx
 from . import nodes
 from .errors import CertificateError, ConnectionFailed, CredentialFileError, StreamCutError
 from .files import Name, Place
-from .protocol import Answer, Delegate, Exchange, Pause, Probe, Steps, Turn
+from .protocol import Answer, Delegate, Exchange, Pause, Probe, Search, Steps, Turn
 
 A = TypeVar("A")
 # A PEM file with a certificate and its key, or (certificate file, key file), or (certificate file, key file, password).
@@ -104,6 +104,7 @@ class _Runner:
         self._ca_source = place.ca_source
         self._probes = _Owned(lambda: httpx.Client(**self._settings), os.getpid)
         self.nodes = nodes.Nodes(place.nodes, self._get)
+        self.nodes.learned = [node for node in place.learned if node not in place.nodes]
 
     def _get(self, node: str, path: str, timeout: float) -> Optional[int]:
         try:
@@ -165,6 +166,10 @@ class Blocking(_Runner):
             return todo.function()
         if isinstance(todo, Probe):
             return self.nodes.probe_liveness(todo.node).result() if todo.node else self._probe()
+        if isinstance(todo, Search):
+            with suppress(futures.TimeoutError):
+                any(probe.result() for probe in futures.as_completed(self.nodes.search(), nodes.LEARNED_WAIT))
+            return None
         return self._watch(todo) if todo.watched else self._send(todo)
 
     def _send(self, todo: Exchange) -> Answer:
@@ -263,6 +268,8 @@ class Awaiting(_Runner):
             return await todo.function()
         if isinstance(todo, Probe):
             return await (asyncio.wrap_future(self.nodes.probe_liveness(todo.node)) if todo.node else self._probe())
+        if isinstance(todo, Search):
+            return await self._search()
         return await (self._watch(todo) if todo.watched else self._send(todo))
 
     async def _send(self, todo: Exchange) -> Answer:
@@ -305,6 +312,18 @@ class Awaiting(_Runner):
                         return self.nodes.prefer(node)
         finally:
             for probe in probes:
+                probe.cancel()  # detaches the probe from this event loop; its thread continues
+
+    async def _search(self) -> None:
+        pending = {asyncio.wrap_future(probe) for probe in self.nodes.search()}
+        deadline = time.monotonic() + nodes.LEARNED_WAIT
+        try:
+            while pending and (left := deadline - time.monotonic()) > 0:
+                done, pending = await asyncio.wait(pending, timeout=left, return_when=asyncio.FIRST_COMPLETED)
+                if any(probe.result() for probe in done):
+                    return
+        finally:
+            for probe in pending:
                 probe.cancel()  # detaches the probe from this event loop; its thread continues
 
     async def pieces(self, steps: Steps[Answer]) -> AsyncIterator[bytes]:

@@ -92,6 +92,7 @@ class _Connected:
             elif files.variable("CRYPTOSERVE_TOKEN"):
                 tokens = _variable_token()
         self._connect(files.place(server_url, ca, known), tokens, timeout, cert, max_concurrency)
+        self._protocol.nodes.discovers = len(nodes) != 1  # a single explicit URL selects one particular node
 
     def _connect(
         self, place: files.Place, tokens: Tokens, timeout: float, cert: Optional[Certificate], max_concurrency: int
@@ -206,6 +207,7 @@ class _Application(_Connected):
                 self._tokens = _variable_token()
         place = files.place(server_url, ca, _known_places(self._tokens, nodes))
         self._connect(place, self._tokens, timeout, cert, max_concurrency)
+        self._protocol.nodes.discovers = True
         if auto_register and isinstance(self._runner, Blocking):
             self._runner.run(self._tokens.ready(self._protocol))
         self._keys = Keys(cache_size if enable_cache else 0, cache_ttl)

@@ -1739,6 +1739,7 @@ class InvitationResponse(TypedDict):
     created_at: str
     expires_at: str
     code: str
+    server: NotRequired[str]
 
 
 class InvitationsResponse(TypedDict):
