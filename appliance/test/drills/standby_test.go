@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
 )
 
@@ -15,6 +16,7 @@ import (
 // One application credential is used throughout.
 func standbySite(s *site) *outcome {
 	primary, standby := s.hosts[0], s.newHost()
+	withOldLogin := s.saveLogin(primary)
 	s.prepare(standby)
 	failback := sectionCommands(s.t, "standby", "Failback")
 	join := failback[:len(failback)-1]
@@ -28,6 +30,7 @@ func standbySite(s *site) *outcome {
 	s.encryptSamples("at the standby site")
 	s.target = primary
 	s.mustFail("cryptoserve context list", "standby")
+	s.mustRun(withOldLogin) // learns the new site from the former primary
 	s.target = standby
 	s.switchOver(switchover, primary)
 
@@ -53,6 +56,8 @@ func standbySite(s *site) *outcome {
 	s.decryptSamples()
 	o.recoveryTime = time.Since(o.began)
 	s.encryptSamples("after the promotion")
+	s.mustRun(withOldLogin)
+	s.mustRun(withOldLogin) // the promoted node, which lists no other members, must stay in the login
 
 	// A primary that returns with its data stops serving, and changes nothing in the new cluster.
 	s.must(os.Rename(away, filepath.Join(primary.dir, "token")))
@@ -67,6 +72,20 @@ func standbySite(s *site) *outcome {
 	s.switchOver(failback[len(join):], rebuilt)
 	s.stop(standby) // the final check decrypts on every running node
 	return o
+}
+
+// saveLogin saves a login that names only one node, and returns a command that uses nothing but that login.
+func (s *site) saveLogin(m *host) string {
+	s.t.Helper()
+	ca, err := os.ReadFile(filepath.Join(m.dir, "ca.pem"))
+	s.must(err)
+	token, err := credentials.LoadApp(s.session)
+	s.must(err)
+	store := credentials.Store{Dir: s.t.TempDir()}
+	s.must(credentials.Save(store.SessionPath(), credentials.Session{
+		Server: "https://" + m.api, CA: string(ca), Token: token.AccessToken,
+	}))
+	return "env -i CRYPTOSERVE_HOME=" + store.Dir + " " + filepath.Join(bin, "cryptoserve") + " context list"
 }
 
 // switchOver runs a runbook's switchover command for a standby, which then receives the operator's commands.
