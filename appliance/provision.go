@@ -167,7 +167,8 @@ func (n *node) provisionFirstNode(
 	var first string
 	err = n.provision(ctx, func(ctx context.Context) (err error) {
 		if len(checked.Cluster) > 0 {
-			if err := n.engine.InitializeSettings(ctx, n.engine.ApplianceCall("first-run", ""), checked.Cluster); err != nil {
+			call := n.engine.ApplianceCall("first-run", "")
+			if err := n.engine.InitializeSettings(ctx, call, checked.Cluster); err != nil {
 				return err
 			}
 		}

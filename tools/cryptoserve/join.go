@@ -121,7 +121,8 @@ func (a *app) describeNode(ctx context.Context, req *wire.JoinCluster, file stri
 	if flags != (wire.SetupHost{}) {
 		h := cmp.Or(req.Host, &flags)
 		req.Host = &wire.SetupHost{
-			Name: cmp.Or(flags.Name, h.Name), HSM: cmp.Or(flags.HSM, h.HSM), BackupDir: cmp.Or(flags.BackupDir, h.BackupDir),
+			Name: cmp.Or(flags.Name, h.Name), HSM: cmp.Or(flags.HSM, h.HSM),
+			BackupDir: cmp.Or(flags.BackupDir, h.BackupDir),
 		}
 	}
 	if req.Host != nil && len(backupDirs(req.Host, req.Config)) == 0 {

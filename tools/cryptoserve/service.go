@@ -128,7 +128,8 @@ func backupDropIn(dir string) (name, content string, err error) {
 	// The "-" lets the node start while the share is missing.
 	content = "# Written by cryptoserve init or join.\n[Unit]\nAfter=remote-fs.target local-fs.target\n[Service]\n" +
 		`ReadWritePaths="-` + strings.ReplaceAll(dir, "%", "%%") + "\"\n"
-	return "backup" + strings.NewReplacer("/", "-", "-", "_2d", "_", "_5f", " ", "_20").Replace(dir) + ".conf", content, nil
+	escaped := strings.NewReplacer("/", "-", "-", "_2d", "_", "_5f", " ", "_20").Replace(dir)
+	return "backup" + escaped + ".conf", content, nil
 }
 
 // unmounted returns a mount point of dir that is in fstab but not in mounts, or "". Both have the format of fstab(5).

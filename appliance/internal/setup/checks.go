@@ -78,8 +78,8 @@ func (k *checks) err() error {
 	}
 }
 
-// fips checks the FIPS settings against the module as it will run after setup. For a mode from the cluster settings, the
-// node restarts before setup instead.
+// fips checks the FIPS settings against the module as it will run after setup. For a mode from the cluster settings,
+// the node restarts before setup instead.
 func (k *checks) fips(c *config.Config) {
 	mode, err := c.FIPS.EffectiveMode()
 	restarts := false

@@ -37,8 +37,8 @@ func (s *site) useClients() {
 cryptoserve whoami | grep admin`)
 }
 
-// switchOverAndBack joins a standby that has no settings of its own, and moves the service to it by changing the service
-// name. It then moves the service back and removes the standby.
+// switchOverAndBack joins a standby that has no settings of its own, and moves the service to it by changing the
+// service name. It then moves the service back and removes the standby.
 func (s *site) switchOverAndBack() {
 	standby := s.install(8, "dr-1")[0]
 	standby.mountShare()

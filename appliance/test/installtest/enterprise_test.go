@@ -16,8 +16,8 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=E
 install -m 644 company-ca.pem /etc/cryptoserve/company-ca.pem
 `
 
-// ldapServer runs OpenLDAP with one user, carol. The shell variables LDAP_NAME and LDAP_URL hold the subject alternative
-// name of its certificate and the URL that it listens at.
+// ldapServer runs OpenLDAP with one user, carol. The shell variables LDAP_NAME and LDAP_URL hold the subject
+// alternative name of its certificate and the URL that it listens at.
 const ldapServer = `cd /root/corp; mkdir db
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=Directory \
 	-CA company-ca.pem -CAkey ca.key \
@@ -61,7 +61,8 @@ slapd -f /root/corp/slapd.conf -h $LDAP_URL </dev/null >slapd.log 2>&1
 `
 
 // directory runs ldapServer on loopback, and adds it to the node's configuration.
-const directory = "LDAP_NAME=IP:127.0.0.1 LDAP_URL=ldaps://127.0.0.1:1636\n" + ldapServer + `echo service-password >bind-password
+const directory = "LDAP_NAME=IP:127.0.0.1 LDAP_URL=ldaps://127.0.0.1:1636\n" + ldapServer + `
+echo service-password >bind-password
 install -m 640 -g cryptoserve bind-password /etc/cryptoserve/
 cat >>/etc/cryptoserve/config.yaml <<EOF
 sign_in:
