@@ -69,3 +69,21 @@ func TestUpgradeNode(t *testing.T) {
 	_, err = c.engine.UpgradeNode(t.Context(), c.operator, "node_2", true)
 	wantError(t, err, fault.Unavailable, "not now")
 }
+
+// A restart that has happened is reported even if the lease expires meanwhile, because the client would repeat it.
+func TestRestartOutlastsTheLease(t *testing.T) {
+	t.Parallel()
+	l := &fencedStore{cut: never, caughtUp: never}
+	c := newClusterFixture(t, func(cfg *engine.Config) {
+		l.Store, cfg.Ledger = cfg.Ledger, l
+		cfg.Restart = func(context.Context, string, string, bool) error {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.down = true
+			return nil
+		}
+	})
+	if _, err := c.engine.RestartNode(t.Context(), c.operator, "", false); err != nil {
+		t.Error(err)
+	}
+}

@@ -62,8 +62,7 @@ func (f *Fleet) restartAs(c *usecase.Call, action rbac.Action, id string, restar
 	if err != nil {
 		return f.base.Finish(c, &r, err)
 	}
-	r.Administrative = true
-	return f.base.AuditBeforeAndAfter(c, &r, func() error { return restart(user.ID) })
+	return f.base.AuditOnPeers(c, &r, action, func() error { return restart(user.ID) })
 }
 
 func (f *Fleet) checkRestart(action rbac.Action, id string) error {
