@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cryptoserve/api/credentials"
 )
 
 const (
@@ -29,8 +33,8 @@ const (
 	hostTimeout = 15 * time.Second
 )
 
-// hostSources returns the parts that come from this host, if it has a node. With an explicit configuration file and no
-// --server, it also selects that node for the other parts.
+// hostSources returns the parts that come from this host, if its node is selected or a flag names its files. With an
+// explicit configuration file and no --server, it also selects that node for the other parts.
 func (a *app) hostSources(ctx context.Context, config, log string) (supportSources, error) {
 	for flag, path := range map[string]string{"--config": config, "--log": log} {
 		if _, err := os.Stat(path); path != "" && err != nil {
@@ -38,7 +42,11 @@ func (a *app) hostSources(ctx context.Context, config, log string) (supportSourc
 		}
 	}
 	if config == "" {
-		config = a.localConfig()
+		if config = a.localConfig(); config != "" && log == "" && !a.selectLocalNode(ctx) {
+			a.note("not collected: this host's log and configuration, because the selected server is not known to " +
+				"be the local node; add --config to include them")
+			config = ""
+		}
 	} else if setup := setupPathOf(ctx, config); a.server == "" {
 		if _, err := readSetup(ctx, setup); err == nil {
 			a.setup = setup
@@ -60,6 +68,32 @@ func (a *app) hostSources(ctx context.Context, config, log string) (supportSourc
 		add("log", func(ctx context.Context) (any, error) { return recentLog(ctx, log) })
 	}
 	return sources, nil
+}
+
+// selectLocalNode reports whether the selected server is the node on this host, or none is selected. If several nodes
+// are selected, it narrows the selection to the local one, so that a bundle describes one node.
+func (a *app) selectLocalNode(ctx context.Context) bool {
+	to, _ := a.connection(false) // the parts that need the connection report its error
+	servers := cmp.Or(to.server, a.server, strings.TrimSpace(a.getenv("CRYPTOSERVE_SERVER")))
+	if servers == "" || to.local != nil {
+		return true
+	}
+	setup := a.setupPath(ctx, "")
+	local, err := readSetup(ctx, setup)
+	if err != nil {
+		return false
+	}
+	names := local.Server + ",https://" + local.Address
+	if _, port, err := net.SplitHostPort(local.Address); err == nil {
+		for _, loopback := range []string{"localhost", "127.0.0.1", "::1"} {
+			names += ",https://" + net.JoinHostPort(loopback, port)
+		}
+	}
+	selected := credentials.SameCluster(names, servers)
+	if strings.Contains(servers, ",") && credentials.SameCluster(local.Server, servers) {
+		a.setup = setup
+	}
+	return selected
 }
 
 // localConfig returns the configuration file of the node on this host, or "" if there is none. A development node keeps
