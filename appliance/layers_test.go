@@ -247,7 +247,9 @@ var layers = []layer{
 		"appliance/internal/pki", "engine/audit", "engine/custodian", "engine/record/directory", "engine/secret",
 		"engine/sys/atomicfile", "engine/sys/yamlfile", "hsm",
 	}},
-	{path: "appliance/internal/service", only: []string{"appliance/internal/datadir", "appliance/internal/host"}},
+	{path: "appliance/internal/service", only: []string{
+		"appliance/internal/datadir", "appliance/internal/host", "engine/sys/atomicfile",
+	}},
 	{path: "appliance", never: []string{"api/client"}},
 	{path: "appliance/cmd/cryptoserved", only: []string{
 		"appliance", "appliance/config", "appliance/internal/service", "engine/sys/atomicfile", "appliance/cmd/cmdutil",

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -40,8 +43,8 @@ func runAsService(c *cobra.Command, args []string) error {
 	if unit == nil {
 		return nil
 	}
-	dataDir := serviceDataDir(unit, file)
-	if dataDir == "" {
+	cfg := serviceConfig(unit, file)
+	if cfg == nil {
 		return nil
 	}
 	if err := unit.Check(c.Context()); err != nil {
@@ -51,7 +54,7 @@ func runAsService(c *cobra.Command, args []string) error {
 		c.PrintErrf("warning: running as root, which does not test the service's access to files: %v\n", err)
 		return nil
 	}
-	code, err := runInUnit(c, args, unit, dataDir)
+	code, err := runInUnit(c, args, unit, cfg)
 	switch {
 	case err != nil:
 		return err
@@ -78,29 +81,75 @@ func nodeConfigFile(c *cobra.Command, args []string) string {
 	return file
 }
 
-// serviceDataDir returns the data directory if file configures the service's node, and otherwise "". The command itself
-// reports an invalid file.
-func serviceDataDir(unit *service.Unit, file string) string {
+// serviceConfig returns the configuration in file if it is that of the service's node, and otherwise nil. The command
+// itself reports an invalid file.
+func serviceConfig(unit *service.Unit, file string) *config.Config {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
-		return ""
+		return nil
 	}
 	if cfg, err := config.Parse(file); err == nil && unit.Manages(file, cfg.DataDir) {
-		return cfg.DataDir
+		return &cfg
 	}
-	return ""
+	return nil
 }
 
-func runInUnit(c *cobra.Command, args []string, unit *service.Unit, dataDir string) (code int, err error) {
-	files, err := unit.NewFiles(dataDir)
+// holdSignals keeps repeated signals from terminating the process until release is called. The first signal still
+// cancels the command's context.
+func holdSignals() (release func()) {
+	held := make(chan os.Signal, 1)
+	signal.Notify(held, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(held, syscall.SIGHUP)
+	}
+	return func() { signal.Stop(held) }
+}
+
+func runInUnit(c *cobra.Command, args []string, unit *service.Unit, cfg *config.Config) (code int, err error) {
+	defer holdSignals()() // the copies must be deleted
+	files, err := unit.NewFiles(cfg.DataDir)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, files.Close()) }()
+	run := func() (int, error) { return runWithFiles(c, args, unit, files) }
+	if commandName(c) == "hsm change-pin" {
+		return runWithPINCopy(c, files, cfg, run)
+	}
+	return run()
+}
+
+// runWithPINCopy runs a PIN change on a copy of the PIN file, because the service can write only its data directory.
+func runWithPINCopy(c *cobra.Command, files *service.Files, cfg *config.Config, run func() (int, error)) (int, error) {
+	flag := c.Flags().Lookup("pin-file")
+	named := flag.Value.String()
+	if named == "" && cfg.HSM.PINFile == "" {
+		return run()
+	}
+	pin, err := files.CopyPIN(cmp.Or(named, cfg.HSM.PINFile), named != "")
+	if err != nil {
+		return 0, err
+	}
+	if pin == nil {
+		return run()
+	}
+	defer pin.Close()
+	if err := c.Flags().Set(flag.Name, pin.Path); err != nil {
+		return 0, err
+	}
+	code, err := run()
+	succeeded := err == nil && code == 0 && c.Context().Err() == nil
+	if err = errors.Join(err, pin.Finish(succeeded)); err == nil && succeeded {
+		_, err = fmt.Fprintf(c.OutOrStdout(), "moved the new PIN to %s\n", pin.Original)
+	}
+	return code, err
+}
+
+func runWithFiles(c *cobra.Command, args []string, unit *service.Unit, files *service.Files) (int, error) {
 	line, err := commandLine(c, args, func(path string) (string, error) {
 		if own := unit.ConfigFile(path); own != "" {
 			return own, nil // the service must be able to read it
 		}
-		return files.Add(path)
+		return files.Add(c.Context(), path)
 	})
 	if err != nil {
 		return 0, err
@@ -126,7 +175,7 @@ func commandLine(c *cobra.Command, args []string, pass func(path string) (string
 		case kind == "strings":
 			value = value[1 : len(value)-1] // CSV in brackets
 		case kind != "FILE" || value == "":
-		case f.Name == "pin-file": // the command updates it, so a copy would lose the new PIN
+		case f.Name == "pin-file": // a copy in memory would lose the new PIN; see runWithPINCopy
 			value, err = filepath.Abs(value)
 		default:
 			value, err = pass(value)

@@ -3,7 +3,10 @@ package main
 import (
 	"io"
 	"os"
+	"os/signal"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -35,6 +38,21 @@ func TestCommandLineForService(t *testing.T) {
 		}
 		if got := strings.Join(line, " "); got != want || err != nil {
 			t.Errorf("%s: got %q, %v; want %q", typed, got, err, want)
+		}
+	}
+}
+
+// A signal that is not held terminates the test process.
+func TestRepeatedSignalsAreHeld(t *testing.T) {
+	defer holdSignals()()
+	runtime.LockOSThread() // a signal to the calling thread is delivered before the system call returns
+	defer runtime.UnlockOSThread()
+	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
+		first := make(chan os.Signal, 1)
+		signal.Notify(first, sig)
+		signal.Stop(first) // as after the first signal
+		if err := syscall.Tgkill(os.Getpid(), syscall.Gettid(), sig); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

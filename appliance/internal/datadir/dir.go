@@ -21,6 +21,8 @@ const (
 	ConfigFile = "config.yaml"
 	// AccessFile tells commands on this host how to reach the node. It also holds the setup code, if the node has one.
 	AccessFile = "setup.json"
+	// PINChangeFile exists while the outcome of a PIN change is unknown.
+	PINChangeFile = "pin-change.json"
 	// RequestFile holds the certificate signing request for an external CA.
 	RequestFile = "api-request.pem"
 	// CertificateFile holds the certificate that an external CA issued for the request in RequestFile.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/sys/atomicfile"
@@ -18,7 +19,7 @@ import (
 const (
 	// pinChangeFile is the journal of a PIN change, in the data directory. It exists for as long as it is unknown
 	// whether the HSM has the old PIN or the new one.
-	pinChangeFile = "pin-change.json"
+	pinChangeFile = datadir.PINChangeFile
 	// newPINSuffix is appended to the PIN file's name to store the new PIN until the change is committed.
 	newPINSuffix = ".new"
 )

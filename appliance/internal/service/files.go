@@ -2,6 +2,7 @@ package service
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -43,47 +44,35 @@ func (u *Unit) NewFiles(dataDir string) (*Files, error) {
 	return &Files{parent: "/run", dataDir: filepath.Clean(dataDir), uid: uid}, err
 }
 
-// Add returns the path under which a command can read a file.
-func (f *Files) Add(path string) (string, error) {
+// Add returns the path under which a command can read a file. It does not copy a file that is behind another user's
+// symbolic link, so the command opens that file with its own permissions.
+func (f *Files) Add(ctx context.Context, path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", err
 	}
-	info, err := os.Lstat(path)
-	if err != nil {
-		return "", err
+	source := path
+	if !isDescriptor(path) {
+		source, err = resolve(path)
 	}
-	// Root must not follow a link that the service account could have pointed at one of root's secrets.
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	planted := info.Mode()&fs.ModeSymlink != 0 && ok && int(stat.Uid) == f.uid
-	if planted || strings.HasPrefix(path, f.dataDir+"/") {
+	if errors.Is(err, errUntrustedLink) || err == nil && strings.HasPrefix(path, f.dataDir+"/") {
 		return path, nil
 	}
-	if f.dir == "" {
-		if f.dir, err = os.MkdirTemp(f.parent, "cryptoserve-command-"); err != nil {
-			return "", err
-		}
+	if err == nil && f.dir == "" {
+		f.dir, err = os.MkdirTemp(f.parent, "cryptoserve-command-")
 	}
-	if err := copyFile(path, f.dir+path); err != nil {
+	if err == nil {
+		err = copyFile(ctx, source, f.dir+path)
+	}
+	if err != nil {
 		return "", fmt.Errorf("cannot pass %s to the service account: %w; check the path, or copy the file to %s",
 			path, err, f.dataDir)
 	}
 	return f.dir + path, nil
 }
 
-func copyFile(from, to string) error {
-	in, err := os.Open(from) // #nosec G304 -- named by root
-	if err != nil {
-		return err
-	}
-	defer func() { _ = in.Close() }() // read-only
-	info, err := in.Stat()
-	if err != nil {
-		return err
-	}
-	if info.IsDir() {
-		return syscall.EISDIR
-	}
+// copyFile returns as soon as ctx is canceled, because a pipe or terminal can block indefinitely.
+func copyFile(ctx context.Context, from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
@@ -91,8 +80,40 @@ func copyFile(from, to string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(out, io.LimitReader(in, max(info.Size(), maxStreamBytes)))
-	return errors.Join(err, out.Close())
+	done := make(chan error, 1)
+	go func() { done <- readInto(out, from) }()
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err = errors.Join(err, out.Close()); err != nil {
+		return errors.Join(err, os.Remove(to))
+	}
+	return nil
+}
+
+// readInto copies the file at a resolved path, or an open file of this process, to w.
+func readInto(w io.Writer, path string) error {
+	in, err := os.Open(path) // #nosec G304 -- named by root, and verified below
+	if err != nil {
+		return err
+	}
+	defer func() { _ = in.Close() }() // read-only
+	if !isDescriptor(path) {
+		if err := checkOpened(in, path); err != nil {
+			return err
+		}
+	}
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	if info.IsDir() {
+		return syscall.EISDIR
+	}
+	_, err = io.Copy(w, io.LimitReader(in, max(info.Size(), maxStreamBytes)))
+	return err
 }
 
 // Grant gives the copies to the service account. Add must not be called afterward.

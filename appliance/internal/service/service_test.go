@@ -1,8 +1,10 @@
 package service
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -88,24 +90,19 @@ func TestManagesOnlyTheServicesNode(t *testing.T) {
 }
 
 func TestFiles(t *testing.T) {
-	home := t.TempDir()
-	f := &Files{parent: t.TempDir(), dataDir: t.TempDir(), uid: os.Geteuid()}
+	home := realTempDir(t)
+	f := &Files{parent: t.TempDir(), dataDir: realTempDir(t), uid: os.Geteuid()}
 	t.Chdir(home)
-	original, link := writeFile(t, filepath.Join(home, "credential")), filepath.Join(home, "link")
-	if err := os.Symlink(original, link); err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range []string{link, writeFile(t, filepath.Join(f.dataDir, "backup"))} {
-		if got, err := f.Add(path); got != path || err != nil {
-			t.Errorf("%s, which the service account controls, became %q: %v", path, got, err)
-		}
+	original, backup := writeFile(t, filepath.Join(home, "credential")), writeFile(t, filepath.Join(f.dataDir, "backup"))
+	if got, err := f.Add(t.Context(), backup); got != backup || err != nil {
+		t.Errorf("%s, which the service account controls, became %q: %v", backup, got, err)
 	}
 	for _, path := range []string{"missing", home} {
-		if _, err := f.Add(path); err == nil || !strings.Contains(err.Error(), path) {
+		if _, err := f.Add(t.Context(), path); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: got %v", path, err)
 		}
 	}
-	copied, err := f.Add("credential")
+	copied, err := f.Add(t.Context(), "credential")
 	if err = errors.Join(err, f.Grant()); err != nil {
 		t.Fatal(err)
 	}
@@ -122,5 +119,54 @@ func TestFiles(t *testing.T) {
 	}
 	if _, err := os.Stat(copied); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the copy was not deleted: %v", err)
+	}
+}
+
+// realTempDir returns a private directory whose path has no symbolic links.
+func realTempDir(t *testing.T) string {
+	t.Helper()
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err = errors.Join(err, os.Chmod(dir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestFilesFollowOnlyProtectedLinks(t *testing.T) {
+	home, share := realTempDir(t), realTempDir(t)
+	secret := writeFile(t, home+"/secret")
+	if err := errors.Join(os.Chmod(share, 0o777), os.Symlink(secret, share+"/file"), os.Symlink(home, share+"/dir"),
+		os.Symlink(share+"/file", home+"/chain"), os.Symlink("secret", home+"/own")); err != nil {
+		t.Fatal(err)
+	}
+	f := &Files{parent: t.TempDir(), dataDir: t.TempDir()}
+	for path, copies := range map[string]bool{
+		share + "/file": false, share + "/dir/secret": false, home + "/chain": false,
+		writeFile(t, share+"/backup"): true, home + "/own": protected(home),
+	} {
+		if got, err := f.Add(t.Context(), path); err != nil || (got != path) != copies {
+			t.Errorf("%s became %q: %v", path, got, err)
+		}
+	}
+	if err := readInto(io.Discard, share+"/dir/secret"); err == nil {
+		t.Error("a link that was planted after the check was followed")
+	}
+}
+
+func TestCopyOfPipeCanBeInterrupted(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = w.Close(), r.Close() }()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() {
+		_, _ = w.Write(make([]byte, 2<<20)) // exceeds the pipe's buffer, so it returns only after the copy has begun
+		cancel()
+	}()
+	f := &Files{parent: t.TempDir(), dataDir: t.TempDir()}
+	if _, err := f.Add(ctx, fmt.Sprint("/proc/self/fd/", r.Fd())); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
 	}
 }
