@@ -136,5 +136,14 @@ func (s *stopSignal) done() chan struct{} {
 	return s.channel
 }
 
+func (s *stopSignal) hasFired() bool {
+	select {
+	case <-s.done():
+		return true
+	default:
+		return false
+	}
+}
+
 // fire triggers the signal. It is idempotent.
 func (s *stopSignal) fire() { s.fired.Do(func() { close(s.done()) }) }

@@ -153,7 +153,7 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 		case err := <-served:
 			return fmt.Errorf("API listener: %w", err)
 		case <-leased:
-			if ctx.Err() != nil {
+			if ctx.Err() != nil || n.upgrades.restart.hasFired() {
 				continue
 			}
 			if err := ready(); err != nil {

@@ -34,7 +34,6 @@ type settingsState struct {
 	mu          sync.Mutex // held while settings are applied
 	applied     atomic.Pointer[appliedSettings]
 	saved       *directory.ClusterSettings // guarded by mu; the node's copy in the data directory
-	restarting  bool                       // guarded by mu
 	synced      atomic.Bool                // the node has processed the replicated settings since it started
 	differences atomic.Pointer[[]clustersettings.Difference]
 }
@@ -87,7 +86,9 @@ func (n *node) startSettings(ctx context.Context) {
 		n.publishSettings(*n.appliedSettings(), n.config())
 		return
 	}
-	n.settings.saved = &directory.ClusterSettings{Revision: saved.Revision, Values: saved.Values, Secrets: saved.Secrets}
+	n.settings.saved = &directory.ClusterSettings{
+		Revision: saved.Revision, Values: []byte(saved.Values), Secrets: saved.Secrets,
+	}
 	n.applyRecord(ctx, n.settings.saved)
 }
 
@@ -126,9 +127,10 @@ func (n *node) syncSettings(ctx context.Context) {
 	if !s.synced.Load() && isNew && len(n.appliedSettings().report.Pending) > 0 && n.canRestart() {
 		n.log.Info("restarting to apply cluster settings", "settings", n.appliedSettings().report.Pending)
 		n.upgrades.restart.fire()
-		s.restarting = true
 	}
-	s.synced.Store(!s.restarting)
+	if !n.upgrades.restart.hasFired() {
+		s.synced.Store(true)
+	}
 }
 
 // canRestart reports whether a new process image would read the same configuration.
@@ -141,7 +143,7 @@ func (n *node) saveSettings(record *directory.ClusterSettings) bool {
 	}
 	var saved *datadir.ClusterSettings
 	if record != nil {
-		saved = &datadir.ClusterSettings{Revision: record.Revision, Values: record.Values, Secrets: record.Secrets}
+		saved = &datadir.ClusterSettings{Revision: record.Revision, Values: string(record.Values), Secrets: record.Secrets}
 	}
 	err := n.cfg.Dir().WriteClusterSettings(saved)
 	if n.isNewFailure("cluster settings", err) {

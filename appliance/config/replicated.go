@@ -318,7 +318,7 @@ func (c *Config) withCopy(selected func(key string) bool) (*Config, error) {
 	if record == nil {
 		return c, nil
 	}
-	values, err := clustersettings.Decode(record.Values)
+	values, err := clustersettings.Decode([]byte(record.Values))
 	if err != nil {
 		return c, nil //nolint:nilerr // damaged
 	}

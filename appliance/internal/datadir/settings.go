@@ -13,7 +13,7 @@ const ClusterSettingsFile = "cluster-settings.json"
 // ClusterSettings is the content of ClusterSettingsFile. Its fields are those of directory.ClusterSettings.
 type ClusterSettings struct {
 	Revision uint64 `json:"revision"`
-	Values   []byte `json:"values"`
+	Values   string `json:"values"`
 	Secrets  []byte `json:"secrets"` // encrypted under a key from the HSM
 }
 

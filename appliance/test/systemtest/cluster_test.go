@@ -15,7 +15,7 @@ import (
 
 // TestThreeNodeCluster is the cluster smoke test of the short tier: three daemons on loopback, each with its own HSM,
 // and no privileges. A key rotation through any node takes effect on all, and each decrypts what the others encrypted.
-// The slow tier adds a rolling restart.
+// The slow tier adds cluster settings and a rolling restart.
 func TestThreeNodeCluster(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node-1")
@@ -40,6 +40,7 @@ func TestThreeNodeCluster(t *testing.T) {
 		}
 	}
 	if !testenv.Short(t) {
+		shareSettings(t, owner, nodes)
 		restartUnderLoad(t, owner, nodes)
 	}
 	for _, n := range nodes {
