@@ -161,9 +161,11 @@ func TestClusterSettingsLockOutNoOperator(t *testing.T) {
 	f.expectSettings(alice, changeClusterSettings+`{"set":{"sign_in.base_url":"`+passkeyOrigin+`:8443"}}`, http.StatusOK, 2)
 
 	for _, user := range []string{alice, bob} {
-		f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: user, Roles: []directory.Role{directory.Owner}})
+		f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: user, Roles: []directory.Role{directory.Owner, directory.Admin}})
 	}
-	f.expectSettings(erin, provider("corp", "ldaps://b"), http.StatusConflict, 2, "Every operator logs in through")
+	f.expectSettings(erin, provider("corp", "ldaps://b"), http.StatusConflict, 2, "every operator logs in changes")
+	f.expectSettings(erin, changeClusterSettings+`{"set":{"sign_in.base_url":"https://other.example.org"}}`,
+		http.StatusBadRequest, 2, "required passkeys of bob")
 }
 
 func TestSettingsRecordIsAuthenticated(t *testing.T) {

@@ -137,6 +137,9 @@ func (n *node) prepareRetention(next *Config) (commit, abort func(), err error) 
 	if n.retention == nil {
 		return nil, nil, nil // serve creates it
 	}
+	if current := &n.config().Audit; current.Keep == next.Audit.Keep && current.Searchable == next.Audit.Searchable {
+		return nil, nil, nil // a new worker would interrupt a long compression
+	}
 	if commit, err = n.retention.Prepare(&next.Audit); err != nil {
 		return nil, nil, fmt.Errorf("audit.keep: %w", err)
 	}

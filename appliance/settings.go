@@ -164,7 +164,7 @@ func (n *node) applyRecord(ctx context.Context, record *directory.ClusterSetting
 	values, err := fleet.OpenSettings(ctx, n.hsm, record)
 	if err == nil {
 		next.values = values
-		err = n.applySettings(next, func(*Config) error { return nil })
+		err = n.applySettings(next, func(*Config, map[string]error) error { return nil })
 	}
 	if err != nil {
 		next.rejected = map[string]error{allSections: err}
@@ -172,12 +172,14 @@ func (n *node) applyRecord(ctx context.Context, record *directory.ClusterSetting
 	}
 }
 
-// applySettings puts next.file into effect with the usable sections of next.values, unless the function accept rejects
+// applySettings puts next.file into effect with the usable part of next.values, unless the function accept rejects
 // the result. If it fails, nothing has changed. The caller holds n.settings.mu.
-func (n *node) applySettings(next appliedSettings, accept func(*Config) error) error {
+func (n *node) applySettings(
+	next appliedSettings, accept func(wanted *Config, rejected map[string]error) error,
+) error {
 	unread := next.rejected[allSections]
 	wanted, rejected := next.file.WithUsable(next.values, n.tryConfig)
-	if err := accept(wanted); err != nil {
+	if err := accept(wanted, rejected); err != nil {
 		return err
 	}
 	commit, _, err := n.prepareConfig(wanted)

@@ -196,6 +196,20 @@ func (c *LimitsConfig) validate() error {
 	return nil
 }
 
+// checkMaximums rejects limits that are certainly mistakes. Earlier releases accept them in a configuration file.
+func (c *LimitsConfig) checkMaximums() error {
+	const maxCount, maxMemory = 1 << 20, 1 << 40
+	switch {
+	case c.Connections > maxCount:
+		return fmt.Errorf("limits.connections: must be at most %d", maxCount)
+	case c.Streams > maxCount:
+		return fmt.Errorf("limits.streams: must be at most %d", maxCount)
+	case c.RequestMemoryBytes > maxMemory:
+		return fmt.Errorf("limits.request_memory_bytes: must be at most %d", int64(maxMemory))
+	}
+	return nil
+}
+
 // LogConfig configures the node's log, which is written to standard error as JSON lines.
 type LogConfig struct {
 	// Level is the minimum log level: `debug`, `info`, `warn` or `error`.

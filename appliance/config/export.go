@@ -52,8 +52,8 @@ func exportEntries[T any, P interface {
 	var hasOwn bool
 	all, _ := plain(c.field(key)).([]any)
 	for i := range list {
-		if name, onHost := P(&list[i]).identify(); onHost {
-			skip(key+"["+name+"]", "is a path on this host")
+		if name, local := P(&list[i]).identify(); local {
+			skip(key+"["+name+"]", "has a path on this host, or a URL with a query")
 			continue
 		}
 		entries, hasOwn = append(entries, all[i]), hasOwn || !c.fromCluster(fmt.Sprintf("%s[%d]", key, i))

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/sys/yamlfile"
@@ -154,17 +152,24 @@ func (c *Config) decodeCluster(values clustersettings.Values) (*Config, error) {
 	if _, ok := values[keyMetricsToken]; ok {
 		next.Metrics.TokenFile = ""
 	}
+	if values["audit.keep"] != nil && next.Audit.Keep > 0 && values["audit.searchable"] == nil &&
+		!c.overrides("audit.searchable") {
+		next.Audit.Searchable = min(next.Audit.Searchable, next.Audit.Keep) // initial setup chose it for a longer period
+	}
 	return &next, nil
 }
 
 // entry is an element of a list that has entries from both the node and the cluster.
 type entry interface {
-	// identify returns the entry's name, and whether the entry is a path on the host.
-	identify() (name string, onHost bool)
+	// identify returns the entry's name, and whether only a node's own configuration can hold the entry.
+	identify() (name string, local bool)
 }
 
-func (c *SinkConfig) identify() (name string, onHost bool)         { return c.Name, c.Path != "" }
-func (t *BackupTargetConfig) identify() (name string, onHost bool) { return t.Name, t.Directory != "" }
+func (c *SinkConfig) identify() (name string, local bool) {
+	return c.Name, c.Path != "" || strings.Contains(c.URL, "?")
+}
+
+func (t *BackupTargetConfig) identify() (name string, local bool) { return t.Name, t.Directory != "" }
 
 // mergeEntries returns the node's entries, followed by the cluster's entries with other names. Of the entries from
 // initial setup, it keeps only those that the cluster cannot express.
@@ -174,7 +179,7 @@ func mergeEntries[T any, P interface {
 }](layer *clusterLayer, key string, own, shared []T) (list []T) {
 	taken := map[string]bool{}
 	for i := range own {
-		if name, onHost := P(&own[i]).identify(); onHost || layer.own.inFile(key) {
+		if name, local := P(&own[i]).identify(); local || layer.own.inFile(key) {
 			list, taken[name] = append(list, own[i]), true
 		}
 	}
@@ -194,174 +199,4 @@ func (c *Config) fromCluster(key string) bool {
 		rest, ok := strings.CutPrefix(key, k)
 		return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 	})
-}
-
-// newProblem returns the first problem of c that the configuration without cluster settings does not have.
-func (c *Config) newProblem(own *Config) error {
-	problems := func(c *Config) []*Problem {
-		return Problems(c.locate(c.valueProblems(), errors.Join(c.contentProblems()...), c.moduleProblem()))
-	}
-	known := problems(own)
-	for _, p := range problems(c) {
-		if !slices.ContainsFunc(known, func(k *Problem) bool { return k.Key == p.Key && k.Err.Error() == p.Err.Error() }) {
-			return badField(p)
-		}
-	}
-	return nil
-}
-
-// badField describes a problem with a cluster setting. It names the content field where the problem names a file.
-func badField(p *Problem) error {
-	key, isFile := strings.CutSuffix(p.Key, "_file")
-	if _, isContent := contentOf(key); !isFile || !isContent {
-		return fault.BadField(cmp.Or(p.Key, "settings"), p.Err.Error())
-	}
-	if detail := p.Err.Error(); !strings.Contains(detail, "the file") && !strings.Contains(detail, "path") {
-		return fault.BadField(key, strings.ReplaceAll(detail, "_file", ""))
-	}
-	return fault.BadField(key, "is required")
-}
-
-// moduleProblem reports FIPS settings with which this binary would not start.
-func (c *Config) moduleProblem() error {
-	mode, err := c.FIPS.EffectiveMode()
-	if err != nil {
-		return nil //nolint:nilerr // valueProblems reports it
-	}
-	_, err = host.CheckFIPSAfterRestart(mode, c.FIPS.ValidatedOnly)
-	return inSetting(keyFIPSMode, err)
-}
-
-// CheckCluster reports why the cluster settings of c must not be replaced with the proposed ones, as a fault.BadField.
-// Unlike WithCluster, it also validates the values that this node overrides, because other nodes will use them.
-func (c *Config) CheckCluster(proposed clustersettings.Values) error {
-	own := c.Own()
-	alone := maps.Clone(proposed)
-	if os.Getenv(fipsVariable) != "" {
-		delete(alone, keyFIPSMode)
-		delete(alone, "fips.validated_only")
-	}
-	all, err := own.decodeCluster(alone)
-	if err != nil {
-		return err
-	}
-	if err := all.newProblem(own); err != nil {
-		return err
-	}
-	for _, key := range slices.Sorted(maps.Keys(c.ClusterValues())) {
-		if _, stays := proposed[key]; !stays && own.storesReplicable(key) {
-			return fault.BadField(key, "cannot be unset, because the value from initial setup would apply again; "+
-				`set the value that you want, such as [], "" or false`)
-		}
-	}
-	_, err = c.WithCluster(proposed)
-	return err
-}
-
-// storesReplicable reports whether initial setup gave a key a value that a cluster setting replaces.
-func (c *Config) storesReplicable(key string) bool {
-	if _, known := clustersettings.Lookup(key); !known || c.source(key) != SourceSetup || c.overrides(key) {
-		return false
-	}
-	switch key {
-	case keySinks:
-		return slices.ContainsFunc(c.Audit.Sinks, func(s SinkConfig) bool { return s.Path == "" })
-	case keyTargets:
-		return slices.ContainsFunc(c.Backup.Targets, func(t BackupTargetConfig) bool { return t.Directory == "" })
-	}
-	return !c.field(key).IsZero()
-}
-
-// WithUsable is like WithCluster, but leaves out each section that WithCluster or the function try rejects, so that no
-// cluster setting can stop a node. It returns the error of each such section.
-func (c *Config) WithUsable(
-	values clustersettings.Values, try func(*Config) error,
-) (next *Config, rejected map[string]error) {
-	attempt := func(values clustersettings.Values) (*Config, error) {
-		next, err := c.WithCluster(values)
-		if err != nil {
-			return nil, err
-		}
-		return next, try(next)
-	}
-	if next, err := attempt(values); err == nil {
-		return next, nil
-	}
-	sections := map[string]clustersettings.Values{}
-	for key, value := range values {
-		name := clustersettings.Section(key)
-		if sections[name] == nil {
-			sections[name] = clustersettings.Values{}
-		}
-		sections[name][key] = value
-	}
-	next, rejected = c.Own(), map[string]error{}
-	for _, name := range slices.Sorted(maps.Keys(sections)) {
-		maps.Copy(sections[name], next.ClusterValues())
-		if more, err := attempt(sections[name]); err != nil {
-			rejected[name] = err
-		} else {
-			next = more
-		}
-	}
-	return next, rejected
-}
-
-// startSections lists the sections that a node takes from its copy of the cluster settings as it starts. They have no
-// secrets and open no port. The node applies the others once it has opened its HSM.
-var startSections = []string{"fips", "limits", "proxies", "proxy_protocol", "service_name", "tls", "vault"}
-
-// withCopy returns c with the selected keys of the node's copy of the cluster settings, which has no secrets. It ignores
-// a damaged copy, which the node replaces when it has read the replicated state.
-func (c *Config) withCopy(selected func(key string) bool) (*Config, error) {
-	record, _ := c.Dir().ReadClusterSettings()
-	if record == nil {
-		return c, nil
-	}
-	values, err := clustersettings.Decode([]byte(record.Values))
-	if err != nil {
-		return c, nil //nolint:nilerr // damaged
-	}
-	maps.DeleteFunc(values, func(key string, _ any) bool { return !selected(key) })
-	return c.Own().merge(values)
-}
-
-// forStart returns the configuration that a node starts with.
-func (c *Config) forStart() *Config {
-	next, err := c.withCopy(func(key string) bool { return slices.Contains(startSections, clustersettings.Section(key)) })
-	if err != nil || next.layer == nil {
-		return c
-	}
-	next, _ = c.WithUsable(next.layer.values, func(*Config) error { return nil }) // the running node reports them
-	return next
-}
-
-// SettingsWithCluster is like Settings for a node that has applied its copy of the cluster settings.
-func (c *Config) SettingsWithCluster() []Setting {
-	if all, err := c.withCopy(func(string) bool { return true }); err == nil {
-		return all.Settings()
-	}
-	return c.Settings()
-}
-
-// FileRequiresRestart is like RestartRequired for a new configuration file. It ignores the changes that the cluster
-// settings have caused since the node started with c.
-func (c *Config) FileRequiresRestart(next *Config) []string {
-	names := c.RestartRequired(next)
-	if asStarted, err := next.Own().merge(c.ClusterValues()); err == nil {
-		changed := c.RestartRequired(asStarted)
-		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(changed, name) })
-	}
-	return names
-}
-
-// Pending returns the replicated keys for which next differs from c in a way that requires a restart.
-func (c *Config) Pending(next *Config) (keys []string) {
-	running, wanted := c.Reloaded(next).withDefaults(), next.withDefaults()
-	for _, k := range clustersettings.Keys {
-		if !sameValue(running.field(k.Name), wanted.field(k.Name)) {
-			keys = append(keys, k.Name)
-		}
-	}
-	return keys
 }

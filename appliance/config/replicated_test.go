@@ -154,6 +154,7 @@ func TestCheckClusterNamesTheSetting(t *testing.T) {
 		"metrics.listen: ':9100'":          "metrics.token: is required unless",
 		"metrics.token: \"a\\nb\"":         "metrics.token: must be one line",
 		"limits.connections: 1":            "limits.connections: must be at least 16",
+		"limits.streams: 2000000":          "limits.streams: must be at most",
 		"audit.keep: 1h":                   "audit.keep: must be at least 24h",
 		"fips.validated_only: true":        "fips.validated_only: requires",
 		"audit.sinks: [{name: a, knd: x}]": "audit.sinks[0].knd: unknown field",
@@ -190,6 +191,25 @@ func TestWithUsableLeavesOutOnlyTheBadSections(t *testing.T) {
 	}
 	if !c.Vault.Enabled || c.ServiceName != "keys" || c.KMIP.Listen != "" || c.Limits.Streams != 0 {
 		t.Errorf("got %+v", c)
+	}
+}
+
+func TestValuesFromInitialSetup(t *testing.T) {
+	const stored = `{"proxies": ["10.0.0.1"], "audit": {"keep": "400d", "searchable": "90d",
+		"sinks": [{"name": "siem", "kind": "relp", "address": "a:1"}]}}`
+	const sinks = "audit.sinks: [{name: other, kind: relp, address: 'b:1'}]\n"
+	c := nodeWith(t, "", stored)
+	if got := with(t, c, "audit.keep: 30d").Audit; got.Searchable != got.Keep {
+		t.Errorf("a shorter retention gives %+v", got)
+	}
+	if got := fieldOf(c.CheckCluster(valuesOf(t, sinks))); !strings.Contains(got, `would remove "siem"`) {
+		t.Errorf("a sink disappears silently: %s", got)
+	}
+
+	c = nodeWith(t, "audit: {searchable: 60d}", stored)
+	c, rejected := c.WithUsable(valuesOf(t, sinks+"audit.keep: 30d\nproxies: [junk]"), func(*Config) error { return nil })
+	if len(rejected) != 2 || len(c.Proxies) > 0 || c.Audit.Keep != 0 || c.Audit.Sinks[0].Name != "other" {
+		t.Errorf("unusable settings bring back replaced values, or stop usable ones: %v %v %+v", rejected, c.Proxies, c.Audit)
 	}
 }
 

@@ -99,8 +99,12 @@ func clusterSettingsRecovery() recovery[directory.ClusterSettings] {
 	return recovery[directory.ClusterSettings]{
 		class: classAccess, lost: addLost[directory.ClusterSettings](tableClusterSettings),
 		both: func(p *planner, current, backup *directory.ClusterSettings, _ order) {
-			if !bytes.Equal(current.Values, backup.Values) {
-				p.note(&p.plan.Kept, tablesByName[tableClusterSettings], current, "differs from the backup and is kept")
+			switch t := tablesByName[tableClusterSettings]; {
+			case backup.ChangedAt > current.ChangedAt:
+				p.note(&p.plan.Kept, t, current, "is kept, although the backup's are newer; repeat any later removal of a "+
+					"login provider or role mapping, and any change of a secret")
+			case !bytes.Equal(current.Values, backup.Values):
+				p.note(&p.plan.Kept, t, current, "differs from the backup and is kept")
 			}
 		},
 	}

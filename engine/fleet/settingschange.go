@@ -205,6 +205,9 @@ func (f *Fleet) prepareSettings(
 	if err := p.checkLogins(f.replica.View()); err != nil {
 		return err
 	}
+	if err := p.checkBackupTarget(f.schedule()); err != nil {
+		return err
+	}
 	p.warnOfAuditDeletion()
 	f.warnOfFIPS(ctx, p)
 	return nil

@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/inventory"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/engine/usecase"
@@ -22,6 +23,7 @@ import (
 const (
 	keyProviders     = "sign_in.providers"
 	keyBaseURL       = "sign_in.base_url"
+	keyTargets       = "backup.targets"
 	keyAuditKeep     = "audit.keep"
 	keyFIPSMode      = "fips.mode"
 	keyValidatedOnly = "fips.validated_only"
@@ -33,7 +35,7 @@ func (p *settingsProposal) affects(key string) bool {
 		slices.ContainsFunc(p.Nodes, func(n NodeCheck) bool { return !slices.Contains(n.Overridden, key) })
 }
 
-// checkLogins rejects a proposal that locks out its requester or every operator, or invalidates an operator's
+// checkLogins rejects a proposal that locks out its requester or every operator, or invalidates anyone's
 // required passkeys. It warns if a tenant loses its last administrator, or if all operators depend on a provider that
 // changes.
 func (p *settingsProposal) checkLogins(view usecase.View) error {
@@ -46,7 +48,7 @@ func (p *settingsProposal) checkLogins(view usecase.View) error {
 		admins, remaining := 0, 0
 		for _, u := range users {
 			locked := p.lockout(t, u)
-			if locked != nil && (u.ID == p.requester.ID || u.Has(directory.Operator) && p.invalidatesPasskeys(t, u)) {
+			if locked != nil && (u.ID == p.requester.ID || p.invalidatesPasskeys(t, u)) {
 				return locked
 			}
 			if u.Has(directory.Operator) {
@@ -77,7 +79,7 @@ func (p *settingsProposal) checkOperators(view usecase.View, operators []*direct
 		tenant := view.Tenant(u.Tenant).Record()
 		if err := p.lockout(tenant, u); err != nil {
 			locked = err
-		} else if u.Password != "" || !p.changesProviderOf(tenant, u) {
+		} else if !p.changesLoginOf(tenant, u) {
 			return nil
 		} else {
 			unverified = true
@@ -86,7 +88,7 @@ func (p *settingsProposal) checkOperators(view usecase.View, operators []*direct
 	if !unverified {
 		return locked
 	}
-	p.Warnings = append(p.Warnings, "Every operator logs in through a provider that changes. If the new values are "+
+	p.Warnings = append(p.Warnings, "The way in which every operator logs in changes. If the new values are "+
 		"wrong, only root on a node can restore access.")
 	return nil
 }
@@ -127,10 +129,15 @@ func hostOf(baseURL any) string {
 	return strings.ToLower(u.Hostname())
 }
 
-// changesProviderOf reports whether the proposal edits the provider through which a user logs in.
-func (p *settingsProposal) changesProviderOf(t *directory.Tenant, u *directory.User) bool {
+// changesLoginOf reports whether a wrong value in the proposal could keep a user from logging in.
+func (p *settingsProposal) changesLoginOf(t *directory.Tenant, u *directory.User) bool {
+	moves := p.affects(keyBaseURL) // passkeys and redirects depend on the whole URL
+	if moves && len(u.Passkeys) > 0 && t.EffectiveSettings().NeedsPasskey(u.Roles) {
+		return true
+	}
 	before, next := providerOf(p.before[keyProviders], t, u), providerOf(p.next[keyProviders], t, u)
-	return p.affects(keyProviders) && !reflect.DeepEqual(before, next)
+	return u.Password == "" && u.Issuer != "" && (moves && !strings.HasPrefix(u.Issuer, "ldap:") ||
+		p.affects(keyProviders) && !reflect.DeepEqual(before, next))
 }
 
 // providerOf returns the entry of sign_in.providers through which a user logs in, or nil.
@@ -184,6 +191,18 @@ func (f *Fleet) warnOfFIPS(ctx context.Context, p *settingsProposal) {
 	if len(failed) > 0 {
 		p.Warnings = append(p.Warnings, "The FIPS check is incomplete: "+strings.Join(failed, "; ")+".")
 	}
+}
+
+// checkBackupTarget rejects a proposal that removes the target of the scheduled backups.
+func (p *settingsProposal) checkBackupTarget(schedule *directory.BackupSchedule) error {
+	lists := func(v clustersettings.Values) bool {
+		return slices.Contains(clustersettings.EntryNames(v[keyTargets]), schedule.Target)
+	}
+	if schedule == nil || schedule.EveryMinutes == 0 || !p.affects(keyTargets) || !lists(p.before) || lists(p.next) {
+		return nil
+	}
+	return fault.BadField(keyTargets, fmt.Sprintf("would remove %q, which receives the scheduled backups; change the "+
+		"schedule first", schedule.Target))
 }
 
 // warnOfAuditDeletion warns unless the proposal is certain to keep audit records at least as long as before.

@@ -16,11 +16,11 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-const settingsPath = "/api/v1/cluster/settings"
+const clusterSettingsPath = "/api/v1/cluster/settings"
 
 func changeSettings(owner *caller, set map[string]any) wire.ClusterSettingsChange {
 	owner.d.t.Helper()
-	return requestOK[wire.ClusterSettingsChange](owner, http.MethodPatch, settingsPath,
+	return requestOK[wire.ClusterSettingsChange](owner, http.MethodPatch, clusterSettingsPath,
 		wire.ChangeClusterSettingsRequest{Set: set, Confirm: true})
 }
 
@@ -93,7 +93,7 @@ func TestNoClusterSettingStopsANode(t *testing.T) {
 	defer taken.Close()
 	d = serve(t, dir)
 	owner := d.retrying(token)
-	node := requestOK[wire.ClusterSettings](owner, http.MethodGet, settingsPath, nil).Nodes[0]
+	node := requestOK[wire.ClusterSettings](owner, http.MethodGet, clusterSettingsPath, nil).Nodes[0]
 	if len(node.Pending) > 0 || !strings.HasPrefix(fmt.Sprint(node.Rejected), "[kmip.listen: ") {
 		t.Errorf("the node should have restarted for fips.mode and left out KMIP: %+v", node)
 	}
@@ -101,7 +101,7 @@ func TestNoClusterSettingStopsANode(t *testing.T) {
 		t.Error("the node does not serve the other settings, or does not report the one that it left out")
 	}
 
-	p := owner.requireProblem(http.StatusBadRequest, "malformed-request", http.MethodPatch, settingsPath,
+	p := owner.requireProblem(http.StatusBadRequest, "malformed-request", http.MethodPatch, clusterSettingsPath,
 		wire.ChangeClusterSettingsRequest{Set: map[string]any{"metrics.listen": kmip, "vault.enabled": false}})
 	if !strings.Contains(fmt.Sprint(p), ".listen") || !d.servesVault() {
 		t.Errorf("an invalid change must be rejected by name and change nothing: %+v", p)

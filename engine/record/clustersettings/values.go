@@ -87,6 +87,9 @@ func (v Values) checkFields() error {
 				"content in "+strings.TrimSuffix(f.name, fileSuffix))
 		case slices.Contains(hostPaths, f.path):
 			problem = fault.BadField(f.key, "is a path on a host; set it in each node's configuration file")
+		case f.path == "audit.sinks.url" && strings.Contains(fmt.Sprint(f.value()), "?"):
+			problem = fault.BadField(f.key, "has a query, which can hold a credential and would not be secret; use "+
+				"token, or set this sink in each node's configuration file")
 		case isContent && !isText && content.Secret:
 			problem = fault.BadField(f.key, "must be text; quote it")
 		}
@@ -232,6 +235,16 @@ func walkMap(at field, m map[string]any, visit func(field)) {
 			}
 		}
 	}
+}
+
+// EntryNames returns the names of the entries in the value of a list.
+func EntryNames(value any) (names []string) {
+	list, _ := value.([]any)
+	for i, item := range list {
+		entry, _ := item.(map[string]any)
+		names = append(names, entryName(entry, i))
+	}
+	return names
 }
 
 // entryName identifies an entry of a list by its name, its issuer or else its index.

@@ -56,6 +56,7 @@ func TestParseRejectsByName(t *testing.T) {
 		`{"service_name": null}`:                               "service_name has no value",
 		`{"audit.sinks": [{"token_file": "/etc/shadow"}]}`:     "audit.sinks[0].token_file names a file",
 		`{"audit.sinks": [{"path": "/etc/cron.d/x"}]}`:         "audit.sinks[0].path is a path on a host",
+		`{"audit.sinks": [{"url": "https://a/?key=x"}]}`:       "audit.sinks[0].url has a query",
 		`{"backup.targets": [{"directory": "/mnt"}]}`:          "backup.targets[0].directory is a path on a host",
 		`{"backup.targets": [{"s3": {"ca_file": "/x"}}]}`:      "backup.targets[0].s3.ca_file names a file",
 		`{"sign_in.providers": [{"bind_password": 12345678}]}`: "bind_password must be text",
