@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -40,7 +39,8 @@ func enableFIPS(s *site) *outcome {
 	o := &outcome{began: time.Now(), served: true, symptom: "fips check: blocked"}
 
 	s.followRunbook(page, nil)
-	s.setFIPSMode("preferred", section("1. Set the mode to preferred"), load)
+	s.follow(section("1. Set the mode to preferred"), nil)
+	s.awaitHealthy()
 	logIn()
 	contexts := s.contextFixes(`--algorithm (\S+)'`)
 	if len(contexts) != 4 {
@@ -56,7 +56,13 @@ func enableFIPS(s *site) *outcome {
 		s.follow(section("5. Retire the old key versions"), nil)
 	}
 	s.until(func() bool { return s.tryRun(section("6. Check")[0]) == nil })
-	s.setFIPSMode("enabled", section("7. Set the mode to enabled"), load)
+	enable := section("7. Set the mode to enabled")
+	s.placeholders["NODE"] = s.hosts[1].name
+	s.follow(enable[:2], nil)
+	s.awaitStatus("different FIPS modes.*" + s.hosts[1].name + " is enabled")
+	load.await(s)
+	s.follow(enable[2:], nil)
+	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	load.stop()
 
@@ -83,32 +89,6 @@ func (s *site) contextFixes(pattern string) map[string]string {
 		fixes[issue.Name] = found[1]
 	}
 	return fixes
-}
-
-// setFIPSMode restarts one node at a time in the given mode.
-func (s *site) setFIPSMode(mode string, commands []string, load *load) {
-	s.t.Helper()
-	for i, m := range s.hosts {
-		config, err := os.ReadFile(m.config())
-		s.must(err)
-		config = regexp.MustCompile(`(?m)^fips:\n(  .*\n)*`).ReplaceAll(config, nil)
-		s.write(m, "config.yaml", fmt.Sprintf("%sfips:\n  mode: %s\n", config, mode))
-		s.target = s.hosts[(i+1)%len(s.hosts)]
-		for _, c := range commands {
-			switch c {
-			case "systemctl restart cryptoserve":
-				s.stop(m)
-				load.await(s)
-				s.follow([]string{"cryptoserved serve --config FILE"}, m)
-				s.awaitHealthy()
-			default:
-				s.follow([]string{c}, m)
-			}
-		}
-		if i == 0 {
-			s.awaitStatus("different FIPS modes.*" + m.name + " is " + mode)
-		}
-	}
 }
 
 // load is an application that encrypts and decrypts continuously, and fails over between the nodes.
