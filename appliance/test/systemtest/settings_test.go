@@ -37,11 +37,22 @@ func (d *daemon) finding(code string) string {
 
 func (d *daemon) servesVault() bool {
 	d.t.Helper()
-	status, _, _ := d.as("").do(http.MethodGet, "/v1/sys/seal-status", nil)
-	return status == http.StatusOK
+	transport := d.transport() // not a caller, which expects the REST API
+	defer transport.CloseIdleConnections()
+	r, err := http.NewRequestWithContext(d.t.Context(), http.MethodGet, d.url+"/v1/sys/seal-status", nil)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	response, err := transport.RoundTrip(r)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	defer response.Body.Close()
+	return response.StatusCode == http.StatusOK
 }
 
-// shareSettings checks that a setting reaches every node, and that root can override it on one.
+// shareSettings checks that a setting reaches every node, and that root can override it on one. It replaces the
+// last of the nodes with a new process.
 func shareSettings(t *testing.T, owner *caller, nodes []*daemon) {
 	t.Helper()
 	changeSettings(owner, map[string]any{"vault.enabled": true})
@@ -50,21 +61,22 @@ func shareSettings(t *testing.T, owner *caller, nodes []*daemon) {
 	}
 
 	last := nodes[len(nodes)-1]
-	reload := func(from, to string) {
-		edit(t, filepath.Join(last.dir, "config.yaml"), from, to)
-		if err := last.cmd.Process.Signal(syscall.SIGHUP); err != nil {
-			t.Fatal(err)
-		}
-	}
+	file := filepath.Join(last.dir, "config.yaml")
 	const override = "vault: {enabled: false}\n"
-	reload("version: 1\n", "version: 1\n"+override)
+	last.stop()
+	edit(t, file, "version: 1\n", "version: 1\n"+override)
+	last = start(t, last.dir, "serve", "--config", file)
+	nodes[len(nodes)-1] = last
 	waitFor(t, "a finding that names the setting", func() bool {
 		return strings.Contains(nodes[0].finding("settings-differ"), "vault.enabled")
 	})
 	if last.servesVault() {
 		t.Error("the node's file does not override the cluster setting")
 	}
-	reload(override, "")
+	edit(t, file, override, "")
+	if err := last.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
 	waitFor(t, "the cluster setting to apply again", last.servesVault)
 }
 
