@@ -63,9 +63,7 @@ func TestPeriodicTasks(t *testing.T) {
 		t.Errorf("told %+v", u)
 	}
 	encrypt()
-	last := n.closers[len(n.closers)-1] // closes the engine
-	n.closers = n.closers[:len(n.closers)-1]
-	if err := last.Close(); err != nil {
+	if err := n.closeFrom(len(n.closers) - 2); err != nil { // the engine and the login key
 		t.Fatal(err)
 	}
 	after = n.cluster.View().Tenant(app.Tenant)

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 )
 
 // manyTenants returns a state machine whose snapshot spans several frames.
@@ -140,7 +141,13 @@ func TestSnapshotOfEveryTable(t *testing.T) {
 		command.ScheduleTenantDeletion{Tenant: "ten-c", At: 70, Wait: 10}, command.DeleteTenant{Tenant: "ten-c", At: 80},
 		command.DeleteOrphanedKey{Label: "cs-key-0123456789abcdef01234567"},
 		command.ResetMembers{Survivor: statetest.JoinNodeID(4), At: 90, History: 7, Index: 2})
+	statetest.MustApply(t, f.db, state.Apply, command.SetUserRoles{
+		Tenant: "ten-a", User: statetest.UserID("ten-a", 2), Roles: []directory.Role{directory.Owner, directory.Operator},
+	})
 	f.publish(effects{applied: 3})
+	operator := f.view.Load().User(statetest.UserID("ten-a", 2))
+	statetest.MustApply(t, f.db, state.Apply, statetest.NewClusterSettings(1, ""), statetest.NewSettingsRequest(2, operator))
+	f.publish(effects{applied: 4})
 	restored := roundTrip(t, f)
 	before, after := tablesOf(t, f.view.Load()), tablesOf(t, restored.view.Load())
 	for i, table := range before {
