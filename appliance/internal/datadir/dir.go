@@ -32,6 +32,9 @@ const (
 	// PreviousClusterFile lists, as a JSON array, the IDs of the members that were removed when a new cluster was
 	// forced. While the file exists, the node probes those members to detect a split brain.
 	PreviousClusterFile = "previous-cluster.json"
+	// PINCopyFile holds the valid HSM PIN while root changes one whose file is outside the data directory. It is on
+	// disk so that the new PIN survives a power failure.
+	PINCopyFile = "pin-change.pin"
 	// JoinFile holds the progress of an unfinished join, so that it can resume. It contains the invitation secret, so
 	// only its owner can read it, and it is removed when the join completes.
 	JoinFile = "join.json"

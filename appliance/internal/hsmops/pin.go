@@ -92,7 +92,7 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 	case file == "" && err != nil:
 		return secret.Bytes{}, err
 	case file == "":
-		return m.cfg.ReadPIN()
+		return m.readPIN()
 	case err != nil: // file has the correct PIN but was not renamed
 		m.log.Error("failed to complete interrupted PIN change", "error", err)
 	}
@@ -105,7 +105,17 @@ func (m *Manager) rereadPIN() (secret.Bytes, error) {
 	if pending, err := host.Exists(m.dir.Path(pinChangeFile)); err != nil || pending {
 		return secret.Bytes{}, errors.Join(errors.New("a PIN change is incomplete; restart the node"), err)
 	}
-	return m.cfg.ReadPIN()
+	return m.readPIN()
+}
+
+// readPIN reads the configured PIN, unless a change was interrupted before root had updated the configured file.
+func (m *Manager) readPIN() (secret.Bytes, error) {
+	newer := m.dir.Path(datadir.PINCopyFile)
+	if there, _ := host.Exists(newer); !there || m.cfg.PINFile == newer {
+		return m.cfg.ReadPIN()
+	}
+	m.log.Error("using the PIN of an interrupted change; stop the node and rerun 'cryptoserved hsm change-pin'", "file", newer)
+	return host.ReadPIN(newer)
 }
 
 // FinishPINChange resolves an interrupted PIN change by testing whether the HSM accepts the old or the new PIN. It

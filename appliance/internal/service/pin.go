@@ -18,8 +18,7 @@ import (
 )
 
 const (
-	// pinCopyFile is stored in the data directory rather than in memory, so that a new PIN survives a power failure.
-	pinCopyFile = "pin-change.pin"
+	pinCopyFile = datadir.PINCopyFile
 	maxPINBytes = 64 << 10
 )
 
