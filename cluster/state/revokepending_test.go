@@ -207,7 +207,7 @@ func TestInvariant04NothingIsLeftBehind(t *testing.T) {
 		"her device was lost":                 {command.ContainPerson{Tenant: "ten-a", User: revokedUser}, nil},
 		"she has left":                        {command.ContainPerson{Tenant: "ten-a", User: revokedUser, Left: true}, nil},
 		"her tenant is disabled":              {command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled}, []string{"password"}},
-		"a node was in somebody else's hands": {command.ContainNode{Member: statetest.JoinNodeID(4), At: 150}, []string{"password", "passkey", "approval given", "approval asked for", "settings request"}},
+		"a node was in somebody else's hands": {command.ContainNode{Member: statetest.JoinNodeID(4), At: 150}, []string{"password", "passkey", "approval given", "approval asked for"}},
 		"the same password is stored anew":    {command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$hers", RehashOf: "$hers"}, everything},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -40,6 +40,8 @@ func Node(cluster Cluster, state credential.State, m *directory.Member, now int6
 		textItem("send new invitations and issue new service user credentials", "cryptoserve user credential create USER"),
 		textItem("replace the secrets in the node's configuration: backup target credentials and identity "+
 			"provider secrets", ""),
+		textItem("review the cluster settings and replace their secrets, which the node could read; a pending change "+
+			"of them is dropped", "cryptoserve cluster settings show"),
 		textItem("have each tenant's administrators rotate application keys and tokens, because the node could "+
 			"decrypt the applications' signing keys and saw their opaque tokens and secret IDs",
 			"cryptoserve app rotate APP-ID --out-dir DIR"),
