@@ -81,7 +81,6 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 		serving.Go(func() { served <- server.Serve(l) })
 	}
 
-	n.upgrades.listening.Store(true)
 	stopLocal := n.serveLocal()
 	defer stopLocal()
 	// The unit becomes active without waiting for a quorum, which may need nodes that are started after this one.
@@ -156,9 +155,10 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 			if ctx.Err() != nil || n.upgrades.restart.hasFired() {
 				continue
 			}
-			if err := ready(); err != nil {
+			if err := ready(); err != nil && ctx.Err() == nil {
 				return err
 			}
+			n.upgrades.started.Store(true)
 			n.systemd().Status(n.unitStatus())
 			leased = nil
 		}

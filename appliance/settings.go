@@ -119,8 +119,8 @@ func (n *node) syncSettings(ctx context.Context) {
 	if !sameSettings(record, a.record) || len(a.rejected) > 0 && time.Since(a.at) >= settingsRetry {
 		n.applyRecord(ctx, record)
 	}
-	if !known {
-		return
+	if !known || !s.synced.Load() && n.appliedSettings().rejected[allSections] != nil && !sameSettings(record, s.saved) {
+		return // the node has never used these settings, and stays unready until it can read them
 	}
 	// A node that joins, or that was down during a change, learns only now that it needs another FIPS mode.
 	isNew := n.saveSettings(record)

@@ -30,7 +30,7 @@ type upgradeState struct {
 	installedVersion atomic.Pointer[string] // result of the latest check
 	mu               sync.Mutex
 	leaving          atomic.Bool // this node is about to restart, so its peers must not
-	listening        atomic.Bool // this process accepts API connections
+	started          atomic.Bool // this process has announced that it serves
 	restart          stopSignal
 }
 
@@ -40,7 +40,7 @@ var processID = sync.OnceValue(rand.Text)
 // process describes this process to the other members.
 func (n *node) process() *fleet.Process {
 	u := &n.upgrades
-	return &fleet.Process{ID: processID(), Ready: u.listening.Load() && !u.leaving.Load() && n.ready() == nil}
+	return &fleet.Process{ID: processID(), Ready: u.started.Load() && !u.leaving.Load() && n.ready() == nil}
 }
 
 // upgradeNode restarts a node into the version that is installed on its host.

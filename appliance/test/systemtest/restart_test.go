@@ -30,8 +30,8 @@ func restartUnderLoad(t *testing.T, owner *caller, nodes []*daemon) {
 
 	stop := encryptContinuously(t, nodes)
 	defer stop()
-	cmd := exec.CommandContext(t.Context(), cliPath(t), "cluster", "restart", "--wait", "1m", "--server", first.url,
-		"--ca", filepath.Join(first.dir, "ca.pem"), "--token-file", filepath.Join(first.dir, "owner.token"))
+	cmd := exec.CommandContext(t.Context(), cliPath(t), "cluster", "restart", "--wait", startTimeout.String(),
+		"--server", first.url, "--ca", filepath.Join(first.dir, "ca.pem"), "--token-file", filepath.Join(first.dir, "owner.token"))
 	cmd.Env = []string{"CRYPTOSERVE_HOME=" + t.TempDir()}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("cluster restart: %v\n%s", err, out)
