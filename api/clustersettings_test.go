@@ -146,6 +146,9 @@ func TestClusterSettingsLockOutNoOperator(t *testing.T) {
 	f.expectSettings(erin, provider("other", "ldaps://a"), http.StatusBadRequest, 1, "would lock out erin")
 	f.expectSettings(erin, changeClusterSettings+`{"unset":["sign_in.providers"]}`, http.StatusBadRequest, 1, "would lock out erin")
 
+	f.expectSettings(alice, strings.Replace(provider("corp", "ldaps://a"), "[{", `[{"name":"lab","tenant":"nosuch"},{`, 1),
+		http.StatusConflict, 1, "Nobody can log in through lab")
+
 	const argon2 = "$argon2id$v=19$m=65536,t=3,p=4$c29tZXNhbHRzb21lc2FsdA$c29tZWhhc2hzb21laGFzaHNvbWVoYXNoc29tZWhhc2g"
 	const enable = changeClusterSettings + `{"set":{"fips.mode":"enabled"}}`
 	f.AddUser(directory.User{ID: frank, Name: "frank", Roles: roles, Password: argon2})

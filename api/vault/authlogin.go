@@ -14,7 +14,7 @@ import (
 
 var errNoCredential = fault.New(fault.Malformed, "vault.login", "the login has no supported credential; send role_id "+
 	"and secret_id, send a jwt, or connect with the application's client certificate, which requires "+
-	"'tls.client_certificates: request' in the node's configuration")
+	"'tls.client_certificates: request' in the cluster settings")
 
 func loginRoute(path string) Route {
 	return Route{Method: http.MethodPost, Path: path, Action: rbac.TokenLogin, Public: true, Handle: (*Adapter).login}

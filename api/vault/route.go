@@ -163,4 +163,5 @@ func methodOf(q *http.Request) string {
 // ErrDisabled is the error for a Vault client when the adapter is not enabled. Clients would report status 404 as a
 // missing secret.
 var ErrDisabled = WithStatus(http.StatusBadRequest, fault.New(fault.NotFound, "vault.route",
-	"the Vault-compatible API is disabled on this node; set vault.enabled in the node's configuration file"))
+	"the Vault-compatible API is disabled on this node; "+
+		"run 'cryptoserve cluster settings set vault.enabled=true'"))

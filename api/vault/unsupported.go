@@ -41,7 +41,7 @@ var unsupportedCalls = []struct{ path, reason string }{
 	{"sys/wrapping/{path...}", reasonWrapping},
 	{"sys/policy/{path...}", reasonPolicies},
 	{"sys/policies/{path...}", reasonPolicies},
-	{"sys/mounts/{path...}", "set transit mounts in the node's configuration file, and create KV mounts with " +
+	{"sys/mounts/{path...}", "set transit mounts in the cluster settings, and create KV mounts with " +
 		"'cryptoserve secret store create'"},
 	{"sys/leases/{path...}", "no secret has a lease"},
 	{"sys/{path...}", "administer the appliance with the cryptoserve CLI or the console"},

@@ -99,7 +99,11 @@ func TestEachReplicatedFileHasAContentField(t *testing.T) {
 		}
 	}
 	for _, k := range clustersettings.Keys {
-		check(k.Name, new(Config).field(k.Name).Type())
+		typ := new(Config).field(k.Name).Type()
+		check(k.Name, typ)
+		if k.Boolean != (typ.Kind() == reflect.Bool) {
+			t.Errorf("%s has the type %s, but Boolean is %v", k.Name, typ, k.Boolean)
+		}
 	}
 }
 

@@ -167,6 +167,11 @@ func SetsAuditRetention(documents ...map[string]any) bool {
 	})
 }
 
+// InitialRetention returns the audit retention periods of a new installation, as cluster settings.
+func InitialRetention() map[string]any {
+	return map[string]any{"audit.keep": formatDuration(DefaultKeep), "audit.searchable": formatDuration(DefaultSearchable)}
+}
+
 // AuditSetting returns the unparsed value of the named setting in the document's audit section, or nil if it is absent.
 func AuditSetting(document map[string]any, name string) any {
 	section, _ := document["audit"].(map[string]any)

@@ -203,7 +203,7 @@ func enrollmentSections(e *wire.KMIPEnrollment, key []byte) []section {
 	if len(e.Servers) == 0 {
 		summary.Alerts = []alert{{
 			Level: "warn", Lines: []string{"KMIP is disabled on this node."},
-			Next: "An operator must set kmip.listen in the configuration file before the client can connect.",
+			Next: "An operator must set kmip.listen in the cluster settings before the client can connect.",
 		}}
 	}
 	if e.Approval != nil {

@@ -135,7 +135,7 @@ func passkeyOriginSections(v *request, page string) []section {
 	if v.user.PasskeyAddress == "" {
 		return []section{{Text: []string{
 			"Passkeys are not enabled. They require a DNS name shared by all nodes and a certificate that " +
-				"browsers trust. An operator enables them by setting sign_in.base_url in the configuration file.",
+				"browsers trust. An operator enables them by setting sign_in.base_url in the cluster settings.",
 		}}}
 	}
 	return []section{{Text: []string{"Passkeys are valid only at " + v.user.PasskeyAddress + "."}, Buttons: []link{{Text: "Continue at that address", URL: v.user.PasskeyAddress + page}}}}

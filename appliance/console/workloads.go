@@ -61,7 +61,7 @@ var issuerKeyFields = []field{
 	{Name: "jwks", Label: "JWKS", Kind: textareaField, Help: "The issuer's public keys, as a JWK Set or SPIFFE bundle."},
 	{
 		Name: "discovery", Label: "Fetch the keys through discovery instead", Kind: checkboxField,
-		Help: "An operator must first allow the issuer in each node's configuration file.",
+		Help: "An operator must first allow the issuer in the cluster settings.",
 	},
 }
 

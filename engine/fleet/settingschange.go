@@ -208,6 +208,7 @@ func (f *Fleet) prepareSettings(
 	if err := p.checkBackupTarget(f.schedule()); err != nil {
 		return err
 	}
+	p.warnOfUnknownTenants(f.replica.View())
 	p.warnOfAuditDeletion()
 	f.warnOfFIPS(ctx, p)
 	return nil

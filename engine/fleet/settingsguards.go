@@ -193,6 +193,21 @@ func (f *Fleet) warnOfFIPS(ctx context.Context, p *settingsProposal) {
 	}
 }
 
+// warnOfUnknownTenants warns if a login provider names a tenant that does not exist.
+func (p *settingsProposal) warnOfUnknownTenants(view usecase.View) {
+	if !slices.Contains(p.keys, keyProviders) {
+		return
+	}
+	list, _ := p.next[keyProviders].([]any)
+	for _, item := range list {
+		entry, _ := item.(map[string]any)
+		name := fmt.Sprint(entry["tenant"])
+		if !slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool { return t.Name == name }) {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("Nobody can log in through %v until the tenant %q exists.", entry["name"], name))
+		}
+	}
+}
+
 // checkBackupTarget rejects a proposal that removes the target of the scheduled backups.
 func (p *settingsProposal) checkBackupTarget(schedule *directory.BackupSchedule) error {
 	lists := func(v clustersettings.Values) bool {

@@ -31,7 +31,7 @@ func (k *KeySource) check(issuer string) error {
 		return fault.BadField("jwks", "specify either jwks or discovery")
 	case k.Discovery && !k.Discoverable(issuer):
 		return fault.BadField("discovery", "is not allowed for this issuer; supply a static JWKS, or ask an operator "+
-			"to add the issuer to workload_identity.discovery in each node's configuration file")
+			"to add the issuer to workload_identity.discovery in the cluster settings")
 	}
 	return nil
 }

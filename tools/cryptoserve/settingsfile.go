@@ -91,6 +91,7 @@ func (a *app) readSettingsFile(ctx context.Context, name string) (clustersetting
 	if err != nil {
 		return nil, nil, err
 	}
+	delete(document, "version") // the user may have started from a configuration file
 	values, err := readClusterSettings(document, filepath.Dir(name))
 	if at, ok := errors.AsType[*yamlfile.Error](err); ok {
 		at.Line = doc.Line(at.Key)

@@ -102,7 +102,7 @@ func (a *app) issuerAddCommand() *cobra.Command {
 bind them to an application with 'cryptoserve app bind'.
 
 Supply the issuer's keys with --jwks, or use --discovery if an operator has listed the
-issuer under workload_identity.discovery in each node's configuration file.`,
+issuer under workload_identity.discovery in the cluster settings.`,
 		Example: "  cryptoserve issuer add production --issuer https://kubernetes.default.svc --audience acme-keys " +
 			"--jwks jwks.json",
 		RunE: func(cmd *cobra.Command, args []string) error {

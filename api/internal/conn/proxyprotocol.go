@@ -52,7 +52,7 @@ func (p *ProxyProtocol) lists(peer net.Addr) bool {
 func (p *ProxyProtocol) logRejection(peer net.Addr, err error) {
 	next := "Configure the proxy to send a PROXY protocol header of version 1 or 2, followed by the TLS handshake."
 	if errors.Is(err, errUnlistedProxy) {
-		next = "If this is your load balancer, add its address to proxy_protocol in the configuration file and reload."
+		next = "If this is your load balancer, add its address to proxy_protocol in the cluster settings."
 	}
 	p.rejectionLog.Do(func() {
 		p.log.Warn("PROXY protocol header rejected", "source", peer.String(), "error", err, "next_step", next)

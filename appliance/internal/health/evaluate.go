@@ -203,7 +203,7 @@ func (r *Report) addAudit(records audit.Status) {
 		r.addCode(wire.StateDegraded, "audit-disk-filling",
 			fmt.Sprintf("At the current growth rate, the audit disk will be full in about %d days. Operations are "+
 				"then rejected.", records.DaysLeft),
-			"Enlarge the audit disk, or shorten the retention period (audit.keep) in the node's configuration file.")
+			"Enlarge the audit disk, or shorten the retention period (audit.keep) in the cluster settings.")
 	}
 }
 

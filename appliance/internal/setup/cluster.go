@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 
@@ -53,6 +54,9 @@ func (k *checks) clusterValues(s nodeSettings, in *wire.FirstRun) clustersetting
 	name, _, _ := net.SplitHostPort(listen)
 	if listen != "" && values["metrics.token"] == nil && name != "localhost" && !net.ParseIP(name).IsLoopback() {
 		values["metrics.token"] = rand.Text()
+	}
+	if len(values) > 0 && !config.SetsAuditRetention(values.Nested(), s.input, s.file) { // so that backups have them
+		maps.Copy(values, config.InitialRetention())
 	}
 	file := nodeSettings{file: s.file} // it overrides the cluster settings, which override the input
 	if values["metrics.token"] != nil && file.get("metrics.token_file") != nil {

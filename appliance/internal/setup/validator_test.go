@@ -88,6 +88,21 @@ func TestBadSetupInputIsRejectedByName(t *testing.T) {
 	}
 }
 
+// A site that is rebuilt from a backup has only the cluster settings.
+func TestClusterSettingsGetTheInitialRetention(t *testing.T) {
+	for answers, want := range map[string]any{
+		"cluster_settings: {vault: {enabled: true}}":  "400d",
+		"cluster_settings: {audit: {searchable: 1d}}": nil,
+		"prometheus_targets: []":                      nil,
+	} {
+		v, in := newInput(t, "names: [node-1]", answers)
+		var found checks
+		if got := found.clusterValues(v.expand(&found, nil, nil), in)["audit.keep"]; got != want {
+			t.Errorf("%s: got %v", answers, got)
+		}
+	}
+}
+
 func TestPrometheusJobMatchesTheSettings(t *testing.T) {
 	for _, c := range []struct {
 		answers string

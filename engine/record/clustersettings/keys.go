@@ -14,6 +14,8 @@ type Key struct {
 	Summary string
 	// List is true if the value is a list of named entries.
 	List bool
+	// Boolean is true if the value is true or false.
+	Boolean bool
 	// Restart is true if a change takes effect only when a node restarts.
 	Restart bool
 }
@@ -23,10 +25,10 @@ var Keys = []Key{
 	{Name: "service_name", Summary: "DNS name at which clients reach the active site"},
 	{Name: "proxies", Summary: "Reverse proxies whose X-Forwarded-For header is trusted"},
 	{Name: "proxy_protocol", Summary: "Load balancers that may send a PROXY protocol header"},
-	{Name: "tls.allow_tls12", Summary: "Accept TLS 1.2"},
+	{Name: "tls.allow_tls12", Summary: "Accept TLS 1.2", Boolean: true},
 	{Name: "tls.client_certificates", Summary: "Request client certificates"},
 	{Name: "tls.default_certificate", Summary: "Certificate for clients that send no server name"},
-	{Name: "vault.enabled", Summary: "Serve the Vault-compatible API"},
+	{Name: "vault.enabled", Summary: "Serve the Vault-compatible API", Boolean: true},
 	{Name: "vault.transit_mounts", Summary: "Paths of the transit engine"},
 	{Name: "kmip.listen", Summary: "Address of the KMIP port"},
 	{Name: "sign_in.base_url", Summary: "URL of the console, for single sign-on and passkeys"},
@@ -42,7 +44,7 @@ var Keys = []Key{
 	{Name: "limits.streams", Summary: "Concurrent streaming operations per node"},
 	{Name: "limits.request_memory_bytes", Summary: "Memory for in-flight requests per node"},
 	{Name: "fips.mode", Summary: "FIPS mode", Restart: true},
-	{Name: "fips.validated_only", Summary: "Use only validated services", Restart: true},
+	{Name: "fips.validated_only", Summary: "Use only validated services", Boolean: true, Restart: true},
 }
 
 // Lookup returns the declaration of a key.

@@ -40,7 +40,7 @@ func (v Values) collect(prefix string, document map[string]any) error {
 	for _, name := range slices.Sorted(maps.Keys(document)) {
 		key, value := prefix+name, document[name]
 		inner, nested := value.(map[string]any)
-		_, known := Lookup(key)
+		k, known := Lookup(key)
 		_, repeated := v[key]
 		switch {
 		case repeated:
@@ -48,7 +48,7 @@ func (v Values) collect(prefix string, document map[string]any) error {
 		case known && value == nil:
 			return fault.BadField(key, "has no value; give one, or unset the setting")
 		case known:
-			v[key] = value
+			v[key] = k.normalize(value)
 		case nested && len(inner) > 0:
 			if err := v.collect(key+".", inner); err != nil {
 				return err
@@ -58,6 +58,19 @@ func (v Values) collect(prefix string, document map[string]any) error {
 		}
 	}
 	return nil
+}
+
+// normalize converts the other spellings of a boolean that a node accepts, so that guards and comparisons see one.
+func (k Key) normalize(value any) any {
+	if text, isText := value.(string); isText && k.Boolean {
+		switch strings.ToLower(text) {
+		case "true", "yes", "on":
+			return true
+		case "false", "no", "off":
+			return false
+		}
+	}
+	return value
 }
 
 func unknownKey(key string) error {

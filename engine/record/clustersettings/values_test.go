@@ -38,7 +38,7 @@ func rejection(err error) string {
 }
 
 func TestNestedAndDottedKeysAreTheSame(t *testing.T) {
-	nested := mustParse(t, `{"vault": {"enabled": true}, "limits": {"request_memory_bytes": 4294967296}}`)
+	nested := mustParse(t, `{"vault": {"enabled": "Yes"}, "limits": {"request_memory_bytes": 4294967296}}`)
 	const want = `{"limits.request_memory_bytes":4294967296,"vault.enabled":true}`
 	if got := string(nested.Encode()); got != want || len(nested.Changed(mustParse(t, want))) != 0 {
 		t.Errorf("got %s", got)
