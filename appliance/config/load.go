@@ -128,7 +128,7 @@ func (c *Config) applyStored(settings []byte) error {
 }
 
 // generatedHeader starts a file that lists keys which nobody chose to set.
-const generatedHeader = "# While this line is first, a key with its initial value does not override a cluster setting.\n"
+const generatedHeader = "# While this line is first, generated keys with their initial values override no cluster setting.\n"
 
 // Write atomically replaces the file at path with the node's own part of c, in the format that Load reads.
 func (c *Config) Write(path string) error {

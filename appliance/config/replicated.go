@@ -31,14 +31,20 @@ type clusterLayer struct {
 	shadowed []string // the lists in which an entry of the node hides one of the cluster
 }
 
-// field returns the field of a replicated key.
+// field returns the field of a key that is not inside a list.
 func (c *Config) field(key string) reflect.Value {
-	v := reflect.ValueOf(c).Elem()
+	return reflect.ValueOf(c).Elem().FieldByIndex(declaration(key).Index)
+}
+
+// declaration returns the field of a key, with its index in Config.
+func declaration(key string) (f reflect.StructField) {
+	f.Type = reflect.TypeFor[Config]()
 	for name := range strings.SplitSeq(key, ".") {
-		fields := reflect.VisibleFields(v.Type())
-		v = v.Field(slices.IndexFunc(fields, func(f reflect.StructField) bool { return yamlfile.FieldName(f) == name }))
+		fields, parent := reflect.VisibleFields(f.Type), f.Index
+		f = fields[slices.IndexFunc(fields, func(f reflect.StructField) bool { return yamlfile.FieldName(f) == name })]
+		f.Index = slices.Concat(parent, f.Index)
 	}
-	return v
+	return f
 }
 
 // Own returns a copy of c without the cluster settings.
@@ -68,8 +74,10 @@ func (c *Config) overrides(key string) bool {
 		return true
 	case key == keyMetricsToken:
 		return c.inFile("metrics.token_file")
-	case !c.inFile(key), c.generated && c.isInitial(key):
+	case !c.inFile(key):
 		return false
+	case c.generated && c.isInitial(key): // Write omits some empty keys, so a person has added those
+		return strings.HasSuffix(declaration(key).Tag.Get("yaml"), ",omitempty")
 	}
 	return key != keySinks && key != keyTargets || c.field(key).Len() == 0 // these two lists are merged
 }

@@ -224,7 +224,14 @@ func TestAGeneratedFileOverridesOnlyWhatWasChosen(t *testing.T) {
 	if err := c.Write(path); err != nil {
 		t.Fatal(err)
 	}
-	if c, err := Parse(path); err != nil || !slices.Equal(c.Overridden(), []string{"vault.enabled"}) {
+	written, err := os.ReadFile(path)
+	if err == nil {
+		err = os.WriteFile(path, append(written, "proxies: []\n"...), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c, err := Parse(path); err != nil || !slices.Equal(c.Overridden(), []string{"proxies", "vault.enabled"}) {
 		t.Errorf("got %v, %v", c.Overridden(), err)
 	}
 }
