@@ -45,6 +45,7 @@ func newTwoUserFixture(t *testing.T) (*selectiveDirectory, *iam.DirectoryProvide
 			ID: id, Tenant: w.tenant, Name: subject, Status: directory.Enabled, Issuer: "ldap:corp", Subject: subject,
 			Roles: f.user.Roles, CreatedAt: w.now().UnixMilli(),
 		}})
+		w.skipAhead(time.Second) // past the minimum interval between attempts
 		_, err := w.login(callFrom("192.0.2.1"), "first", "bob", directoryPassword)
 		w.check(err)
 		ids = append(ids, id)

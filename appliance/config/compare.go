@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"cryptoserve/engine/sys/yamlfile"
 )
@@ -30,6 +31,9 @@ func (c *Config) Visible() map[string]string {
 			value = implicit
 		}
 		visible[key] = describeValue(value)
+	}
+	if c.Keys.MinimumDestroyWait() < 24*time.Hour { // only for development
+		delete(visible, "keys.destroy_minimum")
 	}
 	if !c.Vault.Enabled {
 		delete(visible, "vault.transit_mounts")

@@ -60,7 +60,7 @@ var buildPrograms = sync.OnceValue(func() error {
 })
 
 // stepTimeout is much longer than any step takes. It only keeps a drill from hanging.
-const stepTimeout = 2 * time.Minute
+const stepTimeout = 5 * time.Minute
 
 // host is a node with its data, or an empty host that will become one.
 type host struct {

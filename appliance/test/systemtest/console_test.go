@@ -118,7 +118,7 @@ func TestConsoleLifeActs(t *testing.T) {
 		says      string
 	}{
 		{"/console/nodes/" + id, "upgrade-node/" + id, url.Values{}, "was not restarted"},
-		{"/console/nodes/" + id, "restart-node/" + id, url.Values{}, "no other node can take over"},
+		{"/console/master-keys", "restart-node/" + id, url.Values{}, "No other node can take over"},
 		{"/console/master-keys", "retire-master-key/", url.Values{"generation": {"1"}}, "generation 1 cannot be retired"},
 		{"/console/nodes", "contain-recovery/", url.Values{"who": {"nobody-we-know"}}, `alert bad`},
 	} {
