@@ -46,10 +46,7 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 		return err
 	}
 	device := n.newHSMManager()
-	if _, err := device.FinishPINChange(); err != nil {
-		return err
-	}
-	before, err := cfg.HSM.ReadPIN()
+	before, err := device.PINToChange()
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,9 @@ func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
+	if err := hsmops.RejectPINChange(cfg.Dir()); err != nil {
+		return err
+	}
 	c, store, err := cfg.HSM.ClientConfig()
 	if err != nil {
 		return err

@@ -35,6 +35,8 @@ const (
 	// PINCopyFile holds the valid HSM PIN while root changes one whose file is outside the data directory. It is on
 	// disk so that the new PIN survives a power failure.
 	PINCopyFile = "pin-change.pin"
+	// PINBaseFile holds the PIN that PINCopyFile started with. The copy is current only while the original has this PIN.
+	PINBaseFile = "pin-change.pin.old"
 	// JoinFile holds the progress of an unfinished join, so that it can resume. It contains the invitation secret, so
 	// only its owner can read it, and it is removed when the join completes.
 	JoinFile = "join.json"

@@ -1,6 +1,7 @@
 package hsmops
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ const (
 	pinChangeFile = datadir.PINChangeFile
 	// newPINSuffix is appended to the PIN file's name to store the new PIN until the change is committed.
 	newPINSuffix = ".new"
+	resumeAdvice = "stop the node and repeat the same 'cryptoserved hsm change-pin' command as root"
 )
 
 // pinJournal records the progress of a PIN change. It contains file names, never a PIN.
@@ -29,6 +31,23 @@ type pinJournal struct {
 	File    string   `json:"file"`    // path of the configured PIN file, which holds the old PIN
 	Tried   []string `json:"tried"`   // files whose PIN may have been tried
 	Refused []string `json:"refused"` // files whose PIN the HSM rejected
+}
+
+// PINToChange resolves an interrupted change, and returns the PIN that the next change starts with. It fails if the
+// configured file cannot take the new PIN, or may be outdated.
+func (m *Manager) PINToChange() (secret.Bytes, error) {
+	if m.cfg.PINFile == "" && m.cfg.PINPath() != "" {
+		return secret.Bytes{}, errors.New("the PIN is a read-only systemd credential; name its source, for example " +
+			"with --pin-file /etc/credstore/cryptoserve.token.pin")
+	}
+	_, err := m.FinishPINChange()
+	if err == nil && m.cfg.PINFile != m.dir.Path(datadir.PINCopyFile) {
+		err = RejectPINChange(m.dir)
+	}
+	if err != nil {
+		return secret.Bytes{}, err
+	}
+	return m.cfg.ReadPIN()
 }
 
 // ChangePIN changes the HSM's user PIN from "before" to "after" and writes the new PIN to the given file. If the file
@@ -108,13 +127,25 @@ func (m *Manager) rereadPIN() (secret.Bytes, error) {
 	return m.readPIN()
 }
 
-// readPIN reads the configured PIN, unless a change was interrupted before root had updated the configured file.
+// readPIN reads the configured PIN, unless a change of that PIN was interrupted before root had updated its file.
 func (m *Manager) readPIN() (secret.Bytes, error) {
 	newer := m.dir.Path(datadir.PINCopyFile)
-	if there, _ := host.Exists(newer); !there || m.cfg.PINFile == newer {
-		return m.cfg.ReadPIN()
+	pin, err := m.cfg.ReadPIN()
+	if there, _ := host.Exists(newer); err != nil || !there {
+		return pin, err
 	}
-	m.log.Error("using the PIN of an interrupted change; stop the node and rerun 'cryptoserved hsm change-pin'", "file", newer)
+	base, err := host.ReadPIN(m.dir.Path(datadir.PINBaseFile))
+	defer base.Destroy()
+	if err == nil && !bytes.Equal(base.Reveal(), pin.Reveal()) {
+		m.log.Warn("ignoring the PIN of an interrupted change: the configured PIN is newer", "file", newer)
+		return pin, nil
+	}
+	pin.Destroy()
+	if err != nil {
+		return secret.Bytes{}, fmt.Errorf("a PIN change was interrupted: %w; write the valid PIN to the PIN file, "+
+			"then delete %s", err, newer)
+	}
+	m.log.Error("using the PIN of an interrupted change; "+resumeAdvice, "file", newer)
 	return host.ReadPIN(newer)
 }
 
@@ -222,4 +253,15 @@ func (m *Manager) commitPIN(change *pinJournal, valid string) error {
 		return err
 	}
 	return atomicfile.SyncDir(string(m.dir))
+}
+
+// RejectPINChange fails if a PIN change is unfinished, because a login with the configured PIN could then use up one of
+// the HSM's attempts. It ignores an unreadable data directory, because any user may probe an HSM.
+func RejectPINChange(dir datadir.Dir) error {
+	for _, name := range []string{pinChangeFile, datadir.PINCopyFile} {
+		if there, _ := host.Exists(dir.Path(name)); there {
+			return fmt.Errorf("a PIN change is unfinished (%s exists); %s", dir.Path(name), resumeAdvice)
+		}
+	}
+	return nil
 }

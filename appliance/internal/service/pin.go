@@ -108,9 +108,31 @@ func (p *PINCopy) stage(info fs.FileInfo, uid int) (err error) {
 		return err
 	}
 	if _, err := p.data.Lstat(pinCopyFile); !errors.Is(err, fs.ErrNotExist) {
-		return err // an existing copy may hold the only valid PIN
+		return p.checkResumable() // an existing copy may hold the only valid PIN
 	}
-	staged, err := atomicfile.New(pinCopyFile, atomicfile.Options{Root: p.data})
+	if err := p.copyTo(datadir.PINBaseFile, uid); err != nil {
+		return err
+	}
+	return p.copyTo(pinCopyFile, uid)
+}
+
+// checkResumable fails if the original has received an unrelated PIN since it was copied. Either PIN may then be valid.
+func (p *PINCopy) checkResumable() error {
+	for _, name := range []string{datadir.PINBaseFile, pinCopyFile} {
+		pin, err := p.read(name)
+		same := err == nil && bytes.Equal(bytes.TrimSpace(pin), bytes.TrimSpace(p.before))
+		clear(pin)
+		if same {
+			return nil
+		}
+	}
+	return fmt.Errorf("it does not match the interrupted change that left %s; make sure that it holds the valid PIN, "+
+		"then delete pin-change.* in %s", p.Path, p.data.Name())
+}
+
+// copyTo writes the content of the original to a file in the data directory.
+func (p *PINCopy) copyTo(name string, uid int) error {
+	staged, err := atomicfile.New(name, atomicfile.Options{Root: p.data})
 	if err != nil {
 		return err
 	}
@@ -127,7 +149,7 @@ func (p *PINCopy) stage(info fs.FileInfo, uid int) (err error) {
 func (p *PINCopy) Finish(succeeded bool) error {
 	_, err := p.data.Lstat(datadir.PINChangeFile)
 	pending := !errors.Is(err, fs.ErrNotExist)
-	after, err := p.readCopy()
+	after, err := p.read(pinCopyFile)
 	defer clear(after)
 	switch {
 	case err != nil:
@@ -142,11 +164,12 @@ func (p *PINCopy) Finish(succeeded bool) error {
 		return fmt.Errorf("%s was not updated: %w; rerun the command before you start the node, which resumes with "+
 			"the PIN in %s", p.Original, err, p.Path)
 	}
-	return errors.Join(p.data.Remove(pinCopyFile), atomicfile.SyncDir(p.data.Name()))
+	return errors.Join(p.data.Remove(pinCopyFile), p.data.RemoveAll(datadir.PINBaseFile),
+		atomicfile.SyncDir(p.data.Name()))
 }
 
-func (p *PINCopy) readCopy() ([]byte, error) {
-	f, err := p.data.OpenFile(pinCopyFile, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+func (p *PINCopy) read(name string) ([]byte, error) {
+	f, err := p.data.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -62,3 +62,26 @@ func TestRootUpdatesOnlyTheServicesPINFile(t *testing.T) {
 		}
 	}
 }
+
+func TestPINCopyDoesNotReplaceALaterPIN(t *testing.T) {
+	for pin, resumes := range map[string]bool{"later": false, "new": true} {
+		f := &Files{dataDir: realTempDir(t), uid: os.Geteuid()}
+		original := writeFile(t, filepath.Join(realTempDir(t), "token.pin"))
+		p, err := f.CopyPIN(original, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Close() // interrupted
+		err = errors.Join(os.WriteFile(p.Path, []byte("new"), 0o600), os.WriteFile(original, []byte(pin), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p, err = f.CopyPIN(original, true); err == nil {
+			err = p.Finish(true)
+			p.Close()
+		}
+		if left, _ := os.ReadDir(f.dataDir); (err == nil) != resumes || (len(left) == 0) != resumes {
+			t.Errorf("%s PIN in the original: got %v, and %v remain", pin, err, left)
+		}
+	}
+}
