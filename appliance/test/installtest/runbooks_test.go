@@ -15,6 +15,7 @@ import (
 const (
 	setupPage  = "start/setup.md"
 	backups    = "operate/backups.md"
+	operations = "operate/operations.md"
 	tlsPage    = "operate/tls.md"
 	shutdown   = "runbooks/planned-shutdown.md"
 	siteGone   = "runbooks/site-loss.md"
@@ -52,6 +53,7 @@ func TestRunbooks(t *testing.T) {
 	s.rotateMasterKey()
 	s.plannedShutdown()
 	afterRotation := s.backUp()
+	s.maintain(s.nodes[2])
 
 	s.nodes[1].run("tar -c -C " + dataDir + " token token.pin token.so-pin >/media/share/hsm-copy.tar")
 	s.parallel(s.nodes, func(m *host) {

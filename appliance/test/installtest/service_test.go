@@ -62,6 +62,10 @@ if pgrep cryptoserved || ls -d /run/cryptoserve-command-*; then exit 1; fi`)
 	m.write("root", "/root/join.yaml", "version: 1\ncluster: {listen: 127.0.0.1:8444}\nhsm: {softhsm_dir: "+dataDir+"/token}\n")
 	m.requireFailure("cryptoserved join --config /root/join.yaml csj1_invalid", "invitation code is mistyped")
 	m.run("test $(stat -c %U " + dataDir + ") = cryptoserve; rm -r " + dataDir + "; mv /root/previous " + dataDir)
+
+	const credential = "/etc/credstore/cryptoserve.token.pin"
+	m.requireFailure("umask 077; echo unused-pin >/root/pin; "+m.asRoot("hsm change-pin"), "--pin-file "+credential)
+	m.changePIN(credential, " --pin-file "+credential)
 	m.run("systemctl start cryptoserve")
 	m.requireOutput(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
 }
