@@ -177,7 +177,10 @@ func (s *Server) inviteMember(x *exchange, in *wire.InviteMemberRequest) error {
 		return err
 	}
 	x.setCreated(joinInvitationsPath + "/" + invitation.ID)
-	return x.respond(wire.InvitedMember{JoinInvitation: wireJoinInvitation(invitation), Code: text})
+	return x.respond(wire.InvitedMember{
+		JoinInvitation: wireJoinInvitation(invitation), Code: text,
+		BackupDir: s.config.Engine.BackupDirectory(wire.ShareTarget),
+	})
 }
 
 func wireJoinInvitation(i *directory.JoinInvitation) wire.JoinInvitation {

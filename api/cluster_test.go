@@ -191,3 +191,16 @@ func TestJoinCodeMatchesInvitation(t *testing.T) {
 		t.Errorf("the code is %+v, the invitation %+v", code, stored)
 	}
 }
+
+func TestInvitationSuggestsOnlyTheShare(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for name, want := range map[string]string{"local": "", wire.ShareTarget: f.BackupDir} {
+		targets := slices.Clone(f.Engine.BackupTargets())
+		targets[0].Name = name
+		f.Engine.SetBackupTargets(targets)
+		if got := decodeResponse[wire.InvitedMember](t, f.run(inviteMember), http.StatusCreated); got.BackupDir != want {
+			t.Errorf("target %s: got the directory %q, want %q", name, got.BackupDir, want)
+		}
+	}
+}

@@ -12833,6 +12833,7 @@ components:
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time }
         code: { type: string, pattern: "^csj1_[A-Za-z0-9_-]+$", description: "The join code. On the new node, run cryptoserved join --config FILE CODE." }
+        backup_dir: { type: string, description: "The directory of the responding node's backup target named share, if any. It is a suggestion for the --backup-dir flag of cryptoserve join." }
     JoinInvitation:
       type: object
       description: A single-use invitation for one node to request to join.

@@ -80,6 +80,11 @@ func TestBackupFindingsOfANode(t *testing.T) {
 	<-n.engine.RunBackupSchedule(host.Now(), true)
 	want("operational", "backup-on-host")
 
+	targets := n.engine.BackupTargets()
+	n.engine.SetBackupTargets(nil) // as if it had joined without the share
+	want("operational", "backup-target-missing")
+	n.engine.SetBackupTargets(targets)
+
 	if err := errors.Join(os.RemoveAll(share), os.Mkdir(share, 0o700)); err != nil { // as if it were unmounted
 		t.Fatal(err)
 	}

@@ -22,6 +22,9 @@ const PlanHeader = "Act-Plan"
 // losing all HSMs makes the cluster unrecoverable.
 const NoCustodians = "none, I accept the loss"
 
+// ShareTarget is the name of the backup target that SetupHost.BackupDir creates.
+const ShareTarget = "share"
+
 // Join states.
 const (
 	JoinAsking  = "asking"

@@ -3733,6 +3733,9 @@ type InvitedMember struct {
 	JoinInvitation
 	// The join code. On the new node, run cryptoserved join --config FILE CODE.
 	Code string `json:"code"`
+	// The directory of the responding node's backup target named share, if any. It is a suggestion for the --backup-dir
+	// flag of cryptoserve join.
+	BackupDir string `json:"backup_dir,omitempty"`
 }
 
 // JoinInvitation is used in JoinInvitationsResponse.Invitations.

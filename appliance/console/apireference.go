@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"cryptoserve/api/interview"
 	"cryptoserve/appliance/console/openapi"
 )
 
@@ -98,9 +99,9 @@ func curlCommand(v *request, d *openapi.Document, o *openapi.Operation) string {
 		line += " -X " + o.Method
 	}
 	if body != nil {
-		line += " \\\n  -d " + shellQuote(d.Sample(body))
+		line += " \\\n  -d " + interview.ShellQuote(d.Sample(body))
 	}
-	return line + " \\\n  " + shellQuote("https://"+v.r.Host+path)
+	return line + " \\\n  " + interview.ShellQuote("https://"+v.r.Host+path)
 }
 
 // upperParameters converts the parameter names in a path template to uppercase.

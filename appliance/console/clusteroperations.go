@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
@@ -47,9 +48,10 @@ var clusterOperations = []*operation{
 			}
 			invited, err := v.api.InviteMember(v.ctx, wire.InviteMemberRequest{ExpiresMinutes: minutes})
 			return outcome{sections: []section{{
-				Text: []string{"Run this command on the new node's host. The invitation code in it is single-use, " +
+				Text: []string{"Run this command on the new node's host, with its DNS name and the path of its " +
+					"PKCS#11 module (or softhsm). The invitation code in it is single-use, " +
 					"expires " + timeCell(invited.ExpiresAt).Text + " and is shown only once."},
-				Code: &code{Label: "Join command", Text: "cryptoserve join " + invited.Code},
+				Code: &code{Label: "Join command", Text: interview.JoinCommand(invited.Code, invited.BackupDir)},
 			}}}, err
 		},
 	},

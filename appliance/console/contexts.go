@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/classify"
@@ -69,7 +70,8 @@ func contextPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p.Sections = append(p.Sections, versions, section{
-		Title: "Example", Code: &code{Label: "CLI", Text: "echo hello | cryptoserve encrypt --context " + shellQuote(c.Name)},
+		Title: "Example",
+		Code:  &code{Label: "CLI", Text: "echo hello | cryptoserve encrypt --context " + interview.ShellQuote(c.Name)},
 	})
 	return p, nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
@@ -156,7 +157,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	if a.command != "" && !strings.HasPrefix(target, "-") { // the CLI would parse such a target as a flag
 		p.Sections = append(p.Sections, section{
 			Code: &code{
-				Label: "Equivalent CLI command", Text: strings.ReplaceAll(a.command, "{}", shellQuote(target)),
+				Label: "Equivalent CLI command", Text: strings.ReplaceAll(a.command, "{}", interview.ShellQuote(target)),
 			},
 		})
 	}

@@ -90,6 +90,7 @@ var Kinds = []Kind{
 	// The setup risks a permanent loss.
 	{"master-key-not-exportable", Notice},
 	{"backup-unscheduled", Notice},
+	{"backup-target-missing", Notice},
 	{"backup-on-host", Notice},
 	{"audit-not-forwarded", Notice},
 	{"one-owner", Notice},

@@ -35,6 +35,9 @@ func NewDirectory(path string) (*Directory, error) {
 	return d, d.check()
 }
 
+// Path returns the directory's absolute path.
+func (d *Directory) Path() string { return d.path }
+
 // String implements Target.
 func (d *Directory) String() string { return "directory " + d.path }
 

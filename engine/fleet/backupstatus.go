@@ -29,6 +29,8 @@ type BackupStatus struct {
 	Checked bool
 	Latest  time.Time // time of the latest retrievable backup; zero if none
 	OnHost  bool      // the target is a directory on the host's own disk
+	// MissingTarget is the name of the schedule's target if this node lacks it.
+	MissingTarget string
 	// Warnings lists conditions that require operator action but do not degrade the node. For conditions that degrade
 	// it, see Fleet.BackupProblem.
 	Warnings []Problem
@@ -39,6 +41,11 @@ type BackupStatus struct {
 func (f *Fleet) BackupStatus() BackupStatus {
 	result := f.lastCheck()
 	s := BackupStatus{Scheduled: f.activeSchedule() != nil, Expected: result == nil || result.expected != nil}
+	if schedule := f.activeSchedule(); schedule != nil {
+		if _, err := f.target(schedule.Target); err != nil {
+			s.MissingTarget = schedule.Target
+		}
+	}
 	if s.Checked = result != nil && !result.skipped; s.Checked {
 		if s.OnHost = result.onHost; result.latest != nil {
 			s.Latest = time.UnixMilli(result.latest.At)

@@ -37,6 +37,16 @@ func (f *Fleet) BackupTargets() []BackupTarget {
 	return f.config.Targets
 }
 
+// BackupDirectory returns the path of this node's directory target with the given name, or "" if it has none.
+func (f *Fleet) BackupDirectory(name string) string {
+	for _, t := range f.BackupTargets() {
+		if d, ok := t.Storage.(*backup.Directory); ok && t.Name == name {
+			return d.Path()
+		}
+	}
+	return ""
+}
+
 // target returns the backup target with the given name. If name is empty, it returns the only configured target or, if
 // there are several, the target of the backup schedule.
 func (f *Fleet) target(name string) (*BackupTarget, error) {

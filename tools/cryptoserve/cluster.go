@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 )
 
@@ -300,8 +301,8 @@ func (a *app) inviteNode(ctx context.Context, req wire.InviteMemberRequest) erro
 	// Print the code on its own line so that it is easy to copy.
 	err = a.print(i, table{{i.Code}})
 	if err == nil && a.output != outputJSON {
-		a.note("invitation %s expires at %s; on the new node, run: cryptoserve join CODE --name NAME --hsm MODULE",
-			stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
+		a.note("invitation %s expires at %s; on the new node, run: %s", // without the code, because scripts log this
+			stripControlChars(i.ID), stripControlChars(i.ExpiresAt), interview.JoinCommand("CODE", i.BackupDir))
 	}
 	return err
 }

@@ -34,7 +34,7 @@ func init() {
 	cannedOf = append(cannedOf, map[string]string{
 		"GET /api/v1/cluster": cannedCluster,
 		"POST /api/v1/cluster/invitations": `{"id":"joincode_1","created_by":"user_1","created_at":"2031-01-01T00:00:00Z",` +
-			`"expires_at":"2031-01-01T01:00:00Z","code":"csj1_AAAA"}`,
+			`"expires_at":"2031-01-01T01:00:00Z","code":"csj1_AAAA","backup_dir":"/mnt/backups"}`,
 		"GET /api/v1/cluster/invitations": `{"invitations":[{"id":"joincode_1","created_by":"user_1",` +
 			`"created_at":"2031-01-01T00:00:00Z","expires_at":"2031-01-01T01:00:00Z"}]}`,
 		"DELETE /api/v1/cluster/invitations/joincode_1": `{}`,

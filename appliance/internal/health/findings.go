@@ -79,6 +79,13 @@ func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 			Detail:   "No backups are scheduled, so new keys are not backed up automatically.",
 			NextStep: "Configure backup.targets, then run 'cryptoserve backup schedule --every 1h --target NAME'.",
 		})
+	case s.MissingTarget != "":
+		list = append(list, finding.Finding{
+			Code:   "backup-target-missing",
+			Detail: "This node lacks the backup target " + s.MissingTarget + ", so it cannot take the scheduled backups.",
+			NextStep: "Add a target with that name to backup.targets in this node's configuration file. For a share, also " +
+				"mount it and add its path to ReadWritePaths= with 'systemctl edit cryptoserve'. Then restart the node.",
+		})
 	case s.OnHost:
 		list = append(list, finding.Finding{
 			Code:   "backup-on-host",

@@ -13,7 +13,6 @@ import (
 const (
 	apiListen     = "0.0.0.0:8443"
 	clusterListen = "0.0.0.0:8444"
-	shareTarget   = "share"
 	softHSM       = "softhsm"
 )
 
@@ -65,7 +64,7 @@ func (k *checks) expandHost(s nodeSettings, h *wire.SetupHost, dataDir string) {
 	case s.get("backup.targets") != nil:
 		k.problem("host.backup_dir", "conflicts with the node's backup.targets; remove one")
 	default:
-		target := map[string]any{"name": shareTarget, "directory": h.BackupDir}
+		target := map[string]any{"name": wire.ShareTarget, "directory": h.BackupDir}
 		k.propose(s, "host.backup_dir", "backup.targets", []any{target})
 	}
 }

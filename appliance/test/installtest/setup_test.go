@@ -58,9 +58,14 @@ func (s *site) setUp() {
 		s.desk.run(asUser(user, p.step("login --user "+user)+
 			p.step("cryptoserve passwd", "\n", " --current-file "+initial+" --password-file password")))
 	}
-	codes := invitationCode.FindAllString(s.alice(p.step("cluster invite")), -1)
+	invited := s.alice(p.step("cluster invite"))
+	codes, printed := invitationCode.FindAllString(invited, -1), s.match(`(cryptoserve join .*\n)`, invited)
 	for i, m := range s.nodes[1:] {
-		s.join(m, p.step("cryptoserve join CODE", "CODE", codes[i], "node-2", m.name), p.step("cluster approve"))
+		join := strings.NewReplacer("NAME", m.fqdn(), "MODULE", "softhsm").Replace(printed)
+		if documented := p.step("cryptoserve join CODE", "node-2", m.name); join != documented {
+			s.t.Errorf("the invitation leads to %q, but the manual has %q", join, documented)
+		}
+		s.join(m, strings.Replace(join, "CODE", codes[i], 1), p.step("cluster approve"))
 	}
 	s.desk.run(p.step("install.sh"))
 	s.alice(p.step("app create shop"))

@@ -2432,6 +2432,7 @@ class InvitedMember(TypedDict):
     created_at: str
     expires_at: str
     code: str
+    backup_dir: NotRequired[str]
 
 
 class JoinInvitation(TypedDict):
