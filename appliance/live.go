@@ -3,7 +3,6 @@ package appliance
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -146,11 +145,6 @@ func (n *node) prepareRetention(next *Config) (commit, abort func(), err error) 
 	return commit, nil, nil
 }
 
-// hasEntry reports whether a list of settings has an entry that equals the given one.
-func hasEntry[T any](list []T, entry T) bool {
-	return slices.ContainsFunc(list, func(other T) bool { return reflect.DeepEqual(other, entry) })
-}
-
 func (n *node) prepareVault(next *Config) (commit, abort func(), err error) {
 	return n.onServer(func(s *api.Server) { s.SetVault(vaultConfig(next)) }), nil, nil
 }
@@ -180,7 +174,7 @@ func apiLimits(c *config.LimitsConfig) api.Limits {
 // prepareDiscovery keeps the cached keys of the issuers whose settings are unchanged.
 func (n *node) prepareDiscovery(next *Config) (commit, abort func(), err error) {
 	current := &n.config().WorkloadIdentity
-	if reflect.DeepEqual(current, &next.WorkloadIdentity) {
+	if config.Unchanged(n.config(), next, &next.WorkloadIdentity, current) {
 		return nil, nil, nil
 	}
 	fetchers, err := next.WorkloadIdentity.Open()
@@ -189,7 +183,7 @@ func (n *node) prepareDiscovery(next *Config) (commit, abort func(), err error) 
 	}
 	var kept []string
 	for _, d := range next.WorkloadIdentity.Discovery {
-		if hasEntry(current.Discovery, d) {
+		if config.Unchanged(n.config(), next, d, current.Discovery...) {
 			kept = append(kept, d.Issuer)
 		}
 	}
@@ -202,7 +196,7 @@ func (n *node) prepareBackupTargets(next *Config) (commit, abort func(), err err
 	current := n.currentBackupTargets()
 	for i, t := range next.Backup.Targets {
 		open := slices.IndexFunc(current, func(c fleet.BackupTarget) bool { return c.Name == t.Name })
-		if open >= 0 && hasEntry(n.config().Backup.Targets, t) {
+		if open >= 0 && config.Unchanged(n.config(), next, t, n.config().Backup.Targets...) {
 			targets = append(targets, current[open])
 			continue
 		}

@@ -3,7 +3,6 @@ package appliance
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
@@ -46,7 +45,7 @@ func (n *node) openSignIn(ctx context.Context) error {
 }
 
 func (n *node) prepareSignIn(next *Config) (commit, abort func(), err error) {
-	if reflect.DeepEqual(&n.config().SignIn, &next.SignIn) {
+	if config.Unchanged(n.config(), next, next.SignIn, n.config().SignIn) {
 		return nil, nil, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), signInKeyTimeout)
@@ -55,7 +54,7 @@ func (n *node) prepareSignIn(next *Config) (commit, abort func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	directories, err := n.nextDirectories(&next.SignIn)
+	directories, err := n.nextDirectories(next)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -101,19 +100,19 @@ func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (co
 	}, nil
 }
 
-// nextDirectories returns the directories in c. One whose settings are unchanged is the current one, which knows
+// nextDirectories returns the directories in next. One whose settings are unchanged is the current one, which knows
 // whether it is unavailable and when it last confirmed each user.
-func (n *node) nextDirectories(c *config.SignInConfig) ([]*iam.DirectoryProvider, error) {
-	list, err := c.Directories()
+func (n *node) nextDirectories(next *Config) ([]*iam.DirectoryProvider, error) {
+	list, err := next.SignIn.Directories()
 	if err != nil {
 		return nil, err
 	}
 	for _, current := range n.engine.Directories() {
 		unchanged := func(p config.ProviderConfig) bool {
-			return p.Name == current.Name && hasEntry(n.config().SignIn.Providers, p)
+			return p.Name == current.Name && config.Unchanged(n.config(), next, p, n.config().SignIn.Providers...)
 		}
 		i := slices.IndexFunc(list, func(d *iam.DirectoryProvider) bool { return d.Name == current.Name })
-		if i >= 0 && slices.ContainsFunc(c.Providers, unchanged) {
+		if i >= 0 && slices.ContainsFunc(next.SignIn.Providers, unchanged) {
 			list[i] = current
 		}
 	}

@@ -76,6 +76,7 @@ type Config struct {
 	written *yamlfile.Document   // its content; nil if c was not read from a file
 	stored  []*yamlfile.Document // settings from initial setup
 	flags   []string             // keys set by Override
+	digests map[string][32]byte  // by path; see hashFiles
 	layer   *clusterLayer        // nil without cluster settings
 	// generated is true if the file starts with generatedHeader.
 	generated bool

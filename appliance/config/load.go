@@ -57,12 +57,14 @@ func Parse(path string) (Config, error) {
 		if c.generated = generated; err != nil {
 			return c, err
 		}
+		c.hashFiles()
 		return *new(c).forStart(), nil
 	} else if errors.Is(err, fs.ErrPermission) {
 		return c, fmt.Errorf("config %s: cannot read the settings from initial setup: %w; run this command as the "+
 			"service account, which must own the node's files", path, err)
 	}
 	c.generated = generated
+	c.hashFiles()
 	return c, nil
 }
 
