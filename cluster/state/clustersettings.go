@@ -1,8 +1,6 @@
 package state
 
 import (
-	"bytes"
-
 	"github.com/hashicorp/go-memdb"
 
 	"cryptoserve/engine/fault"
@@ -50,7 +48,7 @@ func setClusterSettings(txn *memdb.Txn, c command.SetClusterSettings) command.Ou
 		}
 	}
 	dropAll(txn, tableSettingsRequests, indexID)
-	put(txn, tableClusterSettings, s)
+	putClusterSettings(txn, s)
 	return accepted
 }
 
@@ -87,25 +85,17 @@ func decideClusterSettings(txn *memdb.Txn, c command.DecideClusterSettings) comm
 			return settingsNeedApprover
 		}
 		next.ApprovedBy, next.ChangedAt = c.By, c.At
-		put(txn, tableClusterSettings, &next)
+		putClusterSettings(txn, &next)
 	}
 	drop(txn, tableSettingsRequests, r)
 	return accepted
 }
 
-// clusterSettingsRecovery gives the backup's settings to a cluster that has none. It never replaces current settings,
-// because no node has validated the backup's.
-func clusterSettingsRecovery() recovery[directory.ClusterSettings] {
-	return recovery[directory.ClusterSettings]{
-		class: classAccess, lost: addLost[directory.ClusterSettings](tableClusterSettings),
-		both: func(p *planner, current, backup *directory.ClusterSettings, _ order) {
-			switch t := tablesByName[tableClusterSettings]; {
-			case backup.ChangedAt > current.ChangedAt:
-				p.note(&p.plan.Kept, t, current, "is kept, although the backup's are newer; repeat any later removal of a "+
-					"login provider or role mapping, and any change of a secret")
-			case !bytes.Equal(current.Values, backup.Values):
-				p.note(&p.plan.Kept, t, current, "differs from the backup and is kept")
-			}
-		},
+// putClusterSettings stores the next revision, and stamps the parts that it changes.
+func putClusterSettings(txn *memdb.Txn, s *directory.ClusterSettings) {
+	stamps, now := partStamps(clusterSettingsOf(txn)), newStamp(txn)
+	for _, part := range s.Parts {
+		stamps[part.Name] = now
 	}
+	put(txn, tableClusterSettings, withPartStamps(s, stamps))
 }

@@ -12,7 +12,8 @@ import (
 //
 //   - deletions.go decides whether a record that one state lacks was lost or deleted.
 //   - recovery.go calls the functions that each kind declares for those cases. They are in restorekeys.go,
-//     restoresecrets.go, restoreobjects.go, restorelegacy.go, restoreusers.go and restoreapplications.go.
+//     restoresecrets.go, restoreobjects.go, restorelegacy.go, restoreusers.go, restoreapplications.go and
+//     restoresettings.go.
 //   - planner.go collects their writes into steps, and restoresteps.go applies the steps.
 //
 // No progress is stored. Planning again after any step yields the steps that remain.

@@ -58,7 +58,7 @@ func (f *Fleet) rehearse(
 	found := &Rehearsal{Run: run}
 	m, state, report, err := f.openBackup(ctx, dest, id, visible)
 	if err == nil {
-		err = f.planRestore(state, &report)
+		err = f.planRestore(ctx, state, &report)
 	}
 	if err == nil {
 		report.Excluded = f.testExcludedKeys(ctx, state, visible)

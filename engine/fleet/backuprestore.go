@@ -85,7 +85,7 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 		err = f.replica.Barrier(ctx) // a follower must not plan from a stale state
 	}
 	if err == nil {
-		err = f.planRestore(state, &report)
+		err = f.planRestore(ctx, state, &report)
 	}
 	if err != nil {
 		return nil, err
@@ -121,26 +121,29 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 	}
 	c.AffectAll()
 	c.SkipLease() // the restore may disable the caller
-	if err = state.Restore(f.restoreOptions(in.Force || in.NewCluster), propose); err != nil {
+	if err = state.Restore(f.restoreOptions(ctx, in.Force || in.NewCluster), propose); err != nil {
 		err = fault.Wrap(fault.Of(err), opBackup, "the restore is incomplete; repeat it to complete it: "+errorDetail(err), err)
 	}
 	return out, f.finishRun(ctx, run, err)
 }
 
-func (f *Fleet) restoreOptions(rollBack bool) directory.RestoreOptions {
+func (f *Fleet) restoreOptions(ctx context.Context, rollBack bool) directory.RestoreOptions {
 	// A clock that is behind must not shorten a waiting period.
-	return directory.RestoreOptions{At: f.now().UnixMilli(), WaitFrom: f.base.Clock().Latest().UnixMilli(), RollBack: rollBack}
+	return directory.RestoreOptions{
+		At: f.now().UnixMilli(), WaitFrom: f.base.Clock().Latest().UnixMilli(), RollBack: rollBack,
+		MergeSettings: func(lost directory.LostSettings) (directory.MergedSettings, error) { return f.mergeSettings(ctx, lost) },
+	}
 }
 
 // planRestore adds the plan of a forced restore to a report.
-func (f *Fleet) planRestore(state LoadedState, report *StateReport) (err error) {
+func (f *Fleet) planRestore(ctx context.Context, state LoadedState, report *StateReport) (err error) {
 	if f.replica.View().Cluster() == nil {
 		return errNoCluster
 	}
 	if !f.replica.View().Cluster().Since5() {
 		report.Finalizes = restoreVersion
 	}
-	report.Plan, err = state.Plan(f.restoreOptions(true))
+	report.Plan, err = state.Plan(f.restoreOptions(ctx, true))
 	return err
 }
 

@@ -66,6 +66,9 @@ func (f *Fleet) sealSettings(
 	if s.Secrets, err = key.Seal(nil, s.Values, raw); err != nil {
 		return nil, fault.Wrap(fault.Internal, opSettings, "", err)
 	}
+	for _, part := range before.ChangedParts(next) {
+		s.Parts = append(s.Parts, directory.SettingsPart{Name: part})
+	}
 	changes := before.Diff(next)
 	if current != nil {
 		s.SecretRevisions = slices.DeleteFunc(slices.Clone(current.SecretRevisions), func(r directory.SecretRevision) bool {

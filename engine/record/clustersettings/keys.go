@@ -18,33 +18,35 @@ type Key struct {
 	Boolean bool
 	// Restart is true if a change takes effect only when a node restarts.
 	Restart bool
+
+	access access
 }
 
 // Keys lists the replicated settings.
 var Keys = []Key{
-	{Name: "service_name", Summary: "DNS name at which clients reach the active site"},
-	{Name: "proxies", Summary: "Reverse proxies whose X-Forwarded-For header is trusted"},
-	{Name: "proxy_protocol", Summary: "Load balancers that may send a PROXY protocol header"},
-	{Name: "tls.allow_tls12", Summary: "Accept TLS 1.2", Boolean: true},
-	{Name: "tls.client_certificates", Summary: "Request client certificates"},
-	{Name: "tls.default_certificate", Summary: "Certificate for clients that send no server name"},
-	{Name: "vault.enabled", Summary: "Serve the Vault-compatible API", Boolean: true},
-	{Name: "vault.transit_mounts", Summary: "Paths of the transit engine"},
-	{Name: "kmip.listen", Summary: "Address of the KMIP port"},
-	{Name: "sign_in.base_url", Summary: "URL of the console, for single sign-on and passkeys"},
-	{Name: "sign_in.providers", Summary: "Identity providers and directories", List: true},
-	{Name: "workload_identity.discovery", Summary: "Issuers whose keys the nodes may fetch", List: true},
-	{Name: "audit.sinks", Summary: "Collectors that receive the audit log", List: true},
-	{Name: "audit.searchable", Summary: "Time until audit records are compressed"},
-	{Name: "audit.keep", Summary: "Time until audit records are deleted"},
-	{Name: "backup.targets", Summary: "S3 backup targets", List: true},
-	{Name: "metrics.listen", Summary: "Address of the Prometheus endpoint"},
-	{Name: "metrics.token", Summary: "Bearer token of the Prometheus endpoint"},
-	{Name: "limits.connections", Summary: "Open API connections per node"},
-	{Name: "limits.streams", Summary: "Concurrent streaming operations per node"},
-	{Name: "limits.request_memory_bytes", Summary: "Memory for in-flight requests per node"},
-	{Name: "fips.mode", Summary: "FIPS mode", Restart: true},
-	{Name: "fips.validated_only", Summary: "Use only validated services", Boolean: true, Restart: true},
+	{Name: "service_name", access: admitsNobody, Summary: "DNS name at which clients reach the active site"},
+	{Name: "proxies", access: admitsItems, Summary: "Reverse proxies whose X-Forwarded-For header is trusted"},
+	{Name: "proxy_protocol", access: admitsItems, Summary: "Load balancers that may send a PROXY protocol header"},
+	{Name: "tls.allow_tls12", access: admitsIfOn, Summary: "Accept TLS 1.2", Boolean: true},
+	{Name: "tls.client_certificates", access: admitsIfOn, Summary: "Request client certificates"},
+	{Name: "tls.default_certificate", access: admitsNobody, Summary: "Certificate for clients that send no server name"},
+	{Name: "vault.enabled", access: admitsIfOn, Summary: "Serve the Vault-compatible API", Boolean: true},
+	{Name: "vault.transit_mounts", access: admitsNobody, Summary: "Paths of the transit engine"},
+	{Name: "kmip.listen", access: admitsIfOn, Summary: "Address of the KMIP port"},
+	{Name: "sign_in.base_url", access: admitsNobody, Summary: "URL of the console, for single sign-on and passkeys"},
+	{Name: "sign_in.providers", access: admitsEntries, Summary: "Identity providers and directories", List: true},
+	{Name: "workload_identity.discovery", access: admitsEntries, Summary: "Issuers whose keys the nodes may fetch", List: true},
+	{Name: "audit.sinks", access: admitsNobody, Summary: "Collectors that receive the audit log", List: true},
+	{Name: "audit.searchable", access: admitsNobody, Summary: "Time until audit records are compressed"},
+	{Name: "audit.keep", access: admitsNobody, Summary: "Time until audit records are deleted"},
+	{Name: "backup.targets", access: admitsNobody, Summary: "S3 backup targets", List: true},
+	{Name: "metrics.listen", access: admitsIfOn, Summary: "Address of the Prometheus endpoint"},
+	{Name: "metrics.token", access: admitsBySecret, Summary: "Bearer token of the Prometheus endpoint"},
+	{Name: "limits.connections", access: admitsNobody, Summary: "Open API connections per node"},
+	{Name: "limits.streams", access: admitsNobody, Summary: "Concurrent streaming operations per node"},
+	{Name: "limits.request_memory_bytes", access: admitsNobody, Summary: "Memory for in-flight requests per node"},
+	{Name: "fips.mode", access: admitsNobody, Summary: "FIPS mode", Restart: true},
+	{Name: "fips.validated_only", access: admitsNobody, Summary: "Use only validated services", Boolean: true, Restart: true},
 }
 
 // Lookup returns the declaration of a key.

@@ -13,8 +13,8 @@ import (
 )
 
 // MaxBytes limits the JSON form of the settings, including secrets and certificates. Their record holds them twice,
-// and must fit into one step of a restore.
-const MaxBytes = 64 << 10
+// and one step of a restore must hold two such records.
+const MaxBytes = 32 << 10
 
 // Values maps the names in Keys to values as encoding/json represents them. No method changes its receiver.
 type Values map[string]any
@@ -209,7 +209,7 @@ func (v Values) Change(set Values, unset []string) (Values, error) {
 // secret counts.
 func (v Values) Changed(next Values) (keys []string) {
 	for _, k := range Keys {
-		if !bytes.Equal(encode(v[k.Name]), encode(next[k.Name])) {
+		if !equal(v[k.Name], next[k.Name]) {
 			keys = append(keys, k.Name)
 		}
 	}

@@ -386,6 +386,8 @@ var examples = [len(kinds)]Command{
 	143: DecideClusterSettings{ID: "settings_0123456789abcdef", Approve: true, By: userID, At: 1760000000148},
 }
 
+var fullSettingsParts = []directory.SettingsPart{{Name: "metrics.token", Changed: stamp.Stamp{History: 3, Count: 9}}}
+
 var fullClusterSettings = directory.ClusterSettings{
 	Revision: 2, Values: []byte(`{"metrics.token":"REDACTED"}`), Secrets: fill(70, 146), ChangedBy: userID,
 	ChangedAt: 1760000000146, ApprovedBy: "user_2", SecretRevisions: []directory.SecretRevision{{Field: "metrics.token", Revision: 1}},
@@ -527,6 +529,16 @@ var extendedExamples = map[string]Command{
 			ID: tenantID, Name: "example", Status: directory.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037, Settings: &settings,
 			FirstUser: userID,
 		}}
+	}(),
+	"SetClusterSettings-parts": func() Command {
+		c := example[SetClusterSettings]()
+		c.Settings.Parts = fullSettingsParts
+		return c
+	}(),
+	"RequestClusterSettings-parts": func() Command {
+		c := example[RequestClusterSettings]()
+		c.Request.Settings.Parts = fullSettingsParts
+		return c
 	}(),
 	"ChangeSettings-passkeys": func() Command {
 		c := example[ChangeSettings]()

@@ -52,7 +52,7 @@ var fields = []struct {
 	{keys.Deletion{}, "", "Label"},
 	{directory.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
 		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom"},
-	{directory.ClusterSettings{}, "Secrets", "ChangedAt"},
+	{directory.ClusterSettings{}, "Secrets", "ChangedAt Parts"},
 	{directory.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt"},
 	{directory.Member{}, "", "ID JoinedAt RemovedAt Demoted"},
 	{directory.JoinInvitation{}, "Hash", "ID CreatedBy CreatedAt"},

@@ -1,5 +1,7 @@
 package directory
 
+import "cryptoserve/engine/record/stamp"
+
 // ClusterSettings is one revision of the settings that all nodes share; see package clustersettings.
 type ClusterSettings struct {
 	// Revision starts at 1. After a recovery that loses writes, a number can be used again for other values.
@@ -10,10 +12,19 @@ type ClusterSettings struct {
 	Secrets []byte `cbor:"3,keyasint"`
 	// SecretRevisions lets the audit log show which secrets a revision changes.
 	SecretRevisions []SecretRevision `cbor:"4,keyasint,omitempty"`
-	// ChangedBy is the ID of the user who requested the revision. It is empty if initial setup stored it.
+	// ChangedBy is the ID of the user who requested the revision. It is empty if initial setup or a restore stored it.
 	ChangedBy  string `cbor:"5,keyasint,omitempty"`
 	ChangedAt  int64  `cbor:"6,keyasint"`
 	ApprovedBy string `cbor:"7,keyasint,omitempty"` // ID of the second approver, if there was one
+	// Parts lists the keys and list entries that have ever changed. In a command or a request, it lists those that the
+	// revision changes, without stamps.
+	Parts []SettingsPart `cbor:"8,keyasint,omitempty"`
+}
+
+// SettingsPart records the latest change of a key or list entry, including its removal.
+type SettingsPart struct {
+	Name    string      `cbor:"1,keyasint"` // such as sign_in.providers[corp]
+	Changed stamp.Stamp `cbor:"2,keyasint,omitzero"`
 }
 
 // SecretRevision is the revision of the cluster settings in which a secret last changed.

@@ -7,6 +7,25 @@ type RestoreOptions struct {
 	At, WaitFrom int64
 	// RollBack also withdraws the access that was granted after the backup.
 	RollBack bool
+	// MergeSettings applies lost restrictions to the cluster settings, which the planner cannot decrypt.
+	MergeSettings func(LostSettings) (MergedSettings, error)
+}
+
+// LostSettings describes the changes of the cluster settings that only a backup has seen.
+type LostSettings struct {
+	Current, Backup *ClusterSettings
+	// Parts has the name of each changed SettingsPart. Its value is true if the cluster has changed that part too.
+	Parts map[string]bool
+	// Operators and Tenant describe the state after the restore.
+	Operators []*User
+	Tenant    func(id string) *Tenant
+}
+
+// MergedSettings is the result of RestoreOptions.MergeSettings.
+type MergedSettings struct {
+	Settings *ClusterSettings // the next revision, or the current one if Applied is empty
+	// Applied names the parts that change, and Omitted the lost ones that still differ from the backup.
+	Applied, Omitted []string
 }
 
 // RestorePlan describes what an in-place restore does.

@@ -1,0 +1,99 @@
+package state
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/stamp"
+)
+
+// The cluster settings are one record, but each of their parts has its own stamp. A site that has changed its proxies can
+// thereby take another site's removal of a login provider, and keep the proxies.
+
+var errCannotMergeSettings = errors.New("cluster: RestoreOptions.MergeSettings is required")
+
+func clusterSettingsRecovery() recovery[directory.ClusterSettings] {
+	return recovery[directory.ClusterSettings]{
+		class: classAccess, lost: addLost[directory.ClusterSettings](tableClusterSettings),
+		both: func(p *planner, current, backup *directory.ClusterSettings, _ order) {
+			p.last = append(p.last, func() { p.mergeSettings(current, backup) }) // it depends on the restored operators
+		},
+		replaced: func(txn *memdb.Txn, old, next *directory.ClusterSettings) {
+			if old.Revision != next.Revision {
+				dropAll(txn, tableSettingsRequests, indexID)
+			}
+		},
+	}
+}
+
+// mergeSettings applies the restrictions among the changes that only the backup has seen.
+func (p *planner) mergeSettings(current, backup *directory.ClusterSettings) {
+	t, stamps := tablesByName[tableClusterSettings], partStamps(current)
+	lost := directory.LostSettings{
+		Current: current, Backup: backup, Parts: map[string]bool{}, Operators: operators(p.txn),
+		Tenant: func(id string) *directory.Tenant { return p.result.Tenant(id).Record() },
+	}
+	for _, part := range backup.Parts {
+		here, changed := stamps[part.Name]
+		o := p.cluster.orderOf(here, part.Changed)
+		if !o.lostChanges() {
+			continue
+		}
+		if lost.Parts[part.Name], stamps[part.Name] = false, part.Changed; changed && o == diverged {
+			lost.Parts[part.Name], stamps[part.Name] = true, p.now
+		}
+	}
+	switch {
+	case p.err != nil:
+	case len(lost.Parts) > 0 && p.MergeSettings == nil:
+		p.err = errCannotMergeSettings
+	case len(lost.Parts) > 0:
+		p.applyLostSettings(lost, stamps)
+	case !bytes.Equal(current.Values, backup.Values):
+		p.note(&p.plan.Kept, t, current, "differs from the backup and is kept")
+	}
+}
+
+func (p *planner) applyLostSettings(lost directory.LostSettings, stamps map[string]stamp.Stamp) {
+	merged, err := p.MergeSettings(lost)
+	if err != nil {
+		p.err = err
+		return
+	}
+	t, next := tablesByName[tableClusterSettings], withPartStamps(merged.Settings, stamps)
+	list := func(parts []string) string { return strings.ReplaceAll(strings.Join(parts, ", "), "%", "%%") }
+	if len(merged.Applied) == 0 {
+		p.amend(tableClusterSettings, lost.Current, next)
+	} else {
+		p.change("changes or removes what the backup has changed: "+list(merged.Applied), write{t, lost.Current, next})
+	}
+	if len(merged.Omitted) > 0 {
+		p.note(&p.plan.Skipped, t, next, "lacks lost changes; review and repeat them: "+list(merged.Omitted))
+	}
+}
+
+// partStamps returns the stamps of the settings, which may be nil, by part.
+func partStamps(s *directory.ClusterSettings) map[string]stamp.Stamp {
+	stamps := map[string]stamp.Stamp{}
+	if s != nil {
+		for _, part := range s.Parts {
+			stamps[part.Name] = part.Changed
+		}
+	}
+	return stamps
+}
+
+func withPartStamps(s *directory.ClusterSettings, stamps map[string]stamp.Stamp) *directory.ClusterSettings {
+	next := *s
+	next.Parts = nil
+	for _, name := range slices.Sorted(maps.Keys(stamps)) {
+		next.Parts = append(next.Parts, directory.SettingsPart{Name: name, Changed: stamps[name]})
+	}
+	return &next
+}

@@ -1,0 +1,62 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/directory"
+)
+
+// mergeSettings implements directory.RestoreOptions.MergeSettings.
+func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (out directory.MergedSettings, err error) {
+	current, err := OpenSettings(ctx, f.config.HSM, in.Current)
+	if err != nil {
+		return out, err
+	}
+	backup, err := OpenSettings(ctx, f.config.HSM, in.Backup)
+	if err != nil {
+		return out, err
+	}
+	next := restrictKeepingAnOperator(current, backup, in)
+	out.Applied = withoutLists(current.ChangedParts(next))
+	out.Omitted = slices.DeleteFunc(withoutLists(next.ChangedParts(backup)), func(part string) bool {
+		_, lost := in.Parts[part]
+		return !lost
+	})
+	if out.Settings = in.Current; len(out.Applied) > 0 {
+		out.Settings, err = f.sealSettings(ctx, in.Current, current, next)
+	}
+	return out, err
+}
+
+// withoutLists removes each list whose entries follow it in the sorted parts.
+func withoutLists(parts []string) (rest []string) {
+	for i, part := range parts {
+		if i+1 == len(parts) || !strings.HasPrefix(parts[i+1], part+"[") {
+			rest = append(rest, part)
+		}
+	}
+	return rest
+}
+
+// restrictKeepingAnOperator applies the lost restrictions, but spares one login provider if no operator could log in
+// without it.
+func restrictKeepingAnOperator(current, backup clustersettings.Values, in directory.LostSettings) clustersettings.Values {
+	next, spared := current.Restrict(backup, in.Parts), ""
+	for _, u := range in.Operators {
+		tenant := in.Tenant(u.Tenant)
+		if u.Password != "" || u.Issuer != "" && providerOf(next[keyProviders], tenant, u) != nil {
+			return next
+		}
+		if entry := providerOf(current[keyProviders], tenant, u); u.Issuer != "" && entry != nil {
+			spared = clustersettings.Part(keyProviders, fmt.Sprint(entry["name"]))
+		}
+	}
+	lost := maps.Clone(in.Parts)
+	delete(lost, spared)
+	return current.Restrict(backup, lost)
+}

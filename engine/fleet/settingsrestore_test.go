@@ -1,0 +1,24 @@
+package fleet
+
+import (
+	"slices"
+	"testing"
+
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/directory"
+)
+
+func TestRestoreKeepsAnOperatorsLoginProvider(t *testing.T) {
+	entry := func(name string) any { return map[string]any{"name": name, "preset": "ldap", "tenant": "default"} }
+	current := clustersettings.Values{keyProviders: []any{entry("corp"), entry("partner")}}
+	for password, want := range map[string][]string{"": {"corp"}, "a hash": nil} {
+		next := restrictKeepingAnOperator(current, clustersettings.Values{}, directory.LostSettings{
+			Parts:     map[string]bool{"sign_in.providers[corp]": false, "sign_in.providers[partner]": false},
+			Operators: []*directory.User{{Issuer: "ldap:corp"}, {Password: password}},
+			Tenant:    func(string) *directory.Tenant { return &directory.Tenant{Name: "default"} },
+		})
+		if got := clustersettings.EntryNames(next[keyProviders]); !slices.Equal(got, want) {
+			t.Errorf("with the second operator's password %q, the providers are %v, want %v", password, got, want)
+		}
+	}
+}
