@@ -27,8 +27,13 @@ type applicant interface {
 //
 // The rate limit precedes authorization, so that it also limits the denials that a subject can cause.
 func (s *Server) admit(ctx context.Context, call *usecase.Call, action rbac.Action, a applicant) (err error) {
-	if err := s.checkServing(); err != nil {
+	if err := s.checkServing(call); err != nil {
 		return err
+	}
+	if s.config.Refuses != nil {
+		if err := s.config.Refuses(action); err != nil {
+			return err
+		}
 	}
 	if call.Subject, err = s.authenticate(ctx, call, a); err != nil {
 		return err

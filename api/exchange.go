@@ -80,6 +80,7 @@ func (s *Server) serveExchange(x *exchange, row *route, w http.ResponseWriter, r
 	x.call.RequestID = s.requestIDs.For(r)
 	x.call.Source = s.clientAddress(r)
 	x.call.UserAgent = r.UserAgent()
+	x.call.Recheck, _ = r.Context().Value(recheckKey{}).(func(bool) error)
 	x.reusable, x.bodyUnread = true, r.ContentLength != 0
 	// x.run recovers from panics in handlers. A panic outside x.run reaches net/http, which only closes the connection,
 	// so the request's resources are released in a deferred call.
@@ -121,7 +122,7 @@ var errSealed = fault.New(fault.Unavailable, "api.sealed", "this node is sealed;
 func (s *Server) isStandby() bool { return s.config.Standby != nil && s.config.Standby() }
 
 // checkServing returns an error if the node must not start an audited request.
-func (s *Server) checkServing() error {
+func (s *Server) checkServing(call *usecase.Call) error {
 	select {
 	case <-s.config.Sealing:
 		return errSealed
@@ -131,7 +132,12 @@ func (s *Server) checkServing() error {
 		return errStandby
 	}
 	if s.config.Stopped != nil {
-		return s.config.Stopped()
+		if err := s.config.Stopped(); err != nil {
+			return err
+		}
+	}
+	if call.Recheck != nil {
+		return call.Recheck(false)
 	}
 	return nil
 }
@@ -205,7 +211,7 @@ func (x *exchange) admit() error {
 	case !x.route.audited(): // health probes must work under load, and on a node that is not serving
 		return nil
 	}
-	if err := x.server.checkServing(); err != nil {
+	if err := x.server.checkServing(&x.call); err != nil {
 		return err
 	}
 	return x.reserveRequest()

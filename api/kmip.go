@@ -227,6 +227,8 @@ func (it *kmipItem) preauthorize(ctx context.Context) error {
 
 func (it *kmipItem) reserveRequest() error { return it.Reserve(it.Memory) }
 
+var errKMIPDisabled = fault.New(fault.Unavailable, "kmip.admit", "KMIP has been disabled; an operator can set kmip.listen")
+
 // execute does not call Engine.CatchUp, because the use cases of KMIP objects wait for the Raft log only if they must.
 func (it *kmipItem) execute(ctx context.Context, do func(context.Context, *usecase.Call) error) (err error) {
 	s := it.port.server
@@ -235,6 +237,12 @@ func (it *kmipItem) execute(ctx context.Context, do func(context.Context, *useca
 			err = s.logPanic(it.call.RequestID, "KMIP "+it.Operation, v)
 		}
 	}()
+	if s.config.AwaitSettings != nil {
+		it.call.Recheck = s.config.AwaitSettings(ctx)
+	}
+	if s.kmip.Load() != it.port {
+		return errKMIPDisabled
+	}
 	if err := s.admit(ctx, &it.call, it.Action, it); err != nil {
 		return it.port.explain(err, it.client.Certificate)
 	}

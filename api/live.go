@@ -16,6 +16,20 @@ import (
 // The methods in this file replace parts of Config while the server runs. Requests in progress may finish with the
 // previous settings. Calls must not overlap each other or Shutdown.
 
+// recheckKey is the context key for the result of Config.AwaitSettings.
+type recheckKey struct{}
+
+// withCurrentSettings calls Config.AwaitSettings, and stores a result in the request's context. Probes never wait.
+func (s *Server) withCurrentSettings(q *http.Request) *http.Request {
+	if s.config.AwaitSettings == nil || q.URL.Path == "/health/live" || q.URL.Path == "/health/ready" {
+		return q
+	}
+	if recheck := s.config.AwaitSettings(q.Context()); recheck != nil {
+		return q.WithContext(context.WithValue(q.Context(), recheckKey{}, recheck))
+	}
+	return q
+}
+
 // SetVault replaces Config.Vault.
 func (s *Server) SetVault(c *VaultConfig) {
 	switch current := s.vault.Load(); {

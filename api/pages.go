@@ -15,6 +15,7 @@ const PagesPath = conn.PagesPath
 // serveHTTP dispatches a request to the console, the public audit log files, the Vault-compatible API or the route
 // table.
 func (s *Server) serveHTTP(w http.ResponseWriter, q *http.Request) {
+	q = s.withCurrentSettings(q)
 	if s.pages != nil && conn.IsPage(q) {
 		s.servePage(w, q)
 		return

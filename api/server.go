@@ -125,6 +125,11 @@ type Config struct {
 	// Stopped returns an error if the node must not serve from its state. It is called before every audited request, so
 	// it must be fast. It may be nil.
 	Stopped func() error
+	// Refuses is like Stopped for the action of an authenticated request. It may be nil.
+	Refuses func(rbac.Action) error
+	// AwaitSettings waits until the server has been given the current cluster settings. If it cannot confirm that, it
+	// returns the request's usecase.Call.Recheck. It is called before a request is routed, and may be nil.
+	AwaitSettings func(context.Context) (recheck func(caughtUp bool) error)
 	// Sealing is closed when the node is sealed. From then on, open connections cannot start an audited request, unlike
 	// during a shutdown. It may be nil.
 	Sealing <-chan struct{}

@@ -44,10 +44,9 @@ type liveNode struct {
 	address, session string
 }
 
-func TestSettingsApplyWithoutRestart(t *testing.T) {
-	testenv.Slow(t)
-	l := liveNode{node: newDevNode(t), t: t}
-	l.apply(func(c *Config) { c.Limits.Streams = 9 }) // before the node serves
+// serveLive runs a node until the test ends.
+func serveLive(t *testing.T, n *node) liveNode {
+	l := liveNode{node: n, t: t}
 	ctx, stop := context.WithCancel(t.Context())
 	ready, ended := make(chan string, 1), make(chan error, 1)
 	go func() {
@@ -66,6 +65,14 @@ func TestSettingsApplyWithoutRestart(t *testing.T) {
 	})
 	l.address = <-ready
 	l.session = strings.TrimSpace(l.read(l.cfg.Dir().Path(devSessionFile)))
+	return l
+}
+
+func TestSettingsApplyWithoutRestart(t *testing.T) {
+	testenv.Slow(t)
+	l := liveNode{node: newDevNode(t), t: t}
+	l.apply(func(c *Config) { c.Limits.Streams = 9 }) // before the node serves
+	l = serveLive(t, l.node)
 	for name, test := range map[string]func(liveNode){
 		"vault": liveVault, "kmip": liveKMIP, "single sign-on": liveSSO, "directory": liveDirectory, "sinks": liveSinks,
 		"backup": liveBackup, "discovery": liveDiscovery, "metrics": liveMetrics, "limits": liveLimits, "tls": liveTLS,
@@ -140,12 +147,17 @@ func (l liveNode) expect(address, path, token string, status int, part string) {
 	} else if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
+	l.expectResponse(r, status, part)
+}
+
+func (l liveNode) expectResponse(r *http.Request, status int, part string) {
+	l.t.Helper()
 	resp, err := (&http.Transport{TLSClientConfig: l.clientTLS(), DisableKeepAlives: true}).RoundTrip(r)
 	l.must(err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != status || !strings.Contains(string(body), part) {
-		l.t.Errorf("%s: got %s %.300s, %v; want %d with %q", path, resp.Status, body, err, status, part)
+		l.t.Errorf("%s: got %s %.300s, %v; want %d with %q", r.URL.Path, resp.Status, body, err, status, part)
 	}
 }
 

@@ -34,6 +34,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	}
 	listeners, address := listener.listeners, listener.address
 	defer n.closePorts()
+	n.settings.wake = make(chan struct{}, 1)
 	server, err := n.startServer()
 	if err != nil {
 		return errors.Join(err, listener.Close())
@@ -228,7 +229,7 @@ func (n *node) newAPIServer() (*api.Server, error) {
 	cfg := api.Config{
 		Proxies: proxies, Now: host.Now, Engine: n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state,
 		Health: n.health, Ready: n.ready, Standby: n.cluster.Standby, Sealing: n.seal.done(),
-		Stopped: n.stopped, Log: n.log.With("part", "api"),
+		Stopped: n.stopped, Refuses: n.refusal, AwaitSettings: n.awaitSettings, Log: n.log.With("part", "api"),
 		TLS: tlsConfig, ProxyProtocol: proxyProtocol,
 		SignIn: signIn.SignIn, Rules: signIn.Rules, BaseURL: signIn.BaseURL, Passkeys: signIn.Passkeys,
 		SpoolDir: n.cfg.Dir().Path("spool"), ServiceURL: func() string { return n.config().ServiceURL() },

@@ -29,24 +29,29 @@ const (
 // allSections stands for every section in appliedSettings.rejected.
 const allSections = "all"
 
-// settingsState tracks the cluster settings on a node. Its zero value is ready to use.
+// settingsState tracks the cluster settings on a node.
 type settingsState struct {
 	mu          sync.Mutex // held while settings are applied
 	applied     atomic.Pointer[appliedSettings]
 	saved       *directory.ClusterSettings // guarded by mu; the node's copy in the data directory
 	synced      atomic.Bool                // the node has processed the replicated settings since it started
+	metFIPS     atomic.Bool                // at some time since then, it ran in the FIPS mode that they required
+	replicated  atomic.Pointer[settingsAt]
+	wake        chan struct{} // tells watchSettings that a request is waiting
 	differences atomic.Pointer[[]clustersettings.Difference]
 }
 
 // appliedSettings is the immutable result of applying a configuration file and the cluster settings.
 type appliedSettings struct {
-	file     *Config                    // without cluster settings
-	wanted   *Config                    // with them, as after a restart
-	record   *directory.ClusterSettings // nil if the cluster has none
-	values   clustersettings.Values     // the latest that the node could decrypt
-	rejected map[string]error           // by section
-	report   clustersettings.Report
-	at       time.Time
+	file      *Config                    // without cluster settings
+	wanted    *Config                    // with them, as after a restart
+	record    *directory.ClusterSettings // nil if the cluster has none
+	inEffect  *directory.ClusterSettings // record, or an earlier one if the node could apply nothing of it
+	belowFIPS bool                       // the process runs with fewer FIPS restrictions than record requires
+	values    clustersettings.Values     // the latest that the node could decrypt
+	rejected  map[string]error           // by section
+	report    clustersettings.Report
+	at        time.Time
 }
 
 // appliedSettings returns the settings in effect.
@@ -67,11 +72,6 @@ func (n *node) usesCurrent(section string) bool {
 	a := n.appliedSettings()
 	return n.engine.HasLease() && sameSettings(a.record, n.cluster.View().ClusterSettings()) &&
 		a.rejected[section] == nil && a.rejected[allSections] == nil
-}
-
-// awaitsSettings reports whether the node has started with settings that may be out of date.
-func (n *node) awaitsSettings() bool {
-	return !n.settings.synced.Load() && n.cluster.View().ClusterSettings() != nil
 }
 
 // startSettings applies the node's copy of the cluster settings, so that they are in effect without a quorum.
@@ -101,8 +101,9 @@ func (n *node) watchSettings(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			n.syncSettings(ctx)
+		case <-n.settings.wake:
 		}
+		n.syncSettings(ctx)
 	}
 }
 
@@ -118,9 +119,16 @@ func (n *node) syncSettings(ctx context.Context) {
 	}
 	if !sameSettings(record, a.record) || len(a.rejected) > 0 && time.Since(a.at) >= settingsRetry {
 		n.applyRecord(ctx, record)
+	} else if a.inEffect != record && sameSettings(a.inEffect, record) { // lets each request compare only pointers
+		next := *a
+		next.inEffect = record
+		s.applied.Store(&next)
 	}
 	if !known || !s.synced.Load() && n.appliedSettings().rejected[allSections] != nil && !sameSettings(record, s.saved) {
 		return // the node has never used these settings, and stays unready until it can read them
+	}
+	if !n.appliedSettings().belowFIPS {
+		s.metFIPS.Store(true)
 	}
 	// A node that joins, or that was down during a change, learns only now that it needs another FIPS mode.
 	isNew := n.saveSettings(record)
@@ -189,6 +197,8 @@ func (n *node) applySettings(
 	commit()
 	if next.rejected = rejected; unread != nil { // until the retry
 		next.rejected = map[string]error{allSections: unread}
+	} else {
+		next.inEffect = next.record
 	}
 	n.publishSettings(next, wanted)
 	return nil
@@ -205,7 +215,7 @@ func (n *node) tryConfig(next *Config) error {
 
 // publishSettings records and logs the result of applying settings.
 func (n *node) publishSettings(next appliedSettings, wanted *Config) {
-	next.wanted, next.at = wanted, time.Now()
+	next.wanted, next.at, next.belowFIPS = wanted, time.Now(), n.cfg.BelowFIPS(next.file, next.record)
 	next.report = clustersettings.Report{
 		Revision: next.record.CurrentRevision(), Visible: n.config().Visible(), Overridden: wanted.Overridden(),
 		Pending: n.cfg.Pending(wanted),

@@ -201,8 +201,8 @@ func (n *node) ready() error {
 	if !n.engine.HasLease() {
 		return fault.New(fault.StaleReplica, "appliance.ready", health.NoQuorum)
 	}
-	if n.awaitsSettings() {
-		return fault.New(fault.Unavailable, "appliance.ready", "The node is applying the cluster settings.")
+	if err := n.settingsReadiness(); err != nil {
+		return err
 	}
 	if s := n.state(); s.State == wire.StateFailed {
 		return fault.New(fault.Unavailable, "appliance.ready", s.Reasons[0].Detail)

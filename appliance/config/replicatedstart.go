@@ -4,7 +4,9 @@ import (
 	"maps"
 	"slices"
 
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/directory"
 )
 
 // startSections lists the sections that a node takes from its copy of the cluster settings as it starts. They have no
@@ -64,4 +66,24 @@ func (c *Config) Pending(next *Config) (keys []string) {
 		}
 	}
 	return keys
+}
+
+// BelowFIPS reports whether a node that started with c allows algorithms that the cluster settings forbid, and its
+// current file does not override that. The record may be nil.
+func (c *Config) BelowFIPS(file *Config, record *directory.ClusterSettings) bool {
+	if record == nil {
+		return false
+	}
+	values, err := clustersettings.Decode(record.Values)
+	if err != nil {
+		return true
+	}
+	maps.DeleteFunc(values, func(key string, _ any) bool { return clustersettings.Section(key) != "fips" })
+	required, err := file.Own().merge(values)
+	if err != nil {
+		return true
+	}
+	running, _ := c.FIPS.EffectiveMode() // the node has started with it
+	mode, err := required.FIPS.EffectiveMode()
+	return err != nil || mode == algs.Enabled && (running != algs.Enabled || required.FIPS.ValidatedOnly && !c.FIPS.ValidatedOnly)
 }

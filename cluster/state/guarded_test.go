@@ -149,7 +149,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{}, command.ExpireKMIPLocks{},
 		command.CancelRotation{}, command.LoseMasterKey{}, command.WaiveStandbys{}, command.IssueCredential{},
 		command.CreateOpaqueToken{}, command.RenewOpaqueToken{}, command.PurgeOpaqueTokens{},
-		command.SetClusterSettings{}, command.RequestClusterSettings{}, command.DecideClusterSettings{},
+		command.RequestClusterSettings{},
 		command.SetStandby{}, command.BeginRestore{}, command.FinishRestore{},
 		command.DeleteOrphanedKey{}, command.ConfirmKeyDeletions{},
 		command.PrepareAuthority{}, command.UseAuthority{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.CoverDisk{},

@@ -124,9 +124,9 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(updateMember, changesCluster),
 		ruleFor(finalizeVersion, changesPermissions|changesCluster),
 		ruleFor(setBackupSchedule, noEffects),
-		ruleFor(setClusterSettings, noEffects), // each node applies them asynchronously
+		ruleFor(setClusterSettings, changesAndRevokes),
 		ruleFor(requestClusterSettings, noEffects),
-		ruleFor(decideClusterSettings, noEffects),
+		ruleFor(decideClusterSettings, changesAndRevokes),
 		ruleFor(recordBackup, noEffects),
 		ruleFor(beginRestore, noEffects),
 		ruleFor(restoreRecords, changesAndRevokes),

@@ -26,6 +26,9 @@ type Call struct {
 	FenceWait time.Duration
 	// MayHaveCommitted is set once one of this call's writes has been applied or has an unknown outcome.
 	MayHaveCommitted bool
+	// Recheck is set if the request was routed with cluster settings that may be out of date. It returns an error if they
+	// turn out to be. caughtUp means that the node's state is current even if it has no read lease.
+	Recheck func(caughtUp bool) error
 	// lease is the expiry time of the node's read lease. It is loaded before the records that authorize the call, and
 	// checked before the call succeeds. It is 0 if no lease has been loaded. See fence.go.
 	lease int64

@@ -103,6 +103,24 @@ func (b *Base) ConfirmLease(c *Call) error {
 	if b.leaseExpired(c.lease) {
 		return errStale
 	}
+	if c.Recheck != nil {
+		return c.Recheck(c.barrierDone)
+	}
+	return nil
+}
+
+// settleRecheck runs Call.Recheck for the last time, before a write. A login needs no lease, so the node first catches up.
+func (b *Base) settleRecheck(ctx context.Context, c *Call) error {
+	if c.Recheck == nil {
+		return nil
+	}
+	if err := b.barrier(ctx, c); err != nil {
+		return err
+	}
+	if err := c.Recheck(true); err != nil {
+		return err
+	}
+	c.Recheck = nil
 	return nil
 }
 
@@ -110,6 +128,9 @@ func (b *Base) ConfirmLease(c *Call) error {
 // node has applied all earlier entries, so the call no longer needs a read lease. Wrap user commands with GuardCommand,
 // so that permissions are rechecked at apply time.
 func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
+	if err := b.settleRecheck(ctx, c); err != nil {
+		return err
+	}
 	var out command.Outcome
 	err := c.Traced(ctx, func(ctx context.Context) (err error) {
 		out, err = b.Store.Propose(ctx, cmd)
