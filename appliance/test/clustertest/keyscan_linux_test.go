@@ -33,9 +33,10 @@ import (
 )
 
 // TestInvariant01JoinShowsNoMasterKey creates a cluster on an HSM with known keys and joins two nodes to it. It
-// searches the captured network traffic, every file, the security officer child process, and the memory of each daemon,
-// both during the joins and when idle. None may contain the master key or a wrapping key in any encoding. The only
-// exception is memory outside the Go heap that the PKCS#11 library uses during a computation.
+// searches the captured network traffic, every file, and the memory of each daemon and its child processes, both during
+// the joins and when idle. None may contain the master key or a wrapping key in any encoding. The only exception is
+// SoftHSM2 itself, which is the HSM: during a computation, it holds the key outside the Go heap of a node's PKCS#11
+// helper process. The security officer's child process uses no key and has no exception.
 func TestInvariant01JoinShowsNoMasterKey(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -100,6 +101,14 @@ func (w *keyScanner) String() string {
 		w.memories, w.working, w.officers, w.scanned>>20, w.inLibrary, strings.Join(w.text, "; "))
 }
 
+// requireNoKey fails the test if a key is anywhere in a memory dump.
+func (w *keyScanner) requireNoKey(t *testing.T, when string, m *memory) {
+	t.Helper()
+	if found := w.scanMemory(t, when, m); len(found) > 0 {
+		t.Errorf("%s: a key is in the memory of process %d: %v", when, m.pid, found)
+	}
+}
+
 // scanMemory searches a memory dump for keys and returns the matches that may be temporary copies in the PKCS#11
 // library.
 func (w *keyScanner) scanMemory(t *testing.T, when string, m *memory) (library []memoryLocation) {
@@ -118,37 +127,86 @@ func (w *keyScanner) scanMemory(t *testing.T, when string, m *memory) (library [
 	return library
 }
 
-// scanIdle scans each idle daemon. Daemons probe their HSM periodically, so a key counts as leaked only if three scans
-// find it.
+// scanIdle scans each idle daemon and its PKCS#11 helper process.
 func (w *keyScanner) scanIdle(t *testing.T, when string, nodes int) {
 	t.Helper()
-	time.Sleep(200 * time.Millisecond) // let the last requests finish
 	for _, n := range w.cluster.nodes[:nodes] {
-		for try := 1; ; try++ {
-			m, err := pausedMemory(n)
-			if err != nil || m == nil {
-				t.Fatalf("%s: the memory of %s: %v", when, n.Name, err)
+		m, err := pausedMemory(n)
+		if err != nil || m == nil {
+			t.Fatalf("%s: the memory of %s: %v", when, n.Name, err)
+		}
+		w.requireNoKey(t, when+", idle", m)
+		planted := m.find(w.planted)
+		for _, f := range w.planted {
+			if !slices.ContainsFunc(planted, func(p memoryLocation) bool { return p.form == f.name }) {
+				t.Errorf("the search does not find what was planted in %s as %s", n.Name, f.name)
 			}
-			library := w.scanMemory(t, when+", idle", m)
-			planted := m.find(w.planted)
-			for _, f := range w.planted {
-				if !slices.ContainsFunc(planted, func(p memoryLocation) bool { return p.form == f.name }) {
-					t.Errorf("the search does not find what was planted in %s as %s", n.Name, f.name)
-				}
+		}
+		if _, err := m.heap(w.planted); err != nil {
+			t.Errorf("%s: %v", n.Name, err)
+		}
+		w.awaitCleanHelper(t, when, n)
+	}
+}
+
+// awaitCleanHelper requires that a node's PKCS#11 helper process keeps no key between calls. Any single scan may
+// interrupt the HSM health check, which uses the master key every second.
+func (w *keyScanner) awaitCleanHelper(t *testing.T, when string, n *Node) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for {
+		var found []memoryLocation
+		scanned := false
+		for _, pid := range children(n.Process.PID()) {
+			if m := stoppedMemory(pid); m != nil {
+				found = append(found, w.scanMemory(t, when+", idle helper process", m)...)
+				scanned = scanned || len(m.find(w.planted)) > 0
 			}
-			if _, err := m.heap(w.planted); err != nil {
-				t.Errorf("%s: %v", n.Name, err)
-			}
-			if len(library) == 0 {
-				break
-			}
-			if try == 3 {
-				t.Errorf("%s: idle %s holds a key: %v", when, n.Name, library)
-				break
-			}
-			time.Sleep(100 * time.Millisecond)
+		}
+		if scanned && len(found) == 0 {
+			return
+		}
+		if sleep(ctx, 100*time.Millisecond) != nil {
+			t.Fatalf("%s: the idle helper process of %s holds a key or cannot be scanned: %v", when, n.Name, found)
 		}
 	}
+}
+
+// officerChildren returns the security officer's processes, given a daemon's children before and during a join. They
+// have the same command line as the node's own PKCS#11 helper process, but start while it is running.
+func officerChildren(before, now []int) []int {
+	started := slices.DeleteFunc(slices.Clone(now), func(pid int) bool { return slices.Contains(before, pid) })
+	if len(started) == len(now) {
+		return nil // the node is starting, or has restarted its helper process
+	}
+	return started
+}
+
+func TestOfficerChildren(t *testing.T) {
+	for name, test := range map[string]struct{ before, now, want []int }{
+		"own helper process":       {[]int{10}, []int{10}, nil},
+		"key transfer":             {[]int{10}, []int{10, 11}, []int{11}},
+		"joining node":             {nil, []int{11}, nil},
+		"restarted helper process": {[]int{10}, []int{11}, nil},
+	} {
+		if got := officerChildren(test.before, test.now); !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+// appendDumps appends a memory dump of each running process, up to a limit that bounds the test's cost.
+func appendDumps(list []*memory, pids []int) []*memory {
+	for _, pid := range pids {
+		if len(list) >= 8 {
+			break
+		}
+		if m := stoppedMemory(pid); m != nil {
+			list = append(list, m)
+		}
+	}
+	return list
 }
 
 func pausedMemory(n *Node) (*memory, error) {
@@ -167,31 +225,36 @@ func pausedMemory(n *Node) (*memory, error) {
 func (w *keyScanner) scanDuring(t *testing.T, f func()) {
 	t.Helper()
 	stop := make(chan struct{})
-	var working, officers []*memory
+	before := map[*Node][]int{}
+	for _, n := range w.cluster.nodes {
+		before[n] = children(n.Process.PID())
+	}
+	var working, helpers, officers []*memory
 	var failed error
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		// Scan as often as possible without starving the nodes.
-		tick := time.NewTicker(10 * time.Millisecond)
-		defer tick.Stop()
 		for i := 0; ; i++ {
 			select {
 			case <-stop:
 				return
-			case <-tick.C:
+			case <-time.After(10 * time.Millisecond):
 			}
 			for _, n := range w.cluster.nodes {
-				if len(officers) >= 8 {
-					break
+				if len(before[n]) == 0 {
+					continue // the node has not joined, so it transfers no keys
 				}
-				for _, child := range children(n.Process.PID()) {
-					if m := stoppedMemory(child); m != nil {
-						officers = append(officers, m)
-					}
+				now := children(n.Process.PID())
+				started := officerChildren(before[n], now)
+				if len(started) == 0 && len(now) > 0 {
+					before[n] = now // follow a restart of the helper process
 				}
+				officers = appendDumps(officers, started)
 			}
 			if i%20 == 0 && len(working) < 20 {
-				m, err := pausedMemory(w.cluster.nodes[i/20%len(w.cluster.nodes)])
+				n := w.cluster.nodes[i/20%len(w.cluster.nodes)]
+				helpers = appendDumps(helpers, children(n.Process.PID()))
+				m, err := pausedMemory(n)
 				if err != nil {
 					failed = errors.Join(failed, err)
 				} else if m != nil {
@@ -207,17 +270,18 @@ func (w *keyScanner) scanDuring(t *testing.T, f func()) {
 			t.Errorf("the memory of a daemon: %v", failed)
 		}
 		for _, m := range working {
-			w.inLibrary += len(w.scanMemory(t, "during the join", m))
+			w.requireNoKey(t, "during the join", m)
 		}
-		control := len(officers) == 0 // the child is short-lived and may be missed on a busy host
-		for _, m := range officers {
-			if library := w.scanMemory(t, "the security officer's child", m); len(library) > 0 {
-				t.Errorf("the security officer's child holds a key: %v", library)
-			}
-			control = control || len(m.find(w.planted)) > 0
+		for _, m := range helpers {
+			w.inLibrary += len(w.scanMemory(t, "a helper process during the join", m))
 		}
+		for _, m := range officers { // the child is short-lived and may be missed on a busy host
+			w.requireNoKey(t, "the security officer's child", m)
+		}
+		control := slices.ContainsFunc(slices.Concat(helpers, officers), func(m *memory) bool { return len(m.find(w.planted)) > 0 })
 		if !control || len(working) == 0 {
-			t.Errorf("looked at %d memories of daemons and %d of the security officer's child", len(working), len(officers))
+			t.Errorf("scanned %d dumps of daemons and %d of their children; planted value found: %v",
+				len(working), len(helpers)+len(officers), control)
 		}
 		w.working, w.officers = w.working+len(working), w.officers+len(officers)
 	}()
