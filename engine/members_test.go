@@ -224,6 +224,24 @@ func TestInviteMember(t *testing.T) {
 	}
 }
 
+func TestRemoveOnlyVoterAdvisesSwitchover(t *testing.T) {
+	t.Parallel()
+	c := newClusterFixture(t)
+	c.addMember(2)
+	c.propose(command.SetStandby{Members: []string{member(2)}, Standby: true})
+	c.fleet.set("node_1", "+node_2")
+	want := func(advice string) {
+		t.Helper()
+		for _, force := range []bool{false, true} {
+			_, err := c.engine.RemoveMember(t.Context(), c.operator, member(1), fleet.RemovalSpec{Force: force})
+			wantError(t, err, fault.Conflict, advice)
+		}
+	}
+	want("(host-2) with 'cryptoserve cluster switchover")
+	c.propose(command.RemoveMember{ID: member(2), At: 1})
+	want("decommission")
+}
+
 // Removing a member must preserve quorum unless forced, and the last member cannot be removed.
 func TestRemoveMember(t *testing.T) {
 	t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/access/incident"
@@ -183,10 +184,11 @@ func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in
 	return f.replica.View().Member(id), nil
 }
 
-// checkRemoval returns an error if the node is not a member or is the last member. Unless force is set, it also returns
+// checkRemoval returns an error if the node is not a member or is the only voter. Unless force is set, it also returns
 // an error if the remaining nodes would have no healthy quorum.
 func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	active := 0
+	var standbys []string
 	var found *MemberInfo
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -195,6 +197,8 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 		}
 		if m.Record.Primary() {
 			active++
+		} else if m.Record.Status == directory.MemberActive {
+			standbys = append(standbys, m.Record.Name)
 		}
 	}
 	switch {
@@ -205,8 +209,7 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	case found.Record.Standby && !found.Status.Voter:
 		return nil
 	case active == 1 && !found.Record.Standby:
-		return fault.New(fault.Conflict, "engine.cluster", "the last node cannot be removed; to decommission the "+
-			"cluster, stop the node and delete its data directory")
+		return onlyVoterError(standbys)
 	case force || !found.Status.Voter:
 		return nil
 	}
@@ -222,6 +225,17 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 			rest.Majority))
 	}
 	return nil
+}
+
+// onlyVoterError rejects the removal of the only voter, given the names of the cluster's standbys.
+func onlyVoterError(standbys []string) error {
+	if len(standbys) == 0 {
+		return fault.New(fault.Conflict, "engine.cluster", "the last node cannot be removed; to decommission the "+
+			"cluster, stop the node and delete its data directory")
+	}
+	return fault.New(fault.Conflict, "engine.cluster", fmt.Sprintf("the only voter cannot be removed; first move the "+
+		"service to a standby (%s) with 'cryptoserve cluster switchover NODE --yes', or join another voter",
+		strings.Join(standbys, ", ")))
 }
 
 // TransferLeadership transfers leadership to the member with the given ID. An empty ID selects any up-to-date member.
