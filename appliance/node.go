@@ -98,6 +98,7 @@ type node struct {
 	recordCounts  metrics.RecordsCache
 
 	polledWithLease atomic.Bool // the node held a lease when it polled clusterStatus
+	clusterPoll     health.SharedPoll
 }
 
 type closerFunc func() error

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -89,15 +90,33 @@ func (n *node) knownCluster() *fleet.ClusterStatus {
 	return n.clusterStatus.Load()
 }
 
-func (n *node) watchCluster(ctx context.Context) {
-	for {
+// pollCluster updates the status of the members.
+func (n *node) pollCluster(ctx context.Context) {
+	n.clusterPoll.Do(ctx, func(ctx context.Context) {
 		leased := n.engine.HasLease()
 		n.clusterStatus.Store(n.engine.LocalClusterStatus(ctx))
 		n.polledWithLease.Store(leased)
+	})
+}
+
+// refreshStatus checks the backup targets and the other members, so that a status request does not report a failed one
+// as healthy until the next periodic check.
+func (n *node) refreshStatus() {
+	var checks sync.WaitGroup
+	checks.Go(n.engine.RefreshBackupStatus)
+	if len(n.cluster.View().ActiveMembers()) > 1 && !n.isolatedStandby() && !n.peers.Superseded() {
+		n.pollCluster(context.Background()) // other requests share the result, so this one must not cancel it
+	}
+	checks.Wait()
+}
+
+func (n *node) watchCluster(ctx context.Context) {
+	for {
+		n.pollCluster(ctx)
 		n.engine.WatchRotation(ctx)
 		installed, _ := n.upgrades.installed.Version(ctx, Version) // ignore the error; an upgrade attempt reports it
 		n.upgrades.installedVersion.Store(&installed)
-		if !n.awaitClusterPoll(ctx, leased) {
+		if !n.awaitClusterPoll(ctx, n.polledWithLease.Load()) {
 			return
 		}
 	}
@@ -261,7 +280,7 @@ func (n *node) isolatedStandby() bool { return n.cluster.Standby() && !n.cluster
 
 // health returns the node's state and a summary. The Reasons field lists all findings.
 func (n *node) health() wire.State {
-	n.engine.RefreshBackupStatus()
+	n.refreshStatus()
 	state := n.state()
 	list := n.findings(&state)
 	state.Reasons = make([]wire.Reason, 0, len(list))

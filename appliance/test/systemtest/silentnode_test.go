@@ -34,13 +34,24 @@ func TestSilentNode(t *testing.T) {
 			return status.Voters == 3 && status.Healthy == n
 		})
 	}
+	reportsSpareNode := func() bool {
+		state := requestOK[wire.State](owner, http.MethodGet, "/health/state", nil)
+		return state.CanFail != nil && *state.CanFail > 0
+	}
 	awaitHealthy(3)
+	waitFor(t, "a spare node", reportsSpareNode)
 	if err := frozen.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	awaitHealthy(2)
 	if !strings.Contains(status.FaultTolerance, "one more failure stops all requests, including encryption") {
 		t.Errorf("fault tolerance: %s", status.FaultTolerance)
+	}
+	if reportsSpareNode() { // the request may have shared a poll that began before the node froze
+		awaitHealthy(2)
+		if reportsSpareNode() {
+			t.Error("the node's state counts the frozen node as healthy, unlike the cluster status")
+		}
 	}
 	requireReadRoutes(t, first, token)
 	requireConsolePages(t, browse(t, first, token))
