@@ -106,6 +106,9 @@ func writeNewPIN(file string, pin secret.Bytes) error {
 
 // currentPIN returns the HSM's PIN, first resolving any interrupted PIN change.
 func (m *Manager) currentPIN() (secret.Bytes, error) {
+	if m.changeSuperseded() { // trying its PINs would use up login attempts
+		return m.readPIN()
+	}
 	file, err := m.FinishPINChange()
 	switch {
 	case file == "" && err != nil:
@@ -121,10 +124,33 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 // rereadPIN is the callback for hsm.Config.ReadPIN. It fails while a PIN change is incomplete, because the configured
 // file may then hold the old PIN.
 func (m *Manager) rereadPIN() (secret.Bytes, error) {
-	if pending, err := host.Exists(m.dir.Path(pinChangeFile)); err != nil || pending {
+	if pending, err := host.Exists(m.dir.Path(pinChangeFile)); err != nil || pending && !m.changeSuperseded() {
 		return secret.Bytes{}, errors.Join(errors.New("a PIN change is incomplete; restart the node"), err)
 	}
 	return m.readPIN()
+}
+
+// pinReplaced reports whether root has written another PIN to the configured file since a change copied it.
+func (m *Manager) pinReplaced() (bool, error) {
+	base, err := host.ReadPIN(m.dir.Path(datadir.PINBaseFile))
+	if err != nil {
+		return false, err
+	}
+	defer base.Destroy()
+	pin, err := m.cfg.ReadPIN()
+	defer pin.Destroy()
+	return err == nil && !bytes.Equal(base.Reveal(), pin.Reveal()), err
+}
+
+// changeSuperseded reports whether the journal belongs to a change of the copy whose original has a newer PIN.
+func (m *Manager) changeSuperseded() bool {
+	var change pinJournal
+	raw, err := os.ReadFile(m.dir.Path(pinChangeFile))
+	if err != nil || json.Unmarshal(raw, &change) != nil || filepath.Base(change.File) != datadir.PINCopyFile {
+		return false
+	}
+	replaced, _ := m.pinReplaced() // in doubt, the journal decides
+	return replaced && m.cfg.PINFile != m.dir.Path(datadir.PINCopyFile)
 }
 
 // readPIN reads the configured PIN, unless a change of that PIN was interrupted before root had updated its file.
@@ -134,9 +160,8 @@ func (m *Manager) readPIN() (secret.Bytes, error) {
 	if there, _ := host.Exists(newer); err != nil || !there {
 		return pin, err
 	}
-	base, err := host.ReadPIN(m.dir.Path(datadir.PINBaseFile))
-	defer base.Destroy()
-	if err == nil && !bytes.Equal(base.Reveal(), pin.Reveal()) {
+	replaced, err := m.pinReplaced()
+	if replaced {
 		m.log.Warn("ignoring the PIN of an interrupted change: the configured PIN is newer", "file", newer)
 		return pin, nil
 	}

@@ -64,3 +64,22 @@ func TestPINChangeResumesOnlyWithTheCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestLaterPINWinsOverAJournal(t *testing.T) {
+	dir := datadir.Dir(t.TempDir())
+	for name, content := range map[string]string{
+		"token.pin": "later-pin", datadir.PINBaseFile: "old-pin", datadir.PINCopyFile: "old-pin",
+		datadir.PINCopyFile + newPINSuffix: "new-pin", pinChangeFile: fmt.Sprintf(`{"file":%q}`, dir.Path(datadir.PINCopyFile)),
+	} {
+		if err := os.WriteFile(dir.Path(name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m := New(Config{HSM: config.HSMConfig{PINFile: dir.Path("token.pin")}, Dir: dir, Log: slog.New(slog.DiscardHandler)})
+	if pin, err := m.currentPIN(); err != nil || string(pin.Reveal()) != "later-pin" {
+		t.Errorf("a start does not use the later PIN: %v", err)
+	}
+	if pin, err := m.rereadPIN(); err != nil || string(pin.Reveal()) != "later-pin" {
+		t.Errorf("a reconnection does not use the later PIN: %v", err)
+	}
+}

@@ -108,7 +108,10 @@ func (p *PINCopy) stage(info fs.FileInfo, uid int) (err error) {
 		return err
 	}
 	if _, err := p.data.Lstat(pinCopyFile); !errors.Is(err, fs.ErrNotExist) {
-		return p.checkResumable() // an existing copy may hold the only valid PIN
+		if err := p.checkResumable(); err != nil { // an existing copy may hold the only valid PIN
+			return err
+		}
+		return p.copyTo(datadir.PINBaseFile, uid)
 	}
 	if err := p.copyTo(datadir.PINBaseFile, uid); err != nil {
 		return err

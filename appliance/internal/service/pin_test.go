@@ -77,6 +77,9 @@ func TestPINCopyDoesNotReplaceALaterPIN(t *testing.T) {
 			t.Fatal(err)
 		}
 		if p, err = f.CopyPIN(original, true); err == nil {
+			if base, _ := p.read("pin-change.pin.old"); string(base) != pin {
+				t.Error("the resumed change keeps the base of the earlier one")
+			}
 			err = p.Finish(true)
 			p.Close()
 		}
