@@ -46,7 +46,7 @@ func withoutLists(parts []string) (rest []string) {
 // restrictKeepingAnOperator applies the lost restrictions, but spares one login provider if no operator could log in
 // without it.
 func restrictKeepingAnOperator(current, backup clustersettings.Values, in directory.LostSettings) clustersettings.Values {
-	next, spared := current.Restrict(backup, in.Parts), ""
+	next, spared := current.Restrict(backup, in.Parts), keyProviders // if that is unset, the provider is from initial setup
 	for _, u := range in.Operators {
 		tenant := in.Tenant(u.Tenant)
 		if u.Password != "" || u.Issuer != "" && providerOf(next[keyProviders], tenant, u) != nil {

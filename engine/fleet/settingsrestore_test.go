@@ -22,3 +22,19 @@ func TestRestoreKeepsAnOperatorsLoginProvider(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreKeepsTheProviderFromInitialSetup(t *testing.T) {
+	backup := clustersettings.Values{
+		keyProviders: []any{map[string]any{"name": "new", "issuer": "https://new", "tenant": "default"}}, keyBaseURL: "https://keys",
+	}
+	for issuer, want := range map[string]clustersettings.Values{"ldap:setup": {}, "https://new": backup} {
+		next := restrictKeepingAnOperator(clustersettings.Values{}, backup, directory.LostSettings{
+			Parts:     map[string]bool{keyProviders: false, "sign_in.providers[new]": false, keyBaseURL: false},
+			Operators: []*directory.User{{Issuer: issuer}},
+			Tenant:    func(string) *directory.Tenant { return &directory.Tenant{Name: "default"} },
+		})
+		if len(next.Changed(want)) > 0 {
+			t.Errorf("for an operator from %s, the settings are %v, want %v", issuer, next, want)
+		}
+	}
+}

@@ -2,10 +2,12 @@ package clustersettings
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 )
 
-// A part is the unit in which a restore tracks changes: a key, or an entry of a list, such as sign_in.providers[corp].
+// A part is the unit in which a restore tracks changes: a key, or an element of a list, such as
+// sign_in.providers[corp] or proxies[10.0.0.1].
 
 // access says how a setting admits callers, and thereby which of its lost changes a restore applies.
 type access uint8
@@ -23,25 +25,28 @@ func Part(key, entry string) string { return key + "[" + entry + "]" }
 
 func equal(a, b any) bool { return bytes.Equal(encode(a), encode(b)) }
 
-func entriesOf(key string, value any) map[string]any {
-	entries := map[string]any{}
+// elements returns the parts of a list in order, and their values. Other values have none.
+func elements(key string, value any) (parts []string, values map[string]any) {
 	list, _ := value.([]any)
-	for i, name := range EntryNames(list) {
-		entries[Part(key, name)] = list[i]
+	values = map[string]any{}
+	for i, item := range list {
+		part := Part(key, fmt.Sprint(item))
+		if entry, ok := item.(map[string]any); ok {
+			part = Part(key, entryName(entry, i))
+		}
+		parts, values[part] = append(parts, part), item
 	}
-	return entries
+	return parts, values
 }
 
 // ChangedParts returns the sorted parts that differ between v and next.
 func (v Values) ChangedParts(next Values) (parts []string) {
 	for _, key := range v.Changed(next) {
 		parts = append(parts, key)
-		if k, _ := Lookup(key); !k.List {
-			continue
-		}
-		before, after := entriesOf(key, v[key]), entriesOf(key, next[key])
-		for _, name := range slices.Concat(EntryNames(v[key]), EntryNames(next[key])) {
-			if part := Part(key, name); !equal(before[part], after[part]) {
+		old, before := elements(key, v[key])
+		added, after := elements(key, next[key])
+		for _, part := range slices.Concat(old, added) {
+			if !equal(before[part], after[part]) {
 				parts = append(parts, part)
 			}
 		}
@@ -60,24 +65,24 @@ func (v Values) Restrict(backup Values, lost map[string]bool) Values {
 		switch {
 		case k.access == admitsEntries && current != nil:
 			next[k.Name] = restrictEntries(k.Name, current, other, lost)
+		case k.access == admitsItems && current != nil:
+			next[k.Name] = restrictItems(k.Name, current, other, lost)
 		case !isLost || k.access == admitsNobody:
 		case current == nil:
 			// The nodes may use a value from their initial setup, which only an explicit one replaces.
 			if other != nil && !diverged {
 				next[k.Name] = other
 			}
-		case k.access == admitsItems:
-			items, _ := current.([]any)
-			kept, _ := other.([]any)
-			next[k.Name] = slices.DeleteFunc(items, func(item any) bool {
-				return !slices.ContainsFunc(kept, func(o any) bool { return equal(item, o) })
-			})
 		case k.access == admitsIfOn && !isOff(current) && other == nil:
 			delete(next, k.Name)
 		case k.access == admitsIfOn && !isOff(current) && isOff(other),
 			k.access == admitsBySecret && other != nil && other != "" && !diverged:
 			next[k.Name] = other
 		}
+	}
+	const providers, baseURL = "sign_in.providers", "sign_in.base_url"
+	if v[providers] == nil && len(EntryNames(next[providers])) > 0 && v[baseURL] == nil && backup[baseURL] != nil {
+		next[baseURL] = backup[baseURL] // nodes reject single sign-on without it
 	}
 	return next
 }
@@ -87,13 +92,30 @@ func isOff(value any) bool { return value == false || value == "" || value == "o
 // restrictEntries never combines two versions of an entry, because fewer fields can admit more callers: without a role
 // mapping, users keep their roles. It removes an entry that both sides have changed differently.
 func restrictEntries(key string, current, backup any, lost map[string]bool) []any {
-	here, there, next := entriesOf(key, current), entriesOf(key, backup), []any{}
-	for _, name := range EntryNames(current) {
-		part := Part(key, name)
+	parts, here := elements(key, current)
+	_, there := elements(key, backup)
+	next := []any{}
+	for _, part := range parts {
 		switch diverged, isLost := lost[part]; {
 		case !isLost || equal(here[part], there[part]):
 			next = append(next, here[part])
 		case !diverged && there[part] != nil:
+			next = append(next, there[part])
+		}
+	}
+	return next
+}
+
+// restrictItems applies lost removals. Only then does it add lost addresses, which may replace a wider network.
+func restrictItems(key string, current, backup any, lost map[string]bool) []any {
+	next := restrictEntries(key, current, backup, lost)
+	if equal(next, current) {
+		return next
+	}
+	_, here := elements(key, current)
+	parts, there := elements(key, backup)
+	for _, part := range parts {
+		if diverged, isLost := lost[part]; isLost && !diverged && here[part] == nil {
 			next = append(next, there[part])
 		}
 	}
