@@ -45,7 +45,10 @@ func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 	settings := func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return api.TLSConfig(n.config().TLS.Allow12, false, n.pki.Server().GetCertificate), nil
 	}
-	scrape := func(w http.ResponseWriter, r *http.Request) { (*n.scrapes.Load()).ServeHTTP(w, r) }
+	scrape := func(w http.ResponseWriter, r *http.Request) {
+		_ = n.awaitSettings(r.Context()) // a node that cannot get them must still be monitored
+		(*n.scrapes.Load()).ServeHTTP(w, r)
+	}
 	s := &http.Server{
 		Handler:   http.HandlerFunc(scrape),
 		TLSConfig: api.TLSConfig(false, false, n.pki.Server().GetCertificate),

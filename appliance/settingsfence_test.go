@@ -79,6 +79,9 @@ func TestNodeWithoutTheClustersFIPSModeServesOnlyOperators(t *testing.T) {
 	encrypt(http.StatusServiceUnavailable, "FIPS")
 	l.expect(l.address, "/health/ready", "", http.StatusServiceUnavailable, "FIPS")
 	l.expect(l.address, "/api/v1/cluster/settings", l.session, http.StatusOK, "fips.mode")
+	if l.notReadyReason() == "" {
+		t.Error("the node offers to take over the traffic of others")
+	}
 	l.changeSettings(`"fips.mode":"disabled"`)
 	encrypt(http.StatusOK, "ciphertext")
 }

@@ -40,7 +40,7 @@ func (n localSettings) Check(proposed clustersettings.Values) (check clustersett
 			return check, fault.BadField(key, cause)
 		}
 	}
-	check.Restart = n.cfg.Pending(next)
+	check.Restart, check.HSMDown = n.cfg.Pending(next), n.hsm.Status().Down
 	check.Overridden = slices.DeleteFunc(next.Overridden(), func(key string) bool {
 		return proposed[key] == nil && !slices.Contains(changed, key)
 	})

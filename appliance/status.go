@@ -63,6 +63,9 @@ func (n *node) notReadyReason() string {
 			return "its HSM is missing a master key; see 'cryptoserve cluster master-key'"
 		}
 	}
+	if a := n.appliedSettings(); n.lacksFIPS() || !sameSettings(a.inEffect, a.record) {
+		return "it cannot apply the cluster settings"
+	}
 	return ""
 }
 

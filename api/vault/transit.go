@@ -71,7 +71,7 @@ func (r *Request) nextCall() {
 	c := r.Call
 	*c = usecase.Call{
 		Subject: c.Subject, RequestID: c.RequestID, Source: c.Source, UserAgent: c.UserAgent, Start: c.Start,
-		FenceWait: c.FenceWait,
+		FenceWait: c.FenceWait, Recheck: c.Recheck,
 	}
 }
 

@@ -210,6 +210,7 @@ func (f *Fleet) prepareSettings(
 	}
 	p.warnOfUnknownTenants(f.replica.View())
 	p.warnOfAuditDeletion()
+	p.warnOfHSMOutages()
 	f.warnOfFIPS(ctx, p)
 	return nil
 }

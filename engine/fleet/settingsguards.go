@@ -238,3 +238,13 @@ func (p *settingsProposal) warnOfAuditDeletion() {
 			userfile.DurationText(next)+" and not covered by a legal hold.")
 	}
 }
+
+// warnOfHSMOutages warns of the nodes that would stop serving from their key caches.
+func (p *settingsProposal) warnOfHSMOutages() {
+	for _, n := range p.Nodes {
+		if n.HSMDown {
+			p.Warnings = append(p.Warnings, "Node "+n.Name+" rejects all requests until its HSM is available again, "+
+				"because it cannot decrypt the new settings.")
+		}
+	}
+}

@@ -27,6 +27,8 @@ type Check struct {
 	Overridden []string
 	// Restart lists the keys that would take effect only when the node restarts.
 	Restart []string
+	// HSMDown means that the node could not decrypt a new revision.
+	HSMDown bool
 }
 
 // Export is the part of a node's own configuration that the cluster can adopt.
