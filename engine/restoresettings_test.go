@@ -27,6 +27,7 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 		narrowed = `{"bind_password":"two","name":"corp","role_mapping":{"staff":["admin"]}}`
 	)
 	lost := newRecoveryFixture(t, validated)
+	unset := lost.create("local").Backup
 	change(lost, `{"vault.enabled":true,"proxies":["10.0.0.1"],"sign_in.providers":[`+corp+`,{"name":"partner"}]}`)
 	older := lost.create("local").Backup
 	change(lost, `{"vault.enabled":false,"audit.keep":"1d","sign_in.providers":[`+narrowed+`]}`)
@@ -53,4 +54,7 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 	restore(older, fmt.Sprintf(want, false))
 	change(site, `{"vault.enabled":true}`)
 	restore(newer, fmt.Sprintf(want, true)) // the cluster has now seen the backup's changes
+
+	site = lost.rebuildSite(unset, validated)
+	restore(newer, `{"audit.keep":"1d","proxies":["10.0.0.1"],"sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
 }

@@ -20,9 +20,13 @@ var errCannotMergeSettings = errors.New("cluster: RestoreOptions.MergeSettings i
 
 func clusterSettingsRecovery() recovery[directory.ClusterSettings] {
 	return recovery[directory.ClusterSettings]{
-		class: classAccess, lost: addLost[directory.ClusterSettings](tableClusterSettings),
+		class: classAccess,
+		// Both come last, because they depend on the restored operators.
+		lost: func(p *planner, backup *directory.ClusterSettings) {
+			p.last = append(p.last, func() { p.mergeSettings(nil, backup) })
+		},
 		both: func(p *planner, current, backup *directory.ClusterSettings, _ order) {
-			p.last = append(p.last, func() { p.mergeSettings(current, backup) }) // it depends on the restored operators
+			p.last = append(p.last, func() { p.mergeSettings(current, backup) })
 		},
 		replaced: func(txn *memdb.Txn, old, next *directory.ClusterSettings) {
 			if old.Revision != next.Revision {
@@ -32,7 +36,7 @@ func clusterSettingsRecovery() recovery[directory.ClusterSettings] {
 	}
 }
 
-// mergeSettings applies the restrictions among the changes that only the backup has seen.
+// mergeSettings applies the restrictions among the changes that only the backup has seen. current may be nil.
 func (p *planner) mergeSettings(current, backup *directory.ClusterSettings) {
 	t, stamps := tablesByName[tableClusterSettings], partStamps(current)
 	lost := directory.LostSettings{
@@ -42,7 +46,7 @@ func (p *planner) mergeSettings(current, backup *directory.ClusterSettings) {
 	for _, part := range backup.Parts {
 		here, changed := stamps[part.Name]
 		o := p.cluster.orderOf(here, part.Changed)
-		if !o.lostChanges() {
+		if current != nil && !o.lostChanges() {
 			continue
 		}
 		if lost.Parts[part.Name], stamps[part.Name] = false, part.Changed; changed && o == diverged {
@@ -55,6 +59,8 @@ func (p *planner) mergeSettings(current, backup *directory.ClusterSettings) {
 		p.err = errCannotMergeSettings
 	case len(lost.Parts) > 0:
 		p.applyLostSettings(lost, stamps)
+	case current == nil:
+		p.add(tableClusterSettings, backup)
 	case !bytes.Equal(current.Values, backup.Values):
 		p.note(&p.plan.Kept, t, current, "differs from the backup and is kept")
 	}
@@ -68,13 +74,16 @@ func (p *planner) applyLostSettings(lost directory.LostSettings, stamps map[stri
 	}
 	t, next := tablesByName[tableClusterSettings], withPartStamps(merged.Settings, stamps)
 	list := func(parts []string) string { return strings.ReplaceAll(strings.Join(parts, ", "), "%", "%%") }
-	if len(merged.Applied) == 0 {
+	switch {
+	case lost.Current == nil:
+		p.add(tableClusterSettings, next)
+	case len(merged.Applied) == 0:
 		p.amend(tableClusterSettings, lost.Current, next)
-	} else {
+	default:
 		p.change("changes or removes what the backup has changed: "+list(merged.Applied), write{t, lost.Current, next})
 	}
 	if len(merged.Omitted) > 0 {
-		p.note(&p.plan.Skipped, t, next, "lacks lost changes; review and repeat them: "+list(merged.Omitted))
+		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+list(merged.Omitted))
 	}
 }
 

@@ -22,15 +22,32 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 		return out, err
 	}
 	next := restrictKeepingAnOperator(current, backup, in)
+	if in.Current == nil { // the cluster takes everything but providers that would lock out its operators
+		spared := next[keyProviders] == nil && slices.ContainsFunc(in.Operators, func(u *directory.User) bool { return u.Issuer != "" })
+		if next = maps.Clone(backup); spared {
+			delete(next, keyProviders)
+		}
+	}
 	out.Applied = withoutLists(current.ChangedParts(next))
-	out.Omitted = slices.DeleteFunc(withoutLists(next.ChangedParts(backup)), func(part string) bool {
-		_, lost := in.Parts[part]
-		return !lost
-	})
-	if out.Settings = in.Current; len(out.Applied) > 0 {
+	out.Omitted = omittedParts(next, backup, in.Parts)
+	if out.Settings = in.Current; len(out.Applied) > 0 || in.Current == nil {
 		out.Settings, err = f.sealSettings(ctx, in.Current, current, next)
 	}
 	return out, err
+}
+
+// omittedParts returns the lost parts in which the result differs from the backup. A list stands for elements without a
+// lost change of their own, which the backup may have removed from a node's initial setup.
+func omittedParts(next, backup clustersettings.Values, lost map[string]bool) (parts []string) {
+	for _, part := range withoutLists(next.ChangedParts(backup)) {
+		if _, ok := lost[part]; !ok {
+			part, _, _ = strings.Cut(part, "[")
+		}
+		if _, ok := lost[part]; ok && !slices.Contains(parts, part) {
+			parts = append(parts, part)
+		}
+	}
+	return parts
 }
 
 // withoutLists removes each list whose entries follow it in the sorted parts.

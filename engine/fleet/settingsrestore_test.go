@@ -38,3 +38,11 @@ func TestRestoreKeepsTheProviderFromInitialSetup(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreReportsAListThatKeepsAnUnstampedElement(t *testing.T) {
+	got := omittedParts(clustersettings.Values{"proxies": []any{"a"}, "vault.enabled": true},
+		clustersettings.Values{"proxies": []any{}}, map[string]bool{"proxies": true})
+	if !slices.Equal(got, []string{"proxies"}) {
+		t.Errorf("the plan lists %v, want only proxies", got)
+	}
+}

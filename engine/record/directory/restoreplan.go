@@ -13,7 +13,7 @@ type RestoreOptions struct {
 
 // LostSettings describes the changes of the cluster settings that only a backup has seen.
 type LostSettings struct {
-	Current, Backup *ClusterSettings
+	Current, Backup *ClusterSettings // Current is nil if the cluster has none
 	// Parts has the name of each changed SettingsPart. Its value is true if the cluster has changed that part too.
 	Parts map[string]bool
 	// Operators and Tenant describe the state after the restore.
@@ -23,7 +23,7 @@ type LostSettings struct {
 
 // MergedSettings is the result of RestoreOptions.MergeSettings.
 type MergedSettings struct {
-	Settings *ClusterSettings // the next revision, or the current one if Applied is empty
+	Settings *ClusterSettings // the next revision, or the current one if that does not change
 	// Applied names the parts that change, and Omitted the lost ones that still differ from the backup.
 	Applied, Omitted []string
 }
