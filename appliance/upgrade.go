@@ -122,10 +122,14 @@ func (n *node) restartSelf(
 	if err := n.checkInstalled(ctx, to); err != nil {
 		return "", "", err
 	}
-	counted := n.notReadyReason() == "" && n.cluster.Status().Healthy && !n.cluster.Standby()
+	serves, votes := n.notReadyReason() == "", n.cluster.Status().Healthy && !n.cluster.Standby()
 	u.leaving.Store(true)
-	if !interrupt && counted {
+	switch {
+	case interrupt || !votes:
+	case serves:
 		err = n.engine.MayRestart(ctx)
+	default:
+		err = n.engine.MayRestartUnfit(ctx)
 	}
 	if err == nil && !n.peers.Standalone() && n.cluster.Leads() {
 		if err = n.cluster.TransferLeadership(ctx, ""); interrupt {

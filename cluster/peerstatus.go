@@ -41,6 +41,7 @@ func (n *Node) nodeStatus() directory.NodeStatus {
 		Applied: s.Applied, LastIndex: s.LastIndex, Term: s.Term, Lease: lease, Program: n.cfg.Program,
 		CommandVersion: command.LatestVersion(), LogWrite: s.LogWrite.Microseconds(), Standby: s.Standby,
 		UnusableKeys: unusable,
+		Replicating:  s.Standby && s.Healthy && n.View().Cluster().Since5(), // earlier versions reject unknown fields
 	}
 }
 

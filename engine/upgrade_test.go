@@ -41,6 +41,19 @@ func TestMayRestart(t *testing.T) {
 	}
 }
 
+func TestMayRestartUnfit(t *testing.T) {
+	t.Parallel()
+	c := newClusterFixture(t)
+	c.addMember(2)
+	c.addMember(3)
+	for others, allowed := range map[[2]string]bool{{"node_2", "-node_3"}: false, {"node_2", "!node_3"}: true, {"!node_2", "-node_3"}: true} {
+		c.fleet.set("!node_1", others[0], others[1])
+		if err := c.engine.MayRestartUnfit(t.Context()); (err == nil) != allowed {
+			t.Errorf("with %v: got %v, want allowed=%t", others, err, allowed)
+		}
+	}
+}
+
 // An operator can upgrade a named member or, by default, the node that serves the request.
 func TestUpgradeNode(t *testing.T) {
 	t.Parallel()

@@ -107,6 +107,26 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 		"restarting this node now would cause quorum loss: "+strings.Join(unhealthy, "; "))
 }
 
+// MayRestartUnfit is MayRestart for a node that votes but cannot serve. The restart may be its repair, so it is rejected
+// only if a node that serves depends on its vote.
+func (f *Fleet) MayRestartUnfit(ctx context.Context) error {
+	s, err := f.clusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	votes := 0
+	for _, m := range s.Members {
+		if n := m.Status; n != nil && n.Voter && n.Reachable && m.Record.ID != f.config.NodeID {
+			votes++
+		}
+	}
+	if s.Quorum.Voters == 1 || s.Quorum.Healthy == 0 || votes >= s.Quorum.Majority {
+		return nil
+	}
+	return fault.New(fault.Conflict, opUpgrade, "the other nodes need this node's vote to keep serving; start the "+
+		"unreachable ones, or add --interrupt to accept an outage of a few seconds")
+}
+
 // Upgrade describes a cluster protocol version that this node supports but the cluster has not finalized.
 type Upgrade struct {
 	Version uint32

@@ -208,6 +208,8 @@ type NodeStatus struct {
 	LagMillis  int64  `cbor:"18,keyasint,omitempty"`
 	// UnusableKeys is the number of resident and adopted key versions that failed their latest test on a standby.
 	UnusableKeys int `cbor:"19,keyasint,omitempty"`
+	// Replicating is set for a standby that receives the log, even if it could not serve.
+	Replicating bool `cbor:"20,keyasint,omitempty"`
 }
 
 // NodeDigest is a node's state digest at a log index.
