@@ -19,7 +19,7 @@ import (
 // recheckKey is the context key for the result of Config.AwaitSettings.
 type recheckKey struct{}
 
-// withCurrentSettings calls Config.AwaitSettings, and stores a result in the request's context. Probes never wait.
+// withCurrentSettings calls Config.AwaitSettings, and stores a result in the request's context. It skips probes.
 func (s *Server) withCurrentSettings(q *http.Request) *http.Request {
 	if s.config.AwaitSettings == nil || q.URL.Path == "/health/live" || q.URL.Path == "/health/ready" {
 		return q
@@ -100,6 +100,9 @@ func (s *Server) replaceableTLS() *tls.Config {
 	initial := s.config.TLS
 	base := initial.Clone()
 	base.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if s.config.AwaitSettings != nil {
+			_ = s.config.AwaitSettings(hello.Context()) // each request gets its own result
+		}
 		replaced := s.tls.Load()
 		current := replaced
 		if current == nil {

@@ -80,6 +80,12 @@ func (n *node) lacksFIPS() bool {
 	return a.belowFIPS && (len(a.report.Pending) == 0 || a.rejected["fips"] != nil || !n.settings.metFIPS.Load())
 }
 
+// stoppedBySettings reports whether the node rejects applications because it cannot apply the settings.
+func (n *node) stoppedBySettings() bool {
+	a := n.appliedSettings()
+	return n.lacksFIPS() || !sameSettings(a.inEffect, a.record)
+}
+
 // refusal implements api.Config.Refuses. Operators keep their access, so that they can correct the setting.
 func (n *node) refusal(action rbac.Action) error {
 	if n.lacksFIPS() && !rbac.UserMay([]directory.Role{directory.Operator}, action) {

@@ -79,6 +79,7 @@ func TestNodeWithoutTheClustersFIPSModeServesOnlyOperators(t *testing.T) {
 	encrypt(http.StatusServiceUnavailable, "FIPS")
 	l.expect(l.address, "/health/ready", "", http.StatusServiceUnavailable, "FIPS")
 	l.expect(l.address, "/api/v1/cluster/settings", l.session, http.StatusOK, "fips.mode")
+	l.expect(l.address, "/health/state", "", http.StatusOK, "settings-unavailable")
 	if l.notReadyReason() == "" {
 		t.Error("the node offers to take over the traffic of others")
 	}

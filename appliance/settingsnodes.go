@@ -92,5 +92,9 @@ func (n *node) settingsFindings() []finding.Finding {
 	if list := n.settings.differences.Load(); list != nil {
 		differences = *list
 	}
-	return finding.CheckSettings(slices.Sorted(maps.Keys(a.rejected)), a.report.Pending, differences)
+	list := finding.CheckSettings(slices.Sorted(maps.Keys(a.rejected)), a.report.Pending, differences)
+	if n.stoppedBySettings() {
+		list = append(list, finding.StoppedBySettings())
+	}
+	return list
 }

@@ -63,7 +63,7 @@ func (n *node) notReadyReason() string {
 			return "its HSM is missing a master key; see 'cryptoserve cluster master-key'"
 		}
 	}
-	if a := n.appliedSettings(); n.lacksFIPS() || !sameSettings(a.inEffect, a.record) {
+	if n.stoppedBySettings() {
 		return "it cannot apply the cluster settings"
 	}
 	return ""

@@ -48,7 +48,7 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 	}
 	const want = `{"proxies":["10.9.0.1"],"sign_in.providers":[` + narrowed + `,{"name":"own"}],"vault.enabled":%t}`
 	plan := restore(newer, fmt.Sprintf(want, false)).Report.Plan
-	if !strings.Contains(fmt.Sprint(plan.Changed), "sign_in.providers[partner]") || !strings.Contains(fmt.Sprint(plan.Skipped), "audit.keep") {
+	if !strings.Contains(fmt.Sprint(plan.Changed), "removes sign_in.providers[partner]") || !strings.Contains(fmt.Sprint(plan.Skipped), "audit.keep") {
 		t.Errorf("the plan does not name the applied and the omitted changes: %+v", plan)
 	}
 	restore(older, fmt.Sprintf(want, false))

@@ -26,7 +26,7 @@ func (c *ClusterSettingsChange) Summary() string {
 func (c *ClusterSettingsChange) Notes() (notes []string) {
 	for _, n := range c.Nodes {
 		if !n.Checked {
-			notes = append(notes, "node "+n.Name+" did not validate the change; it will ignore a setting that it cannot use")
+			notes = append(notes, "node "+n.Name+" did not validate the change; check its status when it is back")
 		}
 		if len(n.Overridden) > 0 {
 			notes = append(notes, "node "+n.Name+" keeps its own "+strings.Join(n.Overridden, ", ")+

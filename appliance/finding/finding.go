@@ -44,6 +44,7 @@ var Kinds = []Kind{
 	{"stale-replica", Page},
 	{"no-majority", Page},
 	{"ledger-unavailable", Page},
+	{"settings-unavailable", Page},
 	{"data-disk-full", Page},
 	{"peer-diverged", Page},
 	{"no-spare-node", Page},

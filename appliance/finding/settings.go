@@ -38,3 +38,12 @@ func CheckSettings(rejected, pending []string, differences []clustersettings.Dif
 	}
 	return list
 }
+
+// StoppedBySettings returns the finding of a node that must not serve without the settings that it cannot apply.
+func StoppedBySettings() Finding {
+	return Finding{
+		"settings-unavailable", "This node serves no applications, because it cannot apply the cluster's FIPS mode or " +
+			"the latest cluster settings.",
+		"See the node's log or 'cryptoserve cluster settings show' for the cause, and correct it.",
+	}
+}

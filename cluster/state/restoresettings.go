@@ -80,7 +80,7 @@ func (p *planner) applyLostSettings(lost directory.LostSettings, stamps map[stri
 	case len(merged.Applied) == 0:
 		p.amend(tableClusterSettings, lost.Current, next)
 	default:
-		p.change("changes or removes what the backup has changed: "+list(merged.Applied), write{t, lost.Current, next})
+		p.change(list(merged.Applied), write{t, lost.Current, next})
 	}
 	if len(merged.Omitted) > 0 {
 		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+list(merged.Omitted))

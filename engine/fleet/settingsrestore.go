@@ -28,7 +28,14 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 			delete(next, keyProviders)
 		}
 	}
-	out.Applied = withoutLists(current.ChangedParts(next))
+	remaining := next.ChangedParts(nil)
+	for _, part := range withoutLists(current.ChangedParts(next)) {
+		if slices.Contains(remaining, part) {
+			out.Applied = append(out.Applied, "takes the backup's "+part)
+		} else {
+			out.Applied = append(out.Applied, "removes "+part)
+		}
+	}
 	out.Omitted = omittedParts(next, backup, in.Parts)
 	if out.Settings = in.Current; len(out.Applied) > 0 || in.Current == nil {
 		out.Settings, err = f.sealSettings(ctx, in.Current, current, next)
@@ -40,6 +47,9 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 // lost change of their own, which the backup may have removed from a node's initial setup.
 func omittedParts(next, backup clustersettings.Values, lost map[string]bool) (parts []string) {
 	for _, part := range withoutLists(next.ChangedParts(backup)) {
+		if list, ok := next[part].([]any); ok && len(list) == 0 && backup[part] == nil {
+			continue
+		}
 		if _, ok := lost[part]; !ok {
 			part, _, _ = strings.Cut(part, "[")
 		}

@@ -40,8 +40,8 @@ func TestRestoreKeepsTheProviderFromInitialSetup(t *testing.T) {
 }
 
 func TestRestoreReportsAListThatKeepsAnUnstampedElement(t *testing.T) {
-	got := omittedParts(clustersettings.Values{"proxies": []any{"a"}, "vault.enabled": true},
-		clustersettings.Values{"proxies": []any{}}, map[string]bool{"proxies": true})
+	got := omittedParts(clustersettings.Values{"proxies": []any{"a"}, "vault.enabled": true, keyProviders: []any{}},
+		clustersettings.Values{"proxies": []any{}}, map[string]bool{"proxies": true, keyProviders: false})
 	if !slices.Equal(got, []string{"proxies"}) {
 		t.Errorf("the plan lists %v, want only proxies", got)
 	}

@@ -174,6 +174,14 @@ groups:
           summary: "The cluster has no failure tolerance left"
           description: "Service is unaffected, but one more node failure causes quorum loss."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveonemorefailurestopswrites
+      - alert: CryptoServeSettingsUnavailable
+        expr: cryptoserve_finding{code="settings-unavailable"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A node serves no applications because of the cluster settings"
+          description: "It cannot enter the cluster's FIPS mode or apply the latest settings. Check its log."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservesettingsunavailable
       - alert: CryptoServeDataDiskFull
         expr: cryptoserve_finding{code="data-disk-full"} == 1
         for: 5m

@@ -22,6 +22,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-disk-filling"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-log-changed"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-log-unsigned"}', values: '1x15'}
@@ -72,6 +73,7 @@ tests:
           - {labels: '{alertname="CryptoServeNoMajority"}', value: 1}
           - {labels: '{alertname="CryptoServeOneMoreFailureStopsWrites"}', value: 1}
           - {labels: '{alertname="CryptoServeDataDiskFull"}', value: 1}
+          - {labels: '{alertname="CryptoServeSettingsUnavailable"}', value: 1}
           - {labels: '{alertname="CryptoServeAuditDiskFilling"}', value: 1}
           - {labels: '{alertname="CryptoServeAuditLogChanged"}', value: 1}
           - {labels: '{alertname="CryptoServeAuditLogUnsigned"}', value: 1}
@@ -133,6 +135,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-disk-filling"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-log-changed"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-log-unsigned"}', values: '0x60'}

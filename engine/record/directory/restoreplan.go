@@ -24,7 +24,8 @@ type LostSettings struct {
 // MergedSettings is the result of RestoreOptions.MergeSettings.
 type MergedSettings struct {
 	Settings *ClusterSettings // the next revision, or the current one if that does not change
-	// Applied names the parts that change, and Omitted the lost ones that still differ from the backup.
+	// Applied describes each change, such as "removes proxies[10.0.0.1]". Omitted names the lost parts that
+	// still differ from the backup.
 	Applied, Omitted []string
 }
 
