@@ -117,10 +117,11 @@ var layers = []layer{
 	// Replicated state.
 	{path: "cluster/fence", alone: true},
 	{path: "cluster/transport", alone: true, std: true},
-	{path: "cluster/state", only: append([]string{"engine/record/command", "engine/record/credential", "engine/audit/checkpoint"}, values...)},
+	{path: "cluster/state/memdb", alone: true},
+	{path: "cluster/state", only: append([]string{"cluster/state/memdb", "engine/record/command", "engine/record/credential", "engine/audit/checkpoint"}, values...)},
 	{path: "cluster/rollback", alone: true, std: true},
 	{path: "cluster/storage", only: []string{"engine/sys/atomicfile", "engine/sys/filelock", "cluster/rollback", "engine/record/command", "engine/secret", "engine/format/lp", "engine/format/seal"}},
-	{path: "cluster", only: append([]string{"engine/record/command", "cluster/state", "cluster/storage", "cluster/rollback", "cluster/fence", "cluster/transport"}, values...)},
+	{path: "cluster", only: append([]string{"engine/record/command", "cluster/state", "cluster/state/memdb", "cluster/storage", "cluster/rollback", "cluster/fence", "cluster/transport"}, values...)},
 
 	// The core service, independent of the transport and the HSM.
 	{path: "engine/crypto/selftest", never: slices.Concat(device, network, []string{"api/..."})},
@@ -314,7 +315,7 @@ var owners = map[string][]string{
 	"github.com/ThalesGroup/crypto11":                {"hsm/internal/keystore"},
 	"github.com/hashicorp/raft":                      {"cluster"},
 	"github.com/hashicorp/raft-boltdb/v2":            {"cluster/storage"},
-	"github.com/hashicorp/go-memdb":                  {"cluster"},
+	"github.com/tidwall/btree":                       {"cluster"},
 	"github.com/hashicorp/go-hclog":                  {"cluster"},
 	"go.etcd.io/bbolt":                               {"cluster/storage"},
 	"github.com/fxamacker/cbor/v2":                   {"engine/record/command", "cluster"},

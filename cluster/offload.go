@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/go-memdb"
 	"github.com/hashicorp/raft"
 
 	"cryptoserve/cluster/state"
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/storage"
 )
 

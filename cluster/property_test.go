@@ -7,11 +7,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hashicorp/go-memdb"
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
 	"cryptoserve/cluster/state"
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"

@@ -4,9 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"github.com/hashicorp/go-memdb"
-
 	"cryptoserve/cluster/state"
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 )
 

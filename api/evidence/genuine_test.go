@@ -20,12 +20,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-memdb"
 	"golang.org/x/mod/sumdb/note"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/cluster/state"
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/checkpoint"

@@ -7,8 +7,7 @@ import (
 	"sort"
 	"sync/atomic"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 )

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-memdb"
 	"pgregory.net/rapid"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"

@@ -3,7 +3,7 @@ package state
 import (
 	"fmt"
 
-	"github.com/hashicorp/go-memdb"
+	"cryptoserve/cluster/state/memdb"
 )
 
 // Index names. memdb requires every table's primary index to be named "id".
@@ -44,9 +44,9 @@ type secondaryIndexes[R any] map[string]struct {
 
 // schemas returns the memdb schemas of the secondary indexes and of the given primary key.
 func (x secondaryIndexes[R]) schemas(id func(*R) []string) map[string]*memdb.IndexSchema {
-	schemas := map[string]*memdb.IndexSchema{indexID: {Name: indexID, Unique: true, Indexer: indexer[R]{parts: id}}}
+	schemas := map[string]*memdb.IndexSchema{indexID: {Unique: true, Indexer: indexer[R]{parts: id}}}
 	for name, k := range x {
-		schema := &memdb.IndexSchema{Name: name, Unique: k.unique, AllowMissing: k.optional, Indexer: k.custom}
+		schema := &memdb.IndexSchema{Unique: k.unique, Indexer: k.custom}
 		if k.custom == nil {
 			schema.Indexer = indexer[R]{parts: k.of, optional: k.optional}
 		}
@@ -57,7 +57,7 @@ func (x secondaryIndexes[R]) schemas(id func(*R) []string) map[string]*memdb.Ind
 
 // indexer builds an index key from string parts, each followed by a zero byte. Only the last part may itself contain a
 // zero byte, and Apply rejects IDs and names that contain one. Index keys are therefore unambiguous, and none is a
-// prefix of another. Unlike memdb's indexers, this type uses no reflection.
+// prefix of another.
 type indexer[R any] struct {
 	parts    func(*R) []string
 	optional bool
@@ -73,7 +73,11 @@ func (x indexer[R]) FromObject(record any) (bool, []byte, error) {
 	if x.optional && parts[0] == "" {
 		return false, nil, nil
 	}
-	var key []byte
+	n := len(parts)
+	for _, p := range parts {
+		n += len(p)
+	}
+	key := make([]byte, 0, n)
 	for _, p := range parts {
 		key = append(append(key, p...), 0)
 	}
@@ -96,6 +100,3 @@ func (x indexer[R]) FromArgs(args ...any) ([]byte, error) {
 	}
 	return key, nil
 }
-
-// PrefixFromArgs returns the index key prefix shared by all records with the given leading parts.
-func (x indexer[R]) PrefixFromArgs(args ...any) ([]byte, error) { return x.FromArgs(args...) }

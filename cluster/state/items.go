@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/fxamacker/cbor/v2"
-	"github.com/hashicorp/go-memdb"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 )

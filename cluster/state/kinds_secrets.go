@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"

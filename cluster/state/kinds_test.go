@@ -12,8 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -115,7 +114,7 @@ func TestEveryTableIsDeclared(t *testing.T) {
 	if len(names) < len(tables) {
 		t.Fatalf("found %d table names in the source, but %d tables are declared", len(names), len(tables))
 	}
-	for name := range New().DBSchema().Tables {
+	for name := range newSchema() {
 		names[name] = true
 	}
 	for name := range names {

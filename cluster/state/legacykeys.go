@@ -6,8 +6,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/keys"
 )
 

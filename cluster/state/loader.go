@@ -4,8 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 )

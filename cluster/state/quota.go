@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -37,7 +36,7 @@ type recordCount struct {
 const tableRecordCounts = "tallies"
 
 var recordCountIndexes = map[string]*memdb.IndexSchema{
-	indexID: {Name: indexID, Unique: true, Indexer: indexer[recordCount]{parts: func(t *recordCount) []string {
+	indexID: {Unique: true, Indexer: indexer[recordCount]{parts: func(t *recordCount) []string {
 		return []string{t.table, t.tenant, t.creator}
 	}}},
 }

@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/stamp"
 )
 

@@ -3,8 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"

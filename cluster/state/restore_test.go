@@ -6,8 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"

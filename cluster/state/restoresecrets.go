@@ -5,8 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/stamp"
 )

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/directory"
 )
 

@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 )
@@ -57,23 +56,24 @@ const (
 	tableSecretVersions = "secretversions"
 )
 
-// New returns an empty state.
-func New() *memdb.MemDB {
-	schema := &memdb.DBSchema{Tables: map[string]*memdb.TableSchema{}}
-	schema.Tables[tableRecordCounts] = &memdb.TableSchema{Name: tableRecordCounts, Indexes: recordCountIndexes}
+func newSchema() memdb.Schema {
+	schema := memdb.Schema{tableRecordCounts: recordCountIndexes}
 	for name, index := range legacyTables {
-		schema.Tables[name] = &memdb.TableSchema{Name: name, Indexes: map[string]*memdb.IndexSchema{
-			indexID: {Name: indexID, Unique: true, Indexer: index},
-		}}
+		schema[name] = map[string]*memdb.IndexSchema{indexID: {Unique: true, Indexer: index}}
 	}
 	for _, t := range tables {
-		schema.Tables[t.name] = &memdb.TableSchema{Name: t.name, Indexes: t.indexes}
+		schema[t.name] = t.indexes
 	}
-	db, err := memdb.NewMemDB(schema)
+	return schema
+}
+
+// New returns an empty state.
+func New() *memdb.MemDB {
+	db, err := memdb.New(newSchema())
 	if err != nil {
 		panic(fmt.Sprintf("cluster: schema of the state: %v", err)) // the schema is constant and every test loads it
 	}
-	return db.Snapshot() // a memdb snapshot skips watch notifications, which are not needed
+	return db
 }
 
 // first returns the record whose index key has the given parts, or nil. It panics on a memdb error, which can only be a

@@ -4,9 +4,9 @@ import (
 	"crypto/sha256"
 	"iter"
 	"slices"
+	"sync/atomic"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -33,6 +33,9 @@ func (v *View) fork() *memdb.Txn { return v.db.Snapshot().Txn(true) }
 func ViewInTxn(txn *memdb.Txn, applied uint64) *View {
 	return &View{txn: txn.Snapshot(), applied: applied}
 }
+
+// CountVisits counts the records that this view and all later ones of its state visit; see memdb.
+func (v *View) CountVisits(n *atomic.Int64) { v.txn.CountVisits(n) }
 
 // Applied returns the index of the last log entry that the view contains.
 func (v *View) Applied() uint64 { return v.applied }

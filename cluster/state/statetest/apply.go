@@ -3,8 +3,7 @@ package statetest
 import (
 	"testing"
 
-	"github.com/hashicorp/go-memdb"
-
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 )
 
