@@ -92,13 +92,15 @@ type AuditConfig struct {
 	// SegmentBytes is the size of a preallocated log segment, at least 4194304. Default: `67108864` (64 MiB).
 	SegmentBytes int64 `yaml:"segment_bytes"`
 	// Searchable is how long segments stay uncompressed. They are compressed sooner if the disk fills up. 0 disables
-	// compression by age. If neither `audit.keep` nor `audit.searchable` is set, initial setup sets this to `90d`.
+	// compression by age. If neither `audit.keep` nor `audit.searchable` is set, initial setup sets this to `1d`.
 	// Default: `0`.
 	Searchable time.Duration `yaml:"searchable"`
 	// Keep is how long audit log segments are retained; 0 keeps all records. The node signs a statement for each
 	// deletion. A period under 24h is for development and requires `hsm.softhsm_dir`. If neither `audit.keep` nor
 	// `audit.searchable` is set, initial setup sets this to `400d`. Default: `0`.
 	Keep time.Duration `yaml:"keep"`
+	// Archive is the name of the backup target that receives a copy of each signed segment. Default: none.
+	Archive string `yaml:"archive,omitempty"`
 	// Witnesses lists external witnesses that cosign the audit log, in addition to the other nodes.
 	Witnesses []WitnessConfig `yaml:"witnesses,omitempty"`
 	// Public serves the signed checkpoints and Merkle tree tiles of all audit logs without authentication. They reveal
@@ -110,13 +112,15 @@ type AuditConfig struct {
 
 // Audit retention periods that initial setup gives a new node. A node without these settings keeps all records.
 const (
-	DefaultSearchable = 90 * 24 * time.Hour
+	DefaultSearchable = 24 * time.Hour
 	DefaultKeep       = 400 * 24 * time.Hour
+	// formerSearchable is in the files that earlier releases generated.
+	formerSearchable = 90 * 24 * time.Hour
 )
 
 // KeysConfig configures the data key cache and the waiting period for key destruction.
 type KeysConfig struct {
-	// Cached is the maximum number of data keys cached in memory. Default: `10000`.
+	// Cached is the maximum number of data keys cached in memory. Default: `100000`.
 	Cached int `yaml:"cached"`
 	// Idle is how long an unused data key stays cached. Default: `15m`.
 	Idle time.Duration `yaml:"idle"`

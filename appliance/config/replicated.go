@@ -87,7 +87,7 @@ func (c *Config) isInitial(key string) bool {
 	v := c.field(key)
 	return v.IsZero() || v.Kind() == reflect.Slice && v.Len() == 0 ||
 		key == "audit.keep" && c.Audit.Keep == DefaultKeep ||
-		key == "audit.searchable" && c.Audit.Searchable == DefaultSearchable
+		key == "audit.searchable" && (c.Audit.Searchable == DefaultSearchable || c.Audit.Searchable == formerSearchable)
 }
 
 // Overridden returns the replicated keys for which the node's file or environment wins, in whole or for one entry.

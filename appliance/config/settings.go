@@ -198,7 +198,7 @@ var fixedDefaults = map[string]any{
 	"audit.sinks[].format":        "native",
 	"audit.sinks[].body":          "lines",
 	"audit.sinks[].token_scheme":  "Bearer",
-	"keys.cached":                 10000,
+	"keys.cached":                 100000,
 	"keys.idle":                   "15m",
 	"keys.destroy_minimum":        "7d",
 	"limits.connections":          4096,

@@ -39,6 +39,7 @@ var Keys = []Key{
 	{Name: "audit.sinks", access: admitsNobody, Summary: "Collectors that receive the audit log", List: true},
 	{Name: "audit.searchable", access: admitsNobody, Summary: "Time until audit records are compressed"},
 	{Name: "audit.keep", access: admitsNobody, Summary: "Time until audit records are deleted"},
+	{Name: "audit.archive", access: admitsNobody, Summary: "Backup target that receives the signed audit log segments"},
 	{Name: "backup.targets", access: admitsNobody, Summary: "S3 backup targets", List: true},
 	{Name: "metrics.listen", access: admitsIfOn, Summary: "Address of the Prometheus endpoint"},
 	{Name: "metrics.token", access: admitsBySecret, Summary: "Bearer token of the Prometheus endpoint"},
