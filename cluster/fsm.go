@@ -44,6 +44,7 @@ type fsm struct {
 	markedViews    markedViews
 	ticks          tickHistory
 	tracer         tracer
+	replay         replayCost
 	// snapshotLoads counts the snapshots that have replaced the state.
 	snapshotLoads atomic.Uint64
 
@@ -79,6 +80,7 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
+	defer f.replay.startApply()()
 	responses := make([]any, len(logs))
 	e := effects{applied: f.view.Load().Applied()}
 	txn := f.db.Txn(true)
@@ -284,6 +286,7 @@ type fsmSnapshot struct {
 
 // Persist writes the snapshot to sink, which must be a *storage.Sink.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	defer s.fsm.replay.startSnapshot()()
 	own, ok := sink.(*storage.Sink)
 	if !ok {
 		return errors.Join(fmt.Errorf("cluster: cannot write a snapshot to a %T", sink), sink.Cancel())

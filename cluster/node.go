@@ -158,6 +158,9 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.loops.Go(n.offloadLoop)
+	if n.cfg.SnapshotThreshold == 0 {
+		n.loops.Go(n.replayLoop)
+	}
 	if n.net == nil {
 		return n, n.startSingleNode(ctx)
 	}
