@@ -204,7 +204,7 @@ func (n *node) openCluster(ctx context.Context) error {
 	cfg := cluster.Config{
 		Dir: n.cfg.Dir().RaftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key,
 		Covers: maps.Clone(n.storageKeys), Log: n.peerLog().With("part", "cluster"), Program: Version, Outside: n.cfg.DataDir,
-		Unfit: n.notReadyReason, UnusableKeys: n.unusableKeys, Resuming: n.resumedBy,
+		Unfit: n.notReadyReason, UnusableKeys: n.unusableKeys, Resuming: n.resumedBy, MemoryFull: memoryFull,
 	}
 	if n.peers.Standalone() {
 		cfg.ElectionTimeout = standaloneElectionTimeout

@@ -267,6 +267,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 		list = append(list, health.BackupFindings(n.engine.BackupStatus(), n.dev)...)
 		list = append(list, finding.CheckFIPS(n.engine.BlockedByFIPS())...)
 	}
+	list = append(list, memoryFindings(host.ReadMemory())...)
 	list = append(list, n.settingsFindings()...)
 	list = append(list, n.addressFindings()...)
 	list = append(list, finding.CheckExportable(n.hsm.Unexportable())...)

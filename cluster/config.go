@@ -47,8 +47,10 @@ type Config struct {
 	// After a master key rotation, Node.Cover uses the new storage key to add an outer layer of encryption to the disk.
 	// The node keeps references to these storage keys.
 	Covers map[uint32]secret.Bytes
-	// SnapshotThreshold is the number of log entries between snapshots (default 8192). TrailingLogs is the number of
-	// log entries kept after a snapshot (default 10240).
+	// MemoryFull reports whether Propose must reject new records. It may be nil.
+	MemoryFull func() bool
+	// SnapshotThreshold is the number of log entries between snapshots (default 8192, or fewer; see replayCost).
+	// TrailingLogs is the number of log entries kept after a snapshot (default 10240).
 	SnapshotThreshold uint64
 	TrailingLogs      uint64
 	// ElectionTimeout is the time without a leader before an election starts; the default is 300 ms. A single voter

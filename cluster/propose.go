@@ -24,7 +24,7 @@ const opPropose = "cluster.Propose"
 // A rejected command returns its outcome together with Outcome.Err. Other errors have these kinds:
 //
 //   - Malformed or TooLarge: the command was not proposed.
-//   - Conflict: the cluster is not finalized at the protocol version that the command needs.
+//   - Conflict: the cluster is not finalized at the protocol version that the command needs, or memory is full.
 //   - NotLeader: no leader accepted the command, and nothing changed.
 //   - LedgerUnavailable: the command may or may not be applied.
 //
@@ -42,6 +42,9 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	}
 	if err := n.checkCommandVersion(c); err != nil {
 		return command.Outcome{}, err
+	}
+	if n.cfg.MemoryFull != nil && n.cfg.MemoryFull() && growsState(c) {
+		return memoryRejection, memoryRejection.Err(opPropose)
 	}
 	var outcome command.Outcome
 	if n.solo.Load() {

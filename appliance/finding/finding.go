@@ -46,6 +46,7 @@ var Kinds = []Kind{
 	{"ledger-unavailable", Page},
 	{"settings-unavailable", Page},
 	{"data-disk-full", Page},
+	{"memory-full", Page},
 	{"peer-diverged", Page},
 	{"no-spare-node", Page},
 	// Keys, data or audit records are lost, or would be with the cluster.
@@ -79,6 +80,7 @@ var Kinds = []Kind{
 	// Requests will fail unless an operator acts.
 	{"certificate-ends", Ticket},
 	{"kmip-certificate-expiring", Ticket},
+	{"memory-low", Ticket},
 	{"audit-disk-filling", Ticket},
 	{"clock-untrusted", Ticket},
 	{"clock-skew", Ticket},

@@ -190,6 +190,22 @@ groups:
           summary: "The data disk is nearly full"
           description: "The node cannot commit writes once the disk is full."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedatadiskfull
+      - alert: CryptoServeMemoryFull
+        expr: cryptoserve_finding{code="memory-full"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A node rejects new records for lack of memory"
+          description: "Existing keys still work. Add memory to every node."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservememoryfull
+      - alert: CryptoServeMemoryLow
+        expr: cryptoserve_finding{code="memory-low"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A node needs more memory"
+          description: "It will reject new records if its data keeps growing."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservememorylow
       - alert: CryptoServeAuditDiskFilling
         expr: cryptoserve_finding{code="audit-disk-filling"} == 1
         for: 10m

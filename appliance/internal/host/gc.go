@@ -16,33 +16,31 @@ const gcPercent = 400
 // bufferGrowthBytes is the heap growth between collections when most live data is byte buffers.
 const bufferGrowthBytes = 32 << 20
 
-// memoryLimit is the Go runtime's soft memory limit. It restricts heap growth during bursts of large requests.
-// GOMEMLIMIT overrides it.
-const memoryLimit = 512 << 20
+// TuneGC applies the garbage collector settings, except those that GOGC and GOMEMLIMIT override.
+func TuneGC() { startPacing() }
 
-// TuneGC applies the garbage collector settings, unless the environment overrides them.
-func TuneGC() {
-	if _, set := os.LookupEnv("GOMEMLIMIT"); !set {
-		debug.SetMemoryLimit(memoryLimit)
-	}
-	if _, set := os.LookupEnv("GOGC"); !set {
-		startPacing()
-	}
+var startPacing = sync.OnceFunc(func() { pace(pacing{}) })
+
+// pacing holds the collector's target percentage and soft memory limit.
+type pacing struct {
+	percent int
+	limit   int64
 }
 
-var startPacing = sync.OnceFunc(func() { pace(0) })
-
-// pace sets the garbage collection target for the current heap, and runs again after the next collection. Its argument
-// is the target percentage that it set last.
-func pace(current int) {
-	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
-	metrics.Read(heap)
-	percent := growthPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
-	if percent != current { // SetGCPercent briefly stops all goroutines
-		debug.SetGCPercent(percent)
+// pace sets them for the current heap, and runs again after the next collection. Its argument is what it set last.
+func pace(current pacing) {
+	memory, scanned := ReadMemory(), []metrics.Sample{{Name: "/gc/scan/total:bytes"}}
+	metrics.Read(scanned)
+	next := pacing{growthPercent(memory.Live, scanned[0].Value.Uint64()), memory.softLimit()}
+	// Each change briefly stops all goroutines.
+	if _, set := os.LookupEnv("GOGC"); !set && next.percent != current.percent {
+		debug.SetGCPercent(next.percent)
+	}
+	if memory.Override == 0 && next.limit != current.limit {
+		debug.SetMemoryLimit(next.limit)
 	}
 	// The runtime batches tiny objects without pointers and may never free one, so the sentinel holds a pointer.
-	runtime.AddCleanup(new(*byte), pace, percent)
+	runtime.AddCleanup(new(*byte), pace, next)
 }
 
 // growthPercent returns the garbage collection target, given the size in bytes of the live heap and of the memory that

@@ -1,0 +1,29 @@
+package host
+
+import (
+	"math"
+	"testing"
+)
+
+func TestMemoryFollowsTheHost(t *testing.T) {
+	const mb = 1_000_000
+	for _, c := range []struct {
+		memory    Memory
+		limit     int64
+		low, full bool
+	}{
+		{Memory{Live: 10 * mb, Available: 8000 * mb}, minSoftLimit, false, false},
+		{Memory{Live: 10 * mb, Available: 300 * mb}, 270 * mb, false, false},
+		{Memory{Live: 1000 * mb, Available: 8000 * mb}, 2000 * mb, false, false},
+		{Memory{Live: 1000 * mb, Available: 2000 * mb}, 1800 * mb, true, false},
+		{Memory{Live: 1400 * mb, Available: 2000 * mb}, 1800 * mb, true, true},
+		{Memory{Live: 1000 * mb, Available: 8000 * mb, Override: 500 * mb}, 2000 * mb, true, false},
+	} {
+		if m := c.memory; m.softLimit() != c.limit || m.Low() != c.low || m.Full() != c.full {
+			t.Errorf("%+v: got limit %d, low %t, full %t", c, m.softLimit(), m.Low(), m.Full())
+		}
+	}
+	if m := ReadMemory(); m.Available <= m.Live || m.Available == math.MaxInt64 {
+		t.Errorf("this host's memory is unknown: %+v", m)
+	}
+}

@@ -1,0 +1,29 @@
+package appliance
+
+import (
+	"fmt"
+
+	"cryptoserve/appliance/finding"
+	"cryptoserve/appliance/internal/host"
+)
+
+func memoryFull() bool { return host.ReadMemory().Full() }
+
+// memoryFindings warns before the records outgrow the host, and reports when they have.
+func memoryFindings(m host.Memory) []finding.Finding {
+	f := finding.Finding{
+		Code:     "memory-low",
+		Detail:   fmt.Sprintf("The node holds %d MiB of data in %d MiB of memory.", m.Live>>20, m.Available>>20),
+		NextStep: "Add memory to every node or raise the service's MemoryMax, or delete unused keys and secrets.",
+	}
+	if m.Override > 0 && m.Override < m.Available {
+		f.NextStep += fmt.Sprintf(" Raise or unset GOMEMLIMIT, which is %d MiB.", m.Override>>20)
+	}
+	switch {
+	case m.Full():
+		f.Code, f.Detail = "memory-full", f.Detail+" It rejects new keys, secrets and applications."
+	case !m.Low():
+		return nil
+	}
+	return []finding.Finding{f}
+}
