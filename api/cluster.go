@@ -108,6 +108,9 @@ func (s *Server) getCluster(x *exchange) error {
 		}
 		resp.Notices = append(resp.Notices, wire.Reason{Code: n.Code, Detail: n.Detail, NextStep: n.NextStep})
 	}
+	for _, b := range status.Backlog {
+		resp.Backlog = append(resp.Backlog, wire.Backlog(b))
+	}
 	for i := range status.Activity {
 		m := &status.Activity[i]
 		resp.Activity = append(resp.Activity, wire.Minute{

@@ -12500,6 +12500,20 @@ components:
               refused: { type: integer, minimum: 0, description: The number of requests that were rejected or failed. }
               within_us: { type: integer, minimum: 0, description: "The p99 request latency in microseconds, or 0 if there were no requests." }
               token_within_us: { type: integer, minimum: 0, description: "The p99 HSM call latency in microseconds, or 0 if there were no calls." }
+        backlog:
+          description: The leader's pending background work. Absent if there is none or the leader does not report it.
+          type: array
+          items: { $ref: "#/components/schemas/Backlog" }
+    Backlog:
+      type: object
+      description: The progress of one type of background work.
+      additionalProperties: false
+      required: [type, pending, delayed, done]
+      properties:
+        type: { type: string, x-extensible-enum: [destruction, rotation, re-encryption] }
+        pending: { type: integer, minimum: 0, description: "The number of items that are due, including the delayed ones." }
+        delayed: { type: integer, minimum: 0, description: The number of items that wait for a retry after a failure. }
+        done: { type: integer, minimum: 0, description: The number of items that this leader has completed since the backlog was last empty. }
     ClusterMember:
       type: object
       additionalProperties: false

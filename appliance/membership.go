@@ -97,7 +97,7 @@ func (n *node) openNetwork() error {
 // servePeers registers the peer RPC handlers. RPCs can arrive as soon as the replicated state is open.
 func (n *node) servePeers() {
 	n.peers.ServeBackups(n.currentBackupTargets)
-	n.allFacts = n.peers.ServeFacts(n.facts)
+	n.allFacts = n.peers.ServeFacts(n.factsWithBacklog)
 	n.settingsNodes = n.peers.ServeSettings(localSettings{n})
 	n.auditLogs = n.peers.ServeAuditLog(n.audit)
 	n.signer = auditing.NewSigner(auditing.SignerConfig{

@@ -5,19 +5,25 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/engine/usecase"
 )
+
+var _ usecase.TrackedView = viewAdapter{}
 
 const (
 	// periodicInterval is the interval between rounds of periodic tasks, and periodicTimeout limits one round.
 	periodicInterval = time.Minute
 	periodicTimeout  = 50 * time.Second
+	// backlogPause is the pause between rounds while a backlog remains.
+	backlogPause = time.Second
 	// flushTimeout limits how long shutdown waits to commit key usage counts. Without a leader, the commit would never
 	// complete.
 	flushTimeout = 5 * time.Second
 )
 
 // runPeriodicTasks commits key usage counts and runs the tasks that are due (see engine.Engine.RunDuties) on every
-// tick. Failed tasks are retried on a later tick.
+// tick. Failed tasks are retried on a later tick. Tasks that exceeded a round's time budget continue between ticks.
 func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {
@@ -26,6 +32,12 @@ func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 		case <-tick:
 			n.activity.Sample(host.Now())
 			n.runPeriodicRound(ctx)
+		case <-time.After(backlogPause): // polled, because a master key rotation also starts a round
+			if n.engine.TasksRemain() && !n.peers.Superseded() {
+				round, cancel := context.WithTimeout(ctx, periodicTimeout)
+				n.runDuties(round)
+				cancel()
+			}
 		}
 	}
 }
@@ -49,9 +61,22 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 			n.log.Warn("failed to revoke sessions of a directory that is no longer configured; retrying", "error", err)
 		}
 	}
+	n.runDuties(ctx)
+}
+
+func (n *node) runDuties(ctx context.Context) {
 	if err := n.engine.RunDuties(ctx); n.isNewFailure("duties", err) {
 		n.log.Warn("periodic task failed; retrying", "error", err)
 	}
+}
+
+// factsWithBacklog adds the pending background work to the node's facts, so that every member can report the leader's.
+func (n *node) factsWithBacklog(ctx context.Context) peers.Facts {
+	f := n.facts(ctx)
+	if n.pki.Server() != nil { // if so, n.engine is already set
+		f.Backlog = n.engine.Backlog()
+	}
+	return f
 }
 
 func (n *node) flushUsage(ctx context.Context) {

@@ -223,18 +223,35 @@ type fipsCheckState struct {
 	observer  *inventory.Observer
 	startedAt int64
 
-	mu      sync.Mutex // protects the cached result of BlockedByFIPS
-	blocked map[string]int
-	epoch   uint64
-	at      time.Time
+	mu       sync.Mutex // protects the cached result of BlockedByFIPS
+	blocked  map[string]int
+	epoch    uint64
+	at       time.Time
+	revision any
 }
 
 // BlockedByFIPS scans every key, so its result is reused: for blockedMinAge if the epoch has changed, and otherwise for
 // blockedMaxAge, since a password rehash does not change the epoch.
+//
+// With blockedManyRecords or more, it is reused for blockedAgePerRecord per record, and beyond that while no key or user
+// changes, but never for longer than blockedIdleAge.
 const (
 	blockedMinAge = time.Second
 	blockedMaxAge = 10 * time.Second
+
+	blockedManyRecords  = 10_000
+	blockedAgePerRecord = 200 * time.Microsecond
+	blockedIdleAge      = time.Hour
 )
+
+// outdated reports whether BlockedByFIPS must scan the keys again.
+func (s *fipsCheckState) outdated(view usecase.View, epoch uint64, now time.Time) bool {
+	age, size := now.Sub(s.at).Abs(), usecase.StateSize(view)
+	if size < blockedManyRecords {
+		return age >= blockedMaxAge || epoch != s.epoch && age >= blockedMinAge
+	}
+	return age >= blockedIdleAge || age >= time.Duration(size)*blockedAgePerRecord && usecase.KeyRevision(view) != s.revision
+}
 
 // BlockedByFIPS counts, by kind, the users, contexts and keys of all tenants that this node's FIPS policy blocks. The
 // caller must not modify the result.
@@ -246,9 +263,8 @@ func (e *Engine) BlockedByFIPS() map[string]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, epoch := e.now(), e.store.Epoch()
-	if age := now.Sub(s.at).Abs(); age >= blockedMaxAge || epoch != s.epoch && age >= blockedMinAge {
-		s.blocked, s.epoch, s.at = map[string]int{}, epoch, now
-		view := e.store.View()
+	if view := e.store.View(); s.outdated(view, epoch, now) {
+		s.blocked, s.epoch, s.at, s.revision = map[string]int{}, epoch, now, usecase.KeyRevision(view)
 		for _, t := range view.Tenants() {
 			if t.Status == directory.Enabled {
 				checker := inventory.Checker{Tenant: inventory.Tenant{TenantView: view.Tenant(t.ID), Now: now.UnixMilli()}, Policy: e.fips}

@@ -279,7 +279,7 @@ func TestFailedTaskBacksOff(t *testing.T) {
 	}
 }
 
-// Work left over from one round is done in the next.
+// A round is limited only by its budget, and the next one continues the work.
 func TestRoundsAreBounded(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
@@ -300,7 +300,8 @@ func TestRoundsAreBounded(t *testing.T) {
 		}
 		return n
 	}
-	for _, want := range []int{20, 0} {
+	for _, want := range []int{10, 0} {
+		w.engine.LimitTasks(110)
 		w.mustRunTasks()
 		if n := left(); n != want {
 			t.Errorf("%d are left, want %d", n, want)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/derive"
@@ -17,84 +16,102 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-const (
-	// resealTimeout limits the time that one round of periodic tasks spends re-encrypting stored keys. The next round
-	// continues the work.
-	resealTimeout = 20 * time.Second
-	// resealBatchBytes is the amount of re-encrypted key data per Raft log entry.
-	resealBatchBytes = 64 << 10
-)
+// resealBatchBytes is the amount of re-encrypted key data per Raft log entry.
+const resealBatchBytes = 64 << 10
 
-// resealDue finds stored keys that are still encrypted under an older master key, and re-encrypts them under their
-// tenant's active master key. Each batch of keys is committed independently, so the work can be interrupted safely and
-// the keys stay usable throughout.
+// resealDue queues the re-encryption of a tenant's stored keys that are still encrypted under an older master key. Each
+// batch of keys is committed independently, so the work can be interrupted safely and the keys stay usable throughout.
+// The caller must close the job, unless it is nil.
 //
-// A key is skipped while a standby lacks the active master key; see directory.MasterKey.AwaitedStandbys.
-func (e *Engine) resealDue(ctx context.Context) error {
-	if len(e.store.View().MasterKeys()) == 0 {
+// The job waits for the tenant's destructions, or it could write a destroyed key back to the Raft log. Nothing is queued
+// while a standby lacks the active master key; see directory.MasterKey.AwaitedStandbys.
+func (r *taskRound) resealDue(
+	ctx context.Context, view usecase.View, tenant string, scan *tenantScan, destructions *taskQueue,
+) *resealJob {
+	active := r.engine.hsm.Generation(tenant)
+	if active <= 1 || active == scan.resealed || !generationsOnStandbys(view)[active] {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, resealTimeout)
-	defer cancel()
-	var batch []command.ResealedKey // all encrypted under the same master key
-	bytes, active := 0, uint32(0)
-	commit := func() error {
-		if len(batch) == 0 {
-			return nil
-		}
+	pending := 0
+	for range keysToReseal(view, tenant, active) {
+		pending++
+	}
+	if pending == 0 {
+		scan.resealed = active
+		return nil
+	}
+	job := &resealJob{round: r, tenant: tenant, active: active, scan: scan}
+	batch := task{"re-encrypt stored keys in " + tenant, func() (int, any, error) { return job.runBatch(ctx) }}
+	r.add(&taskQueue{
+		kind: resealTasks, tenant: tenant, records: []any{job}, pending: pending, after: destructions,
+		task: func(any) task { return batch },
+	})
+	return job
+}
+
+// resealJob re-encrypts a tenant's stored keys during one round.
+type resealJob struct {
+	round  *taskRound
+	tenant string
+	active uint32
+	scan   *tenantScan
+	next   func() (any, command.ResealedKey, bool) // nil before the first batch
+	stop   func()
+	errs   []error
+}
+
+func (j *resealJob) close() {
+	if j.stop != nil {
+		j.stop()
+	}
+}
+
+// runBatch implements task.run. Keys that fail are reported with the last batch, so that they do not delay the others.
+func (j *resealJob) runBatch(ctx context.Context) (done int, next any, err error) {
+	e := j.round.engine
+	if j.next == nil {
+		j.next, j.stop = iter.Pull2(startingAfter(j.scan.lastResealFailure, keysToReseal(e.store.View(), j.tenant, j.active)))
+	}
+	batch, more := j.encryptBatch(ctx)
+	if len(batch) > 0 {
 		c := e.base.PeriodicCall("")
 		r := c.Begin(rbac.MoveMasterKey)
-		r.Resource, r.Cause = fmt.Sprint(active), "resealed"
+		r.Resource, r.Cause = fmt.Sprint(j.active), "resealed"
 		err := e.base.Change(context.WithoutCancel(ctx), c, &r, rbac.MoveMasterKey, func() (command.Command, error) {
 			return command.ResealKeys{Keys: batch, At: e.now().UnixMilli()}, nil
 		})
-		if err == nil {
-			e.log.Info("re-encrypted stored keys under the active master key", "keys", len(batch), "generation", active)
+		if err != nil {
+			return 0, nil, err
 		}
-		batch, bytes = nil, 0
-		return err
+		e.log.Info("re-encrypted stored keys under the active master key", "keys", len(batch), "generation", j.active)
 	}
-	ready := generationsOnStandbys(e.store.View())
-	var errs []error
-	for of, k := range startingAfter(e.tasks.lastResealFailure, e.keysToReseal()) {
-		if ctx.Err() != nil {
-			break
+	if more {
+		return len(batch), j, nil
+	}
+	return len(batch), nil, errors.Join(j.errs...)
+}
+
+// encryptBatch re-encrypts keys until the batch is full or the round ends, and reports whether the job should continue.
+func (j *resealJob) encryptBatch(ctx context.Context) (batch []command.ResealedKey, more bool) {
+	for size := 0; size < resealBatchBytes && ctx.Err() == nil && !j.round.spent(); {
+		record, k, ok := j.next()
+		if !ok || len(j.errs) == maxResealErrors {
+			return batch, false
 		}
-		if !ready[e.hsm.Generation(k.Tenant)] {
-			continue
-		}
-		sealed, err := derive.Reseal(ctx, e.resealHSM(k), of, k.Sealed)
+		sealed, err := derive.Reseal(ctx, j.round.engine.resealHSM(k), sealedKeyOwner(record), k.Sealed)
 		if err != nil {
-			e.tasks.lastResealFailure = storedKeyIDOf(k)
-		}
-		if err != nil && ctx.Err() == nil {
-			errs = append(errs, fmt.Errorf("failed to re-encrypt key %s in %s: %w", k.ID, k.Tenant, err))
-			if len(errs) == maxResealErrors {
-				break
+			if j.scan.lastResealFailure = storedKeyIDOf(k); ctx.Err() == nil {
+				j.errs = append(j.errs, fmt.Errorf("failed to re-encrypt key %s in %s: %w", k.ID, k.Tenant, err))
 			}
-		}
-		if err != nil {
 			continue
 		}
-		generation, _ := keys.SealedUnder(sealed)
-		if !ready[generation] { // activated since the check above
-			continue
-		}
-		if generation != active {
-			if err := commit(); err != nil {
-				return err
-			}
-			active = generation
+		if generation, _ := keys.SealedUnder(sealed); generation != j.active {
+			return batch, false // activated during this round, so the standbys may lack it
 		}
 		k.Was, k.Sealed = sha256.Sum256(k.Sealed), sealed
-		batch, bytes = append(batch, k), bytes+len(sealed)+len(k.ID)
-		if bytes >= resealBatchBytes {
-			if err := commit(); err != nil {
-				return err
-			}
-		}
+		batch, size = append(batch, k), size+len(sealed)+len(k.ID)
 	}
-	return errors.Join(append(errs, commit())...)
+	return batch, true
 }
 
 // generationsOnStandbys returns the set of activated master key generations that wait for no standby.
@@ -106,7 +123,7 @@ func generationsOnStandbys(view usecase.View) map[uint32]bool {
 	return ready
 }
 
-// maxResealErrors is the number of re-encryption failures after which a round stops, because that many failures suggest
+// maxResealErrors is the number of re-encryption failures after which a job stops, because that many failures suggest
 // a failing HSM or corrupt keys. The next round starts after the last failed key.
 const maxResealErrors = 10
 
@@ -120,10 +137,11 @@ func storedKeyIDOf(k command.ResealedKey) storedKeyID { return storedKeyID{k.Of,
 
 // startingAfter iterates over a list in rotated order: it starts after the given item, wraps around, and ends with that
 // item. If the item is not in the list, the order is unchanged.
-func startingAfter(
-	last storedKeyID, list iter.Seq2[derive.Owner, command.ResealedKey],
-) iter.Seq2[derive.Owner, command.ResealedKey] {
-	return func(yield func(derive.Owner, command.ResealedKey) bool) {
+func startingAfter(last storedKeyID, list iter.Seq2[any, command.ResealedKey]) iter.Seq2[any, command.ResealedKey] {
+	if last == (storedKeyID{}) {
+		return list
+	}
+	return func(yield func(any, command.ResealedKey) bool) {
 		passed := false
 		for of, k := range list {
 			if passed && !yield(of, k) {
@@ -139,29 +157,15 @@ func startingAfter(
 	}
 }
 
-// keysToReseal yields every stored key that is encrypted under an older master key than its tenant's active master key,
-// together with the derive.Owner needed to decrypt it. It skips keys under a retired master key, which no node
-// can decrypt. Before 1.3.0, restoring an old backup could bring such keys back.
-func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
-	view := e.store.View()
+// keysToReseal yields a tenant's stored keys that are encrypted under an older master key than the active one, with their
+// records. It skips keys under a retired master key, which no node can decrypt. Before 1.3.0, restoring an old backup
+// could bring such keys back.
+func keysToReseal(view usecase.View, tenant string, active uint32) iter.Seq2[any, command.ResealedKey] {
 	retired := map[uint32]bool{}
 	for _, m := range view.MasterKeys() {
 		retired[m.Generation] = m.RetiredAt != 0
 	}
-	return func(yield func(derive.Owner, command.ResealedKey) bool) {
-		for _, t := range view.Tenants() {
-			active := e.hsm.Generation(t.ID)
-			if active <= 1 {
-				continue
-			}
-			due := func(generation uint32) bool { return generation < active && !retired[generation] }
-			for record, k := range view.SealedKeys(t.ID, due) {
-				if !yield(sealedKeyOwner(record), k) {
-					return
-				}
-			}
-		}
-	}
+	return view.SealedKeys(tenant, func(generation uint32) bool { return generation < active && !retired[generation] })
 }
 
 // sealedKeyOwner returns the associated data of a record's sealed key. A test requires a case for each kind that is

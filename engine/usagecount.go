@@ -27,6 +27,8 @@ type usageCounter struct {
 type usageCounters struct {
 	byKey sync.Map   // key version ID -> *usageCounter
 	flush sync.Mutex // held during FlushUsage
+	// revision is the usecase.KeyRevision at the last flush.
+	revision any
 }
 
 // forVersion returns a version's counters, creating them if needed.
@@ -130,8 +132,14 @@ func (e *Engine) FlushUsage(ctx context.Context) error {
 	defer e.counters.flush.Unlock()
 	e.updateCoarseNow()
 	var usage []keys.Usage
+	revision := usecase.KeyRevision(e.store.View())
+	unchanged := revision == e.counters.revision
+	e.counters.revision = revision
 	e.counters.byKey.Range(func(id, found any) bool {
 		u := found.(*usageCounter)
+		if unchanged && u.protected.Load() == 0 && u.processed.Load() == 0 {
+			return true
+		}
 		// Counters are created only for existing versions, so a missing version has been deleted.
 		if !usageKeyExists(e.store.View().Tenant(u.tenant), u.key) {
 			e.counters.byKey.Delete(id)

@@ -3323,6 +3323,8 @@ type Cluster struct {
 	// Statistics on the cryptographic operations of the reachable nodes, one entry per minute for the last hour, oldest
 	// first.
 	Activity []Minute `json:"activity,omitempty"`
+	// The leader's pending background work. Absent if there is none or the leader does not report it.
+	Backlog []Backlog `json:"backlog,omitempty"`
 }
 
 // NodeProcess is used in Cluster.Process.
@@ -3457,6 +3459,20 @@ type Minute struct {
 	WithinUS int64 `json:"within_us"`
 	// The p99 HSM call latency in microseconds, or 0 if there were no calls.
 	TokenWithinUS int64 `json:"token_within_us"`
+}
+
+// Backlog is used in Cluster.Backlog.
+//
+// The progress of one type of background work.
+type Backlog struct {
+	// One of: destruction, rotation, re-encryption.
+	Type string `json:"type"`
+	// The number of items that are due, including the delayed ones.
+	Pending int `json:"pending"`
+	// The number of items that wait for a retry after a failure.
+	Delayed int `json:"delayed"`
+	// The number of items that this leader has completed since the backlog was last empty.
+	Done int `json:"done"`
 }
 
 // Backups is the response of GET /api/v1/backups.

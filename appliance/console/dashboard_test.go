@@ -64,6 +64,19 @@ func TestClusterTiles(t *testing.T) {
 	}
 }
 
+func TestBacklogSections(t *testing.T) {
+	if got := backlogSections(nil); got != nil {
+		t.Errorf("without a backlog: %+v", got)
+	}
+	var got []string
+	for _, c := range backlogSections([]wire.Backlog{{Type: "rotation", Done: 997, Pending: 3, Delayed: 2}})[0].Table.Rows[0] {
+		got = append(got, c.Text)
+	}
+	if want := []string{"Key rotation", "99%", "997", "3", "2"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestBackupTile(t *testing.T) {
 	daily := &wire.BackupSchedule{EveryMinutes: 1440}
 	stored := []wire.Backup{

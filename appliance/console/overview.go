@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"time"
 
 	"cryptoserve/api/client"
@@ -132,12 +133,28 @@ func overviewPage(v *request) (*page, error) {
 		p.Sections = append(p.Sections, pendingSection(o.Waiting))
 	}
 	if cluster != nil {
+		p.Sections = append(p.Sections, backlogSections(cluster.Backlog)...)
 		p.Sections = append(p.Sections, activitySection(cluster.Activity, now), section{Title: "Nodes", Table: membersTable(cluster)})
 	}
 	if v.can(rbac.SearchAudit) {
 		p.Sections = append(p.Sections, missedChangesSection(v)...)
 	}
 	return p, nil
+}
+
+// backlogSections shows the progress of background work, if any is pending.
+func backlogSections(backlog []wire.Backlog) []section {
+	if len(backlog) == 0 {
+		return nil
+	}
+	t := &table{Columns: []string{"Task", "Progress", "Done", "Pending", "Awaiting retry"}}
+	for _, b := range backlog {
+		t.Rows = append(t.Rows, []cell{
+			text("Key " + b.Type), text(strconv.Itoa(100*b.Done/max(1, b.Done+b.Pending)) + "%"),
+			text(strconv.Itoa(b.Done)), text(strconv.Itoa(b.Pending)), text(strconv.Itoa(b.Delayed)),
+		})
+	}
+	return []section{{Title: "Background work", Table: t}}
 }
 
 // listBackups returns nil if the backups cannot be listed within optionalCallTimeout.

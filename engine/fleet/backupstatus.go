@@ -8,11 +8,12 @@ import (
 
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
 )
 
 const (
-	// If the cluster has more than manyKeys keys, the result of keysNotBackedUp is cached for keyCountTTL. This limits
-	// the work that unauthenticated status requests can cause.
+	// If the cluster has more than manyKeys keys, the result of keysNotBackedUp is cached for keyCountTTL, and beyond
+	// that while no key changes. This limits the work that unauthenticated status requests can cause.
 	manyKeys    = 2000
 	keyCountTTL = 10 * time.Second
 	// futureAlertDuration is how long the warning about a future-dated backup stays active. The period starts at the
@@ -102,6 +103,9 @@ type keyCountCache struct {
 	run     *directory.BackupRun
 	missing int
 	until   time.Time
+	// revision is the usecase.KeyRevision of the state, and backedUp the size of the backup's inventory.
+	revision any
+	backedUp int
 }
 
 // keysNotBackedUp counts the keys in use that the latest retrievable backup lacks.
@@ -109,13 +113,16 @@ func (f *Fleet) keysNotBackedUp(result *checkResult) int {
 	c := &f.keyCount
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.run == result.latest && time.Now().Before(c.until) {
+	view := f.replica.View()
+	revision := usecase.KeyRevision(view)
+	if c.run == result.latest && c.backedUp == len(result.keys) && (c.revision == revision || time.Now().Before(c.until)) {
 		return c.missing
 	}
-	current := f.replica.View().KeyInventory()
+	current := view.KeyInventory()
+	c.revision, c.backedUp = nil, len(result.keys)
 	c.run, c.missing, c.until = result.latest, current.MissingFrom(result.keys), time.Time{}
 	if len(current) > manyKeys {
-		c.until = time.Now().Add(keyCountTTL)
+		c.revision, c.until = revision, time.Now().Add(keyCountTTL)
 	}
 	return c.missing
 }

@@ -52,6 +52,8 @@ type ClusterStatus struct {
 	HSMRedundancy string // summary of which HSMs can decrypt the backups
 	// Activity holds the per-minute request statistics of the reachable nodes for the last hour, oldest first.
 	Activity []MinuteActivity
+	// Backlog is the leader's pending background work.
+	Backlog []Backlog
 }
 
 // Quorum summarizes the health of the voting members.
@@ -85,7 +87,7 @@ func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterSta
 			return s, nil
 		}
 		s.HSMRedundancy, _ = f.hsmRedundancy(facts)
-		s.Activity = mergeActivity(facts)
+		s.Activity, s.Backlog = mergeActivity(facts), leaderBacklog(facts, s.Leader)
 		if i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == s.Node }); i >= 0 {
 			s.Process = facts[i].Process
 		}

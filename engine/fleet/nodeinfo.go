@@ -36,6 +36,8 @@ type NodeInfo struct {
 	Generations []uint32
 	// Settings describes the settings in effect. It is nil if the node runs an older version.
 	Settings *clustersettings.Report
+	// Backlog is the pending background work. Only the leader has any.
+	Backlog []Backlog
 }
 
 // Process describes the running process of a node.

@@ -154,13 +154,25 @@ The exit code is 4 if too few nodes are available to commit writes.`,
 			}.addIfSet("backups", s.Backups).addIfSet("HSM redundancy", s.Tokens).addIfSet("upgrade", s.Upgrade).
 				addIfSet("upgrade warning", s.UpgradeWarning).addReasons("notice", s.Notices)
 			err = a.print(s, slices.Concat(view, table{nil}, membersView(s, false), table{nil}, certificatesView(s), nodeHSMsView(s),
-				standbysView(s)))
+				standbysView(s), backlogView(s.Backlog)))
 			if err == nil && s.CanFail < 0 {
 				err = &hintError{err: fmt.Errorf("%w: too few nodes are healthy", errNotReady), hint: "start or repair the unavailable nodes"}
 			}
 			return err
 		},
 	}
+}
+
+// backlogView lists the pending background work.
+func backlogView(backlog []wire.Backlog) table {
+	if len(backlog) == 0 {
+		return nil
+	}
+	view := table{nil, {"BACKGROUND WORK", "DONE", "PENDING", "AWAITING RETRY"}}
+	for _, b := range backlog {
+		view = append(view, []any{b.Type, b.Done, b.Pending, b.Delayed})
+	}
+	return view
 }
 
 // certificatesView lists the certificate expiry times of each node.

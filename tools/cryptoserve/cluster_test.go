@@ -15,7 +15,7 @@ var (
 	cannedCluster = `{"id":"cluster_1","created_at":"2031-01-01T00:00:00Z","command_version":2,"master_kcv":"0102","ca_fingerprint":"0304",` +
 		`"node":"node_1","leader":"node_1","voters":3,"healthy":2,"majority":2,"can_fail":0,` +
 		`"fault_tolerance":"2 of 3 nodes answer: one more failure stops writes","backups":"as scheduled","tokens":"2 tokens",` +
-		`"upgrade_warning":"No current backup exists.",` +
+		`"upgrade_warning":"No current backup exists.","backlog":[{"type":"rotation","pending":700,"delayed":2,"done":300}],` +
 		`"ca_certificate":"-----BEGIN CERTIFICATE-----\n","members":[` + strings.Join([]string{
 		cannedMember("node_1", "active", cannedNow("true", "true", "true", "1500", "")+`,"token":{"profile":"luna","keys":"full","answers":true,`+
 			`"busy":1,"sessions":8,"median_us":1000,"within_us":5000,"lacks":["AES-128-CMAC"]}`),

@@ -24,10 +24,11 @@ type Facts struct {
 	State     *fleet.HSMState         `json:"state,omitempty"`
 	Process   *fleet.Process          `json:"process,omitempty"`
 	Settings  *clustersettings.Report `json:"settings,omitempty"`
-	// Activity, Clock and Generations are described in fleet.NodeInfo.
+	// Activity, Clock, Generations and Backlog are described in fleet.NodeInfo.
 	Activity    []fleet.MinuteActivity `json:"activity,omitempty"`
 	Clock       *clock.Reading         `json:"clock,omitempty"`
 	Generations []uint32               `json:"generations,omitempty"`
+	Backlog     []fleet.Backlog        `json:"backlog,omitempty"`
 }
 
 func (f Facts) toFleet(id string) fleet.NodeInfo {
@@ -35,7 +36,7 @@ func (f Facts) toFleet(id string) fleet.NodeInfo {
 		ID: id, HSMID: f.Token, Check: f.Check, MasterKeyProblem: f.MasterKeyProblem, Installed: f.Installed,
 		HSM: f.State, Process: f.Process, Activity: f.Activity, Settings: f.Settings,
 	}
-	facts.Clock, facts.Generations = f.Clock, f.Generations
+	facts.Clock, facts.Generations, facts.Backlog = f.Clock, f.Generations, f.Backlog
 	for _, c := range f.Certificates {
 		facts.Certificates = append(facts.Certificates, fleet.Certificate(c))
 	}

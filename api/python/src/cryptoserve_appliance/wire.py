@@ -2190,6 +2190,14 @@ class Cluster(TypedDict):
     members: list[ClusterMember]
     certificates: NotRequired[list[ClusterCertificates]]
     activity: NotRequired[list[ClusterActivity]]
+    backlog: NotRequired[list[Backlog]]
+
+
+class Backlog(TypedDict):
+    type: str
+    pending: int
+    delayed: int
+    done: int
 
 
 class ClusterMember(TypedDict):
