@@ -15,6 +15,8 @@ type Library struct {
 	*calls
 	path     string
 	reserved unsafe.Pointer // pReserved argument of C_Initialize, or nil; never freed
+
+	functions unsafe.Pointer // see sharedFunctionList
 }
 
 // calls lets Library embed the miekg/pkcs11 context without exposing it as an exported field. Callers should use only
@@ -47,7 +49,7 @@ func Load(path, parameters string) (*Library, error) {
 	if ctx == nil {
 		return nil, fmt.Errorf("cannot open PKCS#11 module %s: not a PKCS#11 library for this platform", path)
 	}
-	l := &Library{calls: &calls{ctx}, path: resolved}
+	l := &Library{calls: &calls{ctx}, path: resolved, functions: sharedFunctionList(resolved)}
 	if parameters != "" {
 		l.reserved = cString(parameters)
 	}
@@ -180,6 +182,9 @@ func (l *Library) DeriveKey(s pkcs11.SessionHandle, m Mechanism, base pkcs11.Obj
 func (l *Library) Sign(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error) {
 	if err := l.SignInit(s, m.list(), key); err != nil {
 		return nil, &InitError{err}
+	}
+	if l.functions != nil && hmacBytes[m.Type] > 0 && len(data) > 0 {
+		return l.finishHMAC(s, m, key, data)
 	}
 	return l.Ctx.Sign(s, data)
 }

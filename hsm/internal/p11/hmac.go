@@ -1,0 +1,80 @@
+package p11
+
+/*
+#cgo LDFLAGS: -ldl
+#include <dlfcn.h>
+#include <stdlib.h>
+
+typedef unsigned long (*cs_sign_function)(unsigned long, void *, unsigned long, void *, unsigned long *);
+
+// This matches the start of CK_FUNCTION_LIST (PKCS#11 v2.40 section 3.6), in which 43 functions precede C_Sign.
+typedef struct {
+	unsigned char version[2];
+	void *earlier[43];
+	cs_sign_function sign;
+} cs_sign_list;
+
+// cs_find_list returns the function list of a module that stays loaded, or NULL.
+static void *cs_find_list(const char *path) {
+	void *library = dlopen(path, RTLD_LAZY | RTLD_NOLOAD), *list = NULL;
+	if (library == NULL) return NULL;
+	unsigned long (*get)(void **) = (unsigned long (*)(void **))dlsym(library, "C_GetFunctionList");
+	if (get == NULL || get(&list) != 0) list = NULL;
+	dlclose(library);
+	return list;
+}
+
+static unsigned long cs_sign(void *list, unsigned long session, void *in, unsigned long in_length, void *out,
+		unsigned long *out_length) {
+	return ((cs_sign_list *)list)->sign(session, in, in_length, out, out_length);
+}
+*/
+import "C"
+
+import (
+	"crypto/sha256"
+	"crypto/sha512"
+	"errors"
+	"unsafe"
+
+	"github.com/miekg/pkcs11"
+)
+
+// hmacBytes holds the output length of each HMAC mechanism.
+var hmacBytes = map[uint]int{
+	pkcs11.CKM_SHA256_HMAC: sha256.Size,
+	pkcs11.CKM_SHA384_HMAC: sha512.Size384,
+	pkcs11.CKM_SHA512_HMAC: sha512.Size,
+}
+
+// sharedFunctionList returns the CK_FUNCTION_LIST that miekg/pkcs11 uses for a loaded module. It returns nil if the
+// module creates a new instance for each C_GetFunctionList call, as p11-kit does: sessions belong to one instance.
+func sharedFunctionList(module string) unsafe.Pointer {
+	path := C.CString(module)
+	defer C.free(unsafe.Pointer(path))
+	list := C.cs_find_list(path)
+	if list != C.cs_find_list(path) {
+		return nil
+	}
+	return list
+}
+
+// finishHMAC completes an initialized HMAC over nonempty data with one C_Sign call. miekg/pkcs11 would first ask for
+// the output length, which costs a round trip on a network HSM, and would leave a copy of the output in freed memory.
+func (l *Library) finishHMAC(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error) {
+	out := make([]byte, hmacBytes[m.Type])
+	length := C.ulong(len(out))
+	code := C.cs_sign(l.functions, C.ulong(s), unsafe.Pointer(&data[0]), C.ulong(len(data)), unsafe.Pointer(&out[0]), &length)
+	if code == pkcs11.CKR_OK {
+		return out[:min(length, C.ulong(len(out)))], nil
+	}
+	clear(out)
+	if code != pkcs11.CKR_BUFFER_TOO_SMALL {
+		return nil, pkcs11.Error(code)
+	}
+	// A module may ask for more room than it needs. PKCS#11 then keeps the operation active, but some modules end it.
+	if err := l.SignInit(s, m.list(), key); err != nil && !errors.Is(err, pkcs11.Error(pkcs11.CKR_OPERATION_ACTIVE)) {
+		return nil, &InitError{err}
+	}
+	return l.Ctx.Sign(s, data)
+}
