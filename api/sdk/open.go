@@ -53,7 +53,7 @@ func Open(ctx context.Context, cfg Config) (*App, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sdk: open %s: %w", cmp.Or(cfg.Name, "application"), withHint(err))
 	}
-	a := &App{client: c, now: time.Now, keys: keyCache{seal: map[string]*keySlot{}, open: map[string]*keySlot{}}}
+	a := &App{client: c, now: time.Now}
 	if cfg.Coalesce {
 		a.coalescer = newCoalescer(a)
 	}

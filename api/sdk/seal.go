@@ -20,20 +20,18 @@ const (
 	maxMessages     = 1 << 20
 	// deniedBackoff is how long the SDK waits before it requests a message key again after a node denied the request.
 	deniedBackoff = time.Minute
-	// maxCachedKeys limits the size of each key cache.
-	maxCachedKeys = 1000
 )
 
 // keyCache holds the message keys that nodes issued.
 type keyCache struct {
-	mu   sync.RWMutex
-	seal map[string]*keySlot // by context
-	open map[string]*keySlot // by context name and ciphertext header
+	seal keySlots // by context
+	open keySlots // by context name and ciphertext header
 }
 
 // keySlot holds the current key of one cache entry.
 type keySlot struct {
-	key atomic.Pointer[messageKey]
+	key    atomic.Pointer[messageKey]
+	reused atomic.Bool // see keySlots.evict
 
 	mu          sync.Mutex // held while requesting a key
 	messages    int        // number of messages to request the next key for
@@ -96,7 +94,7 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 	if o.usage != "" || o.algorithm != "" {
 		return a.encrypt(ctx, contextName, plaintext, o)
 	}
-	l, _ := a.keys.slot(a.keys.seal, contextName)
+	l, _ := a.keys.seal.slot(contextName)
 	key, err := l.acquire(a.now, func(messages int, ifAvailable bool) (wire.MessageKeyResponse, error) {
 		return a.client.MessageKey(ctx, wire.MessageKeyRequest{
 			Context: contextName, Messages: messages, IfAvailable: ifAvailable,
@@ -121,7 +119,7 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 	if !ok {
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
-	l, known := a.keys.slot(a.keys.open, contextName+string(ciphertext[:prefix]))
+	l, known := a.keys.open.slot(contextName + string(ciphertext[:prefix]))
 	if !known {
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
@@ -150,25 +148,3 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 }
 
 var errDecryptFailed = &client.Error{Status: 400, Code: client.ErrDecryptFailed.Code(), Title: "Decryption failed", Detail: "decryption failed"}
-
-// slot returns the entry for name in the given cache map, creating the entry if necessary. The second result reports
-// whether the entry already existed.
-func (k *keyCache) slot(in map[string]*keySlot, name string) (_ *keySlot, known bool) {
-	k.mu.RLock()
-	l := in[name]
-	k.mu.RUnlock()
-	if l != nil {
-		return l, true
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if l = in[name]; l != nil {
-		return l, true
-	}
-	if len(in) >= maxCachedKeys {
-		clear(in)
-	}
-	l = &keySlot{messages: initialMessages}
-	in[name] = l
-	return l, false
-}

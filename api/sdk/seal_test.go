@@ -128,7 +128,7 @@ func TestExpiredKeyIsDropped(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if app.keys.seal["user-pii"].key.Load() != nil {
+		if app.keys.seal.byName["user-pii"].key.Load() != nil {
 			t.Error("the key is there after its end")
 		}
 	})
@@ -202,8 +202,9 @@ func BenchmarkSeal(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	app := &App{now: time.Now, keys: keyCache{seal: map[string]*keySlot{"user-pii": {messages: 1}}, open: map[string]*keySlot{}}}
-	app.keys.seal["user-pii"].key.Store(key)
+	app := &App{now: time.Now}
+	slot, _ := app.keys.seal.slot("user-pii")
+	slot.key.Store(key)
 	message := make([]byte, 32)
 	b.ReportAllocs()
 	for b.Loop() {

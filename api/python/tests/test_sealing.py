@@ -111,3 +111,12 @@ def test_not_allowed(crypto: CryptoServe) -> None:
     for _ in range(5):
         assert crypto.decrypt(crypto.encrypt(b"x", "user-pii"), "user-pii") == b"x"
     assert crypto.cache_stats()["hits"] == 0 and list(crypto._keys._not_before) == ["user-pii"]
+
+
+def test_full_cache_evicts_one_decryption_key() -> None:
+    keys = sealing.Keys(2, 60)
+    encrypting = [(f"customer-{n}", b"") for n in range(10)]
+    decrypting = [("user-pii", bytes([n])) for n in range(5)]
+    for place in encrypting + decrypting:
+        keys._put(place, None)
+    assert list(keys._keys) == encrypting + decrypting[1:]

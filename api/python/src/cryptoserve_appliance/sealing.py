@@ -84,8 +84,9 @@ class Keys:
     def __init__(self, size: int, seconds: float) -> None:
         self._size = size
         self._seconds = seconds
-        self._lock = threading.Lock()  # guards _keys; never held during a request
+        self._lock = threading.Lock()  # guards _keys and _opening; never held during a request
         self._keys: Dict[Place, Optional[MessageKey]] = {}  # None: seen once, key not requested yet
+        self._opening: Dict[Place, None] = {}  # the decryption keys in _keys, oldest first
         self._not_before: Dict[str, float] = {}
         self._asking: Set[Place] = set()
         self._process = os.getpid()
@@ -95,6 +96,8 @@ class Keys:
         """Drops the keys of one context, or all keys, and returns their number."""
         with self._lock:
             places = [place for place in self._keys if context in (None, place[0])]
+            for place in places:
+                self._opening.pop(place, None)
             return sum(self._keys.pop(place) is not None for place in places)
 
     def stats(self) -> Dict[str, Any]:
@@ -123,7 +126,7 @@ class Keys:
         # A forked child must not use its parent's keys, or together they could exceed a key's message limit.
         if self._process != os.getpid():
             self._process = os.getpid()
-            self._keys, self._asking, self._lock = {}, set(), threading.Lock()
+            self._keys, self._opening, self._asking, self._lock = {}, {}, set(), threading.Lock()
         known = self._keys.get(place)
         if known and known.take():
             self._hits += 1
@@ -166,10 +169,13 @@ class Keys:
         return MessageKey(head or base64.b64decode(answer["head"]), answer, ends)
 
     def _put(self, place: Place, key: Optional[MessageKey]) -> None:
-        """Caches a key, evicting the oldest decryption keys if the cache is full."""
+        """Caches a key, evicting the oldest decryption key if there are too many."""
         with self._lock:
-            self._keys.pop(place, None)
             self._keys[place] = key
-            if len(self._keys) > 2 * self._size:
-                for old in [place for place in self._keys if place[1]][: self._size]:
-                    del self._keys[old]
+            if not place[1]:
+                return
+            self._opening.pop(place, None)
+            self._opening[place] = None
+            if len(self._opening) > 2 * self._size:
+                oldest = next(iter(self._opening))
+                del self._opening[oldest], self._keys[oldest]
