@@ -12,6 +12,7 @@ import (
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/metrics"
+	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/directory"
@@ -81,6 +82,7 @@ func (n *node) readMetrics(server *api.Server) *metrics.Snapshot {
 		Traffic: server.Traffic(), SignIns: server.SignIns(), Quotas: server.Held(), KMIP: server.KMIPTraffic(),
 		Cluster: metrics.Cluster{FaultTolerance: -1},
 	}
+	r.KeyCaches = engine.KeyCaches(n.engine)
 	r.Stores, r.StoresUnavailable = n.countStores()
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	r.FIPS = err == nil && mode == algs.Enabled

@@ -12,6 +12,9 @@ import (
 // frequently used entries as idle. Clearing also releases the state snapshots that old plans refer to.
 type hotPlanCache struct {
 	slots [256]atomic.Pointer[plan]
+
+	// prunedEpoch is the epoch at which dropStalePlans last checked the main plan cache.
+	prunedEpoch atomic.Uint64
 }
 
 var hotPlanSeed = maphash.MakeSeed()
@@ -40,5 +43,19 @@ func (w *hotPlanCache) put(p *plan) {
 func (w *hotPlanCache) reset() {
 	for i := range w.slots {
 		w.slots[i].Store(nil)
+	}
+}
+
+// dropStalePlans removes the plans of earlier epochs from the main plan cache. They are never used again, but each keeps
+// an old snapshot of the replicated state in memory.
+func (e *Engine) dropStalePlans() {
+	epoch := e.store.Epoch()
+	if e.hotPlans.prunedEpoch.Swap(epoch) == epoch {
+		return
+	}
+	for k, p := range e.plans.All() {
+		if p.epoch < epoch {
+			e.plans.Invalidate(k)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	defaultCachedKeys = 10_000
+	defaultCachedKeys = 100_000
 	defaultCacheIdle  = 15 * time.Minute
 )
 
@@ -68,6 +69,12 @@ type keyCache[K destroyer] struct {
 	hsm   Vault
 	grace time.Duration
 	now   func() time.Time
+
+	capacity                int
+	hits, misses, evictions atomic.Uint64 // see KeyCacheStats
+
+	sweepMu sync.Mutex
+	unswept []string // IDs that the current pass of sweep has yet to check
 }
 
 func newKeyCache[K destroyer](c Config) (*keyCache[K], error) {
@@ -77,15 +84,22 @@ func newKeyCache[K destroyer](c Config) (*keyCache[K], error) {
 	if c.CacheIdle == 0 {
 		c.CacheIdle = defaultCacheIdle
 	}
-	cache, err := otter.New(&otter.Options[string, *cachedKey[K]]{
+	k := &keyCache[K]{hsm: c.Vault, grace: c.Grace, now: c.Now, capacity: c.CachedKeys}
+	var err error
+	k.cache, err = otter.New(&otter.Options[string, *cachedKey[K]]{
 		MaximumSize:      c.CachedKeys,
 		ExpiryCalculator: otter.ExpiryAccessing[string, *cachedKey[K]](c.CacheIdle),
-		OnAtomicDeletion: func(d otter.DeletionEvent[string, *cachedKey[K]]) { d.Value.release() },
+		OnAtomicDeletion: func(d otter.DeletionEvent[string, *cachedKey[K]]) {
+			if d.Cause == otter.CauseOverflow {
+				k.evictions.Add(1)
+			}
+			d.Value.release()
+		},
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &keyCache[K]{cache: cache, hsm: c.Vault, grace: c.Grace, now: c.Now}, nil
+	return k, nil
 }
 
 var errHSMUnavailable = fault.New(fault.HSMUnavailable, "engine.keys", "the HSM is not responding; retry later")
@@ -96,6 +110,7 @@ func (c *keyCache[K]) cached(id string) (*cachedKey[K], error) {
 		return nil, errHSMUnavailable
 	}
 	if h, ok := c.cache.GetIfPresent(id); ok && h.acquire() {
+		c.hits.Add(1)
 		return h, nil
 	}
 	return nil, nil
@@ -108,6 +123,7 @@ func (c *keyCache[K]) loadUncached(
 	if !c.usable() {
 		return nil, errHSMUnavailable
 	}
+	c.misses.Add(1)
 	key, err := load(ctx)
 	if err != nil {
 		return nil, err
@@ -123,7 +139,10 @@ func (c *keyCache[K]) get(
 		return nil, errHSMUnavailable
 	}
 	for {
+		missed := false
 		h, err := c.cache.Get(ctx, id, otter.LoaderFunc[string, *cachedKey[K]](func(ctx context.Context, _ string) (*cachedKey[K], error) {
+			missed = true
+			c.misses.Add(1)
 			key, err := load(ctx)
 			if err != nil {
 				return nil, err
@@ -135,6 +154,9 @@ func (c *keyCache[K]) get(
 		}
 		// The key may have been evicted and zeroized since the lookup. If so, the loop loads it again.
 		if h.acquire() {
+			if !missed {
+				c.hits.Add(1)
+			}
 			return h, nil
 		}
 	}
@@ -155,12 +177,29 @@ func (c *keyCache[K]) evictAll() { c.cache.InvalidateAll() }
 
 func (c *keyCache[K]) evict(id string) { c.cache.Invalidate(id) }
 
-// sweep evicts the keys for which the callback returns true.
-func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
-	for id, h := range c.cache.All() {
-		if ended(h.owner) {
+// One call of sweep checks at most sweepBatch keys, or more if a pass over the full cache would otherwise take more than
+// sweepSteps calls.
+const (
+	sweepBatch = 10_000
+	sweepSteps = 10
+)
+
+// sweep continues a pass over the cache, and evicts the keys for which the callback returns true. If no pass is in
+// progress and begin is true, it starts one.
+func (c *keyCache[K]) sweep(begin bool, ended func(keyOwner) bool) {
+	c.sweepMu.Lock()
+	defer c.sweepMu.Unlock()
+	if begin && c.unswept == nil {
+		c.unswept = slices.AppendSeq(make([]string, 0, c.cache.EstimatedSize()), c.cache.Keys())
+	}
+	n := min(len(c.unswept), max(sweepBatch, c.capacity/sweepSteps))
+	for _, id := range c.unswept[:n] {
+		if entry, ok := c.cache.GetEntryQuietly(id); ok && ended(entry.Value.owner) {
 			c.cache.Invalidate(id)
 		}
+	}
+	if c.unswept = c.unswept[n:]; len(c.unswept) == 0 {
+		c.unswept = nil
 	}
 }
 
@@ -170,6 +209,7 @@ func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
 func (e *Engine) Tend() {
 	e.updateCoarseNow()
 	e.hotPlans.reset()
+	e.dropStalePlans()
 	e.deks.usable()
 	e.signingKeys.usable()
 	e.decryptionKeys.usable()
@@ -209,13 +249,12 @@ func (s *sweepWindow) due(epoch uint64, now time.Time) bool {
 }
 
 // sweepKeyCaches evicts keys whose version is no longer usable, even if the version was changed through another node.
+// A large cache takes several calls. Authorization does not depend on it: requests check the version's record.
 func (e *Engine) sweepKeyCaches() {
-	if !e.sweepWindow.due(e.store.Epoch(), e.now()) {
-		return
-	}
-	view := e.store.View()
+	due := e.sweepWindow.due(e.store.Epoch(), e.now())
+	view := sync.OnceValue(e.store.View)
 	ended := func(of keyOwner) bool {
-		tenant := view.Tenant(of.tenant)
+		tenant := view().Tenant(of.tenant)
 		if of.secrets {
 			return tenant.Record() == nil
 		}
@@ -226,9 +265,9 @@ func (e *Engine) sweepKeyCaches() {
 		v := tenant.Version(of.keyID)
 		return v == nil || !mayCache(v) || v.Number < minVersionOf(tenant, v)
 	}
-	e.deks.sweep(ended)
-	e.signingKeys.sweep(ended)
-	e.decryptionKeys.sweep(ended)
+	e.deks.sweep(due, ended)
+	e.signingKeys.sweep(due, ended)
+	e.decryptionKeys.sweep(due, ended)
 }
 
 // mayCache reports whether a version's state allows its key to be cached. The key of a compromised version is never

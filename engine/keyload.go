@@ -38,6 +38,7 @@ func (e *Engine) dekFor(ctx context.Context, p *plan, v *keys.Version) (*cachedK
 		return e.dek(ctx, v)
 	}
 	if h := p.dek.Load(); h != nil && e.deks.usable() && h.acquire() {
+		e.deks.hits.Add(1)
 		return h, nil
 	}
 	h, err := e.dek(ctx, v)

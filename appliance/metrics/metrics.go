@@ -14,6 +14,7 @@ import (
 	"cryptoserve/api"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/cluster"
+	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	auditsink "cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/latency"
@@ -46,6 +47,7 @@ type Snapshot struct {
 	SignIns      []api.SignIns
 	Quotas       []api.Held
 	Certificates []Certificate
+	KeyCaches    []engine.KeyCacheStats
 	Disks        []Disk
 	Backups      Backups
 	JoinsWaiting int
