@@ -24,7 +24,7 @@ export GO FIPS140
 # With GOGC=400 the compiler, the linker and the tests need about 10% less CPU time.
 GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle recovery drills sinks enterprise samba kubernetes workload clients clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle recovery drills sinks enterprise samba kubernetes workload clients clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-scale bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -257,6 +257,9 @@ bench-transit: bin/bench ## Compare transit with the native API, and with the Va
 
 bench-kmip: bin/bench ## Compare KMIP Get with the native API, and measure Locate and 500 simultaneous clients
 	bin/bench --dir .cache --only kmip $(BENCHFLAGS)
+
+bench-scale: bin/bench ## Measure large states, beside the Vault binary VAULT if set; SCALE selects rows, as in keys=50000,misses
+	bin/bench --dir .cache --only scale --scale '$(SCALE)' --vault '$(VAULT)' --slice 1s $(BENCHFLAGS)
 
 bench-cluster: deps netdeps ## Measure failover time, revocation latency, and follower and standby overhead; needs root
 	tools/benchmarks.sh cluster

@@ -17,7 +17,7 @@
 //
 // `make bench-transit` compares the Vault-compatible API with the native API of the same daemon, and optionally with a
 // Vault server. `make bench-kmip` compares KMIP Get with native decryption, and measures Locate and a burst of
-// connections.
+// connections. `make bench-scale` measures nodes with up to 1,000,000 records, which it writes as snapshots.
 //
 // The benchmarks in hsm and engine/format/envelope measure those packages in isolation. The final table compares each
 // result with a target and a limit. Missing a target is only reported; missing a limit fails the run.

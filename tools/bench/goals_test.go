@@ -41,6 +41,22 @@ var goals = []goal{
 	{"restart time", "start/relaxed", "second-s", 2, 10, true},
 	{"idle memory", "start/relaxed", "idle-MB", 50, 100, true},
 	{"memory for 64 x 1 MiB", "large/memory/strict/64-at-once", "peak-MB", 250, 300, true},
+	{"key creation at 100,000 records: CPU time", "scale/writes=100000/create-key/100000", "cpu-of-small", 1.5, 4, true},
+	{"first encryption at 100,000 records: CPU time", "scale/writes=100000/first-encryption/100000", "cpu-of-small", 1.5, 4, true},
+	{"login at 100,000 records: CPU time", "scale/writes=100000/login/100000", "cpu-of-small", 1.5, 4, true},
+	{"secret write at 100,000 records: CPU time", "scale/writes=100000/write-secret/100000", "cpu-of-small", 1.5, 4, true},
+	{"250,000 keys: startup", "scale/keys=250000/start", "ready-cpu-s", 10, 20, true},
+	{"  memory", "scale/keys=250000/start", "ready-peak-MB", 1000, 2000, true},
+	{"  memory under load", "scale/keys=250000/encrypt", "peak-MB", 1000, 2000, true},
+	{"250,000 secrets: startup", "scale/secrets=250000/start", "ready-cpu-s", 10, 20, true},
+	{"  memory", "scale/secrets=250000/start", "ready-peak-MB", 1000, 2000, true},
+	{"  memory under load", "scale/secrets=250000/encrypt", "peak-MB", 1000, 2000, true},
+	{"1,000,000 keys: startup", "scale/keys=1000000/start", "ready-cpu-s", 40, 80, true},
+	{"  memory", "scale/keys=1000000/start", "ready-peak-MB", 3000, 6000, true},
+	{"  memory under load", "scale/keys=1000000/encrypt", "peak-MB", 3000, 6000, true},
+	{"  encryption: CPU time", "scale/keys=1000000/encrypt", "cpu-of-empty", 1.5, 4, true},
+	{"rotating 100,000 keys", "scale/rotation=100000/rotate", "total-s", 600, 1200, true},
+	{"cache misses, 5 ms per HSM call", "scale/misses=5000/encrypt", "misses/s", 700, 550, false},
 }
 
 // measured holds the results by benchmark name and unit, for example measured["single/32B/encrypt/relaxed"]["of-bare"].
@@ -54,7 +70,7 @@ func verdict(out io.Writer, parts map[string]bool) (behind int, missing []string
 	for _, g := range goals {
 		value, ok := measured[g.line][g.unit]
 		if !ok {
-			if part, _, _ := strings.Cut(g.line, "/"); parts[part] {
+			if part, _, _ := strings.Cut(g.line, "/"); parts[part] && part != partScale { // its rows are selectable
 				missing = append(missing, g.line+" "+g.unit)
 			}
 			continue

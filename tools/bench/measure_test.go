@@ -33,9 +33,12 @@ type options struct {
 	bareOnly, short     bool
 	streamBytes         int64
 	source, goTool      string
+	scaleList           string
+	vaultRecords        int
 
-	sizes []int
-	only  map[string]bool
+	scaleRows []scaleRow
+	sizes     []int
+	only      map[string]bool
 }
 
 // The benchmark groups that --only can select, in the order in which they run.
@@ -49,19 +52,24 @@ const (
 	partFormat4 = "format4"
 	partTransit = "transit"
 	partKMIP    = "kmip"
+	partScale   = "scale"
 )
 
 var (
 	parts = []string{partSingle, partLarge, partStream, partBatch, partSDK, partSign, partFormat4}
 	// optionalParts run only if selected.
-	optionalParts = []string{partTransit, partKMIP}
+	optionalParts = []string{partTransit, partKMIP, partScale}
 )
 
 func (o *options) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.daemon, "daemon", "bin/cryptoserved", "`path` to the cryptoserved binary to measure")
 	flags.StringVar(&o.beside, "beside", "", "`path` to a second cryptoserved binary, such as a build of the "+
 		"parent commit, to compare single requests with")
-	flags.StringVar(&o.vault, "vault", "", "`path` to a vault binary to compare the transit group with")
+	flags.StringVar(&o.vault, "vault", "", "`path` to a vault binary to compare the transit and scale groups with")
+	flags.StringVar(&o.scaleList, "scale", "", "comma-separated `rows` of the scale group, each NAME or NAME=RECORDS "+
+		"(default: "+defaultScaleRows+")")
+	flags.IntVar(&o.vaultRecords, "vault-records", baseRecords, "number of keys, tokens and secrets that the scale "+
+		"group creates in Vault before it measures")
 	flags.StringVar(&o.out, "out", "", "also write the results to this `file`")
 	flags.StringVar(&o.dir, "dir", "", "`directory` in which to create the servers' data; choose one on the disk "+
 		"that you want to measure (default: the system's temporary directory)")
@@ -107,7 +115,12 @@ func (o *options) check() error {
 		return errors.New("--connections, --rounds, --slice, --objects and --stream-bytes must be positive, and " +
 			"--settle must not be negative")
 	}
-	return nil
+	if o.vaultRecords < 0 {
+		return errors.New("--vault-records must not be negative")
+	}
+	var err error
+	o.scaleRows, err = parseScaleRows(o.scaleList)
+	return err
 }
 
 // modes returns the audit modes that the selected benchmarks need. One daemon is started for each mode.
@@ -236,6 +249,7 @@ func BenchmarkSideBySide(b *testing.B) {
 	}{
 		{partSingle, s.single}, {partLarge, s.large}, {partStream, s.streams}, {partBatch, s.batches},
 		{partSDK, s.coalescing}, {partSign, s.signatures}, {partTransit, s.transit}, {partKMIP, s.kmip},
+		{partScale, s.scale},
 	} {
 		if s.only[part.name] {
 			b.Run(part.name, part.measure)

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	startLimit = 60 * time.Second
+	startLimit = 3 * time.Minute
 	stopLimit  = 15 * time.Second
 	// ticksPerSecond is USER_HZ, the unit of the CPU times in /proc/PID/stat. It is 100 on every Linux platform that Go
 	// supports.
