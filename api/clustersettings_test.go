@@ -185,3 +185,11 @@ func TestSettingsRecordIsAuthenticated(t *testing.T) {
 		t.Error("changed values are accepted")
 	}
 }
+
+func TestTheAuditArchiveKeepsItsTarget(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.expectSettings(alice, changeClusterSettings+`{"set":{"backup.targets":[{"name":"s3"}],"audit.archive":"s3"}}`, http.StatusOK, 1)
+	f.expectSettings(alice, changeClusterSettings+`{"unset":["backup.targets"]}`, http.StatusBadRequest, 1, "audit archive")
+	f.expectSettings(alice, changeClusterSettings+`{"unset":["backup.targets","audit.archive"]}`, http.StatusOK, 2)
+}

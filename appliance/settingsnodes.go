@@ -98,3 +98,14 @@ func (n *node) settingsFindings() []finding.Finding {
 	}
 	return list
 }
+
+// quotaFindings returns the finding about record quotas.
+func (n *node) quotaFindings() []finding.Finding {
+	var nearlyFull []string
+	for _, u := range n.cluster.View().QuotaUsage() {
+		if u.NearlyFull() {
+			nearlyFull = append(nearlyFull, u.Setting())
+		}
+	}
+	return finding.CheckQuotas(nearlyFull)
+}

@@ -139,7 +139,8 @@ func (c *Config) merge(values clustersettings.Values) (*Config, error) {
 
 // decodeCluster returns a copy of c in which values replace the fields.
 func (c *Config) decodeCluster(values clustersettings.Values) (*Config, error) {
-	next := *c
+	next, values := *c, maps.Clone(values)
+	maps.DeleteFunc(values, func(key string, _ any) bool { return clustersettings.IsQuota(key) })
 	if len(values) == 0 {
 		return &next, nil
 	}

@@ -51,6 +51,7 @@ func encodeItem(table uint8, r any) ([]byte, error) {
 
 // DecodeItems inserts a sequence of records from EncodeItems into txn and returns their number.
 func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
+	defer batchCounts(txn)()
 	for len(b) > 0 {
 		var i item
 		if b, err = command.UnmarshalFirst(b, &i); err != nil {

@@ -39,7 +39,7 @@ func applicationKind() recordKind[directory.Application] {
 				dropApplication(txn, r)
 			}
 		}},
-		quota: &quota{noun: "applications", perCluster: 1_000_000, perTenant: 100_000, perCreator: 500},
+		quota: &quota{noun: "applications"},
 		check: func(c *consistencyChecker, r *directory.Application) {
 			t := c.requireTenant(r.Tenant, "application "+r.ID)
 			for _, g := range r.Grants {
@@ -112,7 +112,7 @@ func issuerKind() recordKind[directory.WorkloadIssuer] {
 		display:        func(r *directory.WorkloadIssuer) (string, string) { return "issuer", r.Name },
 		owner:          func(r *directory.WorkloadIssuer) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
-		quota:          &quota{noun: "issuers", perCluster: 100_000, perTenant: 100},
+		quota:          &quota{noun: "issuers"},
 		check: func(c *consistencyChecker, r *directory.WorkloadIssuer) {
 			c.requireTenant(r.Tenant, "issuer "+r.Name)
 		},
@@ -133,7 +133,7 @@ func bindingKind() recordKind[directory.WorkloadBinding] {
 		},
 		owner:          func(r *directory.WorkloadBinding) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{with: tableApplications},
-		quota:          &quota{noun: "bindings", perCluster: 1_000_000, perTenant: 10_000, perCreator: 500},
+		quota:          &quota{noun: "bindings"},
 		check: func(c *consistencyChecker, r *directory.WorkloadBinding) {
 			if t := c.view.Tenant(r.Tenant); t.Application(r.Application) == nil || t.Issuer(r.Issuer) == nil {
 				c.problem("binding %s refers to an application or issuer that does not exist", r.ID)
@@ -151,13 +151,18 @@ func tokenKind() recordKind[directory.OpaqueToken] {
 			indexOwner: {unique: true, of: func(r *directory.OpaqueToken) []string {
 				return []string{r.Tenant, r.Application, r.ID}
 			}},
+			indexTokenExpiry: {of: func(r *directory.OpaqueToken) []string {
+				return []string{r.Tenant, signedKey(r.ExpiresAt)}
+			}},
+			indexTokenOrigin:   {of: tokenOriginKey},
+			indexTokenEviction: {optional: true, of: tokenEvictionKey},
 		},
 		display: func(r *directory.OpaqueToken) (string, string) {
 			return "token", r.ID + " of application " + r.Application
 		},
 		owner:          func(r *directory.OpaqueToken) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{with: tableApplications},
-		quota:          &quota{noun: "tokens", perCluster: tokensPerCluster, perTenant: tokensPerTenant},
+		quota:          &quota{noun: "tokens", count: countToken},
 		check: func(c *consistencyChecker, r *directory.OpaqueToken) {
 			if c.view.Tenant(r.Tenant).Application(r.Application) == nil {
 				c.problem("token %s belongs to application %s, which does not exist", r.ID, r.Application)

@@ -16,17 +16,6 @@ const (
 	countKMIPTombstones = "kmiptombstones"
 )
 
-// objectUsage is an amount of KMIP object storage. Destroyed objects count until they are erased.
-type objectUsage struct{ objects, bytes int }
-
-// The quotas for KMIP objects, which are separate from those for secrets. One store may use half of its tenant's quota,
-// so that a client cannot lock out the others.
-var (
-	objectsPerCluster = objectUsage{objects: 1_000_000, bytes: 1 << 30}
-	objectsPerTenant  = objectUsage{objects: 250_000, bytes: 256 << 20}
-	objectsPerStore   = objectUsage{objects: 125_000, bytes: 128 << 20}
-)
-
 // The limits on tombstones; see buryKMIPObject.
 const (
 	tombstonesPerCluster = 250_000
@@ -70,27 +59,17 @@ func adjustObjectCounts(txn *memdb.Txn, record any, by int) bool {
 }
 
 // checkObjectQuota rejects a write that would grow the objects of the store, the tenant or the cluster beyond a quota.
+// Destroyed objects count until they are erased.
 func checkObjectQuota(txn *memdb.Txn, in directory.SecretRef, objects, bytes int) command.Outcome {
-	for _, scope := range []struct {
-		name, tenant, store string
-		limit               objectUsage
-	}{
-		{"store", in.Tenant, in.Store, objectsPerStore}, {"tenant", in.Tenant, "", objectsPerTenant}, {"cluster", "", "", objectsPerCluster},
-	} {
-		for _, q := range []struct {
-			count, unit   string
-			growth, limit int
-		}{
-			{countKMIPObjects, "objects", objects, scope.limit.objects}, {countKMIPBytes, "bytes", bytes, scope.limit.bytes},
-		} {
-			if q.growth > 0 && countRecords(txn, q.count, scope.tenant, scope.store)+q.growth > q.limit {
-				out := rejection(fault.Conflict, fmt.Sprintf("the %s has reached its KMIP quota of %d %s", scope.name, q.limit, q.unit))
-				out.Cause = command.CauseQuota
-				return out
-			}
-		}
+	scope, limit, unit := exceededQuota(txn, in.Tenant, directory.PerStore, in.Store, []quotaGrowth{
+		{directory.QuotaKMIPObjects, "objects", objects}, {directory.QuotaKMIPBytes, "bytes", bytes},
+	})
+	if scope == "" {
+		return accepted
 	}
-	return accepted
+	out := rejection(fault.Conflict, fmt.Sprintf("the %s has reached its KMIP quota of %d %s", scope, limit, unit))
+	out.Cause = command.CauseQuota
+	return out
 }
 
 func tooManyTombstones(txn *memdb.Txn, tenant string) bool {

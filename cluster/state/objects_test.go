@@ -205,9 +205,9 @@ func TestGrantsCoverEveryKMIPObjectOfACommand(t *testing.T) {
 func TestKMIPObjectQuotas(t *testing.T) {
 	for _, scope := range []struct {
 		name, tenant, store string
-		limit               objectUsage
-	}{{"store", "ten-a", statetest.Shed, objectsPerStore}, {"tenant", "ten-a", "", objectsPerTenant}, {"cluster", "", "", objectsPerCluster}} {
-		for count, room := range map[string]int{countKMIPObjects: scope.limit.objects - 1, countKMIPBytes: scope.limit.bytes - 9} {
+		objects, bytes      int
+	}{{"store", "ten-a", statetest.Shed, 125_000, 128 << 20}, {"tenant", "ten-a", "", 250_000, 256 << 20}, {"cluster", "", "", 1_000_000, 1 << 30}} {
+		for count, room := range map[string]int{countKMIPObjects: scope.objects - 1, countKMIPBytes: scope.bytes - 9} {
 			db := objectWorld(t)
 			setRecordCount(db, count, scope.tenant, scope.store, room)
 			mustApply(t, db, createObject("b"))

@@ -2,19 +2,12 @@ package state
 
 import (
 	"iter"
+	"math"
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
-)
-
-// Quotas for opaque tokens. Logins may fill only loginTokenPercent of each, so that users can still issue tokens and
-// every application can obtain its first one.
-const (
-	tokensPerCluster  = 1_000_000
-	tokensPerTenant   = 100_000
-	loginTokenPercent = 80
 )
 
 var tokenRevoked = unauthenticated("opaque-revoked", "the credential has expired or was revoked")
@@ -37,6 +30,11 @@ func (t *TenantView) OpaqueTokens() iter.Seq[*directory.OpaqueToken] {
 	return scanTenant[directory.OpaqueToken](t.view.txn, tableTokens, indexOwner, t.id)
 }
 
+// FirstExpiringToken returns the tenant's opaque token with the earliest expiry, or nil.
+func (t *TenantView) FirstExpiringToken() *directory.OpaqueToken {
+	return first[directory.OpaqueToken](t.view.txn, tableTokens, indexTokenExpiry+"_prefix", t.id)
+}
+
 func tokenByHash(txn *memdb.Txn, hash [32]byte) *directory.OpaqueToken {
 	return first[directory.OpaqueToken](txn, tableTokens, indexID, string(hash[:]))
 }
@@ -57,26 +55,9 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	case t.Orphaned(tenant):
 		return rejection(fault.Conflict, "the application requires its own key or certificate")
 	}
-	var obsolete, sameKind []*directory.OpaqueToken
-	for _, old := range all[directory.OpaqueToken](txn, tableTokens, indexOwner+"_prefix", t.Tenant, app.ID) {
-		switch {
-		case old.ExpiresAt <= t.CreatedAt:
-			obsolete = append(obsolete, old)
-		case old.Kind.FromLogin() == t.Kind.FromLogin():
-			sameKind = append(sameKind, old)
-		}
-	}
-	if t.Kind.FromLogin() {
-		if len(sameKind) >= directory.LoginTokensMax || len(sameKind) > 0 && len(obsolete) == 0 && loginShareUsed(txn, t.Tenant) {
-			obsolete = append(obsolete, tokenToEvict(sameKind))
-		}
-	} else if len(sameKind) >= directory.IssuedTokensMax {
-		return rejection(fault.Conflict, "the application has too many opaque tokens")
-	}
-	if len(obsolete) == 0 {
-		if out := checkQuota(txn, tableTokens, t.Tenant, ""); out.Refused != 0 {
-			return out
-		}
+	obsolete, out := roomForToken(txn, &t)
+	if out.Refused != 0 {
+		return out
 	}
 	for _, old := range obsolete {
 		drop(txn, tableTokens, old)
@@ -87,24 +68,6 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	}
 	put(txn, tableTokens, &t)
 	return accepted
-}
-
-func loginShareUsed(txn *memdb.Txn, tenant string) bool {
-	return countRecords(txn, tableTokens, "", "") >= tokensPerCluster*loginTokenPercent/100 ||
-		countRecords(txn, tableTokens, tenant, "") >= tokensPerTenant*loginTokenPercent/100
-}
-
-// tokenToEvict chooses a token of the client network that holds the most, so that a client that logs in repeatedly
-// displaces its own tokens. Within that network it takes the oldest, preferring tokens that were never renewed.
-func tokenToEvict(tokens []*directory.OpaqueToken) *directory.OpaqueToken {
-	candidates := make([]pendingRecord[directory.OpaqueToken], len(tokens))
-	for i, t := range tokens {
-		candidates[i] = pendingRecord[directory.OpaqueToken]{t, t.Name, t.CreatedAt}
-		if t.RenewedAt != 0 {
-			candidates[i].since = directory.NoExpiry + t.RenewedAt
-		}
-	}
-	return pickEviction(candidates, tokens[0].Name, len(tokens), len(tokens))
 }
 
 func renewOpaqueToken(txn *memdb.Txn, c command.RenewOpaqueToken) command.Outcome {
@@ -125,8 +88,11 @@ func revokeOpaqueToken(txn *memdb.Txn, c command.RevokeOpaqueToken) command.Outc
 }
 
 func purgeOpaqueTokens(txn *memdb.Txn, c command.PurgeOpaqueTokens) command.Outcome {
-	dropWhere(txn, tableTokens, func(t *directory.OpaqueToken) bool { return t.Expires() && t.ExpiresAt < c.Before },
-		indexOwner+"_prefix", c.Tenant)
+	for _, t := range expiredTokens(txn, c.Before, math.MaxInt, indexTokenExpiry, c.Tenant) {
+		if t.Expires() && t.ExpiresAt < c.Before {
+			drop(txn, tableTokens, t)
+		}
+	}
 	return accepted
 }
 

@@ -147,7 +147,7 @@ func TestLoginQuotaEvicts(t *testing.T) {
 	// In a tenant that is nearly full, logins replace tokens, while users can still add some.
 	mustApply(t, db, revokeToken("2"), revokeToken("3"))
 	edit(db, func(txn *memdb.Txn) {
-		insert(txn, tableRecordCounts, &recordCount{table: tableTokens, tenant: "ten-a", n: tokensPerTenant - 1})
+		insert(txn, tableRecordCounts, &recordCount{table: tableTokens, tenant: "ten-a", n: 99_999})
 	})
 	mustApply(t, db, login("late", "a", 5000), issuedToken("last"))
 	expect(map[string]bool{"4": false, "5": true, "late": true, "last": true})

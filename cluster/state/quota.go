@@ -16,73 +16,13 @@ const maxVersions = 100_000
 // quota limits the number of records in one table. If a table is already above the limit, its records can still be used
 // and deleted.
 type quota struct {
-	noun                  string // plural; part of the rejection texts, so it must not change
-	perCluster, perTenant int
-	// perCreator limits the number of existing records created by one user; 0 means unlimited. Administrators and
-	// owners are exempt.
-	perCreator int
-	// count replaces the fields above for records that checkQuota does not limit, such as those that are also limited by
-	// size. It only updates the record counts.
+	// noun is the resource in directory.Quotas, if checkQuota limits the table. It is part of the rejection texts, so it
+	// must not change.
+	noun string
+	// count, if set, updates the record counts in place of the default, which counts each record once in each scope.
 	count func(txn *memdb.Txn, table string, record any, by int)
-}
 
-// recordCount is the number of records in a table: in total, per tenant or per creator. Counts are derived data and are
-// excluded from snapshots and digests.
-type recordCount struct {
-	table, tenant, creator string
-	n                      int
-}
-
-const tableRecordCounts = "tallies"
-
-var recordCountIndexes = map[string]*memdb.IndexSchema{
-	indexID: {Unique: true, Indexer: indexer[recordCount]{parts: func(t *recordCount) []string {
-		return []string{t.table, t.tenant, t.creator}
-	}}},
-}
-
-// adjustRecordCounts adds the given amount to the quota counts of the cluster, the record's tenant and the record's
-// creator.
-func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
-	switch t := tablesByName[table]; {
-	case t.quota == nil:
-	case t.quota.count != nil:
-		t.quota.count(txn, table, record, by)
-	default:
-		tenant, creator := t.ownerOf(record)
-		if t.quota.perTenant == 0 {
-			tenant = ""
-		}
-		if t.quota.perCreator == 0 {
-			creator = ""
-		}
-		addToCounts(txn, table, tenant, creator, by)
-	}
-}
-
-func addToCounts(txn *memdb.Txn, table, tenant, creator string, by int) {
-	counts := []*recordCount{{table: table}}
-	if tenant != "" {
-		counts = append(counts, &recordCount{table: table, tenant: tenant})
-	}
-	if creator != "" {
-		counts = append(counts, &recordCount{table: table, tenant: tenant, creator: creator})
-	}
-	for _, t := range counts { // read all counts before writing; interleaving makes memdb copy more
-		t.n = countRecords(txn, t.table, t.tenant, t.creator) + by
-	}
-	for _, t := range counts {
-		if err := txn.Insert(tableRecordCounts, t); err != nil {
-			panic(fmt.Sprintf("cluster: count a record of %s: %v", table, err)) // the schema is fixed
-		}
-	}
-}
-
-func countRecords(txn *memdb.Txn, table, tenant, creator string) int {
-	if t := first[recordCount](txn, tableRecordCounts, indexID, table, tenant, creator); t != nil {
-		return t.n
-	}
-	return 0
+	perCluster, perTenant int // ignored
 }
 
 // checkQuota rejects a new record that would exceed a quota. Quotas are not enforced until protocol version 3 is
@@ -91,17 +31,52 @@ func checkQuota(txn *memdb.Txn, table, tenant, creator string) command.Outcome {
 	if !since3(txn) {
 		return accepted
 	}
-	switch q := tablesByName[table].quota; {
-	case countRecords(txn, table, "", "") >= q.perCluster:
-		return rejection(fault.Conflict, fmt.Sprintf("the cluster has %d %s, as many as it can have: delete those that nobody needs", q.perCluster, q.noun))
-	case q.perTenant > 0 && countRecords(txn, table, tenant, "") >= q.perTenant:
-		return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d %s, as many as it can have: delete those that nobody needs", q.perTenant, q.noun))
-	case q.perCreator > 0 && creator != "" && countRecords(txn, table, tenant, creator) >= q.perCreator && !isTenantAdmin(txn, creator):
+	return checkQuotaShare(txn, table, tenant, creator, 100)
+}
+
+// checkQuotaShare is like checkQuota for a caller that may fill only a percentage of each quota, rounded up.
+func checkQuotaShare(txn *memdb.Txn, table, tenant, creator string, percent int) command.Outcome {
+	noun, settings := tablesByName[table].quota.noun, clusterSettingsOf(txn)
+	limit := func(scope directory.QuotaScope) int { return (settings.Quota(noun, scope)*percent + 99) / 100 }
+	perCluster, perTenant, perCreator := limit(directory.PerCluster), limit(directory.PerTenant), limit(directory.PerDeveloper)
+	switch {
+	case countRecords(txn, table, "", "") >= perCluster:
+		return rejection(fault.Conflict, fmt.Sprintf("the cluster has %d %s, as many as it can have: delete those that nobody needs", perCluster, noun))
+	case perTenant > 0 && countRecords(txn, table, tenant, "") >= perTenant:
+		return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d %s, as many as it can have: delete those that nobody needs", perTenant, noun))
+	case perCreator > 0 && creator != "" && countRecords(txn, table, tenant, creator) >= perCreator && !isTenantAdmin(txn, creator):
 		return rejection(fault.Conflict, fmt.Sprintf(
 			"the user has made %d %s, as many as a developer can have: delete those that nobody needs, or ask an administrator to make more",
-			q.perCreator, q.noun))
+			perCreator, noun))
 	}
 	return accepted
+}
+
+// quotaGrowth is the amount by which a write increases the usage of a resource in resourceCounts.
+type quotaGrowth struct {
+	resource string
+	unit     string // part of the rejection texts
+	by       int
+}
+
+// exceededQuota returns the first quota that a write would exceed, or an empty scope. It checks the holder, which is a
+// writer or a store, then the tenant and then the cluster.
+func exceededQuota(
+	txn *memdb.Txn, tenant string, holderScope directory.QuotaScope, holder string, growth []quotaGrowth,
+) (scope directory.QuotaScope, limit int, unit string) {
+	settings := clusterSettingsOf(txn)
+	for _, in := range []struct {
+		scope          directory.QuotaScope
+		tenant, holder string
+	}{{holderScope, tenant, holder}, {directory.PerTenant, tenant, ""}, {directory.PerCluster, "", ""}} {
+		for _, g := range growth {
+			limit = settings.Quota(g.resource, in.scope)
+			if g.by > 0 && countRecords(txn, resourceCounts[g.resource], in.tenant, in.holder)+g.by > limit {
+				return in.scope, limit, g.unit
+			}
+		}
+	}
+	return "", 0, ""
 }
 
 // isTenantAdmin reports whether a user administers their tenant.

@@ -84,6 +84,10 @@ func TestRecordCounts(t *testing.T) {
 		want := map[recordCount]int{}
 		eachRecord(t, db, func(table string, record any, _ []byte) {
 			tenant, creator := tableNamed(table).ownerOf(record)
+			if token, ok := record.(*directory.OpaqueToken); ok && token.Kind.FromLogin() {
+				want[recordCount{table: countLoginTokens, tenant: tenant, creator: token.Application}]++
+				want[recordCount{table: countLoginNetworks, tenant: token.Application, creator: token.Name}]++
+			}
 			switch table {
 			case tableApplications, tableBindings, tableSecrets, tableSecretVersions:
 			case tableContexts, tableVersions, tableObjects, tableUsers, tableTokens, tableSecretStores, tableIssuers:
@@ -123,16 +127,15 @@ func TestRecordCounts(t *testing.T) {
 	check(db)
 	copied := New()
 	txn := copied.Txn(true)
+	flush := batchCounts(txn)
 	err := NewView(db, 0).EncodeItems(func(encoded []byte) error {
-		var i item
-		if err := command.Unmarshal(encoded, &i); err != nil {
-			return err
-		}
-		return putItem(txn, i)
+		_, err := DecodeItems(txn, encoded)
+		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	flush()
 	txn.Commit()
 	check(copied)
 	mustApply(t, db, deletion(10, 0), command.DeleteTenant{Tenant: "ten-a", At: 10})

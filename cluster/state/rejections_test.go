@@ -139,7 +139,7 @@ func template(e ast.Expr) string {
 func interpolatedWords() []string {
 	lines := []string{"word for a reused refresh token: " + string(CauseReuse)}
 	for _, t := range tables {
-		if t.quota != nil && t.quota.count == nil {
+		if t.quota != nil && t.quota.noun != "" {
 			lines = append(lines, fmt.Sprintf("word for table %s: %s", t.name, t.quota.noun))
 		}
 	}

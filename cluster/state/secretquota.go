@@ -16,13 +16,6 @@ const countSecretBytes = "secretbytes"
 // node holds them in memory.
 type secretUsage struct{ secrets, versions, bytes int }
 
-// The quotas for secrets. One writer may use half of its tenant's quota, so that it cannot lock out the others.
-var (
-	secretsPerCluster = secretUsage{secrets: 250_000, versions: 500_000, bytes: 512 << 20}
-	secretsPerTenant  = secretUsage{secrets: 50_000, versions: 100_000, bytes: 64 << 20}
-	secretsPerWriter  = secretUsage{secrets: 25_000, versions: 50_000, bytes: 32 << 20}
-)
-
 // secretBytes returns the number of bytes that a record counts against the quotas for secrets.
 func secretBytes(record any) int {
 	switch r := record.(type) {
@@ -59,26 +52,15 @@ func (u secretUsage) plus(old, next *directory.Secret) secretUsage {
 
 // checkSecretQuota rejects a write that would grow the secrets of the writer, the tenant or the cluster beyond a quota.
 func checkSecretQuota(txn *memdb.Txn, tenant, writer string, growth secretUsage) command.Outcome {
-	for _, scope := range []struct {
-		name, tenant, writer string
-		limit                secretUsage
-	}{
-		{"writer", tenant, writer, secretsPerWriter}, {"tenant", tenant, "", secretsPerTenant}, {"cluster", "", "", secretsPerCluster},
-	} {
-		for _, q := range []struct {
-			count, unit   string
-			growth, limit int
-		}{
-			{tableSecrets, "paths", growth.secrets, scope.limit.secrets},
-			{tableSecretVersions, "versions", growth.versions, scope.limit.versions},
-			{countSecretBytes, "bytes", growth.bytes, scope.limit.bytes},
-		} {
-			if q.growth > 0 && countRecords(txn, q.count, scope.tenant, scope.writer)+q.growth > q.limit {
-				out := rejection(fault.Conflict, fmt.Sprintf("the %s has reached its secret quota of %d %s", scope.name, q.limit, q.unit))
-				out.Cause = command.CauseQuota
-				return out
-			}
-		}
+	scope, limit, unit := exceededQuota(txn, tenant, directory.PerWriter, writer, []quotaGrowth{
+		{directory.QuotaSecretPaths, "paths", growth.secrets},
+		{directory.QuotaSecretVersions, "versions", growth.versions},
+		{directory.QuotaSecretBytes, "bytes", growth.bytes},
+	})
+	if scope == "" {
+		return accepted
 	}
-	return accepted
+	out := rejection(fault.Conflict, fmt.Sprintf("the %s has reached its secret quota of %d %s", scope, limit, unit))
+	out.Cause = command.CauseQuota
+	return out
 }

@@ -79,7 +79,11 @@ func TestSecretQuotas(t *testing.T) {
 	for _, scope := range []struct {
 		name, tenant, writer string
 		limit                secretUsage
-	}{{"writer", "ten-a", writer, secretsPerWriter}, {"tenant", "ten-a", "", secretsPerTenant}, {"cluster", "", "", secretsPerCluster}} {
+	}{
+		{"writer", "ten-a", writer, secretUsage{25_000, 50_000, 32 << 20}},
+		{"tenant", "ten-a", "", secretUsage{50_000, 100_000, 64 << 20}},
+		{"cluster", "", "", secretUsage{250_000, 500_000, 512 << 20}},
+	} {
 		for count, room := range map[string]int{
 			tableSecrets: scope.limit.secrets - 1, tableSecretVersions: scope.limit.versions - 1,
 			countSecretBytes: scope.limit.bytes - 13, // two paths and a value

@@ -25,6 +25,7 @@ const (
 	keyBaseURL       = "sign_in.base_url"
 	keyTargets       = "backup.targets"
 	keyAuditKeep     = "audit.keep"
+	keyAuditArchive  = "audit.archive"
 	keyFIPSMode      = "fips.mode"
 	keyValidatedOnly = "fips.validated_only"
 )
@@ -208,16 +209,21 @@ func (p *settingsProposal) warnOfUnknownTenants(view usecase.View) {
 	}
 }
 
-// checkBackupTarget rejects a proposal that removes the target of the scheduled backups.
+// checkBackupTarget rejects a proposal that removes the target of the scheduled backups or of the audit archive.
 func (p *settingsProposal) checkBackupTarget(schedule *directory.BackupSchedule) error {
-	lists := func(v clustersettings.Values) bool {
-		return slices.Contains(clustersettings.EntryNames(v[keyTargets]), schedule.Target)
+	removes := func(target string) bool {
+		return p.affects(keyTargets) && slices.Contains(clustersettings.EntryNames(p.before[keyTargets]), target) &&
+			!slices.Contains(clustersettings.EntryNames(p.next[keyTargets]), target)
 	}
-	if schedule == nil || schedule.EveryMinutes == 0 || !p.affects(keyTargets) || !lists(p.before) || lists(p.next) {
-		return nil
+	if schedule != nil && schedule.EveryMinutes != 0 && removes(schedule.Target) {
+		return fault.BadField(keyTargets, fmt.Sprintf("would remove %q, which receives the scheduled backups; change the "+
+			"schedule first", schedule.Target))
 	}
-	return fault.BadField(keyTargets, fmt.Sprintf("would remove %q, which receives the scheduled backups; change the "+
-		"schedule first", schedule.Target))
+	if archive := p.next.Brief(keyAuditArchive); removes(archive) {
+		return fault.BadField(keyTargets, fmt.Sprintf("would remove %q, which receives the audit archive; change or unset "+
+			"%s too", archive, keyAuditArchive))
+	}
+	return nil
 }
 
 // warnOfAuditDeletion warns unless the proposal is certain to keep audit records at least as long as before.

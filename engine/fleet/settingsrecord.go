@@ -61,6 +61,9 @@ func (f *Fleet) sealSettings(
 	s := &directory.ClusterSettings{
 		Revision: current.CurrentRevision() + 1, Values: next.Public().Encode(), ChangedAt: f.now().UnixMilli(),
 	}
+	if s.Quotas, err = next.Quotas(); err != nil {
+		return nil, err
+	}
 	raw := next.Encode()
 	defer clear(raw)
 	if s.Secrets, err = key.Seal(nil, s.Values, raw); err != nil {

@@ -6,17 +6,12 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-)
-
-// Quotas for key versions. Only administrators and operators may use the last tenth, so that they can always replace a
-// compromised key.
-const (
-	versionsPerTenant  = 2_000_000
-	versionsPerCluster = 10_000_000
+	"cryptoserve/engine/record/directory"
 )
 
 // CheckVersionQuota rejects n new key versions that would exceed a quota. Every write of a user or application passes
-// this check; call it directly only to fail before expensive work.
+// this check; call it directly only to fail before expensive work. Only administrators and operators may use the last
+// tenth, so that they can always replace a compromised key.
 //
 // The state machine cannot enforce this quota, because it must accept the appliance's own rotations, which keep a key
 // below its message limit. Concurrent requests may therefore exceed the quota slightly.
@@ -28,16 +23,20 @@ func (b *Base) CheckVersionQuota(s *rbac.Subject, n int) error {
 	if !view.Cluster().Since5() {
 		return nil
 	}
-	for _, scope := range []struct {
-		name, tenant string
-		limit        int
-	}{{"tenant", s.Tenant, versionsPerTenant}, {"cluster", "", versionsPerCluster}} {
+	settings := view.ClusterSettings()
+	for _, in := range []struct {
+		scope  directory.QuotaScope
+		tenant string
+	}{{directory.PerTenant, s.Tenant}, {directory.PerCluster, ""}} {
+		q := directory.Quota{Resource: directory.QuotaKeyVersions, Scope: in.scope}
+		limit := settings.Quota(q.Resource, q.Scope)
 		if !s.Privileged {
-			scope.limit -= scope.limit / 10
+			limit -= limit / 10
 		}
-		if view.VersionCount(scope.tenant)+n > scope.limit {
+		if view.VersionCount(in.tenant)+n > limit {
 			return fault.Wrap(fault.Conflict, "engine.version", fmt.Sprintf("the %s has reached its quota of %d key versions; "+
-				"destroy unused keys and delete their contexts", scope.name, scope.limit), command.CauseQuota)
+				"destroy unused keys and delete their contexts, or ask an operator to raise the cluster setting %s",
+				q.Scope, limit, q.Setting()), command.CauseQuota)
 		}
 	}
 	return nil

@@ -1,6 +1,6 @@
 // Package clustersettings defines the settings that a cluster replicates: their keys, their secrets, and how nodes
 // compare them. Keys and values are those of the configuration file, without anything that names a file. Package
-// appliance/config interprets and validates the values.
+// appliance/config interprets and validates the values, except for the record quotas.
 package clustersettings
 
 import (
@@ -22,7 +22,7 @@ type Key struct {
 	access access
 }
 
-// Keys lists the replicated settings.
+// Keys lists the replicated settings that are part of a node's configuration.
 var Keys = []Key{
 	{Name: "service_name", access: admitsNobody, Summary: "DNS name at which clients reach the active site"},
 	{Name: "proxies", access: admitsItems, Summary: "Reverse proxies whose X-Forwarded-For header is trusted"},
@@ -50,13 +50,16 @@ var Keys = []Key{
 	{Name: "fips.validated_only", access: admitsNobody, Summary: "Use only validated services", Boolean: true, Restart: true},
 }
 
+// allKeys also has the quotas.
+var allKeys = slices.Concat(Keys, quotaKeys())
+
 // Lookup returns the declaration of a key.
 func Lookup(name string) (Key, bool) {
-	i := slices.IndexFunc(Keys, func(k Key) bool { return k.Name == name })
+	i := slices.IndexFunc(allKeys, func(k Key) bool { return k.Name == name })
 	if i < 0 {
 		return Key{}, false
 	}
-	return Keys[i], true
+	return allKeys[i], true
 }
 
 // Section returns the top-level key of a setting, such as audit for audit.sinks[0].name.

@@ -16,7 +16,7 @@ import (
 // and one step of a restore must hold two such records.
 const MaxBytes = 32 << 10
 
-// Values maps the names in Keys to values as encoding/json represents them. No method changes its receiver.
+// Values maps the names of settings to values as encoding/json represents them. No method changes its receiver.
 type Values map[string]any
 
 // Parse converts a document to Values. The document may nest its keys as the configuration file does, or use dotted
@@ -31,6 +31,9 @@ func Parse(document map[string]any) (Values, error) {
 		return nil, fault.BadField("settings", "must contain only text, numbers, booleans, lists and mappings")
 	}
 	if values, err = Decode(raw); err != nil {
+		return nil, err
+	}
+	if _, err := values.Quotas(); err != nil {
 		return nil, err
 	}
 	return values, values.checkFields()
@@ -74,6 +77,9 @@ func (k Key) normalize(value any) any {
 }
 
 func unknownKey(key string) error {
+	if IsQuota(key) {
+		return fault.BadField(key, "is not a quota; 'cryptoserve cluster settings show' lists them")
+	}
 	var related []string
 	for _, k := range Keys {
 		if Section(k.Name) == Section(key) {
@@ -208,7 +214,7 @@ func (v Values) Change(set Values, unset []string) (Values, error) {
 // Changed returns the sorted keys whose values differ between v and next. If both contain their secrets, a changed
 // secret counts.
 func (v Values) Changed(next Values) (keys []string) {
-	for _, k := range Keys {
+	for _, k := range allKeys {
 		if !equal(v[k.Name], next[k.Name]) {
 			keys = append(keys, k.Name)
 		}

@@ -4,7 +4,7 @@ package command
 //
 // The first text of each pair must stay byte for byte as released, because command outcomes are stored in the
 // replicated state and hashed into its digest. The second text can be reworded freely. The values that match the %d and
-// %s verbs of the first text replace the %s verbs of the second, in order.
+// %s verbs of the first text replace the %s verbs of the second, in order or by index.
 var rejectionMessages = []struct{ frozen, message string }{
 	{
 		"%d records need this master key still: 'cryptoserve cluster master-key' says which",
@@ -170,7 +170,8 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{"the cluster exists already", "the cluster is already initialized"},
 	{
 		"the cluster has %d %s, as many as it can have: delete those that nobody needs",
-		"the cluster has reached its limit of %s %s; delete unused ones",
+		"the cluster has reached its limit of %s %s; delete unused ones, or ask an operator to raise the cluster setting " +
+			"quotas.%[2]s_per_cluster",
 	},
 	{
 		"the cluster has a node with this address",
@@ -324,7 +325,8 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{"the sign-in exists already", "a device login with this code already exists; start the login again"},
 	{
 		"the tenant has %d %s, as many as it can have: delete those that nobody needs",
-		"the tenant has reached its limit of %s %s; delete unused ones",
+		"the tenant has reached its limit of %s %s; delete unused ones, or ask an operator to raise the cluster setting " +
+			"quotas.%[2]s_per_tenant",
 	},
 	{
 		"the tenant has %d holds, as many as it can have: release those that nobody needs",
@@ -384,7 +386,8 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{
 		"the user has made %d %s, as many as a developer can have: delete those that nobody needs, or ask an " +
 			"administrator to make more",
-		"the user has reached the developer limit of %s %s; delete unused ones or ask an administrator to create more",
+		"the user has reached the developer limit of %s %s; delete unused ones, ask an administrator to create more, " +
+			"or ask an operator to raise the cluster setting quotas.%[2]s_per_developer",
 	},
 	{
 		"the user signs in at an identity provider, or the password is empty",
@@ -824,7 +827,8 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{
 		"the %s has reached its secret quota of %d %s",
 		"the %s has reached its secret quota of %s %s; destroy unused versions, which count until they are erased, " +
-			"or delete an unused store, which frees its paths",
+			"delete an unused store, which frees its paths, or ask an operator to raise the cluster setting " +
+			"quotas.secret_%[3]s_per_%[1]s",
 	},
 	{"the secret store is of another kind", "a store holds either secrets or KMIP objects; use a store of the other kind"},
 	{"the KMIP object does not exist", "KMIP object not found"},
@@ -838,7 +842,8 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{"a KMIP object with this name already exists", "another KMIP object in the store has this name; choose another name"},
 	{
 		"the %s has reached its KMIP quota of %d %s",
-		"the %s has reached its KMIP quota of %s %s; destroy unused objects, which count until they are erased",
+		"the %s has reached its KMIP quota of %s %s; destroy unused objects, which count until they are erased, " +
+			"or ask an operator to raise the cluster setting quotas.kmip_%[3]s_per_%[1]s",
 	},
 	{"the binding does not exist", "binding not found; see 'cryptoserve app bindings'"},
 	{"the binding is not valid", "the binding needs a new ID, a subject and at most 16 claims"},

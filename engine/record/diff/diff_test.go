@@ -52,8 +52,8 @@ var fields = []struct {
 	{keys.Deletion{}, "", "Label"},
 	{directory.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
 		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom"},
-	{directory.ClusterSettings{}, "Secrets", "ChangedAt Parts"},
-	{directory.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt"},
+	{directory.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas"},
+	{directory.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts"},
 	{directory.Member{}, "", "ID JoinedAt RemovedAt Demoted"},
 	{directory.JoinInvitation{}, "Hash", "ID CreatedBy CreatedAt"},
 	{directory.Join{}, "Hash Check Transfer", "ID Invitation Name API JoinKey OAEP CommandVersion Program CreatedAt " +

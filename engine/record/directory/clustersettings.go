@@ -19,6 +19,8 @@ type ClusterSettings struct {
 	// Parts lists the keys and list entries that have ever changed. In a command or a request, it lists those that the
 	// revision changes, without stamps.
 	Parts []SettingsPart `cbor:"8,keyasint,omitempty"`
+	// Quotas repeats the quotas in Values, so that the state machine need not parse JSON.
+	Quotas []QuotaLimit `cbor:"9,keyasint,omitempty" since:"5"`
 }
 
 // SettingsPart records the latest change of a key or list entry, including its removal.

@@ -5,7 +5,7 @@ import "cryptoserve/engine/record/stamp"
 // Limits on opaque tokens.
 const (
 	IssuedTokensMax = 100  // tokens and secret IDs that users have issued, per application
-	LoginTokensMax  = 1000 // tokens from logins, per application
+	LoginTokensMax  = 1000 // tokens from logins, per application, before protocol version 5; see QuotaLoginTokens
 	TokenNameMax    = 128  // characters
 )
 

@@ -1,0 +1,150 @@
+package state
+
+import (
+	"math"
+	"slices"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+// Indexes of opaque tokens.
+const (
+	indexTokenExpiry   = "expiry"   // by tenant and expiry
+	indexTokenOrigin   = "origin"   // by application, origin and expiry
+	indexTokenEviction = "eviction" // login tokens by application, client network and evictionRank
+)
+
+// The origins of a token in indexTokenOrigin.
+const (
+	originLogin  = "login"
+	originIssued = "issued"
+)
+
+// These take the place of a table name in the record counts of login tokens.
+const (
+	countLoginTokens   = "logintokens"   // by tenant and application
+	countLoginNetworks = "loginnetworks" // by application and client network
+)
+
+// Logins may fill only a part of the tenant's and the cluster's token quotas, so that users can still issue tokens and
+// every application can obtain its first one. An application with manyLoginTokens gets a smaller part than the others.
+const (
+	loginPercentV4    = 80
+	manyLoginsPercent = 90
+	fewLoginsPercent  = 95
+	manyLoginTokens   = 100
+)
+
+// expiredTokensPerCommand limits the expired tokens of each origin that a new token deletes, from protocol version 5.
+const expiredTokensPerCommand = 8
+
+func tokenOriginKey(t *directory.OpaqueToken) []string {
+	if t.Kind.FromLogin() {
+		return []string{t.Application, originLogin, signedKey(t.ExpiresAt)}
+	}
+	return []string{t.Application, originIssued, signedKey(t.ExpiresAt)}
+}
+
+func tokenEvictionKey(t *directory.OpaqueToken) []string {
+	if !t.Kind.FromLogin() {
+		return []string{""}
+	}
+	return []string{t.Application, t.Name, signedKey(evictionRank(t))}
+}
+
+// evictionRank orders tokens by age, starting with those that were never renewed.
+func evictionRank(t *directory.OpaqueToken) int64 {
+	if t.RenewedAt != 0 {
+		return directory.NoExpiry + t.RenewedAt
+	}
+	return t.CreatedAt
+}
+
+func countToken(txn *memdb.Txn, table string, record any, by int) {
+	t := record.(*directory.OpaqueToken)
+	if addToCounts(txn, table, t.Tenant, "", by); t.Kind.FromLogin() {
+		batch := openCountBatch(txn)
+		batch.add(txn, countLoginTokens, t.Tenant, t.Application, by)
+		batch.add(txn, countLoginNetworks, t.Application, t.Name, by)
+	}
+}
+
+func loginTokenLimit(txn *memdb.Txn) int {
+	if !since5(txn) {
+		return directory.LoginTokensMax
+	}
+	return clusterSettingsOf(txn).Quota(directory.QuotaLoginTokens, directory.PerApplication)
+}
+
+// expiredTokens returns up to limit tokens that have expired at the given time, from an index that ends in the expiry.
+func expiredTokens(txn *memdb.Txn, at int64, limit int, index string, within ...any) (list []*directory.OpaqueToken) {
+	for t := range scan[directory.OpaqueToken](txn, tableTokens, index, directory.Span{}, within...) {
+		if t.ExpiresAt > at || len(list) == limit {
+			break
+		}
+		list = append(list, t)
+	}
+	return list
+}
+
+// roomForToken returns the tokens to delete for a new one, or a rejection if a quota leaves no room.
+func roomForToken(txn *memdb.Txn, t *directory.OpaqueToken) ([]*directory.OpaqueToken, command.Outcome) {
+	v5, limit, percent := since5(txn), math.MaxInt, 100
+	if v5 {
+		limit = expiredTokensPerCommand
+	}
+	expiredLogins := expiredTokens(txn, t.CreatedAt, limit, indexTokenOrigin, t.Application, originLogin)
+	obsolete := slices.Concat(expiredLogins, expiredTokens(txn, t.CreatedAt, limit, indexTokenOrigin, t.Application, originIssued))
+	logins := countRecords(txn, countLoginTokens, t.Tenant, t.Application) - len(expiredLogins)
+	full := logins >= loginTokenLimit(txn)
+	switch {
+	case !t.Kind.FromLogin():
+		issued := all[directory.OpaqueToken](txn, tableTokens, indexTokenOrigin+"_prefix", t.Application, originIssued)
+		issued = slices.DeleteFunc(issued, func(old *directory.OpaqueToken) bool { return old.ExpiresAt <= t.CreatedAt })
+		if len(issued) >= directory.IssuedTokensMax {
+			return nil, rejection(fault.Conflict, "the application has too many opaque tokens")
+		}
+	case logins == 0:
+	case !v5:
+		if full || len(obsolete) == 0 && checkQuotaShare(txn, tableTokens, t.Tenant, "", loginPercentV4).Refused != 0 {
+			obsolete = append(obsolete, tokenToEvictV4(txn, t))
+		}
+	case full && len(expiredLogins) == 0:
+		obsolete = append(obsolete, tokenToEvict(txn, t.Application))
+	case logins >= manyLoginTokens:
+		percent = manyLoginsPercent
+	default:
+		percent = fewLoginsPercent
+	}
+	if len(obsolete) > 0 {
+		return obsolete, accepted
+	}
+	out := checkQuotaShare(txn, tableTokens, t.Tenant, "", percent)
+	if out.Refused != 0 && v5 {
+		if obsolete = expiredTokens(txn, t.CreatedAt, limit, indexTokenExpiry, t.Tenant); len(obsolete) > 0 {
+			return obsolete, accepted
+		}
+	}
+	return nil, out
+}
+
+// tokenToEvict chooses a token of the client network that holds the most, so that a client that logs in repeatedly
+// displaces its own tokens. The application must have a login token.
+func tokenToEvict(txn *memdb.Txn, application string) *directory.OpaqueToken {
+	network := first[recordCount](txn, tableRecordCounts, indexLargest+"_prefix", countLoginNetworks, application).creator
+	return first[directory.OpaqueToken](txn, tableTokens, indexTokenEviction+"_prefix", application, network)
+}
+
+// tokenToEvictV4 is tokenToEvict for protocol version 4, which breaks ties by token ID.
+func tokenToEvictV4(txn *memdb.Txn, next *directory.OpaqueToken) *directory.OpaqueToken {
+	var candidates []pendingRecord[directory.OpaqueToken]
+	for _, t := range all[directory.OpaqueToken](txn, tableTokens, indexOwner+"_prefix", next.Tenant, next.Application) {
+		if t.Kind.FromLogin() && t.ExpiresAt > next.CreatedAt {
+			candidates = append(candidates, pendingRecord[directory.OpaqueToken]{t, t.Name, evictionRank(t)})
+		}
+	}
+	return pickEviction(candidates, candidates[0].creator, len(candidates), len(candidates))
+}
