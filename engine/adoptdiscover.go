@@ -93,10 +93,7 @@ func (e *Engine) DiscoverKeys(ctx context.Context, c *usecase.Call, tenant, stor
 		}
 		adopted := map[string][]string{} // key names by public key
 		visible := e.base.NameFilter(c)(t.ID)
-		for _, v := range e.store.View().Tenant(t.ID).Versions() {
-			if !v.Adopted() {
-				continue
-			}
+		for _, v := range e.store.View().Tenant(t.ID).AdoptedVersions() {
 			k, spki, err := e.locateAdopted(t.Name, v)
 			name := directory.Withheld
 			if visible {

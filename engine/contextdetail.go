@@ -62,12 +62,7 @@ func (e *Engine) contextDetail(s *rbac.Subject, info ContextInfo) ContextDetail 
 		Warnings: ContextAdvice(info.Record),
 	}
 	if s.Kind != rbac.KindApplication {
-		out.Grants = 0
-		for app := range tenant.ApplicationsIn(directory.Span{}) {
-			if _, granted := app.EffectiveGrant(info.Record.Name); granted {
-				out.Grants++
-			}
-		}
+		out.Grants = len(tenant.ContextGrantees(info.Record.Name))
 	}
 	return out
 }

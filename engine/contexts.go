@@ -41,19 +41,20 @@ func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Con
 	}
 	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
-	visible := func(*directory.Context) bool { return true }
+	contexts, visible := tenant.ContextsIn(part), func(*directory.Context) bool { return true }
 	if s.Kind == rbac.KindApplication {
 		app, err := usecase.CurrentApplication(view, tenant, s)
 		if err != nil {
 			return nil, err
 		}
+		contexts = tenant.ContextsGrantedTo(app, part)
 		visible = func(c *directory.Context) bool {
 			return rbac.ApplicationMay(s, app, rbac.ReadKey, c.Name)
 		}
 	} else if _, err := e.base.AuthorizeUser(c, rbac.ListContexts); err != nil {
 		return nil, err
 	}
-	return usecase.MapList(usecase.ListOf(tenant.ContextsIn(part), func(c *directory.Context) string {
+	return usecase.MapList(usecase.ListOf(contexts, func(c *directory.Context) string {
 		if !visible(c) {
 			return ""
 		}

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
@@ -58,11 +60,12 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 	list := []LegacyInfo{}
 	for _, m := range tenant.LegacyMasters() {
 		info := LegacyInfo{Master: m}
-		for _, one := range tenant.Contexts() {
-			if found := count[legacyContextKey{m.Number, one.Name}]; found != nil {
+		for at, found := range count {
+			if at.master == m.Number && tenant.Context(at.context) != nil {
 				info.Contexts = append(info.Contexts, *found)
 			}
 		}
+		slices.SortFunc(info.Contexts, func(a, b LegacyContext) int { return cmp.Compare(a.Name, b.Name) })
 		list = append(list, info)
 	}
 	return list

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
 )
 
 // budgetBlock is the number of messages that a node reserves at a time. A key version used with random nonces may
@@ -23,7 +24,6 @@ const rotateByCountTimeout = 10 * time.Second
 // messageBudget tracks how many more messages this node may encrypt with one key version before it must reserve another
 // block.
 type messageBudget struct {
-	version   *keys.Version
 	remaining atomic.Int64
 	refill    sync.Mutex // held while reserving the next block
 }
@@ -33,26 +33,31 @@ type messageBudget struct {
 // about one entry per context or named key.
 type messageBudgets struct{ byKey sync.Map } // key version ID -> *messageBudget
 
-func (m *messageBudgets) forVersion(v *keys.Version) *messageBudget {
-	if found, ok := m.byKey.Load(v.ID); ok {
+// budgetOf returns this node's budget for a key version.
+func (e *Engine) budgetOf(v *keys.Version) *messageBudget {
+	if found, ok := e.budgets.byKey.Load(v.ID); ok {
 		return found.(*messageBudget)
 	}
-	found, raced := m.byKey.LoadOrStore(v.ID, &messageBudget{version: v})
-	if !raced {
-		m.dropBefore(v)
+	found, raced := e.budgets.byKey.LoadOrStore(v.ID, &messageBudget{})
+	if !raced && v.Number > 1 {
+		e.budgets.dropBefore(e.store.View().Tenant(v.Tenant), v)
 	}
 	return found.(*messageBudget)
 }
 
-// dropBefore discards the message budgets of versions older than v that belong to the same context key or named key.
-func (m *messageBudgets) dropBefore(v *keys.Version) {
-	m.byKey.Range(func(id, found any) bool {
-		if old := found.(*messageBudget).version; old.Tenant == v.Tenant && old.Context == v.Context &&
-			old.Object == v.Object && old.Number < v.Number {
-			m.byKey.Delete(id)
+// budgetLookback is the number of versions that dropBefore checks. If a key rotates more often between two uses on this
+// node, one unused budget remains, which is far smaller than the records of those versions.
+const budgetLookback = 16
+
+// dropBefore discards the message budgets of the versions that precede v in its context key or named key.
+func (m *messageBudgets) dropBefore(tenant usecase.TenantView, v *keys.Version) {
+	left := budgetLookback
+	for old := range tenant.VersionsBelow(v.Context, v.Object, v.Number) {
+		m.byKey.Delete(old.ID)
+		if left--; left == 0 {
+			return
 		}
-		return true
-	})
+	}
 }
 
 // errSuperseded tells the caller to restart the operation with the currently active key version.
@@ -66,7 +71,7 @@ var errMessageLimit = fault.New(fault.KeyState, "engine.usage",
 // Once all nodes together have reserved keys.RotateAt messages, it rotates the key. It returns errSuperseded if the
 // version is no longer active.
 func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
-	m := e.budgets.forVersion(v)
+	m := e.budgetOf(v)
 	if m.remaining.Add(-1) >= 0 {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -135,13 +136,19 @@ func (p usageCursor) sameKey(q usageCursor) bool {
 // contexts.
 func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
 	return func(yield func(usageCursor) bool) {
-		for c := range tenant.ContextsIn(usecase.Range{Prefix: name}) {
-			if (name == "" || c.Name == name) && !yield(usageCursor{context: c.Name}) {
+		contexts, objects := tenant.ContextsIn(usecase.Range{}), tenant.ObjectsIn(usecase.Range{})
+		if c := tenant.Context(name); c != nil {
+			contexts, objects = slices.Values([]*directory.Context{c}), slices.Values(tenant.ObjectsInContext(name))
+		} else if name != "" {
+			return
+		}
+		for c := range contexts {
+			if !yield(usageCursor{context: c.Name}) {
 				return
 			}
 		}
-		for o := range tenant.ObjectsIn(usecase.Range{}) {
-			if (name == "" || o.Context == name) && !yield(usageCursor{context: o.Context, object: o.Name}) {
+		for o := range objects {
+			if !yield(usageCursor{context: o.Context, object: o.Name}) {
 				return
 			}
 		}

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -112,8 +111,7 @@ func (e *Engine) mayCreateResident(tenantID string) error {
 			"protocol version 4; upgrade every node and run 'cryptoserve cluster finalise 4'")
 	}
 	tenant := view.Tenant(tenantID)
-	own := slices.DeleteFunc(view.HSMProtectedVersions(), func(v *keys.Version) bool { return v.Tenant != tenantID })
-	if limit := tenant.Record().EffectiveSettings().MaxResidentKeys(); keys.CountResident(own) >= int(limit) {
+	if limit := tenant.Record().EffectiveSettings().MaxResidentKeys(); tenant.ResidentCount() >= int(limit) {
 		return fault.New(fault.Conflict, opHSMKey, fmt.Sprintf("the tenant has reached its limit of %d resident key "+
 			"versions; raise resident_key_limit in the tenant's settings, or destroy unused versions, which count "+
 			"until their waiting period has passed", limit))

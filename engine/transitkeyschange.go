@@ -248,14 +248,9 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 // sharesContext reports whether the context of a transit key also holds a native named key that is not destroyed.
 // Deleting the transit key would block the rotation of that key, and its use through the Vault-compatible API.
 func sharesContext(tenant usecase.TenantView, k TransitKey) bool {
-	for _, o := range tenant.Objects() {
-		if o.Context != k.Context.Name || o.Name == k.objectName() {
-			continue
-		}
-		for v := range tenant.VersionsBelow(o.Context, o.Name, 0) {
-			if v.State != keys.Destroyed {
-				return true
-			}
+	for v := range tenant.VersionsInContext(k.Context.Name) {
+		if v.Object != "" && v.Object != k.objectName() && v.State != keys.Destroyed {
+			return true
 		}
 	}
 	return false

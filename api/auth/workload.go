@@ -211,7 +211,7 @@ func (w *workloadVerifier) match(
 	if reason != "" {
 		return nil, workloadError(reason)
 	}
-	subject, bindings := t.claims.Subject, view.Tenant(issuer.Tenant).IssuerBindings(issuer.ID)
+	subject, bindings := t.claims.Subject, view.Tenant(issuer.Tenant).BindingCandidates(issuer.ID, t.claims.Subject)
 	if !slices.ContainsFunc(bindings, t.matches) { // the subject of a binding is a name, whatever it looks like
 		subject = redact.Text(subject)
 	}

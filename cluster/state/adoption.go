@@ -18,8 +18,8 @@ func checkAdoption(txn *memdb.Txn, o *keys.Object, v *keys.Version) command.Outc
 	if _, ok := keys.ParseAdopted(v.Wrapped); !ok || !o.Adopted {
 		return rejection(fault.Conflict, "a key cannot have both adopted and other versions")
 	}
-	for r := range allRecords(txn, tableVersions) {
-		if v.AdoptionConflict(r.(*keys.Version)) != keys.NoConflict {
+	for _, other := range all[keys.Version](txn, tableVersions, indexHSMOnly, "adopted") {
+		if v.AdoptionConflict(other) != keys.NoConflict {
 			return rejection(fault.Conflict, "the key pair is already adopted: for another purpose, as a "+
 				"compromised version, or as this key's active version")
 		}
@@ -28,16 +28,13 @@ func checkAdoption(txn *memdb.Txn, o *keys.Object, v *keys.Version) command.Outc
 }
 
 // HSMOnlyVersions returns the resident and adopted versions of all tenants, sorted by tenant name, key name and number.
-// It reads every key version.
 func (v *View) HSMOnlyVersions() (list []keys.TenantVersion) {
-	for r := range allRecords(v.txn, tableVersions) {
-		if k := r.(*keys.Version); k.HSMOnly() {
-			name := k.Tenant
-			if t := v.Tenant(k.Tenant).Record(); t != nil {
-				name = t.Name
-			}
-			list = append(list, keys.TenantVersion{TenantName: name, Version: k})
+	for _, k := range all[keys.Version](v.txn, tableVersions, indexHSMOnly) {
+		name := k.Tenant
+		if t := v.Tenant(k.Tenant).Record(); t != nil {
+			name = t.Name
 		}
+		list = append(list, keys.TenantVersion{TenantName: name, Version: k})
 	}
 	slices.SortFunc(list, func(a, b keys.TenantVersion) int {
 		return cmp.Or(cmp.Compare(a.TenantName, b.TenantName), cmp.Compare(a.Version.Object, b.Version.Object),

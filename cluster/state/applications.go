@@ -215,7 +215,7 @@ func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Applicati
 // than one tenant, it also sets a.Proved, because the engine then verifies possession of the certificate's private key
 // before it proposes the command, unless it marks the command as unproved.
 func reclaimCertificate(txn *memdb.Txn, a *directory.Application, unproved bool) {
-	a.Proved = !unproved && len(a.Certificate) > 0 && since3(txn) && len(all[directory.Tenant](txn, tableTenants, indexID)) > 1
+	a.Proved = !unproved && len(a.Certificate) > 0 && since3(txn) && countKeys(txn, tableTenants, indexID, "") > 1
 	if len(a.Certificate) == 0 {
 		return
 	}

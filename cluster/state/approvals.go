@@ -160,8 +160,8 @@ func requiredApprovals(txn *memdb.Txn, a *directory.Approval) int {
 // no other decisions, because a rejection closes it.
 func withdrawApprovals(txn *memdb.Txn, u *directory.User) {
 	byUser := func(d directory.Decision) bool { return d.User == u.ID }
-	for _, a := range all[directory.Approval](txn, tableApprovals, indexID+"_prefix", u.Tenant) {
-		if a.State != directory.ApprovalPending || !slices.ContainsFunc(a.Decisions, byUser) {
+	for _, a := range all[directory.Approval](txn, tableApprovals, indexPending, u.Tenant) {
+		if !slices.ContainsFunc(a.Decisions, byUser) {
 			continue
 		}
 		replace(txn, tableApprovals, a, func(n *directory.Approval) { n.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), byUser) })

@@ -39,7 +39,7 @@ func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 		return rejection(fault.Conflict, "a policy with this name exists already")
 	case !c.Create && before == nil:
 		return rejection(fault.NotFound, "the policy does not exist")
-	case c.Create && len(all[directory.Policy](txn, tablePolicies, indexID+"_prefix", p.Tenant)) >= maxPolicies:
+	case c.Create && countKeys(txn, tablePolicies, indexID, "", p.Tenant) >= maxPolicies:
 		return rejection(fault.Conflict, "the tenant has as many policies as it can have")
 	}
 	if before != nil {
@@ -113,10 +113,7 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 	if !allDestroyed(versions) {
 		return rejection(fault.Conflict, "the context is not empty: a version of its key, or of a key in it, is not destroyed")
 	}
-	if slices.ContainsFunc(all[directory.Application](txn, tableApplications, indexTenant, c.Tenant), func(a *directory.Application) bool {
-		_, granted := a.Grant(c.Name)
-		return granted
-	}) {
+	if first[directory.Application](txn, tableApplications, indexGrant, c.Tenant, grantedContext, c.Name) != nil {
 		return rejection(fault.Conflict, "the context is granted to an application")
 	}
 	for _, kind := range legacyCounts(txn, c.Tenant) {
@@ -136,7 +133,9 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 // named keys.
 func dropContext(txn *memdb.Txn, c *directory.Context, versions []*keys.Version) {
 	dropVersions(txn, versions)
-	dropWhere(txn, tableObjects, func(o *keys.Object) bool { return o.Context == c.Name }, indexID+"_prefix", c.Tenant)
+	for _, o := range (&View{txn: txn}).Tenant(c.Tenant).ObjectsInContext(c.Name) {
+		drop(txn, tableObjects, o)
+	}
 	drop(txn, tableContexts, c)
 }
 

@@ -58,7 +58,7 @@ func eraseOrchard(t *testing.T, db *memdb.MemDB) {
 		}
 		replace(txn, tableApplications, tenantA(db).Application(statetest.AppID("ten-a")), func(n *directory.Application) { n.Grants = nil })
 		dropLegacy(txn, "ten-a", 1)
-		eraseLegacyMaster(txn, tenantA(db).LegacyMaster(1), tenantA(db).Contexts(), "ten-a")
+		eraseLegacyMaster(txn, tenantA(db).LegacyMaster(1), "ten-a")
 	})
 	mustApply(t, db, command.DeleteContext{Tenant: "ten-a", Name: statetest.Orchard})
 }

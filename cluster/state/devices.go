@@ -2,7 +2,6 @@ package state
 
 import (
 	"net/netip"
-	"slices"
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
@@ -19,12 +18,18 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 		first[directory.Device](txn, tableDevices, indexCode, d.UserCode) != nil:
 		return rejection(fault.Conflict, "the sign-in exists already")
 	}
-	waiting := all[directory.Device](txn, tableDevices, indexID)
-	ended := slices.DeleteFunc(slices.Clone(waiting), func(o *directory.Device) bool { return o.ExpiresAt >= d.CreatedAt })
-	switch full := len(waiting)-len(ended) >= maxDevices; {
+	var ended []*directory.Device
+	for old := range scan[directory.Device](txn, tableDevices, indexTime, directory.Span{}) {
+		if old.ExpiresAt >= d.CreatedAt {
+			break
+		}
+		ended = append(ended, old)
+	}
+	switch full := countKeys(txn, tableDevices, indexID, "")-len(ended) >= maxDevices; {
 	case full && !since3(txn):
 		return rejection(fault.RateLimited, "too many sign-ins wait: try again later")
 	case full:
+		waiting := all[directory.Device](txn, tableDevices, indexID)
 		if evicted := pickEviction(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0); evicted != nil {
 			ended = append(ended, evicted)
 		}
@@ -105,8 +110,4 @@ func redeemDevice(txn *memdb.Txn, c command.RedeemDevice) command.Outcome {
 	}
 	drop(txn, tableDevices, d)
 	return accepted
-}
-
-func dropDevices(txn *memdb.Txn, which func(*directory.Device) bool) {
-	dropWhere(txn, tableDevices, which, indexID)
 }

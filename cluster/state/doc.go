@@ -24,7 +24,7 @@
 //   - rules.go maps commands to rules and to their effects on permissions, which caches and leases depend on.
 //   - legacykeys.go manages imported keys, most of which are on disk. diskkeys.go looks them up, loader.go indexes
 //     them while reading a snapshot, offload.go evicts them from memory, and spill.go does the same for backups.
-//   - view.go, tenantview.go and tenantlists.go provide read access.
+//   - view.go, tenantview.go and tenantlists.go provide read access, and *lookups.go the lookups that avoid a scan.
 //   - backup.go writes and reads backups, and consistency.go checks them.
 //   - history.go stamps writes. restore.go restores a backup in place and lists the files involved. fork.go starts a new
 //     history after a site restore, a promotion or a forced new cluster. See "Recovery" in cluster/DESIGN.md.

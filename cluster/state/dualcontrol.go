@@ -9,8 +9,8 @@ import (
 
 // operators returns the active operators of all enabled tenants.
 func operators(txn *memdb.Txn) []*directory.User {
-	return slices.DeleteFunc(all[directory.User](txn, tableUsers, indexID), func(u *directory.User) bool {
-		return !u.Has(directory.Operator) || !maySignIn(txn, u)
+	return slices.DeleteFunc(all[directory.User](txn, tableUsers, indexOperator), func(u *directory.User) bool {
+		return !maySignIn(txn, u)
 	})
 }
 

@@ -79,15 +79,7 @@ func mayWrite(app *directory.Application, t directory.Target) bool {
 // belowKeyQuota reports whether one of the application's prefix grants lets it create another context with this name.
 func belowKeyQuota(txn *memdb.Txn, app *directory.Application, name string) bool {
 	return slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool {
-		if !g.Manage || !g.Covers(name) {
-			return false
-		}
-		var created uint32
-		for c := range scan[directory.Context](txn, tableContexts, indexID, directory.Span{Prefix: g.Prefix}, app.Tenant) {
-			if c.Transit != nil && c.Transit.CreatedBy == app.ID && g.Covers(c.Name) {
-				created++
-			}
-		}
-		return created < g.MaxKeys
+		return g.Manage && g.Covers(name) &&
+			int64(countKeys(txn, tableContexts, indexOwner, g.Prefix, app.ID, app.Tenant)) < int64(g.MaxKeys)
 	})
 }

@@ -69,7 +69,7 @@ func checkHSMOnlyVersion(txn *memdb.Txn, v *keys.Version) command.Outcome {
 		return rejection(fault.Conflict, "the HSM object of the new key is being deleted")
 	}
 	limit := first[directory.Tenant](txn, tableTenants, indexID, v.Tenant).EffectiveSettings().MaxResidentKeys()
-	if keys.CountResident(all[keys.Version](txn, tableVersions, indexContext+"_prefix", v.Tenant)) >= int(limit) {
+	if (&View{txn: txn}).Tenant(v.Tenant).ResidentCount() >= int(limit) {
 		return rejection(fault.Conflict, "the tenant has reached its limit of resident key versions")
 	}
 	return accepted

@@ -12,7 +12,7 @@ const (
 	indexName    = "name"
 	indexTenant  = "tenant"
 	indexContext = "context"
-	// indexOwner finds sessions by user, tokens by application and applications by creator.
+	// indexOwner finds sessions by user, tokens by application and other records by creator.
 	indexOwner = "owner"
 	// indexCertificate finds an application by client certificate, indexIdentity a user by identity provider subject,
 	// and indexCode an invitation or device login by its code.
@@ -24,11 +24,36 @@ const (
 	indexLabel = "label"
 	// indexIssuer finds a trusted issuer by identifier and audience, and workload bindings by their issuer.
 	indexIssuer = "issuer"
-	// indexDestruction finds the secret versions that are scheduled for destruction, and erased KMIP objects.
+	// indexDestruction finds the key and secret versions that are scheduled for destruction, and erased KMIP objects.
 	indexDestruction = "destruction"
 	// indexLocks orders KMIP objects by the expiry of their next lock.
 	indexLocks = "locks"
+	// indexTime orders users by creation and device logins by expiry.
+	indexTime = "time"
+	// indexGrant finds applications by the targets of their grants, and indexSubject workload bindings by subject.
+	indexGrant   = "grant"
+	indexSubject = "subject"
+
+	// These hold only the records that have a rare property.
+	indexHSMOnly    = "hsmonly"    // resident and adopted key versions
+	indexPrivileged = "privileged" // see TenantView.PrivilegedUsers
+	indexOperator   = "operator"
+	indexLocal      = "local"   // see TenantView.LocalUsers
+	indexKMIP       = "kmip"    // see TenantView.EnrolledClients
+	indexPending    = "pending" // approval requests
+	indexRemoved    = "removed" // secrets
 )
+
+// notIndexed is the key of a record that an optional index omits.
+var notIndexed = []string{""}
+
+// keyIf returns a key for an optional index that has a record only if the condition holds.
+func keyIf(condition bool, part string) []string {
+	if !condition {
+		return notIndexed
+	}
+	return []string{part}
+}
 
 // numberKey formats a number as 10 digits, so that index keys sort numerically.
 func numberKey(number uint32) string { return fmt.Sprintf("%010d", number) }

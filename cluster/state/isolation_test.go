@@ -3,12 +3,14 @@ package state
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
 
@@ -23,6 +25,11 @@ func TestTenantViewIsolates(t *testing.T) {
 	given := argumentsFrom(t, of["ten-a"])
 	of["ten-a"][someObjects{}] = true
 	v := NewView(db, 0)
+	for _, id := range []string{"ten-a", "ten-b"} {
+		for _, u := range v.Tenant(id).Users() {
+			of[id][u.ID] = true
+		}
+	}
 	views := map[string]*TenantView{}
 	for _, id := range []string{"ten-a", "ten-b", "ten-z", "ten", "ten-a\x00", ""} {
 		views[id] = v.Tenant(id)
@@ -34,9 +41,12 @@ func TestTenantViewIsolates(t *testing.T) {
 	for i := range methods.NumMethod() {
 		t.Run(methods.Method(i).Name, func(t *testing.T) {
 			found := map[string]bool{}
+			countsInBoth := slices.Contains([]string{"ApplicationCount", "SecretStoreUsage", "UserCount"}, methods.Method(i).Name)
 			for id, view := range views {
 				eachCall(t, reflect.ValueOf(view).Method(i), given, func(arguments string, record any) {
-					found[id] = true
+					if found[id] = true; countsInBoth && id == "ten-b" {
+						return
+					}
 					if id != "ten-a" && of["ten-a"][record] {
 						t.Errorf("%q finds with (%s) what belongs to ten-a: %+v", id, arguments, record)
 					}
@@ -77,16 +87,25 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 	}
 }
 
-// someObjects stands for a count of KMIP objects other than 0.
+// someObjects stands for a count other than 0.
 type someObjects struct{}
 
-// worldWithObject gives only ten-a a deleted user and two KMIP objects. An object's name is its identifier, so that
-// argumentsFrom finds the name.
+// worldWithObject gives only ten-a a deleted user, a KMIP client, HSM-only key versions and two KMIP objects. An object's
+// name is its identifier, so that argumentsFrom finds the name.
 func worldWithObject(t *testing.T) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
 	mustApply(t, db, createShed, createObject("disk", "disk"), createObject("spare", "spare"))
 	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "user_gone")) })
+	edit(db, func(txn *memdb.Txn) {
+		client := *tenantA(db).Application(statetest.AppID("ten-a"))
+		client.CreatedBy, client.KMIPCertificate = statetest.UserID("ten-a", 1), &directory.KMIPCertificate{}
+		client.SecretGrants = []directory.SecretGrant{{Store: statetest.Shed}}
+		recount(txn, tableApplications, tenantA(db).Application(client.ID), &client)
+		for _, prefix := range []string{"cs/1/adopted/", "cs/1/resident/"} {
+			put(txn, tableVersions, &keys.Version{ID: prefix, Tenant: "ten-a", Wrapped: append([]byte(prefix), make([]byte, 64)...)})
+		}
+	})
 	return db
 }
 
@@ -132,6 +151,9 @@ func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflec
 	}
 	add("")
 	for record := range records {
+		if a, ok := record.(*directory.Application); ok {
+			add(a)
+		}
 		r := reflect.ValueOf(record).Elem()
 		for _, field := range reflect.VisibleFields(r.Type()) {
 			switch f := r.FieldByIndex(field.Index); f.Interface().(type) {
@@ -177,8 +199,8 @@ func eachCall(t testing.TB, method reflect.Value, given map[reflect.Type][]refle
 func recordsIn(t testing.TB, v reflect.Value) []any {
 	t.Helper()
 	switch v.Kind() {
-	case reflect.Pointer:
-		if v.IsNil() {
+	case reflect.Pointer, reflect.String:
+		if v.IsZero() {
 			return nil
 		}
 		return []any{v.Interface()}

@@ -286,13 +286,12 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 		return rejection(fault.KeyState, "uses of imported keys are counted only since version 3 was finalised, which was within the waiting "+
 			"period for destructions: try again when it is over")
 	}
-	contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", c.Tenant)
-	for _, one := range contexts {
+	for _, one := range contextsWithLegacyUsage(txn, c.Tenant, c.Master) {
 		u := first[keys.Usage](txn, tableUsage, indexID, keys.LegacyUse(c.Master, one.Name))
-		if u != nil && schedule && u.LastProcess > c.At+c.Wait {
+		if schedule && u.LastProcess > c.At+c.Wait {
 			continue // a future timestamp from a wrong clock; any real use shows up during the wait
 		}
-		if u != nil && u.LastProcess+c.Wait > c.At {
+		if u.LastProcess+c.Wait > c.At {
 			return rejection(fault.KeyState, "the imported keys opened something within the waiting period for destructions: "+
 				"rewrap what they encrypted first")
 		}
@@ -302,7 +301,7 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 		return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt = c.At + c.Wait })
 	}
 	dropLegacy(txn, c.Tenant, c.Master)
-	eraseLegacyMaster(txn, m, contexts, c.Tenant)
+	eraseLegacyMaster(txn, m, c.Tenant)
 	return accepted
 }
 
@@ -310,8 +309,8 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 // bring the master key back. The record keeps the master key's number, which is never reused, and the key check value
 // that identifies its HSM object. The tenant argument is stored in the record and is empty if the tenant is being
 // deleted.
-func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directory.Context, tenant string) {
-	for _, one := range contexts {
+func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, tenant string) {
+	for _, one := range contextsWithLegacyUsage(txn, m.Tenant, m.Number) {
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))
 	}
 	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.Tenant, n.Wrapped, n.DestroyAt = tenant, nil, 0 })

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
@@ -164,6 +165,7 @@ func declare[R any](k recordKind[R]) {
 			return r, command.Unmarshal(data, r)
 		},
 	}
+	maps.Copy(t.indexes, applicationLookups[t.name])
 	tables, tablesByName[t.name] = append(tables, *t), t
 	slices.SortFunc(tables, func(a, b table) int { return cmp.Compare(a.number, b.number) })
 	traceWrites(t)

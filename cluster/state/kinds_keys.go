@@ -25,6 +25,7 @@ func contextKind() recordKind[directory.Context] {
 	return recordKind[directory.Context]{
 		number: 3, name: tableContexts, recovery: contextRecovery(),
 		id:             func(r *directory.Context) []string { return []string{r.Tenant, r.Name} },
+		indexes:        secondaryIndexes[directory.Context]{indexOwner: {optional: true, unique: true, of: creatorKey}},
 		display:        func(r *directory.Context) (string, string) { return "context", r.Name },
 		owner:          func(r *directory.Context) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
@@ -44,7 +45,9 @@ func versionKind() recordKind[keys.Version] {
 			indexContext: {of: func(r *keys.Version) []string {
 				return []string{r.Tenant, r.Context, r.Object, numberKey(r.Number)}
 			}},
-			indexLabel: {optional: true, of: func(r *keys.Version) []string { return []string{hsmLabel(r)} }},
+			indexLabel:       {optional: true, of: func(r *keys.Version) []string { return []string{hsmLabel(r)} }},
+			indexHSMOnly:     {optional: true, of: hsmOnlyKey},
+			indexDestruction: {optional: true, of: versionDestructionKey},
 		},
 		display: func(r *keys.Version) (string, string) { return "key version", r.ID },
 		owner:   func(r *keys.Version) (string, string) { return r.Tenant, "" },
@@ -55,8 +58,9 @@ func versionKind() recordKind[keys.Version] {
 		material: versionMaterial(),
 		deadline: &deadline[keys.Version]{
 			at:         func(r *keys.Version) *int64 { return &r.DestroyAt },
-			index:      indexID,
-			candidates: (*TenantView).Versions,
+			index:      indexDestruction,
+			order:      func(a, b *keys.Version) int { return cmp.Compare(a.ID, b.ID) },
+			candidates: versionsDueBy,
 		},
 		// The engine enforces the quota (usecase.Base.CheckVersionQuota). maxVersions limits the versions of each key.
 		quota: &quota{count: countVersion},
@@ -67,6 +71,7 @@ func namedKeyKind() recordKind[keys.Object] {
 	return recordKind[keys.Object]{
 		number: 9, name: tableObjects, recovery: namedKeyRecovery(),
 		id:             func(r *keys.Object) []string { return []string{r.Tenant, r.Name} },
+		indexes:        secondaryIndexes[keys.Object]{indexContext: {optional: true, of: objectContextKey}},
 		display:        func(r *keys.Object) (string, string) { return "key", r.Name },
 		owner:          func(r *keys.Object) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},

@@ -6,7 +6,6 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -26,9 +25,8 @@ func legacyMasterKind() recordKind[keys.LegacyMaster] {
 		owner:   func(r *keys.LegacyMaster) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{cascade: func(txn *memdb.Txn, tenant string) {
 			// The records remain without a tenant or key, to reserve their numbers.
-			contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", tenant)
 			for _, r := range all[keys.LegacyMaster](txn, tableMasters, indexTenant, tenant) {
-				eraseLegacyMaster(txn, r, contexts, "")
+				eraseLegacyMaster(txn, r, "")
 			}
 		}},
 		check: func(c *consistencyChecker, r *keys.LegacyMaster) {
@@ -59,7 +57,7 @@ func legacyMasterKind() recordKind[keys.LegacyMaster] {
 		deadline: &deadline[keys.LegacyMaster]{
 			at:         func(r *keys.LegacyMaster) *int64 { return &r.DestroyAt },
 			index:      indexID,
-			candidates: (*TenantView).LegacyMasters,
+			candidates: func(t *TenantView, _ int64) []*keys.LegacyMaster { return t.LegacyMasters() },
 		},
 		none: noQuota,
 	}

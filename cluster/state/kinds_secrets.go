@@ -40,6 +40,7 @@ func secretKind() recordKind[directory.Secret] {
 			indexDestruction: {optional: true, of: tombstoneKey},
 			indexName:        {optional: true, custom: objectNameIndexer{}},
 			indexLocks:       {optional: true, of: lockKey},
+			indexRemoved:     {optional: true, of: removedKey},
 		},
 		display: func(r *directory.Secret) (string, string) {
 			if r.Object != nil {
@@ -54,7 +55,7 @@ func secretKind() recordKind[directory.Secret] {
 		deadline: &deadline[directory.Secret]{
 			at:         func(r *directory.Secret) *int64 { return &r.LocksDueAt },
 			index:      indexLocks,
-			candidates: func(t *TenantView) []*directory.Secret { return listOf(nextLockDue(t.view.txn, t.id)) },
+			candidates: func(t *TenantView, _ int64) []*directory.Secret { return listOf(nextLockDue(t.view.txn, t.id)) },
 		},
 		none: noMaterial, // it is in the secret's versions
 	}
@@ -78,7 +79,7 @@ func secretVersionKind() recordKind[directory.SecretVersion] {
 		},
 		owner:          func(r *directory.SecretVersion) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{index: indexID},
-		quota:          &quota{count: countSecret},
+		quota:          &quota{count: countSecretVersion},
 		check: func(c *consistencyChecker, r *directory.SecretVersion) {
 			if s := secretOf(c.view.txn, r.SecretRef); s == nil || r.Number > s.Versions || r.KMIP != (s.Object != nil) {
 				c.problem("version %d of secret %s is unknown to its secret", r.Number, r.Name())
@@ -88,7 +89,7 @@ func secretVersionKind() recordKind[directory.SecretVersion] {
 		deadline: &deadline[directory.SecretVersion]{
 			at:         func(r *directory.SecretVersion) *int64 { return &r.DestroyAt },
 			index:      indexDestruction,
-			candidates: func(t *TenantView) []*directory.SecretVersion { return listOf(t.NextSecretDestruction()) },
+			candidates: func(t *TenantView, _ int64) []*directory.SecretVersion { return listOf(t.NextSecretDestruction()) },
 		},
 	}
 }

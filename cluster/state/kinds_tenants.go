@@ -32,7 +32,7 @@ func tenantKind() recordKind[directory.Tenant] {
 		deadline: &deadline[directory.Tenant]{
 			at:         func(r *directory.Tenant) *int64 { return &r.DeleteAt },
 			index:      indexID,
-			candidates: func(t *TenantView) []*directory.Tenant { return listOf(t.Record()) },
+			candidates: func(t *TenantView, _ int64) []*directory.Tenant { return listOf(t.Record()) },
 		},
 		none: noCheck | noMaterial,
 	}
@@ -47,6 +47,10 @@ func userKind() recordKind[directory.User] {
 			indexIdentity: {optional: true, unique: true, of: func(r *directory.User) []string {
 				return []string{r.Issuer, r.Tenant, r.Subject}
 			}},
+			indexTime:       {of: func(r *directory.User) []string { return []string{r.Tenant, signedKey(r.CreatedAt)} }},
+			indexPrivileged: {optional: true, of: privilegedKey},
+			indexOperator:   {optional: true, of: func(r *directory.User) []string { return keyIf(r.Has(directory.Operator), r.ID) }},
+			indexLocal:      {optional: true, of: func(r *directory.User) []string { return keyIf(r.Issuer == "", r.Tenant) }},
 		},
 		display: func(r *directory.User) (string, string) { return "user", r.Name },
 		owner:   func(r *directory.User) (string, string) { return r.Tenant, "" },
@@ -104,6 +108,7 @@ func invitationKind() recordKind[directory.Invitation] {
 		recovery: signInRecovery(tableInvitations, func(r *directory.Invitation) *stamp.Set { return &r.Stamps }),
 		id:       func(r *directory.Invitation) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[directory.Invitation]{
+			indexOwner: {optional: true, of: func(r *directory.Invitation) []string { return []string{r.CreatedBy} }},
 			indexCode: {unique: true, of: func(r *directory.Invitation) []string {
 				return []string{string(r.Hash[:])}
 			}},
@@ -124,12 +129,14 @@ func deviceKind() recordKind[directory.Device] {
 		number: 14, name: tableDevices, recovery: recovery[directory.Device]{class: classEphemeral},
 		id: func(r *directory.Device) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[directory.Device]{
-			indexCode: {unique: true, of: func(r *directory.Device) []string { return []string{r.UserCode} }},
+			indexCode:  {unique: true, of: func(r *directory.Device) []string { return []string{r.UserCode} }},
+			indexOwner: {optional: true, of: func(r *directory.Device) []string { return []string{r.User} }},
+			indexTime:  {of: func(r *directory.Device) []string { return []string{signedKey(r.ExpiresAt)} }},
 		},
 		display: func(r *directory.Device) (string, string) { return "device login from", r.Source },
 		owner:   func(r *directory.Device) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{cascade: func(txn *memdb.Txn, tenant string) {
-			dropDevices(txn, func(r *directory.Device) bool { return r.Tenant == tenant })
+			dropWhere(txn, tableDevices, func(r *directory.Device) bool { return r.Tenant == tenant }, indexID)
 		}},
 		check: func(c *consistencyChecker, r *directory.Device) {
 			if r.User != "" {
@@ -158,7 +165,12 @@ func policyKind() recordKind[directory.Policy] {
 func approvalKind() recordKind[directory.Approval] {
 	return recordKind[directory.Approval]{
 		number: 17, name: tableApprovals, recovery: approvalRecovery(),
-		id:             func(r *directory.Approval) []string { return []string{r.Tenant, r.ID} },
+		id: func(r *directory.Approval) []string { return []string{r.Tenant, r.ID} },
+		indexes: secondaryIndexes[directory.Approval]{
+			indexPending: {optional: true, of: func(r *directory.Approval) []string {
+				return keyIf(r.State == directory.ApprovalPending, r.Tenant)
+			}},
+		},
 		display:        func(r *directory.Approval) (string, string) { return "approval request", r.ID },
 		owner:          func(r *directory.Approval) (string, string) { return r.Tenant, r.Requester },
 		tenantDeletion: tenantDeletion{index: indexID},

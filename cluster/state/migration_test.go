@@ -16,7 +16,7 @@ func TestDestroyingAMigratedLegacyMasterDeletesItsObject(t *testing.T) {
 			replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""),
 				func(n *directory.Cluster) { n.Migrated = migrated })
 			put(txn, tableMasters, &master)
-			eraseLegacyMaster(txn, &master, nil, "ten-a")
+			eraseLegacyMaster(txn, &master, "ten-a")
 		})
 		if got := deleting(db, master.Wrapped); got != migrated {
 			t.Errorf("migrated: %v, deletion scheduled: %v", migrated, got)

@@ -77,7 +77,7 @@ func removePasskey(txn *memdb.Txn, c command.RemovePasskey) command.Outcome {
 		return passkeyNotFound
 	}
 	isRemoved := func(id string) bool { return id != "" && (c.Passkey == "" || id == c.Passkey) }
-	dropDevices(txn, func(d *directory.Device) bool { return d.User == u.ID && isRemoved(d.Passkey) })
+	dropWhere(txn, tableDevices, func(d *directory.Device) bool { return isRemoved(d.Passkey) }, indexOwner, u.ID)
 	for _, s := range all[directory.Session](txn, tableSessions, indexOwner, u.ID) {
 		switch {
 		case !isRemoved(s.Passkey):

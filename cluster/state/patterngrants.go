@@ -27,11 +27,9 @@ func checkPatternGrants(txn *memdb.Txn, tenant string, p directory.PatternGrants
 // dropSecretGrants revokes all grants in a secret store, so that they do not apply to a later store with the same name.
 func dropSecretGrants(txn *memdb.Txn, tenant, store string) {
 	inStore := func(g directory.SecretGrant) bool { return g.Store == store }
-	for _, a := range all[directory.Application](txn, tableApplications, indexTenant, tenant) {
-		if slices.ContainsFunc(a.SecretGrants, inStore) {
-			replace(txn, tableApplications, a, func(n *directory.Application) {
-				n.SecretGrants = slices.DeleteFunc(slices.Clone(a.SecretGrants), inStore)
-			})
-		}
+	for _, a := range all[directory.Application](txn, tableApplications, indexGrant, tenant, grantedStore, store) {
+		replace(txn, tableApplications, a, func(n *directory.Application) {
+			n.SecretGrants = slices.DeleteFunc(slices.Clone(a.SecretGrants), inStore)
+		})
 	}
 }

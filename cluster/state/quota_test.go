@@ -88,6 +88,9 @@ func TestRecordCounts(t *testing.T) {
 				want[recordCount{table: countLoginTokens, tenant: tenant, creator: token.Application}]++
 				want[recordCount{table: countLoginNetworks, tenant: token.Application, creator: token.Name}]++
 			}
+			if v, ok := record.(*directory.SecretVersion); ok {
+				want[recordCount{table: countStoreBytes, tenant: tenant, creator: v.Store}] += v.Size
+			}
 			switch table {
 			case tableApplications, tableBindings, tableSecrets, tableSecretVersions:
 			case tableContexts, tableVersions, tableObjects, tableUsers, tableTokens, tableSecretStores, tableIssuers:

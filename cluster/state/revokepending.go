@@ -12,7 +12,7 @@ import (
 // after the given time, in Unix milliseconds. An attacker with the user's credentials could have created them to gain
 // access later. Applications, users and keys that are already in service are left for an administrator to review.
 func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
-	dropWhere(txn, tableInvitations, func(i *directory.Invitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
+	dropWhere(txn, tableInvitations, func(i *directory.Invitation) bool { return i.CreatedAt >= since }, indexOwner, u.ID)
 	dropWhere(txn, tableJoinCodes, func(i *directory.JoinInvitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
 	if r := settingsRequestOf(txn); r != nil && r.Settings.ChangedBy == u.ID && r.Settings.ChangedAt >= since {
 		drop(txn, tableSettingsRequests, r)
@@ -23,11 +23,9 @@ func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 		}
 	}
 	byUser := func(d directory.Decision) bool { return d.User == u.ID && d.At >= since }
-	for _, a := range all[directory.Approval](txn, tableApprovals, indexID) {
+	for _, a := range all[directory.Approval](txn, tableApprovals, indexPending) {
 		next := *a
 		switch {
-		case a.State != directory.ApprovalPending:
-			continue
 		case a.Requester == u.ID && a.CreatedAt >= since:
 			next.State = directory.ApprovalCanceled // DecidedAt stays 0: the command may have no timestamp
 		case slices.ContainsFunc(a.Decisions, byUser):

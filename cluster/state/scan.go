@@ -60,3 +60,12 @@ func scanTenant[R any](txn *memdb.Txn, table, index string, tenant any) iter.Seq
 func indexerOf[R any](name, index string) indexer[R] {
 	return tableNamed(name).indexes[index].Indexer.(indexer[R])
 }
+
+// countKeys returns the number of records that scan would yield for a prefix, without visiting them.
+func countKeys(txn *memdb.Txn, table, index, prefix string, within ...any) int {
+	n, err := txn.Count(table, index, prefix, within...)
+	if err != nil {
+		panic(fmt.Sprintf("cluster: count %s by %s: %v", table, index, err))
+	}
+	return n
+}

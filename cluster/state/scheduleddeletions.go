@@ -1,10 +1,11 @@
 package state
 
 import (
+	"slices"
+
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -37,7 +38,7 @@ func shredLegacy(txn *memdb.Txn, c command.ShredLegacy) command.Outcome {
 		return rejection(fault.Conflict, "the imported master key is not due for destruction")
 	}
 	dropLegacy(txn, c.Tenant, c.Master)
-	eraseLegacyMaster(txn, m, all[directory.Context](txn, tableContexts, indexID+"_prefix", c.Tenant), c.Tenant)
+	eraseLegacyMaster(txn, m, c.Tenant)
 	return accepted
 }
 
@@ -57,9 +58,11 @@ type deadline[R any] struct {
 	at func(*R) *int64
 	// index names an index that has at least the scheduled records of all tenants.
 	index string
+	// order, if not nil, replaces the order of the index when records are postponed. Their stamps depend on it.
+	order func(a, b *R) int
 	// candidates returns the records of a tenant that may be due. If one command destroys all records that are due, it
 	// returns only the earliest.
-	candidates func(*TenantView) []*R
+	candidates func(t *TenantView, by int64) []*R
 }
 
 func (k *recordKind[R]) deadlineOf(record any) *int64 {
@@ -73,7 +76,11 @@ func (k *recordKind[R]) postpone(txn *memdb.Txn, c command.PostponeDeletions) {
 	if k.deadline == nil {
 		return
 	}
-	for _, r := range all[R](txn, k.name, k.deadline.index) {
+	scheduled := all[R](txn, k.name, k.deadline.index)
+	if k.deadline.order != nil {
+		slices.SortFunc(scheduled, k.deadline.order)
+	}
+	for _, r := range scheduled {
 		if k.deadline.isDue(r, c.Until) {
 			replace(txn, k.name, r, func(n *R) { *k.deadline.at(n) += c.By })
 		}
@@ -89,7 +96,7 @@ func (k *recordKind[R]) dueBy(t *TenantView, at int64) (due []any) {
 	if k.deadline == nil {
 		return nil
 	}
-	for _, r := range k.deadline.candidates(t) {
+	for _, r := range k.deadline.candidates(t, at) {
 		if k.deadline.isDue(r, at) {
 			due = append(due, r)
 		}

@@ -34,7 +34,7 @@ func userOf(txn *memdb.Txn, tenant, id string) *directory.User {
 // The variadic argument lists the roles that u would still have after the change.
 func checkLastRoleHolder(txn *memdb.Txn, u *directory.User, left ...directory.Role) command.Outcome {
 	switch {
-	case !slices.Contains(left, directory.Owner) && u.IsLastWithRole(directory.Owner, all[directory.User](txn, tableUsers, indexName+"_prefix", u.Tenant)):
+	case !slices.Contains(left, directory.Owner) && u.IsLastWithRole(directory.Owner, all[directory.User](txn, tableUsers, indexPrivileged, u.Tenant)):
 		return lastOwner
 	case !slices.Contains(left, directory.Operator) && since3(txn) && maySignIn(txn, u) && u.IsLastWithRole(directory.Operator, operators(txn)):
 		return lastOperator
@@ -149,7 +149,7 @@ func deleteUser(txn *memdb.Txn, c command.DeleteUser) command.Outcome {
 // unredeemed device logins that the user approved, because an attacker with one of the sessions could have approved
 // them.
 func revokeSessions(txn *memdb.Txn, user string, keep [32]byte) {
-	dropDevices(txn, func(d *directory.Device) bool { return d.User == user })
+	dropAll(txn, tableDevices, indexOwner, user)
 	dropWhere(txn, tableSessions, func(s *directory.Session) bool { return s.Hash != keep }, indexOwner, user)
 }
 
@@ -207,7 +207,7 @@ func endSession(txn *memdb.Txn, c command.EndSession) command.Outcome {
 	if s := first[directory.Session](txn, tableSessions, indexID, string(c.Hash[:])); s != nil {
 		drop(txn, tableSessions, s)
 		// An attacker with this session could have approved device logins that are not yet redeemed.
-		dropDevices(txn, func(d *directory.Device) bool { return d.User == s.User })
+		dropAll(txn, tableDevices, indexOwner, s.User)
 	}
 	return accepted
 }
@@ -305,21 +305,21 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 // hasOwner reports whether a tenant has an owner, active or not. Operators configure the directories, so a departure
 // must not let them invite a new owner.
 func hasOwner(txn *memdb.Txn, tenant string) bool {
-	return slices.ContainsFunc(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant), func(u *directory.User) bool {
+	return slices.ContainsFunc(all[directory.User](txn, tableUsers, indexPrivileged, tenant), func(u *directory.User) bool {
 		return u.Has(directory.Owner)
 	})
 }
 
 // ownerCanSignIn reports whether a tenant has an active owner with a credential.
 func ownerCanSignIn(txn *memdb.Txn, tenant string) bool {
-	return slices.ContainsFunc(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant), func(u *directory.User) bool {
+	return slices.ContainsFunc(all[directory.User](txn, tableUsers, indexPrivileged, tenant), func(u *directory.User) bool {
 		return u.Has(directory.Owner) && u.Active() && u.HasCredential()
 	})
 }
 
 // firstUser returns the ID of a tenant's first user.
 func firstUser(txn *memdb.Txn, tenant string) string {
-	return first[directory.Tenant](txn, tableTenants, indexID, tenant).FirstUserID(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant))
+	return first[directory.Tenant](txn, tableTenants, indexID, tenant).FirstUserID(listOf(first[directory.User](txn, tableUsers, indexTime, tenant)))
 }
 
 // controlBy returns the entries to add to User.Controls when one user creates or modifies another user's account. The

@@ -123,7 +123,7 @@ func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 		return rejection(fault.Conflict, "the application has too many bindings")
 	}
 	// An overlap would make the tokens of the other application ambiguous, and so lock its workloads out.
-	for _, other := range all[directory.WorkloadBinding](txn, tableBindings, indexIssuer, b.Tenant, b.Issuer) {
+	for _, other := range mayOverlap(txn, &b) {
 		switch {
 		case other.Application != b.Application && other.Overlaps(&b):
 			return rejection(fault.Conflict, "the binding overlaps a binding of another application")

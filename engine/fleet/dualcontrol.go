@@ -13,8 +13,7 @@ import (
 // dualControl returns the dual-control rule for operations that expose the data of all tenants.
 func dualControl(view usecase.View, at int64) directory.DualControl {
 	p := directory.DualControl{At: at, Cluster: view.Cluster(), First: func(id string) string {
-		tenant := view.Tenant(id)
-		return tenant.Record().FirstUserID(tenant.Users())
+		return view.Tenant(id).FirstUserID()
 	}}
 	if p.Cluster == nil || !p.Cluster.TwoPeople {
 		return p
@@ -23,7 +22,7 @@ func dualControl(view usecase.View, at int64) directory.DualControl {
 		if t.Status != directory.Enabled {
 			continue
 		}
-		for _, u := range view.Tenant(t.ID).Users() {
+		for _, u := range view.Tenant(t.ID).PrivilegedUsers() {
 			if u.Active() && u.Has(directory.Operator) {
 				p.Operators = append(p.Operators, u)
 			}

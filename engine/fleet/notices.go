@@ -72,8 +72,8 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 		if hasExpiringKMIPClient(tenant, now) {
 			expiring = append(expiring, t.Name)
 		}
-		users, owners := tenant.Users(), 0
-		for _, u := range users {
+		owners := 0
+		for _, u := range tenant.PrivilegedUsers() {
 			if at := u.Recovered(now); at != 0 {
 				name := u.ID + " in " + t.Name
 				if visible(t.ID) {
@@ -99,7 +99,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 				recovered, back = max(recovered, i.CreatedAt), append(back, i.ID+" in "+t.Name+", not used yet")
 			}
 		}
-		if len(users) == 0 { // the first owner has not accepted the invitation yet
+		if tenant.UserCount() == 0 { // the first owner has not accepted the invitation yet
 			continue
 		}
 		if owners < 2 {
@@ -149,7 +149,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 }
 
 func hasExpiringKMIPClient(tenant usecase.TenantView, now int64) bool {
-	for app := range tenant.ApplicationsIn(directory.Span{}) {
+	for app := range tenant.EnrolledClients() {
 		if app.Status == directory.Enabled && app.KMIPCertificate.ExpiresSoon(now) {
 			return true
 		}

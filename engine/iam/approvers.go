@@ -18,7 +18,7 @@ import (
 // could control the two accounts ("both"). Otherwise the returned account is nil.
 func conflictingApprover(view usecase.View, a *directory.Approval, approver *directory.User) (other *directory.User, both string) {
 	tenant := view.Tenant(approver.Tenant)
-	first := tenant.Record().FirstUserID(tenant.Users())
+	first := tenant.FirstUserID()
 	others := []string{a.Requester}
 	for _, d := range a.Decisions {
 		if d.User != approver.ID { // a repeated decision by approver is rejected separately
@@ -92,7 +92,7 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 
 // approversOf returns the active users who may approve or reject a tenant's requests, sorted by name.
 func approversOf(tenant usecase.TenantView) []*directory.User {
-	return slices.DeleteFunc(tenant.Users(), func(u *directory.User) bool {
+	return slices.DeleteFunc(tenant.PrivilegedUsers(), func(u *directory.User) bool {
 		return !u.Active() || u.Service || !rbac.UserMay(u.Roles, rbac.DecideApproval)
 	})
 }

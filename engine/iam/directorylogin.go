@@ -131,8 +131,8 @@ func FoldName(name string) string {
 // isLocalName reports whether a name is that of a local user, ignoring the differences that a directory ignores.
 func isLocalName(tenant usecase.TenantView, name string) bool {
 	name = FoldName(name)
-	return slices.ContainsFunc(tenant.Users(), func(u *directory.User) bool {
-		return u.Issuer == "" && FoldName(u.Name) == name
+	return slices.ContainsFunc(tenant.LocalUsers(), func(u *directory.User) bool {
+		return FoldName(u.Name) == name
 	})
 }
 

@@ -175,7 +175,7 @@ func (p *Manager) unusedName(tenant usecase.TenantView, principal *Identity) str
 // soleHeldRoles returns the roles that u must keep because u is the tenant's last owner or the appliance's last
 // operator.
 func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role) {
-	if u.IsLastWithRole(directory.Owner, view.Tenant(u.Tenant).Users()) {
+	if u.IsLastWithRole(directory.Owner, view.Tenant(u.Tenant).PrivilegedUsers()) {
 		roles = append(roles, directory.Owner)
 	}
 	if !u.Has(directory.Operator) {
@@ -184,7 +184,7 @@ func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role
 	var all []*directory.User
 	for _, t := range view.Tenants() {
 		if t.Status == directory.Enabled {
-			all = append(all, view.Tenant(t.ID).Users()...)
+			all = append(all, view.Tenant(t.ID).PrivilegedUsers()...)
 		}
 	}
 	if u.IsLastWithRole(directory.Operator, all) {

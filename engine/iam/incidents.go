@@ -170,7 +170,7 @@ func findRecovered(
 	found := 0
 	for _, t := range view.Tenants() {
 		tenant := view.Tenant(t.ID)
-		for _, next := range tenant.Users() {
+		for _, next := range tenant.PrivilegedUsers() {
 			if next.Recovered(now) != 0 &&
 				slices.Contains([]string{next.ID, next.Name}, strings.TrimSuffix(principal, " in "+t.Name)) {
 				u, found = next, found+1

@@ -109,7 +109,7 @@ func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invit
 
 // hasOwner reports whether a tenant has an owner, active or not.
 func hasOwner(tenant usecase.TenantView) bool {
-	return slices.ContainsFunc(tenant.Users(), func(u *directory.User) bool { return u.Has(directory.Owner) })
+	return slices.ContainsFunc(tenant.PrivilegedUsers(), func(u *directory.User) bool { return u.Has(directory.Owner) })
 }
 
 // AcceptRequest holds the arguments of AcceptInvitation: the invitation code's hash, the new user's name and password,

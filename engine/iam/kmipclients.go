@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -175,7 +174,7 @@ func (p *Manager) EnrollKMIPClient(ctx context.Context, c *usecase.Call, in KMIP
 		}
 		tenant := view.Tenant(c.Subject.Tenant)
 		app := p.newApplication(c.Subject.Tenant, user, &spec)
-		if slices.ContainsFunc(tenant.Applications(), func(a *directory.Application) bool { return a.Name == app.Name }) {
+		if len(tenant.ApplicationsNamed(app.Name)) > 0 {
 			return nil, fault.New(fault.Conflict, opKMIP, "an application with this name already exists; choose "+
 				"another name, or replace its certificate with 'cryptoserve kmip renew'")
 		}

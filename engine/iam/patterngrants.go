@@ -124,7 +124,7 @@ func CheckSecretGrants(grants []directory.SecretGrant) error {
 // check the caller's permissions.
 func (p *Manager) UsableContexts(app *directory.Application) []string {
 	names := []string{}
-	for _, name := range app.GrantedContexts(p.store.View().Tenant(app.Tenant).ContextsIn(directory.Span{})) {
+	for _, name := range app.GrantedContexts(p.store.View().Tenant(app.Tenant).ContextsGrantedTo(app, directory.Span{})) {
 		if g, _ := app.EffectiveGrant(name); g.Encrypt || g.Decrypt {
 			names = append(names, name)
 		}

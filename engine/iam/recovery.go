@@ -46,7 +46,7 @@ func (p *Manager) RecoverAccess(
 		case t.Status != directory.Enabled:
 			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant is disabled, so its users cannot "+
 				"log in; recover an operator account in another tenant, then use that account to enable this tenant")
-		case t.FirstUserID(view.Tenant(t.ID).Users()) == "":
+		case view.Tenant(t.ID).FirstUserID() == "":
 			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant has never had a user; an "+
 				"operator must invite its first owner")
 		}

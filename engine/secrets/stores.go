@@ -43,15 +43,7 @@ func (a access) describeStore(record *directory.SecretStore) Store {
 		store.Objects = a.KMIPObjectCount(record.Name)
 		return store
 	}
-	for s := range a.SecretsIn(record.Name, directory.Span{}) {
-		if !s.Removed {
-			store.Secrets++
-		}
-	}
-	for v := range a.SecretVersionsIn(record.Name) {
-		store.Versions++
-		store.Bytes += v.Size
-	}
+	store.Secrets, store.Versions, store.Bytes = a.SecretStoreUsage(record.Name)
 	return store
 }
 

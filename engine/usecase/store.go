@@ -93,7 +93,7 @@ type View interface {
 	HSMProtectedVersions() []*keys.Version
 	KeyDeletions() []*keys.Deletion
 	LabelInUse(label string) bool
-	// HSMOnlyVersions lists the resident and adopted versions of all tenants. It reads every key version.
+	// HSMOnlyVersions lists the resident and adopted versions of all tenants.
 	HSMOnlyVersions() []keys.TenantVersion
 	// TryApproved returns the outcome that an approval request's command would have at the given time in Unix
 	// milliseconds. It changes nothing.
@@ -184,7 +184,36 @@ type TenantView interface {
 	OpaqueTokensIn(application string, s directory.Span) iter.Seq[*directory.OpaqueToken]
 	OpaqueTokens() iter.Seq[*directory.OpaqueToken]
 	TenantLists
+	TenantLookups
 	TenantSecrets
+}
+
+// TenantLookups answers questions from indexes. Use it instead of filtering a list that grows with the tenant.
+type TenantLookups interface {
+	// ContextsGrantedTo is like ContextsIn for the contexts that an application's grants and prefix grants cover.
+	ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context]
+	VersionsInContext(name string) iter.Seq[*keys.Version] // including those of named keys
+	ObjectsInContext(name string) []*keys.Object           // sorted by name
+	AdoptedVersions() []*keys.Version
+	ResidentCount() int
+	// PrivilegedUsers returns the owners, administrators and operators, and the users whose accounts derive from an
+	// access recovery, sorted by name.
+	PrivilegedUsers() []*directory.User
+	LocalUsers() []*directory.User // those without an identity provider or directory
+	FirstUserID() string
+	UserCount() int
+	// ContextGrantees and StoreGrantees return the applications that have any grant for a context or in a store. All
+	// these lists of applications are sorted by ID.
+	ContextGrantees(name string) []*directory.Application
+	StoreGrantees(name string) []*directory.Application
+	ApplicationsNamed(name string) []*directory.Application
+	ApplicationsCreatedBy(user string) []*directory.Application
+	EnrolledClients() iter.Seq[*directory.Application] // those with a stored KMIP certificate
+	ApplicationCount() int
+	// BindingCandidates returns an issuer's workload bindings that name the subject or have a wildcard, sorted by ID.
+	BindingCandidates(issuer, subject string) []*directory.WorkloadBinding
+	// SecretStoreUsage counts a store's secrets that are not removed, its versions and their bytes.
+	SecretStoreUsage(store string) (secrets, versions, bytes int)
 }
 
 // TenantSecrets reads a tenant's secret stores and stored secrets. Lookups and lists include removed secrets, and

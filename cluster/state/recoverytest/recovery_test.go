@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"cryptoserve/cluster/state"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/tools/testenv"
 )
@@ -56,4 +57,5 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 type tally struct {
 	steps, forks, restores, interrupted, undos int
 	accepted                                   map[reflect.Type]int
+	onAccepted                                 func(before *state.View, c command.Command) // may be nil
 }

@@ -203,7 +203,7 @@ func (w *world) populate(s *site) {
 func (w *world) apply(s *site, c command.Command) (command.Outcome, memdb.Changes) {
 	decoded, err := command.Decode(statetest.Encoded(c))
 	w.must(err)
-	txn := s.db.Txn(true)
+	before, txn := s.view(), s.db.Txn(true)
 	txn.TrackChanges()
 	s.index++
 	out := state.Apply(txn, s.index, decoded)
@@ -211,6 +211,9 @@ func (w *world) apply(s *site, c command.Command) (command.Outcome, memdb.Change
 	txn.Commit()
 	if out.Refused == 0 {
 		w.accepted[reflect.TypeOf(c)]++
+		if w.onAccepted != nil {
+			w.onAccepted(before, decoded)
+		}
 	}
 	return out, changes
 }

@@ -168,10 +168,8 @@ func (f *Facts) sessionEffect(u *directory.User) Effect {
 
 func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
 	var made []string
-	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
-		if a.CreatedBy == u.ID {
-			made = append(made, a.Name)
-		}
+	for _, a := range f.Tenant.ApplicationsCreatedBy(u.ID) {
+		made = append(made, a.Name)
 	}
 	return effect("Applications that the user created keep working: %s.", countAndList(made, "application", "applications"))
 }
@@ -192,6 +190,6 @@ func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan
 
 func tenantContentsEffect(t Tenant) Effect {
 	kept := slices.DeleteFunc(t.Versions(), func(v *keys.Version) bool { return v.State == keys.Destroyed })
-	return effect("The tenant has %s, %s and %s.", plural(len(t.Users()), "user", "users"), countApplications(t),
+	return effect("The tenant has %s, %s and %s.", plural(t.UserCount(), "user", "users"), countApplications(t),
 		plural(len(kept), "key version", "key versions"))
 }

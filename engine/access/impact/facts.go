@@ -44,22 +44,26 @@ type Facts struct {
 type Tenant interface {
 	Record() *directory.Tenant
 	Context(name string) *directory.Context
-	ContextsIn(s directory.Span) iter.Seq[*directory.Context]
+	ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context]
 	ContextVersions(name string) []*keys.Version
 	Object(name string) *keys.Object
 	ObjectVersions(name string) []*keys.Version
 	Version(keyID string) *keys.Version
 	Usage(keyID string) *keys.Usage
 	Versions() []*keys.Version
+	VersionsInContext(name string) iter.Seq[*keys.Version]
 	LegacyMaster(number uint32) *keys.LegacyMaster
 	LegacyCounts() []*keys.LegacyCount
 	Application(id string) *directory.Application
-	ApplicationsIn(s directory.Span) iter.Seq[*directory.Application]
+	ContextGrantees(name string) []*directory.Application
+	StoreGrantees(name string) []*directory.Application
+	ApplicationsCreatedBy(user string) []*directory.Application
+	ApplicationCount() int
 	RefreshFamilies(application string) []*directory.RefreshFamily
 	OpaqueToken(application, id string) *directory.OpaqueToken
 	OpaqueTokensIn(application string, s directory.Span) iter.Seq[*directory.OpaqueToken]
 	User(id string) *directory.User
-	Users() []*directory.User
+	UserCount() int
 	Sessions(user string) []*directory.Session
 	Approval(id string) *directory.Approval
 	Policy(name string) *directory.Policy
@@ -100,7 +104,7 @@ func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
 // which the may callback returns true.
 func (f *Facts) grantedApplications(context string, may func(directory.Grant) bool) []string {
 	var list []string
-	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
+	for _, a := range f.Tenant.ContextGrantees(context) {
 		if g, ok := a.EffectiveGrant(context); ok && may(g) {
 			list = append(list, a.Name)
 		}
@@ -110,11 +114,7 @@ func (f *Facts) grantedApplications(context string, may func(directory.Grant) bo
 
 // countApplications returns the number of applications of a tenant, as text.
 func countApplications(t Tenant) string {
-	n := 0
-	for range t.ApplicationsIn(directory.Span{}) {
-		n++
-	}
-	return plural(n, "application", "applications")
+	return plural(t.ApplicationCount(), "application", "applications")
 }
 
 func anyGrant(directory.Grant) bool { return true }

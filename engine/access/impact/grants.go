@@ -9,7 +9,7 @@ import (
 
 // contextsOf returns the names of the contexts that an application's grants cover.
 func (f *Facts) contextsOf(a *directory.Application) []string {
-	return a.GrantedContexts(f.Tenant.ContextsIn(directory.Span{}))
+	return a.GrantedContexts(f.Tenant.ContextsGrantedTo(a, directory.Span{}))
 }
 
 // secretGrantEffects names the secrets and KMIP stores to which an application loses access.
@@ -36,15 +36,19 @@ func mayDecrypt(a *directory.Application, context string) bool {
 // lastDecrypterEffects warns about contexts in which no application could decrypt anymore if application a had only the
 // grants of the "after" argument.
 func (f *Facts) lastDecrypterEffects(a, after *directory.Application) []Effect {
-	contexts := slices.DeleteFunc(f.contextsOf(a), func(c string) bool { return !mayDecrypt(a, c) || mayDecrypt(after, c) })
-	for o := range f.Tenant.ApplicationsIn(directory.Span{}) {
-		if len(contexts) == 0 {
-			break
+	other := after // the latest decrypter, whose prefix grant probably covers the next context too
+	contexts := slices.DeleteFunc(f.contextsOf(a), func(c string) bool {
+		if !mayDecrypt(a, c) || mayDecrypt(after, c) || mayDecrypt(other, c) {
+			return true
 		}
-		if o.ID != a.ID {
-			contexts = slices.DeleteFunc(contexts, func(c string) bool { return mayDecrypt(o, c) })
+		for _, o := range f.Tenant.ContextGrantees(c) {
+			if o.ID != a.ID && mayDecrypt(o, c) {
+				other = o
+				return true
+			}
 		}
-	}
+		return false
+	})
 	if len(contexts) == 0 {
 		return nil
 	}

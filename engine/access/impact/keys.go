@@ -246,8 +246,8 @@ func deleteTransitKeyEffects(f *Facts, c *directory.Context, use string) []Effec
 
 func deleteContextEffects(f *Facts, c *directory.Context, use string) []Effect {
 	kept := 0
-	for _, v := range f.Tenant.Versions() {
-		if v.Context == c.Name && v.State != keys.Destroyed {
+	for v := range f.Tenant.VersionsInContext(c.Name) {
+		if v.State != keys.Destroyed {
 			kept++
 		}
 	}

@@ -55,7 +55,7 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 		volatileEffect("objects", "This destroys %s (%s active). "+kmipCacheWarning, plural(live, "object", "objects"), groupDigits(active)),
 		f.kmipReadersEffect(store))
 	use := Use{Store: store}
-	for a := range f.Tenant.ApplicationsIn(directory.Span{}) { // audit records do not name the store
+	for _, a := range f.Tenant.StoreGrantees(store) { // audit records do not name the store
 		if readsStore(a, store) {
 			use.Applications = append(use.Applications, a.ID)
 		}

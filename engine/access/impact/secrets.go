@@ -107,7 +107,7 @@ func listVersions(numbers []uint32) string {
 func (f *Facts) readers(store string, granted func(*directory.Application) bool) string {
 	var names, others []string
 	needsCertificate := f.isKMIPStore(store)
-	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
+	for _, a := range f.Tenant.StoreGrantees(store) {
 		switch {
 		case !granted(a):
 		case a.Status != directory.Enabled:
@@ -125,13 +125,11 @@ func (f *Facts) readers(store string, granted func(*directory.Application) bool)
 	return text
 }
 
-// secretApplications returns text that lists the applications that match.
-func (f *Facts) secretApplications(match func(*directory.Application) bool) string {
+// storeGrantees returns text that lists the applications with a grant in a store.
+func (f *Facts) storeGrantees(store string) string {
 	var names []string
-	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
-		if match(a) {
-			names = append(names, a.Name)
-		}
+	for _, a := range f.Tenant.StoreGrantees(store) {
+		names = append(names, a.Name)
 	}
 	return countAndList(names, "application", "applications")
 }
@@ -140,9 +138,7 @@ func planDeleteSecretStore(f *Facts, name string) (*Plan, error) {
 	if f.Tenant.SecretStore(name) == nil {
 		return nil, notFound("secret store")
 	}
-	granted := f.secretApplications(func(a *directory.Application) bool {
-		return slices.ContainsFunc(a.SecretGrants, func(g directory.SecretGrant) bool { return g.Store == name })
-	})
+	granted := f.storeGrantees(name)
 	contents := "secret version"
 	if f.isKMIPStore(name) {
 		contents = "KMIP object"

@@ -34,7 +34,7 @@ func Application(state credential.State, tenant Tenant, a *directory.Application
 			"new certificate", replace)...)
 	}
 	var messageKeyContexts, read []string
-	for _, name := range a.GrantedContexts(tenant.ContextsIn(directory.Span{})) {
+	for _, name := range a.GrantedContexts(tenant.ContextsGrantedTo(a, directory.Span{})) {
 		if c := tenant.Context(name); c != nil && c.ClientKeySeconds > 0 {
 			messageKeyContexts = append(messageKeyContexts, name)
 		}

@@ -59,7 +59,7 @@ func (p *Plan) Digest() string {
 type Tenant interface {
 	Record() *directory.Tenant
 	Context(name string) *directory.Context
-	ContextsIn(s directory.Span) iter.Seq[*directory.Context]
+	ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context]
 	Applications() []*directory.Application
 	ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval]
 	Versions() []*keys.Version

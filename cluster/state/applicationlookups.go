@@ -1,0 +1,129 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/directory"
+)
+
+// applicationLookups has the indexes that this file reads, by table. declare adds them to those of the kind.
+var applicationLookups = map[string]map[string]*memdb.IndexSchema{
+	tableApplications: {
+		indexGrant: {Indexer: grantIndexer{}},
+		indexName: {Indexer: indexer[directory.Application]{parts: func(a *directory.Application) []string {
+			return []string{a.Tenant, a.Name}
+		}}},
+		indexKMIP: {Indexer: indexer[directory.Application]{optional: true, parts: func(a *directory.Application) []string {
+			return keyIf(a.KMIPCertificate != nil, a.Tenant)
+		}}},
+	},
+	tableBindings: {indexSubject: {Indexer: indexer[directory.WorkloadBinding]{parts: subjectKey}}},
+}
+
+// The second part of a key in indexGrant.
+const (
+	grantedContext = "c"
+	grantedPrefix  = "p"
+	grantedStore   = "s"
+)
+
+// grantIndexer indexes an application by tenant and by each context, prefix and store in its grants.
+type grantIndexer struct{}
+
+// FromObject returns the index keys of an application.
+func (grantIndexer) FromObject(record any) (bool, [][]byte, error) {
+	a := record.(*directory.Application)
+	var list [][]byte
+	add := func(kind, name string) { list = append(list, []byte(a.Tenant+"\x00"+kind+"\x00"+name+"\x00")) }
+	for _, g := range a.Grants {
+		add(grantedContext, g.Context)
+	}
+	for _, g := range a.PrefixGrants {
+		add(grantedPrefix, g.Prefix)
+	}
+	for _, g := range a.SecretGrants {
+		add(grantedStore, g.Store)
+	}
+	return len(list) > 0, list, nil
+}
+
+// FromArgs returns the index key made of a tenant, a kind of grant and a name.
+func (grantIndexer) FromArgs(args ...any) ([]byte, error) {
+	return indexer[directory.Application]{}.FromArgs(args...)
+}
+
+// ContextGrantees returns the applications with a grant or prefix grant that covers a context, in order of ID.
+func (t *TenantView) ContextGrantees(name string) []*directory.Application {
+	list := t.grantees(grantedContext, name)
+	for n := range len(name) + 1 {
+		list = append(list, t.grantees(grantedPrefix, name[:n])...)
+	}
+	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.Compact(list)
+}
+
+// StoreGrantees returns the applications with a grant in a secret store, in order of ID.
+func (t *TenantView) StoreGrantees(name string) []*directory.Application {
+	return t.grantees(grantedStore, name)
+}
+
+func (t *TenantView) grantees(kind, name string) []*directory.Application {
+	return all[directory.Application](t.view.txn, tableApplications, indexGrant, t.id, kind, name)
+}
+
+// ApplicationsNamed returns the tenant's applications with the given name, in order of ID.
+func (t *TenantView) ApplicationsNamed(name string) []*directory.Application {
+	if !validKey(name) { // it could match the primary key that follows the name in the index
+		return nil
+	}
+	return all[directory.Application](t.view.txn, tableApplications, indexName, t.id, name)
+}
+
+// ApplicationsCreatedBy returns a user's applications in order of ID.
+func (t *TenantView) ApplicationsCreatedBy(user string) []*directory.Application {
+	list := all[directory.Application](t.view.txn, tableApplications, indexOwner, user, t.id)
+	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
+	return list
+}
+
+// ApplicationCount returns the number of the tenant's applications.
+func (t *TenantView) ApplicationCount() int {
+	return countKeys(t.view.txn, tableApplications, indexTenant, "", t.id)
+}
+
+// EnrolledClients iterates over the tenant's applications that have a stored KMIP certificate.
+func (t *TenantView) EnrolledClients() iter.Seq[*directory.Application] {
+	return scanTenant[directory.Application](t.view.txn, tableApplications, indexKMIP, t.id)
+}
+
+// anySubject ends the subject of a binding that matches a prefix. All such bindings of an issuer share an index key.
+const anySubject = "*"
+
+func subjectKey(b *directory.WorkloadBinding) []string {
+	if strings.HasSuffix(b.Subject, anySubject) {
+		return []string{b.Tenant, b.Issuer, anySubject}
+	}
+	return []string{b.Tenant, b.Issuer, b.Subject}
+}
+
+// BindingCandidates returns an issuer's workload bindings that name the given subject or have a wildcard, in order of ID.
+func (t *TenantView) BindingCandidates(issuer, subject string) []*directory.WorkloadBinding {
+	list := slices.Concat(
+		all[directory.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, subject),
+		all[directory.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, anySubject))
+	slices.SortFunc(list, func(a, b *directory.WorkloadBinding) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.Compact(list)
+}
+
+// mayOverlap returns a superset of the bindings that overlap b, in order of ID.
+func mayOverlap(txn *memdb.Txn, b *directory.WorkloadBinding) []*directory.WorkloadBinding {
+	tenant := (&View{txn: txn}).Tenant(b.Tenant)
+	if strings.HasSuffix(b.Subject, anySubject) {
+		return tenant.IssuerBindings(b.Issuer)
+	}
+	return tenant.BindingCandidates(b.Issuer, b.Subject)
+}

@@ -1,0 +1,127 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// creatorKey is the index key of a transit key that an application created.
+func creatorKey(c *directory.Context) []string {
+	if c.Transit == nil {
+		return notIndexed
+	}
+	return []string{c.Transit.CreatedBy, c.Tenant, c.Name}
+}
+
+// versionDestructionKey orders a tenant's key versions by the time of their scheduled destruction.
+func versionDestructionKey(v *keys.Version) []string {
+	if v.DestroyAt == 0 {
+		return notIndexed
+	}
+	return []string{v.Tenant, signedKey(v.DestroyAt)}
+}
+
+func versionsDueBy(t *TenantView, at int64) (due []*keys.Version) {
+	for v := range scanTenant[keys.Version](t.view.txn, tableVersions, indexDestruction, t.id) {
+		if v.DestroyAt > at {
+			break
+		}
+		due = append(due, v)
+	}
+	return due
+}
+
+func hsmOnlyKey(v *keys.Version) []string {
+	if !v.HSMOnly() {
+		return notIndexed
+	}
+	return []string{v.Storage(), v.Tenant}
+}
+
+// ResidentCount returns the number of the tenant's resident key versions.
+func (t *TenantView) ResidentCount() int {
+	return countKeys(t.view.txn, tableVersions, indexHSMOnly, "", "resident", t.id)
+}
+
+// AdoptedVersions returns the tenant's adopted key versions in order of context, key name and number.
+func (t *TenantView) AdoptedVersions() []*keys.Version {
+	list := all[keys.Version](t.view.txn, tableVersions, indexHSMOnly, "adopted", t.id)
+	slices.SortStableFunc(list, func(a, b *keys.Version) int {
+		return cmp.Or(cmp.Compare(a.Context, b.Context), cmp.Compare(a.Object, b.Object), cmp.Compare(a.Number, b.Number))
+	})
+	return list
+}
+
+// VersionsInContext iterates over the versions of a context's own key and of its named keys.
+func (t *TenantView) VersionsInContext(name string) iter.Seq[*keys.Version] {
+	return scan[keys.Version](t.view.txn, tableVersions, indexContext, directory.Span{}, t.id, name)
+}
+
+// objectContextKey omits the named key of a transit key, which has the name of its context.
+func objectContextKey(o *keys.Object) []string {
+	if o.Name == o.Context {
+		return notIndexed
+	}
+	return []string{o.Tenant, o.Context}
+}
+
+// ObjectsInContext returns the named keys in a context, in order of name.
+func (t *TenantView) ObjectsInContext(name string) []*keys.Object {
+	list := all[keys.Object](t.view.txn, tableObjects, indexContext, t.id, name)
+	if o := t.Object(name); o != nil && o.Context == name {
+		list = append(list, o)
+		slices.SortFunc(list, func(a, b *keys.Object) int { return cmp.Compare(a.Name, b.Name) })
+	}
+	return list
+}
+
+// contextsWithLegacyUsage returns the tenant's contexts that have a usage record for an imported master key.
+func contextsWithLegacyUsage(txn *memdb.Txn, tenant string, master uint32) (list []*directory.Context) {
+	prefix := keys.LegacyUse(master, "")
+	for u := range scan[keys.Usage](txn, tableUsage, indexID, directory.Span{Prefix: prefix}) {
+		list = append(list, listOf(first[directory.Context](txn, tableContexts, indexID, tenant, u.Key[len(prefix):]))...)
+	}
+	return list
+}
+
+// ContextsGrantedTo is like ContextsIn for the contexts that an application's grants and prefix grants cover.
+func (t *TenantView) ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context] {
+	return func(yield func(*directory.Context) bool) {
+		last := s.After // ranges may overlap
+		for _, start := range grantedRanges(a, s.Prefix) {
+			contexts := t.ContextsIn(directory.Span{Prefix: start, After: last})
+			if name, exact := strings.CutSuffix(start, "\x00"); exact {
+				contexts = slices.Values(listOf(t.Context(name)))
+			}
+			for c := range contexts {
+				if c.Name > last && !yield(c) {
+					return
+				}
+				last = max(last, c.Name)
+			}
+		}
+	}
+}
+
+// grantedRanges returns, in order, the prefixes of the context names that start with "within" and that an application's
+// grants cover. A whole name ends with a zero byte.
+func grantedRanges(a *directory.Application, within string) (starts []string) {
+	for _, g := range a.Grants {
+		if strings.HasPrefix(g.Context, within) {
+			starts = append(starts, g.Context+"\x00")
+		}
+	}
+	for _, g := range a.PrefixGrants {
+		if strings.HasPrefix(g.Prefix, within) || g.Covers(within) {
+			starts = append(starts, max(g.Prefix, within))
+		}
+	}
+	slices.Sort(starts)
+	return starts
+}

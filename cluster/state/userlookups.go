@@ -1,0 +1,27 @@
+package state
+
+import "cryptoserve/engine/record/directory"
+
+func privilegedKey(u *directory.User) []string {
+	if !u.Administers() && !u.Has(directory.Operator) && len(directory.Recoveries(u.Controls)) == 0 {
+		return notIndexed
+	}
+	return []string{u.Tenant, u.Name}
+}
+
+// PrivilegedUsers returns the tenant's owners, administrators and operators, and the users whose accounts derive from an
+// access recovery, in order of name.
+func (t *TenantView) PrivilegedUsers() []*directory.User {
+	return all[directory.User](t.view.txn, tableUsers, indexPrivileged, t.id)
+}
+
+// LocalUsers returns the tenant's users who have no account at an identity provider or directory.
+func (t *TenantView) LocalUsers() []*directory.User {
+	return all[directory.User](t.view.txn, tableUsers, indexLocal, t.id)
+}
+
+// UserCount returns the number of the tenant's users.
+func (t *TenantView) UserCount() int { return countKeys(t.view.txn, tableUsers, indexName, "", t.id) }
+
+// FirstUserID returns the ID of the tenant's first user, or "" if it has never had one.
+func (t *TenantView) FirstUserID() string { return firstUser(t.view.txn, t.id) }
