@@ -29,7 +29,7 @@ func contextKind() recordKind[directory.Context] {
 		display:        func(r *directory.Context) (string, string) { return "context", r.Name },
 		owner:          func(r *directory.Context) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
-		quota:          &quota{noun: "contexts", perCluster: 1_000_000, perTenant: 100_000},
+		quota:          &quota{noun: "contexts"},
 		check:          (*consistencyChecker).checkContext,
 		// The key material is in the context's versions.
 		none: noMaterial | noDeadline,
@@ -75,7 +75,7 @@ func namedKeyKind() recordKind[keys.Object] {
 		display:        func(r *keys.Object) (string, string) { return "key", r.Name },
 		owner:          func(r *keys.Object) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
-		quota:          &quota{noun: "keys", perCluster: 1_000_000, perTenant: 100_000},
+		quota:          &quota{noun: "keys"},
 		check:          (*consistencyChecker).checkNamedKey,
 		// The key material is in the key's versions.
 		none: noMaterial | noDeadline,

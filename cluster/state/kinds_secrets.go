@@ -23,7 +23,7 @@ func storeKind() recordKind[directory.SecretStore] {
 		display:        func(r *directory.SecretStore) (string, string) { return "secret store", r.Name },
 		owner:          func(r *directory.SecretStore) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{index: indexID},
-		quota:          &quota{noun: "stores", perCluster: 100_000, perTenant: 1000},
+		quota:          &quota{noun: "stores"},
 		check: func(c *consistencyChecker, r *directory.SecretStore) {
 			c.requireTenant(r.Tenant, "secret store "+r.Name)
 		},

@@ -28,7 +28,7 @@ func tenantKind() recordKind[directory.Tenant] {
 		display:        func(r *directory.Tenant) (string, string) { return "tenant", r.Name },
 		owner:          func(r *directory.Tenant) (string, string) { return r.ID, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
-		quota:          &quota{noun: "tenants", perCluster: 100_000},
+		quota:          &quota{noun: "tenants"},
 		deadline: &deadline[directory.Tenant]{
 			at:         func(r *directory.Tenant) *int64 { return &r.DeleteAt },
 			index:      indexID,
@@ -59,7 +59,7 @@ func userKind() recordKind[directory.User] {
 				dropUser(txn, r)
 			}
 		}},
-		quota: &quota{noun: "users", perCluster: 1_000_000, perTenant: 100_000},
+		quota: &quota{noun: "users"},
 		check: func(c *consistencyChecker, r *directory.User) {
 			c.requireTenant(r.Tenant, "user "+r.ID)
 		},

@@ -21,8 +21,6 @@ type quota struct {
 	noun string
 	// count, if set, updates the record counts in place of the default, which counts each record once in each scope.
 	count func(txn *memdb.Txn, table string, record any, by int)
-
-	perCluster, perTenant int // ignored
 }
 
 // checkQuota rejects a new record that would exceed a quota. Quotas are not enforced until protocol version 3 is
