@@ -2,7 +2,9 @@ package appliance
 
 import (
 	"fmt"
+	"time"
 
+	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -81,11 +83,37 @@ func (n *node) prepareSinks(next *Config) (commit, abort func(), err error) {
 	return commit, nil, err
 }
 
+func (n *node) prepareArchive(next *Config) (commit, abort func(), err error) {
+	return func() { n.selectArchive(next) }, nil, nil
+}
+
+func (n *node) selectArchive(c *Config) {
+	n.archive.Set(c.Audit.Archive, n.currentBackupTargets(), n.audit)
+}
+
+// auditFindings reports an archive that is failing or behind, and a log that has no copy off the host.
+func (n *node) auditFindings() (list []finding.Finding) {
+	if p := n.archive.Finding(time.Now()); p != nil {
+		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
+	}
+	copies := 0
+	if n.archive.OffHost() {
+		copies++
+	}
+	for _, s := range n.config().Audit.Sinks {
+		if s.Path == "" { // a file sink stays on the host
+			copies++
+		}
+	}
+	return append(list, finding.CheckAuditSinks(copies, n.dev)...)
+}
+
 // openRetention prepares the worker that compresses and deletes old audit log segments.
 func (n *node) openRetention() (err error) {
+	n.selectArchive(n.config())
 	n.retention, err = auditing.NewRetention(auditing.RetentionConfig{
 		Audit: n.audit, Key: n.hsm.NodeSigner(), Clock: n.clock, Engine: n.engine, Sinks: &n.sinks, Log: n.log,
-		Current: func() bool { return n.usesCurrent("audit") },
+		Archive: &n.archive, Current: func() bool { return n.usesCurrent("audit") },
 	}, &n.config().Audit)
 	return err
 }

@@ -128,7 +128,7 @@ func TestWrittenConfigLoads(t *testing.T) {
 // configuration file without one keeps audit records indefinitely.
 func TestOnlyNewNodesRemoveAuditRecords(t *testing.T) {
 	fresh, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:1"}.initialConfig()
-	if err != nil || fresh.Audit.Searchable != 90*24*time.Hour || fresh.Audit.Keep != 400*24*time.Hour {
+	if err != nil || fresh.Audit.Searchable != 24*time.Hour || fresh.Audit.Keep != 400*24*time.Hour {
 		t.Errorf("a new node has %+v, %v", fresh.Audit, err)
 	}
 	path := filepath.Join(t.TempDir(), "config.yaml")

@@ -69,13 +69,15 @@ func (n *node) components() []component {
 			n.prepareCertificates,
 		},
 		{[]string{"proxies", "proxy_protocol"}, n.prepareProxies},
-		{[]string{"audit.searchable", "audit.keep"}, n.prepareRetention},
 		{[]string{"tls.allow_tls12", "tls.client_certificates"}, n.prepareTLS},
 		{[]string{"limits"}, n.prepareLimits},
 		{[]string{"vault"}, n.prepareVault},
 		{[]string{"sign_in"}, n.prepareSignIn},
 		{[]string{"workload_identity"}, n.prepareDiscovery},
 		{[]string{"backup"}, n.prepareBackupTargets},
+		// The archive needs the new targets, and must protect its records before a shorter retention period applies.
+		{[]string{"audit.archive"}, n.prepareArchive},
+		{[]string{"audit.searchable", "audit.keep"}, n.prepareRetention},
 		{[]string{"metrics"}, n.prepareMetrics},
 		// These come last, because they wait for what they stop.
 		{[]string{"kmip"}, n.prepareKMIP},

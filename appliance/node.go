@@ -50,6 +50,7 @@ type node struct {
 	audit         *audit.Log
 	clock         *clock.Guard
 	sinks         auditing.Sinks
+	archive       auditing.Archive
 	stores        *hsmops.Stores
 	hsmOps        *hsmops.Manager
 	hsm           *hsm.Token

@@ -70,6 +70,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.retention.Run(background) })
 	loops.Go(func() { n.audit.RunTallies(background) })
 	loops.Go(func() { n.signer.Run(background) })
+	loops.Go(func() { n.archive.Run(background, n.signer, n.cfg.Audit.WitnessKeys()) })
 	loops.Go(func() { n.watchCluster(background) })
 	loops.Go(func() { n.peers.WatchSharedHSM(background, n.cfg.Dir(), n.allFacts) })
 	loops.Go(func() { n.peers.WatchPreviousCluster(background) })

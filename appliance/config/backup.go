@@ -135,6 +135,15 @@ func (t *BackupTargetConfig) open() (backup.Target, error) {
 	return backup.NewS3(target)
 }
 
+// OpenArchive opens the target's audit archive for use without a node.
+func (t *BackupTargetConfig) OpenArchive() (backup.Archive, error) {
+	target, err := t.open()
+	if err != nil {
+		return nil, err
+	}
+	return backup.ArchiveOf(target), nil
+}
+
 // Open opens the backup targets and creates any target directories that are inside the data directory. If a directory
 // elsewhere is missing, Open logs the problem and continues, so that the node can still serve. Backups to that target
 // fail until the directory exists.

@@ -99,7 +99,8 @@ type AuditConfig struct {
 	// deletion. A period under 24h is for development and requires `hsm.softhsm_dir`. If neither `audit.keep` nor
 	// `audit.searchable` is set, initial setup sets this to `400d`. Default: `0`.
 	Keep time.Duration `yaml:"keep"`
-	// Archive is the name of the backup target that receives a copy of each signed segment. Default: none.
+	// Archive is the name of the backup target that receives the signed audit records every minute. No record is
+	// deleted before it is archived. See docs/operate/audit-archive.md. Default: none.
 	Archive string `yaml:"archive,omitempty"`
 	// Witnesses lists external witnesses that cosign the audit log, in addition to the other nodes.
 	Witnesses []WitnessConfig `yaml:"witnesses,omitempty"`

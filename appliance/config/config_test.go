@@ -54,6 +54,7 @@ func TestLoadRejects(t *testing.T) {
 		"durability":                   {"version: 1\naudit: {durability: none}\nhsm: {pin_file: /p}\n", "audit.durability"},
 		"negative time":                {"version: 1\nhsm: {pin_file: /p, wait: -1s}\n", "hsm.wait"},
 		"audit kept an hour":           {"version: 1\naudit: {keep: 1h}\nhsm: {pin_file: /p}\n", "audit.keep: must be at least 24h"},
+		"archive is a path":            {"version: 1\naudit: {archive: /mnt}\nhsm: {pin_file: /p}\n", "audit.archive"},
 		"searchable longer than kept":  {"version: 1\naudit: {keep: 24h, searchable: 25h}\nhsm: {pin_file: /p}\n", "audit.searchable"},
 		"small segment":                {"version: 1\naudit: {segment_bytes: 1}\nhsm: {pin_file: /p}\n", "audit.segment_bytes"},
 		"level":                        {"version: 1\nlog: {level: loud}\nhsm: {pin_file: /p}\n", "log.level"},

@@ -69,6 +69,9 @@ func (c *Config) valueProblems() error {
 	case c.Audit.Searchable > keep:
 		bad("audit.searchable: must not exceed audit.keep")
 	}
+	if name := c.Audit.Archive; name != "" && !targetName.MatchString(name) { // a missing target is only a finding
+		bad("audit.archive: must be the name of a target in backup.targets")
+	}
 	problems = append(problems, witnessProblems(c.Audit.Witnesses)...)
 	problems = append(problems, sinkProblems(c.Audit.Sinks, c.DataDir, c.AuditDir())...)
 	if c.Keys.Cached < 0 {

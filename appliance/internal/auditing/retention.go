@@ -16,18 +16,19 @@ import (
 
 // RetentionConfig holds the dependencies of a Retention.
 type RetentionConfig struct {
-	Audit  *audit.Log
-	Key    crypto.Signer // signs retention statements
-	Clock  *clock.Guard
-	Engine *engine.Engine // provides the legal holds
-	Sinks  *Sinks
-	Log    *slog.Logger
+	Audit   *audit.Log
+	Key     crypto.Signer // signs retention statements
+	Clock   *clock.Guard
+	Engine  *engine.Engine // provides the legal holds
+	Sinks   *Sinks
+	Archive *Archive
+	Log     *slog.Logger
 	// Current reports whether the periods and the sinks are up to date. Nothing is deleted otherwise.
 	Current func() bool
 }
 
-// Retention compresses and deletes old segments of the audit log. It keeps segments that are under a legal hold or that
-// a sink still has to deliver.
+// Retention compresses and deletes old segments of the audit log. It keeps segments that are under a legal hold, are not
+// archived yet, or that a sink still has to deliver.
 type Retention struct {
 	cfg     RetentionConfig
 	initial *audit.RetentionWorker
@@ -83,10 +84,10 @@ func (r *Retention) Run(ctx context.Context) {
 	}
 }
 
-// needed reports whether an expired segment must be kept because it is under a legal hold or an audit sink has not yet
-// delivered it.
+// needed reports whether an expired segment must be kept because it is not archived yet, it is under a legal hold,
+// or an audit sink has not yet delivered it.
 func (r *Retention) needed(s audit.Span, nearlyFull bool) bool {
-	return !r.cfg.Current() || r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
+	return !r.cfg.Current() || r.cfg.Archive.Needed(s) || r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
 }
 
 // held reports whether a legal hold covers a segment. If the legal holds cannot be determined, it returns true so that

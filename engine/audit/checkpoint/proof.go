@@ -53,7 +53,7 @@ func (p *Proof) Check(leaf []byte, policy *Policy) (Checkpoint, error) {
 		return Checkpoint{}, fmt.Errorf("the record is not at index %d of log %q: the inclusion proof does not "+
 			"match the root hash", p.Index, t.Origin)
 	}
-	return t.Checkpoint, cmp.Or(err, t.coversIndex(p.Index))
+	return t.Checkpoint, cmp.Or(err, t.CoversIndex(p.Index))
 }
 
 // Marshal encodes the proof in the tlog-proof file format.

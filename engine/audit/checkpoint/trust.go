@@ -249,8 +249,8 @@ func (t *Trusted) Covers(from, to time.Time) error {
 	return nil
 }
 
-// coversIndex is like Covers for the record at an index, whose time is unknown.
-func (t *Trusted) coversIndex(index int64) error {
+// CoversIndex is like Covers for the record at an index, whose time is unknown.
+func (t *Trusted) CoversIndex(index int64) error {
 	switch {
 	case index < t.first:
 		return scopeError(fmt.Sprintf("a single node signed the checkpoint of %q, but the record was written when the "+

@@ -46,7 +46,7 @@ func (n *Notary) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	proof, err := checkpoint.Prove(n.proofCheckpoint(s, index), index, n.tree)
+	proof, err := n.ProveIn(n.CheckpointFor(s, index), index)
 	if err != nil {
 		return nil, err
 	}
@@ -54,8 +54,13 @@ func (n *Notary) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	return proof.Marshal(), nil
 }
 
-// proofCheckpoint returns the checkpoint against which to prove the record at an index.
-func (n *Notary) proofCheckpoint(latest *Signed, index int64) []byte {
+// ProveIn returns the inclusion proof for the record at an index, against one of the log's checkpoints.
+func (n *Notary) ProveIn(signed []byte, index int64) (*checkpoint.Proof, error) {
+	return checkpoint.Prove(signed, index, n.tree)
+}
+
+// CheckpointFor returns the checkpoint against which to prove the record at an index.
+func (n *Notary) CheckpointFor(latest *Signed, index int64) []byte {
 	if n.ProofCheckpoint == nil {
 		return latest.Text
 	}

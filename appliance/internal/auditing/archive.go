@@ -1,0 +1,195 @@
+package auditing
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/archive"
+	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
+)
+
+const (
+	// archiveInterval is the time between uploads. After a failure, the delay starts at archiveRetry and doubles up to it.
+	archiveInterval = time.Minute
+	archiveRetry    = time.Second
+	// archiveStopTimeout is how long a canceled upload is awaited. A call to a hung share may never return.
+	archiveStopTimeout = 5 * time.Second
+	// The archive is reported as behind after failing for maxArchiveOutage, or without catching up for maxArchiveLag.
+	maxArchiveOutage = 2 * time.Minute
+	maxArchiveLag    = 15 * time.Minute
+)
+
+// Archive copies the audit log to the backup target in audit.archive. Its zero value has no target. It is safe for
+// concurrent use.
+type Archive struct {
+	mu      sync.Mutex
+	current *archiveTarget     // nil if archiving is disabled
+	restart context.CancelFunc // makes Run pick up another target
+}
+
+// archiveTarget is the progress toward one target. Its Storage is nil if the node lacks the target.
+type archiveTarget struct {
+	fleet.BackupTarget
+	writer archive.Writer
+
+	// These fields are guarded by Archive.mu.
+	caughtUp time.Time // when the last successful pass began, or when the target was selected
+	failing  time.Time // start of the current series of failures, or zero
+	offHost  bool
+}
+
+// Set selects the target with the given name. An empty name disables archiving.
+func (a *Archive) Set(name string, targets []fleet.BackupTarget, log *audit.Log) {
+	target := fleet.BackupTarget{Name: name}
+	if i := slices.IndexFunc(targets, func(t fleet.BackupTarget) bool { return t.Name == name }); i >= 0 {
+		target = targets[i]
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.current != nil && a.current.BackupTarget == target {
+		return
+	}
+	if a.current = nil; name != "" {
+		a.current = &archiveTarget{
+			BackupTarget: target, writer: archive.Writer{Log: log, Store: backup.ArchiveOf(target.Storage)},
+			caughtUp: time.Now(),
+		}
+	}
+	if a.restart != nil {
+		a.restart()
+	}
+}
+
+// Run archives the records that s has signed until ctx is canceled. witnesses holds the external witnesses' keys.
+func (a *Archive) Run(ctx context.Context, s *Signer, witnesses []string) {
+	for ctx.Err() == nil {
+		running, stop := context.WithCancel(ctx)
+		a.mu.Lock()
+		t := a.current
+		a.restart = stop
+		a.mu.Unlock()
+		stopped := make(chan struct{})
+		go func() {
+			defer close(stopped)
+			if t != nil && t.Storage != nil {
+				a.follow(running, t, s, witnesses)
+			}
+		}()
+		<-running.Done()
+		select {
+		case <-stopped:
+		case <-time.After(archiveStopTimeout):
+		}
+	}
+}
+
+// follow keeps one target up to date until ctx is canceled.
+func (a *Archive) follow(ctx context.Context, t *archiveTarget, s *Signer, witnesses []string) {
+	for retry, logged := archiveRetry, ""; ; {
+		began := time.Now()
+		err := t.sync(ctx, s, witnesses)
+		if ctx.Err() != nil {
+			return
+		}
+		a.record(t, began, err)
+		delay := archiveInterval - time.Since(began)
+		if err == nil {
+			retry, logged = archiveRetry, ""
+		} else {
+			delay, retry = retry, min(2*retry, archiveInterval)
+			starting := errors.Is(err, fault.Unavailable) && delay < archiveInterval // the log is not signed yet
+			if !starting && err.Error() != logged {
+				logged = err.Error()
+				s.log.Error("failed to archive audit log; retrying", "target", t.Name, "error", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(delay):
+		}
+	}
+}
+
+// record stores the outcome of a pass.
+func (a *Archive) record(t *archiveTarget, began time.Time, err error) {
+	d, isDirectory := t.Storage.(*backup.Directory)
+	offHost := err == nil && (!isDirectory || d.Remote()) // may block, so it precedes the lock
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err == nil {
+		t.caughtUp, t.failing, t.offHost = began, time.Time{}, offHost
+	} else if t.failing.IsZero() {
+		t.failing = began
+	}
+}
+
+func (t *archiveTarget) sync(ctx context.Context, s *Signer, witnesses []string) error {
+	opened, view := s.notary.Load(), s.cluster().View()
+	if opened == nil || opened.Newest() == nil || view.Cluster() == nil {
+		return errNotSigned
+	}
+	policy, err := auditquery.TrustPolicy(view, witnesses)
+	if err != nil {
+		return err
+	}
+	if d, ok := t.Storage.(*backup.Directory); ok { // do not write to the mount point of an unmounted share
+		_, err := d.Claim(ctx, backup.History{
+			Mounted: slices.Contains(view.Cluster().MountedTargets, t.Name),
+			UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *directory.BackupRun) bool {
+				return r.Succeeded() && r.Target == t.Name && r.Node == s.nodeID
+			}),
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return t.writer.Sync(ctx, opened, policy)
+}
+
+// Needed reports whether a segment still has to be archived.
+func (a *Archive) Needed(s audit.Span) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.current != nil && !a.current.writer.Holds(s)
+}
+
+// OffHost reports whether the log has been archived to a bucket or a network share.
+func (a *Archive) OffHost() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.current != nil && a.current.offHost
+}
+
+// Finding returns the finding for an archive that is failing or behind, or nil.
+func (a *Archive) Finding(now time.Time) *fleet.Problem {
+	const minute = "2006-01-02 15:04 UTC"
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	p := &fleet.Problem{
+		Code: "audit-archive-behind", NextStep: "Check the target and the network path to it. See the node's log for the cause.",
+	}
+	switch t := a.current; {
+	case t == nil:
+		return nil
+	case t.Storage == nil:
+		p.Detail = "This node lacks the backup target " + t.Name + ", so it cannot archive its audit log."
+		p.NextStep = "Add a target with that name to backup.targets, or correct audit.archive."
+	case !t.failing.IsZero() && now.Sub(t.failing) > maxArchiveOutage:
+		p.Detail = "The audit archive in " + t.Name + " has been behind since an error at " + t.failing.UTC().Format(minute) + "."
+	case now.Sub(t.caughtUp) > maxArchiveLag:
+		p.Detail = "The audit archive in " + t.Name + " has not caught up since " + t.caughtUp.UTC().Format(minute) + "."
+	default:
+		return nil
+	}
+	p.Detail += " Records are kept until they are archived, even if the audit disk fills up."
+	return p
+}

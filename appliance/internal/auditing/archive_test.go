@@ -1,0 +1,44 @@
+package auditing
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fleet"
+)
+
+func TestArchiveFindings(t *testing.T) {
+	var a Archive
+	now, targets := time.Now(), []fleet.BackupTarget{{Name: "bucket", Storage: new(backup.S3)}}
+	expect := func(what string, after time.Duration, behind, offHost bool) {
+		t.Helper()
+		if p := a.Finding(now.Add(after)); (p != nil) != behind || a.OffHost() != offHost {
+			t.Errorf("%s: finding %v, off the host: %v", what, p, a.OffHost())
+		}
+	}
+	a.Set("typo", targets, nil)
+	expect("unknown target", 0, true, false)
+	a.Set("bucket", targets, nil)
+	expect("before the first upload", 0, false, false)
+	a.record(a.current, now, errors.New("denied"))
+	expect("short outage", time.Minute, false, false)
+	expect("long outage", 3*time.Minute, true, false)
+	a.record(a.current, now, nil)
+	a.Set("bucket", targets, nil)
+	expect("recovered and reloaded", 3*time.Minute, false, true)
+	expect("stalled", time.Hour, true, true)
+	a.Set("", targets, nil)
+	expect("disabled", time.Hour, false, false)
+}
+
+func TestRetentionKeepsUnarchivedSegmentsOnAFullDisk(t *testing.T) {
+	var a Archive
+	a.Set("bucket", nil, nil)
+	r := Retention{cfg: RetentionConfig{Archive: &a, Current: func() bool { return true }}}
+	if !r.needed(audit.Span{First: 1, Last: 2}, true) {
+		t.Error("the segment may be deleted")
+	}
+}

@@ -1,0 +1,152 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/checkpoint"
+)
+
+// Store is append-only storage, as backup.Archive describes it.
+type Store interface {
+	Create(ctx context.Context, name string, data []byte) error
+	Open(ctx context.Context, name string) (io.ReadCloser, error)
+	List(ctx context.Context, dir string) ([]string, error)
+}
+
+const (
+	// A part ends once it has partBytes of records. maxPartBytes limits what a reader accepts.
+	partBytes    = 16 << 20
+	maxPartBytes = 2 * partBytes
+	partSuffix   = ".zst"
+	partVersion  = 1
+)
+
+var errDamaged = errors.New("the file is damaged")
+
+// part is one file of the archive.
+type part struct {
+	Version int    `json:"v"`
+	Proof   string `json:"proof"`
+	Policy  string `json:"policy"`
+
+	lines []byte // at least one, each with its newline
+}
+
+// logID identifies a signed log.
+type logID struct {
+	cluster, node string
+	start         uint64 // sequence number of the first leaf
+}
+
+func (l logID) origin() string { return checkpoint.OriginFrom(l.cluster, l.node, l.start) }
+func (l logID) dir() string    { return fmt.Sprintf("%s.%s.%d/", l.cluster, l.node, l.start) }
+
+// index returns a record's position in the Merkle tree.
+func (l logID) index(sequence uint64) int64 {
+	return int64(sequence - l.start) // #nosec G115 -- sequence numbers have 62 bits
+}
+
+// end returns the last record that a checkpoint covers.
+func (l logID) end(c checkpoint.Checkpoint) uint64 {
+	return l.start + uint64(c.N) - 1 // #nosec G115 -- a size
+}
+
+func parseLogDir(dir string) (logID, bool) {
+	fields := strings.Split(strings.TrimSuffix(dir, "/"), ".")
+	if len(fields) != 3 {
+		return logID{}, false
+	}
+	start, err := strconv.ParseUint(fields[2], 10, 62)
+	l := logID{fields[0], fields[1], start}
+	return l, err == nil && start > 0 && l.dir() == dir
+}
+
+func (l logID) partName(first uint64) string {
+	return fmt.Sprintf("%s%014d/%020d%s", l.dir(), first/1e6, first, partSuffix)
+}
+
+// listParts returns the first sequence numbers of the parts below an entry of the log's directory, and the names of all
+// other files.
+func (l logID) listParts(ctx context.Context, s Store, entry string) (parts []uint64, foreign []string, err error) {
+	dir := l.dir() + entry
+	if !strings.HasSuffix(dir, "/") {
+		return nil, []string{dir}, nil
+	}
+	names, err := s.List(ctx, dir)
+	for _, name := range names {
+		first, invalid := strconv.ParseUint(strings.TrimSuffix(name, partSuffix), 10, 62)
+		if invalid == nil && first >= l.start && l.partName(first) == dir+name {
+			parts = append(parts, first)
+		} else {
+			foreign = append(foreign, dir+name)
+		}
+	}
+	return parts, foreign, err
+}
+
+func (p *part) encode() ([]byte, error) {
+	var b bytes.Buffer
+	w, err := zstd.NewWriter(&b, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20),
+		zstd.WithEncoderLevel(zstd.SpeedFastest))
+	if err != nil {
+		return nil, err
+	}
+	if err = json.NewEncoder(w).Encode(p); err == nil {
+		_, err = w.Write(p.lines)
+	}
+	err = errors.Join(err, w.Close())
+	return b.Bytes(), err
+}
+
+// readPart returns an error that matches errDamaged if the file can be read but is not a part.
+func readPart(ctx context.Context, s Store, name string) (*part, error) {
+	r, err := s.Open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(io.LimitReader(r, maxPartBytes+1))
+	if err = errors.Join(err, r.Close()); err != nil {
+		return nil, err
+	}
+	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPartBytes))
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	text, err := d.DecodeAll(data, nil)
+	if err != nil || len(data) > maxPartBytes {
+		return nil, fmt.Errorf("%s: %w: it cannot be decompressed", name, errDamaged)
+	}
+	p, err := parsePart(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return p, nil
+}
+
+func parsePart(text []byte) (*part, error) {
+	header, lines, _ := bytes.Cut(text, []byte("\n"))
+	p := &part{lines: lines}
+	invalid := json.Unmarshal(header, p)
+	if p.Version > partVersion {
+		return nil, fmt.Errorf("unsupported archive version %d; use the newer release that wrote it", p.Version)
+	}
+	canonical, err := json.Marshal(p)
+	if invalid != nil || err != nil || p.Version != partVersion || !bytes.Equal(canonical, header) {
+		return nil, fmt.Errorf("%w: its first line is not a valid header", errDamaged)
+	}
+	if !bytes.HasSuffix(lines, []byte("\n")) || audit.LastLine(lines) == 0 {
+		return nil, fmt.Errorf("%w: it does not end with a record", errDamaged)
+	}
+	return p, nil
+}

@@ -1,0 +1,80 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/checkpoint"
+)
+
+// Check holds the trusted inputs of a verification. All are optional.
+type Check struct {
+	// Policy lists the trusted keys. If it is nil, each log is checked against the newest policy archived with it.
+	Policy *checkpoint.Policy
+	// From (inclusive) and To (exclusive) select the parts to read. The log of every member at the time To must reach it.
+	From, To time.Time
+	// Receipt identifies a record that must be in those parts.
+	Receipt audit.Receipt
+	// Records receives the record lines of the period, log by log, except those of a part that fails verification.
+	Records io.Writer
+}
+
+// verifier verifies all logs of an archive.
+type verifier struct {
+	Check
+	Report
+
+	store        Store
+	members      map[string]bool // the nodes that must have a log
+	finalMembers map[string]bool // the nodes whose log must reach To
+	receiptFound bool
+}
+
+// Verify verifies an archive. It returns an error only if the archive is empty or cannot be read.
+func Verify(ctx context.Context, s Store, want Check) (*Report, error) {
+	dirs, err := s.List(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	if len(dirs) == 0 {
+		return nil, errors.New("no audit archive found; specify the backup target that contains the directory audit-archive")
+	}
+	v := &verifier{Check: want, store: s, members: map[string]bool{}, finalMembers: map[string]bool{}}
+	for _, dir := range dirs {
+		if id, ok := parseLogDir(dir); !ok {
+			v.addForeign(dir)
+		} else if err := (&logVerifier{verifier: v, logID: id}).run(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(v.members)) {
+		reachesEnd := func(l Log) bool { return l.Node == node && !l.LastTime.Before(v.To) }
+		if !slices.ContainsFunc(v.Logs, func(l Log) bool { return l.Node == node }) {
+			v.addUnproven("%s: the archive has no records of this member", node)
+		} else if v.finalMembers[node] && !slices.ContainsFunc(v.Logs, reachesEnd) {
+			v.addUnproven("%s: the archive ends before %s; it was truncated, or the node archived nothing later", node,
+				v.To.Format(time.RFC3339))
+		}
+	}
+	if at := want.Receipt; at.Sequence > 0 && !v.receiptFound {
+		v.addUnproven("%s: the receipt's record %d is not among the verified records", at.Node, at.Sequence)
+	}
+	return &v.Report, nil
+}
+
+// expectMembers notes the nodes that a policy lists for the period.
+func (v *verifier) expectMembers(p *checkpoint.Policy, cluster string) {
+	for _, node := range p.Members(cluster, v.From, v.To) {
+		v.members[node] = true
+	}
+	if !v.To.IsZero() {
+		for _, node := range p.Members(cluster, v.To, v.To) {
+			v.finalMembers[node] = true
+		}
+	}
+}
