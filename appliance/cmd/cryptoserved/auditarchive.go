@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -15,7 +14,11 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/archive"
 	"cryptoserve/engine/audit/checkpoint"
+	"cryptoserve/engine/sys/userfile"
 )
+
+// maxPolicyBytes limits a trust policy file.
+const maxPolicyBytes = 16 << 20
 
 func verifyArchiveCommand() *cobra.Command {
 	var o archiveOptions
@@ -67,7 +70,7 @@ func (o *archiveOptions) register(c *cobra.Command) *cobra.Command {
 }
 
 func (o *archiveOptions) run(ctx context.Context, target string, records, out io.Writer) error {
-	want, err := o.check()
+	want, err := o.check(ctx)
 	if err != nil {
 		return err
 	}
@@ -89,7 +92,7 @@ func (o *archiveOptions) run(ctx context.Context, target string, records, out io
 	return fmt.Errorf("the audit archive in %s failed verification", target)
 }
 
-func (o *archiveOptions) check() (want archive.Check, err error) {
+func (o *archiveOptions) check(ctx context.Context) (want archive.Check, err error) {
 	if want.From, err = parseTimeFlag("from", o.from); err != nil {
 		return want, err
 	}
@@ -107,8 +110,11 @@ func (o *archiveOptions) check() (want archive.Check, err error) {
 	if o.policy == "" {
 		return want, nil
 	}
-	text, err := os.ReadFile(o.policy)
+	text, err := userfile.Read(ctx, o.policy, maxPolicyBytes)
 	if err == nil {
+		if decoded, err := userfile.Text(text); err == nil { // the format allows names that are not UTF-8
+			text = decoded
+		}
 		want.Policy, err = checkpoint.ParsePolicy(text)
 	}
 	if err != nil {
