@@ -44,6 +44,12 @@ func (s *Server) getClusterSettings(x *exchange) error {
 	for _, k := range clustersettings.Keys {
 		out.Keys = append(out.Keys, wire.SettingKey{Name: k.Name, Summary: k.Summary, List: k.List, Restart: k.Restart})
 	}
+	for _, q := range status.Quotas {
+		out.Quotas = append(out.Quotas, wire.RecordQuota{
+			Name: q.Setting(), Limit: int64(q.Limit), Default: int64(q.Default), Used: int64(q.Used),
+			NearlyFull: q.NearlyFull(), Tenant: q.Tenant, Subject: q.Subject,
+		})
+	}
 	for _, n := range status.Nodes {
 		node := wire.NodeSettings{ID: n.ID, Name: n.Name, Reachable: n.Reachable, Reported: n.Report != nil}
 		if r := n.Report; r != nil {

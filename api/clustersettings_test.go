@@ -193,3 +193,18 @@ func TestTheAuditArchiveKeepsItsTarget(t *testing.T) {
 	f.expectSettings(alice, changeClusterSettings+`{"unset":["backup.targets"]}`, http.StatusBadRequest, 1, "audit archive")
 	f.expectSettings(alice, changeClusterSettings+`{"unset":["backup.targets","audit.archive"]}`, http.StatusOK, 2)
 }
+
+func TestQuotaSettings(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	create := func(name string) string { return `POST /api/v1/contexts {"name":"` + name + `"}` }
+	f.expectSettings(alice, create("first"), http.StatusCreated, 0)
+	const name = "quotas.key_versions_per_tenant"
+	const lower = changeClusterSettings + `{"set":{"` + name + `":1}`
+	f.expectSettings(alice, lower+`}`, http.StatusConflict, 0, "leaves no room")
+	f.expectSettings(alice, lower+`,"confirm":true}`, http.StatusOK, 1)
+	f.expectSettings(alice, showClusterSettings, http.StatusOK, 1, name+`","limit":1,"default":2000000`, `"nearly_full":true,"tenant":"`)
+	f.expectSettings(alice, create("second"), http.StatusConflict, 1, name)
+	f.expectSettings(alice, changeClusterSettings+`{"unset":["`+name+`"]}`, http.StatusOK, 2)
+	f.expectSettings(alice, create("second"), http.StatusCreated, 2)
+}

@@ -12930,13 +12930,26 @@ components:
         keys:
           type: array
           items: { $ref: "#/components/schemas/SettingKey" }
-          description: "Every setting that the cluster can store."
+          description: "Every setting that the cluster can store, except for the quotas."
+        quotas: { type: array, items: { $ref: "#/components/schemas/RecordQuota" } }
         nodes: { type: array, items: { $ref: "#/components/schemas/NodeSettings" } }
         differences:
           type: array
           items: { $ref: "#/components/schemas/SettingDifference" }
           description: "The settings that affect clients and differ between the nodes that reported."
         request: { $ref: "#/components/schemas/PendingSettings" }
+    RecordQuota:
+      type: object
+      additionalProperties: false
+      required: [name, limit, default, used, nearly_full]
+      properties:
+        name: { type: string, description: "The name of the setting." }
+        limit: { type: integer, format: int64, description: "The value in effect." }
+        default: { type: integer, format: int64 }
+        used: { type: integer, format: int64, description: "The highest usage within the quota's scope." }
+        nearly_full: { type: boolean, description: "The usage is at least 80% of the limit." }
+        tenant: { type: string, description: "The name of the tenant with that usage." }
+        subject: { type: string, description: "The ID of the user or application with that usage." }
     SettingKey:
       type: object
       additionalProperties: false

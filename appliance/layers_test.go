@@ -61,7 +61,7 @@ var layers = []layer{
 	{path: "engine/record/keys", never: []string{"api/wire"}},
 	{path: "engine/record/classify", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/record/directory", never: []string{"api/wire"}},
-	{path: "engine/record/clustersettings", std: true, only: []string{"engine/fault"}},
+	{path: "engine/record/clustersettings", std: true, only: []string{"engine/fault", "engine/record/directory"}},
 	{path: "engine/record/credential", only: []string{"engine/record/directory"}},
 	{path: "engine/access/rules", only: []string{"engine/crypto/algs", "engine/fault"}},
 	{path: "engine/access/rbac", never: []string{"api/wire"}},

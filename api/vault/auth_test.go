@@ -219,3 +219,24 @@ func TestWorkloadLogin(t *testing.T) {
 	f.Apply(command.DeleteBinding{Tenant: app.Tenant, Binding: "binding_1"})
 	f.do("GET", lookUpSelf, "").want(403)
 }
+
+func TestEvictionIsAudited(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.Check(f.Engine.InitializeSettings(t.Context(), f.Call(), map[string]any{"quotas.login_tokens_per_application": 1}))
+	app := f.login("db")
+	secretID, _ := f.issueOpaque(app, iam.OpaqueTokenSpec{SecretID: true})
+	login := func() string {
+		return f.do("PUT", "auth/approle/login", appRoleBody(app.ID, secretID)).want(200).text("auth.accessor")
+	}
+	evicted := login()
+	login()
+	if r := f.Audit.Last(t); r.Cause != "token-evicted" || len(r.Changes) != 1 || r.Changes[0].ID != evicted {
+		t.Errorf("the eviction of %s has the audit record %+v", evicted, r)
+	}
+	f.Clock.Advance(2 * time.Hour)
+	login()
+	if r := f.Audit.Last(t); r.Cause != "" || len(r.Changes) != 0 {
+		t.Errorf("an expired token is reported as evicted: %+v", r)
+	}
+}

@@ -3831,9 +3831,10 @@ type ClusterSettings struct {
 	ChangedBy string `json:"changed_by,omitempty"`
 	// An RFC 3339 time.
 	ChangedAt string `json:"changed_at,omitempty"`
-	// Every setting that the cluster can store.
-	Keys  []SettingKey   `json:"keys"`
-	Nodes []NodeSettings `json:"nodes"`
+	// Every setting that the cluster can store, except for the quotas.
+	Keys   []SettingKey   `json:"keys"`
+	Quotas []RecordQuota  `json:"quotas,omitempty"`
+	Nodes  []NodeSettings `json:"nodes"`
 	// The settings that affect clients and differ between the nodes that reported.
 	Differences []SettingDifference `json:"differences,omitempty"`
 	Request     *PendingSettings    `json:"request,omitempty"`
@@ -3847,6 +3848,23 @@ type SettingKey struct {
 	List bool `json:"list"`
 	// A change takes effect when a node restarts.
 	Restart bool `json:"restart"`
+}
+
+// RecordQuota is used in ClusterSettings.Quotas.
+type RecordQuota struct {
+	// The name of the setting.
+	Name string `json:"name"`
+	// The value in effect.
+	Limit   int64 `json:"limit"`
+	Default int64 `json:"default"`
+	// The highest usage within the quota's scope.
+	Used int64 `json:"used"`
+	// The usage is at least 80% of the limit.
+	NearlyFull bool `json:"nearly_full"`
+	// The name of the tenant with that usage.
+	Tenant string `json:"tenant,omitempty"`
+	// The ID of the user or application with that usage.
+	Subject string `json:"subject,omitempty"`
 }
 
 // NodeSettings is used in ClusterSettings.Nodes.

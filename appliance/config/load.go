@@ -102,7 +102,7 @@ func build(path string, file *yamlfile.Document, settings []byte) (Config, error
 	var problems []error
 	for _, err := range yamlfile.Errors(file.Decode(&c)) {
 		if e, ok := errors.AsType[*yamlfile.Error](err); ok {
-			err = &Problem{File: path, Line: e.Line, Key: e.Key, Err: e.Err}
+			err = &Problem{File: path, Line: e.Line, Key: e.Key, Err: explainQuota(e)}
 		}
 		problems = append(problems, err)
 	}

@@ -209,3 +209,12 @@ func (c *Config) fromCluster(key string) bool {
 		return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 	})
 }
+
+// explainQuota returns the cause of a problem in the configuration file, in which a quota is an unknown field.
+func explainQuota(e *yamlfile.Error) error {
+	if clustersettings.IsQuota(e.Key) {
+		return errors.New("must be equal on all nodes; remove it from this file, and run 'cryptoserve cluster settings " +
+			"set quotas.NAME=VALUE'")
+	}
+	return e.Err
+}

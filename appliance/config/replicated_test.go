@@ -303,3 +303,17 @@ audit:
 		t.Errorf("sink certificate: %v", err)
 	}
 }
+
+func TestQuotasAreOnlyClusterSettings(t *testing.T) {
+	const text = "quotas: {keys_per_tenant: 5}"
+	if err := nodeWith(t, "", "").CheckCluster(valuesOf(t, text)); err != nil {
+		t.Error(fieldOf(err))
+	}
+	file, err := yamlfile.Parse([]byte(text))
+	if err == nil {
+		_, err = build("node.yaml", file, nil)
+	}
+	if !strings.Contains(fmt.Sprint(err), "cluster settings set quotas.") {
+		t.Errorf("a quota in the file: %v", err)
+	}
+}

@@ -49,11 +49,25 @@ func clusterSettingsPage(v *request) (*page, error) {
 		Facts: []fact{
 			{"Revision", countCell(s.Revision)}, {"Changed", timeCell(s.ChangedAt)}, {"Changed by", text(cmp.Or(s.ChangedBy, "–"))},
 		},
-	})
+	}, section{Title: "Quotas", Table: quotasTable(s.Quotas)})
 	if len(s.Values) > 0 {
 		p.Sections = append(p.Sections, section{Code: &code{Label: "All values", Text: settingsYAML(&s), File: "settings.yaml"}})
 	}
 	return p, nil
+}
+
+func quotasTable(quotas []wire.RecordQuota) *table {
+	t := &table{Columns: []string{"Quota", "Limit", "Default", "Highest usage", "Tenant"}}
+	for _, q := range quotas {
+		used := countCell(q.Used)
+		if q.NearlyFull {
+			used.Note = "nearly full"
+		}
+		t.Rows = append(t.Rows, []cell{
+			mono(q.Name), countCell(q.Limit), countCell(q.Default), used, {Text: cmp.Or(q.Tenant, "–"), Note: q.Subject},
+		})
+	}
+	return t
 }
 
 func settingsYAML(s *wire.ClusterSettings) string {

@@ -176,6 +176,7 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	txn := db.Txn(true)
 	defer txn.Abort()
 	digest := sha256.New()
+	flushCounts := batchCounts(txn)
 	legacy := &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
 	for {
 		encoded, i, err := in.next()
@@ -212,6 +213,7 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	if err := in.expectEOF(); err != nil {
 		return nil, err
 	}
+	flushCounts()
 	txn.Commit()
 	s.view = NewView(db, header.Index)
 	// The trailer check covered the bytes that were read. Compute the digest again from the loaded tables, which

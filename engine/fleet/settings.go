@@ -20,6 +20,7 @@ type SettingsStatus struct {
 	Values    clustersettings.Values
 	ChangedBy string // a user's name, or "" for initial setup
 	ChangedAt int64
+	Quotas    []directory.QuotaUsage
 	Nodes     []NodeSettings
 	// Differences lists the settings that affect clients and differ between the nodes that have a report.
 	Differences []clustersettings.Difference
@@ -56,7 +57,7 @@ func (f *Fleet) ClusterSettings(ctx context.Context, c *usecase.Call) (*Settings
 			return nil, fault.Wrap(fault.Internal, opSettings, "", err)
 		}
 		s.Revision, s.Values, s.Differences = record.Revision, values, compareSettings(s.Nodes)
-		s.ChangedBy, s.ChangedAt = userName(view, record.ChangedBy), record.ChangedAt
+		s.ChangedBy, s.ChangedAt, s.Quotas = userName(view, record.ChangedBy), record.ChangedAt, view.QuotaUsage()
 		if request := f.openSettingsRequest(view); request != nil {
 			s.Request, err = f.describeRequest(view, request, values)
 		}

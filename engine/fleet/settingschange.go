@@ -209,6 +209,7 @@ func (f *Fleet) prepareSettings(
 		return err
 	}
 	p.warnOfUnknownTenants(f.replica.View())
+	p.warnOfFullQuotas(f.replica.View())
 	p.warnOfAuditDeletion()
 	p.warnOfHSMOutages()
 	f.warnOfFIPS(ctx, p)

@@ -226,6 +226,18 @@ func (p *settingsProposal) checkBackupTarget(schedule *directory.BackupSchedule)
 	return nil
 }
 
+// warnOfFullQuotas warns of each quota that the proposal lowers to its usage or below.
+func (p *settingsProposal) warnOfFullQuotas(view usecase.View) {
+	var next directory.ClusterSettings
+	next.Quotas, _ = p.next.Quotas() // clustersettings.Parse has validated them
+	for _, u := range view.QuotaUsage() {
+		if limit := next.Quota(u.Resource, u.Scope); limit < u.Limit && limit <= u.Used {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("A limit of %d for %s leaves no room for new records, because "+
+				"the highest usage is %d.", limit, u.Setting(), u.Used))
+		}
+	}
+}
+
 // warnOfAuditDeletion warns unless the proposal is certain to keep audit records at least as long as before.
 func (p *settingsProposal) warnOfAuditDeletion() {
 	if !slices.Contains(p.keys, keyAuditKeep) {

@@ -145,14 +145,11 @@ func (p *Manager) PurgeOpaqueTokens(ctx context.Context) error {
 	view := p.store.View()
 	var errs []error
 	for _, tenant := range view.Tenants() {
-		for t := range view.Tenant(tenant.ID).OpaqueTokens() {
-			if t.ExpiresAt >= before {
-				continue
-			}
-			if _, err := p.store.Propose(ctx, command.PurgeOpaqueTokens{Tenant: tenant.ID, Before: before}); err != nil {
-				errs = append(errs, fmt.Errorf("delete the expired tokens of tenant %s: %w", tenant.ID, err))
-			}
-			break
+		if t := view.Tenant(tenant.ID).FirstExpiringToken(); t == nil || t.ExpiresAt >= before {
+			continue
+		}
+		if _, err := p.store.Propose(ctx, command.PurgeOpaqueTokens{Tenant: tenant.ID, Before: before}); err != nil {
+			errs = append(errs, fmt.Errorf("delete the expired tokens of tenant %s: %w", tenant.ID, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -75,6 +75,7 @@ func (p *Manager) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLo
 	t := newToken(app, in.Hash, now.UnixMilli(), loginTokenTTL.Milliseconds(), notAfter)
 	t.Kind, t.Name, t.Parent, t.IssuerKey = in.Kind, network, s.Credential, issuerKey
 	r.Resource, r.Credential = string(in.Kind)+" "+t.ID, t.Parent
+	p.reportEvictions(c, &r, t)
 	if err := p.base.CommitRecorded(ctx, c, &r, command.CreateOpaqueToken{Token: *t}); err != nil {
 		return OwnToken{}, err
 	}

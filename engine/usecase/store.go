@@ -113,6 +113,7 @@ type Room interface {
 	RoomForKMIPObjects(records []*directory.Secret) error
 	// VersionCount returns the number of a tenant's key versions, or of the cluster's if tenant is empty.
 	VersionCount(tenant string) int
+	QuotaUsage() []directory.QuotaUsage
 }
 
 // ErrNoTenant is returned for a tenant that does not exist.
@@ -183,6 +184,7 @@ type TenantView interface {
 	OpaqueToken(application, id string) *directory.OpaqueToken
 	OpaqueTokensIn(application string, s directory.Span) iter.Seq[*directory.OpaqueToken]
 	OpaqueTokens() iter.Seq[*directory.OpaqueToken]
+	FirstExpiringToken() *directory.OpaqueToken
 	TenantLists
 	TenantLookups
 	TenantSecrets

@@ -87,7 +87,8 @@ func (a *app) showSettingsCommand() *cobra.Command {
 		Use: "show", Short: "Show the cluster settings and their effect on each node",
 		Long: `Show the cluster settings, a change that awaits approval, and the differences between
 nodes. For each node, list the keys that its own file overrides, the keys that await a
-restart, and the settings that it cannot use.
+restart, and the settings that it cannot use. For each quota, list its limit, its default
+and its highest usage.
 
 With --yaml, print the complete values as a file for 'cryptoserve cluster settings apply'.
 Each secret reads REDACTED, which keeps the stored value.`,
@@ -254,12 +255,27 @@ func clusterSettingsView(s *wire.ClusterSettings) []table {
 		}
 		problems = append(problems, []any{"nodes differ in", difference})
 	}
-	tables := []table{head, values, nodes, problems}
+	tables := []table{head, values, quotasView(s.Quotas), nodes, problems}
 	if r := s.Request; r != nil {
 		request := table{{"pending request", r.ID}, {"requested by", r.RequestedBy}, {"expires", r.ExpiresAt}}
 		tables = append(tables, append(request, approvalStep(r.ID, r.Approvers)...), settingChangesView(r.Changes))
 	}
 	return tables
+}
+
+func quotasView(quotas []wire.RecordQuota) table {
+	if len(quotas) == 0 {
+		return nil
+	}
+	view := table{{"QUOTA", "LIMIT", "DEFAULT", "HIGHEST USAGE", "TENANT", "SUBJECT"}}
+	for _, q := range quotas {
+		used := fmt.Sprint(q.Used)
+		if q.NearlyFull {
+			used += " (nearly full)"
+		}
+		view = append(view, []any{q.Name, q.Limit, q.Default, used, cmp.Or(q.Tenant, "-"), cmp.Or(q.Subject, "-")})
+	}
+	return view
 }
 
 func approvalStep(id string, approvers []string) table {

@@ -7,7 +7,8 @@ func init() { //nolint:gochecknoinits // each file adds its own answers
 			`"limits.request_memory_bytes":201326592,"sign_in.providers":[{"name":"corp","bind_password":"REDACTED",` +
 			`"role_mapping":{"CN=Key Admins,DC=org":["admin"]}}]},"keys":[` +
 			`{"name":"limits.request_memory_bytes","summary":"Memory"},{"name":"sign_in.providers","summary":"Providers"},` +
-			`{"name":"kmip.listen","summary":"KMIP"}],"nodes":[` +
+			`{"name":"kmip.listen","summary":"KMIP"}],"quotas":[{"name":"quotas.keys_per_tenant","limit":10,` +
+			`"default":100000,"used":8,"nearly_full":true,"tenant":"shop"}],"nodes":[` +
 			`{"id":"node_1","name":"host-1","reachable":true,"reported":true,"revision":4,"overridden":["vault.enabled"],` +
 			`"pending":["fips.mode"],"rejected":["kmip.listen: port in use"]},{"id":"node_2","name":"host-2"}],` +
 			`"differences":[{"key":"vault.enabled","nodes":[{"node":"host-1","value":"false"},` +

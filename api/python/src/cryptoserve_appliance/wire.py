@@ -2494,9 +2494,20 @@ class ClusterSettings(TypedDict):
     changed_by: NotRequired[str]
     changed_at: NotRequired[str]
     keys: list[SettingKey]
+    quotas: NotRequired[list[RecordQuota]]
     nodes: list[NodeSettings]
     differences: NotRequired[list[SettingDifference]]
     request: NotRequired[PendingSettings]
+
+
+class RecordQuota(TypedDict):
+    name: str
+    limit: int
+    default: int
+    used: int
+    nearly_full: bool
+    tenant: NotRequired[str]
+    subject: NotRequired[str]
 
 
 class SettingKey(TypedDict):
