@@ -49,15 +49,16 @@ func encodeItem(table uint8, r any) ([]byte, error) {
 	return command.Marshal(item{Table: table, Record: record})
 }
 
-// DecodeItems inserts a sequence of records from EncodeItems into txn and returns their number.
+// DecodeItems inserts a sequence of records from EncodeItems into txn and returns their number. The sequence must
+// be authenticated: checking that it is canonical would encode every record again.
 func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 	defer batchCounts(txn)()
 	for len(b) > 0 {
 		var i item
-		if b, err = command.UnmarshalFirst(b, &i); err != nil {
+		if b, err = command.UnmarshalFirstTrusted(b, &i); err != nil {
 			return n, err
 		}
-		if err := putItem(txn, i); err != nil {
+		if err := loadItem(txn, i, unmarshalTrusted); err != nil {
 			return n, err
 		}
 		n++
@@ -66,14 +67,21 @@ func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 }
 
 // putItem decodes and inserts one record from EncodeItems.
-func putItem(txn *memdb.Txn, i item) error {
+func putItem(txn *memdb.Txn, i item) error { return loadItem(txn, i, command.Unmarshal) }
+
+func unmarshalTrusted(data []byte, v any) error {
+	_, err := command.UnmarshalFirstTrusted(data, v) // an item holds exactly one value
+	return err
+}
+
+func loadItem(txn *memdb.Txn, i item, unmarshal func([]byte, any) error) error {
 	at := slices.IndexFunc(tables, func(t table) bool { return t.number == i.Table })
 	if at < 0 {
 		return fmt.Errorf("unknown table %d; upgrade this node", i.Table)
 	}
-	t := tables[at]
-	r, err := t.decode(i.Record)
-	if err != nil {
+	t := &tables[at]
+	r := t.empty()
+	if err := unmarshal(i.Record, r); err != nil {
 		return fmt.Errorf("record of table %s: %w", t.name, err)
 	}
 	if k, ok := r.(*keys.LegacyKey); ok {

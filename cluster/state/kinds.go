@@ -93,9 +93,9 @@ type table struct {
 	class          recoveryClass
 	hasStamps      bool
 	indexes        map[string]*memdb.IndexSchema
-	decode         func(data []byte) (any, error) // returns a pointer to the record
-	id             func(record any) []string      // returns the primary key parts
-	quota          *quota                         // nil if there is none
+	empty          func() any                // returns a pointer to a zero record
+	id             func(record any) []string // returns the primary key parts
+	quota          *quota                    // nil if there is none
 	tenantDeletion tenantDeletion
 	declaration
 }
@@ -159,11 +159,8 @@ func declare[R any](k recordKind[R]) {
 		name: k.name, number: k.number, class: k.recovery.class, hasStamps: k.recovery.stamps != nil,
 		indexes: k.indexes.schemas(k.id),
 		quota:   k.quota, tenantDeletion: k.tenantDeletion, declaration: &k,
-		id: func(record any) []string { return k.id(record.(*R)) },
-		decode: func(data []byte) (any, error) {
-			r := new(R)
-			return r, command.Unmarshal(data, r)
-		},
+		id:    func(record any) []string { return k.id(record.(*R)) },
+		empty: func() any { return new(R) },
 	}
 	maps.Copy(t.indexes, applicationLookups[t.name])
 	tables, tablesByName[t.name] = append(tables, *t), t

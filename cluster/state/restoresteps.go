@@ -93,8 +93,8 @@ func decodeStep(txn *memdb.Txn, step command.RestoreStep) (writes []write) {
 		if len(data) == 0 {
 			data = encoded.Old
 		}
-		record, err := w.table.decode(data)
-		if err != nil {
+		record := w.table.empty()
+		if command.Unmarshal(data, record) != nil {
 			return nil
 		}
 		if w.old = find(txn, w.table, record); !bytes.Equal(encodedRecord(w.old), encoded.Old) {

@@ -58,7 +58,7 @@ func describeSchema(t *testing.T, version uint32) map[string]string {
 	}
 	for _, table := range tables {
 		if version > releasedVersion || !slices.Contains(unreleasedTables, table.name) {
-			record, _ := table.decode(nil) // returns an empty record along with the error
+			record := table.empty()
 			s.describe(fmt.Sprint("table ", table.number), table.name, reflect.TypeOf(record).Elem(), "")
 		}
 	}
