@@ -132,7 +132,7 @@ type Config struct {
 	// Grace is how long cached keys remain usable after the HSM stops responding. If it is 0, requests fail as soon as
 	// the HSM stops responding.
 	Grace time.Duration
-	// CachedKeys is the maximum number of cached data keys (default 10,000). CacheIdle is how long an unused key stays
+	// CachedKeys is the maximum number of cached data keys (default 100,000). CacheIdle is how long an unused key stays
 	// cached (default 15 minutes).
 	CachedKeys int
 	CacheIdle  time.Duration

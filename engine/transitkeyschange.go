@@ -215,6 +215,7 @@ func checkMinimum(w *transitWrite, minimum uint32) error {
 // versions are destroyed after the tenant's waiting period, until which an administrator can cancel the destruction.
 // The name stays reserved until an administrator deletes the context.
 func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name string) error {
+	var versions []string
 	_, err := e.changeTransitKey(ctx, c, rbac.DeleteTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k, settings := w.key, w.tenant.Record().EffectiveSettings()
 		switch {
@@ -231,6 +232,7 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 			if v.State == keys.Suspended {
 				return nil, errSuspendedVersion(v)
 			}
+			versions = append(versions, v.ID)
 		}
 		wait, err := e.destroyWait(settings, nil)
 		if err != nil {
@@ -240,7 +242,9 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 		return command.DeleteTransitKey{Tenant: k.Context.Tenant, Name: name, At: e.waitStart(wait), Wait: wait}, nil
 	})
 	if err == nil {
-		e.sweepKeyCaches()
+		for _, id := range versions {
+			e.evictKey(id)
+		}
 	}
 	return err
 }

@@ -68,10 +68,8 @@ func (s *Queries) resolveFilters(ctx context.Context, user *directory.User, q *a
 	if u := tenant.UserNamed(name); u != nil {
 		ids = append(ids, u.ID)
 	}
-	for a := range tenant.ApplicationsIn(directory.Span{}) {
-		if a.Name == name {
-			ids = append(ids, a.ID)
-		}
+	for _, a := range tenant.ApplicationsNamed(name) {
+		ids = append(ids, a.ID)
 	}
 	if len(ids) > 0 && q.Subject == rbac.KindAppliance.String() { // also the ID of the appliance itself
 		ids = append(ids, q.Subject)
