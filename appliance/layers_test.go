@@ -92,6 +92,7 @@ var layers = []layer{
 	}},
 	{path: "engine/audit/tree", only: []string{"engine/sys/atomicfile", "engine/audit", "engine/audit/checkpoint"}},
 	{path: "engine/audit/notary", only: []string{"engine/fault", "engine/audit", "engine/audit/..."}},
+	{path: "engine/audit/archive", only: []string{"engine/audit", "engine/audit/checkpoint", "engine/audit/notary"}},
 	{path: "engine/format/joincode", only: []string{"engine/record/directory", "engine/format/lp"}},
 	{path: "engine/access/incident", only: []string{"engine/record/credential", "engine/record/directory", "engine/record/keys", "engine/format/lp"}},
 	{path: "engine/record/command", never: []string{"api/wire"}},
@@ -225,7 +226,7 @@ var layers = []layer{
 		"appliance/config", "appliance/internal/datadir", "appliance/internal/host", "appliance/internal/peers",
 		"cluster", "cluster/transport", "engine", "engine/audit", "engine/audit/checkpoint", "engine/audit/notary",
 		"engine/audit/sink", "engine/auditquery", "engine/clock", "engine/derive", "engine/fault", "engine/fleet",
-		"engine/record/command", "engine/record/directory", "engine/sys/atomicfile", "hsm",
+		"engine/record/command", "engine/record/directory", "engine/sys/atomicfile", "hsm", "engine/audit/archive", "engine/backup",
 	}},
 	{path: "appliance/internal/health", only: []string{
 		"api", "api/wire", "appliance/finding", "cluster", "engine/audit", "engine/audit/sink", "engine/clock",
@@ -254,7 +255,7 @@ var layers = []layer{
 	{path: "appliance", never: []string{"api/client"}},
 	{path: "appliance/cmd/cryptoserved", only: []string{
 		"appliance", "appliance/config", "appliance/internal/service", "engine/sys/atomicfile", "appliance/cmd/cmdutil",
-		"engine/audit", "engine/fault",
+		"engine/audit", "engine/audit/archive", "engine/audit/checkpoint", "engine/fault", "engine/sys/userfile",
 	}},
 
 	// Command-line tools.

@@ -62,6 +62,7 @@ var Kinds = []Kind{
 	{"standby-behind", Ticket},
 	{"audit-sink-gap", Ticket},
 	{"audit-sink-behind", Ticket},
+	{"audit-archive-behind", Ticket},
 	{"audit-log-unsigned", Ticket},
 	// Access may be compromised.
 	{"access-recovered", Ticket},
@@ -81,6 +82,7 @@ var Kinds = []Kind{
 	{"certificate-ends", Ticket},
 	{"kmip-certificate-expiring", Ticket},
 	{"memory-low", Ticket},
+	{"quota-nearly-full", Ticket},
 	{"audit-disk-filling", Ticket},
 	{"clock-untrusted", Ticket},
 	{"clock-skew", Ticket},
@@ -273,14 +275,14 @@ func CheckUnstableStores(unstable int) []Finding {
 	}}
 }
 
-// CheckAuditSinks returns a notice if a node has no audit sink. A development node gets none.
-func CheckAuditSinks(sinks int, dev bool) []Finding {
-	if sinks > 0 || dev {
+// CheckAuditSinks returns a notice if no sink or archive copies a node's audit log off its host.
+// A development node gets none.
+func CheckAuditSinks(copies int, dev bool) []Finding {
+	if copies > 0 || dev {
 		return nil
 	}
 	return []Finding{{
-		"audit-not-forwarded", "No audit sink is configured. Each audit log exists only on its node, is not in " +
-			"backups, and would be lost with that node.",
-		"Add a collector to audit.sinks.",
+		"audit-not-forwarded", "The audit log has no copy off this host. It is not in backups and would be lost with the node.",
+		"Set audit.archive to a bucket or network share, or add a collector to audit.sinks.",
 	}}
 }

@@ -206,6 +206,22 @@ groups:
           summary: "A node needs more memory"
           description: "It will reject new records if its data keeps growing."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservememorylow
+      - alert: CryptoServeQuotaNearlyFull
+        expr: cryptoserve_finding{code="quota-nearly-full"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A record quota is nearly full"
+          description: "Run 'cryptoserve cluster settings show' for the usage."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservequotanearlyfull
+      - alert: CryptoServeAuditArchiveBehind
+        expr: cryptoserve_finding{code="audit-archive-behind"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The audit archive is failing or behind"
+          description: "Unarchived records would be lost with the node. Check its log."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditarchivebehind
       - alert: CryptoServeAuditDiskFilling
         expr: cryptoserve_finding{code="audit-disk-filling"} == 1
         for: 10m

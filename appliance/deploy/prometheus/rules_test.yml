@@ -22,6 +22,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-archive-behind"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="quota-nearly-full"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="memory-low"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="memory-full"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-unavailable"}', values: '1x15'}
@@ -75,6 +77,8 @@ tests:
           - {labels: '{alertname="CryptoServeNoMajority"}', value: 1}
           - {labels: '{alertname="CryptoServeOneMoreFailureStopsWrites"}', value: 1}
           - {labels: '{alertname="CryptoServeDataDiskFull"}', value: 1}
+          - {labels: '{alertname="CryptoServeAuditArchiveBehind"}', value: 1}
+          - {labels: '{alertname="CryptoServeQuotaNearlyFull"}', value: 1}
           - {labels: '{alertname="CryptoServeMemoryLow"}', value: 1}
           - {labels: '{alertname="CryptoServeMemoryFull"}', value: 1}
           - {labels: '{alertname="CryptoServeSettingsUnavailable"}', value: 1}
@@ -139,6 +143,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-archive-behind"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="quota-nearly-full"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="memory-low"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="memory-full"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-unavailable"}', values: '0x60'}
