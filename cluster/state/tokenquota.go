@@ -30,12 +30,12 @@ const (
 )
 
 // Logins may fill only a part of the tenant's and the cluster's token quotas, so that users can still issue tokens and
-// every application can obtain its first one. An application with manyLoginTokens gets a smaller part than the others.
+// every application can obtain its first one. Beyond that part, a login replaces one of its application's tokens.
 const (
-	loginPercentV4    = 80
-	manyLoginsPercent = 90
-	fewLoginsPercent  = 95
-	manyLoginTokens   = 100
+	loginPercent = 80
+	// fewLoginsPercent applies, from protocol version 5, to an application with fewer than directory.LoginTokensMax, so
+	// that a few large applications cannot make it evict its tokens.
+	fewLoginsPercent = 95
 )
 
 // expiredTokensPerCommand limits the expired tokens of each origin that a new token deletes, from protocol version 5.
@@ -109,24 +109,33 @@ func roomForToken(txn *memdb.Txn, t *directory.OpaqueToken) ([]*directory.Opaque
 		}
 	case logins == 0:
 	case !v5:
-		if full || len(obsolete) == 0 && checkQuotaShare(txn, tableTokens, t.Tenant, "", loginPercentV4).Refused != 0 {
+		if full || len(obsolete) == 0 && checkQuotaShare(txn, tableTokens, t.Tenant, "", loginPercent).Refused != 0 {
 			obsolete = append(obsolete, tokenToEvictV4(txn, t))
 		}
 	case full && len(expiredLogins) == 0:
 		obsolete = append(obsolete, tokenToEvict(txn, t.Application))
-	case logins >= manyLoginTokens:
-		percent = manyLoginsPercent
+	case logins >= directory.LoginTokensMax:
+		percent = loginPercent
 	default:
 		percent = fewLoginsPercent
 	}
 	if len(obsolete) > 0 {
 		return obsolete, accepted
 	}
+	return roomInTokenQuotas(txn, t, percent)
+}
+
+// roomInTokenQuotas is roomForToken for a token that may fill a percentage of the tenant's and the cluster's quotas.
+func roomInTokenQuotas(txn *memdb.Txn, t *directory.OpaqueToken, percent int) ([]*directory.OpaqueToken, command.Outcome) {
 	out := checkQuotaShare(txn, tableTokens, t.Tenant, "", percent)
-	if out.Refused != 0 && v5 {
-		if obsolete = expiredTokens(txn, t.CreatedAt, limit, indexTokenExpiry, t.Tenant); len(obsolete) > 0 {
-			return obsolete, accepted
-		}
+	if out.Refused == 0 || !since5(txn) {
+		return nil, out
+	}
+	if expired := expiredTokens(txn, t.CreatedAt, expiredTokensPerCommand, indexTokenExpiry, t.Tenant); len(expired) > 0 {
+		return expired, accepted
+	}
+	if t.Kind.FromLogin() && countRecords(txn, countLoginTokens, t.Tenant, t.Application) > 0 {
+		return listOf(tokenToEvict(txn, t.Application)), accepted
 	}
 	return nil, out
 }

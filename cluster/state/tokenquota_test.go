@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -70,20 +71,53 @@ func TestEvictionOrder(t *testing.T) {
 	}
 }
 
+// However many tokens other applications hold, an application that has a login token can replace it.
 func TestLoginsLeaveAReserve(t *testing.T) {
-	for held, share := range map[int]int{0: 1000, 1: 950, manyLoginTokens: 900} {
+	for held, share := range map[int]int{0: 10_000, 1: 9500, directory.LoginTokensMax: 8000} {
+		base := loginWorld(t, held)
 		for scope, tenant := range map[directory.QuotaScope]string{directory.PerTenant: "ten-a", directory.PerCluster: ""} {
-			db := loginWorld(t, held)
-			setQuota(db, "tokens", scope, 1000)
-			setRecordCount(db, tableTokens, tenant, "", share)
-			if out := applyAll(t, db, loginFrom("a", "new", 11))[0]; !strings.Contains(out.Detail, fmt.Sprint(scope, " has ", share)) {
-				t.Errorf("with %d tokens in a full %s: %+v", held, scope, out)
+			for used, added := range map[int]int{share - 1: 1, share: 0, 10_001: 0} {
+				db := base.Snapshot()
+				setQuota(db, "tokens", scope, 10_000)
+				setRecordCount(db, tableTokens, tenant, "", used)
+				out := applyAll(t, db, loginFrom("a", "new", 11))[0]
+				got := len(strings.Fields(usableTokens(NewView(db, 0)))) - 1 // without the secret ID
+				if got != held+added || (out.Refused != 0) != (got == 0) {
+					t.Errorf("with %d of the %s's %d tokens: %d after the login, %+v", held, scope, used, got, out)
+				}
 			}
-			setRecordCount(db, tableTokens, tenant, "", share-1)
-			mustApply(t, db, loginFrom("a", "new", 11))
-			if got := len(strings.Fields(usableTokens(NewView(db, 0)))); got != held+2 {
-				t.Errorf("%d tokens remain of %d", got, held+2)
-			}
+		}
+	}
+}
+
+func TestLoginsReplaceExpiredTokensOfOthersFirst(t *testing.T) {
+	db, expired := loginWorld(t, 1), loginFrom("a", "expired", 1).Token
+	expired.Application, expired.ExpiresAt = "other", 2
+	edit(db, func(txn *memdb.Txn) { put(txn, tableTokens, &expired) })
+	setQuota(db, "tokens", directory.PerTenant, 3)
+	mustApply(t, db, loginFrom("a", "new", 11))
+	if v := NewView(db, 0); usableTokens(v) != "0 new secret" || v.OpaqueToken(expired.Hash) != nil {
+		t.Errorf("usable tokens %q, expired token %v", usableTokens(v), v.OpaqueToken(expired.Hash))
+	}
+}
+
+// The counts choose the token to evict, so a node that loaded a snapshot must have the same ones.
+func TestTokenCountsSurviveASnapshot(t *testing.T) {
+	db, loaded := loginWorld(t, 3), New()
+	setQuota(db, directory.QuotaLoginTokens, directory.PerApplication, 5)
+	mustApply(t, db, loginFrom("b", "revoked", 11), loginFrom("", "local", 12), loginFrom("c", "evicts", 13), revokeToken("revoked"))
+	edit(loaded, func(txn *memdb.Txn) {
+		if err := NewView(db, 0).EncodeItems(func(item []byte) error {
+			_, err := DecodeItems(txn, item)
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+	})
+	for index := range recordCountIndexes {
+		got, want := all[recordCount](loaded.Txn(false), tableRecordCounts, index), all[recordCount](db.Txn(false), tableRecordCounts, index)
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("the counts differ in index %s", index)
 		}
 	}
 }

@@ -1,11 +1,15 @@
 package iam
 
 import (
+	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
+
+// evictionLogRate limits the warnings per application, because every login of an application at its quota evicts a token.
+var evictionLogRate = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 
 // reportEvictions logs any unexpired token that the call evicts for the next one, and adds it to the audit record r.
 func (p *Manager) reportEvictions(c *usecase.Call, r *audit.Record, next *directory.OpaqueToken) {
@@ -15,8 +19,11 @@ func (p *Manager) reportEvictions(c *usecase.Call, r *audit.Record, next *direct
 			return nil
 		}
 		r.Cause = "token-evicted"
-		p.log.Warn("a login evicted an unexpired token; reuse tokens, or raise quotas.login_tokens_per_application",
-			"tenant", t.Tenant, "application", t.Application, "evicted", t.ID, "request", r.RequestID)
+		if _, ok := p.tokenLogins.Allow("evictions "+t.Application, evictionLogRate, 1, p.now()); ok {
+			p.log.Warn("a login evicted an unexpired token; reuse tokens, or raise the token quota that "+
+				"'cryptoserve cluster settings show' lists as nearly full",
+				"tenant", t.Tenant, "application", t.Application, "evicted", t.ID, "request", r.RequestID)
+		}
 		return []audit.Change{{Object: "opaque-token", ID: t.ID, Field: "exists", Old: "yes", New: "no"}}
 	})
 }

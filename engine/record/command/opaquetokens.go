@@ -2,8 +2,8 @@ package command
 
 import "cryptoserve/engine/record/directory"
 
-// CreateOpaqueToken adds an opaque token and deletes expired ones. If the token is from a login and the application has
-// reached its quota of those, it replaces one of them.
+// CreateOpaqueToken adds an opaque token and deletes expired ones. If the token is from a login and a quota leaves
+// no room, it replaces another of the application's tokens from a login.
 type CreateOpaqueToken struct {
 	Token directory.OpaqueToken `cbor:"1,keyasint"`
 }
