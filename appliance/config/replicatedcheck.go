@@ -73,8 +73,24 @@ func (c *Config) CheckCluster(proposed clustersettings.Values) error {
 			return err
 		}
 	}
-	_, err = c.WithCluster(proposed)
-	return err
+	next, err := c.WithCluster(proposed)
+	if err != nil {
+		return err
+	}
+	// Only a change is rejected: a node that already lacks the target must still start, and accept other settings.
+	if name := next.missingArchive(); name != "" && name != c.missingArchive() {
+		return fault.BadField("audit.archive", fmt.Sprintf("%q is not a backup target of this node; correct the name, "+
+			"or add the target to backup.targets", name))
+	}
+	return nil
+}
+
+// missingArchive returns audit.archive unless a backup target has that name.
+func (c *Config) missingArchive() string {
+	if slices.ContainsFunc(c.Backup.Targets, func(t BackupTargetConfig) bool { return t.Name == c.Audit.Archive }) {
+		return ""
+	}
+	return c.Audit.Archive
 }
 
 // checkStored rejects a change whose effect on a value from initial setup would not show in its description, which

@@ -69,7 +69,7 @@ func (c *Config) valueProblems() error {
 	case c.Audit.Searchable > keep:
 		bad("audit.searchable: must not exceed audit.keep")
 	}
-	if name := c.Audit.Archive; name != "" && !targetName.MatchString(name) { // a missing target is only a finding
+	if name := c.Audit.Archive; name != "" && !targetName.MatchString(name) { // see CheckCluster for a missing target
 		bad("audit.archive: must be the name of a target in backup.targets")
 	}
 	problems = append(problems, witnessProblems(c.Audit.Witnesses)...)
