@@ -47,7 +47,7 @@ func exportArchiveCommand() *cobra.Command {
 		Short: "Verify and print the audit logs in a backup target",
 		Long: `Print the archived records of all tenants as JSON lines, node by node. The arguments,
 checks and exit codes are those of verify-archive, and the report goes to standard error.
-The records of a file that fails verification are omitted.`,
+Damaged files are omitted, and so are records that no trusted key of their node has signed.`,
 		Example: "  cryptoserved audit export-archive /mnt/backups --from 2026-10-01 --to 2027-01-01 > q4.ndjson",
 		RunE: func(c *cobra.Command, args []string) error {
 			return o.run(c.Context(), args[0], c.OutOrStdout(), c.ErrOrStderr())

@@ -43,12 +43,13 @@ func (r *Report) String() string {
 	line := func(format string, args ...any) { // text from the archive must not add lines or control the terminal
 		b.WriteString(strings.Join(strings.FieldsFunc(fmt.Sprintf(format, args...), unicode.IsControl), " ") + "\n")
 	}
+	proven := "the listed records are signed, and none is modified or missing"
 	for _, l := range r.Logs {
 		line("%s of %s: records %d to %d, the last from %s", l.Node, l.Cluster, l.First, l.Last,
 			l.LastTime.Format(time.RFC3339))
 		if l.OwnPolicy != "" {
-			line("keys: using the trust policy from the archive itself (SHA-256 %s); pass --policy to detect a forgery",
-				l.OwnPolicy)
+			proven = "but only against the archive's own keys; pass --policy to detect a forgery"
+			line("keys: using the trust policy from the archive itself (SHA-256 %s)", l.OwnPolicy)
 		}
 	}
 	for _, text := range r.Unproven {
@@ -57,6 +58,6 @@ func (r *Report) String() string {
 	for _, text := range r.Findings {
 		line("FOUND %s", text)
 	}
-	return b.String() + r.Verdict().Result("the listed records are signed, and none is modified or missing") +
+	return b.String() + r.Verdict().Result(proven) +
 		"An archive cannot reveal that its newest files were deleted. Check the times above, or pass --to or --receipt.\n"
 }

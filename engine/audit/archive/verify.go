@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -16,11 +17,13 @@ import (
 type Check struct {
 	// Policy lists the trusted keys. If it is nil, each log is checked against the newest policy archived with it.
 	Policy *checkpoint.Policy
-	// From (inclusive) and To (exclusive) select the parts to read. The log of every member at the time To must reach it.
+	// From (inclusive) and To (exclusive) select the parts to read. The log of every member at the time To must reach it,
+	// and the logs of the period's other members must reach From.
 	From, To time.Time
 	// Receipt identifies a record that must be in those parts.
 	Receipt audit.Receipt
-	// Records receives the record lines of the period, log by log, except those of a part that fails verification.
+	// Records receives the record lines of the period, log by log, except those of a part that is damaged or that no
+	// trusted key of its node has signed.
 	Records io.Writer
 }
 
@@ -45,26 +48,52 @@ func Verify(ctx context.Context, s Store, want Check) (*Report, error) {
 		return nil, errors.New("no audit archive found; specify the backup target that contains the directory audit-archive")
 	}
 	v := &verifier{Check: want, store: s, members: map[string]bool{}, finalMembers: map[string]bool{}}
-	for _, dir := range dirs {
-		if id, ok := parseLogDir(dir); !ok {
-			v.addForeign(dir)
-		} else if err := (&logVerifier{verifier: v, logID: id}).run(ctx); err != nil {
+	for _, id := range v.parseLogs(dirs) {
+		if !v.To.IsZero() && slices.ContainsFunc(v.Logs, func(l Log) bool {
+			return l.Cluster == id.cluster && l.Node == id.node && !l.LastTime.Before(v.To)
+		}) {
+			continue // the node restarted its log after the period
+		}
+		if err := (&logVerifier{verifier: v, logID: id}).run(ctx); err != nil {
 			return nil, err
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(v.members)) {
-		reachesEnd := func(l Log) bool { return l.Node == node && !l.LastTime.Before(v.To) }
-		if !slices.ContainsFunc(v.Logs, func(l Log) bool { return l.Node == node }) {
-			v.addUnproven("%s: the archive has no records of this member", node)
-		} else if v.finalMembers[node] && !slices.ContainsFunc(v.Logs, reachesEnd) {
-			v.addUnproven("%s: the archive ends before %s; it was truncated, or the node archived nothing later", node,
-				v.To.Format(time.RFC3339))
-		}
+		v.checkMember(node)
 	}
 	if at := want.Receipt; at.Sequence > 0 && !v.receiptFound {
 		v.addUnproven("%s: the receipt's record %d is not among the verified records", at.Node, at.Sequence)
 	}
 	return &v.Report, nil
+}
+
+// parseLogs returns the logs among the archive's entries, each node's oldest first, and reports the other entries.
+func (v *verifier) parseLogs(dirs []string) (logs []logID) {
+	for _, dir := range dirs {
+		if id, ok := parseLogDir(dir); ok {
+			logs = append(logs, id)
+		} else {
+			v.addForeign(dir)
+		}
+	}
+	slices.SortFunc(logs, func(a, b logID) int {
+		return cmp.Or(cmp.Compare(a.cluster, b.cluster), cmp.Compare(a.node, b.node), cmp.Compare(a.start, b.start))
+	})
+	return logs
+}
+
+// checkMember reports a member whose log is missing or ends too early.
+func (v *verifier) checkMember(node string) {
+	end := v.From
+	if v.finalMembers[node] {
+		end = v.To
+	}
+	if !slices.ContainsFunc(v.Logs, func(l Log) bool { return l.Node == node }) {
+		v.addUnproven("%s: the archive has no records of this member", node)
+	} else if !slices.ContainsFunc(v.Logs, func(l Log) bool { return l.Node == node && !l.LastTime.Before(end) }) {
+		v.addUnproven("%s: the archive ends before %s; it was truncated, or the node archived nothing later", node,
+			end.Format(time.RFC3339))
+	}
 }
 
 // expectMembers notes the nodes that a policy lists for the period.

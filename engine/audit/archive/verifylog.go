@@ -16,6 +16,12 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
+var (
+	errChanged           = errors.New("the file changed while the archive was being read; verify a local copy")
+	errOutsideMembership = errors.New("some are dated outside the membership that signed them; check whether a " +
+		"former member kept running, or its clock was wrong")
+)
+
 // logVerifier verifies one archived log. After a gap or a finding, it continues with the next part.
 type logVerifier struct {
 	*verifier
@@ -29,7 +35,10 @@ type logVerifier struct {
 	// pending is the first record that no trusted checkpoint covers yet, or 0. The hash chain lets a later part vouch
 	// for one that was written while a witness was unavailable.
 	pending uint64
-	reason  error // why the records are pending
+	reason  error     // why the records are pending
+	newest  time.Time // the latest time in the pending parts and the current one
+	before  uint64    // a record that must precede the period, because the earlier ones are skipped
+	held    []heldPart
 }
 
 func (v *logVerifier) run(ctx context.Context) error {
@@ -51,7 +60,7 @@ func (v *logVerifier) run(ctx context.Context) error {
 	}
 	v.expectMembers(v.policy, v.cluster)
 	if n := v.startedBefore(ctx, parts); n > 0 {
-		parts = parts[n-1:]
+		parts, v.before = parts[n-1:], parts[n-1]
 	} else if v.next = v.start; v.start > 1 {
 		v.addUnproven("%s: the node lost records and restarted its log at record %d", v.node, v.start)
 	}
@@ -144,9 +153,10 @@ func (v *logVerifier) addPart(ctx context.Context, first uint64) error {
 	} else if err != nil {
 		return err
 	}
-	last, selected, err := v.checkLines(p.lines, first)
+	signedByNode := false
+	last, err := v.checkLines(p.lines, first)
 	if err == nil {
-		err = v.checkProof(p.Proof, first, &last)
+		signedByNode, err = v.checkProof(p.Proof, first, &last)
 	}
 	if err != nil {
 		v.addFinding(name + ": " + err.Error())
@@ -156,53 +166,55 @@ func (v *logVerifier) addPart(ctx context.Context, first uint64) error {
 		v.result.First = first
 	}
 	v.result.Last, v.result.LastTime, v.next = last.Sequence, timeOf(&last), last.Sequence+1
-	if len(selected) > 0 {
-		_, err = v.Records.Write(selected)
-	}
-	return err
+	return v.export(ctx, name, p.lines, signedByNode)
 }
 
-// checkLines verifies the hash chain of a part. It returns the last record, and the lines for Check.Records.
-func (v *logVerifier) checkLines(lines []byte, sequence uint64) (last audit.Line, selected []byte, err error) {
+// checkLines verifies the hash chain of a part, and returns its last record.
+func (v *logVerifier) checkLines(lines []byte, sequence uint64) (last audit.Line, err error) {
 	for text := range bytes.Lines(lines) {
 		if last, err = v.chain.Next(text); err != nil {
-			return last, nil, fmt.Errorf("record %d: %w", sequence, err)
+			return last, fmt.Errorf("record %d: %w", sequence, err)
 		}
 		if last.Withheld || last.Sequence != sequence {
-			return last, nil, fmt.Errorf("record %d was removed or blanked", sequence)
+			return last, fmt.Errorf("record %d was removed or blanked", sequence)
 		}
 		if v.Receipt.Node == v.node && v.Receipt.Sequence == sequence {
 			if v.receiptFound = true; v.Receipt.Hash != last.Hash {
-				return last, nil, fmt.Errorf("record %d does not match the receipt; one of them was altered", sequence)
+				return last, fmt.Errorf("record %d does not match the receipt; one of them was altered", sequence)
 			}
 		}
-		if v.Records != nil {
-			if at := timeOf(&last); !at.Before(v.From) && (v.To.IsZero() || at.Before(v.To)) {
-				selected = append(selected, text...)
-			}
+		at := timeOf(&last)
+		if sequence == v.before && !at.Before(v.From) {
+			return last, errChanged
+		}
+		if at.After(v.newest) {
+			v.newest = at
 		}
 		sequence++
 	}
-	return last, selected, nil
+	return last, nil
 }
 
 // checkProof returns an error if a part contradicts its checkpoint. If signatures are missing, the part is pending.
-func (v *logVerifier) checkProof(text string, first uint64, last *audit.Line) error {
+func (v *logVerifier) checkProof(text string, first uint64, last *audit.Line) (signedByNode bool, err error) {
 	proof, err := checkpoint.ParseProof([]byte(text))
 	if err != nil {
-		return err
+		return false, err
 	}
 	head, err := checkpoint.Parse(proof.Checkpoint)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if head.Origin != v.origin() || proof.Index != v.index(last.Sequence) ||
 		tlog.CheckRecord(proof.Hashes, head.N, head.Hash, proof.Index, tlog.RecordHash(last.Hash[:])) != nil {
-		return errors.New("the records do not match the signed checkpoint: they were rewritten, truncated or moved")
+		return false, errors.New("the records do not match the signed checkpoint: they were rewritten, truncated or moved")
 	}
 	trusted, err := v.policy.Verify(proof.Checkpoint)
 	if err == nil {
 		err = trusted.CoversIndex(v.index(first))
+	}
+	if err == nil && trusted.Covers(v.newest, v.newest) != nil {
+		err = errOutsideMembership
 	}
 	switch {
 	case err == nil:
@@ -210,26 +222,26 @@ func (v *logVerifier) checkProof(text string, first uint64, last *audit.Line) er
 			v.pending = 0
 		}
 		v.reportPending()
-	case !errors.Is(err, checkpoint.ErrUnproven):
-		return err
+	case !errors.Is(err, checkpoint.ErrUnproven) && !errors.Is(err, errOutsideMembership):
+		return false, err
 	case v.pending == 0:
 		v.pending, v.reason = first, err
 	}
 	v.signed = max(v.signed, v.end(head))
-	return nil
+	return !errors.As(err, new(*checkpoint.UnsignedError)), nil
 }
 
 func (v *logVerifier) reportPending() {
 	if v.pending > 0 {
 		v.addUnproven("%s: records %d to %d: %v", v.node, v.pending, v.result.Last, v.reason)
 	}
-	v.pending = 0
+	v.pending, v.newest = 0, time.Time{}
 }
 
 // breakChain makes the next part stand on its own checkpoint.
 func (v *logVerifier) breakChain() {
 	v.reportPending()
-	v.chain, v.next = audit.Chain{}, 0
+	v.chain, v.next, v.held = audit.Chain{}, 0, nil
 }
 
 func (v *logVerifier) addFinding(text string) {
