@@ -90,7 +90,12 @@ func (e *Engine) TasksRemain() bool { return e.tasks.unfinished.Load() }
 
 // Backlog returns the progress of the work that the latest round found and has not completed. It reads no records, and
 // is empty on a follower.
-func (e *Engine) Backlog() []fleet.Backlog { return e.tasks.latest.Load().backlog() }
+func (e *Engine) Backlog() []fleet.Backlog {
+	if !e.store.Leads() {
+		return nil
+	}
+	return e.tasks.latest.Load().backlog()
+}
 
 // runTasks finds the leader's tasks and runs them within the time budget.
 func (e *Engine) runTasks(ctx context.Context, now time.Time) []error {

@@ -32,10 +32,7 @@ func (r *taskRound) resealDue(
 	if active <= 1 || active == scan.resealed || !generationsOnStandbys(view)[active] {
 		return nil
 	}
-	pending := 0
-	for range keysToReseal(view, tenant, active) {
-		pending++
-	}
+	pending := countKeysToReseal(view, tenant, active)
 	if pending == 0 {
 		scan.resealed = active
 		return nil
@@ -70,7 +67,8 @@ func (j *resealJob) close() {
 func (j *resealJob) runBatch(ctx context.Context) (done int, next any, err error) {
 	e := j.round.engine
 	if j.next == nil {
-		j.next, j.stop = iter.Pull2(startingAfter(j.scan.lastResealFailure, keysToReseal(e.store.View(), j.tenant, j.active)))
+		view := e.store.View()
+		j.next, j.stop = iter.Pull2(startingAfter(j.scan.lastResealFailure, view.SealedKeys(j.tenant, needsReseal(view, j.active))))
 	}
 	batch, more := j.encryptBatch(ctx)
 	if len(batch) > 0 {
@@ -157,15 +155,32 @@ func startingAfter(last storedKeyID, list iter.Seq2[any, command.ResealedKey]) i
 	}
 }
 
-// keysToReseal yields a tenant's stored keys that are encrypted under an older master key than the active one, with their
-// records. It skips keys under a retired master key, which no node can decrypt. Before 1.3.0, restoring an old backup
-// could bring such keys back.
-func keysToReseal(view usecase.View, tenant string, active uint32) iter.Seq2[any, command.ResealedKey] {
+// needsReseal returns a predicate that selects the master key generations that are older than the active one. It skips
+// retired ones, whose keys no node can decrypt. Before 1.3.0, restoring an old backup could bring such keys back.
+func needsReseal(view usecase.View, active uint32) func(generation uint32) bool {
 	retired := map[uint32]bool{}
 	for _, m := range view.MasterKeys() {
 		retired[m.Generation] = m.RetiredAt != 0
 	}
-	return view.SealedKeys(tenant, func(generation uint32) bool { return generation < active && !retired[generation] })
+	return func(generation uint32) bool { return generation < active && !retired[generation] }
+}
+
+// countKeysToReseal counts a tenant's stored keys that need re-encryption. It takes the number of imported keys from
+// their stored counts, because reading millions of them from disk could use up every round.
+func countKeysToReseal(view usecase.View, tenant string, active uint32) (n int) {
+	due := needsReseal(view, active)
+	for _, k := range view.SealedKeys(tenant, due) {
+		if k.Of == command.InLegacyKey { // these come last
+			break
+		}
+		n++
+	}
+	for _, group := range view.Tenant(tenant).LegacyCounts() {
+		if group.SealedUnder != 0 && due(group.SealedUnder) {
+			n += group.Keys
+		}
+	}
+	return n
 }
 
 // sealedKeyOwner returns the associated data of a record's sealed key. A test requires a case for each kind that is

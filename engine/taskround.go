@@ -184,7 +184,8 @@ func (r *taskRound) nextQueue(kind taskType) *taskQueue {
 	return nil
 }
 
-// finish records the result of a task. A conflict with another node's task is not an error.
+// finish records the result of a task. A conflict with a concurrent write is not an error. A rotation that is rejected
+// again in the next round has failed, for example at the limit of resident keys.
 func (r *taskRound) finish(q *taskQueue, name string, done int, next any, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -192,16 +193,21 @@ func (r *taskRound) finish(q *taskQueue, name string, done int, next any, err er
 	r.running[q.kind]--
 	r.done[q.kind] += done
 	q.pending = max(0, q.pending-done)
-	switch fault.Of(err) {
-	case fault.Unknown, fault.Conflict, fault.NotFound:
+	_, retried := r.retryAt[name]
+	rotation := q.kind == rotateTasks || q.kind == slowRotateTasks
+	switch kind := fault.Of(err); {
+	case err == nil, (kind == fault.Conflict || kind == fault.NotFound) && (!rotation || !retried):
 		delete(r.retryAt, name)
+		if err != nil {
+			r.retryAt[name] = time.Time{} // without a delay
+		}
 		if next != nil {
 			q.records = append(q.records, next)
 			q.pending = max(q.pending, q.delayed+q.running+len(q.records))
 		} else if q.finished() && len(r.errs) < maxRoundFailures {
 			q.pending = q.delayed // the rest turned out to be unnecessary
 		}
-	case fault.NotLeader:
+	case kind == fault.NotLeader:
 		r.deposed = true
 	default:
 		r.retryAt[name] = r.now.Add(taskRetryDelay)

@@ -77,6 +77,48 @@ func TestQueuedRotationRespectsSuspension(t *testing.T) {
 	}
 }
 
+// A rotation that is always rejected, as at the limit of resident keys, is a failure and stays in the backlog.
+func TestRepeatedRotationConflictIsReported(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.newDailyKeys(w.tenant, 1)
+	w.clock.Store(int64(2 * day))
+	full := fault.New(fault.Conflict, "test", "limit reached")
+	w.store.onPropose = func(command.Command) error { return full }
+	for round, want := range []error{nil, full, nil} {
+		if err := w.runTasks(); !errors.Is(err, want) {
+			t.Errorf("round %d: got %v, want %v", round+1, err, want)
+		}
+	}
+	w.wantBacklog(false, fleet.Backlog{Type: "rotation", Pending: 1, Delayed: 1})
+	w.store.onPropose = nil
+	w.clock.Add(int64(11 * time.Minute))
+	w.mustRunTasks()
+	w.wantBacklog(false)
+}
+
+type deposableStore struct {
+	usecase.Store
+	deposed atomic.Bool
+}
+
+func (d *deposableStore) Leads() bool { return !d.deposed.Load() }
+
+func TestFormerLeaderHasNoBacklog(t *testing.T) {
+	t.Parallel()
+	store := &deposableStore{}
+	w := newFixture(t, func(c *engine.Config) { store.Store, c.Ledger = c.Ledger, store })
+	w.newDailyKeys(w.tenant, 1)
+	w.clock.Store(int64(2 * day))
+	w.engine.LimitTasks(0)
+	w.mustRunTasks()
+	w.wantBacklog(true, fleet.Backlog{Type: "rotation", Pending: 1})
+	store.deposed.Store(true)
+	if got := w.engine.Backlog(); got != nil {
+		t.Errorf("backlog %+v", got)
+	}
+}
+
 // Failures end a round early, but keys that always fail do not keep the others from their turn.
 func TestFailingTasksAreBounded(t *testing.T) {
 	testenv.Slow(t)
