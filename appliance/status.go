@@ -303,7 +303,7 @@ func (n *node) health() wire.State {
 	if n.dev {
 		healthy += " Development mode."
 	}
-	state.Summary = finding.Summary(list, healthy)
+	state.Summary = finding.Summary(list, healthy) + health.DescribeBacklog(n.engine.Backlog())
 	if !n.engine.HasLease() && !n.cluster.Standby() && n.stopped() == nil {
 		state.Summary += " The status of users, upgrades and backups is unknown until the node reaches a quorum."
 	}

@@ -175,3 +175,20 @@ func UntrustedClock(r clock.Reading) *fleet.Problem {
 			"run 'cryptoserve cluster confirm-clock'.",
 	}
 }
+
+// DescribeBacklog returns a sentence to append to the status summary, or "" if no background work is pending. The
+// summary needs no login, so it gives only totals.
+func DescribeBacklog(backlog []fleet.Backlog) string {
+	pending, delayed := 0, 0
+	for _, b := range backlog {
+		pending, delayed = pending+b.Pending, delayed+b.Delayed
+	}
+	switch {
+	case pending == 0:
+		return ""
+	case delayed == 0:
+		return fmt.Sprintf(" Background tasks: %d pending.", pending)
+	default:
+		return fmt.Sprintf(" Background tasks: %d pending, including %d that failed; see this node's log.", pending, delayed)
+	}
+}

@@ -58,3 +58,14 @@ func TestDescribeMembers(t *testing.T) {
 		t.Errorf("with non-voters: %q", got)
 	}
 }
+
+func TestDescribeBacklog(t *testing.T) {
+	backlog := []fleet.Backlog{{Type: "destruction", Pending: 3, Done: 9}, {Type: "rotation", Pending: 4, Delayed: 2}}
+	for n, want := range []string{
+		"", " Background tasks: 3 pending.", " Background tasks: 7 pending, including 2 that failed; see this node's log.",
+	} {
+		if got := DescribeBacklog(backlog[:n]); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
