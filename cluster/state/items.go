@@ -53,12 +53,21 @@ func encodeItem(table uint8, r any) ([]byte, error) {
 // be authenticated: checking that it is canonical would encode every record again.
 func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 	defer batchCounts(txn)()
+	next := func(v any) (err error) {
+		b, err = command.UnmarshalFirstTrusted(b, v)
+		return err
+	}
 	for len(b) > 0 {
-		var i item
-		if b, err = command.UnmarshalFirstTrusted(b, &i); err != nil {
+		const pair = 0x82 // the head of an item, which is skipped so that the record is not copied
+		if b[0] != pair {
+			return n, fmt.Errorf("%w: not an item", command.ErrMalformed)
+		}
+		var table uint8
+		b = b[1:]
+		if err := next(&table); err != nil {
 			return n, err
 		}
-		if err := loadItem(txn, i, unmarshalTrusted); err != nil {
+		if err := loadRecord(txn, table, next); err != nil {
 			return n, err
 		}
 		n++
@@ -67,21 +76,18 @@ func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 }
 
 // putItem decodes and inserts one record from EncodeItems.
-func putItem(txn *memdb.Txn, i item) error { return loadItem(txn, i, command.Unmarshal) }
-
-func unmarshalTrusted(data []byte, v any) error {
-	_, err := command.UnmarshalFirstTrusted(data, v) // an item holds exactly one value
-	return err
+func putItem(txn *memdb.Txn, i item) error {
+	return loadRecord(txn, i.Table, func(r any) error { return command.Unmarshal(i.Record, r) })
 }
 
-func loadItem(txn *memdb.Txn, i item, unmarshal func([]byte, any) error) error {
-	at := slices.IndexFunc(tables, func(t table) bool { return t.number == i.Table })
+func loadRecord(txn *memdb.Txn, number uint8, decode func(record any) error) error {
+	at := slices.IndexFunc(tables, func(t table) bool { return t.number == number })
 	if at < 0 {
-		return fmt.Errorf("unknown table %d; upgrade this node", i.Table)
+		return fmt.Errorf("unknown table %d; upgrade this node", number)
 	}
 	t := &tables[at]
 	r := t.empty()
-	if err := unmarshal(i.Record, r); err != nil {
+	if err := decode(r); err != nil {
 		return fmt.Errorf("record of table %s: %w", t.name, err)
 	}
 	if k, ok := r.(*keys.LegacyKey); ok {

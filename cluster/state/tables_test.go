@@ -44,8 +44,10 @@ func FuzzItems(f *testing.F) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if count > n || count == n && len(out) != len(data) {
-			t.Fatalf("%d records came out of %d", count, n)
+		again := New().Txn(true)
+		defer again.Abort()
+		if _, err := DecodeItems(again, out); err != nil || count > n || ViewInTxn(again, 0).Digest() != ViewInTxn(txn, 0).Digest() {
+			t.Fatalf("%d records came out of %d, and do not load as the same state: %v", count, n, err)
 		}
 	})
 }
