@@ -1,8 +1,6 @@
 package appliance
 
 import (
-	"fmt"
-
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/host"
 )
@@ -13,11 +11,11 @@ func memoryFull() bool { return host.ReadMemory().Full() }
 func memoryFindings(m host.Memory) []finding.Finding {
 	f := finding.Finding{
 		Code:     "memory-low",
-		Detail:   fmt.Sprintf("The node holds %d MiB of data in %d MiB of memory.", m.Live>>20, m.Available>>20),
+		Detail:   "The node has too little memory for its records.",
 		NextStep: "Add memory to every node or raise the service's MemoryMax, or delete unused keys and secrets.",
 	}
 	if m.Override > 0 && m.Override < m.Available {
-		f.NextStep += fmt.Sprintf(" Raise or unset GOMEMLIMIT, which is %d MiB.", m.Override>>20)
+		f.NextStep += " Raise or unset GOMEMLIMIT."
 	}
 	switch {
 	case m.Full():

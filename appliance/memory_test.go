@@ -7,7 +7,7 @@ import (
 )
 
 func TestMemoryFindings(t *testing.T) {
-	for live, want := range map[uint64]string{400: "", 500: "memory-low", 700: "memory-full"} {
+	for live, want := range map[uint64]string{300: "", 500: "memory-low", 700: "memory-full"} {
 		got := ""
 		for _, f := range memoryFindings(host.Memory{Live: live, Available: 1000}) {
 			got += f.Code

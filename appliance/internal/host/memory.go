@@ -14,7 +14,7 @@ import (
 // Shares of Memory.Available, in percent.
 const (
 	// Above lowPercent, there is no room for the second copy of the state that a rehearsal or a received snapshot needs.
-	lowPercent = 45
+	lowPercent = 32
 	// Above fullPercent, the collector would run so often that every request becomes slower.
 	fullPercent = 65
 	// ceilingPercent leaves room for the PKCS#11 helper processes and the kernel.
@@ -48,7 +48,7 @@ func (m Memory) Full() bool { return m.Live > m.Available/100*fullPercent }
 
 // softLimit returns the memory that the Go runtime should stay within until the next collection.
 func (m Memory) softLimit() int64 {
-	return int64(min(max(2*m.Live, minSoftLimit), m.Available/100*ceilingPercent)) // #nosec G115 -- Available fits
+	return int64(min(max(m.Live/4*7, minSoftLimit), m.Available/100*ceilingPercent)) // #nosec G115 -- Available fits
 }
 
 var memoryOverride = sync.OnceValue(func() uint64 {

@@ -14,10 +14,10 @@ func TestMemoryFollowsTheHost(t *testing.T) {
 	}{
 		{Memory{Live: 10 * mb, Available: 8000 * mb}, minSoftLimit, false, false},
 		{Memory{Live: 10 * mb, Available: 300 * mb}, 270 * mb, false, false},
-		{Memory{Live: 1000 * mb, Available: 8000 * mb}, 2000 * mb, false, false},
-		{Memory{Live: 1000 * mb, Available: 2000 * mb}, 1800 * mb, true, false},
+		{Memory{Live: 1000 * mb, Available: 8000 * mb}, 1750 * mb, false, false},
+		{Memory{Live: 1000 * mb, Available: 2000 * mb}, 1750 * mb, true, false},
 		{Memory{Live: 1400 * mb, Available: 2000 * mb}, 1800 * mb, true, true},
-		{Memory{Live: 1000 * mb, Available: 8000 * mb, Override: 500 * mb}, 2000 * mb, true, false},
+		{Memory{Live: 1000 * mb, Available: 8000 * mb, Override: 500 * mb}, 1750 * mb, true, false},
 	} {
 		if m := c.memory; m.softLimit() != c.limit || m.Low() != c.low || m.Full() != c.full {
 			t.Errorf("%+v: got limit %d, low %t, full %t", c, m.softLimit(), m.Low(), m.Full())
