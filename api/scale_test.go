@@ -32,7 +32,6 @@ var proportionalOperations = map[string][]string{
 	"deletes the records":                                   {"deleteIssuer", "deleteSecretStore"},
 	"judges every credential":                               {"containPerson", "containNode"},
 	"checks every user for a lockout":                       {"changeClusterSettings", "approveClusterSettings", "adoptClusterSettings"},
-	"filters the applications":                              {"listKMIPClients"},
 	"compares a wildcard with all of the issuer's bindings": {"createBinding"},
 
 	"counts the records under each master key": {
@@ -211,6 +210,33 @@ func TestNoProtocolOperationScansAGrowingTable(t *testing.T) {
 		if visits := n.Visits(func() { n.Check(op.run("customer")) }); visits == 0 || visits >= paddingRecords {
 			t.Errorf("%s visits %d records", op.name, visits)
 		}
+	}
+}
+
+func TestKeyListsVisitOnlyGrantedKeys(t *testing.T) {
+	t.Parallel()
+	n := enginetest.New(t)
+	app := statetest.NewApplication(enginetest.TenantID, "app_1")
+	app.Application.SealedKey = statetest.Fill(60, 1)
+	app.Application.PrefixGrants = []directory.PrefixGrant{{Prefix: statetest.PaddingPrefix + "00001", Encrypt: true}}
+	n.Apply(app)
+	pad(t, n, paddingRecords, "")
+	subject := &rbac.Subject{Kind: rbac.KindApplication, ID: "app_1", Tenant: enginetest.TenantID, Credential: app.Application.KeyID}
+	var named, transit int
+	visits := n.Visits(func() {
+		namedKeys, err := n.Engine.Keys(t.Context(), &usecase.Call{Subject: subject}, usecase.Range{})
+		n.Check(err)
+		for range namedKeys {
+			named++
+		}
+		transitKeys, err := n.Engine.ListTransitKeys(t.Context(), &usecase.Call{Subject: subject}, usecase.Range{})
+		n.Check(err)
+		for range transitKeys {
+			transit++
+		}
+	})
+	if named != 10 || transit != 20 || visits >= paddingRecords {
+		t.Errorf("%d named keys and %d transit keys in %d visits", named, transit, visits)
 	}
 }
 

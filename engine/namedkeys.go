@@ -299,7 +299,11 @@ func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo
 	if err != nil {
 		return nil, err
 	}
-	return usecase.MapList(usecase.ListOf(tenant.ObjectsIn(part), func(o *keys.Object) string {
+	candidates := tenant.ObjectsIn(part)
+	if c.Subject.Kind == rbac.KindApplication { // visibleKeys has found it in this view
+		candidates = tenant.ObjectCandidates(tenant.Application(c.Subject.ID), part)
+	}
+	return usecase.MapList(usecase.ListOf(candidates, func(o *keys.Object) string {
 		if !visible(o) {
 			return ""
 		}

@@ -110,7 +110,7 @@ func (e *Engine) ListTransitKeys(_ context.Context, c *usecase.Call, part usecas
 	}
 	subject := c.Subject
 	return func(yield func(string, TransitKey) bool) {
-		for name := range transitNames(tenant, part) {
+		for name := range transitNames(tenant, app, part) {
 			k := findTransitKey(tenant, name)
 			if !k.Context.TransitDeleted() && rbac.ApplicationMay(subject, app, rbac.ReadTransitKey, k.Context.Name) && !yield(name, k) {
 				return
@@ -119,13 +119,13 @@ func (e *Engine) ListTransitKeys(_ context.Context, c *usecase.Call, part usecas
 	}, nil
 }
 
-// transitNames iterates over the sorted names of a tenant's contexts and named keys, without duplicates.
-func transitNames(tenant usecase.TenantView, part usecase.Range) iter.Seq[string] {
+// transitNames iterates over the sorted names of the contexts and named keys that app might see, without duplicates.
+func transitNames(tenant usecase.TenantView, app *directory.Application, part usecase.Range) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		next, stop := iter.Pull(tenant.ObjectsIn(part))
+		next, stop := iter.Pull(tenant.ObjectCandidates(app, part))
 		defer stop()
 		o, more := next()
-		for c := range tenant.ContextsIn(part) {
+		for c := range tenant.ContextsGrantedTo(app, part) {
 			for ; more && o.Name <= c.Name; o, more = next() {
 				if o.Name != c.Name && !yield(o.Name) {
 					return

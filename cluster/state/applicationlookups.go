@@ -100,21 +100,25 @@ func (t *TenantView) EnrolledClients() iter.Seq[*directory.Application] {
 	return scanTenant[directory.Application](t.view.txn, tableApplications, indexKMIP, t.id)
 }
 
-// anySubject ends the subject of a binding that matches a prefix. All such bindings of an issuer share an index key.
+// anySubject ends the subject of a binding that matches a prefix.
 const anySubject = "*"
 
 func subjectKey(b *directory.WorkloadBinding) []string {
-	if strings.HasSuffix(b.Subject, anySubject) {
-		return []string{b.Tenant, b.Issuer, anySubject}
+	if prefix, wildcard := strings.CutSuffix(b.Subject, anySubject); wildcard {
+		return []string{b.Tenant, b.Issuer, anySubject, prefix}
 	}
 	return []string{b.Tenant, b.Issuer, b.Subject}
 }
 
-// BindingCandidates returns an issuer's workload bindings that name the given subject or have a wildcard, in order of ID.
+// BindingCandidates returns a superset of an issuer's workload bindings that match a subject, in order of ID.
 func (t *TenantView) BindingCandidates(issuer, subject string) []*directory.WorkloadBinding {
-	list := slices.Concat(
-		all[directory.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, subject),
-		all[directory.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, anySubject))
+	list := all[directory.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, subject)
+	for n := range len(subject) + 1 {
+		if countKeys(t.view.txn, tableBindings, indexSubject, subject[:n], t.id, issuer, anySubject) == 0 {
+			break // no longer prefix is bound either
+		}
+		list = append(list, all[directory.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, anySubject, subject[:n])...)
+	}
 	slices.SortFunc(list, func(a, b *directory.WorkloadBinding) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)
 }

@@ -38,7 +38,7 @@ const (
 	indexHSMOnly    = "hsmonly"    // resident and adopted key versions
 	indexPrivileged = "privileged" // see TenantView.PrivilegedUsers
 	indexOperator   = "operator"
-	indexLocal      = "local"   // see TenantView.LocalUsers
+	indexLocal      = "local"   // see TenantView.LocalUsersNamed
 	indexKMIP       = "kmip"    // see TenantView.EnrolledClients
 	indexPending    = "pending" // approval requests
 	indexRemoved    = "removed" // secrets

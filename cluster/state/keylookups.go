@@ -109,6 +109,30 @@ func (t *TenantView) ContextsGrantedTo(a *directory.Application, s directory.Spa
 	}
 }
 
+// maxSortedObjects limits the named keys that ObjectCandidates sorts, because it does so for each page of a list.
+const maxSortedObjects = 1000
+
+// ObjectCandidates is like ObjectsIn, but may omit the named keys that an application's grants do not cover.
+func (t *TenantView) ObjectCandidates(a *directory.Application, s directory.Span) iter.Seq[*keys.Object] {
+	var list []*keys.Object
+	count := func(index, start string) int { return countKeys(t.view.txn, tableObjects, index, start, t.id) }
+	for _, start := range grantedRanges(a, "") {
+		if len(list)+count(indexContext, start)+count(indexID, start) > maxSortedObjects {
+			return t.ObjectsIn(s)
+		}
+		if name, exact := strings.CutSuffix(start, "\x00"); exact {
+			list = append(list, t.ObjectsInContext(name)...)
+			continue
+		}
+		for _, index := range []string{indexContext, indexID} { // see objectContextKey
+			list = slices.AppendSeq(list, scan[keys.Object](t.view.txn, tableObjects, index, directory.Span{Prefix: start}, t.id))
+		}
+	}
+	list = slices.DeleteFunc(list, func(o *keys.Object) bool { return o.Name <= s.After || !strings.HasPrefix(o.Name, s.Prefix) })
+	slices.SortFunc(list, func(a, b *keys.Object) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.Values(slices.Compact(list))
+}
+
 // grantedRanges returns, in order, the prefixes of the context names that start with "within" and that an application's
 // grants cover. A whole name ends with a zero byte.
 func grantedRanges(a *directory.Application, within string) (starts []string) {

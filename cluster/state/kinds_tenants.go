@@ -50,7 +50,7 @@ func userKind() recordKind[directory.User] {
 			indexTime:       {of: func(r *directory.User) []string { return []string{r.Tenant, signedKey(r.CreatedAt)} }},
 			indexPrivileged: {optional: true, of: privilegedKey},
 			indexOperator:   {optional: true, of: func(r *directory.User) []string { return keyIf(r.Has(directory.Operator), r.ID) }},
-			indexLocal:      {optional: true, of: func(r *directory.User) []string { return keyIf(r.Issuer == "", r.Tenant) }},
+			indexLocal:      {optional: true, of: localNameKey},
 		},
 		display: func(r *directory.User) (string, string) { return "user", r.Name },
 		owner:   func(r *directory.User) (string, string) { return r.Tenant, "" },

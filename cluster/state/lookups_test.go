@@ -11,6 +11,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 )
 
 // Released versions scan, so each lookup must return what the scan returns.
@@ -71,6 +72,61 @@ func TestDueByVisitsNoUnscheduledRecord(t *testing.T) {
 		edit(db, func(txn *memdb.Txn) { statetest.Padding{Tenant: "t", Records: records, KMIPStore: "k"}.Insert(t, txn) })
 		db.CountVisits(n)
 		NewView(db, 0).DueBy("t", directory.NoExpiry)
+		return n.Load()
+	}
+	if few, many := visits(1), visits(50); few != many {
+		t.Errorf("%d visits in a small tenant, %d in a large one", few, many)
+	}
+}
+
+func TestCandidatesIncludeEveryMatch(t *testing.T) {
+	name, prefix := rapid.StringMatching(`[ab]{1,3}`), rapid.StringMatching(`[ab]{0,2}`)
+	subject := rapid.StringMatching(`[ab*\x00]{1,3}`)
+	rapid.Check(t, func(t *rapid.T) {
+		txn := New().Txn(true)
+		for _, n := range rapid.SliceOfNDistinct(name, 1, 10, rapid.ID).Draw(t, "records") {
+			insert(txn, tableObjects, &keys.Object{Tenant: "t", Name: n, Context: name.Draw(t, "context")})
+			insert(txn, tableBindings, &directory.WorkloadBinding{Tenant: "t", ID: n, Issuer: "i", Subject: subject.Draw(t, "bound")})
+		}
+		v, span := ViewInTxn(txn, 0).Tenant("t"), directory.Span{Prefix: prefix.Draw(t, "prefix"), After: prefix.Draw(t, "after")}
+		a := statetest.NewApplication("t", "app", name.Draw(t, "grant")).Application
+		a.PrefixGrants = []directory.PrefixGrant{{Prefix: prefix.Draw(t, "granted prefix")}}
+		ungranted := func(o *keys.Object) bool {
+			_, granted := a.EffectiveGrant(o.Context)
+			return !granted
+		}
+		got, want := slices.Collect(v.ObjectCandidates(&a, span)), slices.Collect(v.ObjectsIn(span))
+		if !slices.Equal(slices.DeleteFunc(got, ungranted), slices.DeleteFunc(want, ungranted)) {
+			t.Error("wrong named keys")
+		}
+		b := &directory.WorkloadBinding{Tenant: "t", Issuer: "i", Subject: subject.Draw(t, "subject")}
+		misses := func(other *directory.WorkloadBinding) bool { return !other.MatchesSubject(b.Subject) }
+		if !slices.Equal(slices.DeleteFunc(v.BindingCandidates("i", b.Subject), misses), slices.DeleteFunc(v.IssuerBindings("i"), misses)) {
+			t.Error("wrong matching bindings")
+		}
+		disjoint := func(other *directory.WorkloadBinding) bool { return !other.Overlaps(b) }
+		if !slices.Equal(slices.DeleteFunc(mayOverlap(txn, b), disjoint), slices.DeleteFunc(v.IssuerBindings("i"), disjoint)) {
+			t.Error("wrong overlapping bindings")
+		}
+	})
+}
+
+func TestLoginLookupsVisitNoUnrelatedRecord(t *testing.T) {
+	visits := func(records int) int64 {
+		db, n := New(), new(atomic.Int64)
+		edit(db, func(txn *memdb.Txn) {
+			for i := range records {
+				id := "A" + strings.Repeat("x", i)
+				insert(txn, tableUsers, &directory.User{Tenant: "t", ID: id, Name: id})
+				insert(txn, tableBindings, &directory.WorkloadBinding{Tenant: "t", ID: id, Issuer: "i", Subject: id + ":*"})
+			}
+			insert(txn, tableUsers, &directory.User{Tenant: "t", ID: "federated", Name: "a", Issuer: "i"})
+		})
+		db.CountVisits(n)
+		v := NewView(db, 0).Tenant("t")
+		if len(v.LocalUsersNamed(" \uff41 ")) != 1 || len(v.LocalUsersNamed("a\x00A")) != 0 || len(v.BindingCandidates("i", "A:job")) != 1 {
+			t.Errorf("wrong results among %d records", records)
+		}
 		return n.Load()
 	}
 	if few, many := visits(1), visits(50); few != many {

@@ -1,6 +1,10 @@
 package state
 
-import "cryptoserve/engine/record/directory"
+import (
+	"strings"
+
+	"cryptoserve/engine/record/directory"
+)
 
 func privilegedKey(u *directory.User) []string {
 	if !u.Administers() && !u.Has(directory.Operator) && len(directory.Recoveries(u.Controls)) == 0 {
@@ -15,9 +19,20 @@ func (t *TenantView) PrivilegedUsers() []*directory.User {
 	return all[directory.User](t.view.txn, tableUsers, indexPrivileged, t.id)
 }
 
-// LocalUsers returns the tenant's users who have no account at an identity provider or directory.
-func (t *TenantView) LocalUsers() []*directory.User {
-	return all[directory.User](t.view.txn, tableUsers, indexLocal, t.id)
+func localNameKey(u *directory.User) []string {
+	if u.Issuer != "" {
+		return notIndexed
+	}
+	return []string{u.Tenant, directory.FoldName(u.Name)}
+}
+
+// LocalUsersNamed returns the tenant's users who have no account at an identity provider or directory, and whose names
+// equal the given one after directory.FoldName. Rules must not call it, because Unicode tables differ between releases.
+func (t *TenantView) LocalUsersNamed(name string) []*directory.User {
+	if strings.Contains(name, "\x00") { // it could match the primary key that follows the name in the index
+		return nil
+	}
+	return all[directory.User](t.view.txn, tableUsers, indexLocal, t.id, directory.FoldName(name))
 }
 
 // UserCount returns the number of the tenant's users.

@@ -3,7 +3,6 @@ package iam
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -122,18 +121,12 @@ func (p *Manager) directoryOf(tenant string) *DirectoryProvider {
 	return nil
 }
 
-// FoldName returns the form in which directory user names are compared: without differences in case, Unicode
-// normalization or the amount of white space.
-func FoldName(name string) string {
-	return strings.ToLower(strings.Join(strings.Fields(norm.NFKC.String(name)), " "))
-}
+// FoldName returns the form in which directory user names are compared.
+func FoldName(name string) string { return directory.FoldName(name) }
 
 // isLocalName reports whether a name is that of a local user, ignoring the differences that a directory ignores.
 func isLocalName(tenant usecase.TenantView, name string) bool {
-	name = FoldName(name)
-	return slices.ContainsFunc(tenant.LocalUsers(), func(u *directory.User) bool {
-		return FoldName(u.Name) == name
-	})
+	return len(tenant.LocalUsersNamed(name)) > 0
 }
 
 // loginWithDirectory continues a login that the local password check has denied with the given error. It reports the

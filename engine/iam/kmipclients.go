@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,11 +64,23 @@ func isKMIPClient(tenant usecase.TenantView, app *directory.Application) bool {
 	return app.KMIPCertificate != nil || len(kmipGrants(tenant, app)) > 0
 }
 
+// kmipApplications returns the applications with a KMIP certificate or a grant for a KMIP store, sorted by ID.
+func kmipApplications(tenant usecase.TenantView) []*directory.Application {
+	list := slices.Collect(tenant.EnrolledClients())
+	for store := range tenant.SecretStoresIn(usecase.Range{}) {
+		if store.KMIP {
+			list = append(list, tenant.StoreGrantees(store.Name)...)
+		}
+	}
+	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.Compact(list)
+}
+
 // KMIPClients lists the KMIP clients of the caller's tenant, sorted by ID.
 func (p *Manager) KMIPClients(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*KMIPClient], error) {
 	return usecase.ListRecords(p.base, c, rbac.ListKMIPClients, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*KMIPClient] {
-		list := usecase.ListOf(tenant.ApplicationsIn(usecase.Range{After: part.After}), func(a *directory.Application) string {
-			if !isKMIPClient(tenant, a) {
+		list := usecase.ListOf(slices.Values(kmipApplications(tenant)), func(a *directory.Application) string {
+			if a.ID <= part.After || !isKMIPClient(tenant, a) {
 				return ""
 			}
 			return usecase.IDCursor(a.ID, a.Name, part.Prefix)

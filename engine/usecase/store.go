@@ -194,6 +194,8 @@ type TenantView interface {
 type TenantLookups interface {
 	// ContextsGrantedTo is like ContextsIn for the contexts that an application's grants and prefix grants cover.
 	ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context]
+	// ObjectCandidates is like ObjectsIn, but may omit the named keys that an application's grants do not cover.
+	ObjectCandidates(a *directory.Application, s directory.Span) iter.Seq[*keys.Object]
 	VersionsInContext(name string) iter.Seq[*keys.Version] // including those of named keys
 	ObjectsInContext(name string) []*keys.Object           // sorted by name
 	AdoptedVersions() []*keys.Version
@@ -201,7 +203,8 @@ type TenantLookups interface {
 	// PrivilegedUsers returns the owners, administrators and operators, and the users whose accounts derive from an
 	// access recovery, sorted by name.
 	PrivilegedUsers() []*directory.User
-	LocalUsers() []*directory.User // those without an identity provider or directory
+	// LocalUsersNamed returns the users without an identity provider or directory whose names have the same folded form.
+	LocalUsersNamed(name string) []*directory.User
 	FirstUserID() string
 	UserCount() int
 	// ContextGrantees and StoreGrantees return the applications that have any grant for a context or in a store. All
@@ -212,7 +215,7 @@ type TenantLookups interface {
 	ApplicationsCreatedBy(user string) []*directory.Application
 	EnrolledClients() iter.Seq[*directory.Application] // those with a stored KMIP certificate
 	ApplicationCount() int
-	// BindingCandidates returns an issuer's workload bindings that name the subject or have a wildcard, sorted by ID.
+	// BindingCandidates returns a superset of an issuer's workload bindings that match the subject, sorted by ID.
 	BindingCandidates(issuer, subject string) []*directory.WorkloadBinding
 	// SecretStoreUsage counts a store's secrets that are not removed, its versions and their bytes.
 	SecretStoreUsage(store string) (secrets, versions, bytes int)
