@@ -37,6 +37,8 @@ func clusterRoutes(l Limits) []route {
 	switchover := writeRoute(l, http.MethodPost, clusterPath+"/switchover", rbac.SwitchOver,
 		withBody((*Server).switchOver))
 	switchover.timeout = l.KeyTimeout // it tests the HSM keys and waits for Raft membership changes
+	digest := getRoute(l, clusterPath+"/digest", rbac.ReadDigest, (*Server).getClusterDigest)
+	digest.timeout = l.WriteTimeout * 5 / 6 // each node hashes its whole state
 	return []route{
 		getRoute(l, clusterPath, rbac.ReadCluster, (*Server).getCluster),
 		withSecretResponse(writeRoute(l, http.MethodPost, joinInvitationsPath, rbac.InviteMember,
@@ -60,7 +62,7 @@ func clusterRoutes(l Limits) []route {
 			withOptionalBody((*Server).upgradeNode)),
 		writeRoute(l, http.MethodPost, clusterPath+"/restart", rbac.RestartNode,
 			withOptionalBody((*Server).restartNode)),
-		getRoute(l, clusterPath+"/digest", rbac.ReadDigest, (*Server).getClusterDigest),
+		digest,
 		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rbac.FinalizeVersion,
 			withBody((*Server).finalizeVersion)),
 		getRoute(l, masterKeysPath, rbac.ReadMasterKeys, (*Server).listMasterKeys),

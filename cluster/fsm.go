@@ -45,6 +45,8 @@ type fsm struct {
 	ticks          tickHistory
 	tracer         tracer
 	replay         replayCost
+	// digestTime is the duration of the latest digest, in nanoseconds.
+	digestTime atomic.Int64
 	// snapshotLoads counts the snapshots that have replaced the state.
 	snapshotLoads atomic.Uint64
 

@@ -80,6 +80,7 @@ func (f *fsm) digestAt(m *markedView) ([32]byte, error) {
 			return f.checkOpen()
 		})
 		m.view, m.digest, m.took = nil, [32]byte(h.Sum(nil)), time.Since(began)
+		f.digestTime.Store(int64(m.took))
 	})
 	if m.err != nil {
 		return [32]byte{}, m.err

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// digestTimeout bounds the comparison of digests.
+	// digestTimeout bounds the comparison of digests, in addition to the time that a large state takes to hash.
 	digestTimeout = 10 * time.Second
 	opTransfer    = "cluster.TransferLeadership"
 )
@@ -118,7 +118,7 @@ func (n *Node) isVoter(id string) bool {
 func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	ids := n.activeIDs()
 	found := make([]directory.NodeDigest, len(ids))
-	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout+3*time.Duration(n.fsm.digestTime.Load()))
 	defer cancel()
 	index, err := n.appendMark(ctx)
 	if err != nil {

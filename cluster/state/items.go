@@ -42,11 +42,7 @@ func (v *View) EncodeItems(yield func(encoded []byte) error) error {
 }
 
 func encodeItem(table uint8, r any) ([]byte, error) {
-	record, err := command.Marshal(r)
-	if err != nil {
-		return nil, err
-	}
-	return command.Marshal(item{Table: table, Record: record})
+	return command.Marshal([2]any{table, r}) // an item, without encoding the record separately
 }
 
 // DecodeItems inserts a sequence of records from EncodeItems into txn and returns their number. The sequence must
