@@ -15,7 +15,7 @@ func memoryFindings(m host.Memory) []finding.Finding {
 		NextStep: "Add memory to every node or raise the service's MemoryMax, or delete unused keys and secrets.",
 	}
 	if m.Override > 0 && m.Override < m.Available {
-		f.NextStep += " Raise or unset GOMEMLIMIT."
+		f.NextStep = "Raise or unset GOMEMLIMIT. If the finding remains, add memory to every node."
 	}
 	switch {
 	case m.Full():

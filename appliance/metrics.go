@@ -43,7 +43,8 @@ func (n *node) prepareMetrics(next *Config) (commit, abort func(), err error) {
 // serveMetrics serves Prometheus metrics until stop is called.
 func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 	log := n.log.With("part", "metrics")
-	settings := func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	settings := func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		_ = n.awaitSettings(hello.Context()) // as for a scrape
 		return api.TLSConfig(n.config().TLS.Allow12, false, n.pki.Server().GetCertificate), nil
 	}
 	scrape := func(w http.ResponseWriter, r *http.Request) {
