@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -89,6 +90,16 @@ func (n *node) prepareArchive(next *Config) (commit, abort func(), err error) {
 
 func (n *node) selectArchive(c *Config) {
 	n.archive.Set(c.Audit.Archive, n.currentBackupTargets(), n.audit)
+}
+
+// flushArchive makes the final upload of a clean stop. It does not delay a seal, a restart or a stop after a failure.
+func (n *node) flushArchive(ctx context.Context, failure error) {
+	if failure != nil {
+		return
+	}
+	if err := n.archive.Flush(ctx); err != nil {
+		n.log.Warn("failed to archive the last audit records; archiving resumes at the next start", "error", err)
+	}
 }
 
 // auditFindings reports an archive that is failing or behind, and a log that has no copy off the host.

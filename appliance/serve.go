@@ -113,6 +113,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 			err = errors.Join(err, late)
 		}
 	}
+	n.flushArchive(background, failure)
 	stop()
 	return errors.Join(failure, err, waitFor(&loops, stopTimeout))
 }

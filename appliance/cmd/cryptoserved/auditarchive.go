@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -118,7 +120,7 @@ func (o *archiveOptions) check(ctx context.Context) (want archive.Check, err err
 		want.Policy, err = checkpoint.ParsePolicy(text)
 	}
 	if err != nil {
-		return want, fmt.Errorf("--policy: %w", err)
+		return want, fmt.Errorf("--policy %s: %w", o.policy, err)
 	}
 	return want, nil
 }
@@ -133,13 +135,21 @@ func parseTimeFlag(name, value string) (time.Time, error) {
 	return time.Time{}, usageError{fmt.Errorf("--%s must have the form 2026-10-01 or 2026-10-01T12:00:00Z", name)}
 }
 
+// openArchive opens a target for reading. For a reader, creating a missing directory is not a fix.
+func openArchive(t *config.BackupTargetConfig) (archive.Store, error) {
+	if _, err := os.Stat(t.Directory); t.Directory != "" && errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("directory %s does not exist; check the path and that its share is mounted", t.Directory)
+	}
+	return t.OpenArchive()
+}
+
 func (o *archiveOptions) open(target string) (archive.Store, error) {
 	if o.config == "" {
 		dir, err := filepath.Abs(target)
 		if err != nil {
 			return nil, err
 		}
-		return (&config.BackupTargetConfig{Directory: dir}).OpenArchive()
+		return openArchive(&config.BackupTargetConfig{Directory: dir})
 	}
 	cfg, err := config.Parse(o.config) // the file need not describe a whole node
 	if err != nil {
@@ -147,7 +157,7 @@ func (o *archiveOptions) open(target string) (archive.Store, error) {
 	}
 	for _, t := range cfg.Backup.Targets {
 		if t.Name == target {
-			return t.OpenArchive()
+			return openArchive(&t)
 		}
 	}
 	return nil, fmt.Errorf("%s has no backup target %q; add it to backup.targets in that file", o.config, target)

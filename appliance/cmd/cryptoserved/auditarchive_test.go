@@ -31,6 +31,8 @@ func TestArchiveExitCodes(t *testing.T) {
 		{"share --config targets.yaml", "INCOMPLETE", exitIncomplete},
 		{"other --config targets.yaml", "no backup target", exitError},
 		{"foreign --policy targets.yaml", "--policy", exitError},
+		{"foreign --policy typo.policy", "--policy typo.policy: ", exitError},
+		{"typo", "typo does not exist; check the path", exitError},
 		{"foreign --to soon", "--to", exitUsage},
 	} {
 		var records, report strings.Builder

@@ -9,6 +9,8 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/archive"
+	"cryptoserve/engine/audit/checkpoint"
+	"cryptoserve/engine/audit/notary"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
@@ -22,10 +24,16 @@ const (
 	archiveRetry    = time.Second
 	// archiveStopTimeout is how long a canceled upload is awaited. A call to a hung share may never return.
 	archiveStopTimeout = 5 * time.Second
+	// archiveFlushTimeout limits the final upload of a node that is stopping.
+	archiveFlushTimeout = 5 * time.Second
+	// archivePoll is how often the newest checkpoint is checked for cosignatures between uploads.
+	archivePoll = time.Second
 	// The archive is reported as behind after failing for maxArchiveOutage, or without catching up for maxArchiveLag.
 	maxArchiveOutage = 2 * time.Minute
 	maxArchiveLag    = 15 * time.Minute
 )
+
+var errNotCosigned = fault.New(fault.Unavailable, "audit.archive", "the newest checkpoint lacks cosignatures")
 
 // Archive copies the audit log to the backup target in audit.archive. Its zero value has no target. It is safe for
 // concurrent use.
@@ -38,7 +46,9 @@ type Archive struct {
 // archiveTarget is the progress toward one target. Its Storage is nil if the node lacks the target.
 type archiveTarget struct {
 	fleet.BackupTarget
-	writer archive.Writer
+	writer   archive.Writer
+	selector archive.Selector
+	flush    chan chan<- error // requests the final upload
 
 	// These fields are guarded by Archive.mu.
 	caughtUp time.Time // when the last successful pass began, or when the target was selected
@@ -60,7 +70,7 @@ func (a *Archive) Set(name string, targets []fleet.BackupTarget, log *audit.Log)
 	if a.current = nil; name != "" {
 		a.current = &archiveTarget{
 			BackupTarget: target, writer: archive.Writer{Log: log, Store: backup.ArchiveOf(target.Storage)},
-			caughtUp: time.Now(),
+			caughtUp: time.Now(), flush: make(chan chan<- error),
 		}
 	}
 	if a.restart != nil {
@@ -91,7 +101,31 @@ func (a *Archive) Run(ctx context.Context, s *Signer, witnesses []string) {
 	}
 }
 
-// follow keeps one target up to date until ctx is canceled.
+// Flush uploads the remaining cosigned records and ends archiving to the current target. It returns within
+// archiveFlushTimeout. Run and the Signer must still be running.
+func (a *Archive) Flush(ctx context.Context) error {
+	a.mu.Lock()
+	t := a.current
+	a.mu.Unlock()
+	if t == nil || t.Storage == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, archiveFlushTimeout)
+	defer cancel()
+	result := make(chan error, 1)
+	select {
+	case t.flush <- result:
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// follow keeps one target up to date until ctx is canceled or the target is flushed.
 func (a *Archive) follow(ctx context.Context, t *archiveTarget, s *Signer, witnesses []string) {
 	for retry, logged := archiveRetry, ""; ; {
 		began := time.Now()
@@ -105,16 +139,31 @@ func (a *Archive) follow(ctx context.Context, t *archiveTarget, s *Signer, witne
 			retry, logged = archiveRetry, ""
 		} else {
 			delay, retry = retry, min(2*retry, archiveInterval)
-			starting := errors.Is(err, fault.Unavailable) && delay < archiveInterval // the log is not signed yet
+			starting := errors.Is(err, fault.Unavailable) && delay < archiveInterval // the log is not signed or cosigned yet
 			if !starting && err.Error() != logged {
 				logged = err.Error()
 				s.log.Error("failed to archive audit log; retrying", "target", t.Name, "error", err)
 			}
 		}
+		if !t.pause(ctx, s, witnesses, delay) {
+			return
+		}
+	}
+}
+
+// pause waits for the next upload while it tracks checkpoints and serves Flush. It reports whether to continue.
+func (t *archiveTarget) pause(ctx context.Context, s *Signer, witnesses []string, delay time.Duration) bool {
+	for due := time.After(delay); ; {
 		select {
 		case <-ctx.Done():
-			return
-		case <-time.After(delay):
+			return false
+		case <-due:
+			return true
+		case result := <-t.flush:
+			result <- t.syncFinal(ctx, s, witnesses)
+			return false
+		case <-time.After(archivePoll):
+			_, _, _ = t.observe(s, witnesses) // the next upload reports the error
 		}
 	}
 }
@@ -132,27 +181,64 @@ func (a *Archive) record(t *archiveTarget, began time.Time, err error) {
 	}
 }
 
-func (t *archiveTarget) sync(ctx context.Context, s *Signer, witnesses []string) error {
+// observe passes the newest checkpoint to the selector, and returns the notary and the trust policy.
+func (t *archiveTarget) observe(s *Signer, witnesses []string) (*notary.Notary, []byte, error) {
 	opened, view := s.notary.Load(), s.cluster().View()
 	if opened == nil || opened.Newest() == nil || view.Cluster() == nil {
-		return errNotSigned
+		return nil, nil, errNotSigned
 	}
 	policy, err := auditquery.TrustPolicy(view, witnesses)
 	if err != nil {
+		return nil, nil, err
+	}
+	parsed, err := checkpoint.ParsePolicy(policy)
+	if err != nil {
+		return nil, nil, err
+	}
+	t.selector.Observe(opened.Newest(), parsed, time.Now())
+	return opened, policy, nil
+}
+
+func (t *archiveTarget) sync(ctx context.Context, s *Signer, witnesses []string) error {
+	opened, policy, err := t.prepare(ctx, s, witnesses)
+	if err != nil {
 		return err
 	}
-	if d, ok := t.Storage.(*backup.Directory); ok { // do not write to the mount point of an unmounted share
-		_, err := d.Claim(ctx, backup.History{
+	selected, waiting := t.selector.Select(time.Now())
+	if selected != nil {
+		err = t.writer.Sync(ctx, opened, selected, policy)
+	}
+	if err == nil && waiting {
+		return errNotCosigned
+	}
+	return err
+}
+
+// syncFinal uploads only cosigned records, because no later upload may follow to prove others.
+func (t *archiveTarget) syncFinal(ctx context.Context, s *Signer, witnesses []string) error {
+	opened, policy, err := t.prepare(ctx, s, witnesses)
+	if err != nil {
+		return err
+	}
+	if t.selector.Cosigned() == nil {
+		return errNotCosigned
+	}
+	return t.writer.Flush(ctx, opened, t.selector.Cosigned(), policy)
+}
+
+// prepare is like observe, but also checks that the target is not the mount point of an unmounted share.
+func (t *archiveTarget) prepare(ctx context.Context, s *Signer, witnesses []string) (*notary.Notary, []byte, error) {
+	opened, policy, err := t.observe(s, witnesses)
+	if d, ok := t.Storage.(*backup.Directory); ok && err == nil {
+		view := s.cluster().View()
+		_, err = d.Claim(ctx, backup.History{
 			Mounted: slices.Contains(view.Cluster().MountedTargets, t.Name),
 			UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *directory.BackupRun) bool {
 				return r.Succeeded() && r.Target == t.Name && r.Node == s.nodeID
 			}),
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return t.writer.Sync(ctx, opened, policy)
+	return opened, policy, err
 }
 
 // Needed reports whether a segment still has to be archived.

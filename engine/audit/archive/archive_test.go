@@ -112,7 +112,7 @@ func (s *site) add(count int) (err error) {
 	signed := s.notary.Newest()
 	s.policy, err = checkpoint.ClusterPolicy([]checkpoint.Node{{Log: signed.Keys, Witness: signed.Witness}}, nil)
 	check(s.t, err)
-	return s.Sync(s.t.Context(), s.notary, s.policy)
+	return s.Sync(s.t.Context(), s.notary, signed, s.policy)
 }
 
 func (s *site) expectArchived() {
@@ -208,6 +208,7 @@ func TestVerdicts(t *testing.T) {
 	}{
 		"intact":            {remove(), Check{}, audit.Verified, "records 1 to 8"},
 		"period":            {remove(1), Check{From: hour(4), To: hour(6)}, audit.Verified, "records 3 to 6"},
+		"empty period":      {remove(), Check{To: hour(1)}, audit.Verified, "no records in the selected period"},
 		"start missing":     {remove(1), Check{From: hour(2)}, audit.Incomplete, "records 1 to 2 are not"},
 		"gap":               {remove(3), Check{}, audit.Incomplete, "records 3 to 4 are not"},
 		"truncated":         {remove(5, 7), Check{}, audit.Incomplete, "records 5 to 6 were signed"},

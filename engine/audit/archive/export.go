@@ -49,7 +49,7 @@ func (v *verifier) writePeriod(lines []byte) error {
 		if err != nil {
 			return err
 		}
-		if at := timeOf(&line); !at.Before(v.From) && (v.To.IsZero() || at.Before(v.To)) {
+		if v.inPeriod(timeOf(&line)) {
 			selected.Write(text)
 		}
 	}

@@ -14,6 +14,8 @@ type Report struct {
 	Logs []Log
 	// Findings lists what contradicts its hashes or signatures. Unproven lists gaps and missing signatures.
 	Findings, Unproven []string
+	// EmptyPeriod is set if a period was selected and no record was found in it.
+	EmptyPeriod bool
 }
 
 // Log summarizes the records that were read from one archived log.
@@ -51,6 +53,9 @@ func (r *Report) String() string {
 			proven = "but only against the archive's own keys; pass --policy to detect a forgery"
 			line("keys: using the trust policy from the archive itself (SHA-256 %s)", l.OwnPolicy)
 		}
+	}
+	if r.EmptyPeriod {
+		line("found no records in the selected period; check --from and --to")
 	}
 	for _, text := range r.Unproven {
 		line("not proven: %s", text)

@@ -27,6 +27,10 @@ type Check struct {
 	Records io.Writer
 }
 
+func (c *Check) inPeriod(at time.Time) bool {
+	return !at.Before(c.From) && (c.To.IsZero() || at.Before(c.To))
+}
+
 // verifier verifies all logs of an archive.
 type verifier struct {
 	Check
@@ -48,6 +52,7 @@ func Verify(ctx context.Context, s Store, want Check) (*Report, error) {
 		return nil, errors.New("no audit archive found; specify the backup target that contains the directory audit-archive")
 	}
 	v := &verifier{Check: want, store: s, members: map[string]bool{}, finalMembers: map[string]bool{}}
+	v.EmptyPeriod = !v.From.IsZero() || !v.To.IsZero() // until a record is found
 	for _, id := range v.parseLogs(dirs) {
 		if !v.To.IsZero() && slices.ContainsFunc(v.Logs, func(l Log) bool {
 			return l.Cluster == id.cluster && l.Node == id.node && !l.LastTime.Before(v.To)

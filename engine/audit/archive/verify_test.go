@@ -68,6 +68,14 @@ func TestPeriodAfterTheArchiveIsNotVerified(t *testing.T) {
 	s.expect(s.store, Check{From: hour(3)}, audit.Incomplete, "ends before")
 }
 
+func TestPeriodWithRecordsIsNotEmpty(t *testing.T) {
+	s := newSite(t)
+	check(t, s.add(2))
+	if r, err := Verify(t.Context(), s.store, Check{From: hour(2)}); err != nil || r.EmptyPeriod {
+		t.Errorf("%v\n%v", err, r)
+	}
+}
+
 func TestFormerMemberCannotVouchForLaterRecords(t *testing.T) {
 	s := newSite(t)
 	check(t, s.add(4))

@@ -187,6 +187,7 @@ func (v *logVerifier) checkLines(lines []byte, sequence uint64) (last audit.Line
 		if sequence == v.before && !at.Before(v.From) {
 			return last, errChanged
 		}
+		v.EmptyPeriod = v.EmptyPeriod && !v.inPeriod(at)
 		if at.After(v.newest) {
 			v.newest = at
 		}
@@ -225,10 +226,20 @@ func (v *logVerifier) checkProof(text string, first uint64, last *audit.Line) (s
 	case !errors.Is(err, checkpoint.ErrUnproven) && !errors.Is(err, errOutsideMembership):
 		return false, err
 	case v.pending == 0:
-		v.pending, v.reason = first, err
+		v.pending, v.reason = first, withArchiveAdvice(err)
 	}
 	v.signed = max(v.signed, v.end(head))
 	return !errors.As(err, new(*checkpoint.UnsignedError)), nil
+}
+
+// withArchiveAdvice replaces the advice of a QuorumError, which applies to an export from a running node.
+func withArchiveAdvice(err error) error {
+	var quorum *checkpoint.QuorumError
+	if !errors.As(err, &quorum) {
+		return err
+	}
+	return fmt.Errorf("the node signed them, but too few witnesses cosigned: %s; if the node still runs, verify again "+
+		"after its next cosigned upload; if the membership has changed, pass a newer --policy", quorum.Missing)
 }
 
 func (v *logVerifier) reportPending() {

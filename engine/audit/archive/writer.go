@@ -22,7 +22,9 @@ const (
 	throttleFactor = 3
 )
 
-// Writer appends a node's log to an archive. Calls of Sync must not overlap; Holds is safe for concurrent use.
+var errBacklog = errors.New("the remaining records do not fit in one file")
+
+// Writer appends a node's log to an archive. Only Holds is safe for concurrent use.
 type Writer struct {
 	Log   *audit.Log
 	Store Store
@@ -43,14 +45,23 @@ func (w *Writer) Holds(s audit.Span) bool {
 	return end != nil && end.start <= s.First && s.Last <= end.last
 }
 
-// Sync archives the records up to the notary's latest checkpoint, which must exist.
-func (w *Writer) Sync(ctx context.Context, n *notary.Notary, policy []byte) (err error) {
+// Sync archives the records up to one of the notary's checkpoints.
+func (w *Writer) Sync(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte) error {
+	return w.sync(ctx, n, latest, policy, false)
+}
+
+// Flush is like Sync, but fails if the records need more than one part. Canceling it therefore cannot leave a checkpoint
+// in the archive without its records.
+func (w *Writer) Flush(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte) error {
+	return w.sync(ctx, n, latest, policy, true)
+}
+
+func (w *Writer) sync(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte, single bool) (err error) {
 	defer func() {
 		if err != nil {
 			w.end.Store(nil) // a failed upload may have been stored
 		}
 	}()
-	latest := n.Newest()
 	id := logID{n.Cluster, n.Node, latest.First}
 	end, err := w.resume(ctx, id)
 	if err != nil {
@@ -73,6 +84,9 @@ func (w *Writer) Sync(ctx context.Context, n *notary.Notary, policy []byte) (err
 		data, err := w.build(ctx, n, latest, policy, next)
 		if err != nil {
 			return err
+		}
+		if single && next.last+1 < latest.Next() {
+			return errBacklog
 		}
 		worked = time.Since(began)
 		upload, cancel := context.WithTimeout(ctx, stepTimeout)
