@@ -47,7 +47,7 @@ func (n *node) state() wire.State {
 // local components, not whether the node's replicated state is current.
 func (n *node) notReadyReason() string {
 	if n.upgrades.leaving.Load() {
-		return "it is restarting"
+		return fleet.ReasonRestarting
 	}
 	if token := n.hsm.Status(); token.Down {
 		return "its HSM is unavailable"

@@ -107,6 +107,9 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 		"restarting this node now would cause quorum loss: "+strings.Join(unhealthy, "; "))
 }
 
+// ReasonRestarting is the NodeStatus.Reason of a node that has announced its restart. Peers match this text.
+const ReasonRestarting = "it is restarting"
+
 // MayRestartUnfit is MayRestart for a node that votes but cannot serve. The restart may be its repair, so it is rejected
 // only if a node that serves depends on its vote.
 func (f *Fleet) MayRestartUnfit(ctx context.Context) error {
@@ -116,7 +119,7 @@ func (f *Fleet) MayRestartUnfit(ctx context.Context) error {
 	}
 	votes := 0
 	for _, m := range s.Members {
-		if n := m.Status; n != nil && n.Voter && n.Reachable && m.Record.ID != f.config.NodeID {
+		if n := m.Status; n != nil && n.Voter && n.Reachable && n.Reason != ReasonRestarting && m.Record.ID != f.config.NodeID {
 			votes++
 		}
 	}
