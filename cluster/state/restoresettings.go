@@ -40,6 +40,7 @@ func (p *planner) mergeSettings(current, backup *directory.ClusterSettings) {
 	t, stamps := tablesByName[tableClusterSettings], partStamps(current)
 	lost := directory.LostSettings{
 		Current: current, Backup: backup, Parts: map[string]bool{}, Operators: operators(p.txn),
+		Users:  all[directory.User](p.txn, tableUsers, indexID),
 		Tenant: func(id string) *directory.Tenant { return p.result.Tenant(id).Record() },
 	}
 	for _, part := range backup.Parts {

@@ -28,6 +28,7 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 			delete(next, keyProviders)
 		}
 	}
+	keepLogins(current, next, in)
 	remaining := next.ChangedParts(nil)
 	for _, part := range withoutLists(current.ChangedParts(next)) {
 		if slices.Contains(remaining, part) {
@@ -41,6 +42,24 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 		out.Settings, err = f.sealSettings(ctx, in.Current, current, next)
 	}
 	return out, err
+}
+
+// keepLogins removes the newly set keys from next that an operator's change could not set either: a console URL that
+// invalidates required passkeys, and a FIPS mode under which no operator can log in.
+func keepLogins(current, next clustersettings.Values, in directory.LostSettings) {
+	p := &settingsProposal{before: current, next: next, keys: current.Changed(next)}
+	p.Nodes = []NodeCheck{{}} // assume that no node overrides them
+	if slices.ContainsFunc(in.Users, func(u *directory.User) bool { return p.invalidatesPasskeys(in.Tenant(u.Tenant), u) }) {
+		delete(next, keyBaseURL)
+		p.keys = current.Changed(next)
+	}
+	logsIn := func(u *directory.User) bool {
+		return !u.Service && u.HasCredential() && p.lockout(in.Tenant(u.Tenant), u) == nil
+	}
+	if _, restricts := p.fipsPolicy(); restricts && !slices.ContainsFunc(in.Operators, logsIn) {
+		delete(next, keyFIPSMode)
+		delete(next, keyValidatedOnly)
+	}
 }
 
 // omittedParts returns the lost parts in which the result differs from the backup. A list stands for elements without a

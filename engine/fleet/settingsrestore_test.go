@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"cryptoserve/engine/record/clustersettings"
@@ -44,5 +46,23 @@ func TestRestoreReportsAListThatKeepsAnUnstampedElement(t *testing.T) {
 		clustersettings.Values{"proxies": []any{}}, map[string]bool{"proxies": true, keyProviders: false})
 	if !slices.Equal(got, []string{"proxies"}) {
 		t.Errorf("the plan lists %v, want only proxies", got)
+	}
+}
+
+func TestRestoreOmitsSettingsThatBreakLogins(t *testing.T) {
+	roles := []directory.Role{directory.Operator}
+	tenant := &directory.Tenant{Settings: &directory.Settings{PasskeyRoles: roles}}
+	for omitted, u := range map[string]*directory.User{
+		"":          {Issuer: "ldap:corp", Roles: roles, Passkeys: []directory.Passkey{{RelyingParty: "lost.example"}}},
+		keyBaseURL:  {Issuer: "ldap:corp", Roles: roles, Passkeys: []directory.Passkey{{RelyingParty: "rebuilt.example"}}},
+		keyFIPSMode: {Password: "$argon2id$v=19$m=65536,t=3,p=4$c2FsdHNhbHRzYWx0c2FsdA$" + strings.Repeat("A", 43), Roles: roles},
+	} {
+		next, users := clustersettings.Values{keyBaseURL: "https://lost.example", keyFIPSMode: "enabled"}, []*directory.User{u}
+		want := maps.Clone(next)
+		delete(want, omitted)
+		keepLogins(nil, next, directory.LostSettings{Users: users, Operators: users, Tenant: func(string) *directory.Tenant { return tenant }})
+		if !maps.Equal(next, want) {
+			t.Errorf("got %v, want %v", next, want)
+		}
 	}
 }
