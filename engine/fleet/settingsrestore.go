@@ -28,7 +28,7 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 			delete(next, keyProviders)
 		}
 	}
-	keepLogins(current, next, in)
+	keepLogins(current, next, in, f.base.RelyingParty())
 	remaining := next.ChangedParts(nil)
 	for _, part := range withoutLists(current.ChangedParts(next)) {
 		if slices.Contains(remaining, part) {
@@ -45,14 +45,19 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 }
 
 // keepLogins removes the newly set keys from next that an operator's change could not set either: a console URL that
-// invalidates required passkeys, and a FIPS mode under which no operator can log in.
-func keepLogins(current, next clustersettings.Values, in directory.LostSettings) {
+// invalidates required passkeys, and a FIPS mode under which no operator can log in. relyingParty is the one in effect. A
+// node without one needs the URL for passkeys and single sign-on.
+func keepLogins(current, next clustersettings.Values, in directory.LostSettings, relyingParty string) {
 	p := &settingsProposal{before: current, next: next, keys: current.Changed(next)}
 	p.Nodes = []NodeCheck{{}} // assume that no node overrides them
-	if slices.ContainsFunc(in.Users, func(u *directory.User) bool { return p.invalidatesPasskeys(in.Tenant(u.Tenant), u) }) {
-		delete(next, keyBaseURL)
-		p.keys = current.Changed(next)
+	losesPasskey := func(u *directory.User) bool {
+		t := in.Tenant(u.Tenant)
+		return u.HasPasskeyFor(relyingParty) && u.Active() && t.Status == directory.Enabled && p.invalidatesPasskeys(t, u)
 	}
+	if relyingParty != "" && slices.ContainsFunc(in.Users, losesPasskey) {
+		delete(next, keyBaseURL)
+	}
+	p.keys = slices.DeleteFunc(p.keys, func(key string) bool { return key == keyBaseURL }) // decided above
 	logsIn := func(u *directory.User) bool {
 		return !u.Service && u.HasCredential() && p.lockout(in.Tenant(u.Tenant), u) == nil
 	}

@@ -51,16 +51,17 @@ func TestRestoreReportsAListThatKeepsAnUnstampedElement(t *testing.T) {
 
 func TestRestoreOmitsSettingsThatBreakLogins(t *testing.T) {
 	roles := []directory.Role{directory.Operator}
-	tenant := &directory.Tenant{Settings: &directory.Settings{PasskeyRoles: roles}}
+	tenant := &directory.Tenant{Status: directory.Enabled, Settings: &directory.Settings{PasskeyRoles: roles}}
 	for omitted, u := range map[string]*directory.User{
-		"":          {Issuer: "ldap:corp", Roles: roles, Passkeys: []directory.Passkey{{RelyingParty: "lost.example"}}},
+		"":          {Issuer: "ldap:corp", Roles: roles, Passkeys: []directory.Passkey{{RelyingParty: "stale.example"}}},
 		keyBaseURL:  {Issuer: "ldap:corp", Roles: roles, Passkeys: []directory.Passkey{{RelyingParty: "rebuilt.example"}}},
 		keyFIPSMode: {Password: "$argon2id$v=19$m=65536,t=3,p=4$c2FsdHNhbHRzYWx0c2FsdA$" + strings.Repeat("A", 43), Roles: roles},
 	} {
 		next, users := clustersettings.Values{keyBaseURL: "https://lost.example", keyFIPSMode: "enabled"}, []*directory.User{u}
+		u.Status = directory.Enabled
 		want := maps.Clone(next)
 		delete(want, omitted)
-		keepLogins(nil, next, directory.LostSettings{Users: users, Operators: users, Tenant: func(string) *directory.Tenant { return tenant }})
+		keepLogins(nil, next, directory.LostSettings{Users: users, Operators: users, Tenant: func(string) *directory.Tenant { return tenant }}, "rebuilt.example")
 		if !maps.Equal(next, want) {
 			t.Errorf("got %v, want %v", next, want)
 		}
