@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,11 +57,9 @@ func (s *bench) join(b *testing.B, member *scaleNode, name string) *scaleNode {
 	fatalIf(b, member.call(member.owner, "/api/v1/cluster/invitations", object{}, &invited))
 	n := s.newNode(b, "--cluster", freeAddress(b), "--name", name, "--join", invited.Code)
 	ready := make(chan error, 1)
-	go func() {
-		defer close(ready)
-		ready <- n.launch(b)
-	}()
-	b.Cleanup(func() { <-ready }) // after a failure, launch stops the node
+	var launching sync.WaitGroup
+	launching.Go(func() { ready <- n.launch(b) })
+	b.Cleanup(launching.Wait) // after a failure, launch stops the node
 	for {
 		select {
 		case err := <-ready:
