@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"testing"
 
 	"cryptoserve/cluster/state/memdb"
@@ -62,5 +63,27 @@ func TestDepartureSurvivesARestore(t *testing.T) {
 		if !NewView(restored, 0).User(statetest.UserID("ten-a", 5)).Departed {
 			t.Errorf("%s: the user counts again", name)
 		}
+	}
+}
+
+func TestRestoreDisablesADepartedLastOwnerInOneRun(t *testing.T) {
+	db := stampedWorld(t)
+	for _, u := range tenantA(db).Users() {
+		if u.Has(directory.Owner) && u.ID != statetest.UserID("ten-a", 1) {
+			mustApply(t, db, command.DeleteUser{Tenant: "ten-a", User: u.ID})
+		}
+	}
+	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
+	mustApply(t, db, departureOf(1), statusOf(1, directory.Disabled))
+	backup := takeBackup(t, db)
+	if lines, _ := changedBy(backup, NewView(site, 0)); !strings.Contains(strings.Join(lines, "\n"), "locked-out.md") {
+		t.Errorf("the plan does not warn of the lockout: %q", lines)
+	}
+	restored := NewView(restoredDB(t, backup, site), 0)
+	if u := restored.User(statetest.UserID("ten-a", 1)); !u.Departed || u.Status != directory.Disabled {
+		t.Errorf("departed: %t, status: %v", u.Departed, u.Status)
+	}
+	if lines, n := changedBy(backup, restored); n != 0 {
+		t.Errorf("a repeated restore changes %q", lines)
 	}
 }

@@ -213,9 +213,25 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 	if next.Status != current.Status || !slices.Equal(next.Roles, current.Roles) {
 		next.Revision++
 	}
+	current = p.departFirst(current, &credentials)
 	if !p.merged(tableUsers, current, &next, backup, o) { // the last owner or operator
 		p.change(mergeTexts[o], p.changing(tableUsers, current, &credentials, backup.Stamps, o.partial()))
 	}
+}
+
+// departFirst writes a lost departure before a rejected merge is tried again, and returns the resulting user. A departed
+// user does not count as the last owner or operator, so the other restrictions then apply.
+func (p *planner) departFirst(current, next *directory.User) *directory.User {
+	if p.retry != nil || next.Departed == current.Departed {
+		return current
+	}
+	if checkLastRoleHolder(p.txn, current).Refused != 0 {
+		p.note(&p.plan.Changed, tablesByName[tableUsers], current, "is the last owner or operator, but has left the "+
+			"directory and can no longer log in; see runbooks/locked-out.md")
+	}
+	departed := *current
+	departed.Departed, departed.Revision = true, next.Revision
+	return p.amend(tableUsers, current, &departed).(*directory.User)
 }
 
 // rekeyOrder compares the Rekeyed stamps of two versions of a user or application. A lost replacement takes precedence

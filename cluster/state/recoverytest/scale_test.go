@@ -66,7 +66,9 @@ func sampleCommands(tb testing.TB) map[reflect.Type][]sample {
 			g.require(len(g.site.view().Tenants()) == 0)
 			return createTenant(g)
 		})
-		_ = w.report(w.run) // the samples are valid even if the recovery oracle ends the run
+		if failure := w.report(w.run); failure != "" {
+			tb.Fatal(failure)
+		}
 	}
 }
 
