@@ -212,6 +212,7 @@ func (f *Fleet) prepareSettings(
 	p.warnOfFullQuotas(f.replica.View())
 	p.warnOfAuditDeletion()
 	p.warnOfHSMOutages()
+	p.warnOfOldMetricsAccess()
 	f.warnOfFIPS(ctx, p)
 	return nil
 }

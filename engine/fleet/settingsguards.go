@@ -26,6 +26,8 @@ const (
 	keyTargets       = "backup.targets"
 	keyAuditKeep     = "audit.keep"
 	keyAuditArchive  = "audit.archive"
+	keyMetricsListen = "metrics.listen"
+	keyMetricsToken  = "metrics.token" // #nosec G101 -- the name of a setting
 	keyFIPSMode      = "fips.mode"
 	keyValidatedOnly = "fips.validated_only"
 )
@@ -263,6 +265,21 @@ func (p *settingsProposal) warnOfHSMOutages() {
 		if n.HSMDown {
 			p.Warnings = append(p.Warnings, "Node "+n.Name+" rejects all requests until its HSM is available again, "+
 				"because it cannot decrypt the new settings.")
+		}
+	}
+}
+
+// warnOfOldMetricsAccess warns of the nodes that cannot learn of a change to the metrics endpoint. Unlike the API, that
+// endpoint needs no lease, because an outage must be monitored.
+func (p *settingsProposal) warnOfOldMetricsAccess() {
+	replaced := func(key string) bool { return clustersettings.Section(key) == "metrics" }
+	if p.before[keyMetricsListen] == nil && p.before[keyMetricsToken] == nil || !slices.ContainsFunc(p.keys, replaced) {
+		return
+	}
+	for _, n := range p.Nodes {
+		if !n.Checked {
+			p.Warnings = append(p.Warnings, "Node "+n.Name+" is unreachable, and serves its metrics with the previous "+
+				"address and token until it reconnects. To revoke the token there now, stop that node.")
 		}
 	}
 }
