@@ -245,7 +245,7 @@ func New(c Config) (*Engine, error) {
 		Seal: c.Seal, Upgrade: c.Upgrade, NodeInfo: c.Facts, RemoteTargets: c.Elsewhere, Authority: c.Authority,
 		NewAuthority: c.NewAuthority, Restart: c.Restart,
 		Shutdown: c.Shutdown, CheckKey: e.checkKeyOf, CheckKeysOn: e.checkKeysOn, FIPSSetting: e.fipsSettingOf,
-		CheckFIPS: e.countFIPSIssues,
+		CheckFIPS: e.countFIPSIssues, FIPS: fips,
 	})
 	e.Queries = auditquery.New(base, auditquery.Config{
 		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,

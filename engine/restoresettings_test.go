@@ -56,5 +56,5 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 	restore(newer, fmt.Sprintf(want, true)) // the cluster has now seen the backup's changes
 
 	site = lost.rebuildSite(unset, validated)
-	restore(newer, `{"audit.keep":"1d","proxies":["10.0.0.1"],"sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
+	restore(newer, `{"proxies":["10.0.0.1"],"sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
 }

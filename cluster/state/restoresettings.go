@@ -40,7 +40,6 @@ func (p *planner) mergeSettings(current, backup *directory.ClusterSettings) {
 	t, stamps := tablesByName[tableClusterSettings], partStamps(current)
 	lost := directory.LostSettings{
 		Current: current, Backup: backup, Parts: map[string]bool{}, Operators: operators(p.txn),
-		Users:  all[directory.User](p.txn, tableUsers, indexID),
 		Tenant: func(id string) *directory.Tenant { return p.result.Tenant(id).Record() },
 	}
 	for _, part := range backup.Parts {
@@ -76,7 +75,7 @@ func (p *planner) applyLostSettings(lost directory.LostSettings, stamps map[stri
 	list := func(parts []string) string { return strings.ReplaceAll(strings.Join(parts, ", "), "%", "%%") }
 	switch {
 	case lost.Current == nil:
-		p.add(tableClusterSettings, next)
+		p.addAs(list(merged.Applied), p.adding(tableClusterSettings, next))
 	case len(merged.Applied) == 0:
 		p.amend(tableClusterSettings, lost.Current, next)
 	default:

@@ -60,6 +60,8 @@ type Config struct {
 	NodeInfo func(ctx context.Context) []NodeInfo
 	// Settings is required for changes to the cluster settings.
 	Settings SettingsNodes
+	// FIPS is the policy in effect on this node.
+	FIPS algs.Policy
 	// CheckFIPS counts what would stop working in FIPS mode "enabled", and lists the checks that could not be completed.
 	// It is required with Settings.
 	CheckFIPS func(ctx context.Context, operator *directory.User, validatedOnly bool) (issues int, failed []string)

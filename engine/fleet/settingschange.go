@@ -202,7 +202,7 @@ func (f *Fleet) prepareSettings(
 	if p.Nodes, err = f.checkOnMembers(ctx, p.next, p.keys); err != nil {
 		return err
 	}
-	if err := p.checkLogins(f.replica.View()); err != nil {
+	if err := f.checkLogins(p); err != nil {
 		return err
 	}
 	if err := p.checkBackupTarget(f.schedule()); err != nil {

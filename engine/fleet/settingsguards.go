@@ -41,15 +41,17 @@ func (p *settingsProposal) affects(key string) bool {
 // checkLogins rejects a proposal that locks out its requester or every operator, or invalidates anyone's
 // required passkeys. It warns if a tenant loses its last administrator, or if all operators depend on a provider that
 // changes.
-func (p *settingsProposal) checkLogins(view usecase.View) error {
+func (f *Fleet) checkLogins(p *settingsProposal) error {
+	view := f.replica.View()
 	var operators []*directory.User
 	var stranded []string
 	for _, t := range view.Tenants() {
-		users := slices.DeleteFunc(view.Tenant(t.ID).Users(), func(u *directory.User) bool {
-			return t.Status != directory.Enabled || !u.Active() || u.Service || !u.HasCredential()
-		})
 		admins, remaining := 0, 0
-		for _, u := range users {
+		for _, u := range view.Tenant(t.ID).Users() {
+			u = f.withoutBlockedPassword(p.before, u)
+			if t.Status != directory.Enabled || !u.Active() || u.Service || !u.HasCredential() {
+				continue
+			}
 			locked := p.lockout(t, u)
 			if locked != nil && (u.ID == p.requester.ID || p.invalidatesPasskeys(t, u)) {
 				return locked
@@ -73,6 +75,18 @@ func (p *settingsProposal) checkLogins(view usecase.View) error {
 			summarizeNames(stranded)+".")
 	}
 	return p.checkOperators(view, operators)
+}
+
+// withoutBlockedPassword returns a user without their password if FIPS mode rejects its hash, now or after a restart
+// with the given settings.
+func (f *Fleet) withoutBlockedPassword(settings clustersettings.Values, u *directory.User) *directory.User {
+	_, now := inventory.BlockedPassword(f.config.FIPS, u)
+	if _, later := inventory.BlockedPassword(fipsPolicyOf(settings), u); !now && !later {
+		return u
+	}
+	without := *u
+	without.Password = ""
+	return &without
 }
 
 func (p *settingsProposal) checkOperators(view usecase.View, operators []*directory.User) error {
@@ -167,11 +181,15 @@ func providerOf(providers any, t *directory.Tenant, u *directory.User) map[strin
 	return nil
 }
 
+func fipsPolicyOf(settings clustersettings.Values) algs.Policy {
+	name, _ := settings[keyFIPSMode].(string)
+	mode, _ := algs.ParseMode(name) // the nodes have validated it
+	return algs.Policy{Mode: mode, ValidatedOnly: settings[keyValidatedOnly] == true}
+}
+
 // fipsPolicy returns the proposed FIPS policy, and whether the proposal restricts the algorithms.
 func (p *settingsProposal) fipsPolicy() (policy algs.Policy, restricts bool) {
-	name, _ := p.next[keyFIPSMode].(string)
-	policy.Mode, _ = algs.ParseMode(name) // the nodes have validated it
-	policy.ValidatedOnly = p.next[keyValidatedOnly] == true
+	policy = fipsPolicyOf(p.next)
 	if policy.ValidatedOnly && p.affects(keyValidatedOnly) {
 		return algs.Policy{Mode: algs.Enabled, ValidatedOnly: true}, true // a node's file may set the mode
 	}

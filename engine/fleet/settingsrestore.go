@@ -2,11 +2,12 @@ package fleet
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/directory"
 )
@@ -21,14 +22,12 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 	if err != nil {
 		return out, err
 	}
-	next := restrictKeepingAnOperator(current, backup, in)
-	if in.Current == nil { // the cluster takes everything but providers that would lock out its operators
-		spared := next[keyProviders] == nil && slices.ContainsFunc(in.Operators, func(u *directory.User) bool { return u.Issuer != "" })
-		if next = maps.Clone(backup); spared {
-			delete(next, keyProviders)
+	next := current.Restrict(backup, in.Parts)
+	if slices.Contains(current.Changed(next), keyProviders) {
+		if err := f.checkRestoredProviders(ctx, current, next[keyProviders], in); err != nil {
+			return out, err
 		}
 	}
-	keepLogins(current, next, in, f.base.RelyingParty())
 	remaining := next.ChangedParts(nil)
 	for _, part := range withoutLists(current.ChangedParts(next)) {
 		if slices.Contains(remaining, part) {
@@ -44,27 +43,33 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 	return out, err
 }
 
-// keepLogins removes the newly set keys from next that an operator's change could not set either: a console URL that
-// invalidates required passkeys, and a FIPS mode under which no operator can log in. relyingParty is the one in effect. A
-// node without one needs the URL for passkeys and single sign-on.
-func keepLogins(current, next clustersettings.Values, in directory.LostSettings, relyingParty string) {
-	p := &settingsProposal{before: current, next: next, keys: current.Changed(next)}
-	p.Nodes = []NodeCheck{{}} // assume that no node overrides them
-	losesPasskey := func(u *directory.User) bool {
-		t := in.Tenant(u.Tenant)
-		return u.HasPasskeyFor(relyingParty) && u.Active() && t.Status == directory.Enabled && p.invalidatesPasskeys(t, u)
-	}
-	if relyingParty != "" && slices.ContainsFunc(in.Users, losesPasskey) {
-		delete(next, keyBaseURL)
-	}
-	p.keys = slices.DeleteFunc(p.keys, func(key string) bool { return key == keyBaseURL }) // decided above
+// checkRestoredProviders rejects a restore after which no operator could log in. Keeping the current providers instead
+// would revive the access that the backup's state has removed. No other setting that a restore changes affects logins.
+func (f *Fleet) checkRestoredProviders(
+	ctx context.Context, current clustersettings.Values, providers any, in directory.LostSettings,
+) error {
+	const problem = "the restore would apply the backup's changes to " + keyProviders
 	logsIn := func(u *directory.User) bool {
-		return !u.Service && u.HasCredential() && p.lockout(in.Tenant(u.Tenant), u) == nil
+		u = f.withoutBlockedPassword(current, u)
+		return !u.Service && (u.Password != "" || u.Issuer != "" && providerOf(providers, in.Tenant(u.Tenant), u) != nil)
 	}
-	if _, restricts := p.fipsPolicy(); restricts && !slices.ContainsFunc(in.Operators, logsIn) {
-		delete(next, keyFIPSMode)
-		delete(next, keyValidatedOnly)
+	external := func(u *directory.User) bool { return u.Issuer != "" }
+	if slices.ContainsFunc(in.Operators, external) && !slices.ContainsFunc(in.Operators, logsIn) {
+		return fault.New(fault.Conflict, opBackup, problem+", after which no operator could log in; first enable an "+
+			"operator who has a password or uses a provider that the backup keeps, or add the backup's providers")
 	}
+	if f.config.Settings == nil {
+		return errClusterUnavailable
+	}
+	next := clustersettings.Values{}
+	maps.Copy(next, current)
+	next[keyProviders] = providers
+	_, err := f.config.Settings.CheckSettings(ctx, f.config.NodeID, next)
+	if e, ok := errors.AsType[*fault.Error](err); ok && len(e.Fields) > 0 { // a node drops an invalid list whole
+		return fault.New(fault.Conflict, opBackup, problem+", but then "+e.Fields[0].Name+" "+e.Fields[0].Detail+
+			"; first correct that with 'cryptoserve cluster settings set'")
+	}
+	return err
 }
 
 // omittedParts returns the lost parts in which the result differs from the backup. A list stands for elements without a
@@ -92,22 +97,4 @@ func withoutLists(parts []string) (rest []string) {
 		}
 	}
 	return rest
-}
-
-// restrictKeepingAnOperator applies the lost restrictions, but spares one login provider if no operator could log in
-// without it.
-func restrictKeepingAnOperator(current, backup clustersettings.Values, in directory.LostSettings) clustersettings.Values {
-	next, spared := current.Restrict(backup, in.Parts), keyProviders // if that is unset, the provider is from initial setup
-	for _, u := range in.Operators {
-		tenant := in.Tenant(u.Tenant)
-		if u.Password != "" || u.Issuer != "" && providerOf(next[keyProviders], tenant, u) != nil {
-			return next
-		}
-		if entry := providerOf(current[keyProviders], tenant, u); u.Issuer != "" && entry != nil {
-			spared = clustersettings.Part(keyProviders, fmt.Sprint(entry["name"]))
-		}
-	}
-	lost := maps.Clone(in.Parts)
-	delete(lost, spared)
-	return current.Restrict(backup, lost)
 }

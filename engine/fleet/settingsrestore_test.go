@@ -1,42 +1,55 @@
 package fleet
 
 import (
-	"maps"
+	"cmp"
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/directory"
 )
 
-func TestRestoreKeepsAnOperatorsLoginProvider(t *testing.T) {
-	entry := func(name string) any { return map[string]any{"name": name, "preset": "ldap", "tenant": "default"} }
-	current := clustersettings.Values{keyProviders: []any{entry("corp"), entry("partner")}}
-	for password, want := range map[string][]string{"": {"corp"}, "a hash": nil} {
-		next := restrictKeepingAnOperator(current, clustersettings.Values{}, directory.LostSettings{
-			Parts:     map[string]bool{"sign_in.providers[corp]": false, "sign_in.providers[partner]": false},
-			Operators: []*directory.User{{Issuer: "ldap:corp"}, {Password: password}},
-			Tenant:    func(string) *directory.Tenant { return &directory.Tenant{Name: "default"} },
-		})
-		if got := clustersettings.EntryNames(next[keyProviders]); !slices.Equal(got, want) {
-			t.Errorf("with the second operator's password %q, the providers are %v, want %v", password, got, want)
-		}
+// needsBaseURL rejects single sign-on without a base URL, as a node does.
+type needsBaseURL struct{ SettingsNodes }
+
+func (needsBaseURL) CheckSettings(_ context.Context, _ string, v clustersettings.Values) (c clustersettings.Check, err error) {
+	if v[keyBaseURL] == nil && slices.Contains(clustersettings.EntryNames(v[keyProviders]), "sso") {
+		err = fault.BadField(keyBaseURL, "is required")
 	}
+	return c, err
 }
 
-func TestRestoreKeepsTheProviderFromInitialSetup(t *testing.T) {
-	backup := clustersettings.Values{
-		keyProviders: []any{map[string]any{"name": "new", "issuer": "https://new", "tenant": "default"}}, keyBaseURL: "https://keys",
-	}
-	for issuer, want := range map[string]clustersettings.Values{"ldap:setup": {}, "https://new": backup} {
-		next := restrictKeepingAnOperator(clustersettings.Values{}, backup, directory.LostSettings{
-			Parts:     map[string]bool{keyProviders: false, "sign_in.providers[new]": false, keyBaseURL: false},
-			Operators: []*directory.User{{Issuer: issuer}},
+func TestRestoreRejectsProvidersThatLockOutAllOperators(t *testing.T) {
+	corp := map[string]any{"name": "corp", "preset": "ldap", "tenant": "default"}
+	sso := map[string]any{"name": "sso", "issuer": "https://sso", "tenant": "default"}
+	argon2 := "$argon2id$v=19$m=65536,t=3,p=4$c2FsdHNhbHRzYWx0c2FsdA$" + strings.Repeat("A", 43)
+	for name, c := range map[string]struct {
+		providers []any
+		password  string
+		current   clustersettings.Values
+		running   algs.Mode
+		rejected  bool
+	}{
+		"provider kept":       {providers: []any{corp}},
+		"provider removed":    {rejected: true},
+		"password remains":    {password: argon2},
+		"FIPS mode in effect": {password: argon2, running: algs.Enabled, rejected: true},
+		"FIPS mode pending":   {password: argon2, current: clustersettings.Values{keyFIPSMode: "enabled"}, rejected: true},
+		"invalid list":        {providers: []any{corp, sso}, rejected: true},
+		"valid list":          {providers: []any{corp, sso}, current: clustersettings.Values{keyBaseURL: "https://keys"}},
+	} {
+		f := &Fleet{config: Config{Settings: needsBaseURL{}, FIPS: algs.Policy{Mode: cmp.Or(c.running, algs.Disabled)}}}
+		err := f.checkRestoredProviders(t.Context(), c.current, c.providers, directory.LostSettings{
+			Operators: []*directory.User{{Issuer: "ldap:corp"}, {Password: c.password}},
 			Tenant:    func(string) *directory.Tenant { return &directory.Tenant{Name: "default"} },
 		})
-		if len(next.Changed(want)) > 0 {
-			t.Errorf("for an operator from %s, the settings are %v, want %v", issuer, next, want)
+		if errors.Is(err, fault.Conflict) != c.rejected {
+			t.Errorf("%s: got %v, want rejected = %t", name, err, c.rejected)
 		}
 	}
 }
@@ -46,24 +59,5 @@ func TestRestoreReportsAListThatKeepsAnUnstampedElement(t *testing.T) {
 		clustersettings.Values{"proxies": []any{}}, map[string]bool{"proxies": true, keyProviders: false})
 	if !slices.Equal(got, []string{"proxies"}) {
 		t.Errorf("the plan lists %v, want only proxies", got)
-	}
-}
-
-func TestRestoreOmitsSettingsThatBreakLogins(t *testing.T) {
-	roles := []directory.Role{directory.Operator}
-	tenant := &directory.Tenant{Status: directory.Enabled, Settings: &directory.Settings{PasskeyRoles: roles}}
-	for omitted, u := range map[string]*directory.User{
-		"":          {Issuer: "ldap:corp", Roles: roles, Passkeys: []directory.Passkey{{RelyingParty: "stale.example"}}},
-		keyBaseURL:  {Issuer: "ldap:corp", Roles: roles, Passkeys: []directory.Passkey{{RelyingParty: "rebuilt.example"}}},
-		keyFIPSMode: {Password: "$argon2id$v=19$m=65536,t=3,p=4$c2FsdHNhbHRzYWx0c2FsdA$" + strings.Repeat("A", 43), Roles: roles},
-	} {
-		next, users := clustersettings.Values{keyBaseURL: "https://lost.example", keyFIPSMode: "enabled"}, []*directory.User{u}
-		u.Status = directory.Enabled
-		want := maps.Clone(next)
-		delete(want, omitted)
-		keepLogins(nil, next, directory.LostSettings{Users: users, Operators: users, Tenant: func(string) *directory.Tenant { return tenant }}, "rebuilt.example")
-		if !maps.Equal(next, want) {
-			t.Errorf("got %v, want %v", next, want)
-		}
 	}
 }

@@ -80,10 +80,6 @@ func (v Values) Restrict(backup Values, lost map[string]bool) Values {
 			next[k.Name] = other
 		}
 	}
-	const providers, baseURL = "sign_in.providers", "sign_in.base_url"
-	if v[providers] == nil && len(EntryNames(next[providers])) > 0 && v[baseURL] == nil && backup[baseURL] != nil {
-		next[baseURL] = backup[baseURL] // nodes reject single sign-on without it
-	}
 	return next
 }
 
@@ -106,10 +102,11 @@ func restrictEntries(key string, current, backup any, lost map[string]bool) []an
 	return next
 }
 
-// restrictItems applies lost removals. Only then does it add lost addresses, which may replace a wider network.
+// restrictItems applies lost removals. Only then does it add lost addresses, which may replace a wider network,
+// and only if the cluster has not changed the list: its removal of an address from initial setup leaves no stamp.
 func restrictItems(key string, current, backup any, lost map[string]bool) []any {
 	next := restrictEntries(key, current, backup, lost)
-	if equal(next, current) {
+	if equal(next, current) || lost[key] {
 		return next
 	}
 	_, here := elements(key, current)

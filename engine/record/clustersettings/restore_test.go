@@ -24,6 +24,7 @@ func TestRestrict(t *testing.T) {
 		{"kmip.listen", `":1"`, `":1"`, `":2"`, `":1"`},
 		{"tls.client_certificates", `"request"`, `"request"`, `"off"`, `"off"`},
 		{"proxies", `["a","b"]`, `["a","b"]`, `["b","c"]`, `["b","c"]`},
+		{"proxies", `["b"]`, `["b","c"]`, `["a"]`, `["c"]`},
 		{"proxy_protocol", `["a"]`, `["c"]`, `["a","b"]`, `["c"]`},
 		{"proxies", `["a"]`, `["a","c"]`, `[]`, `["c"]`},
 		{"proxies", `["a"]`, `["a"]`, ``, `[]`},

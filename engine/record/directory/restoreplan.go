@@ -16,9 +16,9 @@ type LostSettings struct {
 	Current, Backup *ClusterSettings // Current is nil if the cluster has none
 	// Parts has the name of each changed SettingsPart. Its value is true if the cluster has changed that part too.
 	Parts map[string]bool
-	// Users, Operators and Tenant describe the state after the restore.
-	Users, Operators []*User
-	Tenant           func(id string) *Tenant
+	// Operators and Tenant describe the state after the restore.
+	Operators []*User
+	Tenant    func(id string) *Tenant
 }
 
 // MergedSettings is the result of RestoreOptions.MergeSettings.
