@@ -108,7 +108,7 @@ func (n *node) auditFindings() (list []finding.Finding) {
 		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
 	}
 	copies := 0
-	if n.archive.OffHost() {
+	if n.archive.OffHost(time.Now()) {
 		copies++
 	}
 	for _, s := range n.config().Audit.Sinks {

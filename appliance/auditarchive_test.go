@@ -2,7 +2,9 @@ package appliance
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/archive"
@@ -10,6 +12,18 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/tools/testenv"
 )
+
+// expectDamageStopsRetention truncates the oldest archive file, which must overlap span, and restores it afterward.
+func expectDamageStopsRetention(l liveNode, target string, span audit.Span) {
+	files, err := filepath.Glob(filepath.Join(target, "audit-archive", "*", "*", "*.zst"))
+	l.must(err)
+	intact := l.read(files[0])
+	l.must(os.Truncate(files[0], 10))
+	if !l.archive.Needed(span) || l.archive.Finding(time.Now()) == nil {
+		l.t.Error("a truncated archive file does not stop retention, or raises no finding")
+	}
+	l.must(os.WriteFile(files[0], []byte(intact), 0o600))
+}
 
 func TestArchivedAuditLogSurvivesSiteLoss(t *testing.T) {
 	testenv.Slow(t)
@@ -19,7 +33,8 @@ func TestArchivedAuditLogSurvivesSiteLoss(t *testing.T) {
 	if !t.Run("site", func(t *testing.T) {
 		l := serveLive(t, newDevNode(t))
 		dataDir = l.cfg.DataDir
-		var err error
+		_, err := l.audit.Append(&audit.Record{Action: "crypto.encrypt", Result: audit.Success})
+		l.must(err)
 		want.Receipt, err = l.audit.Append(&audit.Record{Action: "crypto.encrypt", Result: audit.Success})
 		l.must(err)
 		l.await("a checkpoint", func() bool {
@@ -39,9 +54,18 @@ func TestArchivedAuditLogSurvivesSiteLoss(t *testing.T) {
 		}
 		l.apply(func(c *Config) { c.Backup.Targets = append([]BackupTargetConfig{share}, c.Backup.Targets...) })
 		l.await("the upload", func() bool { return !l.archive.Needed(span) })
-		if l.archive.OffHost() {
+		if l.archive.OffHost(time.Now()) {
 			t.Error("a local directory counts as a copy off the host")
 		}
+		expectDamageStopsRetention(l, share.Directory, audit.Span{First: 1, Last: span.Last - 1})
+
+		// The next periodic upload is a minute away, so this record depends on the final upload of the clean stop.
+		want.Receipt, err = l.audit.Append(&audit.Record{Action: "crypto.decrypt", Result: audit.Success})
+		l.must(err)
+		l.await("the last checkpoint", func() bool {
+			_, err := l.signer.Prove(t.Context(), want.Receipt)
+			return err == nil
+		})
 	}) {
 		return
 	}

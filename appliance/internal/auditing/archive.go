@@ -3,6 +3,7 @@ package auditing
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -54,6 +55,10 @@ type archiveTarget struct {
 	caughtUp time.Time // when the last successful pass began, or when the target was selected
 	failing  time.Time // start of the current series of failures, or zero
 	offHost  bool
+	check    segmentCheck // the latest finished check
+	checking bool
+	// startCheck checks a segment in the background. Its channel is closed when the caller should stop waiting.
+	startCheck func(audit.Span) <-chan struct{}
 }
 
 // Set selects the target with the given name. An empty name disables archiving.
@@ -90,6 +95,7 @@ func (a *Archive) Run(ctx context.Context, s *Signer, witnesses []string) {
 		go func() {
 			defer close(stopped)
 			if t != nil && t.Storage != nil {
+				a.enableChecks(running, t, s.log)
 				a.follow(running, t, s, witnesses)
 			}
 		}()
@@ -241,18 +247,12 @@ func (t *archiveTarget) prepare(ctx context.Context, s *Signer, witnesses []stri
 	return opened, policy, err
 }
 
-// Needed reports whether a segment still has to be archived.
-func (a *Archive) Needed(s audit.Span) bool {
+// OffHost reports whether the log is archived in a bucket or on a network share, as of a pass within maxArchiveLag.
+func (a *Archive) OffHost(now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.current != nil && !a.current.writer.Holds(s)
-}
-
-// OffHost reports whether the log has been archived to a bucket or a network share.
-func (a *Archive) OffHost() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.current != nil && a.current.offHost
+	t := a.current
+	return t != nil && t.offHost && now.Sub(t.caughtUp) <= maxArchiveLag && !t.check.failed(now)
 }
 
 // Finding returns the finding for an archive that is failing or behind, or nil.
@@ -273,6 +273,9 @@ func (a *Archive) Finding(now time.Time) *fleet.Problem {
 		p.Detail = "The audit archive in " + t.Name + " has been behind since an error at " + t.failing.UTC().Format(minute) + "."
 	case now.Sub(t.caughtUp) > maxArchiveLag:
 		p.Detail = "The audit archive in " + t.Name + " has not caught up since " + t.caughtUp.UTC().Format(minute) + "."
+	case t.check.failed(now):
+		p.Detail = fmt.Sprintf("Records %d to %d could not be verified in the audit archive in %s.",
+			t.check.first, t.check.last, t.Name)
 	default:
 		return nil
 	}

@@ -15,8 +15,8 @@ func TestArchiveFindings(t *testing.T) {
 	now, targets := time.Now(), []fleet.BackupTarget{{Name: "bucket", Storage: new(backup.S3)}}
 	expect := func(what string, after time.Duration, behind, offHost bool) {
 		t.Helper()
-		if p := a.Finding(now.Add(after)); (p != nil) != behind || a.OffHost() != offHost {
-			t.Errorf("%s: finding %v, off the host: %v", what, p, a.OffHost())
+		if p := a.Finding(now.Add(after)); (p != nil) != behind || a.OffHost(now.Add(after)) != offHost {
+			t.Errorf("%s: finding %v, off the host: %v", what, p, a.OffHost(now.Add(after)))
 		}
 	}
 	a.Set("typo", targets, nil)
@@ -29,7 +29,10 @@ func TestArchiveFindings(t *testing.T) {
 	a.record(a.current, now, nil)
 	a.Set("bucket", targets, nil)
 	expect("recovered and reloaded", 3*time.Minute, false, true)
-	expect("stalled", time.Hour, true, true)
+	expect("stalled", time.Hour, true, false)
+	a.current.check = segmentCheck{at: now, err: errors.New("damaged")}
+	a.record(a.current, now, nil)
+	expect("an older file is damaged", 0, true, false)
 	a.Set("", targets, nil)
 	expect("disabled", time.Hour, false, false)
 }

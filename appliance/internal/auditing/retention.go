@@ -87,7 +87,12 @@ func (r *Retention) Run(ctx context.Context) {
 // needed reports whether an expired segment must be kept because it is not archived yet, it is under a legal hold,
 // or an audit sink has not yet delivered it.
 func (r *Retention) needed(s audit.Span, nearlyFull bool) bool {
-	return !r.cfg.Current() || r.cfg.Archive.Needed(s) || r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
+	keep := func() bool { return !r.cfg.Current() || r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull) }
+	// Reading the archive is slow, so it is skipped for a segment that stays anyway, and a hold may arrive meanwhile.
+	if r.cfg.Archive.pending(s) || keep() {
+		return true
+	}
+	return r.cfg.Archive.Needed(s) || keep()
 }
 
 // held reports whether a legal hold covers a segment. If the legal holds cannot be determined, it returns true so that

@@ -128,7 +128,7 @@ func (s *site) expectArchived() {
 	if r.Verdict() != audit.Verified || !bytes.Equal(got.Bytes(), want.Bytes()) {
 		s.t.Fatalf("exported %d of %d bytes:\n%s", got.Len(), want.Len(), r)
 	}
-	if n := s.last.Sequence; !s.Holds(audit.Span{First: 1, Last: n}) || s.Holds(audit.Span{First: 1, Last: n + 1}) {
+	if n := s.last.Sequence; !s.Uploaded(audit.Span{First: 1, Last: n}) || s.Uploaded(audit.Span{First: 1, Last: n + 1}) {
 		s.t.Errorf("the writer does not report that the archive ends at record %d", n)
 	}
 }
@@ -139,7 +139,7 @@ func TestWriterResumes(t *testing.T) {
 	s.expectArchived()
 
 	s.store.failure = errors.New("the response was lost")
-	if err := s.add(5); !errors.Is(err, s.store.failure) || s.Holds(audit.Span{First: 1, Last: 5}) {
+	if err := s.add(5); !errors.Is(err, s.store.failure) || s.Uploaded(audit.Span{First: 1, Last: 5}) {
 		t.Fatalf("a failed upload counts as archived: %v", err)
 	}
 	s.store.failure = nil
@@ -164,7 +164,7 @@ func TestWriterRejectsAForkedLog(t *testing.T) {
 	check(t, s.add(4))
 	fork.Store = s.store
 	for range 2 { // shorter than the archive, then longer
-		if err := fork.add(3); err == nil || len(s.store.files) != 2 || fork.Holds(audit.Span{First: 1, Last: 1}) {
+		if err := fork.add(3); err == nil || len(s.store.files) != 2 || fork.Uploaded(audit.Span{First: 1, Last: 1}) {
 			t.Fatalf("%d files, %v", len(s.store.files), err)
 		}
 	}

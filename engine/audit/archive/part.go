@@ -29,6 +29,7 @@ const (
 	maxPartBytes = 2 * partBytes
 	partSuffix   = ".zst"
 	partVersion  = 1
+	dirRecords   = 1_000_000 // sequence numbers per directory
 )
 
 var errDamaged = errors.New("the file is damaged")
@@ -71,8 +72,10 @@ func parseLogDir(dir string) (logID, bool) {
 	return l, err == nil && start > 0 && l.dir() == dir
 }
 
+func partDir(first uint64) string { return fmt.Sprintf("%014d/", first/dirRecords) }
+
 func (l logID) partName(first uint64) string {
-	return fmt.Sprintf("%s%014d/%020d%s", l.dir(), first/1e6, first, partSuffix)
+	return fmt.Sprintf("%s%s%020d%s", l.dir(), partDir(first), first, partSuffix)
 }
 
 // listParts returns the first sequence numbers of the parts below an entry of the log's directory, and the names of all

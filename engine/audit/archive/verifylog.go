@@ -196,21 +196,29 @@ func (v *logVerifier) checkLines(lines []byte, sequence uint64) (last audit.Line
 	return last, nil
 }
 
-// checkProof returns an error if a part contradicts its checkpoint. If signatures are missing, the part is pending.
-func (v *logVerifier) checkProof(text string, first uint64, last *audit.Line) (signedByNode bool, err error) {
+// checkInclusion verifies the inclusion proof of a part's last record, and returns its checkpoint. It checks no signature.
+func (l logID) checkInclusion(text string, last *audit.Line) (signed []byte, head checkpoint.Checkpoint, err error) {
 	proof, err := checkpoint.ParseProof([]byte(text))
 	if err != nil {
-		return false, err
+		return nil, head, err
 	}
-	head, err := checkpoint.Parse(proof.Checkpoint)
+	if head, err = checkpoint.Parse(proof.Checkpoint); err != nil {
+		return nil, head, err
+	}
+	if head.Origin != l.origin() || proof.Index != l.index(last.Sequence) ||
+		tlog.CheckRecord(proof.Hashes, head.N, head.Hash, proof.Index, tlog.RecordHash(last.Hash[:])) != nil {
+		return nil, head, errors.New("the records do not match the signed checkpoint: they were rewritten, truncated or moved")
+	}
+	return proof.Checkpoint, head, nil
+}
+
+// checkProof returns an error if a part contradicts its checkpoint. If signatures are missing, the part is pending.
+func (v *logVerifier) checkProof(text string, first uint64, last *audit.Line) (signedByNode bool, err error) {
+	signed, head, err := v.checkInclusion(text, last)
 	if err != nil {
 		return false, err
 	}
-	if head.Origin != v.origin() || proof.Index != v.index(last.Sequence) ||
-		tlog.CheckRecord(proof.Hashes, head.N, head.Hash, proof.Index, tlog.RecordHash(last.Hash[:])) != nil {
-		return false, errors.New("the records do not match the signed checkpoint: they were rewritten, truncated or moved")
-	}
-	trusted, err := v.policy.Verify(proof.Checkpoint)
+	trusted, err := v.policy.Verify(signed)
 	if err == nil {
 		err = trusted.CoversIndex(v.index(first))
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,13 +25,25 @@ const (
 
 var errBacklog = errors.New("the remaining records do not fit in one file")
 
-// Writer appends a node's log to an archive. Only Holds is safe for concurrent use.
+// Writer appends a node's log to an archive. It is safe for concurrent use.
 type Writer struct {
 	Log   *audit.Log
 	Store Store
+	// Rewrote, if set, is called with each range of records that Confirm uploads again.
+	Rewrote func(first, last uint64)
+
+	writing sync.Mutex // serializes uploads, so that parts never overlap, and guards source
+	source  source     // from the latest call of Sync
 
 	end       atomic.Pointer[position] // nil until Sync has read the archive, and after a failure
 	partBytes int                      // for tests; 0 means the default
+}
+
+// source provides the proof and the trust policy of a part.
+type source struct {
+	notary *notary.Notary
+	latest *notary.Signed
+	policy []byte
 }
 
 // position is the end of an archived log.
@@ -39,11 +52,12 @@ type position struct {
 	part, last uint64 // the first and last record of the last part; 0 if there is none
 }
 
-// Holds reports whether the records of a segment are known to be archived.
-func (w *Writer) Holds(s audit.Span) bool {
-	end := w.end.Load()
-	return end != nil && end.start <= s.First && s.Last <= end.last
+func (p *position) covers(s audit.Span) bool {
+	return p != nil && p.start <= s.First && s.Last <= p.last
 }
+
+// Uploaded reports whether the archive extends to the end of a segment. Only Confirm shows that it still has the records.
+func (w *Writer) Uploaded(s audit.Span) bool { return w.end.Load().covers(s) }
 
 // Sync archives the records up to one of the notary's checkpoints.
 func (w *Writer) Sync(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte) error {
@@ -57,6 +71,9 @@ func (w *Writer) Flush(ctx context.Context, n *notary.Notary, latest *notary.Sig
 }
 
 func (w *Writer) sync(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte, single bool) (err error) {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	w.source = source{n, latest, policy}
 	defer func() {
 		if err != nil {
 			w.end.Store(nil) // a failed upload may have been stored
@@ -81,7 +98,7 @@ func (w *Writer) sync(ctx context.Context, n *notary.Notary, latest *notary.Sign
 		}
 		began := time.Now()
 		next := &position{logID: id, part: first}
-		data, err := w.build(ctx, n, latest, policy, next)
+		data, err := w.build(ctx, w.source, next, latest.Next()-1)
 		if err != nil {
 			return err
 		}
@@ -89,10 +106,7 @@ func (w *Writer) sync(ctx context.Context, n *notary.Notary, latest *notary.Sign
 			return errBacklog
 		}
 		worked = time.Since(began)
-		upload, cancel := context.WithTimeout(ctx, stepTimeout)
-		err = w.Store.Create(upload, id.partName(next.part), data)
-		cancel()
-		if err != nil {
+		if err := w.upload(ctx, next, data); err != nil {
 			return err
 		}
 		w.end.Store(next)
@@ -105,13 +119,19 @@ func (w *Writer) sync(ctx context.Context, n *notary.Notary, latest *notary.Sign
 	return nil
 }
 
-// resume returns the end of the archived log. It notices an archive that was emptied or replaced since the last call.
+func (w *Writer) upload(ctx context.Context, at *position, data []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	return w.Store.Create(ctx, at.partName(at.part), data)
+}
+
+// resume returns the end of the archived log. It reads the newest part back, to notice one that was lost or damaged.
 func (w *Writer) resume(ctx context.Context, id logID) (*position, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if end := w.end.Load(); end != nil && end.logID == id {
-		if r, err := w.Store.Open(ctx, id.partName(end.part)); err == nil {
-			return end, r.Close()
+		if end, err := w.compare(ctx, id, end.part); err == nil {
+			return end, nil
 		}
 	}
 	w.end.Store(nil)
@@ -134,11 +154,8 @@ func (w *Writer) resume(ctx context.Context, id logID) (*position, error) {
 // compare returns the end of a part, provided that the node's log continues it.
 func (w *Writer) compare(ctx context.Context, id logID, first uint64) (*position, error) {
 	p, err := readPart(ctx, w.Store, id.partName(first))
-	if errors.Is(err, errDamaged) {
-		err = fmt.Errorf("%w; move it out of the archive, or set audit.archive to another target", err)
-	}
 	if err != nil {
-		return nil, err
+		return nil, withDamageAdvice(err)
 	}
 	last := audit.LastLine(p.lines)
 	own, err := w.Log.Lines(ctx, audit.LinesQuery{After: last - 1, Last: last})
@@ -146,30 +163,39 @@ func (w *Writer) compare(ctx context.Context, id logID, first uint64) (*position
 		return nil, err
 	}
 	if last > w.Log.Status().Durable || !bytes.HasSuffix(p.lines, own) { // own is empty if retention removed the record
-		return nil, fmt.Errorf("the audit log differs from its archive at record %d, so one of them was rolled back or "+
-			"rewritten; keep both as evidence, and see 'When a log was changed' in security/audit.md", last)
+		return nil, forkError(last)
 	}
 	return &position{id, first, last}, nil
 }
 
-// build encodes the next part, from record at.part or the first one after it, and stores its range in at.
-func (w *Writer) build(
-	ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte, at *position,
-) ([]byte, error) {
-	signed := n.CheckpointFor(latest, at.index(at.part))
+func withDamageAdvice(err error) error {
+	if errors.Is(err, errDamaged) {
+		return fmt.Errorf("%w; move it out of the archive, or set audit.archive to another target", err)
+	}
+	return err
+}
+
+func forkError(sequence uint64) error {
+	return fmt.Errorf("the audit log differs from its archive at record %d, so one of them was rolled back or "+
+		"rewritten; keep both as evidence, and see 'When a log was changed' in security/audit.md", sequence)
+}
+
+// build encodes a part, from record at.part or the first one after it up to limit at most, and stores its range in at.
+func (w *Writer) build(ctx context.Context, from source, at *position, limit uint64) ([]byte, error) {
+	signed := from.notary.CheckpointFor(from.latest, at.index(at.part))
 	head, err := checkpoint.Parse(signed)
 	if err != nil {
 		return nil, err
 	}
-	lines, err := w.read(ctx, at, at.end(head))
+	lines, err := w.read(ctx, at, min(limit, at.end(head)))
 	if err != nil {
 		return nil, err
 	}
-	proof, err := n.ProveIn(signed, at.index(at.last))
+	proof, err := from.notary.ProveIn(signed, at.index(at.last))
 	if err != nil {
 		return nil, err
 	}
-	return (&part{partVersion, string(proof.Marshal()), string(policy), lines}).encode()
+	return (&part{partVersion, string(proof.Marshal()), string(from.policy), lines}).encode()
 }
 
 // read returns consecutive records for build, up to the given one at most. It does not verify them, so that a modified
