@@ -19,8 +19,8 @@ const (
 	showClusterSettings   = "GET " + clusterPath + "/settings"
 	changeClusterSettings = "PATCH " + clusterPath + "/settings "
 	adoptClusterSettings  = "POST " + clusterPath + "/settings/adopt "
-	approveSettings       = "POST " + clusterPath + `/settings/approve {"request":"<.request>"}`
-	setMetricsToken       = changeClusterSettings + `{"set":{"metrics":{"token":"hunter2"},"limits.streams":12}}`
+	approveSettings       = "POST " + clusterPath + `/settings/approve {"request":"<.request>","confirm":true}`
+	setMetricsToken       = changeClusterSettings + `{"set":{"metrics":{"token":"hunter2"},"limits.streams":12},"confirm":true}`
 )
 
 var clusterSettingsOperations = map[string]operation{
@@ -36,7 +36,7 @@ var clusterSettingsOperations = map[string]operation{
 	"adoptClusterSettings": {request: adoptClusterSettings + `{"node":"node_2","revision":0,"dry_run":false,"confirm":true}`},
 	"approveClusterSettings": {
 		prepare: (*fixture).requireTwoOperators, setup: []string{setMetricsToken}, token: sessionToken(bob),
-		request: strings.TrimSuffix(approveSettings, "}") + `,"dry_run":false,"confirm":true}`,
+		request: strings.TrimSuffix(approveSettings, "}") + `,"dry_run":false}`,
 	},
 	"rejectClusterSettings": {
 		prepare: (*fixture).requireTwoOperators, setup: []string{setMetricsToken}, then: []string{approveSettings},
@@ -119,7 +119,7 @@ func TestClusterSettingsUnderDualControl(t *testing.T) {
 	f.expectSettings(alice, approveSettings, http.StatusForbidden, 0, "second approver")
 	f.expectSettings(bob, approveSettings, http.StatusOK, 1, `"applied"`)
 
-	const rotate = changeClusterSettings + `{"set":{"metrics.token":"hunter3"}}`
+	const rotate = changeClusterSettings + `{"set":{"metrics.token":"hunter3"},"confirm":true}`
 	f.expectSettings(alice, rotate, http.StatusOK, 1, `"pending"`)
 	f.expectSettings(bob, showClusterSettings, http.StatusOK, 1,
 		`"changes":[{"field":"metrics.token","before":"REDACTED","after":"REDACTED"}]`)

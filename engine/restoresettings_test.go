@@ -55,6 +55,8 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 	change(site, `{"vault.enabled":true}`)
 	restore(newer, fmt.Sprintf(want, true)) // the cluster has now seen the backup's changes
 
+	change(lost, `{"sign_in.base_url":"https://keys"}`)
+	newer = lost.create("local").Backup
 	site = lost.rebuildSite(unset, validated)
-	restore(newer, `{"proxies":["10.0.0.1"],"sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
+	restore(newer, `{"proxies":["10.0.0.1"],"sign_in.base_url":"https://keys","sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
 }

@@ -74,10 +74,13 @@ func TestRestoreDisablesADepartedLastOwnerInOneRun(t *testing.T) {
 		}
 	}
 	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
-	mustApply(t, db, departureOf(1), statusOf(1, directory.Disabled))
-	backup := takeBackup(t, db)
-	if lines, _ := changedBy(backup, NewView(site, 0)); !strings.Contains(strings.Join(lines, "\n"), "locked-out.md") {
-		t.Errorf("the plan does not warn of the lockout: %q", lines)
+	var backup *Backup
+	for _, lost := range []command.Command{departureOf(1), statusOf(1, directory.Disabled)} {
+		mustApply(t, db, lost)
+		backup = takeBackup(t, db)
+		if lines, _ := changedBy(backup, NewView(site, 0)); !strings.Contains(strings.Join(lines, "\n"), "locked-out.md") {
+			t.Errorf("after %T, the plan does not warn of the lockout: %q", lost, lines)
+		}
 	}
 	restored := NewView(restoredDB(t, backup, site), 0)
 	if u := restored.User(statetest.UserID("ten-a", 1)); !u.Departed || u.Status != directory.Disabled {

@@ -81,6 +81,10 @@ func (p *planner) applyLostSettings(lost directory.LostSettings, stamps map[stri
 	default:
 		p.change(list(merged.Applied), write{t, lost.Current, next})
 	}
+	if merged.LocksOut {
+		p.note(&p.plan.Skipped, t, next, "leaves no operator a way to log in; add the backup's login providers before "+
+			"the restore, or see runbooks/locked-out.md after it")
+	}
 	if len(merged.Omitted) > 0 {
 		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+list(merged.Omitted))
 	}

@@ -213,24 +213,25 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 	if next.Status != current.Status || !slices.Equal(next.Roles, current.Roles) {
 		next.Revision++
 	}
-	current = p.departFirst(current, &credentials)
+	if next.Departed != current.Departed && checkLastRoleHolder(p.txn, current).Refused != 0 {
+		if p.retry != nil { // another owner or operator may still be restored
+			p.retries = append(p.retries, p.retry)
+			return
+		}
+		current = p.departLastHolder(current)
+	}
 	if !p.merged(tableUsers, current, &next, backup, o) { // the last owner or operator
 		p.change(mergeTexts[o], p.changing(tableUsers, current, &credentials, backup.Stamps, o.partial()))
 	}
 }
 
-// departFirst writes a lost departure before a rejected merge is tried again, and returns the resulting user. A departed
-// user does not count as the last owner or operator, so the other restrictions then apply.
-func (p *planner) departFirst(current, next *directory.User) *directory.User {
-	if p.retry != nil || next.Departed == current.Departed {
-		return current
-	}
-	if checkLastRoleHolder(p.txn, current).Refused != 0 {
-		p.note(&p.plan.Changed, tablesByName[tableUsers], current, "is the last owner or operator, but has left the "+
-			"directory and can no longer log in; see runbooks/locked-out.md")
-	}
+// departLastHolder writes the lost departure of the last owner or operator, and returns the resulting user. A departed
+// user does not count as the last one, so the other restrictions then apply.
+func (p *planner) departLastHolder(current *directory.User) *directory.User {
+	p.note(&p.plan.Changed, tablesByName[tableUsers], current, "is the last owner or operator, but has left the "+
+		"directory and can no longer log in; see runbooks/locked-out.md")
 	departed := *current
-	departed.Departed, departed.Revision = true, next.Revision
+	departed.Departed, departed.Revision = true, current.Revision+1
 	return p.amend(tableUsers, current, &departed).(*directory.User)
 }
 

@@ -26,8 +26,6 @@ const (
 	keyTargets       = "backup.targets"
 	keyAuditKeep     = "audit.keep"
 	keyAuditArchive  = "audit.archive"
-	keyMetricsListen = "metrics.listen"
-	keyMetricsToken  = "metrics.token" // #nosec G101 -- the name of a setting
 	keyFIPSMode      = "fips.mode"
 	keyValidatedOnly = "fips.validated_only"
 )
@@ -291,7 +289,7 @@ func (p *settingsProposal) warnOfHSMOutages() {
 // endpoint needs no lease, because an outage must be monitored.
 func (p *settingsProposal) warnOfOldMetricsAccess() {
 	replaced := func(key string) bool { return clustersettings.Section(key) == "metrics" }
-	if p.before[keyMetricsListen] == nil && p.before[keyMetricsToken] == nil || !slices.ContainsFunc(p.keys, replaced) {
+	if !slices.ContainsFunc(p.keys, replaced) {
 		return
 	}
 	for _, n := range p.Nodes {

@@ -1,14 +1,10 @@
 package fleet
 
-import (
-	"testing"
-
-	"cryptoserve/engine/record/clustersettings"
-)
+import "testing"
 
 func TestReplacingTheMetricsTokenWarnsOfUnreachableNodes(t *testing.T) {
-	for key, want := range map[string]int{keyMetricsToken: 1, keyMetricsListen: 1, keyBaseURL: 0} {
-		p := &settingsProposal{before: clustersettings.Values{keyMetricsToken: "old"}, keys: []string{key}}
+	for key, want := range map[string]int{"metrics.token": 1, "metrics.listen": 1, keyBaseURL: 0} {
+		p := &settingsProposal{keys: []string{key}}
 		p.Nodes = []NodeCheck{{Name: "one", Checked: true}, {Name: "two"}}
 		if p.warnOfOldMetricsAccess(); len(p.Warnings) != want {
 			t.Errorf("changing %s gives the warnings %q, want %d", key, p.Warnings, want)

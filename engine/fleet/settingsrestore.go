@@ -2,12 +2,9 @@ package fleet
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/directory"
 )
@@ -23,11 +20,13 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 		return out, err
 	}
 	next := current.Restrict(backup, in.Parts)
-	if slices.Contains(current.Changed(next), keyProviders) {
-		if err := f.checkRestoredProviders(ctx, current, next[keyProviders], in); err != nil {
-			return out, err
-		}
+	// Without a base URL, required passkeys are not enforced and nodes reject single sign-on.
+	_, lostURL := in.Parts[keyBaseURL]
+	if (lostURL || slices.Contains(current.Changed(next), keyProviders)) &&
+		current[keyBaseURL] == nil && backup[keyBaseURL] != nil && f.base.RelyingParty() == "" {
+		next[keyBaseURL] = backup[keyBaseURL]
 	}
+	out.LocksOut = f.locksOutOperators(next, in)
 	remaining := next.ChangedParts(nil)
 	for _, part := range withoutLists(current.ChangedParts(next)) {
 		if slices.Contains(remaining, part) {
@@ -43,33 +42,13 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 	return out, err
 }
 
-// checkRestoredProviders rejects a restore after which no operator could log in. Keeping the current providers instead
-// would revive the access that the backup's state has removed. No other setting that a restore changes affects logins.
-func (f *Fleet) checkRestoredProviders(
-	ctx context.Context, current clustersettings.Values, providers any, in directory.LostSettings,
-) error {
-	const problem = "the restore would apply the backup's changes to " + keyProviders
-	logsIn := func(u *directory.User) bool {
-		u = f.withoutBlockedPassword(current, u)
-		return !u.Service && (u.Password != "" || u.Issuer != "" && providerOf(providers, in.Tenant(u.Tenant), u) != nil)
-	}
-	external := func(u *directory.User) bool { return u.Issuer != "" }
-	if slices.ContainsFunc(in.Operators, external) && !slices.ContainsFunc(in.Operators, logsIn) {
-		return fault.New(fault.Conflict, opBackup, problem+", after which no operator could log in; first enable an "+
-			"operator who has a password or uses a provider that the backup keeps, or add the backup's providers")
-	}
-	if f.config.Settings == nil {
-		return errClusterUnavailable
-	}
-	next := clustersettings.Values{}
-	maps.Copy(next, current)
-	next[keyProviders] = providers
-	_, err := f.config.Settings.CheckSettings(ctx, f.config.NodeID, next)
-	if e, ok := errors.AsType[*fault.Error](err); ok && len(e.Fields) > 0 { // a node drops an invalid list whole
-		return fault.New(fault.Conflict, opBackup, problem+", but then "+e.Fields[0].Name+" "+e.Fields[0].Detail+
-			"; first correct that with 'cryptoserve cluster settings set'")
-	}
-	return err
+// locksOutOperators reports whether no operator can log in with the restored login providers. The restore proceeds even
+// then: keeping a removed provider would revive access, and root on a node can recover it.
+func (f *Fleet) locksOutOperators(next clustersettings.Values, in directory.LostSettings) bool {
+	return next[keyProviders] != nil && !slices.ContainsFunc(in.Operators, func(u *directory.User) bool {
+		u = f.withoutBlockedPassword(next, u)
+		return !u.Service && (u.Password != "" || u.Issuer != "" && providerOf(next[keyProviders], in.Tenant(u.Tenant), u) != nil)
+	})
 }
 
 // omittedParts returns the lost parts in which the result differs from the backup. A list stands for elements without a

@@ -27,6 +27,8 @@ type MergedSettings struct {
 	// Applied describes each change, such as "removes proxies[10.0.0.1]". Omitted names the lost parts that
 	// still differ from the backup.
 	Applied, Omitted []string
+	// LocksOut means that no operator can log in with the resulting providers.
+	LocksOut bool
 }
 
 // RestorePlan describes what an in-place restore does.
