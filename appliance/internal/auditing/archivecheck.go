@@ -11,8 +11,10 @@ import (
 const (
 	// segmentCheckWait is how long retention waits for a check. A slower check continues, and a later pass uses its result.
 	segmentCheckWait = 30 * time.Second
-	// segmentCheckValidity is how long a result is used. Retention asks repeatedly about the same segment.
-	segmentCheckValidity = 5 * time.Minute
+	// segmentCheckValidity is how long a success is used. It must outlast retention's throttled scan of the segment.
+	segmentCheckValidity = 45 * time.Minute
+	// segmentCheckRetry is how long a failure is used.
+	segmentCheckRetry = 5 * time.Minute
 )
 
 // segmentCheck is the result of reading a segment back from the archive.
@@ -23,7 +25,8 @@ type segmentCheck struct {
 }
 
 func (c *segmentCheck) appliesTo(s audit.Span) bool {
-	return c.first == s.First && c.last == s.Last && time.Since(c.at) < segmentCheckValidity
+	age := time.Since(c.at)
+	return c.first == s.First && c.last == s.Last && (age < segmentCheckRetry || c.err == nil && age < segmentCheckValidity)
 }
 
 // failed reports a recent failure. It expires because retention may stop asking, as after an increase of audit.keep.
