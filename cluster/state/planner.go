@@ -359,6 +359,14 @@ func (p *planner) note(list *directory.Listing, t *table, record any, text strin
 	list.Lines = append(list.Lines, p.source.names.describe(tenant, tenantName(tenant, p.result, p.backup.View), noun+" %s "+text, name))
 }
 
+// warn is note for a line that must be shown however long the list is.
+func (p *planner) warn(list *directory.Listing, t *table, record any, text string) {
+	var first directory.Listing
+	p.note(&first, t, record, text)
+	list.Lines = slices.Concat(first.Lines, list.Lines[:min(len(list.Lines), directory.ListingMax-1)])
+	list.Count++
+}
+
 // deadline returns when a record of a tenant may be destroyed if the restore schedules that.
 func (p *planner) deadline(tenant string) int64 {
 	return max(p.fork.deadline(), max(p.At, p.WaitFrom)+p.result.Tenant(tenant).Record().EffectiveSettings().DestructionDelay())

@@ -82,8 +82,8 @@ func (p *planner) applyLostSettings(lost directory.LostSettings, stamps map[stri
 		p.change(list(merged.Applied), write{t, lost.Current, next})
 	}
 	if merged.LocksOut {
-		p.note(&p.plan.Skipped, t, next, "leaves no operator a way to log in; add the backup's login providers before "+
-			"the restore, or see runbooks/locked-out.md after it")
+		p.warn(&p.plan.Skipped, t, next, "leaves no operator a way to log in; set sign_in as the backup's nodes had it "+
+			"before the restore, or see runbooks/locked-out.md after it")
 	}
 	if len(merged.Omitted) > 0 {
 		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+list(merged.Omitted))

@@ -228,7 +228,7 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 // departLastHolder writes the lost departure of the last owner or operator, and returns the resulting user. A departed
 // user does not count as the last one, so the other restrictions then apply.
 func (p *planner) departLastHolder(current *directory.User) *directory.User {
-	p.note(&p.plan.Changed, tablesByName[tableUsers], current, "is the last owner or operator, but has left the "+
+	p.warn(&p.plan.Changed, tablesByName[tableUsers], current, "is the last owner or operator, but has left the "+
 		"directory and can no longer log in; see runbooks/locked-out.md")
 	departed := *current
 	departed.Departed, departed.Revision = true, current.Revision+1

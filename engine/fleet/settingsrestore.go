@@ -2,9 +2,11 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/directory"
 )
@@ -26,7 +28,7 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 		current[keyBaseURL] == nil && backup[keyBaseURL] != nil && f.base.RelyingParty() == "" {
 		next[keyBaseURL] = backup[keyBaseURL]
 	}
-	out.LocksOut = f.locksOutOperators(next, in)
+	out.LocksOut = f.locksOutOperators(ctx, next, in)
 	remaining := next.ChangedParts(nil)
 	for _, part := range withoutLists(current.ChangedParts(next)) {
 		if slices.Contains(remaining, part) {
@@ -44,10 +46,18 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 
 // locksOutOperators reports whether no operator can log in with the restored login providers. The restore proceeds even
 // then: keeping a removed provider would revive access, and root on a node can recover it.
-func (f *Fleet) locksOutOperators(next clustersettings.Values, in directory.LostSettings) bool {
-	return next[keyProviders] != nil && !slices.ContainsFunc(in.Operators, func(u *directory.User) bool {
+func (f *Fleet) locksOutOperators(ctx context.Context, next clustersettings.Values, in directory.LostSettings) bool {
+	providers := next[keyProviders]
+	if providers == nil || f.config.Settings == nil {
+		return false
+	}
+	check, err := f.config.Settings.CheckSettings(ctx, f.config.NodeID, next)
+	if e, ok := errors.AsType[*fault.Error](err); ok && len(e.Fields) > 0 && strings.HasPrefix(e.Fields[0].Name, "sign_in.") {
+		providers = nil // a node drops an invalid list whole
+	}
+	return !slices.Contains(check.Overridden, keyProviders) && !slices.ContainsFunc(in.Operators, func(u *directory.User) bool {
 		u = f.withoutBlockedPassword(next, u)
-		return !u.Service && (u.Password != "" || u.Issuer != "" && providerOf(next[keyProviders], in.Tenant(u.Tenant), u) != nil)
+		return !u.Service && (u.Password != "" || u.Issuer != "" && providerOf(providers, in.Tenant(u.Tenant), u) != nil)
 	})
 }
 

@@ -2,14 +2,27 @@ package fleet
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/directory"
 )
+
+// fixedNode is a node that gives a fixed response to every check.
+type fixedNode struct {
+	SettingsNodes
+	overridden []string
+	err        error
+}
+
+func (r fixedNode) CheckSettings(context.Context, string, clustersettings.Values) (clustersettings.Check, error) {
+	return clustersettings.Check{Overridden: r.overridden}, r.err
+}
 
 func TestRestoreDetectsProvidersThatLockOutAllOperators(t *testing.T) {
 	corp := map[string]any{"name": "corp", "preset": "ldap", "tenant": "default"}
@@ -19,16 +32,19 @@ func TestRestoreDetectsProvidersThatLockOutAllOperators(t *testing.T) {
 		password  string
 		pending   string
 		running   algs.Mode
+		node      fixedNode
 		locked    bool
 	}{
 		"provider kept":       {providers: []any{corp}},
 		"provider removed":    {locked: true},
+		"invalid list":        {providers: []any{corp}, node: fixedNode{err: fault.BadField(keyBaseURL, "is required")}, locked: true},
+		"node's own list":     {node: fixedNode{overridden: []string{keyProviders}}},
 		"password remains":    {password: argon2},
 		"FIPS mode in effect": {password: argon2, running: algs.Enabled, locked: true},
 		"FIPS mode pending":   {password: argon2, pending: "enabled", locked: true},
 	} {
-		f := &Fleet{config: Config{FIPS: algs.Policy{Mode: cmp.Or(c.running, algs.Disabled)}}}
-		got := f.locksOutOperators(clustersettings.Values{keyProviders: c.providers, keyFIPSMode: c.pending}, directory.LostSettings{
+		f := &Fleet{config: Config{Settings: c.node, FIPS: algs.Policy{Mode: cmp.Or(c.running, algs.Disabled)}}}
+		got := f.locksOutOperators(t.Context(), clustersettings.Values{keyProviders: c.providers, keyFIPSMode: c.pending}, directory.LostSettings{
 			Operators: []*directory.User{{Issuer: "ldap:corp"}, {Password: c.password}},
 			Tenant:    func(string) *directory.Tenant { return &directory.Tenant{Name: "default"} },
 		})
