@@ -13,6 +13,7 @@ func describeSecrets(record any) *object {
 	case *directory.SecretStore:
 		o := newObject("secret-store", r.Tenant, r.ID, r.Name)
 		o.mark("kmip", r.KMIP)
+		o.mark("unversioned", r.Unversioned)
 		return o
 	case *directory.Secret:
 		if r.Object != nil {

@@ -39,6 +39,8 @@ type SecretStore struct {
 	PrunedThrough int64 `cbor:"7,keyasint,omitempty"`
 	// MergedIDs are the IDs of other stores with this name whose contents a restore added to this one.
 	MergedIDs []string `cbor:"8,keyasint,omitempty"`
+	// Unversioned marks a KV version 1 store, in which each secret has one value. It never changes.
+	Unversioned bool `cbor:"9,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
