@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/vault"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
@@ -409,13 +410,17 @@ func (x *exchange) log() {
 	x.recordTraffic(took)
 	// Streams and long lists are never logged as slow, because their duration depends on the client.
 	slow := took >= x.server.config.Limits.SlowRequest && !x.route.streams && !x.listStarted
-	if x.status < http.StatusInternalServerError && !slow {
+	failed := x.status >= http.StatusInternalServerError
+	if failed && x.route.vault && x.err != nil { // a KV write over a limit has such a status too
+		failed = problem.Of(x.err).Status >= http.StatusInternalServerError
+	}
+	if !failed && !slow {
 		return
 	}
 	log := x.server.config.Log.With("request_id", x.call.RequestID, "method", x.r.Method, "route", x.route.path,
 		"status", x.status, "duration_us", took.Microseconds())
 	switch {
-	case x.problemCode == fault.Internal.Code(), x.problemCode != "" && x.status >= http.StatusInternalServerError:
+	case x.problemCode == fault.Internal.Code(), x.problemCode != "" && failed:
 		x.server.logServerError(log, x.problemCode, x.err)
 	case slow:
 		x.server.slowLog.Do(func() { log.Warn("slow request") })

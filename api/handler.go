@@ -142,7 +142,7 @@ func (x *exchange) respondError(err error) {
 		h["Retry-After"] = problem.RetryAfter(err)
 	}
 	if x.route.vault {
-		x.out, x.status = vault.AppendError(x.out[:0], x.r, err)
+		x.out, x.status = vault.AppendError(x.out[:0], x.r, x.route.action, err)
 		return
 	}
 	if p.Status == http.StatusUnauthorized {

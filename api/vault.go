@@ -86,7 +86,9 @@ func (s *Server) dispatchVault(w http.ResponseWriter, q *http.Request) bool {
 	}
 	a, fromClient := s.vault.Load(), vault.FromClient(q.Header)
 	if a == nil {
-		if !fromClient || s.allowedMethods(canonicalPath(q.URL.Path)) != "" {
+		// A mount can be named like a native resource, whose status 401 or 405 would hide a failed KV write.
+		vaultWrite := q.Method != http.MethodGet && q.Method != http.MethodHead && len(q.Header["Authorization"]) == 0
+		if !fromClient || !vaultWrite && s.allowedMethods(canonicalPath(q.URL.Path)) != "" {
 			return false
 		}
 		s.serve(&vaultDisabledRoute, w, q, nil)

@@ -77,7 +77,8 @@ func TestNativeRoutesUnderV1(t *testing.T) {
 			f.do("PATCH", "crypto/encrypt", "", asBearer).want(405)
 			continue
 		}
-		f.do("POST", "transit/encrypt/a", hello).want(400, `{"errors":["`, "vault.enabled")
+		f.do("POST", "transit/encrypt/a", hello).want(503, `{"errors":["`, "vault.enabled")
+		f.do("GET", "transit/keys/a", "").want(400, "vault.enabled")
 		f.do("POST", "transit/encrypt/a", hello, asBearer).want(404).is("detail", "there is no such route")
 	}
 }
@@ -123,8 +124,30 @@ func TestRejectedRequestsAreAudited(t *testing.T) {
 		}
 	}
 	f.do("LIST", "transit/keys", "").want(404)
-	for _, namespace := range []string{iam.DefaultTenant + "/", enginetest.TenantID, ""} {
+	for _, namespace := range []string{iam.DefaultTenant + "/", enginetest.TenantID, "", "root", "root/"} {
 		f.do("POST", path, hello, withHeader("X-Vault-Namespace", namespace)).want(200)
+	}
+}
+
+func TestRepeatedHeaders(t *testing.T) {
+	f := newTransitFixture(t)
+	token, bearer := f.token, "Bearer "+f.token
+	f.login("other")
+	other := f.token
+	for _, tt := range []struct {
+		header http.Header
+		status int
+	}{
+		{http.Header{"X-Vault-Token": {token, token}}, 200},
+		{http.Header{"Authorization": {bearer, bearer}}, 200},
+		{http.Header{"X-Vault-Token": {token}, "X-Vault-Namespace": {iam.DefaultTenant, iam.DefaultTenant}}, 200},
+		{http.Header{"X-Vault-Token": {token, token, other}}, 403},
+		{http.Header{"X-Vault-Token": {other, token}, "Authorization": {bearer}}, 403},
+		{http.Header{"X-Vault-Token": {"", token}}, 403},
+		{http.Header{"Authorization": {bearer, "Bearer " + other}}, 403},
+		{http.Header{"X-Vault-Token": {token}, "X-Vault-Namespace": {"root", "other"}}, 403},
+	} {
+		f.do("POST", "transit/encrypt/app", hello, func(q *http.Request) { q.Header = tt.header }).want(tt.status)
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/secrets"
 )
 
 // noErrors is the body of a 404 response for a resource that does not exist. Clients take a 404 response with a message
@@ -25,22 +27,49 @@ func (e *statusError) Unwrap() error { return e.error }
 // WithStatus returns an error that is reported with the given status and always with its message.
 func WithStatus(status int, err error) error { return &statusError{err, status} }
 
-// AppendError appends the response body for an error and returns it with the HTTP status.
-func AppendError(out []byte, q *http.Request, err error) (body []byte, status int) {
+// AppendError appends the response body for an error and returns it with the HTTP status. The action is that of the
+// request's route. Metrics, logs and audit records use the error's kind, not this status.
+func AppendError(out []byte, q *http.Request, action rbac.Action, err error) (body []byte, status int) {
 	p := problem.Of(err)
-	status = p.Status
 	method := methodOf(q)
+	reads := method == http.MethodGet || method == MethodList
 	switch override, ok := errors.AsType[*statusError](err); {
+	case errors.Is(err, ErrDisabled) && !reads: // this may be a KV write
+		status = http.StatusServiceUnavailable
 	case ok:
 		status = override.status
-	case status == http.StatusNotFound && (method == http.MethodGet || method == MethodList):
-		return append(out, noErrors...), status
-	case status == http.StatusNotFound, status == http.StatusConflict:
-		status = http.StatusBadRequest
-	case status == http.StatusUnauthorized:
+	case p.Status == http.StatusUnauthorized:
 		status = http.StatusForbidden
+	case action == rbac.WriteSecret, action == rbac.DeleteSecret, action == rbac.DestroySecret:
+		status = failedWriteStatus(q, &p, err)
+	case p.Status == http.StatusNotFound && reads:
+		return append(out, noErrors...), p.Status
+	case p.Status == http.StatusNotFound, p.Status == http.StatusConflict:
+		status = http.StatusBadRequest
+	default:
+		status = p.Status
 	}
 	return append(codec.AppendQuoted(append(out, `{"errors":[`...), message(&p)), "]}"...), status
+}
+
+// failedWriteStatus returns the status for a KV write or deletion that failed. OpenStack's castellan takes every status
+// except 403, 408, 412, 500, 503 and 504 for success, so 400 is reserved for mistakes that Vault also reports with it.
+// Everything else is a storage failure to the client.
+func failedWriteStatus(q *http.Request, p *wire.Problem, err error) int {
+	switch {
+	case p.Status == http.StatusForbidden:
+		return p.Status
+	case p.Status == http.StatusTooManyRequests, p.Status == http.StatusServiceUnavailable:
+		return http.StatusServiceUnavailable
+	case errors.Is(err, errCAS), errors.Is(err, secrets.ErrCAS), errors.Is(err, secrets.ErrCASRequired):
+		return http.StatusBadRequest
+	case p.Status != http.StatusBadRequest, len(p.Errors) == 0, errors.Is(err, errPatchDepth):
+		return http.StatusInternalServerError
+	case p.Errors[0].Field == "path" && !strings.HasSuffix(q.URL.Path, "/"): // Vault allows more paths
+		return http.StatusInternalServerError
+	default:
+		return http.StatusBadRequest
+	}
 }
 
 // message returns a problem as one line. Clients recognize the phrases "permission denied" and "invalid token".

@@ -131,11 +131,14 @@ func (p *parser) decodeBase64(text []byte) ([]byte, bool) {
 	return dst[:n:n], true
 }
 
-// Int returns a non-negative integer of at most 31 bits.
+// Int returns a non-negative integer of at most 31 bits. A boolean counts as 0 or 1.
 func (f *Fields) Int(name string) int {
 	v := f.scalar(name, wantInt)
-	if len(v) == 0 {
+	switch string(v) {
+	case "", "false":
 		return 0
+	case "true":
+		return 1
 	}
 	n, ok := parseInt(string(v))
 	if !ok {
@@ -148,6 +151,9 @@ const wantInt = "a non-negative integer"
 
 func parseInt(s string) (int, bool) {
 	n, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(s), ".0"), 10, 32)
+	if err != nil {
+		n, err = strconv.ParseInt(s, 0, 32) // with a base prefix, as in 0x20
+	}
 	if err != nil || n < 0 {
 		return 0, false
 	}
@@ -218,10 +224,19 @@ func (f *Fields) Raw(name string) jsontext.Value {
 	return v
 }
 
+// findObject is like find, but returns an empty list as an empty object. PHP and Lua encode both alike.
+func (f *Fields) findObject(name string) []byte {
+	v := f.find(name)
+	if len(v) >= 2 && v[0] == '[' && len(bytes.TrimSpace(v[1:len(v)-1])) == 0 {
+		return []byte("{}")
+	}
+	return v
+}
+
 // Object returns the fields of a nested object. The caller must also check the Err of the result.
 func (f *Fields) Object(name string) *Fields {
 	nested := &Fields{parser: f.parser}
-	if v := f.find(name); v != nil {
+	if v := f.findObject(name); v != nil {
 		f.parser.rest = v
 		if f.parser.object(nested, false) != nil {
 			f.Fail(name, "must be a JSON object with at most "+strconv.Itoa(maxMembers)+" fields")
@@ -231,11 +246,35 @@ func (f *Fields) Object(name string) *Fields {
 	return nested
 }
 
-// TextMap returns an object whose values are strings.
-func (f *Fields) TextMap(name string) (m map[string]string) {
-	if v := f.find(name); v != nil && json.Unmarshal(v, &m) != nil {
-		f.Fail(name, "must be a JSON object whose values are strings")
+// TextMap returns an object whose values are strings. As in Vault, a number becomes its text and a boolean "0" or "1".
+func (f *Fields) TextMap(name string) map[string]string {
+	const want = "must be a JSON object whose values are strings"
+	text := f.findObject(name)
+	if text == nil {
 		return nil
+	}
+	var values map[string]jsontext.Value
+	if json.Unmarshal(text, &values) != nil {
+		f.Fail(name, want)
+		return nil
+	}
+	m := make(map[string]string, len(values))
+	for key, v := range values {
+		switch v[0] {
+		case '{', '[':
+			f.Fail(name, want)
+			return nil
+		case '"':
+			m[key] = string(f.parser.unquote(v))
+		case 'n':
+			m[key] = ""
+		case 'f':
+			m[key] = "0"
+		case 't':
+			m[key] = "1"
+		default:
+			m[key] = string(v)
+		}
 	}
 	return m
 }

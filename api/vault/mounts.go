@@ -133,7 +133,7 @@ func (a *Adapter) readMount(r *Request) error {
 func (r *Request) dataAndTopLevel(fields map[string]any) error {
 	response := map[string]any{
 		"request_id": r.Call.RequestID, "lease_id": "", "renewable": false, "lease_duration": 0, "data": fields,
-		"wrap_info": nil, "warnings": nil, "auth": nil,
+		"wrap_info": nil, "warnings": nil, "auth": nil, "mount_type": r.mountType(),
 	}
 	maps.Copy(response, fields)
 	return r.Respond(response)

@@ -23,6 +23,7 @@ func TestFields(t *testing.T) {
 		"duration": func(f *Fields) any { return f.Duration("v") },
 		"raw":      func(f *Fields) any { return string(f.Raw("v")) },
 		"nested":   func(f *Fields) any { return f.Object("v").Int("n") },
+		"map":      func(f *Fields) any { return f.TextMap("v") },
 		"reject":   func(f *Fields) any { f.Reject("v", "no"); return "ok" },
 	}
 	const invalid = "invalid"
@@ -38,7 +39,9 @@ func TestFields(t *testing.T) {
 		{"duration", `"720h"`, "720h0m0s"}, {"duration", `60`, "1m0s"}, {"duration", `"2d"`, "48h0m0s"},
 		{"duration", `"-1h"`, invalid}, {"duration", `"2000000000d"`, invalid},
 		{"raw", `{"a": [1]}`, `{"a": [1]}`}, {"raw", "\"\x01\"", invalid},
-		{"nested", `{"n":"7"}`, "7"}, {"nested", `[]`, invalid},
+		{"nested", `{"n":"7"}`, "7"}, {"nested", `[ ]`, "0"}, {"nested", `[1]`, invalid},
+		{"int", `true`, "1"}, {"int", `"0x10"`, "16"}, {"int", `"010"`, "10"},
+		{"map", `{"a":1.50,"b":true,"c":"\u00e9"}`, "map[a:1.50 b:1 c:é]"}, {"map", `[]`, "map[]"}, {"map", `{"a":{}}`, invalid},
 		{"reject", `"false"`, "ok"}, {"reject", `""`, "ok"}, {"reject", `true`, invalid}, {"reject", `"AA=="`, invalid},
 	} {
 		var p parser

@@ -15,6 +15,7 @@ import (
 const (
 	tokenHeader     = "X-Vault-Token" // #nosec G101 -- the name of a header
 	namespaceHeader = "X-Vault-Namespace"
+	rootNamespace   = "root" // Vault's name for the absence of a namespace
 )
 
 // Request holds the state and buffers of one request and its response. Package api pools it, so a handler must not
@@ -36,6 +37,7 @@ type Request struct {
 	Failures []error
 	Invalid  int
 
+	route    *Route
 	warnings []string
 	parser   parser
 	transit  engine.TransitRequest
@@ -54,25 +56,42 @@ type Quotas interface {
 func (r *Request) Context() context.Context { return r.HTTP.Context() }
 
 // Token returns the token in the X-Vault-Token header or, without that header, the bearer token. It returns "" if the
-// header is repeated, because a proxy and this node could pick different values.
+// header is repeated with different values, because a proxy and this node could pick different ones.
 func Token(h http.Header) string {
-	if values := h[tokenHeader]; len(values) > 1 {
-		return ""
-	} else if len(values) == 1 && values[0] != "" {
-		return values[0]
+	if token, ok := soleValue(h[tokenHeader]); token != "" || !ok {
+		return token
 	}
 	const scheme = "Bearer "
-	values := h["Authorization"]
-	if len(values) != 1 || len(values[0]) < len(scheme) || !strings.EqualFold(values[0][:len(scheme)], scheme) {
+	value, _ := soleValue(h["Authorization"])
+	if len(value) < len(scheme) || !strings.EqualFold(value[:len(scheme)], scheme) {
 		return ""
 	}
-	return strings.TrimLeft(values[0][len(scheme):], " ")
+	return strings.TrimLeft(value[len(scheme):], " ")
 }
 
-// Namespace returns the tenant that the X-Vault-Namespace header names, or "". Serve checks it for authenticated
-// requests; a login must check it before it issues a token.
+// soleValue returns the value of a header, and false if its lines differ. Ceph RGW sends its token twice.
+func soleValue(lines []string) (value string, ok bool) {
+	for i, line := range lines {
+		if i > 0 && line != value {
+			return "", false
+		}
+		value = line
+	}
+	return value, true
+}
+
+// Namespace returns the tenant that the X-Vault-Namespace header names, or "" for the credential's own tenant. Serve
+// checks it for authenticated requests; a login must check it before it issues a token.
 func (r *Request) Namespace() string {
-	return strings.Trim(strings.Join(r.HTTP.Header[namespaceHeader], ","), "/")
+	lines := r.HTTP.Header[namespaceHeader]
+	name, ok := soleValue(lines)
+	if !ok {
+		return strings.Join(lines, ",") // names no tenant
+	}
+	if name = strings.Trim(name, "/"); name == rootNamespace {
+		return ""
+	}
+	return name
 }
 
 // Preauthorize denies an application that has no grant for the key or secret in the path. It runs before a large body is
@@ -93,7 +112,7 @@ func (a *Adapter) Preauthorize(ctx context.Context, route *Route, p *Params, c *
 // Serve checks the headers of a request, parses its body and runs the route's handler. The caller has set Params, HTTP,
 // Call and Out, and has authenticated the request unless the route is public.
 func (a *Adapter) Serve(route *Route, r *Request, body []byte) error {
-	r.Status = http.StatusOK
+	r.Status, r.route = http.StatusOK, route
 	if route.Action != "" {
 		if err := checkHeaders(r.HTTP.Header); err != nil {
 			return err

@@ -3,6 +3,7 @@ package vault
 import (
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/go-json-experiment/json"
 
@@ -67,13 +68,34 @@ func (r *Request) endEnvelope() {
 
 // appendWarnings continues a response from the value of "data" up to the value of "auth".
 func (r *Request) appendWarnings() {
-	r.write(`,"wrap_info":null,"warnings":`)
+	r.write(`,"mount_type":"`)
+	r.write(r.mountType())
+	r.write(`","wrap_info":null,"warnings":`)
 	if len(r.warnings) == 0 {
 		r.write("null")
 	} else {
 		r.write(string(codec.AppendStrings(nil, r.warnings)))
 	}
 	r.write(`,"auth":`)
+}
+
+// mountType returns the type of the mount that serves the request. Vault leaves it empty for a login, for sys/internal
+// and in a response with an error status.
+func (r *Request) mountType() string {
+	switch path := r.route.Path; {
+	case r.Status != http.StatusOK:
+		return ""
+	case strings.HasPrefix(path, "{transit}"):
+		return mountTransit
+	case r.route.Public, strings.HasPrefix(path, "sys/internal/"):
+		return ""
+	case strings.HasPrefix(path, "sys/"):
+		return "system"
+	case strings.HasPrefix(path, "auth/"):
+		return "token"
+	default:
+		return mountKV
+	}
 }
 
 // write appends to the response. It uses codec.Extend, because append would leave secrets in the old buffer.

@@ -59,9 +59,15 @@ func (a *Adapter) health(r *Request) error {
 	if r.Status == http.StatusNoContent || r.Status == http.StatusNotModified {
 		return nil
 	}
+	recoveryMode := "disabled"
+	if s.Standby {
+		recoveryMode = "secondary"
+	}
 	return r.Respond(map[string]any{
 		"initialized": s.Initialized, "sealed": s.Sealed, "standby": s.Standby, "performance_standby": false,
 		"server_time_utc": a.Now().Unix(), "version": version, "cluster_name": s.Cluster, "cluster_id": s.Cluster,
+		"replication_performance_mode": "disabled", "replication_dr_mode": recoveryMode, "enterprise": false,
+		"echo_duration_ms": 0, "clock_skew_ms": 0, "replication_primary_canary_age_ms": 0,
 	})
 }
 
@@ -70,13 +76,16 @@ func (a *Adapter) sealStatus(r *Request) error {
 	return r.Respond(map[string]any{
 		"type": "pkcs11", "initialized": s.Initialized, "sealed": s.Sealed, "t": 0, "n": 0, "progress": 0, "nonce": "",
 		"version": version, "migration": false, "recovery_seal": false, "storage_type": "cryptoserve",
-		"cluster_name": s.Cluster, "cluster_id": s.Cluster,
+		"cluster_name": s.Cluster, "cluster_id": s.Cluster, "build_date": time.Time{},
 	})
 }
 
 // leader reports that there is no leader for clients to find, because every node serves every request.
 func (a *Adapter) leader(r *Request) error {
-	return r.Respond(map[string]any{"ha_enabled": false, "is_self": false, "leader_address": ""})
+	return r.Respond(map[string]any{
+		"ha_enabled": false, "is_self": false, "active_time": time.Time{}, "leader_address": "",
+		"leader_cluster_address": "", "performance_standby": false, "performance_standby_last_remote_wal": 0,
+	})
 }
 
 func (a *Adapter) initStatus(r *Request) error {
@@ -99,7 +108,7 @@ func Unavailable(initialized bool, reason string) http.Handler {
 		route, _ := a.Match(q)
 		r := &Request{HTTP: q, Call: new(usecase.Call)}
 		if err := a.Serve(route, r, nil); err != nil {
-			r.Out, r.Status = AppendError(nil, q, err)
+			r.Out, r.Status = AppendError(nil, q, route.Action, err)
 		}
 		h := w.Header()
 		h["Content-Type"], h["Cache-Control"], h["X-Content-Type-Options"] = conn.ApplicationJSON, conn.NoStore, conn.NoSniff
