@@ -349,7 +349,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
 		"Preauthorize", "PreauthorizeTarget", "PreauthorizeTransit", // the operation authorizes again after reading the body
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans go through the Raft log
-		"CreateTransitKey", "RotateTransitKey", "ConfigureTransitKey", "DeleteTransitKey",
+		"CreateTransitKey", "RotateTransitKey", "ConfigureTransitKey", "TrimTransitKey", "DeleteTransitKey",
 		"UpgradeNode", "RestartNode", "ShutdownCluster", "SwitchOver",
 		"ChangeClusterSettings", "AdoptClusterSettings", "ApproveClusterSettings", "RejectClusterSettings",
 		"ImportTransitKey", "AddClientKey", "RemoveClientKey", "IssueCredential", "RevokeCredential",

@@ -65,8 +65,8 @@ func (k *rotationCheck) contextDue(c *directory.Context) bool {
 	if scheduled && c.RotateAfter > 0 {
 		k.horizon.counted = append(k.horizon.counted, c)
 	}
-	active := k.tenant.Version(c.ActiveKey)
-	return scheduled && (k.dueByAge(active, c.RotationDays) || k.round.engine.dueByCount(k.tenant, active, c.RotateAfter)) ||
+	active, period := k.tenant.Version(c.ActiveKey), TransitKey{Context: c}.RotationPeriod()
+	return scheduled && (k.dueByAge(active, period) || k.round.engine.dueByCount(k.tenant, active, c.RotateAfter)) ||
 		k.replaced != nil && k.replaced(active)
 }
 
@@ -79,21 +79,20 @@ func (k *rotationCheck) keyDue(o *keys.Object) bool {
 		return false
 	}
 	active := k.tenant.Version(o.ActiveKey)
-	if scheduled && k.dueByAge(active, o.RotationDays) && !active.Adopted() {
-		if c := k.tenant.Context(o.Context); c != nil && c.Status == directory.Enabled {
-			return true
-		}
+	if c := k.tenant.Context(o.Context); scheduled && c != nil && c.Status == directory.Enabled &&
+		k.dueByAge(active, TransitKey{Context: c, Object: o}.RotationPeriod()) && !active.Adopted() {
+		return true
 	}
 	return k.replaced != nil && k.replaced(active)
 }
 
-// dueByAge reports whether a key version is at least the given number of days old. If days is 0, it returns false. A
+// dueByAge reports whether a key version has reached the given age. If the period is 0, it returns false. A
 // version dated in the future has an unknown age and is treated as due.
-func (k *rotationCheck) dueByAge(active *keys.Version, days uint16) bool {
-	if days == 0 || active == nil || !active.Allows(keys.Protect, false) {
+func (k *rotationCheck) dueByAge(active *keys.Version, period time.Duration) bool {
+	if period == 0 || active == nil || !active.Allows(keys.Protect, false) {
 		return false
 	}
-	at := active.CreatedAt + int64(days)*dayMillis
+	at := active.CreatedAt + period.Milliseconds()
 	if k.round.now.UnixMilli() >= at || k.round.clock.Future(time.UnixMilli(active.CreatedAt)) {
 		return true
 	}

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"time"
+
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -96,12 +98,24 @@ func (k TransitKey) Minimum() uint32 {
 	return max(1, k.Context.MinimumVersion)
 }
 
-// RotationDays returns the age at which the key is rotated automatically, or 0.
-func (k TransitKey) RotationDays() uint16 {
+// lowestMinimum returns the number to which an application may lower Minimum.
+func (k TransitKey) lowestMinimum() uint32 {
 	if k.Object != nil {
-		return k.Object.RotationDays
+		return keys.LowestMinimum(k.Object.MinimumVersion, k.Object.MinimumFloor)
 	}
-	return k.Context.RotationDays
+	return keys.LowestMinimum(k.Context.MinimumVersion, k.Context.MinimumFloor)
+}
+
+// MinEncryption returns the number of the oldest version that may encrypt, sign or compute an HMAC, or 0 if none is set.
+func (k TransitKey) MinEncryption() uint32 { return k.Properties().MinEncryption }
+
+// RotationPeriod returns the age at which the key is rotated automatically, or 0.
+func (k TransitKey) RotationPeriod() time.Duration {
+	t := k.Properties()
+	if k.Object != nil {
+		return t.RotationPeriod(k.Object.RotationDays)
+	}
+	return t.RotationPeriod(k.Context.RotationDays)
 }
 
 // version returns the key's version with the given number, or nil.

@@ -192,11 +192,19 @@ func TestTransitKeyConfig(t *testing.T) {
 		records := mainRecords(w.records(func() {
 			info, err = w.configureTransitKey(name, engine.TransitKeyConfig{MinDecryptionVersion: new(uint32(2)), RotationPeriod: new(25 * time.Hour)})
 		}))
-		if err != nil || info.Minimum() != 2 || info.RotationDays() != 2 || len(info.Versions) != 1 {
+		if err != nil || info.Minimum() != 2 || info.RotationPeriod() != 25*time.Hour || len(info.Versions) != 1 {
 			t.Fatalf("%s: %+v, %v", kind, info, err)
 		}
 		if len(records) != 2 || records[1].Action != "transit.configure" || records[1].Result != audit.Success || len(records[1].Changes) == 0 {
 			t.Errorf("%s: recorded %+v", kind, records)
+		}
+		if info, err = w.configureTransitKey(name, engine.TransitKeyConfig{MinDecryptionVersion: new(uint32(1))}); err != nil || info.Minimum() != 1 {
+			t.Fatalf("%s: the application cannot lower its own minimum: %v", kind, err)
+		}
+		if kind.Symmetric() {
+			w.check(w.engine.SetContextMinimum(t.Context(), w.owner(), name, 2))
+		} else {
+			w.check(w.engine.SetKeyMinimum(t.Context(), w.owner(), name, 2))
 		}
 		for minimum, want := range map[uint32]fault.Kind{0: fault.Forbidden, 1: fault.Forbidden, 3: fault.Malformed} {
 			_, err := w.configureTransitKey(name, engine.TransitKeyConfig{MinDecryptionVersion: &minimum, DeletionAllowed: new(true)})
@@ -204,12 +212,49 @@ func TestTransitKeyConfig(t *testing.T) {
 		}
 		wantError(t, w.engine.DeleteTransitKey(t.Context(), w.call(), name), fault.KeyState, "deletion_allowed")
 	}
-	w.clock.Add(int64(2*day + time.Minute))
+	w.clock.Add(int64(25*time.Hour + time.Minute))
 	w.mustRunTasks()
 	for _, name := range w.transitKeyNames(w.call()) {
 		if info, err := w.engine.ReadTransitKey(t.Context(), w.call(), name); err != nil || info.Latest() != 3 {
 			t.Errorf("%s was not rotated: %v", name, err)
 		}
+	}
+}
+
+func TestTransitKeyTrim(t *testing.T) {
+	t.Parallel()
+	defer expectValues(t, "transit.trim")
+	for _, kind := range []directory.TransitType{directory.TransitAES256, directory.TransitEd25519} {
+		w := newTransitKeyFixture(t)
+		ctx, e := t.Context(), w.engine
+		configure := func(decryption, encryption uint32) error {
+			return second(w.configureTransitKey("t-key", engine.TransitKeyConfig{MinDecryptionVersion: &decryption, MinEncryptionVersion: &encryption}))
+		}
+		trim := func(oldest uint32) error { return second(e.TrimTransitKey(ctx, w.call(), "t-key", oldest)) }
+		first := w.createTransitKey(engine.TransitKeySpec{Name: "t-key", Type: kind})
+		for range 3 {
+			w.check(second(e.RotateTransitKey(ctx, w.call(), "t-key")))
+		}
+		wantError(t, trim(1), fault.Malformed, "requires min_encryption_version")
+		wantError(t, configure(1, 5), fault.Malformed, "at most 4")
+		wantError(t, configure(3, 2), fault.Malformed, "at least 3")
+		w.check(configure(3, 4))
+		wantError(t, trim(4), fault.Malformed, "at most 3")
+		if info, err := e.TrimTransitKey(ctx, w.call(), "t-key", 2); err != nil || info.Available != 2 || info.MinEncryption() != 4 {
+			t.Fatalf("%s: %+v, %v", kind, info, err)
+		}
+		for _, err := range []error{trim(1), configure(1, 4), configure(3, 0)} {
+			wantError(t, err, fault.Malformed, "at least 2")
+		}
+		w.clock.Add(int64(6 * day))
+		w.mustRunTasks()
+		w.check(second(e.CancelDestruction(ctx, w.userNamed("ada", directory.Admin), first.ActiveKey(), "")))
+		w.check(configure(1, 0))
+
+		w.check(configure(3, 3))
+		w.beforeNext(func() { w.setSettings(requireApprovers(directory.ActionDestroyKey, 1)) })
+		wantError(t, trim(3), fault.Forbidden, "approval") // rejected at apply time
+		wantError(t, trim(3), fault.Forbidden, "cryptoserve key destroy")
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -156,59 +155,54 @@ func (e *Engine) RotateTransitKey(ctx context.Context, c *usecase.Call, name str
 	})
 }
 
-// TransitKeyConfig holds new settings for a transit key. A nil field leaves its setting unchanged.
-type TransitKeyConfig struct {
-	MinDecryptionVersion *uint32        // 0 means 1; only administrators can lower it
-	RotationPeriod       *time.Duration // as in TransitKeySpec
-	DeletionAllowed      *bool
-}
+var errTransitApproval = fault.New(fault.Forbidden, opTransitKey, "the tenant requires approval to destroy keys, and an "+
+	"application cannot request it; ask an administrator to run 'cryptoserve key destroy' for the key's versions")
 
-// ConfigureTransitKey changes the settings of a key on behalf of an application. It changes all of them or none.
-func (e *Engine) ConfigureTransitKey(ctx context.Context, c *usecase.Call, name string, in TransitKeyConfig) (TransitKeyInfo, error) {
-	return e.changeTransitKey(ctx, c, rbac.ConfigureTransitKey, name, func(w *transitWrite) (command.Command, error) {
-		k := w.key
-		cmd := command.ConfigureTransitKey{Tenant: k.Context.Tenant, Context: k.Context.Name, Object: k.objectName()}
-		unchanged := cmd
-		if m := in.MinDecryptionVersion; m != nil && max(*m, 1) != k.Minimum() {
-			if err := checkMinimum(w, *m); err != nil {
-				return nil, err
-			}
-			cmd.Minimum = m
-		}
-		if in.RotationPeriod != nil {
-			days, err := rotationDays(*in.RotationPeriod)
-			if err != nil {
-				return nil, err
-			}
-			if days != k.RotationDays() {
-				cmd.RotationDays = &days
-			}
-		}
-		if allowed := in.DeletionAllowed; allowed != nil && *allowed != k.Properties().DeletionAllowed {
-			cmd.DeletionAllowed = allowed
-		}
-		if cmd == unchanged {
+// TrimTransitKey schedules the destruction of the versions below the given number, as DeleteTransitKey does for all.
+func (e *Engine) TrimTransitKey(ctx context.Context, c *usecase.Call, name string, oldest uint32) (TransitKeyInfo, error) {
+	var versions []string
+	info, err := e.changeTransitKey(ctx, c, rbac.TrimTransitKey, name, func(w *transitWrite) (command.Command, error) {
+		k, settings := w.key, w.tenant.Record().EffectiveSettings()
+		lowest, highest := max(transitKeyInfo(w.tenant, k).Available, 1), min(k.Minimum(), k.MinEncryption())
+		switch {
+		case k.MinEncryption() == 0:
+			return nil, fault.BadField("min_available_version", "requires min_encryption_version; configure that first")
+		case oldest < lowest || oldest > highest:
+			return nil, fault.BadField("min_available_version", fmt.Sprintf("must be at least %d, the oldest remaining "+
+				"version, and at most %d, the lower of min_decryption_version and min_encryption_version", lowest, highest))
+		case oldest == 1:
 			return nil, nil
+		case settings.Approvers(directory.ActionDestroyKey) > 0:
+			return nil, errTransitApproval
 		}
-		return cmd, nil
+		return e.transitDestruction(w, oldest, &versions)
 	})
+	e.evictKeys(versions)
+	return info, err
 }
 
-// checkMinimum checks that an application may set a key's minimum version to a new value.
-func checkMinimum(w *transitWrite, minimum uint32) error {
+// transitDestruction returns the command that schedules the destruction of the versions below a number, or of the whole
+// key if the number is 0. It appends the IDs of those versions to ids.
+func (e *Engine) transitDestruction(w *transitWrite, below uint32, ids *[]string) (command.Command, error) {
 	k := w.key
-	if minimum < k.Minimum() {
-		noun := "context"
-		if k.Object != nil {
-			noun = "key"
+	for v := range w.tenant.VersionsBelow(k.Context.Name, k.objectName(), below) {
+		if v.State == keys.Suspended {
+			return nil, errSuspendedVersion(v)
 		}
-		return fault.New(fault.Forbidden, opTransitKey, fmt.Sprintf("min_decryption_version is %d and only an "+
-			"administrator can lower it, with 'cryptoserve %s minimum-version'", k.Minimum(), noun))
+		*ids = append(*ids, v.ID)
 	}
-	if active := w.tenant.Version(k.ActiveKey()); active != nil && minimum > active.Number {
-		return fault.BadField("min_decryption_version", fmt.Sprintf("must be at most %d, the latest version", active.Number))
+	wait, err := e.destroyWait(w.tenant.Record().EffectiveSettings(), nil)
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	w.record.KeyID, w.record.Algorithm = k.ActiveKey(), string(k.Algorithm())
+	return command.DeleteTransitKey{Tenant: k.Context.Tenant, Name: k.Name(), At: e.waitStart(wait), Wait: wait, Below: below}, nil
+}
+
+func (e *Engine) evictKeys(ids []string) {
+	for _, id := range ids {
+		e.evictKey(id)
+	}
 }
 
 // DeleteTransitKey deletes a transit key on behalf of an application. The key becomes unusable immediately, and its
@@ -225,26 +219,12 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 		case !k.Properties().DeletionAllowed:
 			return nil, fault.New(fault.KeyState, opTransitKey, "deletion is not allowed for this key; set deletion_allowed first")
 		case settings.Approvers(directory.ActionDestroyKey) > 0:
-			return nil, fault.New(fault.Forbidden, opTransitKey, "the tenant requires approval to destroy keys, and an "+
-				"application cannot request it; ask an administrator to run 'cryptoserve key destroy' for the key's versions")
+			return nil, errTransitApproval
 		}
-		for v := range w.tenant.VersionsBelow(name, k.objectName(), 0) {
-			if v.State == keys.Suspended {
-				return nil, errSuspendedVersion(v)
-			}
-			versions = append(versions, v.ID)
-		}
-		wait, err := e.destroyWait(settings, nil)
-		if err != nil {
-			return nil, err
-		}
-		w.record.KeyID, w.record.Algorithm = k.ActiveKey(), string(k.Algorithm())
-		return command.DeleteTransitKey{Tenant: k.Context.Tenant, Name: name, At: e.waitStart(wait), Wait: wait}, nil
+		return e.transitDestruction(w, 0, &versions)
 	})
 	if err == nil {
-		for _, id := range versions {
-			e.evictKey(id)
-		}
+		e.evictKeys(versions)
 	}
 	return err
 }

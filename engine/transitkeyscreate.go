@@ -20,7 +20,7 @@ type TransitKeySpec struct {
 	Type                directory.TransitType // defaults to aes256-gcm96
 	Derived, Convergent bool
 	KeyBytes            int           // for type hmac, where it defaults to 32; ignored for other types
-	RotationPeriod      time.Duration // rounded up to whole days; 0 disables automatic rotation
+	RotationPeriod      time.Duration // see rotationFields; 0 disables automatic rotation
 }
 
 var errTransitNameReserved = fault.New(fault.Conflict, opTransitKey, "a key with this name was deleted and the name is "+
@@ -74,10 +74,11 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 	if err := t.Validate(); err != nil {
 		return TransitKey{}, fault.New(fault.Malformed, opTransitKey, err.Error())
 	}
-	days, err := rotationDays(spec.RotationPeriod)
+	days, seconds, err := e.rotationFields(spec.RotationPeriod)
 	if err != nil {
 		return TransitKey{}, err
 	}
+	t.RotationSeconds = seconds
 	if err := e.checkTransitFIPS(*t); err != nil {
 		return TransitKey{}, err
 	}
@@ -140,13 +141,4 @@ func (e *Engine) generateTransitKey(ctx context.Context, k TransitKey) (command.
 	}
 	k.Object.ActiveKey, k.Object.Versions = v.ID, 1
 	return command.CreateTransitKey{Context: *k.Context, Versions: []keys.Version{*v}, Object: k.Object, ContextVersion: own}, nil
-}
-
-// rotationDays rounds a rotation period up to whole days.
-func rotationDays(period time.Duration) (uint16, error) {
-	const day = 24 * time.Hour
-	if period < 0 || period > MaxRotationDays*day {
-		return 0, fault.BadField("auto_rotate_period", "must be between 0 and 3650 days")
-	}
-	return uint16((period + day - 1) / day), nil // at most MaxRotationDays
 }

@@ -26,8 +26,10 @@ type TransitKeyInfo struct {
 	// destruction.
 	Versions []*keys.Version
 	// Oldest is the number of the first version if an import started above 1, and otherwise 0.
-	Oldest   uint32
-	Warnings []string
+	Oldest uint32
+	// Available is like Oldest, but also skips the leading versions below Minimum that were trimmed or destroyed.
+	Available uint32
+	Warnings  []string
 
 	active uint32
 }
@@ -42,6 +44,9 @@ func transitKeyInfo(tenant usecase.TenantView, k TransitKey) TransitKeyInfo {
 	}
 	for v := range tenant.VersionsBelow(k.Context.Name, k.objectName(), 0) {
 		info.Imported, info.Oldest = info.Imported || v.Imported, v.Number
+		if v.Number >= k.Minimum() || v.State != keys.Destroyed && v.DestroyAt == 0 {
+			info.Available = v.Number
+		}
 		if v.ID == k.ActiveKey() {
 			info.active = v.Number
 		}
@@ -50,6 +55,9 @@ func transitKeyInfo(tenant usecase.TenantView, k TransitKey) TransitKeyInfo {
 		}
 	}
 	slices.Reverse(info.Versions)
+	if info.Available == 1 {
+		info.Available = 0
+	}
 	if info.Oldest == 1 {
 		info.Oldest = 0
 	}

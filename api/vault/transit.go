@@ -37,6 +37,7 @@ func transitRoutes() []Route {
 		key(http.MethodDelete, "/{name}", rbac.DeleteTransitKey, ClassRecord, (*Adapter).deleteKey),
 		key(http.MethodPost, "/{name}/rotate", rbac.RotateTransitKey, ClassKey, (*Adapter).rotateKey),
 		key(http.MethodPost, "/{name}/config", rbac.ConfigureTransitKey, ClassRecord, (*Adapter).configureKey),
+		key(http.MethodPost, "/{name}/trim", rbac.TrimTransitKey, ClassRecord, (*Adapter).trimKey),
 	}
 }
 

@@ -44,11 +44,12 @@ func (a *Adapter) rotateKey(r *Request) error {
 func (a *Adapter) configureKey(r *Request) error {
 	f := &r.Body
 	rejectExport(f)
-	f.Reject("min_encryption_version", "only the latest version encrypts and signs; to retire older versions for "+
-		"HMAC and convergent encryption as well, set min_decryption_version")
 	var config engine.TransitKeyConfig
 	if f.Has("min_decryption_version") {
 		config.MinDecryptionVersion = new(f.version("min_decryption_version"))
+	}
+	if f.Has("min_encryption_version") {
+		config.MinEncryptionVersion = new(f.version("min_encryption_version"))
 	}
 	if f.Has("auto_rotate_period") {
 		config.RotationPeriod = new(f.Duration("auto_rotate_period"))
@@ -60,6 +61,17 @@ func (a *Adapter) configureKey(r *Request) error {
 		return err
 	}
 	return r.respondKey(a.Engine.ConfigureTransitKey(r.Context(), r.Call, r.Name, config))
+}
+
+func (a *Adapter) trimKey(r *Request) error {
+	oldest := r.Body.version("min_available_version")
+	if oldest == 0 {
+		r.Body.Fail("min_available_version", "is required and must be positive")
+	}
+	if err := r.Body.Err(); err != nil {
+		return err
+	}
+	return r.respondKey(a.Engine.TrimTransitKey(r.Context(), r.Call, r.Name, oldest))
 }
 
 func (a *Adapter) deleteKey(r *Request) error {
@@ -81,14 +93,17 @@ func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
 	p := info.Properties()
 	data := map[string]any{
 		"name": info.Name(), "type": info.Type, "latest_version": info.Latest(),
-		"min_decryption_version": info.Minimum(), "min_encryption_version": 0, "min_available_version": info.Oldest,
+		"min_decryption_version": info.Minimum(), "min_encryption_version": info.MinEncryption(), "min_available_version": info.Available,
 		"derived": p.Derived, "exportable": false, "allow_plaintext_backup": false, "imported_key": info.Imported,
-		"deletion_allowed": p.DeletionAllowed, "auto_rotate_period": int64(info.RotationDays()) * 24 * 60 * 60,
+		"deletion_allowed": p.DeletionAllowed, "auto_rotate_period": int64(info.RotationPeriod() / time.Second),
 		"supports_encryption": info.Encrypts, "supports_decryption": info.Encrypts, "supports_signing": info.Signs,
 		"supports_derivation": p.Type.Symmetric(),
 	}
 	if p.Derived {
 		data["kdf"], data["convergent_encryption"] = "hkdf_sha256", p.Convergent
+	}
+	if p.Convergent {
+		data["convergent_encryption_version"] = -1 // the value that Vault reports for a new key
 	}
 	if p.KeyBytes != 0 {
 		data["key_size"] = p.KeyBytes
@@ -122,5 +137,8 @@ func describeVersion(keyType string, v *keys.Version) any {
 	if name, ok := curveNames[v.Algorithm]; ok {
 		keyType = name
 	}
-	return map[string]string{"name": keyType, "creation_time": created.Format(time.RFC3339Nano), "public_key": public}
+	return map[string]string{
+		"name": keyType, "creation_time": created.Format(time.RFC3339Nano), "public_key": public,
+		"certificate_chain": "", "hybrid_public_key": "",
+	}
 }

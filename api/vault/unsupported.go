@@ -28,7 +28,6 @@ var unsupportedCalls = []struct{ path, reason string }{
 	{"{transit}/wrapping_key", reasonImport},
 	{"{transit}/keys/{name}/import", reasonImport},
 	{"{transit}/keys/{name}/import_version", reasonImport},
-	{"{transit}/keys/{name}/trim", "an administrator destroys old key versions with the cryptoserve CLI"},
 	{"{transit}/keys/{name}/csr", "create the request on the client, and sign it with the sign endpoint"},
 	{"{transit}/keys/{name}/set-certificate", "certificates are not stored with keys"},
 	{"{transit}/cmac/{path...}", "use the hmac endpoint"},

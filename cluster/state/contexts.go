@@ -70,7 +70,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	// The command cannot change these fields.
 	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
-	next.Transit, next.Reserved = before.Transit, before.Reserved
+	next.Transit, next.Reserved, next.MinimumFloor = before.Transit, before.Reserved, before.MinimumFloor
 	if next.Validate() != nil || next.Format == directory.FormatTransit && before.Format != next.Format ||
 		tooLongBeforeVersion3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
 		return rejection(fault.Malformed, "the context is not valid")

@@ -104,7 +104,7 @@ func setMinimumVersion(txn *memdb.Txn, c command.SetMinimumVersion) command.Outc
 		if c.Minimum > o.Versions {
 			return rejection(fault.Conflict, "the key has no such version")
 		}
-		return replace(txn, tableObjects, o, func(n *keys.Object) { n.MinimumVersion = c.Minimum })
+		return replace(txn, tableObjects, o, func(n *keys.Object) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
 	}
 	before := first[directory.Context](txn, tableContexts, indexID, c.Tenant, c.Context)
 	switch {
@@ -113,7 +113,7 @@ func setMinimumVersion(txn *memdb.Txn, c command.SetMinimumVersion) command.Outc
 	case c.Minimum > before.Versions:
 		return rejection(fault.Conflict, "the context has no such version")
 	}
-	return replace(txn, tableContexts, before, func(n *directory.Context) { n.MinimumVersion = c.Minimum })
+	return replace(txn, tableContexts, before, func(n *directory.Context) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
 }
 
 func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {

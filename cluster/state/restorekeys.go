@@ -100,17 +100,26 @@ func anyMarkedDeleted(in *side, versions []*keys.Version) bool {
 
 // keyNumbers points to the fields that contexts and named keys have in common.
 type keyNumbers struct {
-	tenant                    string
-	active                    *string
-	newest, reserved, minimum *uint32
+	tenant                           string
+	active                           *string
+	newest, reserved, minimum, floor *uint32
+}
+
+func (n keyNumbers) lowestMinimum() uint32 { return keys.LowestMinimum(*n.minimum, *n.floor) }
+
+// raiseFloor keeps applications from lowering the minimum version below an administrator's.
+func (n keyNumbers) raiseFloor(minimum uint32) {
+	if *n.floor != 0 {
+		*n.floor = max(*n.floor, minimum)
+	}
 }
 
 func contextNumbers(c *directory.Context) keyNumbers {
-	return keyNumbers{c.Tenant, &c.ActiveKey, &c.Versions, &c.Reserved, &c.MinimumVersion}
+	return keyNumbers{c.Tenant, &c.ActiveKey, &c.Versions, &c.Reserved, &c.MinimumVersion, &c.MinimumFloor}
 }
 
 func namedKeyNumbers(o *keys.Object) keyNumbers {
-	return keyNumbers{o.Tenant, &o.ActiveKey, &o.Versions, &o.Reserved, &o.MinimumVersion}
+	return keyNumbers{o.Tenant, &o.ActiveKey, &o.Versions, &o.Reserved, &o.MinimumVersion, &o.MinimumFloor}
 }
 
 // addKey restores a lost context or named key together with its active version.
@@ -179,6 +188,9 @@ func (p *planner) mergeNumbers(here, there keyNumbers, o order, mayActivate bool
 	active, later := p.result.Tenant(here.tenant).Version(*here.active), p.backup.Tenant(here.tenant).Version(*there.active)
 	if active == nil || later == nil {
 		return nil
+	}
+	if o.lostChanges() {
+		here.raiseFloor(there.lowestMinimum())
 	}
 	minimum := *here.minimum
 	// The two sides may have used different ranges of numbers, so block only the versions that the backup has blocked.
@@ -284,7 +296,22 @@ func (p *planner) restrictContext(next, backup *directory.Context, o order) {
 		t := editTransitKey(next)
 		t.DeletionAllowed = backup.Transit.DeletionAllowed && (t.DeletionAllowed || o == rolledBack)
 		t.Deleted = t.Deleted || o.lostChanges() && backup.Transit.Deleted && !p.keepsVersionOf(next)
+		if o.lostChanges() { // the active version must still encrypt
+			t.MinEncryption = max(t.MinEncryption, min(backup.Transit.MinEncryption, p.activeNumber(next)))
+		}
 	}
+}
+
+// activeNumber returns the number of a transit key's active version, which the current step may be adding.
+func (p *planner) activeNumber(c *directory.Context) uint32 {
+	tenant, id := p.result.Tenant(c.Tenant), c.ActiveKey
+	if o := tenant.Object(c.Name); o != nil && !c.Transit.Type.Symmetric() {
+		id = o.ActiveKey
+	}
+	if v := cmp.Or(tenant.Version(id), p.backup.Tenant(c.Tenant).Version(id)); v != nil {
+		return v.Number
+	}
+	return 0
 }
 
 // keepsVersionOf reports whether the restore leaves any version of a transit key without a deadline. The key must then

@@ -158,10 +158,12 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 	if o != nil {
 		return replace(txn, tableObjects, o, func(n *keys.Object) {
 			n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)
+			namedKeyNumbers(n).raiseFloor(c.Minimum)
 		})
 	}
 	return replace(txn, tableContexts, ctx, func(n *directory.Context) {
 		n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)
+		contextNumbers(n).raiseFloor(c.Minimum)
 	})
 }
 
@@ -196,29 +198,30 @@ func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.
 	}
 	ctx := *before
 	var o keys.Object
-	minimum, days, newest := &ctx.MinimumVersion, &ctx.RotationDays, ctx.Versions
+	numbers, days := contextNumbers(&ctx), &ctx.RotationDays
 	if c.Object != "" {
 		found := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Object)
 		if found == nil || found.Context != c.Context {
 			return transitKeyNotFound
 		}
 		o = *found
-		minimum, days, newest = &o.MinimumVersion, &o.RotationDays, o.Versions
+		numbers, days = namedKeyNumbers(&o), &o.RotationDays
 	}
 	if c.Minimum != nil {
-		if max(*c.Minimum, 1) < *minimum || *c.Minimum > newest {
+		if max(*c.Minimum, 1) < numbers.lowestMinimum() || *c.Minimum > *numbers.newest {
 			return rejection(fault.Conflict, "the minimum version is below the current minimum or above the newest version")
 		}
-		*minimum = max(*minimum, *c.Minimum)
+		if since5(txn) {
+			*numbers.floor, *numbers.minimum = numbers.lowestMinimum(), *c.Minimum
+		} else {
+			*numbers.minimum = max(*numbers.minimum, *c.Minimum)
+		}
 	}
 	if c.RotationDays != nil {
 		*days = *c.RotationDays
 	}
-	if c.DeletionAllowed != nil {
-		if ctx.Transit == nil {
-			return transitKeyInvalid
-		}
-		editTransitKey(&ctx).DeletionAllowed = *c.DeletionAllowed
+	if !configureTransitProperties(&ctx, c, *numbers.newest) {
+		return transitKeyInvalid
 	}
 	if ctx.RotationDays != before.RotationDays {
 		ctx.Revision++ // a concurrent ChangeContext must not undo this change
@@ -230,6 +233,24 @@ func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.
 	return accepted
 }
 
+// configureTransitProperties applies the settings that are stored in ctx.Transit, and reports whether they are valid.
+func configureTransitProperties(ctx *directory.Context, c command.ConfigureTransitKey, newest uint32) bool {
+	if ctx.Transit == nil {
+		return c.DeletionAllowed == nil && c.MinEncryption == nil && c.RotationSeconds == 0
+	}
+	t := editTransitKey(ctx)
+	if c.DeletionAllowed != nil {
+		t.DeletionAllowed = *c.DeletionAllowed
+	}
+	if c.RotationDays != nil {
+		t.RotationSeconds = c.RotationSeconds
+	}
+	if c.MinEncryption != nil {
+		t.MinEncryption = *c.MinEncryption
+	}
+	return t.MinEncryption <= newest
+}
+
 // editTransitKey gives ctx its own copy of its transit properties and returns that copy.
 func editTransitKey(ctx *directory.Context) *directory.TransitKey {
 	t := *ctx.Transit
@@ -238,12 +259,14 @@ func editTransitKey(ctx *directory.Context) *directory.TransitKey {
 }
 
 func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcome {
-	ctx, _, out := transitKeyOf(txn, c.Tenant, c.Name)
+	ctx, o, out := transitKeyOf(txn, c.Tenant, c.Name)
 	switch {
 	case out.Refused != 0:
 		return out
 	case !validWait(c.At, c.Wait):
 		return rejection(fault.Malformed, "the deletion has no valid time")
+	case c.Below != 0:
+		return trimTransitKey(txn, ctx, o, c)
 	case !ctx.Transit.DeletionAllowed:
 		return rejection(fault.KeyState, "the transit key does not allow deletion; set deletion_allowed first")
 	}
@@ -259,6 +282,25 @@ func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcom
 		})
 	}
 	return replace(txn, tableContexts, ctx, func(n *directory.Context) { editTransitKey(n).Deleted = true })
+}
+
+// trimTransitKey schedules the destruction of the versions below c.Below. The named key is nil for a symmetric key type.
+func trimTransitKey(txn *memdb.Txn, ctx *directory.Context, o *keys.Object, c command.DeleteTransitKey) command.Outcome {
+	minimum, object := ctx.MinimumVersion, ""
+	if o != nil {
+		minimum, object = o.MinimumVersion, o.Name
+	}
+	list := slices.Collect((&View{txn: txn}).Tenant(c.Tenant).VersionsBelow(c.Name, object, c.Below))
+	list = slices.DeleteFunc(list, func(v *keys.Version) bool { return v.State == keys.Destroyed || v.DestroyAt != 0 })
+	if c.Below > minimum || slices.ContainsFunc(list, func(v *keys.Version) bool { return !v.State.MayBecome(keys.Destroyed) }) {
+		return rejection(fault.KeyState, "a version to trim is in use or suspended; read the key and try again")
+	}
+	for _, v := range list {
+		replace(txn, tableVersions, v, func(n *keys.Version) {
+			n.DestroyAt, n.Reason = c.At+c.Wait, cmp.Or(n.Reason, "the transit key was trimmed")
+		})
+	}
+	return accepted
 }
 
 // ofTransitKey reports whether a version in the context of a transit key belongs to that key, and not to a named key that

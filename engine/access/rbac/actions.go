@@ -167,6 +167,7 @@ var (
 	CreateTransitKey    = define("transit.create", appManage, mutating, NoConfirm, EventCreate)
 	RotateTransitKey    = define("transit.rotate", appManage, mutating, NoConfirm, EventUpdate)
 	ConfigureTransitKey = define("transit.configure", appManage, mutating, NoConfirm, EventUpdate)
+	TrimTransitKey      = define("transit.trim", appManage, mutating, NoConfirm, EventDelete)
 	DeleteTransitKey    = define("transit.delete", appManage, mutating, NoConfirm, EventDelete)
 	ReadTransitKey      = define("transit.read", appAny, 0, NoConfirm, EventRead)
 	ListTransitKeys     = define("transit.list", anyApp, 0, NoConfirm, EventRead)

@@ -91,7 +91,7 @@ func TestApplicationNeeds(t *testing.T) {
 	process := []Action{Decrypt, DecryptStream, DecryptBatch, Decapsulate, Agree, KeyDecrypt}
 	either := []Action{Verify, VerifyMAC, Encapsulate, ReadKey, ReadTransitKey}
 	both := []Action{Rewrap, RewrapBatch, OpenMessageKey}
-	managing := []Action{CreateTransitKey, RotateTransitKey, ConfigureTransitKey, DeleteTransitKey, ReadTransitKey, ReadKey}
+	managing := []Action{CreateTransitKey, RotateTransitKey, ConfigureTransitKey, TrimTransitKey, DeleteTransitKey, ReadTransitKey, ReadKey}
 	free := []Action{ReadOwnApplication, LookUpToken, RenewToken, ListContexts, ListKeys, ListTransitKeys, ListAlgorithms, ReadFIPS, ReadOverview, ProveAudit, Hash, DeriveKey, Random, HashPassword, VerifyPassword, VerifyToken}
 	for _, a := range actions {
 		for _, g := range []directory.Grant{{}, {Encrypt: true}, {Decrypt: true}, {Encrypt: true, Decrypt: true}} {

@@ -30,7 +30,7 @@ type AddTransitVersions struct {
 }
 
 // ConfigureTransitKey changes the settings that are not nil. The Object field selects a named key in the context; if it
-// is empty, the command applies to the context's own key. The command cannot lower the minimum version.
+// is empty, the command applies to the context's own key. Minimum must be at least keys.LowestMinimum.
 type ConfigureTransitKey struct {
 	Tenant          string  `cbor:"1,keyasint"`
 	Context         string  `cbor:"2,keyasint"`
@@ -38,6 +38,9 @@ type ConfigureTransitKey struct {
 	Minimum         *uint32 `cbor:"4,keyasint,omitempty"`
 	RotationDays    *uint16 `cbor:"5,keyasint,omitempty"`
 	DeletionAllowed *bool   `cbor:"6,keyasint,omitempty"`
+	MinEncryption   *uint32 `cbor:"7,keyasint,omitempty" since:"5"`
+	// RotationSeconds applies together with RotationDays.
+	RotationSeconds uint32 `cbor:"8,keyasint,omitempty" since:"5"`
 }
 
 // DeleteTransitKey marks a transit key as deleted and schedules the destruction of all its versions, as
@@ -47,6 +50,9 @@ type DeleteTransitKey struct {
 	Name   string `cbor:"2,keyasint"`
 	At     int64  `cbor:"3,keyasint"`
 	Wait   int64  `cbor:"4,keyasint,omitempty"`
+	// Below, if set, trims the key instead: it schedules only the versions with lower numbers, which the key's minimum
+	// version must already block. The key need not allow deletion.
+	Below uint32 `cbor:"5,keyasint,omitempty" since:"5"`
 }
 
 // Approval implements Approvable.

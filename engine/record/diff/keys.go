@@ -26,6 +26,7 @@ func keyContext(c *directory.Context) *object {
 	set(o, "minimum_bits", c.MinimumBits)
 	o.mark("require_quantum_safe", c.QuantumSafe)
 	set(o, "minimum_version", c.MinimumVersion)
+	set(o, "minimum_version_floor", c.MinimumFloor)
 	set(o, "rotation_days", c.RotationDays)
 	set(o, "rotate_after", c.RotateAfter)
 	o.flag("self_service", c.SelfService)
@@ -34,6 +35,8 @@ func keyContext(c *directory.Context) *object {
 	if t := c.Transit; t != nil {
 		set(o, "transit_type", t.Type)
 		set(o, "key_bytes", t.KeyBytes)
+		set(o, "min_encryption_version", t.MinEncryption)
+		set(o, "rotation_seconds", t.RotationSeconds)
 		o.mark("derived", t.Derived)
 		o.mark("convergent", t.Convergent)
 		o.flag("deletion_allowed", t.DeletionAllowed)
@@ -84,6 +87,7 @@ func namedKey(k *keys.Object) *object {
 	o.mark("adopted", k.Adopted)
 	set(o, "active_key", k.ActiveKey)
 	set(o, "minimum_version", k.MinimumVersion)
+	set(o, "minimum_version_floor", k.MinimumFloor)
 	set(o, "rotation_days", k.RotationDays)
 	return o
 }

@@ -75,6 +75,8 @@ type Context struct {
 	// Transit is set if the context was created or imported through the Vault-compatible API. It requires protocol
 	// version 4.
 	Transit *TransitKey `cbor:"25,keyasint,omitempty"`
+	// MinimumFloor is set if an application raised MinimumVersion; see keys.LowestMinimum.
+	MinimumFloor uint32 `cbor:"26,keyasint,omitempty" since:"5"`
 	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
 

@@ -3,6 +3,7 @@ package directory
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"cryptoserve/engine/crypto/algs"
 )
@@ -74,6 +75,10 @@ type TransitKey struct {
 	Deleted         bool `cbor:"5,keyasint,omitempty"`
 	// KeyBytes is the size of new versions of a key of type hmac, and 0 for other types.
 	KeyBytes uint16 `cbor:"6,keyasint,omitempty"`
+	// MinEncryption is the oldest version that may encrypt, sign or compute an HMAC, or 0.
+	MinEncryption uint32 `cbor:"7,keyasint,omitempty" since:"5"`
+	// RotationSeconds is the rotation period if that is not a whole number of days; see RotationPeriod.
+	RotationSeconds uint32 `cbor:"8,keyasint,omitempty" since:"5"`
 	// CreatedBy is the ID of the application that created the key, and against whose key quota it counts. It is empty
 	// for an imported key.
 	CreatedBy string `cbor:"20,keyasint,omitempty"`
@@ -94,6 +99,16 @@ func (t *TransitKey) Validate() error {
 		return fmt.Errorf("key_size applies only to keys of type hmac; omit it")
 	}
 	return nil
+}
+
+// RotationPeriod returns the rotation period of a key whose record has the given RotationDays. RotationSeconds applies
+// only while it rounds up to that number, so an administrator's change overrides it.
+func (t *TransitKey) RotationPeriod(days uint16) time.Duration {
+	const day = 24 * time.Hour
+	if exact := time.Duration(t.RotationSeconds) * time.Second; (exact+day-1)/day == time.Duration(days) {
+		return exact
+	}
+	return time.Duration(days) * day
 }
 
 // TransitDeleted reports whether the context belongs to a transit key that was deleted.

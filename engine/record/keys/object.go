@@ -123,10 +123,21 @@ type Object struct {
 	RotationDays   uint16 `cbor:"13,keyasint,omitempty"`
 	// Adopted means that every version is an adopted key pair. It requires cluster protocol version 4.
 	Adopted bool `cbor:"20,keyasint,omitempty"`
+	// MinimumFloor is set if an application raised MinimumVersion; see LowestMinimum.
+	MinimumFloor uint32 `cbor:"26,keyasint,omitempty" since:"5"`
 	// Reserved is the highest version number that a recovery has set aside; see NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
+}
+
+// LowestMinimum returns the number to which an application may lower a key's minimum version. The floor is the minimum
+// from before an application raised it. Without a floor, the minimum counts as an administrator's.
+func LowestMinimum(minimum, floor uint32) uint32 {
+	if floor != 0 {
+		minimum = min(minimum, floor)
+	}
+	return max(minimum, 1)
 }
 
 // DescriptionMax is the maximum length of a description, in characters.
