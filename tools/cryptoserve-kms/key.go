@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -41,9 +43,33 @@ func (k *remoteKey) rewrap(ctx context.Context, old encrypted) (encrypted, error
 	return encrypted{r.Ciphertext, r.KeyID}, k.explain("rewrap", err)
 }
 
-var errWrongKeyID = errors.New("the key ID does not belong to the ciphertext; the stored object is corrupt")
+var (
+	errWrongKeyID = errors.New("the key ID does not belong to the ciphertext; the stored object is corrupt")
+	errNoHeader   = errors.New("the ciphertext has no valid header; the stored object is corrupt")
+)
+
+// verifyKeyID compares the key ID with the ciphertext's header, as KMS v2 requires before a decryption. Every format
+// starts with the header's length in two bytes and the header in JSON; see package envelope.
+func (e encrypted) verifyKeyID() error {
+	if len(e.ciphertext) < 2 {
+		return errNoHeader
+	}
+	var header struct {
+		KeyID string `json:"kid"`
+	}
+	switch length, rest := int(binary.BigEndian.Uint16(e.ciphertext)), e.ciphertext[2:]; {
+	case length > len(rest) || json.Unmarshal(rest[:length], &header) != nil || header.KeyID == "":
+		return errNoHeader
+	case header.KeyID != e.keyID:
+		return errWrongKeyID
+	}
+	return nil
+}
 
 func (k *remoteKey) decrypt(ctx context.Context, e encrypted) ([]byte, error) {
+	if err := e.verifyKeyID(); err != nil {
+		return nil, err
+	}
 	r, err := k.client.Decrypt(ctx, wire.DecryptRequest{
 		Context: k.context, Ciphertext: e.ciphertext, AssociatedData: []byte(associatedData),
 	})

@@ -106,7 +106,7 @@ func (p *plugin) fail(err error, attrs ...any) error {
 		code = codes.ResourceExhausted
 	case errors.Is(err, errPlaintextSize), errors.Is(err, errWrongKeyID), errors.Is(err, client.ErrMalformed):
 		code = codes.InvalidArgument
-	case isRejection(err):
+	case errors.Is(err, errNoHeader), isRejection(err):
 		code = codes.FailedPrecondition
 	}
 	return status.Error(code, err.Error())

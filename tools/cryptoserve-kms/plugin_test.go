@@ -270,13 +270,22 @@ func TestBadRequests(t *testing.T) {
 		want    codes.Code
 	}{
 		"other key ID": {&kmsapi.DecryptRequest{Ciphertext: s.Ciphertext, KeyId: a.rotate()}, codes.InvalidArgument},
+		"no key ID":    {&kmsapi.DecryptRequest{Ciphertext: s.Ciphertext}, codes.InvalidArgument},
+		"one byte":     {&kmsapi.DecryptRequest{Ciphertext: s.Ciphertext[:1], KeyId: s.KeyId}, codes.FailedPrecondition},
 		"truncated":    {&kmsapi.DecryptRequest{Ciphertext: s.Ciphertext[:50], KeyId: s.KeyId}, codes.FailedPrecondition},
 		"oversized":    {&kmsapi.DecryptRequest{Ciphertext: make([]byte, maxRequestBytes)}, codes.ResourceExhausted},
 	} {
+		a.interceptWith(func(_ http.ResponseWriter, r *http.Request) bool {
+			if strings.HasSuffix(r.URL.Path, "/decrypt") {
+				t.Errorf("%s: the appliance was asked to decrypt", name)
+			}
+			return false
+		})
 		if _, err := p.Decrypt(t.Context(), tt.request); status.Code(err) != tt.want {
 			t.Errorf("%s: %v, want %v", name, err, tt.want)
 		}
 	}
+	a.intercept.Store(nil)
 	_, err := p.Encrypt(t.Context(), &kmsapi.EncryptRequest{Plaintext: make([]byte, maxPlaintextBytes+1)})
 	if status.Code(err) != codes.InvalidArgument {
 		t.Errorf("oversized plaintext: %v", err)
