@@ -360,8 +360,9 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"UndeleteSecretVersions", "DestroySecret", "CancelSecretDestruction",
 		"EnrollKMIPClient", "RenewKMIPClient", "DestroyKMIPObject", "DestroyKMIPObjects", "RecoverKMIPObject", "UnlockKMIPObject",
 		"CreateObject", "CreateObjectPair", "RegisterObject", "UpdateObject", "ActivateObject", "RevokeObject", "DestroyObject",
+		"RekeyObject",
 		// These replace an expired lease with a barrier; package objects has their tests for invariant 4.
-		"GetObject", "DescribeObject", "LocateObjects", "EncryptWithObject", "DecryptWithObject",
+		"GetObject", "DescribeObject", "CheckObject", "LocateObjects", "EncryptWithObject", "DecryptWithObject",
 		"ConfirmClock", "CancelLegacyDestruction", "DeleteOrphanedKey",
 		"SyncClock", // reads no records
 		"Seal",      // stops nodes and returns only which ones

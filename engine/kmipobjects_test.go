@@ -15,6 +15,7 @@ func TestKMIPWritesRecordValues(t *testing.T) {
 	t.Parallel()
 	defer expectValues(t, "kmip.create")
 	defer expectValues(t, "kmip.register")
+	defer expectValues(t, "kmip.rekey")
 	defer expectValues(t, "kmip.update")
 	defer expectValues(t, "kmip.activate")
 	defer expectValues(t, "kmip.revoke")
@@ -42,6 +43,7 @@ func TestKMIPWritesRecordValues(t *testing.T) {
 	w.clock.Add(int64(8 * 24 * time.Hour))
 	w.check(e.RunDuties(ctx))
 	w.check(e.ActivateObject(ctx, call(), key.ID))
+	w.check(errorOf(e.RekeyObject(ctx, call(), key.ID, objects.Rekey{})))
 	w.check(e.RevokeObject(ctx, call(), key.ID, objects.Revocation{Code: 1}))
 	w.check(e.DestroyObject(ctx, call(), key.ID))
 }

@@ -110,7 +110,8 @@ func addAttribute(ctx context.Context, r *request, p *payloads.AddAttributeReque
 	return r.editAttribute(ctx, p.UniqueIdentifier, p.Attribute.AttributeName, modifiable,
 		func(a *attribute, o *directory.Object) (instance, error) {
 			in := instance{a.nextIndex(o), p.Attribute.AttributeValue}
-			if _, exists := a.instance(o, in.index); exists {
+			// VAST Data adds the Operation Policy Name again after it has created a key with it.
+			if old, exists := a.instance(o, in.index); exists && (a.name != operationPolicyName || old.value != in.value) {
 				return in, failure(fault.Conflict, kmip.ResultReasonIllegalOperation,
 					"the object already has the attribute %q; use ModifyAttribute", a.name)
 			}

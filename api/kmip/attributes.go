@@ -35,9 +35,6 @@ type attribute struct {
 	set func(*directory.Object, any) error
 }
 
-// leaseTime is how long a client should use a key before getting it again. Leases are not tracked.
-const leaseTime = time.Hour
-
 // generator describes the source of generated keys.
 var generator = kmip.RNGParameters{RNGAlgorithm: kmip.RNGAlgorithmUnspecified}
 
@@ -92,7 +89,7 @@ var attributes = []attribute{
 		},
 		set: assign(func(o *directory.Object, mask kmip.CryptographicUsageMask) { o.UsageMask = unsigned(mask) }),
 	},
-	{name: kmip.AttributeNameLeaseTime, get: func(o objects.Object) any { return when(cryptographic(o), leaseTime) }},
+	{name: kmip.AttributeNameLeaseTime, get: func(o objects.Object) any { return when(cryptographic(o), objects.LeaseTime) }},
 	{name: kmip.AttributeNameState, get: func(o objects.Object) any {
 		return when(o.Type != directory.ObjectTemplate, kmip.State(o.State))
 	}},
@@ -125,6 +122,8 @@ var attributes = []attribute{
 	{name: kmip.AttributeNameContactInformation, access: deletable},
 	{name: kmip.AttributeNameLastChangeDate, get: func(o objects.Object) any { return date(o.UpdatedAt) }},
 	{name: kmip.AttributeNameAlternativeName, since: 2, access: deletable, multiple: true},
+	{name: kmip.AttributeNameKeyValuePresent, since: 2}, // only objects without material have it, which Register rejects
+	{name: kmip.AttributeNameKeyValueLocation, since: 2, access: deletable, multiple: true},
 	{
 		name: kmip.AttributeNameOriginalCreationDate, since: 2, access: initial, byName: true,
 		get: func(o objects.Object) any {

@@ -80,6 +80,10 @@ func TestAttributeRules(t *testing.T) {
 	c.Clock.Advance(time.Hour)
 	c.has(id, attr("State", kmip.StateActive))
 
+	policy := attr("Operation Policy Name", "default")
+	c.succeeds(add(id, policy), add(id, policy))
+	c.fails(add(id, attr("Operation Policy Name", "other")), kmip.ResultReasonIllegalOperation, "ModifyAttribute")
+
 	c.register(password("one"), named("Secret Data"))
 	c.register(password("two"), named("Secret Data"))
 }
@@ -185,4 +189,32 @@ func TestLocate(t *testing.T) {
 		}
 	}
 	c.fails(&payloads.LocateRequestPayload{OffsetItems: -1}, kmip.ResultReasonInvalidField, "negative")
+}
+
+func wrapped(tb testing.TB, attributes ...kmip.Attribute) ttlv.Value {
+	return tree(tb, ttlv.MarshalTTLV(with(attributes...)))
+}
+
+func TestLocateInTemplateAttribute(t *testing.T) {
+	c := newClient(t, kmip.V1_0)
+	a, b := c.create(named("a")), c.create(named("b"))
+	one, bare := ttlv.Value{Tag: kmip.TagMaximumItems, Value: int32(1)}, tree(t, ttlv.MarshalTTLV(new(named("b"))))
+	for name, tt := range map[string]struct {
+		fields ttlv.Struct
+		want   []string
+	}{
+		"FortiGate":  {ttlv.Struct{one, wrapped(t, attr("Object Type", kmip.ObjectTypeSymmetricKey), named("a"))}, []string{a}},
+		"empty":      {ttlv.Struct{wrapped(t), bare}, []string{b}},
+		"both apply": {ttlv.Struct{bare, wrapped(t, named("a"))}, nil},
+	} {
+		got := do[payloads.LocateResponsePayload](c, kmip.NewUnknownPayload(kmip.OperationLocate, tt.fields...))
+		if !slices.Equal(got.UniqueIdentifier, tt.want) {
+			t.Errorf("%s: got %v, want %v", name, got.UniqueIdentifier, tt.want)
+		}
+	}
+	// Ignoring a part of the filter would return the wrong key.
+	for _, field := range []ttlv.Value{structure(kmip.TagName, ttlv.Value{Tag: kmip.TagNameValue, Value: "a"}), wrapped(t, named("a"))} {
+		request := kmip.NewUnknownPayload(kmip.OperationLocate, structure(kmip.TagTemplateAttribute, field))
+		c.fails(request, kmip.ResultReasonInvalidMessage, "malformed")
+	}
 }

@@ -122,6 +122,9 @@ func (h *Handler) serveItem(ctx context.Context, t *task) (*task, error) {
 		if fault.Of(err) == fault.Internal && requestID != "" {
 			t.item.text += " (request " + requestID + ")"
 		}
+		if t.operation.code == kmip.OperationCheck {
+			t.item.response = failedCheckPayload(t.message.version, err)
+		}
 	}
 	return t, err
 }

@@ -59,7 +59,7 @@ func TestRejectedItems(t *testing.T) {
 	c := newClient(t, kmip.V1_4)
 	id := ttlv.Value{Tag: kmip.TagUniqueIdentifier, Value: c.create()}
 	wrapping := structure(kmip.TagKeyWrappingSpecification, ttlv.Value{Tag: kmip.TagWrappingMethod, Value: ttlv.Enum(1)})
-	c.fails(&payloads.RekeyRequestPayload{}, kmip.ResultReasonOperationNotSupported, "ReKey")
+	c.fails(&payloads.ArchiveRequestPayload{}, kmip.ResultReasonOperationNotSupported, "Archive")
 	c.fails(kmip.NewUnknownPayload(kmip.OperationMAC, id), kmip.ResultReasonOperationNotSupported, "MAC")
 	c.fails(kmip.NewUnknownPayload(0x80000001), kmip.ResultReasonOperationNotSupported, "0x80000001")
 	c.fails(kmip.NewUnknownPayload(kmip.OperationCreate), kmip.ResultReasonInvalidMessage, "malformed")
@@ -211,6 +211,8 @@ func FuzzServe(f *testing.F) {
 			&payloads.DestroyRequestPayload{},
 		},
 		{&payloads.CreateKeyPairRequestPayload{CommonTemplateAttribute: p256()}, &payloads.GetRequestPayload{KeyFormatType: 6}},
+		{createAES(custom), &payloads.RekeyRequestPayload{Offset: new(time.Hour), TemplateAttribute: with(custom)}, check("", usage(4))},
+		{kmip.NewUnknownPayload(kmip.OperationLocate, wrapped(f, named("a")))},
 		{registration(template(custom)), &payloads.GetRequestPayload{}},
 		{&payloads.LocateRequestPayload{MaximumItems: 1, Attribute: []kmip.Attribute{custom, attr("Initial Date", c.Clock.Now())}}},
 	} {

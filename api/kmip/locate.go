@@ -25,6 +25,23 @@ const (
 // criterion reports whether an object matches one attribute of a Locate request.
 type criterion func(objects.Object) bool
 
+// unwrapAndLocate also accepts attributes inside a Template-Attribute structure, as FortiGate sends them.
+func unwrapAndLocate(ctx context.Context, r *request) (any, error) {
+	if sent := r.item.request; sent.field(kmip.TagTemplateAttribute).tag != 0 {
+		r.item.request, _ = firstItem(appendStructure(nil, sent.tag, func(out []byte) []byte {
+			for field := range sent.fields() {
+				if _, whole := firstItem(field.raw); whole && field.tag == kmip.TagTemplateAttribute && field.kind == ttlv.TypeStructure {
+					out = append(out, field.value...)
+				} else {
+					out = append(out, field.raw...)
+				}
+			}
+			return out
+		}))
+	}
+	return decoding(locate)(ctx, r)
+}
+
 func locate(ctx context.Context, r *request, p *payloads.LocateRequestPayload) (any, error) {
 	if p.MaximumItems < 0 || p.OffsetItems < 0 {
 		return nil, invalidField("Maximum Items and Offset Items must not be negative")

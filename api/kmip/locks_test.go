@@ -85,6 +85,10 @@ func TestInvariant17EveryModifiableAttributeIsHarmlessOrCanBeUndone(t *testing.T
 			text.lock, kmip.AlternativeName{AlternativeNameValue: "a", AlternativeNameType: 1},
 			kmip.AlternativeName{AlternativeNameValue: "b", AlternativeNameType: 1},
 		},
+		"Key Value Location": {
+			text.lock, kmip.KeyValueLocation{KeyValueLocationValue: "a", KeyValueLocationType: 1},
+			kmip.KeyValueLocation{KeyValueLocationValue: "b", KeyValueLocationType: 1},
+		},
 		"Operation Policy Name": text, "Object Group": text, "Contact Information": text, "Description": text, "Comment": text,
 		kmip.AttributeNamePKCS_12FriendlyName: text, "x-custom": text,
 	}
@@ -124,8 +128,8 @@ func TestInvariant17EveryKMIPWriteIsHarmlessOrCanBeUndone(t *testing.T) {
 	classified := []string{
 		"Create", "CreateKeyPair", "Register", "Activate", // these make no object unobtainable
 		"AddAttribute", "ModifyAttribute", "DeleteAttribute", // see the test of the attributes
-		"Destroy", // has its own waiting period
-		"Revoke",  // see below
+		"Destroy",         // has its own waiting period
+		"Revoke", "ReKey", // see below
 	}
 	for _, name := range adapter.Writes() {
 		if !slices.Contains(classified, name) {
@@ -133,6 +137,11 @@ func TestInvariant17EveryKMIPWriteIsHarmlessOrCanBeUndone(t *testing.T) {
 		}
 	}
 	c := newOwnedClient(t)
+	old := c.create(named("disk"), attr("Activation Date", c.Clock.Now()))
+	c.succeeds(rekey(old), revocation("", kmip.RevocationReasonCodeSuperseded), &payloads.DestroyRequestPayload{})
+	c.checkUndo("rekey", old, directory.LockAttributes, named("disk"))
+	c.has(old, link(kmip.LinkTypeReplacementObjectLink, c.rekey(rekey(old))))
+
 	for _, code := range []kmip.RevocationReasonCode{kmip.RevocationReasonCodeSuperseded, kmip.RevocationReasonCodeKeyCompromise} {
 		for id, lock := range map[string]directory.LockCause{
 			c.create(): directory.LockNeverActivated, c.create(attr("Activation Date", c.Clock.Now())): "",

@@ -187,5 +187,5 @@ func (it *batchItem) appendResult(out []byte) []byte {
 	}
 	out = appendNumber(out, kmip.TagResultStatus, ttlv.TypeEnumeration, kmip.ResultStatusOperationFailed)
 	out = appendNumber(out, kmip.TagResultReason, ttlv.TypeEnumeration, it.reason)
-	return appendItem(out, kmip.TagResultMessage, ttlv.TypeTextString, it.text)
+	return append(appendItem(out, kmip.TagResultMessage, ttlv.TypeTextString, it.text), it.response...)
 }

@@ -25,7 +25,7 @@ import (
 // FIPS 140 (SKFF) and Storage Array with Self-Encrypting Drives (SASED). It reads them from the library's module.
 //
 // No case is excluded, but the module lacks these cases for KMIP 1.2, and those of SASED for KMIP 1.1. The cases of a
-// neighboring version run in their place. Further cases cover opaque objects, key pairs and message extensions.
+// neighboring version run in their place. Further cases cover opaque objects, key pairs, ReKey and message extensions.
 func TestOASIS(t *testing.T) {
 	testenv.HeavyUnderRace(t)
 	const all = `^(SKLC|SKFF|SASED)[-_]M[-_]`
@@ -42,6 +42,8 @@ func TestOASIS(t *testing.T) {
 		{"1.0 as 1.1", "v1.0", `^SASED_M_`, kmip.V1_1, 3},
 		{"1.3 as 1.2", "v1.3", all, kmip.V1_2, 18},
 		{"opaque objects", "v1.4", `^OMOS-`, kmip.V1_4, 2},
+		{"rekey", "v1.1", `^TC_9[134]_`, kmip.V1_1, 3},
+		{"repeated rekey", "v1.4", `^TC-REKEY-`, kmip.V1_4, 1},
 		{"other", "v1.2", `^TC_(ECC_1|131|82|71|72)_`, kmip.V1_2, 5},
 	} {
 		t.Run(suite.name, func(t *testing.T) {

@@ -29,27 +29,35 @@ type template struct{ Attribute []kmip.Attribute }
 func (r *request) draft(ctx context.Context, t kmip.ObjectType, sources ...*kmip.TemplateAttribute) (directory.Object, error) {
 	o := directory.Object{ObjectMaterial: directory.ObjectMaterial{Type: directory.ObjectType(t)}}
 	for _, source := range sources {
-		if source == nil {
-			continue
-		}
-		names := source.Name //nolint:staticcheck // deprecated in KMIP 1.3
-		if len(names) > maxTemplates {
-			return o, invalidField("the request names %d templates; use at most %d", len(names), maxTemplates)
-		}
-		for _, name := range names {
-			inherited, err := r.loadTemplate(ctx, name.NameValue)
-			if err != nil {
-				return o, err
-			}
-			if err := apply(&o, inherited, latestVersion); err != nil {
-				return o, err
-			}
-		}
-		if err := apply(&o, source.Attribute, r.version); err != nil {
+		err := r.eachList(ctx, source, func(list []kmip.Attribute, version kmip.ProtocolVersion) error { return apply(&o, list, version) })
+		if err != nil {
 			return o, err
 		}
 	}
 	return o, nil
+}
+
+// eachList visits the attributes of each template that a structure names, and then its own. The structure may be nil.
+func (r *request) eachList(
+	ctx context.Context, source *kmip.TemplateAttribute, visit func([]kmip.Attribute, kmip.ProtocolVersion) error,
+) error {
+	if source == nil {
+		return nil
+	}
+	names := source.Name //nolint:staticcheck // deprecated in KMIP 1.3
+	if len(names) > maxTemplates {
+		return invalidField("the request names %d templates; use at most %d", len(names), maxTemplates)
+	}
+	for _, name := range names {
+		inherited, err := r.loadTemplate(ctx, name.NameValue)
+		if err != nil {
+			return err
+		}
+		if err := visit(inherited, latestVersion); err != nil {
+			return err
+		}
+	}
+	return visit(source.Attribute, r.version)
 }
 
 // apply sets the initial attributes of a new object.

@@ -152,7 +152,7 @@ func oneOfEachType() []command.Command {
 		command.RenewOpaqueToken{}, command.RevokeOpaqueToken{}, command.PurgeOpaqueTokens{},
 		command.DeleteSecretStore{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
 		command.ShredSecrets{},
-		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.MarkKMIPObjectRead{},
+		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.RekeyKMIPObject{}, command.MarkKMIPObjectRead{},
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{}, command.ExpireKMIPLocks{},
 		command.EnrollKMIPClient{}, command.RenewKMIPCertificate{},
 		command.CreateIssuer{}, command.SetIssuerKeys{}, command.DeleteIssuer{}, command.CreateBinding{}, command.DeleteBinding{},

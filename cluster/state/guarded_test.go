@@ -144,7 +144,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
 		command.CreateSecretStore{}, command.PutSecret{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
 		command.ScheduleSecretDestruction{}, command.ShredSecrets{},
-		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.MarkKMIPObjectRead{},
+		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.RekeyKMIPObject{}, command.MarkKMIPObjectRead{},
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{}, command.ExpireKMIPLocks{},
 		command.CancelRotation{}, command.LoseMasterKey{}, command.WaiveStandbys{}, command.IssueCredential{},
 		command.CreateOpaqueToken{}, command.RenewOpaqueToken{}, command.PurgeOpaqueTokens{},

@@ -47,26 +47,36 @@ func createKMIPObjects(txn *memdb.Txn, c command.CreateKMIPObjects) command.Outc
 		bytes   int
 	)
 	for _, n := range c.Objects {
-		v, o := n.Version, n.Object
-		o.Revision = 1
-		s := &directory.Secret{
-			SecretRef: v.SecretRef, Versions: 1, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, UpdatedAt: v.CreatedAt, Object: &o,
-		}
-		if out := checkNewKMIPObject(txn, s, &v); out.Refused != 0 {
+		s := newKMIPObject(n)
+		if out := checkNewKMIPObject(txn, s, &n.Version); out.Refused != 0 {
 			return out
 		}
-		records, bytes = append(records, s), bytes+objectBytes(s)+v.Size
+		if out := checkObjectNames(txn, s); out.Refused != 0 {
+			return out
+		}
+		records, bytes = append(records, s), bytes+objectBytes(s)+n.Version.Size
 	}
 	if out := checkObjectQuota(txn, records[0].SecretRef, len(records), bytes); out.Refused != 0 {
 		return out
 	}
 	for i, s := range records {
-		v := c.Objects[i].Version
-		v.KMIP = true
-		put(txn, tableSecrets, s)
-		put(txn, tableSecretVersions, &v)
+		putKMIPObject(txn, s, c.Objects[i].Version)
 	}
 	return accepted
+}
+
+func newKMIPObject(n command.NewKMIPObject) *directory.Secret {
+	v, o := n.Version, n.Object
+	o.Revision = 1
+	return &directory.Secret{
+		SecretRef: v.SecretRef, Versions: 1, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, UpdatedAt: v.CreatedAt, Object: &o,
+	}
+}
+
+func putKMIPObject(txn *memdb.Txn, s *directory.Secret, material directory.SecretVersion) {
+	material.KMIP = true
+	put(txn, tableSecrets, s)
+	put(txn, tableSecretVersions, &material)
 }
 
 func checkNewKMIPObject(txn *memdb.Txn, s *directory.Secret, v *directory.SecretVersion) command.Outcome {
@@ -83,35 +93,65 @@ func checkNewKMIPObject(txn *memdb.Txn, s *directory.Secret, v *directory.Secret
 	case secretOf(txn, s.SecretRef) != nil || !mayProtect(txn, s.Tenant, generation):
 		return kmipObjectChanged
 	}
-	return checkObjectNames(txn, s)
+	return accepted
 }
 
 func updateKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) command.Outcome {
-	s, o := kmipObjectOf(txn, c.Secret), &c.Object
-	switch {
-	case s == nil:
-		return kmipObjectNotFound
-	case o.Revision != s.Object.Revision:
-		return kmipObjectChanged
-	case c.At <= 0 || o.Check() != nil || o.State < s.Object.State || !reflect.DeepEqual(o.ObjectMaterial, s.Object.ObjectMaterial),
-		o.DestroyedAt != s.Object.DestroyedAt || o.Erased != s.Object.Erased,
-		o.Destroyed() && o.State != directory.ObjectCompromised:
-		return kmipObjectInvalid
-	case o.Erased:
-		o = o.Tombstone()
-	case o.Destroyed():
-		o = withRevocationOf(s.Object, o)
-	}
-	next := withObject(s, o, c.At)
-	next.Object.Fresh = o.Fresh && s.Object.Fresh // MarkKMIPObjectRead keeps the revision
-	recordLocks(txn, s, next, c)
-	if out := checkObjectNames(txn, next); out.Refused != 0 {
+	s, next, out := updatedKMIPObject(txn, c)
+	if out.Refused != 0 {
 		return out
 	}
 	if out := checkObjectQuota(txn, s.SecretRef, 0, objectBytes(next)-objectBytes(s)); out.Refused != 0 {
 		return out
 	}
 	recount(txn, tableSecrets, s, next)
+	return accepted
+}
+
+// updatedKMIPObject returns an object's record before and after an update. It checks everything but the quotas.
+func updatedKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) (s, next *directory.Secret, _ command.Outcome) {
+	s, o := kmipObjectOf(txn, c.Secret), &c.Object
+	switch {
+	case s == nil:
+		return nil, nil, kmipObjectNotFound
+	case o.Revision != s.Object.Revision:
+		return nil, nil, kmipObjectChanged
+	case c.At <= 0 || o.Check() != nil || o.State < s.Object.State || !reflect.DeepEqual(o.ObjectMaterial, s.Object.ObjectMaterial),
+		o.DestroyedAt != s.Object.DestroyedAt || o.Erased != s.Object.Erased,
+		o.Destroyed() && o.State != directory.ObjectCompromised:
+		return nil, nil, kmipObjectInvalid
+	case o.Erased:
+		o = o.Tombstone()
+	case o.Destroyed():
+		o = withRevocationOf(s.Object, o)
+	}
+	next = withObject(s, o, c.At)
+	next.Object.Fresh = o.Fresh && s.Object.Fresh // MarkKMIPObjectRead keeps the revision
+	recordLocks(txn, s, next, c)
+	return s, next, checkObjectNames(txn, next)
+}
+
+func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome {
+	old, replaced, out := updatedKMIPObject(txn, c.Replaced)
+	if out.Refused != 0 {
+		return out
+	}
+	s, material := newKMIPObject(c.Replacement), c.Replacement.Version
+	if s.Tenant != old.Tenant || s.Store != old.Store || old.Object.Destroyed() || len(replaced.Object.Names) > 0 ||
+		old.Object.Type != directory.ObjectSymmetricKey || s.Object.Type != directory.ObjectSymmetricKey {
+		return kmipObjectInvalid
+	}
+	for _, out := range []command.Outcome{
+		checkNewKMIPObject(txn, s, &material),
+		checkObjectNames(txn, &directory.Secret{SecretRef: old.SecretRef, Object: s.Object}), // the old key's names are free
+		checkObjectQuota(txn, s.SecretRef, 1, objectBytes(s)+material.Size+objectBytes(replaced)-objectBytes(old)),
+	} {
+		if out.Refused != 0 {
+			return out
+		}
+	}
+	recount(txn, tableSecrets, old, replaced)
+	putKMIPObject(txn, s, material)
 	return accepted
 }
 
@@ -146,6 +186,8 @@ func mayWriteObjects(app *directory.Application, c command.Command) bool {
 		return !slices.ContainsFunc(c.Objects, func(n command.NewKMIPObject) bool { return denied(n.Version.SecretRef) })
 	case command.UpdateKMIPObject:
 		return !denied(c.Secret)
+	case command.RekeyKMIPObject:
+		return !denied(c.Replaced.Secret) && !denied(c.Replacement.Version.SecretRef)
 	case command.DestroyKMIPObject:
 		return !denied(c.Secret)
 	case command.DestroyKMIPObjects, command.RecoverKMIPObject, command.ExpireKMIPLocks:

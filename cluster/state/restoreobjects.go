@@ -28,6 +28,10 @@ func (p *planner) restoreObject(backup *directory.Secret) {
 	}
 	next, material := p.withFreeNames(backup), *v
 	if next != backup {
+		if p.retry != nil { // a later record may free the name, as a key does that this one replaced
+			p.retries = append(p.retries, p.retry)
+			return
+		}
 		text += "; it is renamed, because a current object has its name"
 	}
 	if backup.Stamps.Born.IsZero() && !p.backup.saw(stamp.Stamp{}) && pruned(p.cluster.View, backup) || mayBeErasedWithStore(p.cluster, v) {

@@ -183,6 +183,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		// KMIP objects are read under the read lease, and no authorization decision about them is cached.
 		ruleFor(createKMIPObjects, noEffects),
 		ruleFor(updateKMIPObject, revokesPermissions),
+		ruleFor(rekeyKMIPObject, revokesPermissions),
 		ruleFor(markKMIPObjectRead, noEffects),
 		ruleFor(destroyKMIPObject, revokesPermissions),
 		ruleFor(destroyKMIPObjects, revokesPermissions),

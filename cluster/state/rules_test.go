@@ -13,7 +13,7 @@ import (
 func TestRevokesPermissions(t *testing.T) {
 	for _, c := range oneOfEachType() {
 		switch c.(type) {
-		case command.UpdateKMIPObject, command.DestroyKMIPObject, command.DestroyKMIPObjects:
+		case command.UpdateKMIPObject, command.RekeyKMIPObject, command.DestroyKMIPObject, command.DestroyKMIPObjects:
 			if !RevokesPermissions(c) {
 				t.Errorf("%T does not wait for the revocation fence", c)
 			}

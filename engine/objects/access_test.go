@@ -41,6 +41,9 @@ var (
 	writes = []operation{
 		{rbac.KMIPUpdate, func(f *fixture, id string) error { return f.update(id, named("new")) }},
 		{rbac.KMIPActivate, (*fixture).activate},
+		{rbac.KMIPRekey, func(f *fixture, id string) error {
+			return errorOf(f.Engine.RekeyObject(f.t.Context(), f.call(), id, objects.Rekey{}))
+		}},
 		{rbac.KMIPRevoke, func(f *fixture, id string) error { return f.revoke(id, false) }},
 		{rbac.KMIPDestroy, (*fixture).destroy},
 	}
@@ -77,6 +80,7 @@ func TestGrants(t *testing.T) {
 		for _, op := range allReads {
 			f.fails(op.run(c.client, id), c.read)
 		}
+		f.fails(errorOf(f.Engine.CheckObject(t.Context(), c.client.call(), id, objects.Intent{})), c.read)
 		for _, op := range writes {
 			f.fails(op.run(c.client, id), c.write)
 		}
@@ -147,7 +151,7 @@ func TestAuditRecords(t *testing.T) {
 func TestLimits(t *testing.T) {
 	f := newFixture(t)
 	id := f.key(active)
-	for _, op := range slices.Concat(allReads, writes[:1]) {
+	for _, op := range slices.Concat(allReads, writes[:1], writes[2:3]) {
 		node := f.otherNode()
 		node.settings(directory.Settings{ContextRate: directory.Rate{PerSecond: 1, Burst: 1}})
 		f.Check(op.run(node, id))

@@ -100,9 +100,14 @@ func (s *Service) crypt(
 }
 
 func (s *Service) checkProtects(o Object) error {
-	switch {
-	case o.UsageMask&usageEncrypt == 0:
+	if o.UsageMask&usageEncrypt == 0 {
 		return detailed(ErrUsage, "the object's cryptographic usage mask does not include Encrypt; use another key")
+	}
+	return s.checkProtectionPeriod(o)
+}
+
+func (s *Service) checkProtectionPeriod(o Object) error {
+	switch {
 	case o.State != directory.ObjectActive:
 		return stateError(o.State, "only an active key can encrypt")
 	case reached(o.ProtectStopAt, s.now()):
@@ -113,9 +118,14 @@ func (s *Service) checkProtects(o Object) error {
 }
 
 func (s *Service) checkProcesses(o Object) error {
-	switch now := s.now(); {
-	case o.UsageMask&usageDecrypt == 0:
+	if o.UsageMask&usageDecrypt == 0 {
 		return detailed(ErrUsage, "the object's cryptographic usage mask does not include Decrypt; use another key")
+	}
+	return s.checkProcessingPeriod(o)
+}
+
+func (s *Service) checkProcessingPeriod(o Object) error {
+	switch now := s.now(); {
 	case o.State == directory.ObjectPreActive || o.ActivationAt == 0:
 		return stateError(o.State, "only a key that was activated can decrypt")
 	case o.ProcessStartAt > now:

@@ -119,11 +119,19 @@ func (s *Service) changeObject(
 	build func(usecase.TenantView, *directory.Secret) (command.Command, error),
 ) error {
 	r := beginOn(c, action, id)
-	found, err := s.findCurrent(ctx, c, &r, action, id)
+	return s.changeAudited(ctx, c, &r, action, id, build)
+}
+
+// changeAudited is like changeObject, and finishes an audit record that the caller has begun.
+func (s *Service) changeAudited(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, id string,
+	build func(usecase.TenantView, *directory.Secret) (command.Command, error),
+) error {
+	found, err := s.findCurrent(ctx, c, r, action, id)
 	if err != nil {
-		return s.base.Finish(c, &r, err)
+		return s.base.Finish(c, r, err)
 	}
-	return s.commit(ctx, c, &r, action, found.SecretRef, func(tenant usecase.TenantView) (command.Command, error) {
+	return s.commit(ctx, c, r, action, found.SecretRef, func(tenant usecase.TenantView) (command.Command, error) {
 		record := tenant.Secret(found.Store, id)
 		if record == nil || record.Object == nil {
 			return nil, ErrNotFound

@@ -22,8 +22,10 @@ const materialVersion = 1
 
 // KMIP link types.
 const (
-	linkPublicKey  = 0x102
-	linkPrivateKey = 0x103
+	linkPublicKey   = 0x102
+	linkPrivateKey  = 0x103
+	linkReplacement = 0x106
+	linkReplaced    = 0x107
 )
 
 // newObject is an object that is not stored yet.
@@ -52,8 +54,8 @@ func newID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// link adds a link with the next free index.
-func (o *newObject) link(linkType uint32, id string) {
+// addLink adds a link with the next free index.
+func addLink(o *directory.Object, linkType uint32, id string) {
 	var index uint32
 	for _, l := range o.Links {
 		index = max(index, l.Index+1)
@@ -75,8 +77,8 @@ func (s *Service) CreateObjectPair(
 ) (private, public Object, err error) {
 	first, second := fromDraft(&privateDraft), fromDraft(&publicDraft)
 	first.Type, second.Type = directory.ObjectPrivateKey, directory.ObjectPublicKey
-	first.link(linkPublicKey, second.id)
-	second.link(linkPrivateKey, first.id)
+	addLink(&first.Object, linkPublicKey, second.id)
+	addLink(&second.Object, linkPrivateKey, first.id)
 	generate := func(ctx context.Context) error { return s.generatePair(ctx, first, second) }
 	created, err := s.create(ctx, c, rbac.KMIPCreate, generate, first, second)
 	return created[0], created[1], err
@@ -125,19 +127,11 @@ func (s *Service) create(
 	err = s.commit(ctx, c, &r, action, ref, func(usecase.TenantView) (command.Command, error) {
 		var cmd command.CreateKMIPObjects
 		for i, o := range list {
-			v := directory.SecretVersion{SecretRef: ref, Number: materialVersion, CreatedAt: s.now(), CreatedBy: c.Subject.ID}
-			v.Path = o.id
-			if err := s.config.Encrypt(ctx, &v, o.material.Reveal()); err != nil {
+			n, err := s.encryptNew(ctx, c, store, o, s.now())
+			if err != nil {
 				return nil, err
 			}
-			digest := sha256.Sum256(o.material.Reveal())
-			if o.Digest = digest[:]; o.Type != directory.ObjectTemplate {
-				settle(&o.Object, v.CreatedAt)
-			}
-			cmd.Objects = append(cmd.Objects, command.NewKMIPObject{Version: v, Object: o.Object})
-			created[i] = describe(&directory.Secret{
-				SecretRef: v.SecretRef, CreatedAt: v.CreatedAt, UpdatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, Object: o.Clone(),
-			}, v.CreatedAt)
+			cmd.Objects, created[i] = append(cmd.Objects, n), describeNew(&n)
 		}
 		return cmd, nil
 	})
@@ -145,6 +139,27 @@ func (s *Service) create(
 		clear(created)
 	}
 	return created, err
+}
+
+// encryptNew returns a new object as it is stored.
+func (s *Service) encryptNew(ctx context.Context, c *usecase.Call, store string, o *newObject, now int64) (command.NewKMIPObject, error) {
+	v := directory.SecretVersion{
+		SecretRef: directory.SecretRef{Tenant: c.Tenant(), Store: store, Path: o.id},
+		Number:    materialVersion, CreatedAt: now, CreatedBy: c.Subject.ID,
+	}
+	err := s.config.Encrypt(ctx, &v, o.material.Reveal())
+	digest := sha256.Sum256(o.material.Reveal())
+	if o.Digest = digest[:]; o.Type != directory.ObjectTemplate {
+		settle(&o.Object, now)
+	}
+	return command.NewKMIPObject{Version: v, Object: o.Object}, err
+}
+
+func describeNew(n *command.NewKMIPObject) Object {
+	v := &n.Version
+	return describe(&directory.Secret{
+		SecretRef: v.SecretRef, CreatedAt: v.CreatedAt, UpdatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, Object: n.Object.Clone(),
+	}, v.CreatedAt)
 }
 
 // admitCreation runs the checks that precede the generation of a key, and returns the store for the objects.

@@ -20,29 +20,36 @@ import (
 // edit commits the changes that the function makes to a copy of an object's metadata. The copy's state is the effective
 // one, so a transition that a date caused becomes permanent.
 func (s *Service) edit(
-	ctx context.Context, c *usecase.Call, action rbac.Action, id string, change func(o *directory.Object, now int64) error,
+	ctx context.Context, c *usecase.Call, action rbac.Action, id string, change func(o *directory.Object, createdAt, now int64) error,
 ) (Object, error) {
 	var result Object
 	err := s.changeObject(ctx, c, action, id, func(tenant usecase.TenantView, record *directory.Secret) (command.Command, error) {
 		next, now := *record, s.now()
 		next.Object, next.UpdatedAt = record.Object.Clone(), now
 		settle(next.Object, now)
-		if err := change(next.Object, now); err != nil {
+		if err := change(next.Object, record.CreatedAt, now); err != nil {
 			return nil, err
 		}
 		settle(next.Object, now)
 		result = describe(&next, now)
-		cmd := command.UpdateKMIPObject{Secret: record.SecretRef, Object: *next.Object, At: now}
-		wait, err := s.config.DestroyWait(tenant.Record().EffectiveSettings(), nil)
-		if s.base.Store.View().Cluster().Since5() {
-			cmd.UndoUntil = s.base.Clock().Latest().UnixMilli() + wait
-		}
-		return cmd, cmp.Or(err, checkRecord(next.Object))
+		return s.updateCommand(tenant, record.SecretRef, next.Object, now)
 	})
 	if err != nil {
 		return Object{}, err
 	}
 	return result, nil
+}
+
+// updateCommand returns the command that replaces an object's metadata.
+func (s *Service) updateCommand(
+	tenant usecase.TenantView, ref directory.SecretRef, next *directory.Object, now int64,
+) (command.UpdateKMIPObject, error) {
+	cmd := command.UpdateKMIPObject{Secret: ref, Object: *next, At: now}
+	wait, err := s.config.DestroyWait(tenant.Record().EffectiveSettings(), nil)
+	if s.base.Store.View().Cluster().Since5() {
+		cmd.UndoUntil = s.base.Clock().Latest().UnixMilli() + wait
+	}
+	return cmd, cmp.Or(err, checkRecord(next))
 }
 
 // settle records the state that the dates imply, so that it no longer depends on a node's clock.
@@ -74,7 +81,7 @@ func stateError(state directory.ObjectState, rule string) error {
 
 // ActivateObject makes a pre-active object active.
 func (s *Service) ActivateObject(ctx context.Context, c *usecase.Call, id string) error {
-	_, err := s.edit(ctx, c, rbac.KMIPActivate, id, func(o *directory.Object, now int64) error {
+	_, err := s.edit(ctx, c, rbac.KMIPActivate, id, func(o *directory.Object, _, now int64) error {
 		err := requireState(o, "only a pre-active object can be activated", directory.ObjectPreActive)
 		o.State, o.ActivationAt = directory.ObjectActive, now
 		return err
@@ -87,7 +94,7 @@ type Revocation struct {
 	Code    uint32 // KMIP revocation reason code
 	Message string
 	// Compromised selects the compromised state instead of the deactivated one. OccurredAt is the time of the
-	// compromise, or 0 if it is unknown.
+	// compromise, or 0 if it is unknown, in which case the object's creation is assumed (KMIP 1.4 section 3.29).
 	Compromised bool
 	OccurredAt  int64
 }
@@ -95,10 +102,10 @@ type Revocation struct {
 // RevokeObject deactivates an object or marks it as compromised, which is possible even after its destruction. Repeating
 // a revocation succeeds and keeps the first dates.
 func (s *Service) RevokeObject(ctx context.Context, c *usecase.Call, id string, why Revocation) error {
-	_, err := s.edit(ctx, c, rbac.KMIPRevoke, id, func(o *directory.Object, now int64) error {
+	_, err := s.edit(ctx, c, rbac.KMIPRevoke, id, func(o *directory.Object, createdAt, now int64) error {
 		o.RevocationCode, o.RevocationMessage = why.Code, why.Message
 		if why.Compromised {
-			return compromise(o, why.OccurredAt, now)
+			return compromise(o, cmp.Or(why.OccurredAt, createdAt), now)
 		}
 		err := requireState(o, "it cannot be deactivated anymore",
 			directory.ObjectPreActive, directory.ObjectActive, directory.ObjectDeactivated)
@@ -118,7 +125,7 @@ func compromise(o *directory.Object, occurredAt, now int64) error {
 		return errTemplateState
 	}
 	o.State, o.CompromisedAt = directory.ObjectCompromised, cmp.Or(o.CompromisedAt, now)
-	o.CompromiseOccurredAt = cmp.Or(o.CompromiseOccurredAt, occurredAt, now)
+	o.CompromiseOccurredAt = cmp.Or(o.CompromiseOccurredAt, occurredAt)
 	return nil
 }
 
@@ -127,7 +134,7 @@ func compromise(o *directory.Object, occurredAt, now int64) error {
 // the state allows. It may restrict the export of the material, but only an owner can lift a restriction; see
 // RecoverKMIPObject.
 func (s *Service) UpdateObject(ctx context.Context, c *usecase.Call, id string, edit func(*directory.Object) error) (Object, error) {
-	return s.edit(ctx, c, rbac.KMIPUpdate, id, func(o *directory.Object, now int64) error {
+	return s.edit(ctx, c, rbac.KMIPUpdate, id, func(o *directory.Object, _, now int64) error {
 		if o.Destroyed() {
 			return ErrDestroyed
 		}

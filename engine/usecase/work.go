@@ -68,7 +68,7 @@ func (a *Admission) SlowWork(ctx context.Context) (end func(), err error) {
 // keyCreations lists the actions whose purpose is to store a new key.
 var keyCreations = []rbac.Action{
 	rbac.CreateContext, rbac.RotateContext, rbac.CreateKey, rbac.RotateKey, rbac.CreateTransitKey, rbac.RotateTransitKey,
-	rbac.KMIPCreate, rbac.KMIPRegister,
+	rbac.KMIPCreate, rbac.KMIPRegister, rbac.KMIPRekey,
 }
 
 var errCreationsBusy = &fault.Error{

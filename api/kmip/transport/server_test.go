@@ -267,6 +267,10 @@ func TestHTTPSProfile(t *testing.T) {
 					if err != nil || r.StatusCode != c.status || !strings.Contains(string(body), c.want) || r.Close == c.keepOpen {
 						f.t.Fatalf("status %d, close %v, body %q, %v", r.StatusCode, r.Close, body, err)
 					}
+					if c.status == http.StatusOK && (r.Header.Get("Content-Type") != "application/octet-stream" ||
+						r.ContentLength != int64(len(body)) || !strings.Contains(r.Header.Get("Cache-Control"), "no-cache")) {
+						f.t.Errorf("the response has the headers %v", r.Header)
+					}
 					if !c.keepOpen {
 						wantElapsed(f.t, 0, client.wantClosed)
 						break

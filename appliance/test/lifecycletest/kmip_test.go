@@ -5,6 +5,7 @@ package lifecycletest
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -25,7 +26,7 @@ type kmipObject struct {
 	destroyed bool
 }
 
-// replaceKMIPObject destroys the oldest object without a waiting period, and creates another one.
+// replaceKMIPObject destroys the oldest object without a waiting period, and creates another one, which it rekeys.
 func replaceKMIPObject(w *world) {
 	o := find(w.model.objects, func(o *kmipObject) bool { return !o.destroyed })
 	w.note("destroy KMIP object %s", o.id)
@@ -38,6 +39,36 @@ func replaceKMIPObject(w *world) {
 	})
 	o.destroyed = true
 	w.createKMIPObject()
+	w.rekeyKMIPObject(w.model.objects[len(w.model.objects)-1].id)
+}
+
+// rekeyKMIPObject finds the replacement by its link, because an earlier attempt may have succeeded without a response.
+func (w *world) rekeyKMIPObject(id string) {
+	o, replacement := &kmipObject{}, &payloads.LocateRequestPayload{Attribute: []kmip.Attribute{{
+		AttributeName:  kmip.AttributeNameLink,
+		AttributeValue: kmip.Link{LinkType: kmip.LinkTypeReplacedObjectLink, LinkedObjectIdentifier: id},
+	}}}
+	w.eventually("rekey a KMIP object", func() error {
+		return w.withKMIP(w.entryNode(), func(send kmipSender) error {
+			rekeyed, err := send(&payloads.RekeyRequestPayload{UniqueIdentifier: id})
+			if err != nil {
+				return err
+			}
+			item, err := send(replacement)
+			if err != nil {
+				return err
+			}
+			found, ok := item.ResponsePayload.(*payloads.LocateResponsePayload)
+			if !ok || len(found.UniqueIdentifier) != 1 {
+				return fmt.Errorf("KMIP object %s has the replacements %v: %w", id, found, errors.Join(rekeyed.Err(), item.Err()))
+			}
+			o.id = found.UniqueIdentifier[0]
+			o.material, err = getKMIPKey(send, o.id)
+			return err
+		})
+	})
+	w.note("rekeyed KMIP object %s to %s", id, o.id)
+	w.model.objects = append(w.model.objects, o)
 }
 
 func (w *world) enrollKMIPClient() {

@@ -66,6 +66,14 @@ func createObject(g *gen) command.Command {
 	return c
 }
 
+// rekeyObject gives the replacement an identifier that sorts either before or after that of the old key.
+func rekeyObject(g *gen) command.Command {
+	s := g.object(false)
+	c := statetest.Rekey(s, g.id(oneOf(g.world, "new", "replacement")))
+	c.Replaced.At, c.Replacement.Version.Sealed, c.Replacement.Version.CreatedAt = g.now, g.sealed(s.Tenant), g.now
+	return c
+}
+
 func updateObject(g *gen) command.Command {
 	s := g.object(false)
 	o := s.Object.Clone()
@@ -123,5 +131,6 @@ var secretCommands = []generator{
 		s := pick(g, "secrets", func(s *directory.Secret) bool { return s.LocksDueAt != 0 })
 		return command.ExpireKMIPLocks{Tenant: s.Tenant, At: g.waitUntil(s.LocksDueAt)}
 	},
+	rekeyObject,
 	func(g *gen) command.Command { return command.MarkKMIPObjectRead{Secret: g.object(false).SecretRef} },
 }

@@ -33,6 +33,7 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	if complete {
 		r.checkLostRecordsReturn(after, knew)
 		r.checkNothingHidden(before, after)
+		r.checkObjectNames(before, after)
 		r.noteLeftOut(after, event)
 	}
 	for _, p := range before.list {
@@ -77,6 +78,22 @@ func (w *world) checkValid(f *facts) {
 	for _, v := range recordsOf[keys.Version](f) {
 		if v.State == keys.Active && numbersOf(f, v).active != v.ID {
 			w.failf("%s is active, but is not the active version of its key", v.ID)
+		}
+	}
+}
+
+// checkObjectNames requires that each name of a restored KMIP object locates an object.
+func (r *restoration) checkObjectNames(before, after *facts) {
+	for _, s := range recordsOf[directory.Secret](r.backup.facts) {
+		tenant := after.Tenant(s.Tenant)
+		now := tenant.KMIPObject(s.Path)
+		if s.Object == nil || now == nil || now.Object.Destroyed() || before.Tenant(s.Tenant).KMIPObject(s.Path) != nil {
+			continue
+		}
+		for _, name := range s.Object.Names {
+			if len(slices.Collect(tenant.KMIPObjectsNamed(now.Store, name.Value))) == 0 {
+				r.failf("KMIP object %s lost the name %s, which no other object has", s.Path, name.Value)
+			}
 		}
 	}
 }

@@ -29,3 +29,11 @@ func NewKMIPObject(tenant, id string, names ...string) command.CreateKMIPObjects
 	}
 	return command.CreateKMIPObjects{Objects: []command.NewKMIPObject{n}}
 }
+
+// Rekey returns the command that replaces a KMIP object with a new one, which takes its names.
+func Rekey(old *directory.Secret, id string) command.RekeyKMIPObject {
+	n := NewKMIPObject(old.Tenant, id).Objects[0]
+	replaced := command.UpdateKMIPObject{Secret: old.SecretRef, Object: *old.Object, At: n.Version.CreatedAt}
+	n.Version.Store, n.Object.Names, replaced.Object.Names = old.Store, old.Object.Names, nil
+	return command.RekeyKMIPObject{Replaced: replaced, Replacement: n}
+}

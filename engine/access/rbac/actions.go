@@ -422,6 +422,7 @@ var (
 	KMIPDecrypt  = define("kmip.decrypt", appReadSecret, 0, NoConfirm, EventUse)
 	KMIPCreate   = define("kmip.create", appWriteSecret, mutating, NoConfirm, EventCreate)
 	KMIPRegister = define("kmip.register", appWriteSecret, mutating, NoConfirm, EventCreate)
+	KMIPRekey    = define("kmip.rekey", appWriteSecret, mutating, NoConfirm, EventCreate)
 	KMIPUpdate   = define("kmip.update", appWriteSecret, mutating, NoConfirm, EventUpdate)
 	KMIPActivate = define("kmip.activate", appWriteSecret, mutating, NoConfirm, EventActivate)
 	KMIPRevoke   = define("kmip.revoke", appWriteSecret, mutating, NoConfirm, EventDeactivate)

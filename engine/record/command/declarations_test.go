@@ -16,7 +16,7 @@ var notAuthored = map[string]string{
 	"wraps a command, which has its own declarations": `
 		Guarded GuardedApplication Once`,
 	"may be issued by an application, whose ID it then records": `
-		CreateKMIPObjects PutSecret SetSecretMetadata`,
+		CreateKMIPObjects PutSecret RekeyKMIPObject SetSecretMetadata`,
 	"names a user, but was released without the check": `
 		AcceptInvitation AddClientKey CreateApplication CreateInvitation CreateJoinInvitation DecideJoin RecordBackup
 		RetireMasterKey SetPassword`,
@@ -51,7 +51,7 @@ var notApprovable = map[string]string{
 	"cannot wait for approval, so an owner can undo it at any time if destructions need approval": `
 		ExpireKMIPLocks UpdateKMIPObject`,
 	"keeps the key versions that it replaces": `
-		ImportLegacy`,
+		ImportLegacy RekeyKMIPObject`,
 	"is rejected until the material is erased": `
 		DeleteContext DeleteSecretStore`,
 	"is guarded by the dual control of operators": `

@@ -384,6 +384,10 @@ var examples = [len(kinds)]Command{
 		ID: "settings_0123456789abcdef", Settings: fullClusterSettings, UserRevision: 3, ExpiresAt: 1760000000147,
 	}},
 	143: DecideClusterSettings{ID: "settings_0123456789abcdef", Approve: true, By: userID, At: 1760000000148},
+	144: RekeyKMIPObject{
+		Replaced:    UpdateKMIPObject{Secret: secretRef, Object: fullKMIPObject, At: 1760000000120, UndoUntil: 1760000000131},
+		Replacement: NewKMIPObject{Version: fullSecretVersion, Object: fullKMIPObject},
+	},
 }
 
 var fullSettingsParts = []directory.SettingsPart{{Name: "metrics.token", Changed: stamp.Stamp{History: 3, Count: 9}}}

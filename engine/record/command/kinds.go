@@ -156,6 +156,7 @@ var kinds = [...]kind{
 	141: kindOf[SetClusterSettings](5),
 	142: kindOf[RequestClusterSettings](5),
 	143: kindOf[DecideClusterSettings](5),
+	144: kindOf[RekeyKMIPObject](5),
 }
 
 // kind describes one command type.

@@ -33,6 +33,13 @@ type UpdateKMIPObject struct {
 	UndoUntil int64 `cbor:"4,keyasint,omitempty" since:"5"`
 }
 
+// RekeyKMIPObject atomically adds a symmetric key and updates the one that it replaces, which must be in the same store
+// and give up its names. The rules of CreateKMIPObjects and UpdateKMIPObject apply.
+type RekeyKMIPObject struct {
+	Replaced    UpdateKMIPObject `cbor:"1,keyasint"`
+	Replacement NewKMIPObject    `cbor:"2,keyasint"`
+}
+
 // ExpireKMIPLocks drops the locks that are due at the given time from up to 1,000 of a tenant's KMIP objects. The
 // changes that they record become permanent.
 type ExpireKMIPLocks struct {

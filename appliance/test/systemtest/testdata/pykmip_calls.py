@@ -126,6 +126,37 @@ def check_symmetric_key(client: Any) -> None:
     check_attributes(client, uid, name, key)
 
 
+def check_omitted_attributes(client: Any, uid: str) -> None:
+    """Requires that GetAttributes without names omits only attributes that PyKMIP cannot decode."""
+    returned = {found.attribute_name.value for found in client.get_attributes(uid)[1]}
+    for name in set(client.get_attribute_list(uid)) - returned:
+        try:
+            client.get_attributes(uid, [name])
+        except (*FAILURES, OSError, EOFError):
+            raise
+        except Exception:  # the decoder raises this base class, among others
+            continue
+        raise AssertionError(f"PyKMIP can decode {name}")
+
+
+def check_rekey(client: Any) -> None:
+    name, encrypt = unique(), [enums.CryptographicUsageMask.ENCRYPT]
+    old = client.create(AES, 256, name=name)
+    key = client.get(old).value
+    new = client.rekey(old, offset=0)
+    equal((named(client, name), value(client, new, "State")), ([new], State.ACTIVE))
+    assert client.get(old).value == key != client.get(new).value
+    fails(ResultReason.PERMISSION_DENIED, client.rekey, old)
+
+    equal(client.check(new, 100, encrypt, 60), new)
+    fails(ResultReason.PERMISSION_DENIED, client.check, new, None, SIGN)
+    fails(ResultReason.ITEM_NOT_FOUND, client.check, unique(), None, encrypt)
+
+    client.revoke(enums.RevocationReasonCode.KEY_COMPROMISE, new)
+    fails(ResultReason.PERMISSION_DENIED, client.check, new, None, encrypt)
+    check_omitted_attributes(client, new)
+
+
 def check_key_pair(client: Any) -> tuple[Any, Any]:
     uids = client.create_key_pair(RSA, 2048, public_usage_mask=VERIFY, private_usage_mask=SIGN)
     public, private = (client.get(uid) for uid in uids)
@@ -156,7 +187,7 @@ def check_register(client: Any, public: Any, private: Any) -> None:
         uid = client.register(original)
         assert client.get(uid) == original, original.object_type
         equal(named(client, original.names[0]), [uid])
-        assert client.get_attributes(uid)[1]
+        check_omitted_attributes(client, uid)
         client.destroy(uid)
         fails(ResultReason.ITEM_NOT_FOUND, client.get, uid)
 
@@ -171,6 +202,7 @@ def lifecycle() -> None:
             served = client.proxy.query(query_functions=[enums.QueryFunction.QUERY_OPERATIONS]).operations
             assert enums.Operation.LOCATE in served, served
             check_symmetric_key(client)
+            check_rekey(client)
             check_register(client, *check_key_pair(client))
 
     with connect(KMIPVersion.KMIP_2_0) as client:
@@ -178,7 +210,7 @@ def lifecycle() -> None:
         assert "2.0" in text and "1.4" in text, text
     with connect() as client:
         uid = client.create(AES, 256)
-        text = fails(ResultReason.OPERATION_NOT_SUPPORTED, client.rekey, uid)
+        text = fails(ResultReason.OPERATION_NOT_SUPPORTED, client.mac, PLAINTEXT, uid, AES)
         assert "not supported" in text, text
         wrap = {
             "wrapping_method": enums.WrappingMethod.ENCRYPT,

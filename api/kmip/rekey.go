@@ -1,0 +1,65 @@
+package kmip
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/ovh/kmip-go"
+	"github.com/ovh/kmip-go/kmipserver"
+	"github.com/ovh/kmip-go/payloads"
+
+	"cryptoserve/engine/objects"
+	"cryptoserve/engine/record/directory"
+)
+
+func rekey(ctx context.Context, r *request, p *payloads.RekeyRequestPayload) (any, error) {
+	id, err := objectID(ctx, p.UniqueIdentifier)
+	if err != nil {
+		return nil, err
+	}
+	// Load and validate the attributes first, because the engine may edit the draft repeatedly.
+	var lists [][]kmip.Attribute
+	given := directory.Object{ObjectMaterial: directory.ObjectMaterial{Type: directory.ObjectSymmetricKey}}
+	err = r.eachList(ctx, p.TemplateAttribute, func(list []kmip.Attribute, version kmip.ProtocolVersion) error {
+		lists = append(lists, list)
+		return apply(&given, list, version)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if p.Offset != nil && max(given.ActivationAt, given.ProcessStartAt, given.ProtectStopAt, given.DeactivationAt) != 0 {
+		return nil, invalidMessage("the request has both an Offset and a date that the Offset determines; omit one of them")
+	}
+	id, err = r.engine.RekeyObject(ctx, r.call, id, objects.Rekey{
+		Offset: p.Offset, Edit: func(o *directory.Object) error { return applyToInherited(o, lists) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	kmipserver.SetIdPlaceholder(ctx, id)
+	return &payloads.RekeyResponsePayload{UniqueIdentifier: id}, nil
+}
+
+// originAttributes describe a key's material, so its replacement does not inherit them.
+var originAttributes = []kmip.AttributeName{
+	kmip.AttributeNameOriginalCreationDate, kmip.AttributeNameRandomNumberGenerator, kmip.AttributeNameKeyValueLocation,
+}
+
+// applyToInherited sets the attributes of a replacement key. It does not repeat an instance that the key has inherited.
+func applyToInherited(o *directory.Object, lists [][]kmip.Attribute) error {
+	o.Attributes = slices.DeleteFunc(o.Attributes, func(a directory.ObjectAttribute) bool {
+		return slices.Contains(originAttributes, kmip.AttributeName(a.Name))
+	})
+	inherited := func(given kmip.Attribute) bool {
+		a, _ := attributeNamed(given.AttributeName, latestVersion)
+		encoded := encodeValue(given.AttributeValue)
+		return a.multiple && a.anyInstance(func(v any) bool { return bytes.Equal(encodeValue(v), encoded) })(objects.Object{Object: o})
+	}
+	for _, list := range lists {
+		if err := apply(o, slices.DeleteFunc(slices.Clone(list), inherited), latestVersion); err != nil {
+			return err
+		}
+	}
+	return nil
+}
