@@ -2678,7 +2678,7 @@ paths:
       operationId: createSecretStore
       summary: Creates a secret store
       description: >-
-        Applications read and write its secrets through the Vault-compatible API, where the store is a KV version 2
+        Applications read and write its secrets through the Vault-compatible API, where the store is a KV
         mount. Unlike keys, secrets leave the appliance in plaintext.
       tags: [secrets]
       x-roles: [owner]
@@ -8638,7 +8638,7 @@ components:
       name: store
       in: path
       required: true
-      description: The name of the secret store.
+      description: The name of the secret store. Encode each slash in it as %2F.
       schema: { type: string, minLength: 1 }
     KMIPObject:
       name: object
@@ -10852,6 +10852,7 @@ components:
           type: string
           description: A KMIP store holds KMIP objects instead of secrets. Only users see it here.
           x-extensible-enum: [kv, kmip]
+        kv_version: { type: integer, description: "The version of the KV API that serves the store, 1 or 2. A KMIP store has none." }
         objects: { type: integer, description: The number of KMIP objects that have not been erased. }
         secrets: { type: integer }
         versions: { type: integer, description: The number of versions that have not been erased. }
@@ -10870,7 +10871,18 @@ components:
       additionalProperties: false
       required: [name]
       properties:
-        name: { type: string, minLength: 1, maxLength: 64, description: The name is also the mount path in the Vault-compatible API. }
+        name:
+          type: string
+          minLength: 1
+          maxLength: 64
+          description: >-
+            The name is also the mount path in the Vault-compatible API, such as secret or team/kv. No name may be a path
+            prefix of another.
+        kv_version:
+          type: integer
+          minimum: 1
+          maximum: 2
+          description: The version of the KV API, which cannot be changed later. The default is 2. Version 1 keeps one value for each secret.
     SecretEntry:
       type: object
       additionalProperties: false

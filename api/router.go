@@ -2,6 +2,7 @@ package api
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -39,6 +40,9 @@ func (s *Server) newRouter() *httprouter.Router {
 
 // dispatch routes a request, trying exact path matches before the router.
 func (s *Server) dispatch(w http.ResponseWriter, q *http.Request) {
+	if s.dispatchNestedStore(w, q) {
+		return
+	}
 	if path := canonicalPath(q.URL.Path); path != q.URL.Path {
 		address := *q.URL
 		address.Path, address.RawPath = path, ""
@@ -56,6 +60,23 @@ func (s *Server) dispatch(w http.ResponseWriter, q *http.Request) {
 		}
 	}
 	s.serve(&methodNotAllowedRoute, w, q, nil)
+}
+
+// dispatchNestedStore serves a request for a secret store whose name has an encoded slash, and reports whether it was
+// one. The router works on the decoded path, where it would take that slash for a separator.
+func (s *Server) dispatchNestedStore(w http.ResponseWriter, q *http.Request) bool {
+	path := canonicalPath(q.URL.RawPath)
+	if !strings.HasPrefix(path, secretStoresPath+"/") || !strings.Contains(strings.ToUpper(path), "%2F") {
+		return false
+	}
+	handle, params, _ := s.router.Lookup(q.Method, path)
+	if handle == nil {
+		s.serve(&notFoundRoute, w, q, nil)
+		return true
+	}
+	params[0].Value, _ = url.PathUnescape(params[0].Value) // net/http has validated the encoding
+	handle(w, q, params)
+	return true
 }
 
 // canonicalPath maps the paths that upstream CryptoServe clients use to the paths in the route table. Some clients omit

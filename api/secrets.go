@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -43,14 +45,25 @@ func (s *Server) listSecretStores(x *exchange) error {
 }
 
 func (s *Server) createSecretStore(x *exchange, in *wire.CreateSecretStoreRequest) error {
-	if v := s.vault.Load(); v != nil && slices.Contains(v.TransitMounts, in.Name) {
+	create, want := s.config.Engine.CreateSecretStore, directory.SecretStore{Name: in.Name}
+	switch {
+	case in.KVVersion == nil || *in.KVVersion == 2:
+	case *in.KVVersion == 1:
+		create, want.Unversioned = s.config.Engine.CreateUnversionedStore, true
+	default:
+		return codec.InvalidField("kv_version", "must be 1 or 2")
+	}
+	hides := func(mount string) bool { // released versions accept the store "team" beside the mount "team/transit"
+		return mount == want.Name || want.NeedsVersion5() && directory.MountsOverlap(mount, want.Name)
+	}
+	if v := s.vault.Load(); v != nil && slices.ContainsFunc(v.TransitMounts, hides) {
 		return codec.InvalidField("name", "is reserved for a transit mount, which would hide the store; choose another name")
 	}
-	store, err := s.config.Engine.CreateSecretStore(x.r.Context(), &x.call, in.Name)
+	store, err := create(x.r.Context(), &x.call, in.Name)
 	if err != nil {
 		return err
 	}
-	x.setCreated(secretStoresPath + "/" + store.Record.Name)
+	x.setCreated(secretStoresPath + "/" + url.PathEscape(store.Record.Name))
 	return x.respond(wireSecretStore(store))
 }
 
@@ -147,8 +160,13 @@ func wireSecretStore(s secrets.Store) wire.SecretStore {
 		Name: s.Record.Name, Kind: wire.StoreKindKV, Secrets: s.Secrets, Versions: s.Versions, Bytes: s.Bytes, Objects: s.Objects,
 		CreatedBy: s.Record.CreatedBy, CreatedAt: formatUnixMilli(s.Record.CreatedAt),
 	}
-	if s.Record.KMIP {
+	switch {
+	case s.Record.KMIP:
 		out.Kind = wire.StoreKindKMIP
+	case s.Record.Unversioned:
+		out.KVVersion = 1
+	default:
+		out.KVVersion = 2
 	}
 	return out
 }

@@ -348,6 +348,8 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"RotateMasterKey", "CancelRotation", "WaiveStandbys", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
 		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
 		"Preauthorize", "PreauthorizeTarget", "PreauthorizeTransit", // the operation authorizes again after reading the body
+		"FindSecretStore", // likewise
+		"CreateUnversionedStore", "RemoveSecret",
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans go through the Raft log
 		"CreateTransitKey", "RotateTransitKey", "ConfigureTransitKey", "TrimTransitKey", "DeleteTransitKey",
 		"UpgradeNode", "RestartNode", "ShutdownCluster", "SwitchOver",

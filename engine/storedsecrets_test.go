@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-var storedSecret = secrets.Ref{Store: "kv", Path: "shop/db#1"}
+var storedSecret = secrets.Ref{Store: "team/kv", Path: "shop/db#1"}
 
 // writeSecret stores storedSecret and returns a source of calls by an application that may read it.
 func (w *fixture) writeSecret(value string) func() *usecase.Call {
@@ -49,6 +49,10 @@ func (w *fixture) addSecretUseCases(t *testing.T, all map[string]func() (any, er
 	all["SecretStore"] = func() (any, error) {
 		out, err := e.SecretStore(ctx, call(), storedSecret.Store)
 		return orNil(out.Record == nil, out), err
+	}
+	all["OwnPermissions"] = func() (any, error) {
+		out, err := e.OwnPermissions(ctx, call(), make([]engine.Permission, 1))
+		return orNil(out == nil, out), err
 	}
 	all["ListSecretStores"] = func() (any, error) {
 		out, err := e.ListSecretStores(ctx, call(), usecase.Range{})

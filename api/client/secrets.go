@@ -2,7 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"net/url"
+	"strings"
 
 	"cryptoserve/api/wire"
 )
@@ -12,4 +15,33 @@ func (c *Client) SecretMetadata(ctx context.Context, store, path string) (wire.S
 	from := apiPath("secret-stores", store, "metadata")
 	from.path += "?path=" + url.QueryEscape(path)
 	return get[wire.SecretMetadata](ctx, c, from)
+}
+
+// CreateUnversionedStore is like CreateSecretStore for a KV version 1 store, which keeps one value for each secret.
+func (c *Client) CreateUnversionedStore(ctx context.Context, name string) (wire.SecretStore, error) {
+	version := 1
+	return call[wire.SecretStore](ctx, c, operation{
+		method: http.MethodPost, endpoint: apiPath("secret-stores"), authenticated: true,
+		body: wire.CreateSecretStoreRequest{Name: name, KVVersion: &version},
+	})
+}
+
+// SplitSecretName splits STORE/PATH. A store's name may contain slashes, so it lists the stores if there are several.
+// If the caller can see no matching store, it splits the name at the first slash.
+func (c *Client) SplitSecretName(ctx context.Context, name string) (store, path string, err error) {
+	if store, path, _ = strings.Cut(name, "/"); !strings.Contains(path, "/") {
+		return store, path, nil
+	}
+	for s, err := range c.AllSecretStores(ctx, &Page{}) {
+		if errors.Is(err, ErrForbidden) || s.Name > name {
+			break
+		}
+		if err != nil {
+			return "", "", err
+		}
+		if rest, ok := strings.CutPrefix(name, s.Name+"/"); ok {
+			return s.Name, rest, nil
+		}
+	}
+	return store, path, nil
 }

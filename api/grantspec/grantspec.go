@@ -3,6 +3,7 @@
 package grantspec
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -20,6 +21,8 @@ type Spec struct {
 	Read, Write                           bool
 	MaxKeys                               uint32
 	Budget                                *wire.GrantBudget
+	// Store is the STORE in the name of a secret grant. If it is empty, STORE ends at the first slash; see Resolve.
+	Store string
 }
 
 // Kind is the kind of a grant.
@@ -91,7 +94,7 @@ func (l Lists) Specs() (list []Spec) {
 		})
 	}
 	for _, g := range l.Secrets {
-		list = append(list, Spec{Name: g.Store + "/" + g.Path, Read: g.Read, Write: g.Write})
+		list = append(list, Spec{Name: g.Store + "/" + g.Path, Store: g.Store, Read: g.Read, Write: g.Write})
 	}
 	return list
 }
@@ -112,10 +115,25 @@ func Split(list []Spec) Lists {
 			})
 		case Secret:
 			store, path, _ := strings.Cut(s.Name, "/")
+			if s.Store != "" {
+				store, path = s.Store, strings.TrimPrefix(s.Name, s.Store+"/")
+			}
 			l.Secrets = append(l.Secrets, wire.SecretGrant{Store: store, Path: path, Read: s.Read, Write: s.Write})
 		}
 	}
 	return l
+}
+
+// Resolve sets the Store of the secret grants that a user has named, with the client's SplitSecretName method.
+func Resolve(ctx context.Context, list []Spec, split func(context.Context, string) (store, path string, err error)) (err error) {
+	for i, s := range list {
+		if KindOf(s.Name) == Secret && s.Store == "" {
+			if list[i].Store, _, err = split(ctx, s.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Index returns the position of the grant with a name, or -1.

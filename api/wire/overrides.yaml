@@ -94,7 +94,8 @@ fields:
   SecretMetadata: {require_cas: name=RequireCAS}
   SetupHost: {hsm: name=HSM}
   SecretEntry: {current_version: omitzero, removed: omitzero}
-  SecretStore: {objects: omitzero}
+  CreateSecretStoreRequest: {kv_version: "*int omitzero name=KVVersion"}
+  SecretStore: {kv_version: "omitzero name=KVVersion", objects: omitzero}
   KMIPObject: {bits: omitzero, erased: omitzero, sensitive: omitzero, not_extractable: omitzero}
   DestroyKMIPObjectRequest: {wait_days: "*int"}
   DestroySecretRequest: {all: omitzero, wait_days: "*int"}

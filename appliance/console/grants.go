@@ -115,6 +115,10 @@ func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec
 	if err != nil {
 		return err
 	}
-	_, err = v.api.ChangeApplication(v.ctx, id, grantspec.Change(a.Team, a.Description, grantspec.Of(&a), edit(grantspec.Of(&a))))
+	grants := edit(grantspec.Of(&a))
+	if err := grantspec.Resolve(v.ctx, grants, v.api.SplitSecretName); err != nil {
+		return err
+	}
+	_, err = v.api.ChangeApplication(v.ctx, id, grantspec.Change(a.Team, a.Description, grantspec.Of(&a), grants))
 	return err
 }

@@ -33,6 +33,15 @@ func parseSecretTarget(target string) (t secretTarget, err error) {
 	return t, nil
 }
 
+// resolveSecretTarget is like parseSecretTarget, but also finds the end of a nested store name.
+func resolveSecretTarget(v *request, target string) (secretTarget, error) {
+	t, err := parseSecretTarget(target)
+	if err == nil {
+		t.store, t.Path, err = v.api.SplitSecretName(v.ctx, t.store+"/"+t.Path)
+	}
+	return t, err
+}
+
 func secretTargetURL(target string) string {
 	t, err := parseSecretTarget(target)
 	if err != nil {
@@ -51,7 +60,7 @@ func secretTargetName(_ *request, target string) (string, error) {
 func changeSecretVersions(
 	v *request, target string, change func(context.Context, string, wire.SecretVersionsRequest) error,
 ) (outcome, error) {
-	t, err := parseSecretTarget(target)
+	t, err := resolveSecretTarget(v, target)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -66,12 +75,19 @@ var secretOperations = []*operation{
 		fields: func(*request, string) ([]field, error) {
 			return []field{{
 				Name: "name", Label: "Name", Kind: textField, Required: true,
-				Help: "Vault clients use the name as the mount path. Unlike keys, secrets are returned in plaintext to " +
-					"applications with a grant.",
+				Help: "Vault clients use the name as the mount path, such as secret or team/kv. Unlike keys, secrets are " +
+					"returned in plaintext to applications with a grant.",
+			}, {
+				Name: "kv_version", Label: "KV version", Kind: selectField, Help: "The version cannot be changed later.",
+				Choices: []choice{{Value: "2", Label: "2: versioned secrets"}, {Value: "1", Label: "1: one value for each secret"}},
 			}}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
-			_, err := v.api.CreateSecretStore(v.ctx, f.text("name"))
+			create := v.api.CreateSecretStore
+			if f.text("kv_version") == "1" {
+				create = v.api.CreateUnversionedStore
+			}
+			_, err := create(v.ctx, f.text("name"))
 			return outcome{}, err
 		},
 	},
@@ -111,7 +127,7 @@ var secretOperations = []*operation{
 		notice:  "The destruction is scheduled. You can cancel until the waiting period ends.",
 		fields:  func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, target string, f formValues) (outcome, error) {
-			t, err := parseSecretTarget(target)
+			t, err := resolveSecretTarget(v, target)
 			if err != nil {
 				return outcome{}, err
 			}
@@ -136,8 +152,7 @@ var secretOperations = []*operation{
 }
 
 func secretMetadataFields(v *request, name string) ([]field, error) {
-	store, path, _ := strings.Cut(name, "/")
-	m, err := v.api.SecretMetadata(v.ctx, store, path)
+	m, err := secretMetadata(v, name)
 	return []field{
 		{
 			Name: "labels", Label: "Labels", Kind: textareaField, Value: strings.Join(labelLines(m.Labels), "\n"),
@@ -152,12 +167,11 @@ func secretMetadataFields(v *request, name string) ([]field, error) {
 
 // changeSecretMetadata sends only the lines that changed, which preserves a label that has "=" in its name.
 func changeSecretMetadata(v *request, name string, f formValues) (outcome, error) {
-	store, path, _ := strings.Cut(name, "/")
-	m, err := v.api.SecretMetadata(v.ctx, store, path)
+	m, err := secretMetadata(v, name)
 	if err != nil {
 		return outcome{}, err
 	}
-	in := wire.ChangeSecretMetadataRequest{Path: path, RequireCAS: new(f.checked("require_cas"))}
+	in := wire.ChangeSecretMetadataRequest{Path: m.Path, RequireCAS: new(f.checked("require_cas"))}
 	before, kept := labelLines(m.Labels), map[string]bool{}
 	for line := range strings.Lines(f.Get("labels")) {
 		line = strings.TrimRight(line, "\r\n")
@@ -177,5 +191,5 @@ func changeSecretMetadata(v *request, name string, f formValues) (outcome, error
 			in.RemoveLabels = append(in.RemoveLabels, label.Name)
 		}
 	}
-	return outcome{}, v.api.ChangeSecretMetadata(v.ctx, store, in)
+	return outcome{}, v.api.ChangeSecretMetadata(v.ctx, m.Store, in)
 }

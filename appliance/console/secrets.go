@@ -21,7 +21,7 @@ func secretStoresPage(v *request) (*page, error) {
 			}
 		}
 		return []cell{
-			linkCell(s.Name, "secret-stores", s.Name), text("KV"), countCell(s.Secrets), countCell(s.Versions),
+			linkCell(s.Name, "secret-stores", s.Name), text("KV version " + strconv.Itoa(s.KVVersion)), countCell(s.Secrets), countCell(s.Versions),
 			sizeCell(int64(s.Bytes)), timeCell(s.CreatedAt),
 		}
 	})
@@ -71,8 +71,17 @@ func secretStateCell(state string) cell {
 	return stateCell(state)
 }
 
+// secretMetadata describes the secret STORE/PATH.
+func secretMetadata(v *request, name string) (wire.SecretMetadata, error) {
+	store, path, err := v.api.SplitSecretName(v.ctx, name)
+	if err != nil {
+		return wire.SecretMetadata{}, err
+	}
+	return v.api.SecretMetadata(v.ctx, store, path)
+}
+
 func secretPage(v *request) (*page, error) {
-	m, err := v.api.SecretMetadata(v.ctx, v.pathValue("name"), v.pathValue("path"))
+	m, err := secretMetadata(v, v.pathValue("name")+"/"+v.pathValue("path"))
 	if err != nil {
 		return nil, err
 	}

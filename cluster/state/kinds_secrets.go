@@ -26,6 +26,9 @@ func storeKind() recordKind[directory.SecretStore] {
 		quota:          &quota{noun: "stores"},
 		check: func(c *consistencyChecker, r *directory.SecretStore) {
 			c.requireTenant(r.Tenant, "secret store "+r.Name)
+			if other := overlappingStore(c.view.txn, r); other != nil {
+				c.problem("the names of the secret stores %s and %s overlap", r.Name, other.Name)
+			}
 		},
 		none: noMaterial | noDeadline,
 	}
@@ -129,7 +132,7 @@ func secretMaterial() *keyMaterial[directory.SecretVersion] {
 			field: func(r *directory.SecretVersion) *[]byte { return &r.Sealed },
 			find: func(txn *memdb.Txn, tenant, id string) *directory.SecretVersion {
 				ref, number := directory.ParseSecretVersionID(tenant, id)
-				return secretVersionOf(txn, ref, number)
+				return secretVersionOf(txn, resolveStore(txn, ref), number)
 			},
 			candidates: func(t *TenantView, _ func(uint32) bool) iter.Seq[*directory.SecretVersion] {
 				return t.SecretVersionsIn("")

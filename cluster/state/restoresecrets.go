@@ -21,13 +21,16 @@ func storeRecovery() recovery[directory.SecretStore] {
 		trace:     func(in *side, r *directory.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
 		lost: func(p *planner, r *directory.SecretStore) {
 			t := tablesByName[tableSecretStores]
-			switch current := secretStoreOf(p.txn, r.Tenant, r.Name); {
+			switch current, other := secretStoreOf(p.txn, r.Tenant, r.Name), overlappingStore(p.txn, r); {
+			case other != nil:
+				p.skipKey(t, r, "is not restored, because its name overlaps that of the store "+other.Name+"; delete that "+
+					"store and restore again")
 			case current == nil:
 				next := *r
 				if next.PrunedThrough = 0; p.add(tableSecretStores, &next) {
 					p.takePruningLast(r)
 				}
-			case current.KMIP == r.KMIP:
+			case current.KMIP == r.KMIP && current.Unversioned == r.Unversioned:
 				mergeStore(p, current, r, diverged)
 			default: // the store cannot be renamed, because its values are encrypted under its name
 				p.skipKey(t, r, "is not restored, because a store of another kind has its name; delete that "+
@@ -36,6 +39,7 @@ func storeRecovery() recovery[directory.SecretStore] {
 		},
 		both:    mergeStore,
 		revoked: ignore[directory.SecretStore], // its values are scheduled for destruction
+		admits:  func(txn *memdb.Txn, _, next *directory.SecretStore) bool { return overlappingStore(txn, next) == nil },
 	}
 }
 

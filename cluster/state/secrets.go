@@ -39,10 +39,13 @@ func createSecretStore(txn *memdb.Txn, c command.CreateSecretStore) command.Outc
 	switch {
 	case first[directory.Tenant](txn, tableTenants, indexID, s.Tenant) == nil:
 		return tenantNotFound
-	case !validKey(s.ID) || directory.CheckSecretStoreName(s.Name) != nil || s.PrunedThrough != 0 || len(s.MergedIDs) > 0:
+	case !validKey(s.ID) || directory.CheckSecretStoreName(s.Name) != nil || s.PrunedThrough != 0 || len(s.MergedIDs) > 0,
+		s.NeedsVersion5() && (s.KMIP || !since5(txn)):
 		return rejection(fault.Malformed, "the secret store is not valid")
 	case secretStoreOf(txn, s.Tenant, s.Name) != nil:
 		return rejection(fault.Conflict, "a secret store with this name already exists")
+	case overlappingStore(txn, &s) != nil:
+		return storeOverlaps
 	}
 	if out := checkQuota(txn, tableSecretStores, s.Tenant, ""); out.Refused != 0 {
 		return out

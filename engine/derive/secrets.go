@@ -10,7 +10,7 @@ const (
 	storedSecret = "stored-secret"
 )
 
-// SecretOwner returns the Owner under which a secret version is encrypted. A store name has no slash, so the name of
+// SecretOwner returns the Owner under which a secret version is encrypted. Store names never overlap, so the name of
 // the secret is unambiguous.
 func SecretOwner(v *directory.SecretVersion) Owner {
 	ref := v.SecretRef

@@ -57,7 +57,7 @@ func (a access) nextEntry(c *usecase.Call, dir Ref, prefix, after string) (Entry
 		span.After += "\xff" // skips the subdirectory: this byte never occurs in UTF-8
 	}
 	for record := range a.SecretsIn(dir.Store, span) {
-		if !visible(c, a, record) ||
+		if !visible(c, a, record) || a.lacksValue(record) ||
 			a.app != nil && !rbac.ApplicationMaySecret(c.Subject, a.app, rbac.ListSecrets, dir.Store, record.Path) {
 			continue
 		}

@@ -316,7 +316,7 @@ func TestLists(t *testing.T) {
 
 func TestStoreDeletionRevokesGrants(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
-	for _, name := range []string{"", "sys", "Auth", "transit", "a/b", ".."} {
+	for _, name := range []string{"", "sys", "Auth", "transit", "sys/b", "a//b", "a/", "/a", "a/..", ".."} {
 		f.fails(errorOf(f.Engine.CreateSecretStore(ctx, owner(), name)), fault.Malformed)
 	}
 	f.Check(f.Engine.DeleteSecretStore(ctx, owner(), "kv"))

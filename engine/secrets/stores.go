@@ -82,6 +82,36 @@ func (s *Service) ListSecretStores(ctx context.Context, c *usecase.Call, span us
 	}), a.describeStore), nil
 }
 
+// FindSecretStore returns the key-value store that contains STORE or STORE/PATH. It returns nil alike if there is none
+// and if the caller may not see it. It only routes a request, whose operation is then authorized and audited.
+func (s *Service) FindSecretStore(ctx context.Context, c *usecase.Call, name string) (*directory.SecretStore, error) {
+	probe := *c // the operation needs its own barrier and lease, after its input was read
+	if record, err := s.visibleStore(&probe, name); record != nil {
+		return record, err
+	}
+	probe = *c
+	if err := s.base.BarrierOnce(ctx, &probe); err != nil { // another node may have just created the store or the grant
+		return nil, err
+	}
+	return s.visibleStore(&probe, name)
+}
+
+func (s *Service) visibleStore(c *usecase.Call, name string) (*directory.SecretStore, error) {
+	a, err := s.authorizeStoreList(c)
+	if err != nil {
+		return nil, err
+	}
+	find := func(store string) *directory.SecretStore {
+		if a.app != nil && !rbac.ApplicationMayList(c.Subject, a.app, store, "") {
+			return nil
+		}
+		record, _ := findStore(a, store)
+		return record
+	}
+	store, _ := directory.SplitSecretName(name, find)
+	return find(store), nil
+}
+
 func (s *Service) authorizeStoreList(c *usecase.Call) (access, error) {
 	if !isApplication(c) {
 		return s.authorize(c, rbac.ListSecretStores, Ref{})
@@ -100,6 +130,18 @@ var errProtocolVersion = fault.New(fault.Conflict, op,
 
 // CreateSecretStore creates an empty store in the caller's tenant.
 func (s *Service) CreateSecretStore(ctx context.Context, c *usecase.Call, name string) (Store, error) {
+	return s.createStore(ctx, c, name, false)
+}
+
+// CreateUnversionedStore is like CreateSecretStore for a KV version 1 store.
+func (s *Service) CreateUnversionedStore(ctx context.Context, c *usecase.Call, name string) (Store, error) {
+	return s.createStore(ctx, c, name, true)
+}
+
+var errStoreNeedsVersion5 = fault.New(fault.Conflict, op, "KV version 1 and store names with a slash require cluster "+
+	"protocol version 5; upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+
+func (s *Service) createStore(ctx context.Context, c *usecase.Call, name string, unversioned bool) (Store, error) {
 	var record directory.SecretStore
 	err := s.change(ctx, c, rbac.CreateSecretStore, Ref{Store: name}, func(usecase.TenantView) (command.Command, error) {
 		if err := directory.CheckSecretStoreName(name); err != nil {
@@ -110,6 +152,10 @@ func (s *Service) CreateSecretStore(ctx context.Context, c *usecase.Call, name s
 		}
 		record = directory.SecretStore{
 			Tenant: c.Tenant(), Name: name, ID: "store_" + usecase.RandomID(), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: c.Subject.ID,
+			Unversioned: unversioned,
+		}
+		if record.NeedsVersion5() && !s.base.Store.View().Cluster().Since5() {
+			return nil, errStoreNeedsVersion5
 		}
 		return command.CreateSecretStore{Store: record}, nil
 	})

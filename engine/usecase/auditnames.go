@@ -164,13 +164,16 @@ func (f *nameFinder) exists(name string) bool {
 	}
 	view := f.store.View()
 	t := view.Tenant(f.tenant)
-	if store, path, ok := strings.Cut(name, "/"); ok && store != "" && path != "" {
+	if store, path := directory.SplitSecretName(name, t.SecretStore); store != "" && path != "" {
 		if t.Secret(store, path) != nil {
 			return true
 		}
 		for range t.SecretsIn(store, directory.Span{Prefix: path + "/"}) {
 			return true
 		}
+	}
+	for range t.SecretStoresIn(directory.Span{Prefix: name + "/"}) {
+		return true
 	}
 	return t.Context(name) != nil || t.Object(name) != nil || t.Version(name) != nil || t.SecretStore(name) != nil ||
 		t.KMIPObject(name) != nil || t.UserNamed(name) != nil || t.Policy(name) != nil || t.IssuerNamed(name) != nil ||

@@ -200,7 +200,7 @@ private key. Pass either --proof or --private-key. The private key is used only 
 				return commandUsageError(cmd, "--keyless cannot be used with --out-dir or --save")
 			}
 			req.Name = args[0]
-			if err := grants.addTo(cmd, &req); err != nil {
+			if err := grants.addTo(a, cmd, &req); err != nil {
 				return err
 			}
 			own, err := key.read()

@@ -34,6 +34,9 @@ func (a *app) changeGrants(cmd *cobra.Command, named string, edit func([]grantsp
 			return p, err
 		}
 		grants, err := edit(grantspec.Of(&p))
+		if err == nil {
+			err = grantspec.Resolve(ctx, grants, c.SplitSecretName)
+		}
 		if err != nil {
 			return p, err
 		}
@@ -157,7 +160,7 @@ func (o *grantsOption) register(cmd *cobra.Command) {
 }
 
 // addTo sets the grants of a request. Flags that name the same context, prefix or path form one grant.
-func (o *grantsOption) addTo(cmd *cobra.Command, req *wire.CreateApplicationRequest) error {
+func (o *grantsOption) addTo(a *app, cmd *cobra.Command, req *wire.CreateApplicationRequest) error {
 	if cmd.Flags().Changed("max-keys") && len(o.manage) == 0 {
 		return commandUsageError(cmd, "--max-keys requires --manage")
 	}
@@ -180,6 +183,9 @@ func (o *grantsOption) addTo(cmd *cobra.Command, req *wire.CreateApplicationRequ
 		if err := checkGrant(cmd, g); err != nil {
 			return err
 		}
+	}
+	if err := grantspec.Resolve(cmd.Context(), list, a.splitSecretName); err != nil {
+		return err
 	}
 	lists := grantspec.Split(list)
 	req.Grants, req.PrefixGrants, req.SecretGrants = lists.Contexts, lists.Prefixes, lists.Secrets

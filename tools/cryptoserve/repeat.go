@@ -43,8 +43,7 @@ func (a *app) addRepeatFlags(root *cobra.Command) {
 	skipIfDone(a, find("context create"), create, named, existingByName((*client.Client).Context), contextView)
 	skipIfDone(a, find("key create"), create, named, existingByName((*client.Client).Key), keyView)
 	skipIfDone(a, find("policy create"), create, named, existingByName((*client.Client).Policy), policyView)
-	skipIfDone(a, find("secret store create"), create, exists+"the store exists",
-		existingByName((*client.Client).SecretStore), secretStoreView)
+	skipIfDone(a, find("secret store create"), create, exists+"the store exists", existingStore, secretStoreView)
 	skipIfDone(a, find("tenant create"), create, exists+"the tenant exists", existingTenant, tenantView)
 	skipIfDone(a, find("user create"), create, exists+"the user exists with these roles", existingUser, userView)
 	skipIfDone(a, find("app create"), create, exists+"an application has this name and environment; no "+

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,20 +29,14 @@ func (a *app) secretStoreCommand() *cobra.Command {
 			Long: `List the tenant's secret stores, sorted by name. To see the objects in a store of kind
 kmip, run 'cryptoserve kmip object list --store NAME'.`,
 			Example: "  cryptoserve secret store list",
-		}, false, (*client.Client).AllSecretStores, []any{"NAME", "KIND", "ITEMS", "VERSIONS", "BYTES", "CREATED"},
+		}, false, (*client.Client).AllSecretStores, []any{"NAME", "KIND", "ITEMS", "VERSIONS", "BYTES", "CREATED", "KV VERSION"},
 			func(s wire.SecretStore) []any {
 				if s.Kind == wire.StoreKindKMIP {
-					return []any{s.Name, s.Kind, s.Objects, "-", "-", s.CreatedAt}
+					return []any{s.Name, s.Kind, s.Objects, "-", "-", s.CreatedAt, "-"}
 				}
-				return []any{s.Name, s.Kind, s.Secrets, s.Versions, s.Bytes, s.CreatedAt}
+				return []any{s.Name, s.Kind, s.Secrets, s.Versions, s.Bytes, s.CreatedAt, cmp.Or(s.KVVersion, 2)}
 			}),
-		{
-			Use: "create NAME", Short: "Create a secret store",
-			Long: `Create a secret store, which Vault clients see as a KV version 2 mount. This requires the
-owner role. Unlike keys, secrets are returned in plaintext to applications with a grant.`,
-			Example: "  cryptoserve secret store create secret",
-			RunE:    printResultOfArg(a, (*client.Client).CreateSecretStore, secretStoreView),
-		},
+		a.secretStoreCreateCommand(),
 		a.requireConfirmation("secret-store.delete", true, targetFromArg, &cobra.Command{
 			Use: "delete NAME", Short: "Delete an empty secret store",
 			Long: `Delete a secret store and revoke the grants for it. First destroy its contents with
@@ -55,6 +50,48 @@ The command asks for confirmation on a terminal and requires --yes otherwise.`,
 	})
 }
 
+func (a *app) secretStoreCreateCommand() *cobra.Command {
+	var version int
+	cmd := &cobra.Command{
+		Use: "create NAME", Short: "Create a secret store",
+		Long: `Create a secret store, which Vault clients see as a KV mount. This requires the owner
+role. Unlike keys, secrets are returned in plaintext to applications with a grant.
+
+NAME may be a path such as team/kv, but no store's name may be a path prefix of another's.`,
+		Example: `  cryptoserve secret store create secret
+  cryptoserve secret store create team/kv --kv-version 1`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			create := (*client.Client).CreateSecretStore
+			if version == 1 {
+				create = (*client.Client).CreateUnversionedStore
+			} else if version != 2 {
+				return commandUsageError(cmd, "--kv-version must be 1 or 2")
+			}
+			return callAndPrint(cmd.Context(), a, withArg(create, args[0]), secretStoreView)
+		},
+	}
+	cmd.Flags().IntVar(&version, "kv-version", 2, "`version` of the KV API; 1 keeps one value for each secret")
+	return cmd
+}
+
+// existingStore is a resultFinder. A store of another KV version than the requested one does not count.
+func existingStore(ctx context.Context, c *client.Client, cmd *cobra.Command, args []string) (wire.SecretStore, error) {
+	store, err := c.SecretStore(ctx, args[0])
+	if version, _ := cmd.Flags().GetInt("kv-version"); err == nil && cmp.Or(store.KVVersion, 2) != version {
+		return store, errNotFound
+	}
+	return store, err
+}
+
+// splitSecretName splits STORE/PATH with the help of the server.
+func (a *app) splitSecretName(ctx context.Context, name string) (store, path string, err error) {
+	_, err = call(ctx, a, func(c *client.Client, ctx context.Context) (_ struct{}, err error) {
+		store, path, err = c.SplitSecretName(ctx, name)
+		return struct{}{}, err
+	})
+	return store, path, err
+}
+
 func secretStoreView(s wire.SecretStore) table {
 	return table{{"name", s.Name}, {"secrets", s.Secrets}, {"created", s.CreatedAt}}
 }
@@ -66,11 +103,12 @@ func (a *app) secretListCommand() *cobra.Command {
 		Long: `List the secrets and subdirectories at the top of a store or in one of its directories.
 The name of a subdirectory ends with a slash.`,
 		Example: "  cryptoserve secret list secret/shop",
-		PreRun:  func(_ *cobra.Command, args []string) { store, dir, _ = strings.Cut(args[0], "/") },
+		PreRunE: func(cmd *cobra.Command, args []string) (err error) {
+			store, dir, err = a.splitSecretName(cmd.Context(), strings.TrimSuffix(args[0], "/")+"/")
+			return err
+		},
 	}, false, func(c *client.Client, ctx context.Context, p *client.Page) iter.Seq2[wire.SecretEntry, error] {
-		if dir != "" {
-			p.Prefix = strings.TrimSuffix(dir, "/") + "/"
-		}
+		p.Prefix = dir
 		return c.AllSecrets(ctx, store, p)
 	}, []any{"SECRET", "VERSION", "UPDATED"}, func(e wire.SecretEntry) []any {
 		var version any = e.CurrentVersion
@@ -108,6 +146,24 @@ func (s *secretSelection) bind(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
+// resolve corrects the selection for a store with a nested name. It needs the server, so it follows the usage checks.
+func (s *secretSelection) resolve(ctx context.Context, c *client.Client) (err error) {
+	s.store, s.path, err = c.SplitSecretName(ctx, s.store+"/"+s.path)
+	return err
+}
+
+// onSecret returns a request that first resolves the selection.
+func onSecret[T any](
+	s *secretSelection, request func(*client.Client, context.Context) (T, error),
+) func(*client.Client, context.Context) (T, error) {
+	return func(c *client.Client, ctx context.Context) (none T, _ error) {
+		if err := s.resolve(ctx, c); err != nil {
+			return none, err
+		}
+		return request(c, ctx)
+	}
+}
+
 // target is a targetResolver.
 func (s *secretSelection) target(*client.Client, context.Context, []string) (string, error) {
 	return wire.SecretTarget(s.store, s.path, s.versions, s.all), nil
@@ -138,7 +194,9 @@ func (a *app) secretShowCommand() *cobra.Command {
 		Long:    `Show a secret's labels and the state of each version. Values are never shown.`,
 		Example: "  cryptoserve secret show secret/shop/db",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return callAndPrint(cmd.Context(), a, withArgs((*client.Client).SecretMetadata, s.store, s.path), secretView)
+			return callAndPrint(cmd.Context(), a, onSecret(&s, func(c *client.Client, ctx context.Context) (wire.SecretMetadata, error) {
+				return c.SecretMetadata(ctx, s.store, s.path)
+			}), secretView)
 		},
 	})
 }
@@ -183,10 +241,10 @@ custom_metadata. A secret that does not exist is created without versions.`,
 			} else if len(req.Labels)+len(req.RemoveLabels) == 0 {
 				return commandUsageError(cmd, "specify --label, --remove-label or --require-cas")
 			}
-			req.Path = s.path
-			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (struct{}, error) {
+			return callAndPrint(cmd.Context(), a, onSecret(&s, func(c *client.Client, ctx context.Context) (struct{}, error) {
+				req.Path = s.path
 				return struct{}{}, c.ChangeSecretMetadata(ctx, s.store, req)
-			}, printDone("changed"))
+			}), printDone("changed"))
 		},
 	})
 	cmd.Flags().StringArrayVar(&labels, "label", nil, "`name=value` of a label to add or replace (repeatable)")
@@ -202,9 +260,9 @@ func (a *app) changeSecretVersions(
 ) *cobra.Command {
 	cmd.Flags().Var(&s.versions, "versions", "comma-separated version `numbers` ("+flagNote+")")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (struct{}, error) {
+		return callAndPrint(cmd.Context(), a, onSecret(s, func(c *client.Client, ctx context.Context) (struct{}, error) {
 			return struct{}{}, change(c, ctx, s.store, wire.SecretVersionsRequest{Path: s.path, Versions: s.versions})
-		}, printDone(done))
+		}), printDone(done))
 	}
 	return s.bind(cmd)
 }
@@ -252,11 +310,13 @@ They are unreadable immediately. Until the waiting period ends, you can restore 
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve secret destroy secret/shop/db --versions 1 --reason 'password leaked'",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if req.Path, req.Versions, req.All = s.path, s.versions, s.all; cmd.Flags().Changed("wait-days") {
+			if req.Versions, req.All = s.versions, s.all; cmd.Flags().Changed("wait-days") {
 				req.WaitDays = &days
 			}
-			return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DestroySecret, s.store, req),
-				printDone("scheduled for destruction"))
+			return callWithApproval(cmd.Context(), a, onSecret(&s, func(c *client.Client, ctx context.Context) (client.Changed[struct{}], error) {
+				req.Path = s.path
+				return c.DestroySecret(ctx, s.store, req)
+			}), printDone("scheduled for destruction"))
 		},
 	})
 	cmd.Flags().Var(&s.versions, "versions", "comma-separated version `numbers`")

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -13,9 +14,36 @@ import (
 // SecretStore declares a secret store. A manifest never contains secrets.
 type SecretStore struct {
 	Name string `json:"name"`
+	// KVVersion is 1 or 2. If it is omitted, a new store has version 2 and an existing one may have either.
+	KVVersion int `json:"kv_version,omitzero"`
 }
 
-func secretStoreOf(s wire.SecretStore) SecretStore { return SecretStore{Name: s.Name} }
+func secretStoreOf(s wire.SecretStore) SecretStore {
+	if s.KVVersion == 1 {
+		return SecretStore{Name: s.Name, KVVersion: 1}
+	}
+	return SecretStore{Name: s.Name}
+}
+
+// checkStore rejects an invalid or changed KV version, and a name that overlaps that of an existing or earlier store.
+func (p *planner) checkStore(path string, store SecretStore, earlier []SecretStore) {
+	current, exists := p.state.secretStores[store.Name]
+	if store.KVVersion < 0 || store.KVVersion > 2 {
+		p.reject(path+".kv_version", "must be 1 or 2")
+	} else if exists && store.KVVersion != 0 && store.KVVersion != cmp.Or(current.KVVersion, 2) {
+		p.reject(path+".kv_version", "cannot be changed; create a store with another name and copy the secrets")
+	}
+	if exists {
+		return
+	}
+	names := slices.Sorted(maps.Keys(p.state.secretStores))
+	for _, other := range earlier {
+		names = append(names, other.Name)
+	}
+	if i := slices.IndexFunc(names, func(n string) bool { return n != store.Name && directory.MountsOverlap(n, store.Name) }); i >= 0 {
+		p.reject(path+".name", "overlaps the store %q; no name may be a path prefix of another", names[i])
+	}
+}
 
 func (p *planner) planSecretStores() {
 	for i, store := range p.SecretStores {
@@ -24,6 +52,7 @@ func (p *planner) planSecretStores() {
 			p.reject(path+".name", "%q is a KMIP store, which a manifest cannot declare; remove this entry or choose "+
 				"another name", store.Name)
 		}
+		p.checkStore(path, store, p.SecretStores[:i])
 		if _, exists := p.state.secretStores[store.Name]; !p.declare(path, "secret store", store.Name) || exists {
 			continue
 		}
@@ -35,7 +64,11 @@ func (p *planner) planSecretStores() {
 			Action: "create", Kind: "secret-store", Name: store.Name, phase: phaseCreateContexts,
 			needs: rbac.CreateSecretStore,
 			run: func(ctx context.Context, _ *Change) error {
-				_, err := p.client.CreateSecretStore(ctx, store.Name)
+				create := p.client.CreateSecretStore
+				if store.KVVersion == 1 {
+					create = p.client.CreateUnversionedStore
+				}
+				_, err := create(ctx, store.Name)
 				return err
 			},
 		})

@@ -54,3 +54,22 @@ func TestPlanRejectsWhatNeedsAnApprovedEnrollment(t *testing.T) {
 	n.apply("applications: [{name: reader, team: storage, " + read + "}, {name: retired, status: active, secret_grants: []}, " +
 		"{name: shop, secret_grants: [{store: kv, path: '*', read: true}]}]")
 }
+
+func TestNestedAndUnversionedStores(t *testing.T) {
+	n := newTenant(t)
+	n.apply("secret_stores: [{name: team/kv, kv_version: 1}]\napplications: [{name: shop}]")
+	n.apply("applications: [{name: shop, secret_grants: [{store: team/kv, path: 'a/*', read: true}]}]")
+	exported := string(n.export().YAML())
+	if !strings.Contains(exported, "kv_version: 1") || !strings.Contains(exported, "store: team/kv") {
+		t.Errorf("export:\n%s", exported)
+	}
+	n.expectChanges(n.plan(exported))
+	for stores, want := range map[string]string{
+		"{name: team/kv, kv_version: 2}": "cannot be changed", "{name: a, kv_version: 3}": "1 or 2",
+		"{name: team}": "overlaps", "{name: a}, {name: a/b}": "overlaps",
+	} {
+		if _, err := n.tryPlan(n.owner, "secret_stores: ["+stores+"]"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", stores, err, want)
+		}
+	}
+}

@@ -29,6 +29,10 @@ func createStore(g *gen) command.Command {
 	if c.Store.CreatedAt = g.now; g.IntN(8) == 0 {
 		c.Store.Name = "attic" // of either kind
 	}
+	if !c.Store.KMIP && g.site.view().Cluster().Since5() {
+		c.Store.Name += oneOf(g.world, "", "", "", "/shelf")
+		c.Store.Unversioned = g.IntN(4) == 0
+	}
 	return c
 }
 

@@ -30,6 +30,7 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	r.checkDeadlines(before, after, knew)
 	r.checkKeys(before, after, r.backup)
 	r.checkPolicies(before, after)
+	r.checkStores(after)
 	if complete {
 		r.checkLostRecordsReturn(after, knew)
 		r.checkNothingHidden(before, after)
@@ -461,6 +462,7 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||
 				r.reports("store "+v.Store+" is not restored, because a store of another kind") ||
+				r.reports("store "+v.Store+" is not restored, because its name overlaps") ||
 				r.releasedFork && gone(r.values[v.ID()]...) &&
 					(r.reports(versionName(v)+" is not restored, because the cluster has erased") || anyIn(r.leftOut[d.subject], knew.maybe))
 		}

@@ -40,7 +40,7 @@ func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, stri
 			return nil, errSecretTarget
 		}
 		name, selector := target[:at], target[at+1:]
-		store, path, _ := strings.Cut(name, "/")
+		store, path := directory.SplitSecretName(name, f.Tenant.SecretStore)
 		secret := f.Tenant.Secret(store, path)
 		if f.isKMIPStore(store) {
 			return nil, errKMIPStore

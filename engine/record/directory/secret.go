@@ -3,8 +3,6 @@ package directory
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -126,22 +124,6 @@ type SecretVersion struct {
 	SealedPath string `cbor:"40,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
-}
-
-var secretStoreName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$`)
-
-// reservedStoreNames are the first path segments that clients of the Vault-compatible API use for other purposes.
-var reservedStoreNames = []string{"sys", "auth", "identity", "cubbyhole", "transit"}
-
-// CheckSecretStoreName returns an error that completes the sentence "the name ..." if a store cannot have the name.
-func CheckSecretStoreName(name string) error {
-	switch {
-	case !secretStoreName.MatchString(name):
-		return errors.New("must be 1 to 64 letters, digits, '_', '.' or '-', and must not start with '.' or '-'")
-	case slices.Contains(reservedStoreNames, strings.ToLower(name)):
-		return fmt.Errorf("must not be one of the reserved names %s", strings.Join(reservedStoreNames, ", "))
-	}
-	return nil
 }
 
 // CheckSecretPath returns an error that completes the sentence "the path ..." if a secret cannot have the path.
