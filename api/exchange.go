@@ -220,6 +220,9 @@ func (x *exchange) admit() error {
 
 // preauthorize implements applicant. It leaves a body that exceeds the route's limit to readBody.
 func (x *exchange) preauthorize(ctx context.Context) error {
+	if err := x.resolveVaultRoute(ctx); err != nil {
+		return err
+	}
 	length, limit := x.r.ContentLength, x.route.bodyBytes
 	if length >= 0 && length <= baseBodyBytes || limit == 0 || length > limit || !x.acceptsInput() {
 		return nil

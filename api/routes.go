@@ -49,7 +49,7 @@ type route struct {
 	vault bool
 	// adapted is the adapter's entry for such a route, or nil if the adapter is disabled.
 	adapted *vault.Route
-	adapter *vault.Adapter // the owner of adapted
+	adapter *vaultAPI // the owner of adapted
 	// stats counts the route's responses. It is allocated by api.New.
 	stats *routeStats
 }

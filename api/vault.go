@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"strings"
 
@@ -39,7 +40,7 @@ func (s *Server) newVaultAPI(settings *VaultConfig, previous *vaultAPI) *vaultAP
 		KeyTimeout: c.Limits.KeyTimeout,
 	})}
 	for i, v := range a.Routes() {
-		a.routes = append(a.routes, newVaultRoute(c.Limits, a.Adapter, v))
+		a.routes = append(a.routes, newVaultRoute(c.Limits, a, v))
 		if previous != nil {
 			a.routes[i].stats = previous.routes[i].stats
 		}
@@ -47,7 +48,7 @@ func (s *Server) newVaultAPI(settings *VaultConfig, previous *vaultAPI) *vaultAP
 	return a
 }
 
-func newVaultRoute(l Limits, a *vault.Adapter, v *vault.Route) route {
+func newVaultRoute(l Limits, a *vaultAPI, v *vault.Route) route {
 	r := writeRoute(l, v.Method, "", v.Action, func(_ *Server, x *exchange) error { return x.serveVault(v) })
 	r.vault, r.adapter, r.adapted, r.query, r.secretResponse = true, a, v, true, true
 	if !v.Unsupported {
@@ -97,7 +98,7 @@ func (s *Server) dispatchVault(w http.ResponseWriter, q *http.Request) bool {
 	v, params := a.Match(q)
 	if !fromClient {
 		// If neither API supports the method on a native path, the native API reports that.
-		if native := s.allowedMethods(canonicalPath(q.URL.Path)); native != "" && (v.Unsupported || strings.Contains(native, q.Method)) {
+		if native := s.allowedMethods(canonicalPath(q.URL.Path)); native != "" && (v.CatchAll() || strings.Contains(native, q.Method)) {
 			return false
 		}
 	}
@@ -105,6 +106,23 @@ func (s *Server) dispatchVault(w http.ResponseWriter, q *http.Request) bool {
 	x.vault.Params = params
 	s.serveExchange(x, &a.routes[v.Index], w, q, nil)
 	return true
+}
+
+// resolveVaultRoute replaces the provisional route of an authenticated request in a secret store.
+func (x *exchange) resolveVaultRoute(ctx context.Context) error {
+	a := x.route.adapter
+	if a == nil || !x.route.adapted.InStore() {
+		return nil
+	}
+	v, params, err := a.Resolve(ctx, &x.call, x.r)
+	if err != nil {
+		return err
+	}
+	x.route, x.vault.Params = &a.routes[v.Index], params
+	if refuses := x.server.config.Refuses; refuses != nil { // admission checked the provisional action
+		return refuses(v.Action)
+	}
+	return nil
 }
 
 // verifyVaultToken authenticates a request to the adapter. Cookies and client certificates do not count.

@@ -677,8 +677,8 @@ func (c *Client) AllSecretStores(ctx context.Context, p *Page) iter.Seq2[wire.Se
 
 // CreateSecretStore creates a secret store.
 //
-// Applications read and write its secrets through the Vault-compatible API, where the store is a KV version 2
-// mount. Unlike keys, secrets leave the appliance in plaintext.
+// Applications read and write its secrets through the Vault-compatible API, where the store is a KV mount. Unlike
+// keys, secrets leave the appliance in plaintext.
 //
 // It calls POST /api/v1/secret-stores. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateSecretStore(ctx context.Context, name string) (wire.SecretStore, error) {

@@ -45,6 +45,8 @@ func New(c Config) *Adapter {
 		authRoutes(),
 		mountRoutes(),
 		kvRoutes(),
+		unversionedRoutes(),
+		capabilityRoutes(),
 		unsupportedRoutes(), // last, because its patterns are the least specific
 	) {
 		a.add(r)

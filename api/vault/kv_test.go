@@ -246,7 +246,7 @@ func TestMounts(t *testing.T) {
 	}
 	f.do("GET", "sys/mounts/secret/tune", "").want(200).is("options.version", "2").is("data.options.version", "2")
 	f.do("GET", "sys/mounts/secret", "").want(200).is("type", "kv").is("data.options.version", "2")
-	f.do("GET", "sys/mounts/secret/other", "").want(404, "unsupported path")
+	f.do("GET", "sys/mounts/secret/other", "").want(200).is("type", "kv")
 	for _, path := range []string{"sys/mounts/other/tune", "sys/mounts/missing", "sys/internal/ui/mounts/other/db"} {
 		f.do("GET", path, "").want(403)
 	}

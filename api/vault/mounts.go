@@ -1,13 +1,16 @@
 package vault
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -31,19 +34,61 @@ const (
 	mountTransit = "transit"
 )
 
-// mountConfig returns the tunable settings of every mount. Nothing has a lease.
-func mountConfig() map[string]any {
-	return map[string]any{"default_lease_ttl": 0, "max_lease_ttl": 0, "force_no_cache": false}
+// mount is a transit mount or a secret store.
+type mount struct {
+	kind, name string
+	id         string // unique, and the same on every node
+	version    string // of KV
 }
 
-func describeMount(kind string) map[string]any {
-	m := map[string]any{
-		"type": kind, "description": "", "config": mountConfig(), "options": nil, "local": false, "seal_wrap": false,
-	}
-	if kind == mountKV {
-		m["options"] = map[string]string{"version": "2"}
+func storeMount(s *directory.SecretStore) mount {
+	m := mount{kind: mountKV, name: s.Name, id: s.ID, version: "2"}
+	if s.Unversioned {
+		m.version = "1"
 	}
 	return m
+}
+
+func (r *Request) transitAt(name string) mount {
+	return mount{kind: mountTransit, name: name, id: r.Call.Tenant() + "/" + name}
+}
+
+// config returns the mount's tunable settings. Only KV version 1 reports a lease duration.
+func (m mount) config() map[string]any {
+	lease := 0
+	if m.version == "1" {
+		lease = defaultLease
+	}
+	return map[string]any{"default_lease_ttl": lease, "max_lease_ttl": lease, "force_no_cache": false}
+}
+
+func (m mount) options() map[string]string {
+	if m.version == "" {
+		return map[string]string{}
+	}
+	return map[string]string{"version": m.version}
+}
+
+func (m mount) describe() map[string]any {
+	h := sha256.Sum256([]byte(m.id))
+	return map[string]any{
+		"type": m.kind, "description": "", "config": m.config(), "options": m.options(), "local": false, "seal_wrap": false,
+		"accessor": fmt.Sprintf("%s_%x", m.kind, h[16:20]),
+		"uuid":     fmt.Sprintf("%x-%x-%x-%x-%x", h[:4], h[4:6], h[6:8], h[8:10], h[10:16]),
+
+		"external_entropy_access": false, "deprecation_status": "supported",
+		"plugin_version": "", "running_plugin_version": "v1.0.0+builtin", "running_sha256": "",
+	}
+}
+
+// describeTokenMount describes auth/token, the only login mount that has a fixed path.
+func (r *Request) describeTokenMount() map[string]any {
+	m := mount{kind: "auth_token", id: r.Call.Tenant() + "/auth/token"}
+	fields, config := m.describe(), m.config()
+	config["token_type"] = "default-service"
+	fields["type"], fields["options"], fields["config"] = "token", nil, config
+	delete(fields, "deprecation_status")
+	return fields
 }
 
 // mounts describes the transit mounts and the secret stores that the caller can see, by path.
@@ -57,23 +102,35 @@ func (a *Adapter) mounts(r *Request) (map[string]any, error) {
 	}
 	all := map[string]any{}
 	for _, store := range stores {
-		if !store.Record.KMIP {
-			all[store.Record.Name+"/"] = describeMount(mountKV)
+		if kind, _, _ := a.splitMount(store.Record.Name); !store.Record.KMIP && kind != transitMount {
+			all[store.Record.Name+"/"] = storeMount(store.Record).describe()
 		}
 	}
-	for _, name := range a.TransitMounts { // hides a store of the same name, as in Match
-		all[name+"/"] = describeMount(mountTransit)
+	for _, name := range a.TransitMounts {
+		all[name+"/"] = r.transitAt(name).describe()
 	}
 	return all, nil
 }
 
-// lookUpMount describes the mount that the request's path starts with. It also returns the mount's name and the rest of
-// the path.
-func (a *Adapter) lookUpMount(r *Request) (m map[string]any, name, rest string, err error) {
-	placeholder, name, rest := a.splitMount(r.Path)
-	if placeholder == "{transit}" {
-		_, err = a.Engine.ListSecretStores(r.Context(), r.Call, usecase.Range{}) // verifies the token and audits the request
-		return describeMount(mountTransit), name, rest, err
+// storeName returns the name of the store that contains a path, or the first segment if the caller can see none.
+func (a *Adapter) storeName(r *Request, path string) (string, error) {
+	store, err := a.findStore(r.Context(), r.Call, path)
+	if store != nil {
+		return store.Name, nil
+	}
+	first, _, _ := strings.Cut(path, "/")
+	return first, err
+}
+
+// lookUpMount returns the mount that the request's path starts with.
+func (a *Adapter) lookUpMount(r *Request) (mount, error) {
+	if kind, name, _ := a.splitMount(r.Path); kind == transitMount {
+		_, err := a.Engine.ListSecretStores(r.Context(), r.Call, usecase.Range{}) // verifies the token and audits the request
+		return r.transitAt(name), err
+	}
+	name, err := a.storeName(r, r.Path)
+	if err != nil {
+		return mount{}, err
 	}
 	store, err := a.Engine.SecretStore(r.Context(), r.Call, name)
 	if err == nil && store.Record.KMIP { // the engine shows KMIP stores to users
@@ -82,7 +139,10 @@ func (a *Adapter) lookUpMount(r *Request) (m map[string]any, name, rest string, 
 	if errors.Is(err, fault.NotFound) {
 		err = WithStatus(http.StatusBadRequest, err) // clients take status 404 to mean KV version 1
 	}
-	return describeMount(mountKV), name, rest, err
+	if err != nil {
+		return mount{}, err
+	}
+	return storeMount(store.Record), nil
 }
 
 func (a *Adapter) listMounts(r *Request) error {
@@ -98,35 +158,34 @@ func (a *Adapter) listVisibleMounts(r *Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Data(map[string]any{"secret": all, "auth": map[string]any{}})
+	return r.Data(map[string]any{"secret": all, "auth": map[string]any{"token/": r.describeTokenMount()}})
 }
 
 // findMount describes the mount that contains a path.
 func (a *Adapter) findMount(r *Request) error {
-	m, name, _, err := a.lookUpMount(r)
+	m, err := a.lookUpMount(r)
 	if err != nil {
 		return err
 	}
-	m["path"] = name + "/"
-	return r.Data(m)
+	fields := m.describe()
+	fields["path"] = m.name + "/"
+	return r.Data(fields)
 }
 
-// readMount serves sys/mounts/MOUNT and sys/mounts/MOUNT/tune.
+// readMount serves sys/mounts/PATH and sys/mounts/PATH/tune for any path in a mount.
 func (a *Adapter) readMount(r *Request) error {
-	m, _, rest, err := a.lookUpMount(r)
+	m, err := a.lookUpMount(r)
 	if err != nil {
 		return err
 	}
-	switch strings.TrimSuffix(rest, "/") {
-	case "":
-		return r.dataAndTopLevel(m)
-	case "tune":
-		tuning := mountConfig()
-		tuning["description"], tuning["options"] = m["description"], m["options"]
-		return r.dataAndTopLevel(tuning)
-	default:
-		return errNoRoute
+	if !strings.HasSuffix(strings.TrimSuffix(r.Path[len(m.name):], "/"), "/tune") {
+		return r.dataAndTopLevel(m.describe())
 	}
+	tuning := m.config()
+	if tuning["description"] = ""; m.kind == mountKV {
+		tuning["options"] = m.options()
+	}
+	return r.dataAndTopLevel(tuning)
 }
 
 // dataAndTopLevel responds like Data, but also puts the fields at the top level, where MariaDB looks for them.
@@ -135,6 +194,7 @@ func (r *Request) dataAndTopLevel(fields map[string]any) error {
 		"request_id": r.Call.RequestID, "lease_id": "", "renewable": false, "lease_duration": 0, "data": fields,
 		"wrap_info": nil, "warnings": nil, "auth": nil, "mount_type": r.mountType(),
 	}
-	maps.Copy(response, fields)
-	return r.Respond(response)
+	all := maps.Clone(fields)
+	maps.Copy(all, response) // a field never replaces a part of the envelope
+	return r.Respond(all)
 }

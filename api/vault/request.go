@@ -42,6 +42,8 @@ type Request struct {
 	parser   parser
 	transit  engine.TransitRequest
 	result   []byte // destination buffer for the engine's result
+	rawBody  []byte // see Route.RawBody
+	lease    int64  // the lease_duration of the response, in seconds
 }
 
 // Quotas applies the limits of the native API to a response that can be much larger than its request.
@@ -120,6 +122,9 @@ func (a *Adapter) Serve(route *Route, r *Request, body []byte) error {
 	}
 	if namespace := r.Namespace(); namespace != "" && r.Call.Subject != nil && !a.Engine.IsTenant(r.Call.Tenant(), namespace) {
 		return errNamespace
+	}
+	if route.RawBody {
+		r.rawBody, body = body, nil
 	}
 	if err := r.parser.parse(body, &r.Body); err != nil {
 		return err

@@ -3,6 +3,7 @@ package vault
 import (
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json"
@@ -57,7 +58,8 @@ func (r *Request) envelope(data, auth any) error {
 func (r *Request) beginEnvelope(size int) {
 	out := append(codec.Grow(r.Out, size+envelopeBytes), `{"request_id":`...)
 	out = codec.AppendQuoted(out, r.Call.RequestID)
-	r.Out = append(out, `,"lease_id":"","renewable":false,"lease_duration":0,"data":`...)
+	out = append(out, `,"lease_id":"","renewable":false,"lease_duration":`...)
+	r.Out = append(strconv.AppendInt(out, r.lease, 10), `,"data":`...)
 }
 
 // endEnvelope completes a response after the value of "data".

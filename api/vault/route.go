@@ -34,7 +34,8 @@ type Route struct {
 	// Path is the pattern of the path after Prefix. Apart from literal segments, it may contain:
 	//
 	//	{transit}  first segment: a transit mount, stored in Request.Mount
-	//	{mount}    first segment: anything but sys, auth or a transit mount, stored in Request.Mount
+	//	{mount}    first segment: a KV version 2 store, stored in Request.Mount
+	//	{kv1}      first segment: a KV version 1 store, likewise
 	//	{name}     one segment, stored in Request.Name
 	//	{arg}      one segment, stored in Request.Arg
 	//	{path...}  the rest of the path, which may be empty or end in a slash, stored in Request.Path
@@ -48,7 +49,9 @@ type Route struct {
 	Operation string
 	// Unsupported routes only return an error. They read no body and have no metrics of their own.
 	Unsupported bool
-	Handle      func(*Adapter, *Request) error
+	// RawBody routes take the whole body as a value, so it is not split into fields.
+	RawBody bool
+	Handle  func(*Adapter, *Request) error
 
 	// Index is the route's position in Adapter.Routes.
 	Index    int
@@ -88,10 +91,22 @@ func collapseSlashes(path string) string {
 }
 
 // Match returns the route of a request under Prefix. Every request has one, because the table ends with a route that
-// matches everything.
-func (a *Adapter) Match(q *http.Request) (*Route, Params) {
-	path, method := strings.TrimPrefix(collapseSlashes(q.URL.Path), Prefix), methodOf(q)
+// matches everything. A route in a store is provisional; see Resolve.
+func (a *Adapter) Match(q *http.Request) (*Route, Params) { return a.match(methodOf(q), pathOf(q)) }
+
+func pathOf(q *http.Request) string { return strings.TrimPrefix(collapseSlashes(q.URL.Path), Prefix) }
+
+func (a *Adapter) match(method, path string) (*Route, Params) {
 	kind, mount, rest := a.splitMount(path)
+	r, p := a.matchIn(kind, mount, rest, method, path)
+	if kind == versionedStore && r.Unsupported {
+		return a.matchIn(unversionedStore, mount, rest, method, path)
+	}
+	return r, p
+}
+
+// matchIn returns the route for a path that consists of a mount of the given kind and a rest.
+func (a *Adapter) matchIn(kind, mount, rest, method, path string) (*Route, Params) {
 	for _, r := range a.routes {
 		if r.Method != method && r.Method != "" {
 			continue
@@ -112,14 +127,14 @@ func (a *Adapter) Match(q *http.Request) (*Route, Params) {
 func (a *Adapter) splitMount(path string) (placeholder, mount, rest string) {
 	for _, m := range a.TransitMounts {
 		if rest, ok := strings.CutPrefix(path, m); ok && (rest == "" || rest[0] == '/') {
-			return "{transit}", m, strings.TrimPrefix(rest, "/")
+			return transitMount, m, strings.TrimPrefix(rest, "/")
 		}
 	}
 	mount, rest, _ = strings.Cut(path, "/")
 	if mount == "" || mount == "sys" || mount == "auth" {
 		return "", "", path
 	}
-	return "{mount}", mount, rest
+	return versionedStore, mount, rest
 }
 
 func matchSegments(pattern []string, path string) (p Params, ok bool) {

@@ -55,7 +55,7 @@ var unsupportedHeaders = []struct{ key, name, reason string }{
 }
 
 var errNoRoute = WithStatus(http.StatusNotFound, fault.New(fault.NotFound, "vault.route",
-	"unsupported path or method; the appliance serves transit and KV version 2, so check the mount name and the path"))
+	"unsupported path or method; the appliance serves transit and KV, so check the mount name and the path"))
 
 func unsupportedRoutes() (routes []Route) {
 	reject := func(path string, public bool, err error) {

@@ -1839,6 +1839,8 @@ type SecretStore struct {
 	Name string `json:"name"`
 	// A KMIP store holds KMIP objects instead of secrets. Only users see it here. One of: kv, kmip.
 	Kind string `json:"kind"`
+	// The version of the KV API that serves the store, 1 or 2. A KMIP store has none.
+	KVVersion int `json:"kv_version,omitzero"`
 	// The number of KMIP objects that have not been erased.
 	Objects int `json:"objects,omitzero"`
 	Secrets int `json:"secrets"`
@@ -1859,8 +1861,12 @@ type SecretStoresResponse struct {
 
 // CreateSecretStoreRequest is the request body of POST /api/v1/secret-stores.
 type CreateSecretStoreRequest struct {
-	// The name is also the mount path in the Vault-compatible API.
+	// The name is also the mount path in the Vault-compatible API, such as secret or team/kv. No name may be a path
+	// prefix of another.
 	Name string `json:"name"`
+	// The version of the KV API, which cannot be changed later. The default is 2. Version 1 keeps one value for each
+	// secret.
+	KVVersion *int `json:"kv_version,omitzero"`
 }
 
 // SecretEntry is used in SecretsResponse.Secrets.

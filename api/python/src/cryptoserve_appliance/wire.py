@@ -1117,6 +1117,7 @@ class GrantBudget(TypedDict):
 class SecretStore(TypedDict):
     name: str
     kind: str
+    kv_version: NotRequired[int]
     objects: NotRequired[int]
     secrets: int
     versions: int
@@ -1132,6 +1133,7 @@ class SecretStoresResponse(TypedDict):
 
 class CreateSecretStoreRequest(TypedDict):
     name: str
+    kv_version: NotRequired[int]
 
 
 class SecretEntry(TypedDict):
