@@ -25,9 +25,12 @@ type refusal struct {
 
 func refusals(s *site) []refusal {
 	reader := s.newReader()
+	if _, err := s.Engine.CreateUnversionedStore(s.tb.Context(), s.Call(), "team/old"); err != nil {
+		s.tb.Fatal(err)
+	}
 	limited := s.newCaller(enginetest.TenantID, iam.ApplicationSpec{
 		Name: "limited", PrefixGrants: []directory.PrefixGrant{{Prefix: "own-", Encrypt: true, Manage: true, MaxKeys: 1}},
-		SecretGrants: []directory.SecretGrant{{Store: "kv", Path: "own", Write: true}},
+		SecretGrants: []directory.SecretGrant{{Store: "kv", Path: "own", Write: true}, {Store: "team/old", Path: "own", Write: true}},
 	}, iam.KMIPEnrollment{})
 	rest, vault, kmip := protocols["REST"], protocols["Vault"], protocols["KMIP"]
 	s.allows(vault.create(s, limited, "own-first", false))
@@ -51,6 +54,7 @@ func refusals(s *site) []refusal {
 		{"Vault/key quota", "as many keys as", func() error { return vault.create(s, limited, "own-second", true) }},
 		{"Vault/large body for another key", errDenied, func() error { return vault.large(s, limited) }},
 		{"Vault/large body for another secret", errDenied, http(limited.token, "POST /v1/kv/data/other", malformedBody)},
+		{"Vault/large body for another version 1 secret", errDenied, http(limited.token, "POST /v1/team/old/other", malformedBody)},
 		{"KMIP/name taken", "has this name", func() error { return kmip.create(s, s.owner, "taken", true) }},
 	}
 	for name, p := range protocols {

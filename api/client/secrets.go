@@ -33,7 +33,7 @@ func (c *Client) SplitSecretName(ctx context.Context, name string) (store, path 
 		return store, path, nil
 	}
 	for s, err := range c.AllSecretStores(ctx, &Page{}) {
-		if errors.Is(err, ErrForbidden) || s.Name > name {
+		if errors.Is(err, ErrForbidden) || errors.Is(err, ErrNotFound) || s.Name > name {
 			break
 		}
 		if err != nil {

@@ -131,6 +131,8 @@ func (a *Adapter) permissionFor(r *Request, route *Route, params Params) (p engi
 	switch p.Action = route.Action; {
 	case route.segments[0] == transitMount:
 		p.Key = params.Name
+	case route.InStore() && route.Action == rbac.ListSecretStores && route.Method == http.MethodPost: // changes the store's settings
+		p.Action, p.Secret.Store = rbac.SetSecretMetadata, params.Mount
 	case route.InStore():
 		if p.Secret = (secrets.Ref{Store: params.Mount, Path: params.Path}); route.Method == MethodList && params.Path != "" {
 			p.Secret.Path = strings.TrimSuffix(params.Path, "/") + "/"

@@ -118,7 +118,7 @@ func TestStoresAreInvisibleWithoutAGrant(t *testing.T) {
 	_, err := f.Engine.CreateSecretStore(t.Context(), f.Call(), "team")
 	f.Check(err)
 	f.loginWithSecrets("former", directory.SecretGrant{Store: "team", Path: "old/*", Read: true, Write: true})
-	f.Check(f.Engine.DeleteSecretStore(t.Context(), f.Call(), "team"))
+	f.Apply(command.DeleteSecretStore{Tenant: enginetest.TenantID, Name: "team", At: enginetest.Start})
 	token := f.token
 	probe := func() (responses string) {
 		f.token = token
@@ -151,7 +151,7 @@ func TestOwnCapabilities(t *testing.T) {
 		"/old/a/b": "read", "old/a": "list", "old/z": "deny", "team/old/a": "deny", "data": "deny",
 		"team/data/data/a/b": "create delete patch update", "team/data/destroy/a/b": "update", "team/data/data/z": "deny",
 		"auth/token/revoke-self": "update", "auth/token/renew-self": "update", "sys/policy/a": "deny",
-		"sys/mounts": "read", "sys/mounts/team/data": "read", "sys/mounts/team/old": "deny",
+		"team/data/config": "read", "sys/mounts": "read", "sys/mounts/team/data": "read", "sys/mounts/team/old": "deny",
 	})
 	f.loginWithPrefix("user", directory.PrefixGrant{Prefix: "app", Encrypt: true})
 	expect(map[string]string{"transit/encrypt/app": "update", "transit/decrypt/app": "deny", "transit/keys/app": "read", "transit/keys": "list"})

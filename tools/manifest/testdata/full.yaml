@@ -116,6 +116,7 @@ issuers:
           x: "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"
 secret_stores:
   - name: secret
+    kv_version: 1
 applications:
   - name: shop
     environment: production
