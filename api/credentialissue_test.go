@@ -457,6 +457,7 @@ func (w *credentialWorld) opaqueToken(by, owner string) held {
 	h := w.newApplication(owner, true)
 	w.as(by, thisApplication+"/opaque-tokens {}")
 	h.works, h.label = w.vaultToken(w.vars[".token"]), w.vars[".id"]
+	h.login = w.createChild(w.vars[".token"])
 	h.revoke = w.later(thisApplication + `/opaque-tokens/revoke {"token_id":"<.id>"}`)
 	return h
 }
@@ -511,7 +512,17 @@ func (w *credentialWorld) exchange(h held) held {
 			Token string `json:"client_token"`
 		}
 	}](w.tb, h.login(), http.StatusOK).Auth.Token
-	return held{works: w.vaultToken(token), revoke: h.revoke, label: h.application, application: h.application}
+	return held{works: w.vaultToken(token), revoke: h.revoke, label: h.application, application: h.application, login: w.createChild(token)}
+}
+
+func (w *credentialWorld) createChild(token string) func() response {
+	return func() response {
+		return w.run("POST /v1/auth/token/create {}", anonymously, withHeader("X-Vault-Token", token))
+	}
+}
+
+func grandchild(issue func(*credentialWorld, string, string) held) func(*credentialWorld, string, string) held {
+	return loggedIn(loggedIn(issue))
 }
 
 func loggedIn(issue func(*credentialWorld, string, string) held) func(*credentialWorld, string, string) held {

@@ -90,6 +90,10 @@ var credentialRows = []credentialRow{
 	{credential.AppRoleLogin, "", loggedIn((*credentialWorld).secretID), withApplication},
 	{credential.CertificateLogin, "", loggedIn((*credentialWorld).certificate), withApplication},
 	{credential.WorkloadLogin, "binding", loggedIn((*credentialWorld).binding), withApplication},
+	{credential.ChildToken, "issued token", grandchild((*credentialWorld).opaqueToken), withApplication},
+	{credential.ChildToken, "secret ID", grandchild(loggedIn((*credentialWorld).secretID)), withApplication},
+	{credential.ChildToken, "certificate", grandchild(loggedIn((*credentialWorld).certificate)), withApplication},
+	{credential.ChildToken, "binding", grandchild(loggedIn((*credentialWorld).binding)), withApplication},
 
 	{credential.IssuerKeys, "", (*credentialWorld).issuerKeys, individually | personApplications | withIssuerKeys},
 	{credential.DiscoveredKeys, "", (*credentialWorld).discoveredKeys, individually},
@@ -109,7 +113,7 @@ func (r *credentialRow) stopped(way ways, o origin) bool {
 		return true
 	case way != incidentNode && (o == invited || o == unrelated):
 		return false
-	case r.kind == credential.CertificateLogin && way == personApplications && o == issued:
+	case (r.kind == credential.CertificateLogin || r.how == "certificate") && way == personApplications && o == issued:
 		return false // it lasts as long as the certificate
 	}
 	return r.stops&way != 0

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cryptoserve/api"
+	"cryptoserve/api/auth"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/audit"
@@ -104,6 +105,18 @@ var guards = map[string]guard{
 		_, err := c.Engine.SetApplicationStatus(c.t.Context(), enginetest.UserCall(alice), c.application(c.owner).ID, directory.Disabled)
 		c.Check(err)
 	}, errCredential)},
+	"revoked parent token": {
+		exempt: map[string]string{"KMIP": "KMIP clients have no tokens"},
+		check: func(c cell) {
+			parent, hash := auth.NewOpaqueToken()
+			_, err := c.Engine.IssueOpaqueToken(c.t.Context(), c.Call(), c.owner.app.ID, iam.OpaqueTokenSpec{Hash: hash})
+			c.Check(err)
+			var body strings.Builder
+			c.allows(c.fetch(&body, parent, "POST /v1/auth/token/create", "{}"))
+			c.owner.token = regexp.MustCompile(auth.OpaquePrefix + `[\w-]+`).FindString(body.String())
+			after(func(c cell) { c.Apply(command.RevokeOpaqueToken{Hash: hash}) }, errCredential)(c)
+		},
+	},
 	"disabled tenant": {check: func(c cell) {
 		neighbor := c.newNeighbor()
 		c.allows(c.unapproved(c.site, neighbor))

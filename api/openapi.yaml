@@ -11142,9 +11142,9 @@ components:
       required: [id, kind, name, created_at]
       properties:
         id: { type: string, description: "The token's ID, which Vault clients call the accessor." }
-        kind: { type: string, x-extensible-enum: [token, secret-id, approle-login, certificate-login, workload-login] }
+        kind: { type: string, x-extensible-enum: [token, secret-id, approle-login, certificate-login, workload-login, child] }
         name: { type: string, description: "The name that the issuer chose, or the client's network for a login." }
-        parent: { type: string, description: "For a login, the ID of the secret ID, application key or binding." }
+        parent: { type: string, description: "For a login, the ID of the secret ID, application key or binding; for a child, of its parent." }
         created_by: { type: string, description: The ID of the user who issued the token. }
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time, description: Absent if the token does not expire. }
@@ -11157,9 +11157,9 @@ components:
       required: [id, kind, name, created_at]
       properties:
         id: { type: string, description: "The token's ID, which Vault clients call the accessor." }
-        kind: { type: string, x-extensible-enum: [token, secret-id, approle-login, certificate-login, workload-login] }
+        kind: { type: string, x-extensible-enum: [token, secret-id, approle-login, certificate-login, workload-login, child] }
         name: { type: string, description: "The name that the issuer chose, or the client's network for a login." }
-        parent: { type: string, description: "For a login, the ID of the secret ID, application key or binding." }
+        parent: { type: string, description: "For a login, the ID of the secret ID, application key or binding; for a child, of its parent." }
         created_by: { type: string, description: The ID of the user who issued the token. }
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time, description: Absent if the token does not expire. }

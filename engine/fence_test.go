@@ -356,7 +356,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"ChangeClusterSettings", "AdoptClusterSettings", "ApproveClusterSettings", "RejectClusterSettings",
 		"ImportTransitKey", "AddClientKey", "RemoveClientKey", "IssueCredential", "RevokeCredential",
 		"CreateIssuer", "SetIssuerKeys", "DeleteIssuer", "CreateBinding", "DeleteBinding",
-		"IssueOpaqueToken", "RevokeOpaqueToken", "LoginForToken", "RevokeOwnToken",
+		"IssueOpaqueToken", "RevokeOpaqueToken", "LoginForToken", "RevokeOwnToken", "CreateChildToken",
 		"RenewOwnToken", // a write, or reads like LookUpOwnToken
 		"CreateSecretStore", "DeleteSecretStore", "WriteSecret", "PatchSecret", "SetSecretMetadata", "DeleteSecretVersions",
 		"UndeleteSecretVersions", "DestroySecret", "CancelSecretDestruction",

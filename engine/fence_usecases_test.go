@@ -301,7 +301,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 		return err == nil, err
 	})
 	record("LookUpOwnToken", func() (any, error) {
-		_, err := e.LookUpOwnToken(ctx, w.call())
+		_, err := e.LookUpOwnToken(ctx, w.call(), iam.TokenRef{})
 		return err == nil, err
 	})
 	record("Bindings", func() (any, error) {

@@ -45,6 +45,9 @@ func HashDevice(code string) (hash [32]byte, ok bool) { return hashCode(DevicePr
 // that directory.OpaqueToken stores.
 func NewOpaqueToken() (token string, hash [32]byte) { return newCode(OpaquePrefix) }
 
+// HashOpaqueToken is like HashSession for an opaque token.
+func HashOpaqueToken(token string) (hash [32]byte, ok bool) { return hashCode(OpaquePrefix, token) }
+
 // NewSecretID is like NewOpaqueToken for the secret ID of an AppRole login.
 func NewSecretID() (secretID string, hash [32]byte) { return newCode(SecretIDPrefix) }
 

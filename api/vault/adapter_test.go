@@ -115,7 +115,7 @@ func TestRejectedRequestsAreAudited(t *testing.T) {
 		{"transit/sign/app/sha1", `{"input":""}`, "A", "", 400, "sha1"},
 		{"transit/sign/app", `{"input":"","salt_length":20}`, "A", "", 400, "salt_length"},
 		{"transit/verify/app", `{"input":""}`, "A", "", 400, "signature or hmac"},
-		{"auth/token/create", "{}", "A", "", 400, "skip_child_token"},
+		{"auth/token/create-orphan", "{}", "A", "", 400, "an administrator issues"},
 	} {
 		before := f.Audit.Count(audit.Denied, audit.Failed)
 		r := f.do("POST", tt.path, tt.body, withHeader(tt.header, tt.value)).want(tt.status, `{"errors":["`, tt.message)

@@ -1,105 +1,114 @@
 package vault
 
 import (
+	"errors"
 	"net/http"
-	"time"
+	"strings"
 
+	"cryptoserve/api/auth"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
 )
 
 func authRoutes() []Route {
-	const self = "auth/token/"
+	const get, post = http.MethodGet, http.MethodPost
 	return []Route{
-		{Method: http.MethodGet, Path: self + "lookup-self", Action: rbac.LookUpToken, Handle: (*Adapter).lookUpSelf},
-		{Method: http.MethodPost, Path: self + "lookup-self", Action: rbac.LookUpToken, Handle: (*Adapter).lookUpSelf},
-		{Method: http.MethodPost, Path: self + "renew-self", Action: rbac.RenewToken, Handle: (*Adapter).renewSelf},
-		{Method: http.MethodPost, Path: self + "revoke-self", Action: rbac.RevokeToken, Handle: (*Adapter).revokeSelf},
+		{Method: post, Path: "auth/token/create", Action: rbac.CreateChildToken, Handle: (*Adapter).createToken},
+		tokenRoute(get, "lookup-self", rbac.LookUpToken, selectSelf, (*Adapter).lookUpToken),
+		tokenRoute(post, "lookup-self", rbac.LookUpToken, selectSelf, (*Adapter).lookUpToken),
+		tokenRoute(get, "lookup", rbac.LookUpToken, selectTokenOrSelf, (*Adapter).lookUpToken),
+		tokenRoute(post, "lookup", rbac.LookUpToken, selectTokenOrSelf, (*Adapter).lookUpToken),
+		tokenRoute(post, "lookup-accessor", rbac.LookUpToken, selectAccessor, (*Adapter).lookUpToken),
+		tokenRoute(post, "renew-self", rbac.RenewToken, selectSelf, (*Adapter).renewToken),
+		tokenRoute(post, "renew", rbac.RenewToken, selectToken, (*Adapter).renewToken),
+		tokenRoute(post, "renew-accessor", rbac.RenewToken, selectAccessor, (*Adapter).renewToken),
+		tokenRoute(post, "revoke-self", rbac.RevokeToken, selectSelf, (*Adapter).revokeToken),
+		tokenRoute(post, "revoke", rbac.RevokeToken, selectToken, (*Adapter).revokeToken),
+		tokenRoute(post, "revoke-accessor", rbac.RevokeToken, selectAccessor, (*Adapter).revokeToken),
 		loginRoute("auth/{arg}/login"),
 		loginRoute("auth/{arg}/{name}/login"),
 		loginRoute("auth/{arg}/{name}/{name}/login"),
 	}
 }
 
-// tokenPolicies is reported for every token, because some clients expect at least one policy.
-var tokenPolicies = []string{"default"}
+// Clients recognize the first two words of these messages.
+var (
+	errBadToken = WithStatus(http.StatusForbidden, fault.New(fault.NotFound, "vault.token",
+		"bad token: it is mistyped, expired or revoked"))
+	errBadAccessor = fault.New(fault.Malformed, "vault.token",
+		"invalid accessor: the application has no such token; it may have expired or been revoked")
+)
 
-// tokenInfo is the response to lookup-self. Durations are in seconds.
-type tokenInfo struct {
-	ID             string            `json:"id"`
-	Accessor       string            `json:"accessor"`
-	DisplayName    string            `json:"display_name"`
-	EntityID       string            `json:"entity_id"`
-	Meta           map[string]string `json:"meta"`
-	Policies       []string          `json:"policies"`
-	Type           string            `json:"type"`
-	Orphan         bool              `json:"orphan"`
-	NumUses        int               `json:"num_uses"`
-	CreationTime   int64             `json:"creation_time"`
-	IssueTime      time.Time         `json:"issue_time"`
-	ExpireTime     *time.Time        `json:"expire_time"`
-	TTL            int64             `json:"ttl"`
-	CreationTTL    int64             `json:"creation_ttl"`
-	ExplicitMaxTTL int64             `json:"explicit_max_ttl"`
-	Renewable      bool              `json:"renewable"`
+// selectedToken is the token that a request is about.
+type selectedToken struct {
+	ref  iam.TokenRef
+	text string // empty if the request has only the accessor
 }
 
-// tokenLease is the "auth" member of the response to a login or renewal.
-type tokenLease struct {
-	ClientToken   string            `json:"client_token"`
-	Accessor      string            `json:"accessor"`
-	EntityID      string            `json:"entity_id"`
-	Metadata      map[string]string `json:"metadata"`
-	Policies      []string          `json:"policies"`
-	TokenPolicies []string          `json:"token_policies"`
-	TokenType     string            `json:"token_type"`
-	Orphan        bool              `json:"orphan"`
-	NumUses       int               `json:"num_uses"`
-	LeaseDuration int64             `json:"lease_duration"`
-	Renewable     bool              `json:"renewable"`
+func tokenRoute(
+	method, name string, action rbac.Action, selector func(*Request) selectedToken,
+	handle func(*Adapter, *Request, selectedToken) error,
+) Route {
+	return Route{Method: method, Path: "auth/token/" + name, Action: action, Handle: func(a *Adapter, r *Request) error {
+		t := selector(r)
+		if err := r.Body.Err(); err != nil {
+			return err
+		}
+		err := handle(a, r, t)
+		if t.text == "" && errors.Is(err, iam.ErrUnknownToken) {
+			return errBadAccessor
+		}
+		return err
+	}}
 }
 
-const tokenType = "service"
+func selectSelf(r *Request) selectedToken { return selectedToken{text: Token(r.HTTP.Header)} }
 
-func tokenMetadata(app *directory.Application) map[string]string {
-	return map[string]string{"application": app.ID, "role": app.Name}
-}
-
-func newTokenLease(token string, own iam.OwnToken) tokenLease {
-	return tokenLease{
-		ClientToken: token, Accessor: own.Token.ID, EntityID: own.Application.ID,
-		Metadata: tokenMetadata(own.Application), Policies: tokenPolicies, TokenPolicies: tokenPolicies,
-		TokenType: tokenType, Orphan: true, LeaseDuration: int64(own.Remaining / time.Second),
-		Renewable: own.Token.TTL != 0,
+func selectTokenOrSelf(r *Request) selectedToken {
+	if r.HTTP.URL.Query().Has("token") {
+		r.Body.Fail("token", "must be sent in the body of a POST request, because proxies log URLs")
 	}
+	if r.Body.Text("token") == "" {
+		return selectSelf(r)
+	}
+	return selectToken(r)
 }
 
-func (a *Adapter) lookUpSelf(r *Request) error {
-	own, err := a.Engine.LookUpOwnToken(r.Context(), r.Call)
-	if err != nil {
+func selectToken(r *Request) selectedToken {
+	text := strings.TrimSpace(r.Body.Text("token"))
+	hash, opaque := auth.HashOpaqueToken(text) // a malformed token has the zero hash, which matches no record
+	switch {
+	case text == "":
+		r.Body.Fail("token", "is required")
+	case text == Token(r.HTTP.Header):
+		return selectSelf(r)
+	case !opaque && (strings.HasPrefix(text, "cs_") || strings.HasPrefix(text, "eyJ")):
+		// A JWT or another of the appliance's credentials may be valid, so it must not be reported as revoked.
+		r.Body.Fail("token", "must be the caller's token or one of its descendants")
+	}
+	return selectedToken{ref: iam.TokenRef{Hash: &hash}, text: text}
+}
+
+func selectAccessor(r *Request) selectedToken {
+	id := strings.TrimSpace(r.Body.Text("accessor"))
+	if id == "" {
+		r.Body.Fail("accessor", "is required")
+	}
+	return selectedToken{ref: iam.TokenRef{ID: id}}
+}
+
+func (a *Adapter) lookUpToken(r *Request, t selectedToken) error {
+	own, err := a.Engine.LookUpOwnToken(r.Context(), r.Call, t.ref)
+	if t.text != "" && errors.Is(err, iam.ErrUnknownToken) {
+		return errBadToken
+	} else if err != nil {
 		return err
 	}
-	t := own.Token
-	info := tokenInfo{
-		ID: Token(r.HTTP.Header), Accessor: t.ID, DisplayName: own.Application.Name, EntityID: own.Application.ID,
-		Meta: tokenMetadata(own.Application), Policies: tokenPolicies, Type: tokenType, Orphan: true,
-		CreationTime: t.CreatedAt / 1000, IssueTime: time.UnixMilli(t.CreatedAt).UTC(),
-		TTL: int64(own.Remaining / time.Second), CreationTTL: t.TTL / 1000, Renewable: t.TTL != 0,
-	}
-	if t.Expires() {
-		info.ExpireTime = new(time.UnixMilli(t.ExpiresAt).UTC())
-		if t.TTL == 0 {
-			info.CreationTTL = (t.ExpiresAt - t.CreatedAt) / 1000
-		}
-	}
-	if t.NotAfter != directory.NoExpiry {
-		info.ExplicitMaxTTL = (max(t.NotAfter, t.ExpiresAt) - t.CreatedAt) / 1000
-	}
-	return r.Data(info)
+	return r.Data(newTokenInfo(t.text, own))
 }
 
-func (a *Adapter) renewSelf(r *Request) error {
+func (a *Adapter) renewToken(r *Request, t selectedToken) error {
 	increment := r.Body.Duration("increment")
 	if err := r.Body.Err(); err != nil {
 		return err
@@ -108,13 +117,22 @@ func (a *Adapter) renewSelf(r *Request) error {
 	if certificate := r.clientCertificate(); certificate != nil {
 		certified, _ = a.Auth.Certificate(certificate) // an invalid certificate counts as none
 	}
-	own, err := a.Engine.RenewOwnToken(r.Context(), r.Call, increment, certified)
+	own, err := a.Engine.RenewOwnToken(r.Context(), r.Call, t.ref, increment, certified)
 	if err != nil {
 		return err
 	}
-	return r.Auth(newTokenLease(Token(r.HTTP.Header), own))
+	r.warnIfCapped(increment, own)
+	return r.Auth(newTokenLease(t.text, own))
 }
 
-func (a *Adapter) revokeSelf(r *Request) error {
-	return r.NoContent(a.Engine.RevokeOwnToken(r.Context(), r.Call))
+func (a *Adapter) revokeToken(r *Request, t selectedToken) error {
+	switch err := a.Engine.RevokeOwnToken(r.Context(), r.Call, t.ref); {
+	case !errors.Is(err, iam.ErrUnknownToken):
+		return r.NoContent(err)
+	case t.text != "":
+		return r.NoContent(nil)
+	default:
+		r.Warn("nothing was revoked, because the application has no token with this accessor")
+		return r.Data(nil)
+	}
 }

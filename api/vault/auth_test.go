@@ -60,7 +60,6 @@ func TestNonExpiringToken(t *testing.T) {
 		t.Errorf("audit record %+v", r)
 	}
 	f.do("PUT", renewSelf, "").want(400, "not renewable")
-	f.do("POST", "auth/token/create", "{}").want(400, "skip_child_token")
 
 	for status, want := range []int{403, 200} {
 		f.Apply(command.SetApplicationStatus{
@@ -173,7 +172,11 @@ func TestCertificateLogin(t *testing.T) {
 	f.Check(err)
 	f.do("PUT", path, `{"name":"other"}`, present).want(403, "role does not match")
 	f.token = f.do("PUT", path, `{"name":"pos"}`, present).want(200).text("auth.client_token")
+	child := f.child(f.child(f.token, "").token, "")
 	f.Clock.Advance(50 * time.Minute)
+	f.do("PUT", renewSelf, "", usingToken(child.token)).want(403, "present the client certificate")
+	f.do("PUT", "auth/token/renew-accessor", child.byAccessor()).want(403, "present the client certificate")
+	f.do("PUT", renewSelf, "", usingToken(child.token), present).want(200).is("auth.lease_duration", "600")
 	f.do("PUT", renewSelf, "").want(403, "present the client certificate")
 	f.do("PUT", renewSelf, "", present).want(200).is("auth.lease_duration", "2400") // until the certificate expires
 

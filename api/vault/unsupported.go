@@ -33,7 +33,6 @@ var unsupportedCalls = []struct{ path, reason string }{
 	{"{transit}/cmac/{path...}", "use the hmac endpoint"},
 	{"{transit}/cache-config", "the key cache needs no configuration"},
 	{"{transit}/config/keys", "a key is created on first use only if the application has the manage permission for it"},
-	{"auth/token/create/{path...}", reasonTokens + "; in Terraform, set skip_child_token"},
 	{"auth/token/{path...}", reasonTokens},
 	{"auth/{path...}", reasonLogin},
 	{"sys/auth/{path...}", reasonLogin},

@@ -2183,11 +2183,11 @@ type BindingsResponse struct {
 type OpaqueToken struct {
 	// The token's ID, which Vault clients call the accessor.
 	ID string `json:"id"`
-	// One of: token, secret-id, approle-login, certificate-login, workload-login.
+	// One of: token, secret-id, approle-login, certificate-login, workload-login, child.
 	Kind string `json:"kind"`
 	// The name that the issuer chose, or the client's network for a login.
 	Name string `json:"name"`
-	// For a login, the ID of the secret ID, application key or binding.
+	// For a login, the ID of the secret ID, application key or binding; for a child, of its parent.
 	Parent string `json:"parent,omitempty"`
 	// The ID of the user who issued the token.
 	CreatedBy string `json:"created_by,omitempty"`

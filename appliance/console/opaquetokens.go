@@ -9,7 +9,7 @@ import (
 )
 
 // opaqueTokensSection lists the opaque tokens and secret IDs that users issued for an application, and counts the tokens
-// from logins. It has buttons only if the user may manage the application.
+// that clients created. It has buttons only if the user may manage the application.
 func opaqueTokensSection(v *request, application string, manage bool) (section, error) {
 	t := &table{Columns: []string{"ID", "Kind", "Name", "Created", "Expires", ""}, Empty: "No opaque tokens."}
 	s := section{Title: "Opaque tokens", Table: t}
@@ -32,7 +32,7 @@ func opaqueTokensSection(v *request, application string, manage bool) (section, 
 		t.Rows = append(t.Rows, row)
 	}
 	if logins > 0 {
-		s.Text = []string{"Logins have created " + plural(logins, "more token") + ". List them with: cryptoserve app " +
+		s.Text = []string{"Clients have created " + plural(logins, "more token") + ". List them with: cryptoserve app " +
 			"token list " + application}
 	}
 	if manage {

@@ -63,12 +63,13 @@ var revocations = map[*credential.Kind]func(*revocation, *credential.Credential)
 	},
 	credential.SigningKey:       revokeOwnKey(removeSigningKey),
 	credential.Certificate:      revokeOwnKey(removeCertificate),
-	credential.OpaqueToken:      dropFrom(tableTokens),
-	credential.SecretID:         dropFrom(tableTokens),
+	credential.OpaqueToken:      revokeTokenTree,
+	credential.SecretID:         revokeTokenTree,
 	credential.Binding:          dropFrom(tableBindings),
-	credential.AppRoleLogin:     dropFrom(tableTokens),
-	credential.CertificateLogin: dropFrom(tableTokens),
-	credential.WorkloadLogin:    dropFrom(tableTokens),
+	credential.AppRoleLogin:     revokeTokenTree,
+	credential.CertificateLogin: revokeTokenTree,
+	credential.WorkloadLogin:    revokeTokenTree,
+	credential.ChildToken:       revokeTokenTree,
 
 	// The bindings remain, so that the workloads resume once an administrator sets the keys again.
 	credential.IssuerKeys: func(r *revocation, c *credential.Credential) {
@@ -95,6 +96,10 @@ func dropFrom(table string) func(*revocation, *credential.Credential) {
 	return func(r *revocation, c *credential.Credential) { drop(r.txn, table, c.Record) }
 }
 
+func revokeTokenTree(r *revocation, c *credential.Credential) {
+	dropToken(r.txn, c.Record.(*directory.OpaqueToken))
+}
+
 // revokeFamily deletes a refresh token family if the revocation of all access tokens covers the family's. That is not so
 // if only this family is revoked, or if a token was issued while the clock was ahead. The family is then marked as
 // revoked, which also invalidates its access tokens.
@@ -115,7 +120,7 @@ func revokeOwnKey(remove func(*directory.Application)) func(*revocation, *creden
 		a := r.holder(c)
 		if a.RequiresOwnKey() {
 			// Any such tokens were unusable, and must not become usable when the application has no key.
-			dropWhere(r.txn, tableTokens, func(t *directory.OpaqueToken) bool { return !t.Kind.FromLogin() },
+			dropWhere(r.txn, tableTokens, func(t *directory.OpaqueToken) bool { return !t.Kind.Derived() },
 				indexOwner+"_prefix", a.Tenant, a.ID)
 		}
 		replace(r.txn, tableApplications, a, func(n *directory.Application) {

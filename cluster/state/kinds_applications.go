@@ -151,9 +151,9 @@ func tokenKind() recordKind[directory.OpaqueToken] {
 			indexOwner: {unique: true, of: func(r *directory.OpaqueToken) []string {
 				return []string{r.Tenant, r.Application, r.ID}
 			}},
-			indexTokenExpiry: {of: func(r *directory.OpaqueToken) []string {
-				return []string{r.Tenant, signedKey(r.ExpiresAt)}
-			}},
+			indexTokenExpiry:   {optional: true, of: tokenExpiryKey(false)},
+			indexChildExpiry:   {optional: true, of: tokenExpiryKey(true)},
+			indexChildLineage:  {optional: true, of: childLineageKey},
 			indexTokenOrigin:   {of: tokenOriginKey},
 			indexTokenEviction: {optional: true, of: tokenEvictionKey},
 		},

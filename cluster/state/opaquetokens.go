@@ -10,7 +10,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-var tokenRevoked = unauthenticated("opaque-revoked", "the credential has expired or was revoked")
+var (
+	tokenInvalid = rejection(fault.Malformed, "the opaque token is not valid")
+	tokenRevoked = unauthenticated("opaque-revoked", "the credential has expired or was revoked")
+)
 
 // OpaqueToken returns the opaque token with the given hash, in any tenant, or nil.
 func (v *View) OpaqueToken(hash [32]byte) *directory.OpaqueToken { return tokenByHash(v.txn, hash) }
@@ -32,7 +35,12 @@ func (t *TenantView) OpaqueTokens() iter.Seq[*directory.OpaqueToken] {
 
 // FirstExpiringToken returns the tenant's opaque token with the earliest expiry, or nil.
 func (t *TenantView) FirstExpiringToken() *directory.OpaqueToken {
-	return first[directory.OpaqueToken](t.view.txn, tableTokens, indexTokenExpiry+"_prefix", t.id)
+	token := first[directory.OpaqueToken](t.view.txn, tableTokens, indexTokenExpiry+"_prefix", t.id)
+	child := first[directory.OpaqueToken](t.view.txn, tableTokens, indexChildExpiry+"_prefix", t.id)
+	if token == nil || child != nil && child.ExpiresAt < token.ExpiresAt {
+		return child
+	}
+	return token
 }
 
 func tokenByHash(txn *memdb.Txn, hash [32]byte) *directory.OpaqueToken {
@@ -49,7 +57,9 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	case !validKey(t.ID) || t.Hash == [32]byte{} || t.ExpiresAt <= t.CreatedAt || t.ExpiresAt > t.NotAfter,
 		t.Kind.FromLogin() && !t.Expires(),
 		tokenByHash(txn, t.Hash) != nil || tenant.OpaqueToken(app.ID, t.ID) != nil:
-		return rejection(fault.Malformed, "the opaque token is not valid")
+		return tokenInvalid
+	case t.Child != nil:
+		return createChildToken(txn, app, &t)
 	case t.Kind.FromLogin() && (t.Orphaned(tenant) || app.Status != directory.Enabled):
 		return tokenRevoked
 	case t.Orphaned(tenant):
@@ -60,7 +70,7 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 		return out
 	}
 	for _, old := range obsolete {
-		drop(txn, tableTokens, old)
+		dropToken(txn, old)
 	}
 	if t.Serial = 0; !t.Kind.FromLogin() && historyOf(txn) == nil {
 		t.Serial = app.TokensIssued + 1
@@ -82,15 +92,17 @@ func renewOpaqueToken(txn *memdb.Txn, c command.RenewOpaqueToken) command.Outcom
 
 func revokeOpaqueToken(txn *memdb.Txn, c command.RevokeOpaqueToken) command.Outcome {
 	if t := tokenByHash(txn, c.Hash); t != nil {
-		drop(txn, tableTokens, t)
+		dropToken(txn, t)
 	}
 	return accepted
 }
 
 func purgeOpaqueTokens(txn *memdb.Txn, c command.PurgeOpaqueTokens) command.Outcome {
-	for _, t := range expiredTokens(txn, c.Before, math.MaxInt, indexTokenExpiry, c.Tenant) {
-		if t.Expires() && t.ExpiresAt < c.Before {
-			drop(txn, tableTokens, t)
+	for _, index := range []string{indexTokenExpiry, indexChildExpiry} {
+		for _, t := range expiredTokens(txn, c.Before, math.MaxInt, index, c.Tenant) {
+			if t.Expires() && t.ExpiresAt < c.Before {
+				dropToken(txn, t)
+			}
 		}
 	}
 	return accepted

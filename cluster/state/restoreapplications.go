@@ -268,7 +268,7 @@ func (p *planner) mayRestoreCredential(t *table, record any, application, issuer
 }
 
 func tokenRecovery() recovery[directory.OpaqueToken] {
-	issued := func(r *directory.OpaqueToken, _ int64) bool { return !r.Kind.FromLogin() }
+	issued := func(r *directory.OpaqueToken, _ int64) bool { return !r.Kind.Derived() }
 	return recovery[directory.OpaqueToken]{
 		class:  classCredential,
 		stamps: func(r *directory.OpaqueToken) *stamp.Set { return &r.Stamps },
@@ -283,7 +283,7 @@ func tokenRecovery() recovery[directory.OpaqueToken] {
 		},
 		both:    keepCurrent[directory.OpaqueToken],
 		revoked: dropRevoked[directory.OpaqueToken](tableTokens),
-		copied:  issued, // some clients cannot obtain another token, unless they obtained it by a login
+		copied:  issued, // some clients cannot obtain another token, unless they obtained it themselves
 	}
 }
 

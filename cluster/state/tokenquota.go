@@ -12,7 +12,7 @@ import (
 
 // Indexes of opaque tokens.
 const (
-	indexTokenExpiry   = "expiry"   // by tenant and expiry
+	indexTokenExpiry   = "expiry"   // all but child tokens, by tenant and expiry
 	indexTokenOrigin   = "origin"   // by application, origin and expiry
 	indexTokenEviction = "eviction" // login tokens by application, client network and evictionRank
 )
@@ -21,6 +21,7 @@ const (
 const (
 	originLogin  = "login"
 	originIssued = "issued"
+	originChild  = "child"
 )
 
 // These take the place of a table name in the record counts of login tokens.
@@ -42,6 +43,9 @@ const (
 const expiredTokensPerCommand = 8
 
 func tokenOriginKey(t *directory.OpaqueToken) []string {
+	if t.Child != nil {
+		return []string{t.Application, originChild, signedKey(t.ExpiresAt)}
+	}
 	if t.Kind.FromLogin() {
 		return []string{t.Application, originLogin, signedKey(t.ExpiresAt)}
 	}
@@ -65,6 +69,10 @@ func evictionRank(t *directory.OpaqueToken) int64 {
 
 func countToken(txn *memdb.Txn, table string, record any, by int) {
 	t := record.(*directory.OpaqueToken)
+	if t.Child != nil {
+		addToCounts(txn, countChildTokens, t.Tenant, t.Application, by)
+		return
+	}
 	if addToCounts(txn, table, t.Tenant, "", by); t.Kind.FromLogin() {
 		batch := openCountBatch(txn)
 		batch.add(txn, countLoginTokens, t.Tenant, t.Application, by)

@@ -115,12 +115,12 @@ func (p *Manager) OpaqueTokens(
 			if t.Orphaned(tenant) {
 				return ""
 			}
-			return usecase.UnexpiredCursor(t.ID, t.ExpiresAt, now)
+			return usecase.UnexpiredCursor(t.ID, t.EffectiveExpiry(tenant), now)
 		}), nil
 	})
 }
 
-// RevokeOpaqueToken revokes an opaque token, or a secret ID and the tokens obtained with it.
+// RevokeOpaqueToken revokes an opaque token or a secret ID, and the tokens obtained with it.
 func (p *Manager) RevokeOpaqueToken(ctx context.Context, c *usecase.Call, application, id string) error {
 	r := c.Begin(rbac.RevokeOpaqueToken)
 	r.Resource = application

@@ -2,6 +2,8 @@ package iam
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
@@ -20,59 +22,117 @@ type OwnToken struct {
 	// Token is the stored record. For a JWT, which is not stored, it has only the ID of the signing key or binding and
 	// the times.
 	Token *directory.OpaqueToken
-	// Remaining is the time until the token expires, rounded up to whole seconds, or 0 if it does not expire.
+	// ExpiresAt is the earliest expiry of the token and its ancestors.
+	ExpiresAt int64
+	// Remaining is the time until ExpiresAt, rounded up to whole seconds, or 0 if the token does not expire.
 	Remaining time.Duration
+
+	tenant usecase.TenantView // a state that has all of the token's ancestors
 }
 
-func ownToken(app *directory.Application, t *directory.OpaqueToken, now time.Time) OwnToken {
-	own := OwnToken{Application: app, Token: t}
+func ownToken(tenant usecase.TenantView, app *directory.Application, t *directory.OpaqueToken, now time.Time) OwnToken {
+	own := OwnToken{Application: app, Token: t, ExpiresAt: t.EffectiveExpiry(tenant), tenant: tenant}
 	if t.Expires() {
-		own.Remaining = time.Duration(max(1, (t.ExpiresAt-now.UnixMilli()+999)/1000)) * time.Second
+		own.Remaining = time.Duration(max(1, (own.ExpiresAt-now.UnixMilli()+999)/1000)) * time.Second
 	}
 	return own
 }
 
-// findOwnToken authorizes an action on the caller's own token and returns that token.
-func (p *Manager) findOwnToken(ctx context.Context, c *usecase.Call, action rbac.Action) (OwnToken, error) {
+// TokenRef selects the caller's token or one of its descendants, by hash or by ID. The zero value selects the caller's.
+type TokenRef struct {
+	Hash *[32]byte
+	ID   string
+}
+
+func (ref TokenRef) selectsCaller(s *rbac.Subject) bool {
+	return ref.Hash == nil && (ref.ID == "" || ref.ID == s.Credential)
+}
+
+var (
+	// ErrUnknownToken means that a TokenRef selects no valid token.
+	ErrUnknownToken = fault.New(fault.NotFound, "engine.token", "token not found; it may have expired or been revoked")
+
+	errNotDescendant = fault.New(fault.Forbidden, "engine.token", "permission denied: a token can manage only itself "+
+		"and its descendants; an administrator manages other tokens with 'cryptoserve app token'")
+)
+
+// findOwnToken authorizes an action on the caller's token or one of its descendants, and returns that token.
+func (p *Manager) findOwnToken(ctx context.Context, c *usecase.Call, action rbac.Action, ref TokenRef) (OwnToken, error) {
 	if err := p.base.AuthorizeKeyless(ctx, c, action); err != nil {
 		return OwnToken{}, err
 	}
-	s, view := c.Subject, p.store.View()
-	app, err := usecase.CurrentApplication(view, view.Tenant(s.Tenant), s)
-	if err != nil {
+	own, err := p.resolveToken(c.Subject, ref)
+	if !errors.Is(err, ErrUnknownToken) {
+		return own, err
+	}
+	if err := p.base.BarrierOnce(ctx, c); err != nil { // another node may have just created or renewed it
 		return OwnToken{}, err
 	}
-	t := &directory.OpaqueToken{ID: s.Credential, CreatedAt: s.IssuedAt * 1000, ExpiresAt: s.Expires.UnixMilli()}
-	if s.Opaque {
-		t = view.OpaqueToken(s.Token)
-	}
-	return ownToken(app, t, p.now()), nil
+	return p.resolveToken(c.Subject, ref)
 }
 
-// LookUpOwnToken describes the token with which the calling application authenticated.
-func (p *Manager) LookUpOwnToken(ctx context.Context, c *usecase.Call) (OwnToken, error) {
+// resolveToken returns an expired descendant's record along with ErrUnknownToken, so that it can still be revoked.
+func (p *Manager) resolveToken(s *rbac.Subject, ref TokenRef) (OwnToken, error) {
+	view := p.store.View()
+	tenant := view.Tenant(s.Tenant)
+	app, err := usecase.CurrentApplication(view, tenant, s)
+	var t *directory.OpaqueToken
+	switch {
+	case err != nil:
+		return OwnToken{}, err
+	case ref.selectsCaller(s):
+		t = &directory.OpaqueToken{ID: s.Credential, CreatedAt: s.IssuedAt * 1000, ExpiresAt: s.Expires.UnixMilli()}
+		if s.Opaque {
+			t = view.OpaqueToken(s.Token)
+		}
+		return ownToken(tenant, app, t, p.now()), nil
+	case ref.Hash != nil:
+		t = view.OpaqueToken(*ref.Hash)
+	case usecase.CheckText("accessor", ref.ID, directory.TokenNameMax) == nil:
+		t = tenant.OpaqueToken(app.ID, ref.ID)
+	}
+	switch {
+	case t == nil:
+		return OwnToken{}, ErrUnknownToken
+	case !s.Opaque || t.Application != app.ID || !slices.Contains(t.Lineage(), s.Credential):
+		return OwnToken{}, errNotDescendant
+	case !p.unexpired(view, t):
+		return OwnToken{Token: t}, ErrUnknownToken
+	}
+	return ownToken(tenant, app, t, p.now()), nil
+}
+
+// LookUpOwnToken describes the token with which the calling application authenticated, or a descendant.
+func (p *Manager) LookUpOwnToken(ctx context.Context, c *usecase.Call, ref TokenRef) (OwnToken, error) {
 	r := c.Begin(rbac.LookUpToken)
-	own, err := p.findOwnToken(ctx, c, rbac.LookUpToken)
+	own, err := p.findOwnToken(ctx, c, rbac.LookUpToken, ref)
+	if err == nil && !ref.selectsCaller(c.Subject) {
+		r.Resource = tokenResource(own.Token)
+	}
 	if err := p.base.Finish(c, &r, err); err != nil {
 		return OwnToken{}, err
 	}
 	return own, nil
 }
 
-// RenewOwnToken extends the caller's opaque token by the given increment, or by its TTL if that is shorter or the
+// RenewOwnToken extends the selected opaque token by the given increment, or by its TTL if that is shorter or the
 // increment is 0. certified is the subject of the connection's client certificate, or nil. A token from a certificate
-// login is renewed only for that certificate, so that a stolen token cannot replace the private key.
+// login is renewed only for that certificate, so that a stolen token cannot replace the private key. So are its
+// descendants.
 func (p *Manager) RenewOwnToken(
-	ctx context.Context, c *usecase.Call, increment time.Duration, certified *rbac.Subject,
+	ctx context.Context, c *usecase.Call, ref TokenRef, increment time.Duration, certified *rbac.Subject,
 ) (OwnToken, error) {
 	r := c.Begin(rbac.RenewToken)
-	own, err := p.findOwnToken(ctx, c, rbac.RenewToken)
+	own, err := p.findOwnToken(ctx, c, rbac.RenewToken, ref)
+	if err == nil && !ref.selectsCaller(c.Subject) {
+		r.Resource = tokenResource(own.Token)
+	}
 	t := own.Token
 	switch {
 	case err != nil:
 	case t.TTL == 0:
-		err = fault.New(fault.Malformed, "engine.token", "the token is not renewable: it has no TTL to extend")
-	case t.Kind == directory.TokenCertificate && (certified == nil || certified.ID != t.Application):
+		err = fault.New(fault.Malformed, "engine.token", "lease is not renewable: the token has no TTL to extend")
+	case t.Root(own.tenant).Kind == directory.TokenCertificate && (certified == nil || certified.ID != t.Application):
 		err = fault.New(fault.Forbidden, "engine.token", "permission denied: the token is from a certificate login; "+
 			"present the client certificate to renew it")
 	}
@@ -94,20 +154,30 @@ func (p *Manager) RenewOwnToken(
 	if err != nil {
 		return OwnToken{}, err
 	}
-	return ownToken(own.Application, &next, now), nil
+	return ownToken(own.tenant, own.Application, &next, now), nil
 }
 
-// RevokeOwnToken revokes the opaque token or access token with which the calling application authenticated.
-func (p *Manager) RevokeOwnToken(ctx context.Context, c *usecase.Call) error {
+// RevokeOwnToken revokes the opaque token or access token with which the calling application authenticated, or a
+// descendant. It returns ErrUnknownToken once no node accepts a token that does not exist.
+func (p *Manager) RevokeOwnToken(ctx context.Context, c *usecase.Call, ref TokenRef) error {
 	r := c.Begin(rbac.RevokeToken)
-	own, err := p.findOwnToken(ctx, c, rbac.LookUpToken) // possession of a valid token is sufficient
-	if err != nil {
-		return p.base.Finish(c, &r, err)
-	}
+	own, err := p.findOwnToken(ctx, c, rbac.LookUpToken, ref) // possession of a valid token is sufficient
 	switch s := c.Subject; {
+	case err != nil && (!errors.Is(err, ErrUnknownToken) || !s.Opaque):
+		return p.base.Finish(c, &r, err)
+	case own.Token == nil:
+		if err := p.limitTokenWrites(c, "revocations of unknown tokens"); err != nil {
+			return p.base.FinishCoalesced(c, &r, err)
+		}
+		// An earlier revocation may not have reached every node. An empty one waits until it has.
+		r.Cause = causeUnknownToken
+		if err := p.base.CommitRecorded(ctx, c, &r, command.RevokeOpaqueToken{}); err != nil {
+			return err
+		}
+		return ErrUnknownToken
 	case s.Opaque:
 		r.Resource = tokenResource(own.Token)
-		return p.base.CommitRecorded(ctx, c, &r, command.RevokeOpaqueToken{Hash: s.Token})
+		return p.base.CommitRecorded(ctx, c, &r, command.RevokeOpaqueToken{Hash: own.Token.Hash})
 	case s.Workload != nil || s.ByCertificate:
 		return p.base.Finish(c, &r, fault.New(fault.Malformed, "engine.token", "a workload's JWT or a certificate "+
 			"cannot revoke itself; ask an administrator to remove the binding or replace the certificate"))

@@ -15,7 +15,7 @@ var evictionLogRate = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 func (p *Manager) reportEvictions(c *usecase.Call, r *audit.Record, next *directory.OpaqueToken) {
 	c.TraceAlso(func(w command.Write) []audit.Change {
 		t, isToken := w.Old.(*directory.OpaqueToken)
-		if !isToken || w.New != nil || t.ExpiresAt <= next.CreatedAt {
+		if !isToken || w.New != nil || t.Child != nil || t.ExpiresAt <= next.CreatedAt {
 			return nil
 		}
 		r.Cause = "token-evicted"

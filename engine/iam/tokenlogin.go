@@ -79,7 +79,7 @@ func (p *Manager) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLo
 	if err := p.base.CommitRecorded(ctx, c, &r, command.CreateOpaqueToken{Token: *t}); err != nil {
 		return OwnToken{}, err
 	}
-	return ownToken(app, t, now), nil
+	return ownToken(p.store.View().Tenant(app.Tenant), app, t, now), nil
 }
 
 func (p *Manager) verifyLogin(in TokenLogin) (*rbac.Subject, *directory.Application, error) {

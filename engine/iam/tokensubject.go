@@ -48,7 +48,7 @@ func (p *Manager) OpaqueSubject(hash [32]byte) (*rbac.Subject, error) {
 	}
 	view := p.store.View()
 	t := view.OpaqueToken(hash)
-	if current && t == cached.record && t.ValidAt(p.now().UnixMilli()) {
+	if current && t == cached.record && p.unexpired(view, t) {
 		return cached.subject, nil
 	}
 	s, err := p.tokenSubject(view, t, false)
@@ -56,6 +56,12 @@ func (p *Manager) OpaqueSubject(hash [32]byte) (*rbac.Subject, error) {
 		p.tokens.Set(hash, &verifiedToken{s, t, epoch})
 	}
 	return s, err
+}
+
+// unexpired reports whether a token and all of its ancestors are unexpired.
+func (p *Manager) unexpired(view usecase.View, t *directory.OpaqueToken) bool {
+	now := p.now().UnixMilli()
+	return t.ValidAt(now) && (t.Child == nil || t.AncestorsValidAt(view.Tenant(t.Tenant), now))
 }
 
 // SecretIDSubject is like OpaqueSubject for an AppRole secret ID. The subject must be used only for TokenLogin.
@@ -72,7 +78,7 @@ func (p *Manager) tokenSubject(view usecase.View, t *directory.OpaqueToken, secr
 		Kind: rbac.KindApplication, ID: t.Application, Tenant: t.Tenant, Credential: t.ID, Opaque: true, Token: t.Hash,
 		Expires: time.UnixMilli(t.ExpiresAt),
 	}
-	if t.Expires() && !t.ValidAt(p.now().UnixMilli()) {
+	if t.Expires() && !p.unexpired(view, t) {
 		return nil, credentialDenied(s, CauseTokenExpired)
 	}
 	app, err := usecase.CurrentApplication(view, view.Tenant(t.Tenant), s)

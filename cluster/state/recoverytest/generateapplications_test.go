@@ -83,9 +83,19 @@ func createToken(g *gen) command.Command {
 	return command.CreateOpaqueToken{Token: t}
 }
 
+func createChildToken(g *gen) command.Command {
+	g.require(g.site.since5())
+	parent := pick(g, "tokens", func(t *directory.OpaqueToken) bool { return t.Kind != directory.TokenSecretID })
+	return command.CreateOpaqueToken{Token: directory.OpaqueToken{
+		Hash: g.hash(), ID: g.id("token"), Tenant: parent.Tenant, Application: parent.Application, Kind: directory.TokenChild,
+		CreatedAt: g.now, ExpiresAt: g.now + year, TTL: year, NotAfter: g.now + 2*year,
+		Parent: parent.ID, Child: &directory.ChildToken{Ancestors: parent.Lineage()},
+	}}
+}
+
 var applicationCommands = []generator{
 	createApplication, changeApplication, changeApplication, setApplicationStatus, setApplicationStatus,
-	createIssuer, createToken, createToken,
+	createIssuer, createToken, createToken, createChildToken,
 	func(g *gen) command.Command {
 		a := g.application()
 		return command.DeleteApplication{Tenant: a.Tenant, Application: a.ID}

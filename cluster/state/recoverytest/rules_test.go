@@ -54,6 +54,7 @@ func (w *world) checkValid(f *facts) {
 	if report := b.Report(); report.Found > 0 {
 		w.failf("the state is inconsistent: %q", report.Problems)
 	}
+	w.checkChildTokens(f)
 	for _, c := range recordsOf[directory.Context](f) {
 		if w.must(c.Validate()); !c.AllowsOwnAlgorithm() {
 			w.failf("context %s does not allow its own algorithm", c.Name)
@@ -94,6 +95,18 @@ func (r *restoration) checkObjectNames(before, after *facts) {
 		for _, name := range s.Object.Names {
 			if len(slices.Collect(tenant.KMIPObjectsNamed(now.Store, name.Value))) == 0 {
 				r.failf("KMIP object %s lost the name %s, which no other object has", s.Path, name.Value)
+			}
+		}
+	}
+}
+
+// checkChildTokens checks that no child token works without each of its ancestors.
+func (w *world) checkChildTokens(f *facts) {
+	for _, t := range recordsOf[directory.OpaqueToken](f) {
+		tenant := f.Tenant(t.Tenant)
+		for _, id := range t.Ancestors() {
+			if !t.Orphaned(tenant) && (!f.has(id) || tenant.OpaqueToken(t.Application, id).Orphaned(tenant)) {
+				w.failf("%s has outlived its ancestor %s", t.ID, id)
 			}
 		}
 	}
@@ -524,7 +537,10 @@ func (w *world) checkFork(s *site, from *backup, siteRestore bool) {
 				continue
 			}
 		case *directory.OpaqueToken:
-			if siteRestore && r.Kind.FromLogin() {
+			if siteRestore && r.Kind.Derived() {
+				if after.has(p.subject) {
+					w.failf("the site restore copied %s", p.subject)
+				}
 				continue
 			}
 		}

@@ -14,7 +14,7 @@ func planRevokeOpaqueToken(f *Facts, target string) (*Plan, error) {
 	if t == nil {
 		return nil, notFound("token")
 	}
-	what := "the token"
+	what := "the token and its child tokens"
 	if t.Kind == directory.TokenSecretID {
 		what = "the secret ID and all tokens obtained with it"
 	}
@@ -22,12 +22,12 @@ func planRevokeOpaqueToken(f *Facts, target string) (*Plan, error) {
 		"valid.", what, t.Application)), nil
 }
 
-// opaqueTokenEffects names the tokens and secret IDs that an operation revokes. It omits tokens from logins, which
+// opaqueTokenEffects names the tokens and secret IDs that an operation revokes. It omits derived tokens, which
 // change too often for a plan.
 func (f *Facts) opaqueTokenEffects(a *directory.Application, unless string) []Effect {
 	var names []string
 	for t := range f.Tenant.OpaqueTokensIn(a.ID, directory.Span{}) {
-		if !t.Kind.FromLogin() && t.ValidAt(f.Now.UnixMilli()) {
+		if !t.Kind.Derived() && t.ValidAt(f.Now.UnixMilli()) {
 			names = append(names, cmp.Or(t.Name, t.ID))
 		}
 	}

@@ -120,6 +120,7 @@ var (
 	RevokeOpaqueToken = define("token.delete", creator|admins, mutating, ConfirmPlan, EventDelete)
 	TokenLogin        = define("token.login", noRole, 0, NoConfirm, EventLogon)
 	LookUpToken       = define("token.lookup", anyApp, 0, NoConfirm, EventRead)
+	CreateChildToken  = define("token.create-child", anyApp, 0, NoConfirm, EventLogon)
 	RenewToken        = define("token.renew", anyApp, 0, NoConfirm, EventLogon)
 )
 

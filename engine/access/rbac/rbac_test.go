@@ -92,7 +92,7 @@ func TestApplicationNeeds(t *testing.T) {
 	either := []Action{Verify, VerifyMAC, Encapsulate, ReadKey, ReadTransitKey}
 	both := []Action{Rewrap, RewrapBatch, OpenMessageKey}
 	managing := []Action{CreateTransitKey, RotateTransitKey, ConfigureTransitKey, TrimTransitKey, DeleteTransitKey, ReadTransitKey, ReadKey}
-	free := []Action{ReadOwnApplication, LookUpToken, RenewToken, ListContexts, ListKeys, ListTransitKeys, ListAlgorithms, ReadFIPS, ReadOverview, ProveAudit, Hash, DeriveKey, Random, HashPassword, VerifyPassword, VerifyToken}
+	free := []Action{ReadOwnApplication, LookUpToken, RenewToken, CreateChildToken, ListContexts, ListKeys, ListTransitKeys, ListAlgorithms, ReadFIPS, ReadOverview, ProveAudit, Hash, DeriveKey, Random, HashPassword, VerifyPassword, VerifyToken}
 	for _, a := range actions {
 		for _, g := range []directory.Grant{{}, {Encrypt: true}, {Decrypt: true}, {Encrypt: true, Decrypt: true}} {
 			want := slices.Contains(protect, a) && g.Encrypt || slices.Contains(process, a) && g.Decrypt ||
@@ -238,7 +238,7 @@ func TestMayExempt(t *testing.T) {
 func TestEveryWriteIsClassified(t *testing.T) {
 	others := map[Action]bool{"unknown": true}
 	for _, a := range slices.Concat(withTrait(signIn), []Action{
-		EndSession, DecideDevice, Logout, BeginSignIn, BeginPasskeyLogin, CreateDevice, IssueToken, RefreshToken, TokenLogin, RenewToken,
+		EndSession, DecideDevice, Logout, BeginSignIn, BeginPasskeyLogin, CreateDevice, IssueToken, RefreshToken, TokenLogin, RenewToken, CreateChildToken,
 		CreateImport, DropImport, CreateBackup, RehearseBackup, MergeUsage, UpdateMember, MoveMasterKey, Request,
 		KMIPEncrypt, KMIPDecrypt,
 	}) {

@@ -3,7 +3,7 @@ package command
 import "cryptoserve/engine/record/directory"
 
 // CreateOpaqueToken adds an opaque token and deletes expired ones. If the token is from a login and a quota leaves
-// no room, it replaces another of the application's tokens from a login.
+// no room, it replaces another of the application's tokens from a login. A child token is rejected instead.
 type CreateOpaqueToken struct {
 	Token directory.OpaqueToken `cbor:"1,keyasint"`
 }
@@ -18,7 +18,7 @@ type RenewOpaqueToken struct {
 	ExpiresAt int64    `cbor:"3,keyasint"`
 }
 
-// RevokeOpaqueToken deletes an opaque token. An unknown token is not an error.
+// RevokeOpaqueToken deletes an opaque token and its descendants. An unknown token is not an error.
 type RevokeOpaqueToken struct {
 	Hash [32]byte `cbor:"1,keyasint"`
 }

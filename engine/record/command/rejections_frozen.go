@@ -868,6 +868,11 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the application has too many opaque tokens",
 		"the application has the maximum of 100 tokens and secret IDs; revoke one with 'cryptoserve app token revoke'",
 	},
+	{
+		"there are too many child tokens",
+		"the token, its application, the tenant or the cluster has the maximum number of child tokens; revoke unused " +
+			"ones, and create them with a shorter ttl",
+	},
 	{"the refresh token is not known", "the refresh token is unknown; request new tokens"},
 	{"the sign-in was used before", "the passkey challenge was already used; sign in again"},
 	{

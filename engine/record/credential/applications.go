@@ -120,6 +120,20 @@ var (
 	})
 )
 
+// ChildToken is a token that another token created. Whatever ends its first ancestor also ends it.
+var ChildToken = &Kind{
+	Name: "Vault child tokens", Class: OfApplication, list: tokens(directory.TokenChild), label: applicationLabel,
+	parents: func(s *scope, c *Credential) []Credential {
+		root := c.Record.(*directory.OpaqueToken).Root(s.tenant)
+		return []Credential{token(s, c.Application, root).as(rootKinds[root.Kind])}
+	},
+}
+
+var rootKinds = map[directory.TokenKind]*Kind{
+	directory.TokenIssued: OpaqueToken, directory.TokenAppRole: AppRoleLogin,
+	directory.TokenCertificate: CertificateLogin, directory.TokenWorkload: WorkloadLogin,
+}
+
 // The keys with which trusted issuers sign the tokens of workloads. Their issuer is the user who supplied the keys or
 // selected discovery.
 var (
@@ -156,8 +170,8 @@ func binding(a *directory.Application, b *directory.WorkloadBinding) Credential 
 }
 
 func token(s *scope, a *directory.Application, t *directory.OpaqueToken) Credential {
-	c := of(a, t, "", until(t.ExpiresAt, !t.Orphaned(s.tenant)))
-	if !t.Kind.FromLogin() {
+	c := of(a, t, "", until(t.EffectiveExpiry(s.tenant), !t.Orphaned(s.tenant)))
+	if !t.Kind.Derived() {
 		c.Issuer = orAppliance(t.CreatedBy)
 	}
 	return c

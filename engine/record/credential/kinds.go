@@ -6,6 +6,6 @@ var Kinds = []*Kind{
 	Password, Passkey, ProviderAccount, Session, DeviceLogin, ServiceCredential,
 	Invitation, JoinCode, Join,
 	AccessToken, RefreshToken, ClientKey, Certificate, SigningKey, OpaqueToken, SecretID, Binding,
-	AppRoleLogin, CertificateLogin, WorkloadLogin,
+	AppRoleLogin, CertificateLogin, WorkloadLogin, ChildToken,
 	IssuerKeys, DiscoveredKeys,
 }

@@ -30,7 +30,7 @@ var fields = []struct {
 	{directory.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
 		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy"},
 	{directory.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
-	{directory.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial"},
+	{directory.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},
 	{directory.RevokedToken{}, "Token", "Tenant Application"},
 	{directory.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt"},
 	{directory.WorkloadBinding{}, "", "ID Tenant CreatedBy CreatedAt"},

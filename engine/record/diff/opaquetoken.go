@@ -8,7 +8,7 @@ import (
 
 func opaqueToken(t *directory.OpaqueToken) *object {
 	o := newObject("opaque-token", t.Tenant, t.ID, "")
-	o.routine = t.Kind.FromLogin()
+	o.routine = t.Kind.Derived()
 	set(o, "application", t.Application)
 	set(o, "kind", t.Kind)
 	set(o, "name", t.Name)

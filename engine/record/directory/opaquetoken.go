@@ -12,7 +12,7 @@ const (
 // TokenKind identifies how an opaque token was obtained.
 type TokenKind string
 
-// Kinds of opaque token. Users issue the first two; logins create the others.
+// Kinds of opaque token. Users issue the first two; logins create the next three.
 const (
 	TokenIssued TokenKind = "token"
 	// TokenSecretID is the secret ID of an AppRole login. It is accepted only at login.
@@ -20,12 +20,17 @@ const (
 	TokenAppRole     TokenKind = "approle-login" // #nosec G101 -- a kind of token
 	TokenCertificate TokenKind = "certificate-login"
 	TokenWorkload    TokenKind = "workload-login"
+	// TokenChild is created by another token. It requires cluster protocol version 5.
+	TokenChild TokenKind = "child"
 )
 
 // FromLogin reports whether a login created the token.
 func (k TokenKind) FromLogin() bool {
 	return k == TokenAppRole || k == TokenCertificate || k == TokenWorkload
 }
+
+// Derived reports whether a client obtained the token with another credential, rather than from a user.
+func (k TokenKind) Derived() bool { return k.FromLogin() || k == TokenChild }
 
 // OpaqueToken is a random bearer credential of one application. It carries no permissions of its own: the application's
 // current grants apply. It requires cluster protocol version 4.
@@ -35,7 +40,7 @@ type OpaqueToken struct {
 	Tenant      string    `cbor:"3,keyasint"`
 	Application string    `cbor:"4,keyasint"`
 	Kind        TokenKind `cbor:"5,keyasint"`
-	// Name is the label that the issuing user chose, or the client's network for a token from a login.
+	// Name is the label that the token's creator chose, or the client's network for a token from a login.
 	Name      string `cbor:"6,keyasint,omitempty"`
 	CreatedBy string `cbor:"7,keyasint,omitempty"` // ID of the issuing user
 	CreatedAt int64  `cbor:"8,keyasint"`
@@ -46,11 +51,13 @@ type OpaqueToken struct {
 	NotAfter  int64 `cbor:"11,keyasint"`
 	RenewedAt int64 `cbor:"12,keyasint,omitempty"`
 	// Parent is the ID of the credential that was presented at login: a secret ID, a workload binding, or the
-	// application's KeyID for its certificate. IssuerKey is the static key that verified a workload's JWT.
+	// application's KeyID for its certificate. For a child, it is the ID of the token that created it.
+	// IssuerKey is the static key that verified a workload's JWT.
 	Parent    string     `cbor:"13,keyasint,omitempty"`
 	IssuerKey *IssuerKey `cbor:"14,keyasint,omitempty"`
 	// Serial is the value of Application.TokensIssued after a user issued this token, or 0 if it has a stamp.
-	Serial uint64 `cbor:"15,keyasint,omitempty"`
+	Serial uint64      `cbor:"15,keyasint,omitempty"`
+	Child  *ChildToken `cbor:"16,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
@@ -84,6 +91,9 @@ func (t *OpaqueToken) Orphaned(tenant TokenParents) bool {
 	case TokenAppRole:
 		parent := tenant.OpaqueToken(app.ID, t.Parent)
 		return parent == nil || parent.Kind != TokenSecretID || parent.Orphaned(tenant)
+	case TokenChild:
+		parent := tenant.OpaqueToken(app.ID, t.Parent)
+		return !t.isChildOf(parent) || parent.Orphaned(tenant)
 	case TokenCertificate:
 		return len(app.Certificate) == 0 || app.KeyID != t.Parent
 	case TokenWorkload:

@@ -1,0 +1,102 @@
+package state
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+// Indexes of child tokens.
+const (
+	indexChildLineage = "lineage"     // by application and ancestors
+	indexChildExpiry  = "childexpiry" // by tenant and expiry
+)
+
+// countChildTokens takes the place of a table name in the counts of child tokens by cluster, tenant and application.
+const countChildTokens = "childtokens"
+
+func lineageKey(ids []string) string { return strings.Join(ids, "/") + "/" }
+
+func childLineageKey(t *directory.OpaqueToken) []string {
+	if t.Child == nil {
+		return []string{""}
+	}
+	return []string{t.Application, lineageKey(t.Ancestors())}
+}
+
+// tokenExpiryKey returns the key function of the expiry index for either child tokens or all others.
+func tokenExpiryKey(children bool) func(*directory.OpaqueToken) []string {
+	return func(t *directory.OpaqueToken) []string {
+		if children != (t.Child != nil) {
+			return []string{""}
+		}
+		return []string{t.Tenant, signedKey(t.ExpiresAt)}
+	}
+}
+
+// descendants yields at most directory.ChildTokensPerRoot tokens.
+func descendants(txn *memdb.Txn, application string, lineage []string) iter.Seq[*directory.OpaqueToken] {
+	return scan[directory.OpaqueToken](txn, tableTokens, indexChildLineage, directory.Span{Prefix: lineageKey(lineage)}, application)
+}
+
+// dropToken deletes a token, unless it is already gone, and its descendants. That only frees their quota: verification
+// rejects a token whose ancestor is gone, however it was deleted.
+func dropToken(txn *memdb.Txn, t *directory.OpaqueToken) {
+	if tokenByHash(txn, t.Hash) == nil {
+		return
+	}
+	for _, descendant := range slices.Collect(descendants(txn, t.Application, t.Lineage())) {
+		drop(txn, tableTokens, descendant)
+	}
+	drop(txn, tableTokens, t)
+}
+
+func createChildToken(txn *memdb.Txn, app *directory.Application, t *directory.OpaqueToken) command.Outcome {
+	tenant := (&View{txn: txn}).Tenant(t.Tenant)
+	switch {
+	case t.Kind != directory.TokenChild || !t.Expires() || len(t.Ancestors()) > directory.ChildTokenDepthMax:
+		return tokenInvalid
+	case app.Status != directory.Enabled || t.Orphaned(tenant) || t.EffectiveExpiry(tenant) <= t.CreatedAt:
+		return tokenRevoked
+	}
+	expired, full := roomForChild(txn, t)
+	if full && expired == nil {
+		return rejection(fault.Conflict, "there are too many child tokens")
+	}
+	if expired != nil {
+		dropToken(txn, expired)
+	}
+	put(txn, tableTokens, t)
+	return accepted
+}
+
+// roomForChild reports whether a limit is reached, and returns an expired token that counts toward the narrowest such
+// limit, if there is one. A child never evicts a valid token.
+func roomForChild(txn *memdb.Txn, t *directory.OpaqueToken) (expired *directory.OpaqueToken, full bool) {
+	reached := func(tenant string, scope directory.QuotaScope) bool {
+		tokens := clusterSettingsOf(txn).Quota(tablesByName[tableTokens].quota.noun, scope)
+		return countRecords(txn, countChildTokens, tenant, "")*100 >= tokens*directory.ChildTokenPercent
+	}
+	var candidates iter.Seq[*directory.OpaqueToken]
+	switch root := t.Ancestors()[:1]; {
+	case countKeys(txn, tableTokens, indexChildLineage, lineageKey(root), t.Application) >= directory.ChildTokensPerRoot:
+		candidates = descendants(txn, t.Application, root)
+	case countRecords(txn, countChildTokens, t.Tenant, t.Application) >= directory.ChildTokensPerApplication:
+		candidates = slices.Values(expiredTokens(txn, t.CreatedAt, 1, indexTokenOrigin, t.Application, originChild))
+	case reached(t.Tenant, directory.PerTenant), reached("", directory.PerCluster):
+		candidates = slices.Values(expiredTokens(txn, t.CreatedAt, 1, indexChildExpiry, t.Tenant))
+	default:
+		return nil, false
+	}
+	for old := range candidates {
+		if old.ExpiresAt <= t.CreatedAt {
+			return old, true
+		}
+	}
+	return nil, true
+}
