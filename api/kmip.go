@@ -25,6 +25,10 @@ import (
 type KMIPConfig struct {
 	TLS     *tls.Config // see KMIPTLSConfig
 	Version string      // of the node, which Query reports
+	// LegacyTLS reports whether TLS 1.2 cipher suites with CBC or RSA key exchange are allowed. It may be nil.
+	LegacyTLS func(context.Context) bool
+	// CRL returns the DER-encoded CRL that the port serves over plain HTTP at a URL path. It may be nil.
+	CRL func(path string) ([]byte, error)
 }
 
 // KMIPTLSConfig returns the TLS settings of the KMIP port: TLS 1.2 or 1.3, with a mandatory client certificate.
@@ -40,6 +44,7 @@ type kmipPort struct {
 	server                  *Server
 	transport               *transport.Server
 	handler                 *kmip.Handler
+	legacyTLS               func(context.Context) bool
 	handshakes, connections *quota.Pool
 	stats                   map[string]*routeStats // by operation
 }
@@ -49,14 +54,14 @@ func newKMIPPort(s *Server, settings *KMIPConfig) *kmipPort {
 	p := &kmipPort{
 		server: s, handler: kmip.New(kmip.Config{Engine: c.Engine, Now: c.Now, Version: settings.Version}),
 		handshakes: quota.NewPool(quota.KMIPHandshakes()), connections: quota.NewPool(quota.KMIPConnections()),
-		stats: map[string]*routeStats{otherOperation: newRouteStats()},
+		stats: map[string]*routeStats{otherOperation: newRouteStats()}, legacyTLS: settings.LegacyTLS,
 	}
 	for _, operation := range kmip.Operations() {
 		p.stats[operation] = newRouteStats()
 	}
 	p.transport = transport.New(transport.Config{
 		Handler: p, TLS: settings.TLS, Handshakes: p.handshakes, Connections: p.connections, Memory: s.memory,
-		ProxyProtocol: c.ProxyProtocol, Log: c.Log,
+		ProxyProtocol: c.ProxyProtocol, Log: c.Log, LegacyTLS: settings.LegacyTLS, CRL: settings.CRL,
 	})
 	return p
 }
@@ -229,6 +234,9 @@ func (it *kmipItem) reserveRequest() error { return it.Reserve(it.Memory) }
 
 var errKMIPDisabled = fault.New(fault.Unavailable, "kmip.admit", "KMIP has been disabled; an operator can set kmip.listen")
 
+var errKMIPLegacyTLS = fault.New(fault.Unavailable, "kmip.admit",
+	"this connection's cipher suite is no longer allowed; use ECDHE with AES-GCM, or have an operator set kmip.allow_legacy_tls")
+
 // execute does not call Engine.CatchUp, because the use cases of KMIP objects wait for the Raft log only if they must.
 func (it *kmipItem) execute(ctx context.Context, do func(context.Context, *usecase.Call) error) (err error) {
 	s := it.port.server
@@ -242,6 +250,9 @@ func (it *kmipItem) execute(ctx context.Context, do func(context.Context, *useca
 	}
 	if s.kmip.Load() != it.port {
 		return errKMIPDisabled
+	}
+	if it.client.LegacyTLS && !it.port.legacyTLS(ctx) {
+		return errKMIPLegacyTLS
 	}
 	if err := s.admit(ctx, &it.call, it.Action, it); err != nil {
 		return it.port.explain(err, it.client.Certificate)

@@ -12493,7 +12493,7 @@ components:
             required: [node, use, not_before, not_after]
             properties:
               node: { type: string, description: The node ID. }
-              use: { type: string, description: "The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients), cluster (the cluster port) or api." }
+              use: { type: string, description: "The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients), cluster (the cluster port), api or kmip." }
               not_before: { type: string, format: date-time }
               not_after: { type: string, format: date-time }
         activity:

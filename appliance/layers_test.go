@@ -194,7 +194,7 @@ var layers = []layer{
 		"engine/sys/userfile",
 		"api/wire", "engine/sys/certfile",
 		"appliance/internal/datadir", "appliance/internal/host", "cluster/transport", "engine/derive",
-		"engine/fleet", "engine/format/seal", "engine/record/directory", "engine/record/keys",
+		"engine/fault", "engine/fleet", "engine/format/seal", "engine/record/directory", "engine/record/keys",
 		"engine/sys/atomicfile", "hsm",
 	}},
 	{path: "appliance/config", only: []string{

@@ -76,7 +76,7 @@ func TestSettingsApplyWithoutRestart(t *testing.T) {
 	for name, test := range map[string]func(liveNode){
 		"vault": liveVault, "kmip": liveKMIP, "single sign-on": liveSSO, "directory": liveDirectory, "sinks": liveSinks,
 		"backup": liveBackup, "discovery": liveDiscovery, "metrics": liveMetrics, "limits": liveLimits, "tls": liveTLS,
-		"all or nothing": liveAllOrNothing, "default certificate": liveDefaultCertificate,
+		"all or nothing": liveAllOrNothing, "default certificate": liveDefaultCertificate, "kmip tls": liveKMIPTLS,
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, before := l, *l.config()

@@ -92,6 +92,9 @@ func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	if err := n.hsmOps.SaveGenerations(); err != nil {
 		return err
 	}
+	if err := n.pki.KMIP().Reseal(ctx, generation); err != nil {
+		return err
+	}
 	if err := n.cluster.Cover(ctx, generation, key); err != nil {
 		return err
 	}

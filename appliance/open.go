@@ -161,7 +161,7 @@ func (n *node) attachHSM(open func(*hsmops.Manager) error) error {
 	n.stores = stores
 	n.onClose(stores)
 	n.pki = pki.NewManager(pki.Config{
-		Dir: n.cfg.Dir(), Identity: n.identity, HSM: n.hsm, Cluster: n.clusterRecord, Log: n.log,
+		Dir: n.cfg.Dir(), Identity: n.identity, HSM: n.hsm, Cluster: n.clusterRecord, Members: n.currentMembers, Log: n.log,
 	})
 	return nil
 }

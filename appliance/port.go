@@ -29,6 +29,7 @@ type port struct {
 // portChange describes the new address of a port.
 type portChange struct {
 	key, address string // an empty address closes the port
+	preferred    string // if it is set and free, it is bound in place of address
 	// switched is called in each commit, after the previous sockets are closed and before new ones are served.
 	switched func()
 	serve    func([]net.Listener) (stop func())
@@ -38,7 +39,10 @@ type portChange struct {
 func (n *node) preparePort(p *port, c portChange) (commit, abort func(), err error) {
 	var listeners []net.Listener
 	moved := c.address != p.configured
-	if moved && c.address != "" {
+	if moved && c.preferred != "" {
+		listeners, _ = listen(c.preferred)
+	}
+	if moved && c.address != "" && len(listeners) == 0 {
 		if listeners, err = p.bind(c.address); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", c.key, err)
 		}

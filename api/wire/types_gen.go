@@ -3443,7 +3443,7 @@ type NodeCertificate struct {
 	// The node ID.
 	Node string `json:"node"`
 	// The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients),
-	// cluster (the cluster port) or api.
+	// cluster (the cluster port), api or kmip.
 	Use string `json:"use"`
 	// An RFC 3339 time.
 	NotBefore string `json:"not_before"`

@@ -16,7 +16,7 @@ import (
 var comparedValues = []string{
 	"service_name", "tls.allow_tls12", "tls.client_certificates", "tls.default_certificate", "vault.enabled",
 	"vault.transit_mounts", "sign_in.base_url", "limits.connections", "limits.streams", "limits.request_memory_bytes",
-	"audit.public", "keys.destroy_minimum", keyFIPSMode, "fips.validated_only",
+	"audit.public", "keys.destroy_minimum", keyFIPSMode, "fips.validated_only", "kmip.allow_legacy_tls",
 }
 
 // Visible describes the settings that affect clients, for clustersettings.Report. It omits what sites may choose for

@@ -3,13 +3,28 @@ package config
 import (
 	"fmt"
 	"net"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
 )
 
 // KMIPConfig configures the KMIP port.
 type KMIPConfig struct {
-	// Listen is the host:port of the KMIP port, usually `0.0.0.0:5696`. It uses the API certificate and always accepts
-	// TLS 1.2. If unset, KMIP is disabled.
+	// Listen is the host:port of the KMIP port, usually `0.0.0.0:5696`. It always accepts TLS 1.2, and serves its
+	// CRL over HTTP. If unset, KMIP is disabled.
 	Listen string `yaml:"listen,omitempty"`
+	// AllowLegacyTLS allows TLS 1.2 cipher suites with AES-CBC or RSA key exchange on the KMIP port. It cannot be combined
+	// with the FIPS mode `enabled`.
+	AllowLegacyTLS bool `yaml:"allow_legacy_tls,omitempty"`
+}
+
+// KMIPEndpoint describes the open KMIP port for its certificate.
+func (c *Config) KMIPEndpoint(listeners []net.Listener) *pki.KMIPEndpoint {
+	e := &pki.KMIPEndpoint{Names: c.CertificateNames(), Bound: hostOf(c.KMIP.Listen), Port: host.Port(listeners[0])}
+	if service := c.withServiceName(nil); len(service) > 0 {
+		e.Service = service[0]
+	}
+	return e
 }
 
 func (c *KMIPConfig) problems() []error {

@@ -163,6 +163,7 @@ func TestCheckClusterNamesTheSetting(t *testing.T) {
 		"fips.validated_only: true":        "fips.validated_only: requires",
 		"audit.sinks: [{name: a, knd: x}]": "audit.sinks[0].knd: unknown field",
 
+		"fips.mode: enabled\nkmip.allow_legacy_tls: true":                                      "kmip.allow_legacy_tls: cannot be combined",
 		"audit.sinks: [{name: a, kind: relp, address: 'a:1', ca: junk}]":                       "audit.sinks[0].ca: ",
 		"backup.targets: [{name: a, s3: {endpoint: 'https://s', bucket: abc, access_key: k}}]": "backup.targets[0].s3.secret_key: is required",
 	} {

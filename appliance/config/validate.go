@@ -89,6 +89,8 @@ func (c *Config) valueProblems() error {
 		bad("fips.mode: %w", err)
 	} else if c.FIPS.ValidatedOnly && mode != algs.Enabled {
 		bad("fips.validated_only: requires fips.mode 'enabled', but the mode is '%s'; change one of them", mode)
+	} else if c.KMIP.AllowLegacyTLS && mode == algs.Enabled {
+		bad("kmip.allow_legacy_tls: cannot be combined with fips.mode 'enabled'; change one of them")
 	}
 	if _, err := host.ParseLogLevel(c.Log.Level); err != nil {
 		bad("log.level: %w", err)

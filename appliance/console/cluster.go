@@ -259,6 +259,7 @@ const expiryWarning = 30 * 24 * time.Hour
 // certificateTypes maps wire.NodeCertificate.Use to a display name.
 var certificateTypes = map[string]string{
 	"cluster-ca": "Cluster CA", "former-cluster-ca": "Previous cluster CA", "api-ca": "API CA", "cluster": "Peer certificate", "api": "API certificate",
+	"kmip": "KMIP server certificate",
 }
 
 // caExpiresSoon reports whether a certificate is a CA certificate that expires within expiryWarning. It returns false

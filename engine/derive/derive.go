@@ -26,6 +26,7 @@ const (
 	Backup            = "backup"        // encrypts backups; any cluster with this master key can read them
 	Authority         = "ca-key"        // encrypts the cluster CA key if the HSM cannot wrap it
 	Settings          = "settings"      // encrypts the cluster settings; any cluster with this master key can read them
+	KMIPServer        = "kmip-server"   // encrypts the TLS keys of the KMIP port; bound to the node ID
 	purposeCustodians = "custodians"    // see CustodianProof
 )
 

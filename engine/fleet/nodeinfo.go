@@ -58,7 +58,7 @@ type HSMState struct {
 
 // Certificate describes the purpose and validity period of a certificate.
 type Certificate struct {
-	Use                 string // cluster-ca, former-cluster-ca, api-ca, cluster or api
+	Use                 string // cluster-ca, former-cluster-ca, api-ca, cluster, api or kmip
 	NotBefore, NotAfter time.Time
 }
 

@@ -177,7 +177,7 @@ func backlogView(backlog []wire.Backlog) table {
 
 // certificatesView lists the certificate expiry times of each node.
 func certificatesView(s wire.Cluster) table {
-	view := table{{"ID", "CLUSTER CA EXPIRY", "PREVIOUS CA EXPIRY", "API CA EXPIRY", "PEER CERT EXPIRY", "API CERT EXPIRY"}}
+	view := table{{"ID", "CLUSTER CA EXPIRY", "PREVIOUS CA EXPIRY", "API CA EXPIRY", "PEER CERT EXPIRY", "API CERT EXPIRY", "KMIP CERT EXPIRY"}}
 	for _, m := range s.Members {
 		until := map[string]string{}
 		for _, c := range s.Certificates {
@@ -186,7 +186,7 @@ func certificatesView(s wire.Cluster) table {
 			}
 		}
 		if len(until) > 0 {
-			view = append(view, []any{m.ID, until["cluster-ca"], until["former-cluster-ca"], until["api-ca"], until["cluster"], until["api"]})
+			view = append(view, []any{m.ID, until["cluster-ca"], until["former-cluster-ca"], until["api-ca"], until["cluster"], until["api"], until["kmip"]})
 		}
 	}
 	return view

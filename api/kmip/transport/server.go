@@ -22,6 +22,7 @@ import (
 type Client struct {
 	Address     string // without the port
 	Certificate *x509.Certificate
+	LegacyTLS   bool // the connection uses a cipher suite that Config.LegacyTLS allowed
 }
 
 // Handler authenticates clients and executes their messages. It is called concurrently, but not for the same client,
@@ -38,10 +39,14 @@ type Handler interface {
 	Reject(ctx context.Context, c *Client, request, out []byte, cause error) (response []byte, keepOpen bool)
 }
 
-// Config configures a Server. Only ProxyProtocol may be nil.
+// Config configures a Server. Only LegacyTLS, CRL and ProxyProtocol may be nil.
 type Config struct {
 	Handler Handler
 	TLS     *tls.Config // see TLSConfig
+	// LegacyTLS reports whether TLS 1.2 cipher suites with CBC or RSA key exchange are allowed.
+	LegacyTLS func(context.Context) bool
+	// CRL returns the DER-encoded CRL at a URL path. Its errors are shown to unauthenticated clients.
+	CRL func(path string) ([]byte, error)
 	// A connection counts against Handshakes until its client is authenticated, and then against Connections, so that
 	// strangers cannot evict clients. Messages count against Memory.
 	Handshakes, Connections, Memory *quota.Pool
@@ -88,6 +93,9 @@ type Server struct {
 
 // New returns a Server that does not listen yet.
 func New(c Config) *Server {
+	if c.LegacyTLS != nil {
+		c.TLS = withLegacySuites(c.TLS, c.LegacyTLS)
+	}
 	s := &Server{config: c}
 	s.draining, s.drain = context.WithCancel(context.Background())
 	s.aborted, s.abort = context.WithCancel(context.Background())

@@ -10,6 +10,7 @@ import (
 	"math"
 	"net"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,12 +61,18 @@ type session struct {
 // limitedConn fails reads once it has returned a number of bytes.
 type limitedConn struct {
 	net.Conn
-	left int64
+	left   int64
+	unread []byte // already counted, and returned first
 }
 
 var errHandshakeSize = fmt.Errorf("the TLS handshake exceeds %d bytes; send a shorter certificate chain", handshakeBytes)
 
 func (c *limitedConn) Read(b []byte) (int, error) {
+	if len(c.unread) > 0 {
+		n := copy(b, c.unread)
+		c.unread = c.unread[n:]
+		return n, nil
+	}
 	if c.left <= 0 {
 		return 0, errHandshakeSize
 	}
@@ -132,10 +139,13 @@ func (s *session) handshake() bool {
 		return false
 	}
 	s.client.Address, _, _ = net.SplitHostPort(s.raw.RemoteAddr().String())
-	limited := &limitedConn{s.raw, handshakeBytes}
+	limited := &limitedConn{Conn: s.raw, left: handshakeBytes}
 	s.tls = tls.Server(limited, s.server.config.TLS)
 	ctx, cancel := context.WithTimeout(s.server.aborted, handshakeTimeout)
 	defer cancel()
+	if !s.startsTLS(ctx, limited) {
+		return false
+	}
 	if err := s.tls.HandshakeContext(ctx); err != nil {
 		if limited.left < handshakeBytes { // otherwise it is a TCP health check
 			s.server.rejected(handshakeFailed, s.client.Address, err)
@@ -143,7 +153,9 @@ func (s *session) handshake() bool {
 		return false
 	}
 	limited.left = math.MaxInt64
-	s.client.Certificate = s.tls.ConnectionState().PeerCertificates[0] // TLSConfig requires one
+	state := s.tls.ConnectionState()
+	s.client.LegacyTLS = slices.Contains(legacySuites, state.CipherSuite)
+	s.client.Certificate = state.PeerCertificates[0] // TLSConfig requires one
 	return true
 }
 

@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ type Config struct {
 	HSM      *hsm.Token
 	// Cluster returns the cluster record, or nil until the replicated state has one.
 	Cluster func() *directory.Cluster
+	// Members returns all members, including removed ones, and whether the replicated state is current.
+	Members func() (list []*directory.Member, current bool)
 	Log     *slog.Logger
 }
 
@@ -33,18 +36,20 @@ type Manager struct {
 	identity *datadir.Identity
 	hsm      *hsm.Token
 	record   func() *directory.Cluster
+	members  func() (list []*directory.Member, current bool)
 	log      *slog.Logger
 
 	clusterCA atomic.Pointer[issuer]             // the cluster CA
 	previous  atomic.Pointer[x509.Certificate]   // the cluster CA certificate before its last renewal
 	apiCA     atomic.Pointer[issuer]             // replaces the cluster CA for the API, after a rotation
 	server    atomic.Pointer[ServerCertificates] // nil until OpenServer
+	kmip      atomic.Pointer[KMIPCertificates]   // nil until OpenServer
 	peer      atomic.Pointer[PeerCertificate]    // nil without a cluster port
 }
 
 // NewManager returns a Manager without a CA. It does not call the HSM.
 func NewManager(c Config) *Manager {
-	return &Manager{dir: c.Dir, identity: c.Identity, hsm: c.HSM, record: c.Cluster, log: c.Log}
+	return &Manager{dir: c.Dir, identity: c.Identity, hsm: c.HSM, record: c.Cluster, members: c.Members, log: c.Log}
 }
 
 // ServerConfig determines the certificates of the API.
@@ -83,12 +88,16 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 	s.external.byDefault.Store(&c.Default)
 	s.external.reload()
 	m.updateRequest(c)
+	m.kmip.Store(&KMIPCertificates{api: s, members: m.members, store: kmipStore{dir: m.dir, hsm: m.hsm, nodeID: s.nodeID}})
 	m.server.Store(s)
 	return nil
 }
 
 // Server returns the certificates of the API, or nil before OpenServer has succeeded.
 func (m *Manager) Server() *ServerCertificates { return m.server.Load() }
+
+// KMIP returns the certificates of the KMIP port, or nil before OpenServer has succeeded.
+func (m *Manager) KMIP() *KMIPCertificates { return m.kmip.Load() }
 
 // PrepareServer loads or issues the API certificates for new hostnames and certificate files, and returns a function
 // that switches to them. Its errors start with the configuration key.
@@ -139,6 +148,9 @@ func (m *Manager) Validities() (list []Validity) {
 			add("api", c.node.Load().Leaf)
 		}
 	}
+	if pair := m.KMIP().inUse(); pair != nil {
+		add("kmip", pair.leaf())
+	}
 	if p := m.peer.Load(); p != nil {
 		if peer := p.current.Load(); peer != nil {
 			add("cluster", peer.Leaf)
@@ -147,7 +159,7 @@ func (m *Manager) Validities() (list []Validity) {
 	return list
 }
 
-// Finding reports a CA or API certificate that requires operator action, or nil if there is none.
+// Finding reports a CA, API or KMIP certificate that requires operator action, or nil if there is none.
 func (m *Manager) Finding(now time.Time) *fleet.Problem {
 	if a := m.clusterCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
 		return &fleet.Problem{
@@ -174,7 +186,7 @@ func (m *Manager) Finding(now time.Time) *fleet.Problem {
 				NextStep: "Check the HSM, and see the node's log for the cause.",
 			}
 		}
-		return c.external.finding(now)
+		return cmp.Or(c.external.finding(now), m.KMIP().finding(now))
 	}
 	return nil
 }

@@ -48,7 +48,6 @@ type ServerCertificates struct {
 	mu      sync.Mutex // serializes issuance
 	node    atomic.Pointer[tls.Certificate]
 	standby atomic.Pointer[tls.Certificate]
-	rsa     rsaCertificate
 }
 
 // prepareNames issues certificates for new names, and returns a function that switches to them.
@@ -119,22 +118,33 @@ func (c *ServerCertificates) issueLeaf(key crypto.Signer, now time.Time, life ti
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
 }
 
+func handshakeContext(hello *tls.ClientHelloInfo) context.Context {
+	if hello != nil && hello.Context() != nil {
+		return hello.Context()
+	}
+	return context.Background()
+}
+
+// externalFor returns the certificate from an external CA if the client should get it, or nil.
+func (c *ServerCertificates) externalFor(hello *tls.ClientHelloInfo) *tls.Certificate {
+	if c.external == nil {
+		return nil
+	}
+	_, down := c.hsmDown()
+	external := c.external.forHandshake(hello, c.node.Load().Leaf, down)
+	if external != nil && external.PrivateKey == c.nodeKey { // its clients may not trust the CA of the standby certificate
+		return c.handshakes.queue(handshakeContext(hello), external, apiHandshakeWait)
+	}
+	return external
+}
+
 // GetCertificate implements tls.Config.GetCertificate.
 func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if external := c.externalFor(hello); external != nil {
+		return external, nil
+	}
 	_, down := c.hsmDown()
-	ctx := context.Background()
-	if hello != nil && hello.Context() != nil {
-		ctx = hello.Context()
-	}
-	if c.external != nil {
-		switch external := c.external.forHandshake(hello, c.node.Load().Leaf, down); {
-		case external == nil:
-		case external.PrivateKey == c.nodeKey: // its clients may not trust the CA of the standby certificate
-			return c.handshakes.queue(ctx, external, apiHandshakeWait), nil
-		default:
-			return external, nil
-		}
-	}
+	ctx := handshakeContext(hello)
 	node, standby := c.node.Load(), c.standby.Load()
 	switch {
 	case down:

@@ -33,6 +33,7 @@ var Keys = []Key{
 	{Name: "vault.enabled", access: admitsIfOn, Summary: "Serve the Vault-compatible API", Boolean: true},
 	{Name: "vault.transit_mounts", access: admitsNobody, Summary: "Paths of the transit engine"},
 	{Name: "kmip.listen", access: admitsIfOn, Summary: "Address of the KMIP port"},
+	{Name: "kmip.allow_legacy_tls", access: weakensIfOn, Summary: "Accept CBC and RSA key exchange for KMIP", Boolean: true},
 	{Name: "sign_in.base_url", access: admitsNobody, Summary: "URL of the console, for single sign-on and passkeys"},
 	{Name: "sign_in.providers", access: admitsEntries, Summary: "Identity providers and directories", List: true},
 	{Name: "workload_identity.discovery", access: admitsEntries, Summary: "Issuers whose keys the nodes may fetch", List: true},

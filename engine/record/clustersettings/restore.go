@@ -18,6 +18,7 @@ const (
 	admitsItems                      // a list of trusted addresses
 	admitsEntries                    // a list of trusted servers
 	admitsBySecret                   // a credential
+	weakensIfOn                      // like admitsIfOn, but a restore never turns it on
 )
 
 // Part returns the name of the part for an entry of a list.
@@ -62,20 +63,21 @@ func (v Values) Restrict(backup Values, lost map[string]bool) Values {
 	for _, k := range Keys {
 		diverged, isLost := lost[k.Name]
 		current, other := next[k.Name], backup[k.Name]
+		isOn := (k.access == admitsIfOn || k.access == weakensIfOn) && !isOff(current)
 		switch {
 		case k.access == admitsEntries && current != nil:
 			next[k.Name] = restrictEntries(k.Name, current, other, lost)
 		case k.access == admitsItems && current != nil:
 			next[k.Name] = restrictItems(k.Name, current, other, lost)
-		case !isLost || k.access == admitsNobody:
+		case !isLost || k.access == admitsNobody, k.access == weakensIfOn && other == true:
 		case current == nil:
 			// The nodes may use a value from their initial setup, which only an explicit one replaces.
 			if other != nil && !diverged {
 				next[k.Name] = other
 			}
-		case k.access == admitsIfOn && !isOff(current) && other == nil:
+		case isOn && other == nil:
 			delete(next, k.Name)
-		case k.access == admitsIfOn && !isOff(current) && isOff(other),
+		case isOn && isOff(other),
 			k.access == admitsBySecret && other != nil && other != "" && !diverged:
 			next[k.Name] = other
 		}
