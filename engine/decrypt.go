@@ -157,7 +157,7 @@ func (e *Engine) openFrame(
 		return o, errInvalidFrame
 	}
 	f := &o.frame
-	if f.Context != p.context.Name && !f.OriginalHybrid {
+	if !p.context.KnownAs(f.Context) && !f.OriginalHybrid {
 		if _, err := e.authorize(c, action, f.Context); err == nil {
 			return o, contextMismatch(f.Context, p.context.Name)
 		}

@@ -254,7 +254,7 @@ func (e *Engine) recoverMessageKey(
 	if err != nil {
 		return issuedKey{}, errInvalidFrame
 	}
-	if f.Context != p.context.Name {
+	if !p.context.KnownAs(f.Context) {
 		if _, err := e.authorize(c, rbac.OpenMessageKey, f.Context); err == nil {
 			return issuedKey{}, contextMismatch(f.Context, p.context.Name)
 		}

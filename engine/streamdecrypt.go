@@ -87,7 +87,7 @@ func (e *Engine) beginDecryptStream(
 		return nil, err
 	}
 	f := &o.frame
-	if f.Context != p.context.Name {
+	if !p.context.KnownAs(f.Context) {
 		if _, err := e.authorize(c, rbac.DecryptStream, f.Context); err == nil {
 			return nil, contextMismatch(f.Context, p.context.Name)
 		}

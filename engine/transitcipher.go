@@ -205,7 +205,7 @@ func (e *Engine) openTransitVersion(
 	case !p.mayProcess(v):
 		return o, decryptFailed(causeKeyState)
 	case isFramed(v):
-		if f, err := envelope.Parse(in.Ciphertext); err != nil || f.KeyID != v.ID || f.Context != v.Context || f.OriginalHybrid {
+		if f, err := envelope.Parse(in.Ciphertext); err != nil || f.KeyID != v.ID || !p.context.KnownAs(f.Context) || f.OriginalHybrid {
 			return o, errInvalidFrame
 		}
 		return e.openFrame(ctx, c, action, p, in, r)

@@ -121,6 +121,9 @@ func (e *Engine) planTransitImport(
 	}
 	tenant := e.store.View().Tenant(tenantID)
 	key := findTransitKey(tenant, in.Name)
+	if key.Context != nil && key.Properties().Deleted {
+		key = TransitKey{}
+	}
 	if err := e.checkTransitTarget(tenantID, key, in); err != nil {
 		return TransitImportResult{}, nil, err
 	}
@@ -185,8 +188,6 @@ func (e *Engine) checkTransitTarget(tenantID string, key TransitKey, in *Transit
 	case p.Type == "":
 		return importConflictf("the name is in use by a context or named key that is not a transit key; " +
 			"rename the key in Vault, or import it into another tenant")
-	case p.Deleted:
-		return importConflictf("a transit key with this name was deleted, and an import does not undo that")
 	case p.Type != in.Type || p.Derived != in.Derived || p.Convergent != in.Convergent:
 		return importConflictf("a different transit key has this name (type %s, derived %t, convergent %t); "+
 			"rename the key in Vault, or import it into another tenant", p.Type, p.Derived, p.Convergent)

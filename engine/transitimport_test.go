@@ -161,7 +161,7 @@ func TestTransitImportConflicts(t *testing.T) {
 	in.DeletionAllowed = true
 	w.imports(in, "{true [1] [] [] 1}")
 	w.propose(command.DeleteTransitKey{Tenant: w.tenant, Name: "deleted", At: w.now().UnixMilli(), Wait: 1})
-	w.rejects(in, fault.Conflict, "was deleted")
+	w.imports(in, "{true [1] [] [] 1}")
 
 	w.imports(w.request("cards", directory.TransitAES256, 1, 1), "{true [1] [] [] 1}")
 	w.setSettings(func(s *directory.Settings) { s.ForbidTransitFormat = true })

@@ -277,10 +277,9 @@ func TestTransitKeyDeletion(t *testing.T) {
 				t.Errorf("%s after its deletion: %v", name, err)
 			}
 		}
-		wantError(t, second(e.CreateTransitKey(ctx, w.call(), engine.TransitKeySpec{Name: name})), fault.Conflict, "reserved")
 		wantError(t, second(e.RotateContext(ctx, w.owner(), name)), fault.KeyState, "deleted")
 	}
-	wantError(t, second(w.transitDecrypt(sealed)), fault.NotFound, "deleted")
+	wantError(t, second(w.transitDecrypt(sealed)), fault.NotFound, "not found")
 
 	w.clock.Add(int64(6 * day))
 	w.mustRunTasks()
@@ -292,11 +291,10 @@ func TestTransitKeyDeletion(t *testing.T) {
 		t.Errorf("listed %v", names)
 	}
 	for _, v := range w.store.View().Tenant(w.tenant).Versions() {
-		if deleted := v.Context == "t-aes" || v.Context == "t-ed"; deleted != (v.State == keys.Destroyed) || deleted && v.HasHMACKey() {
+		if v.Context == "t-aes" || v.Context == "t-ed" || v.State == keys.Destroyed {
 			t.Errorf("%s is %s", v.ID, v.State)
 		}
 	}
-	w.check(e.DeleteContext(ctx, w.userNamed("ben", directory.Admin), "t-ed"))
 	w.createTransitKey(engine.TransitKeySpec{Name: "t-ed"})
 }
 

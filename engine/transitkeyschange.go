@@ -207,7 +207,6 @@ func (e *Engine) evictKeys(ids []string) {
 
 // DeleteTransitKey deletes a transit key on behalf of an application. The key becomes unusable immediately, and its
 // versions are destroyed after the tenant's waiting period, until which an administrator can cancel the destruction.
-// The name stays reserved until an administrator deletes the context.
 func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name string) error {
 	var versions []string
 	_, err := e.changeTransitKey(ctx, c, rbac.DeleteTransitKey, name, func(w *transitWrite) (command.Command, error) {

@@ -23,18 +23,16 @@ type TransitKeySpec struct {
 	RotationPeriod      time.Duration // see rotationFields; 0 disables automatic rotation
 }
 
-var errTransitNameReserved = fault.New(fault.Conflict, opTransitKey, "a key with this name was deleted and the name is "+
-	"reserved; choose another name, or ask an administrator to cancel the destruction or to delete the context after it")
+var errTransitNameReserved = fault.New(fault.Conflict, opTransitKey, "a key with this name was deleted, and the name is "+
+	"reserved until cluster protocol version 5 is finalized; choose another name, or ask an operator to finalize the upgrade")
 
 // CreateTransitKey creates a transit key on behalf of an application. If a key with the name exists, including one that
-// a concurrent request has just created, it returns that key unchanged.
+// a concurrent request has just created, it returns that key unchanged. A deleted key is set aside.
 func (e *Engine) CreateTransitKey(ctx context.Context, c *usecase.Call, spec TransitKeySpec) (TransitKeyInfo, error) {
 	var built command.Command // reused after a conflict, because generating an RSA key takes seconds
 	return e.changeTransitKey(ctx, c, rbac.CreateTransitKey, spec.Name, func(w *transitWrite) (command.Command, error) {
 		switch {
-		case w.key.Context != nil && w.key.Context.TransitDeleted():
-			return nil, errTransitNameReserved
-		case w.key.Context != nil:
+		case w.key.Context != nil && !w.key.Context.TransitDeleted():
 			return nil, nil
 		case built != nil:
 			return built, nil
@@ -65,6 +63,9 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 	}
 	if !directory.ValidContextName(spec.Name) {
 		return TransitKey{}, errKeyName
+	}
+	if old := view.Tenant(tenantID).Context(spec.Name); old != nil && old.TransitDeleted() && !view.Cluster().Since5() {
+		return TransitKey{}, errTransitNameReserved
 	}
 	t := &directory.TransitKey{Type: cmp.Or(spec.Type, directory.TransitAES256), Derived: spec.Derived, Convergent: spec.Convergent}
 	if t.Type == directory.TransitHMAC {

@@ -13,8 +13,6 @@ import (
 // ErrNoTransitKey means that the caller has a grant for the name, but no key has that name.
 var ErrNoTransitKey = fault.New(fault.NotFound, "engine.transit", "key not found; create it first")
 
-var errUseDeletedKey = fault.New(fault.NotFound, "engine.transit", "the key was deleted; use another key")
-
 // authorizeData authorizes an encryption or decryption. A native request names a context, and a transit request names
 // a transit key.
 func (e *Engine) authorizeData(c *usecase.Call, action rbac.Action, name string, transit bool, r *audit.Record) (*plan, error) {
@@ -66,7 +64,7 @@ func (e *Engine) transitPlanFor(c *usecase.Call, action rbac.Action, name string
 	case !rbac.ApplicationMay(c.Subject, app, action, key.Context.Name):
 		return nil, deniedInContext(c.Subject, action, name) // the same error as for a missing key
 	case key.Context.TransitDeleted():
-		return nil, errUseDeletedKey
+		return nil, ErrNoTransitKey
 	case key.Object != nil:
 		return e.keyPlanFor(c, action.OnNamedKey(), name)
 	case missing: // the key was created between the two lookups

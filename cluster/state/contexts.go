@@ -70,7 +70,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	// The command cannot change these fields.
 	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
-	next.Transit, next.Reserved, next.MinimumFloor = before.Transit, before.Reserved, before.MinimumFloor
+	next.Transit, next.Reserved, next.MinimumFloor, next.FormerName = before.Transit, before.Reserved, before.MinimumFloor, before.FormerName
 	if next.Validate() != nil || next.Format == directory.FormatTransit && before.Format != next.Format ||
 		tooLongBeforeVersion3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
 		return rejection(fault.Malformed, "the context is not valid")
@@ -113,6 +113,19 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 	if !allDestroyed(versions) {
 		return rejection(fault.Conflict, "the context is not empty: a version of its key, or of a key in it, is not destroyed")
 	}
+	if out := checkUnreferenced(txn, before); out.Refused != 0 {
+		return out
+	}
+	for _, v := range versions {
+		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
+	}
+	dropContext(txn, before, versions)
+	outdatePlans(txn)
+	return accepted
+}
+
+// checkUnreferenced checks that no grant or imported upstream key names a context.
+func checkUnreferenced(txn *memdb.Txn, c *directory.Context) command.Outcome {
 	if first[directory.Application](txn, tableApplications, indexGrant, c.Tenant, grantedContext, c.Name) != nil {
 		return rejection(fault.Conflict, "the context is granted to an application")
 	}
@@ -121,11 +134,6 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 			return rejection(fault.Conflict, "the context has keys of an imported deployment")
 		}
 	}
-	for _, v := range versions {
-		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
-	}
-	dropContext(txn, before, versions)
-	outdatePlans(txn)
 	return accepted
 }
 

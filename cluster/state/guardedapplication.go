@@ -28,14 +28,16 @@ func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.O
 		return rejection(fault.Malformed, "the guarded command is not valid")
 	}
 	name := g.Target.Context
-	if name == "" || first[directory.Context](txn, tableContexts, indexID, g.Tenant, name) != nil {
+	_, creates := inside.(command.CreateTransitKey)
+	replaces := creates && deletedTransitKey(txn, g.Tenant, name) != nil
+	if name == "" || !replaces && first[directory.Context](txn, tableContexts, indexID, g.Tenant, name) != nil {
 		return apply(txn, inside)
 	}
 	if !belowKeyQuota(txn, app, name) {
 		return keyQuotaReached
 	}
 	out := apply(txn, inside)
-	if created := first[directory.Context](txn, tableContexts, indexID, g.Tenant, name); created != nil && created.Transit != nil {
+	if created := first[directory.Context](txn, tableContexts, indexID, g.Tenant, name); out.Refused == 0 && created != nil && created.Transit != nil {
 		transit := *created.Transit
 		transit.CreatedBy = app.ID
 		replace(txn, tableContexts, created, func(n *directory.Context) { n.Transit = &transit })
@@ -76,10 +78,20 @@ func mayWrite(app *directory.Application, t directory.Target) bool {
 	return write
 }
 
+// minAsideQuota is how many of an application's deleted keys may be set aside, unless its grant allows more keys.
+const minAsideQuota = 1000
+
 // belowKeyQuota reports whether one of the application's prefix grants lets it create another context with this name.
 func belowKeyQuota(txn *memdb.Txn, app *directory.Application, name string) bool {
+	var freed, aside int
+	if old := deletedTransitKey(txn, app.Tenant, name); old != nil {
+		aside = countKeys(txn, tableContexts, indexOwner, "", app.ID+asideSuffix, app.Tenant)
+		if old.Transit.CreatedBy == app.ID {
+			freed = 1
+		}
+	}
 	return slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool {
-		return g.Manage && g.Covers(name) &&
-			int64(countKeys(txn, tableContexts, indexOwner, g.Prefix, app.ID, app.Tenant)) < int64(g.MaxKeys)
+		return g.Manage && g.Covers(name) && int64(aside) < max(int64(g.MaxKeys), minAsideQuota) &&
+			int64(countKeys(txn, tableContexts, indexOwner, g.Prefix, app.ID, app.Tenant)-freed) < int64(g.MaxKeys)
 	})
 }

@@ -11,10 +11,16 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
+// asideSuffix follows the application ID in the creatorKey of a key that was set aside. Those have a separate quota.
+const asideSuffix = "/aside"
+
 // creatorKey is the index key of a transit key that an application created.
 func creatorKey(c *directory.Context) []string {
 	if c.Transit == nil {
 		return notIndexed
+	}
+	if c.FormerName != "" && c.Transit.CreatedBy != "" {
+		return []string{c.Transit.CreatedBy + asideSuffix, c.Tenant, c.Name}
 	}
 	return []string{c.Transit.CreatedBy, c.Tenant, c.Name}
 }

@@ -206,6 +206,8 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			return rejection(fault.Malformed, "an imported key version is not valid")
 		case first[directory.Context](txn, tableContexts, indexID, k.Tenant, k.Context) == nil:
 			return rejection(fault.NotFound, "the context of an imported key version does not exist")
+		case directory.IsAsideName(k.Context) && since5(txn):
+			return asideNameUsed
 		case first[keys.Version](txn, tableVersions, indexID, k.KeyID) != nil:
 			return rejection(fault.Conflict, "an imported key version exists already, and is another")
 		}

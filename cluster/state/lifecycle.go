@@ -92,6 +92,7 @@ func destroyVersion(txn *memdb.Txn, c command.DestroyVersion) command.Outcome {
 	}
 	put(txn, tableVersions, v.Destroy(c.At))
 	scheduleKeyDeletions(txn, v)
+	releaseErasedKey(txn, v.Tenant, v.Context)
 	return accepted
 }
 

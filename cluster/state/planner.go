@@ -65,6 +65,7 @@ func (b *Backup) plan(
 		p.cluster.recall(b)
 	}
 	p.backup.recallSources()
+	displaced := p.alignKeyNames()
 	byClass := func(a, b table) int { return cmp.Compare(a.class, b.class) }
 	for _, t := range slices.SortedStableFunc(slices.Values(tables), byClass) {
 		if t.class.restored() {
@@ -77,6 +78,9 @@ func (b *Backup) plan(
 	}
 	for _, plan := range p.last {
 		plan()
+	}
+	for _, c := range displaced {
+		p.returnName(c)
 	}
 	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
 }
@@ -188,7 +192,7 @@ func (p *planner) applies(o order) bool { return o.lostChanges() || p.RollBack }
 
 // step applies writes to the planner's state and emits them, or reports that the state machine would not accept them.
 func (p *planner) step(writes ...write) bool {
-	encoded, size := encodeStep(writes)
+	encoded, size := encodeStep(p.txn, writes)
 	if w := writes[0]; w.table.name == tableLegacy { // there can be too many to store again
 		if !admissible(p.txn, w) || !consistent(p.txn, w.table, w.next) {
 			return false
@@ -196,10 +200,14 @@ func (p *planner) step(writes ...write) bool {
 	} else if size > maxStepBytes || !applyStep(p.txn, writes) {
 		return false
 	}
-	if p.emit != nil && p.err == nil {
-		p.err = p.emit(encoded, size)
-	}
+	p.emitStep(encoded, size)
 	return true
+}
+
+func (p *planner) emitStep(step command.RestoreStep, size int) {
+	if p.emit != nil && p.err == nil {
+		p.err = p.emit(step, size)
+	}
 }
 
 // adding returns the write that takes a lost record from the backup. Its "next" is nil if the record is never copied.

@@ -45,7 +45,7 @@ type recovery[R any] struct {
 	createdAt func(*R) int64
 	// moved, if set, finds a record that a restore has given another primary key in one of the two states.
 	moved func(txn *memdb.Txn, r *R) *R
-	// unmove gives a copy of such a record its first primary key again.
+	// unmove gives a copy of a moved or renamed record its first primary key again.
 	unmove func(*R)
 	// trace reports whether a state that lacks a record shows that it deleted it; see side.deleted.
 	trace func(in *side, r *R) bool
@@ -80,8 +80,8 @@ func (r *recovery[R]) validate() error {
 		return errors.New(`exactly the classes that a restore copies need "lost" and "both"`)
 	case (r.stamps != nil) != (r.revoked != nil):
 		return errors.New(`"stamps" and "revoked" must be declared together`)
-	case (r.moved != nil) != (r.unmove != nil):
-		return errors.New(`"moved" and "unmove" must be declared together`)
+	case r.moved != nil && r.unmove == nil:
+		return errors.New(`"moved" needs "unmove"`)
 	case r.stamps != nil && r.class.holdsKeys() && r.trace == nil:
 		return errors.New(`key material needs "trace"`)
 	case r.stamps != nil && r.class.holdsKeys() && r.same != nil && r.createdAt == nil:

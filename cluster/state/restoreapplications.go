@@ -233,7 +233,7 @@ func (p *planner) narrowGrants(next, backup *directory.Application) {
 	}
 	grants := []directory.Grant{}
 	for _, g := range before.Grants {
-		shared := p.backup.Tenant(next.Tenant).Context(g.Context) != nil && !p.isGone(tableContexts, next.Tenant, g.Context)
+		shared := p.backupContext(next.Tenant, g.Context) != nil && !p.isGone(tableContexts, next.Tenant, g.Context)
 		if c := tenant.Context(g.Context); c != nil && (shared || !p.newerThanBackup(tableContexts, c)) {
 			limit, _ := backup.EffectiveGrant(g.Context)
 			if g.Budget != nil && (!g.Encrypt || !limit.Encrypt) && (!g.Decrypt || !limit.Decrypt) {

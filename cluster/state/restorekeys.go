@@ -19,9 +19,8 @@ func contextRecovery() recovery[directory.Context] {
 		class:     classKeyOwner,
 		stamps:    func(r *directory.Context) *stamp.Set { return &r.Stamps },
 		createdAt: func(r *directory.Context) int64 { return r.CreatedAt },
-		same: func(a, b *directory.Context) bool {
-			return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt
-		},
+		same:      sameContext,
+		unmove:    func(r *directory.Context) { r.Name = r.FirstName() },
 		trace: func(in *side, r *directory.Context) bool {
 			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Name))
 		},
@@ -41,7 +40,7 @@ func contextRecovery() recovery[directory.Context] {
 			p.noteLostBlocks(all[keys.Version](p.backup.txn, tableVersions, indexContext+"_prefix", r.Tenant, r.Name))
 		},
 		both:    mergeContext,
-		revoked: ignore[directory.Context], // its versions are scheduled for destruction
+		revoked: revokeContext,
 		forked:  func(f *fork, r *directory.Context) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
 	}
 }
@@ -52,6 +51,7 @@ func namedKeyRecovery() recovery[keys.Object] {
 		stamps:    func(r *keys.Object) *stamp.Set { return &r.Stamps },
 		createdAt: func(r *keys.Object) int64 { return r.CreatedAt },
 		same:      func(a, b *keys.Object) bool { return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt },
+		unmove:    func(r *keys.Object) { r.Name = cmp.Or(r.FormerName, r.Name) },
 		trace: func(in *side, r *keys.Object) bool {
 			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Context))
 		},
@@ -164,7 +164,7 @@ func (p *planner) noteLostBlocks(versions []*keys.Version) {
 			if here&keyDisabled != 0 { // a named key of a disabled context is restored as disabled
 				here |= contextDisabled
 			}
-			if blocksOf(p.backup.View, v)&^here != 0 {
+			if p.blocksInBackup(v)&^here != 0 {
 				p.blocked[v.ID] = true
 				p.note(&p.plan.Skipped, tablesByName[tableVersions], now, "stays usable, although the backup blocks it by the "+
 					"settings of another context or key with the same name")
@@ -327,7 +327,7 @@ func (p *planner) keepsVersionOf(c *directory.Context) bool {
 
 func restoreNamedKey(p *planner, r *keys.Object) {
 	t := tablesByName[tableObjects]
-	context, gone := p.backup.Tenant(r.Tenant).Context(r.Context), p.isGone(tableContexts, r.Tenant, r.Context)
+	context, gone := p.backupContext(r.Tenant, r.Context), p.isGone(tableContexts, r.Tenant, r.Context)
 	switch current := p.result.Tenant(r.Tenant).Object(r.Name); {
 	case gone && p.deletedHere(tablesByName[tableContexts], context):
 		p.staysDeleted(t, r)
@@ -336,7 +336,7 @@ func restoreNamedKey(p *planner, r *keys.Object) {
 	case current == nil:
 		next := *r
 		if active := p.backup.Tenant(r.Tenant).Version(r.ActiveKey); active != nil && !r.Disabled &&
-			blocksOf(p.backup.View, active)&^blocksOf(p.result, active)&contextDisabled != 0 {
+			p.blocksInBackup(active)&^blocksOf(p.result, active)&contextDisabled != 0 {
 			next.Disabled = true
 		}
 		if p.addKey(tableObjects, &next, r.Tenant, r.ActiveKey); next.Disabled != r.Disabled && !p.isGone(tableObjects, r.Tenant, r.Name) {
@@ -372,7 +372,7 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 			p.joinsDeletion(tableVersions, &next, &next.Stamps)
 		}
 	}
-	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && blocksOf(p.backup.View, v)&^blocksOf(p.result, v) != 0 {
+	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && p.blocksInBackup(v)&^blocksOf(p.result, v) != 0 {
 		next.State, next.Reason = keys.Suspended, "blocked in a restored backup"
 	}
 	next.Shadowed = tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil

@@ -35,7 +35,11 @@ func restoreRecords(txn *memdb.Txn, c command.RestoreRecords) (out command.Outco
 	newStamp(txn) // the steps bring their own stamps, but two different states must not have the same count
 	current := historyOf(txn).Contained == c.Contained
 	for _, step := range c.Steps {
-		if writes := decodeStep(txn, step); !current || writes == nil || !applyStep(txn, writes) {
+		run := applyStep
+		if step.Exchange {
+			run = exchangeNames
+		}
+		if writes := decodeStep(txn, step); !current || writes == nil || !run(txn, writes) {
 			out.Total++
 			if current && slices.ContainsFunc(step.Writes, writesStore) {
 				outdatePlans(txn) // later steps may grant the store by its name, which another store may have taken
@@ -73,10 +77,11 @@ type write struct {
 	old, next any
 }
 
-func encodeStep(writes []write) (step command.RestoreStep, size int) {
-	const overhead = 24
+func encodeStep(txn *memdb.Txn, writes []write) (step command.RestoreStep, size int) {
+	const overhead = 34
 	for _, w := range writes {
 		encoded := command.RestoreWrite{Table: w.table.number, Old: encodedRecord(w.old), New: encodedRecord(w.next)}
+		encoded.Context = contextCreatedAt(txn, w)
 		step.Writes, size = append(step.Writes, encoded), size+len(encoded.Old)+len(encoded.New)+overhead
 	}
 	return step, size
@@ -102,6 +107,9 @@ func decodeStep(txn *memdb.Txn, step command.RestoreStep) (writes []write) {
 		}
 		if len(encoded.New) > 0 {
 			w.next = record
+		}
+		if encoded.Context != 0 && encoded.Context != contextCreatedAt(txn, w) {
+			return nil
 		}
 		writes = append(writes, w)
 	}

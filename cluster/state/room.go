@@ -21,6 +21,11 @@ func (v *View) RoomForTransitKey(app *directory.Application, name string) error 
 	if !belowKeyQuota(v.txn, app, name) {
 		return keyQuotaReached.Err(opRoom)
 	}
+	if old := deletedTransitKey(v.txn, app.Tenant, name); old != nil {
+		if out := checkSetAside(v.txn, old); out.Refused != 0 {
+			return out.Err(opRoom)
+		}
+	}
 	return checkQuota(v.txn, tableContexts, app.Tenant, "").Err(opRoom)
 }
 

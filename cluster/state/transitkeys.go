@@ -26,13 +26,29 @@ func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcom
 		(o == nil) != ctx.Transit.Type.Symmetric() || (o == nil) != (c.ContextVersion == nil) {
 		return transitKeyInvalid
 	}
-	switch {
-	case first[directory.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil:
+	if first[directory.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil {
 		return tenantNotFound
-	case first[directory.Context](txn, tableContexts, indexID, ctx.Tenant, ctx.Name) != nil,
-		first[keys.Object](txn, tableObjects, indexID, ctx.Tenant, ctx.Name) != nil:
-		return rejection(fault.Conflict, "a key with this name exists already")
 	}
+	old := deletedTransitKey(txn, ctx.Tenant, ctx.Name)
+	if out := claimTransitName(txn, &ctx, old); out.Refused != 0 {
+		return out
+	}
+	if old == nil {
+		return addTransitKey(txn, ctx, c)
+	}
+	old = renameKey(txn, old, old.AsideName()) // the checks of a new version read the context that has the name
+	out := addTransitKey(txn, ctx, c)
+	if out.Refused != 0 {
+		renameKey(txn, old, ctx.Name)
+	} else {
+		releaseErasedKey(txn, old.Tenant, old.Name)
+	}
+	return out
+}
+
+// addTransitKey validates and stores the records of a transit key whose name is free. ctx replaces c.Context.
+func addTransitKey(txn *memdb.Txn, ctx directory.Context, c command.CreateTransitKey) command.Outcome {
+	o := c.Object
 	own := &c.Versions[len(c.Versions)-1]
 	if o != nil {
 		if out := checkTransitObject(txn, &ctx, o, own); out.Refused != 0 {
@@ -329,6 +345,8 @@ func checkTransitVersion(txn *memdb.Txn, v *keys.Version) command.Outcome {
 		return rejection(fault.Malformed, "the key version is not valid")
 	case ctx != nil && ctx.TransitDeleted():
 		return transitKeyDeleted
+	case ctx != nil && ctx.FormerName != "" && v.Object != "" && (v.Object != ctx.Name || ownNamedKey(txn, ctx) == nil):
+		return asideNameUsed // another named key would not move with the context
 	}
 	return accepted
 }

@@ -86,7 +86,7 @@ func DEK(ctx context.Context, t HSM, v *keys.Version) (secret.Bytes, error) {
 }
 
 func dekInfo(v *keys.Version) []byte {
-	info := Info(purposeDEK, v.Tenant, v.Context)
+	info := Info(purposeDEK, v.Tenant, v.CreatedIn())
 	info = binary.BigEndian.AppendUint32(info, v.Number)
 	info = binary.BigEndian.AppendUint16(info, v.Bits)
 	return lp.Append(info, v.Salt)

@@ -41,7 +41,7 @@ func HMACKey(ctx context.Context, t HSM, v *keys.Version) (secret.Bytes, error) 
 	case v.WithHMACKey:
 		return unsealPart(ctx, t, v, func(both []byte) []byte { return both[:keys.HMACKeyBytes] })
 	}
-	info := binary.BigEndian.AppendUint32(Info(purposeHMAC, v.Tenant, v.Context), v.Number)
+	info := binary.BigEndian.AppendUint32(Info(purposeHMAC, v.Tenant, v.CreatedIn()), v.Number)
 	return t.ExpandWith(ctx, v.Generation, lp.Append(info, v.Salt), keys.HMACKeyBytes)
 }
 

@@ -66,8 +66,9 @@ func createKey(g *gen) command.Command {
 	return g.newKey(c.Tenant, c.Name, oneOf(g.world, "press", "seal"))
 }
 
-func createTransitKey(g *gen) command.Command {
-	c := g.newContext()
+func createTransitKey(g *gen) command.Command { return g.newTransitKey(g.newContext()) }
+
+func (g *gen) newTransitKey(c directory.Context) command.Command {
 	c.Transit = &directory.TransitKey{Type: directory.TransitEd25519, DeletionAllowed: g.coin()}
 	if g.IntN(3) > 0 {
 		c.Format, c.Transit.Type = directory.FormatTransit, directory.TransitAES256
@@ -140,6 +141,7 @@ func importLegacy(g *gen) command.Command {
 
 var keyCommands = []generator{
 	createContext, createKey, createTransitKey, changeContext, changeContext, deleteContext, importLegacy,
+	recreateTransitKey, setTransitMinimums, trimTransitKey,
 	func(g *gen) command.Command { return destroyStep(g, g.version()) },
 	func(g *gen) command.Command {
 		c := g.context()

@@ -225,8 +225,8 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 	kept, after := factsOf(plain.view()), factsOf(s.view())
 	for _, p := range undo.facts.list {
 		if key, ok := undo.facts.bySubject[p.subject].record.(*directory.Context); ok &&
-			kept.Tenant(key.Tenant).Context(key.Name).ActiveKey != key.ActiveKey {
-			continue // the change of its active version is not a rollback, and ends the chance to undo one
+			!sameNameAndVersion(kept.bySubject[p.subject].record.(*directory.Context), key) {
+			continue // the change of its name or active version is not a rollback, and ends the chance to undo one
 		}
 		// The plain restore may have spared a last owner or operator from a lost revocation, which no undo reverses.
 		if kept.permits[p] && !after.permits[p] && !p.endsWithUser() && !w.stillRevoked(p, undo.with(b.knowledge)) {

@@ -1,6 +1,7 @@
 package recoverytest
 
 import (
+	"cmp"
 	"encoding/hex"
 	"slices"
 	"strconv"
@@ -89,7 +90,7 @@ func describe(record any) (d description) {
 	case *directory.Context:
 		d.describeContext(r)
 	case *keys.Object:
-		d.is(r.Tenant, "key", r.Name, number(r.CreatedAt))
+		d.is(r.Tenant, "key", cmp.Or(r.FormerName, r.Name), number(r.CreatedAt))
 		d.allow("is enabled", !r.Disabled)
 		d.allowNumbers(r.MinimumVersion)
 	case *keys.Version:
@@ -186,7 +187,7 @@ func (d *description) describeApplication(r *directory.Application) {
 }
 
 func (d *description) describeContext(r *directory.Context) {
-	d.is(r.Tenant, "context", r.Name, number(r.CreatedAt))
+	d.is(r.Tenant, "context", r.FirstName(), number(r.CreatedAt))
 	d.allow("is enabled", r.Status == directory.Enabled)
 	d.allow("is self-service", r.SelfService)
 	d.allow("uses leases", r.Consistency == directory.Leased)

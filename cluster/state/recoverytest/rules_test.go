@@ -31,6 +31,7 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	r.checkKeys(before, after, r.backup)
 	r.checkPolicies(before, after)
 	r.checkStores(after)
+	r.checkTransitKeys(before, after)
 	if complete {
 		r.checkLostRecordsReturn(after, knew)
 		r.checkNothingHidden(before, after)
@@ -274,6 +275,14 @@ func (r *restoration) needsNoMinimum(p permit, after *facts, tenant, context, ob
 		return false
 	}
 	n, t := uint32(digit[0]-'0'), after.Tenant(tenant)
+	if then := r.backup.facts.bySubject[p.subject]; then != nil { // the key may have another name there
+		switch key := then.record.(type) {
+		case *directory.Context:
+			context = key.Name
+		case *keys.Object:
+			context, object = key.Context, key.Name
+		}
+	}
 	v := r.backup.facts.Tenant(tenant).VersionNumbered(context, object, n)
 	if v == nil || !after.permits[permit{v.ID, "decrypts"}] || n >= t.Version(active).Number {
 		return true
@@ -304,7 +313,7 @@ func (r *restoration) removedHere(d *description, knew knowledge) bool {
 	var name string
 	switch v := d.record.(type) {
 	case *keys.Version:
-		name = v.Tenant + " " + v.Context
+		name = v.Tenant + " " + firstName(v.Context)
 	case *directory.SecretVersion:
 		if name = secretName(v.SecretRef); v.KMIP {
 			return v.Stamps.Born.IsZero() // its tombstone may have been evicted
@@ -395,9 +404,9 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 		if v == nil {
 			w.failf("%s was removed", old.ID)
 		}
-		was, is := numbersOf(before, old), numbersOf(after, old)
+		was, is := numbersOf(before, old), numbersOf(after, v)
 		switch {
-		case before.Tenant(v.Tenant).VersionNumbered(v.Context, v.Object, v.Number).ID != t.VersionNumbered(v.Context, v.Object, v.Number).ID:
+		case before.Tenant(v.Tenant).VersionNumbered(old.Context, old.Object, v.Number).ID != t.VersionNumbered(v.Context, v.Object, v.Number).ID:
 			w.failf("the number of %s names another version", v.ID)
 		case is.minimum < was.minimum || is.next < was.next || v.Leased < old.Leased:
 			w.failf("the minimum version, next number or message count of %s went back", v.ID)
@@ -451,7 +460,7 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		return retired(t.Version(active).MasterKey()) && r.reports(key+" is not restored, because the master key of its active")
 	}
 	contextGone := func(t *state.TenantView, name string) bool {
-		return gone(describe(t.Context(name)).subject) || activeRetired(t, "context "+name, t.Context(name).ActiveKey) ||
+		return gone(describe(t.Context(name)).subject) || activeRetired(t, firstName(name), t.Context(name).ActiveKey) ||
 			slices.ContainsFunc(t.ContextVersions(name), func(v *keys.Version) bool { return gone("context of " + v.ID) })
 	}
 	for _, d := range from.subjects {
@@ -469,8 +478,8 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}]
 		case *keys.Version:
 			excused = gone(v.ID, keyOf(from.View, v)) || contextGone(t, v.Context) || retired(v.MasterKey()) ||
-				r.reports("key "+v.Object+" is not restored, because a key of another kind") ||
-				v.Object != "" && activeRetired(t, "key "+v.Object, numbersOf(from, v).active)
+				r.reports(firstName(v.Object)+" is not restored, because a key of another kind") ||
+				v.Object != "" && activeRetired(t, firstName(v.Object), numbersOf(from, v).active)
 		case *directory.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||

@@ -23,6 +23,9 @@ func TestRareHistories(t *testing.T) {
 		"a value that a restore moved is erased with the original":     (*scenario).movedValue,
 		"a secret that was removed and written again is usable":        (*scenario).rewrittenSecret,
 		"a removal on another site hides no version that it missed":    (*scenario).missedByRemoval,
+		"a re-created key keeps its name in any restore":               (*scenario).recreatedTransitKey,
+		"a key that is re-created during a restore gets no version":    (*scenario).recreatedInRestore,
+		"a lost administrator's minimum cannot be lowered":             (*scenario).lostTransitMinimums,
 		"a lost cancellation of a deletion is reported":                (*scenario).undeletedTransitKey,
 		"evicted tombstones cost no KMIP object":                       (*scenario).evictedTombstones,
 		"a store that outlived its deletion gets its lost values":      (*scenario).outlivedStore,
@@ -344,7 +347,7 @@ func (c *scenario) reusedTransitName() {
 	a := c.start(5)
 	c.mustSubmit(a, command.DeleteTransitKey{Tenant: c.tenant, Name: c.createTransitKey(a).Name, At: c.now, Wait: day})
 	b := c.promote(a, false)
-	c.do(a, deleteContext)
+	c.eraseKeys(a)
 	key := c.createTransitKey(a)
 	if c.merge(b, a); b.view().Tenant(c.tenant).Version(key.ActiveKey).DestroyAt != 0 {
 		c.failf("the new key is scheduled for destruction")
@@ -612,7 +615,7 @@ func (c *scenario) contextDeletedInRestore() {
 	})
 	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
 		c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: context.Name, At: c.now, Wait: day})
-		c.do(b, deleteContext)
+		c.eraseKeys(b)
 		c.createTransitKey(b)
 	}))
 	if grants := b.view().Tenant(c.tenant).Applications()[0].Grants; len(grants) > 0 {

@@ -87,7 +87,7 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 	if !s.since5() {
 		w.unstamped.add(event)
 	}
-	for _, change := range changes {
+	for _, change := range byIdentity(changes) {
 		before, after := describe(change.Before), describe(change.After)
 		for _, what := range after.permits {
 			if p := (permit{after.subject, what}); !slices.Contains(before.permits, what) {
@@ -118,7 +118,9 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 			w.removals[name] = append(w.removals[name], event)
 		}
 	case command.DeleteTransitKey:
-		w.removals[c.Tenant+" "+c.Name] = append(w.removals[c.Tenant+" "+c.Name], event)
+		if name := c.Tenant + " " + firstName(c.Name); c.Below == 0 {
+			w.removals[name] = append(w.removals[name], event)
+		}
 	case command.SetUserStatus:
 		if c.Status == directory.Disabled {
 			disabled = c.User
@@ -131,6 +133,34 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 	if p := (permit{disabled, usable}); disabled != "" {
 		w.revoked[p] = append(w.revoked[p], event)
 	}
+}
+
+// firstName returns the name that a transit key had before it was set aside.
+func firstName(name string) string { return name[strings.LastIndex(name, ".")+1:] }
+
+// byIdentity pairs the old and new records of contexts and named keys by their subjects, because their names can change.
+func byIdentity(changes memdb.Changes) (paired memdb.Changes) {
+	at := map[string]int{}
+	pair := func(table string, record any) *memdb.Change {
+		subject := describe(record).subject
+		if _, found := at[subject]; !found {
+			at[subject], paired = len(paired), append(paired, memdb.Change{Table: table})
+		}
+		return &paired[at[subject]]
+	}
+	for _, c := range changes {
+		if c.Table != "contexts" && c.Table != "objects" {
+			paired = append(paired, c)
+			continue
+		}
+		if c.Before != nil {
+			pair(c.Table, c.Before).Before = c.Before
+		}
+		if c.After != nil {
+			pair(c.Table, c.After).After = c.After
+		}
+	}
+	return paired
 }
 
 // secretName identifies a secret together with those that a restore has put beside it.

@@ -23,6 +23,8 @@ type RestoreRecords struct {
 // RestoreStep is a list of writes that take effect together or not at all.
 type RestoreStep struct {
 	Writes []RestoreWrite `cbor:"1,keyasint"`
+	// Exchange means that the writes are to two contexts, and that the second then takes the name of the first.
+	Exchange bool `cbor:"2,keyasint,omitempty"`
 }
 
 // RestoreWrite replaces one encoded record with another. Old is empty if the record must not exist yet, and New is
@@ -31,6 +33,9 @@ type RestoreWrite struct {
 	Table uint8  `cbor:"1,keyasint"`
 	Old   []byte `cbor:"2,keyasint,omitempty"`
 	New   []byte `cbor:"3,keyasint,omitempty"`
+	// Context, if set, is the creation time that the context of a new key or key version must have. Another transit key
+	// may have taken its name since the step was planned.
+	Context int64 `cbor:"4,keyasint,omitempty"`
 }
 
 // FinishRestore ends a restore whose whole plan was applied. The cluster has then seen all that the backup had.

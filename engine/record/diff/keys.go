@@ -16,6 +16,7 @@ func keyContext(c *directory.Context) *object {
 	set(o, "status", c.Status)
 	o.note("description", c.Description)
 	set(o, "algorithm", c.Algorithm)
+	set(o, "former_name", c.FormerName)
 	set(o, "format", c.Format)
 	set(o, "derivation", c.Derivation)
 	set(o, "active_key", c.ActiveKey)
@@ -40,6 +41,7 @@ func keyContext(c *directory.Context) *object {
 		o.mark("derived", t.Derived)
 		o.mark("convergent", t.Convergent)
 		o.flag("deletion_allowed", t.DeletionAllowed)
+		o.mark("recreated", t.Recreated)
 		o.mark("deleted", t.Deleted)
 	}
 	if c.Layers != nil {
@@ -81,6 +83,7 @@ func namedKey(k *keys.Object) *object {
 	o.flag("disabled", k.Disabled)
 	o.note("description", k.Description)
 	set(o, "context", k.Context)
+	set(o, "former_name", k.FormerName)
 	set(o, "purpose", k.Purpose)
 	set(o, "algorithm", k.Algorithm)
 	set(o, "protection", k.Protection)
@@ -99,6 +102,7 @@ func keyVersion(v *keys.Version) *object {
 	set(o, "algorithm", v.Algorithm)
 	set(o, "public_key", fingerprint(v.Public))
 	o.mark("imported", v.Imported)
+	set(o, "former_context", v.FormerContext)
 	o.mark("transit_format", v.TransitFormat)
 	o.time("destroy_at", v.DestroyAt)
 	o.time("destroyed_at", v.DestroyedAt)

@@ -70,7 +70,7 @@ type TransitKey struct {
 	Derived    bool `cbor:"2,keyasint,omitempty"`
 	Convergent bool `cbor:"3,keyasint,omitempty"`
 	// DeletionAllowed lets an application delete the key. Deleted means that one did: all versions are destroyed or
-	// scheduled for destruction, and the context only reserves the name.
+	// scheduled for destruction, and a new key may take the name.
 	DeletionAllowed bool `cbor:"4,keyasint,omitempty"`
 	Deleted         bool `cbor:"5,keyasint,omitempty"`
 	// KeyBytes is the size of new versions of a key of type hmac, and 0 for other types.
@@ -79,6 +79,8 @@ type TransitKey struct {
 	MinEncryption uint32 `cbor:"7,keyasint,omitempty" since:"5"`
 	// RotationSeconds is the rotation period if that is not a whole number of days; see RotationPeriod.
 	RotationSeconds uint32 `cbor:"8,keyasint,omitempty" since:"5"`
+	// Recreated means that the key took its name from a deleted key.
+	Recreated bool `cbor:"9,keyasint,omitempty" since:"5"`
 	// CreatedBy is the ID of the application that created the key, and against whose key quota it counts. It is empty
 	// for an imported key.
 	CreatedBy string `cbor:"20,keyasint,omitempty"`

@@ -3,6 +3,7 @@
 package keys
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"regexp"
@@ -75,12 +76,17 @@ type Version struct {
 	// require cluster protocol version 4.
 	TransitFormat bool `cbor:"23,keyasint,omitempty"`
 	WithHMACKey   bool `cbor:"24,keyasint,omitempty"`
+	// FormerContext is the name that the context had when the version was created, if it has another now.
+	FormerContext string `cbor:"25,keyasint,omitempty" since:"5"`
 	// Shadowed means that a restore brought the version back after its number was used again. It still decrypts and
 	// verifies, but the number refers to the other version.
 	Shadowed bool `cbor:"40,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
+
+// CreatedIn returns the context name from which the version's keys are derived.
+func (v *Version) CreatedIn() string { return cmp.Or(v.FormerContext, v.Context) }
 
 // HMACKeyBytes is the size of a version's second key, with which the Vault-compatible API computes HMACs.
 const HMACKeyBytes = 32

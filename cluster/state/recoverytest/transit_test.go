@@ -1,0 +1,136 @@
+package recoverytest
+
+import (
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+func recreateTransitKey(g *gen) command.Command {
+	old := pick(g, "contexts", func(c *directory.Context) bool { return c.Transit != nil && c.FormerName == "" })
+	if !old.Transit.Deleted {
+		g.submit(g.site, command.DeleteTransitKey{Tenant: old.Tenant, Name: old.Name, At: g.now, Wait: day})
+	}
+	c := g.newContext()
+	c.Tenant, c.Name = old.Tenant, old.Name
+	return g.newTransitKey(c)
+}
+
+func setTransitMinimums(g *gen) command.Command {
+	c := g.transitKey()
+	g.require(g.site.since5() && c.Transit.Type.Symmetric())
+	active := g.site.view().Tenant(c.Tenant).Version(c.ActiveKey).Number
+	return command.ConfigureTransitKey{Tenant: c.Tenant, Context: c.Name, Minimum: new(oneOf(g.world, 1, active)), MinEncryption: &active}
+}
+
+func trimTransitKey(g *gen) command.Command {
+	c := g.transitKey()
+	g.require(g.site.since5() && c.MinimumVersion > 1)
+	return command.DeleteTransitKey{Tenant: c.Tenant, Name: c.Name, At: g.now, Wait: day, Below: c.MinimumVersion}
+}
+
+func sameNameAndVersion(a, b *directory.Context) bool {
+	return a.Name == b.Name && a.ActiveKey == b.ActiveKey
+}
+
+// checkTransitKeys checks that a restore changes no derived key, takes no name from a key that encrypts, and adds a lost
+// version to its own key if the cluster has that.
+func (r *restoration) checkTransitKeys(before, after *facts) {
+	for _, v := range recordsOf[keys.Version](after) {
+		old, then := before.Tenant(v.Tenant).Version(v.ID), r.backup.facts.Tenant(v.Tenant).Version(v.ID)
+		switch {
+		case old != nil && old.CreatedIn() != v.CreatedIn(), then != nil && then.CreatedIn() != v.CreatedIn():
+			r.failf("%s is derived from another name", v.ID)
+		case old != nil && old.Context != v.Context && directory.IsAsideName(v.Context) && encrypts(after, v):
+			r.failf("%s still encrypts, but was set aside", v.ID)
+		case old == nil && after.has(keyOf(r.backup.facts.View, then)) && keyOf(r.backup.facts.View, then) != keyOf(after.View, v):
+			r.failf("%s was added to another key", v.ID)
+		}
+	}
+	for _, old := range recordsOf[directory.Context](before) {
+		c := after.bySubject[describe(old).subject].record.(*directory.Context)
+		if c.Transit == nil || !c.Transit.Type.Symmetric() {
+			continue
+		}
+		if n := c.Transit.MinEncryption; n < old.Transit.MinEncryption || n > after.Tenant(c.Tenant).Version(c.ActiveKey).Number {
+			r.failf("the minimum encryption version of %s went back, or blocks the active version", c.Name)
+		}
+	}
+}
+
+// eraseKeys destroys every key version that has a deadline.
+func (c *scenario) eraseKeys(s *site) {
+	for _, v := range s.view().Tenant(c.tenant).Versions() {
+		if v.DestroyAt != 0 {
+			c.do(s, func(g *gen) command.Command { return destroyStep(g, v) })
+		}
+	}
+}
+
+func (c *scenario) replaceTransitKey(s *site) *directory.Context {
+	c.mustSubmit(s, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
+	return c.createTransitKey(s)
+}
+
+// requireAlone requires that a key has the given name, encrypts, and has no other key's versions.
+func (c *scenario) requireAlone(s *site, name string, key *directory.Context) {
+	versions := s.view().Tenant(c.tenant).ContextVersions(name)
+	if len(versions) != 1 || versions[0].ID != key.ActiveKey || !versions[0].Allows(keys.Protect, false) {
+		c.failf("%s has the versions %+v, want only %s", name, versions, key.ActiveKey)
+	}
+}
+
+func (c *scenario) recreatedTransitKey() {
+	a := c.start(5)
+	first := c.createTransitKey(a)
+	older, behind, farBehind, diverged := c.snapshot(a), c.promote(a, false), c.promote(a, false), c.promote(a, false)
+	second, third, other := c.replaceTransitKey(a), c.replaceTransitKey(a), c.replaceTransitKey(diverged)
+	c.restore(a, older, true, false)
+	c.merge(behind, a)
+	c.merge(diverged, a)
+	c.requireAlone(diverged, "pear", other)
+	c.requireAlone(diverged, third.AsideName(), third)
+	for _, s := range []*site{a, behind} {
+		c.requireAlone(s, "pear", third)
+		for _, old := range []*directory.Context{first, second} {
+			if v := s.view().Tenant(c.tenant).Version(old.ActiveKey); v.Context != old.AsideName() || v.DestroyAt == 0 {
+				c.failf("%s is not set aside and scheduled", v.ID)
+			}
+		}
+	}
+	c.eraseKeys(a)
+	if c.restore(a, older, true, false); a.view().VersionCount(c.tenant) != 1 {
+		c.failf("an erased key remains or has returned")
+	}
+	c.merge(farBehind, a)
+	c.requireAlone(farBehind, "pear", third)
+}
+
+func (c *scenario) recreatedInRestore() {
+	a := c.start(5)
+	old := c.createTransitKey(a)
+	b := c.promote(a, false)
+	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(old, 2)} })
+	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
+		key := c.replaceTransitKey(b)
+		c.do(b, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
+	}))
+	if t := b.view().Tenant(c.tenant); len(t.ContextVersions("pear")) != 2 || len(t.ContextVersions(old.AsideName())) != 2 {
+		c.failf("the lost version is not in the deleted key")
+	}
+}
+
+func (c *scenario) lostTransitMinimums() {
+	a := c.start(5)
+	key := c.createTransitKey(a)
+	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
+	c.mustSubmit(a, command.ConfigureTransitKey{Tenant: c.tenant, Context: key.Name, Minimum: new(uint32(2))})
+	b := c.promote(a, false)
+	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: key.Name, Minimum: 2})
+	c.mustSubmit(a, command.ConfigureTransitKey{Tenant: c.tenant, Context: key.Name, MinEncryption: new(uint32(2))})
+	c.merge(b, a)
+	out := c.submit(b, command.ConfigureTransitKey{Tenant: c.tenant, Context: key.Name, Minimum: new(uint32(1))})
+	if out.Refused == 0 || b.view().Tenant(c.tenant).Context(key.Name).Transit.MinEncryption != 2 {
+		c.failf("a lost minimum does not apply")
+	}
+}

@@ -1,0 +1,177 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// The two states of a restore may have one transit key under different names, and different keys under one name. The
+// planner therefore works on a copy of the backup in which each key has the name that it has in the cluster, and a lost
+// key whose name is in use is set aside. At the end, such a key takes its name back from a key that is deleted.
+
+func sameContext(a, b *directory.Context) bool {
+	return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt
+}
+
+// nameInCluster returns the name of the cluster's context that is a context of the backup or has its versions, or "".
+func (p *planner) nameInCluster(c *directory.Context) string {
+	tenant := p.cluster.Tenant(c.Tenant)
+	if here := tenant.Context(c.FirstName()); here != nil && sameContext(here, c) {
+		return here.Name
+	}
+	if here := tenant.Context(c.AsideName()); here != nil && sameContext(here, c) {
+		return here.Name
+	}
+	for _, v := range p.backup.Tenant(c.Tenant).ContextVersions(c.Name) {
+		if here := tenant.Version(v.ID); here != nil {
+			return here.Context
+		}
+	}
+	return ""
+}
+
+// staysApart reports whether a context that only the backup has must not be combined with the cluster's context of that
+// name, because the name has passed from one transit key to another.
+func (p *planner) staysApart(c *directory.Context) bool {
+	t, here := tablesByName[tableContexts], p.cluster.Tenant(c.Tenant).Context(c.Name)
+	if here == nil || here.Transit == nil || c.Transit == nil {
+		return false
+	}
+	if p.deletedHere(t, c) {
+		return here.Transit.Recreated // the grants for the name remain valid
+	}
+	erased, _ := p.backup.deleted(t, here)
+	return erased || here.Transit.Recreated || c.Transit.Recreated || here.Transit.Deleted || c.Transit.Deleted
+}
+
+// alignKeyNames replaces the planner's view of the backup with the copy, if any name differs. It returns the contexts
+// that have left their first name.
+func (p *planner) alignKeyNames() (displaced []*directory.Context) {
+	var txn *memdb.Txn
+	rename := func(c *directory.Context, name string) {
+		if txn == nil {
+			txn = p.backup.fork()
+		}
+		t := (&View{txn: txn}).Tenant(c.Tenant)
+		if t.Context(c.Name) != c || t.Context(name) != nil || t.Object(name) != nil && ownNamedKey(txn, c) != nil {
+			return
+		}
+		if moved := renameKey(txn, c, name); c.FormerName == "" {
+			displaced = append(displaced, moved)
+		}
+	}
+	var returning []*directory.Context
+	for record := range allRecords(p.backup.txn, tableContexts) {
+		c := record.(*directory.Context)
+		switch name := p.nameInCluster(c); {
+		case name == "" && p.staysApart(c):
+			rename(c, c.AsideName())
+		case name == "", name == c.Name:
+		case name == c.FormerName:
+			returning = append(returning, c)
+		default:
+			rename(c, name)
+		}
+	}
+	for _, c := range returning {
+		if other := p.backup.Tenant(c.Tenant).Context(c.FormerName); other != nil && p.nameInCluster(other) == "" {
+			rename(other, other.AsideName())
+		}
+		rename(c, c.FormerName)
+	}
+	if txn != nil {
+		p.backup.View = ViewInTxn(txn, p.backup.applied)
+	}
+	for _, c := range displaced { // the grants for a transit key do not pass to a native context
+		here := p.cluster.Tenant(c.Tenant).Context(c.FormerName)
+		if (here == nil || here.Transit == nil) && p.backup.Tenant(c.Tenant).Context(c.FormerName) == nil {
+			p.leaveOut(tablesByName[tableContexts], &directory.Context{Tenant: c.Tenant, Name: c.FormerName})
+		}
+	}
+	return displaced
+}
+
+// backupContext returns the context that has a name in the backup, after or else before alignKeyNames.
+func (p *planner) backupContext(tenant, name string) *directory.Context {
+	return cmp.Or(p.backup.Tenant(tenant).Context(name), p.source.view.Tenant(tenant).Context(name))
+}
+
+// blocksInBackup returns the settings that block a version of the backup. A named key does not move with its context, so
+// it reads the backup as it was before alignKeyNames.
+func (p *planner) blocksInBackup(v *keys.Version) blocks {
+	return blocksOf(p.source.view, p.source.view.Tenant(v.Tenant).Version(v.ID))
+}
+
+// revokeContext marks a transit key that the backup's state has erased as deleted, once the plan has scheduled its versions.
+func revokeContext(p *planner, r *directory.Context) {
+	p.last = append(p.last, func() {
+		if c := p.result.Tenant(r.Tenant).Context(r.Name); c.Transit != nil && !c.Transit.Deleted && !p.keepsVersionOf(c) {
+			next := *c
+			editTransitKey(&next).Deleted = true
+			p.revoke(tableContexts, c, &next, "is deleted")
+		}
+	})
+}
+
+// returnName gives a lost key that was restored aside its first name, if the key that has the name is deleted, or was
+// recovered under another name in the backup.
+func (p *planner) returnName(c *directory.Context) {
+	t, tenant := tablesByName[tableContexts], p.result.Tenant(c.Tenant)
+	holder, lost := tenant.Context(c.FormerName), tenant.Context(c.Name)
+	if holder == nil || lost == nil || !sameContext(lost, c) || p.cluster.saw(c.Stamps.Born) {
+		return
+	}
+	if holder.TransitDeleted() || p.source.view.Tenant(c.Tenant).Context(holder.AsideName()) != nil {
+		next, restrictions := *lost, *holder
+		restrictions.Transit = nil
+		p.restrictContext(&next, &restrictions, diverged)
+		w := p.changing(tableContexts, lost, &next, lost.Stamps, diverged)
+		writes := []write{{t, holder, holder}, {t, lost, cmp.Or(w.next, w.old)}}
+		if step, size := encodeStep(p.txn, writes); exchangeNames(p.txn, writes) {
+			step.Exchange = true
+			p.emitStep(step, size)
+			p.note(&p.plan.Changed, t, holder, "is set aside, and the key that replaced it in the backup takes its name")
+			return
+		}
+	}
+	p.note(&p.plan.Kept, t, lost, "remains set aside, because another key has its name")
+}
+
+// exchangeNames applies a step with command.RestoreStep.Exchange, or reports that it cannot.
+func exchangeNames(txn *memdb.Txn, writes []write) bool {
+	if len(writes) != 2 {
+		return false
+	}
+	holder, _ := writes[0].old.(*directory.Context)
+	lost, _ := writes[1].next.(*directory.Context)
+	if holder == nil || lost == nil || lost.Tenant != holder.Tenant || lost.FormerName != holder.Name || holder.Transit == nil {
+		return false
+	}
+	protects := slices.ContainsFunc(ownVersions(txn, holder), func(v *keys.Version) bool { return v.Allows(keys.Protect, false) })
+	shared := len(all[keys.Version](txn, tableVersions, indexContext, lost.Tenant, lost.Name)) != len(ownVersions(txn, lost))
+	if protects || shared || checkSetAside(txn, holder).Refused != 0 || checkUnreferenced(txn, lost).Refused != 0 || !applyStep(txn, writes[1:]) {
+		return false
+	}
+	renameKey(txn, holder, holder.AsideName())
+	renameKey(txn, lost, holder.Name)
+	return true
+}
+
+// contextCreatedAt returns the creation time of the context to which a write adds a key or key version, or 0.
+func contextCreatedAt(txn *memdb.Txn, w write) int64 {
+	var c *directory.Context
+	switch r := w.next.(type) {
+	case *keys.Version:
+		c = first[directory.Context](txn, tableContexts, indexID, r.Tenant, r.Context)
+	case *keys.Object:
+		c = first[directory.Context](txn, tableContexts, indexID, r.Tenant, r.Context)
+	}
+	if c == nil || w.old != nil {
+		return 0
+	}
+	return c.CreatedAt
+}

@@ -1,0 +1,122 @@
+package engine_test
+
+import (
+	"testing"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/iam"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+// newOneKeyFixture returns a fixture whose application may create one key, and use the keys that were set aside.
+func newOneKeyFixture(t *testing.T) *fixture {
+	t.Helper()
+	w := newFixture(t)
+	var err error
+	w.app, err = w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
+		Name: "manager", PrefixGrants: []directory.PrefixGrant{
+			{Prefix: "_aside.", Encrypt: true, Decrypt: true}, {Prefix: "t-", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1},
+		},
+	})
+	w.check(err)
+	return w
+}
+
+func (w *fixture) deleteTransitKey(name string) {
+	w.t.Helper()
+	w.check(second(w.configureTransitKey(name, engine.TransitKeyConfig{DeletionAllowed: new(true)})))
+	w.check(w.engine.DeleteTransitKey(w.t.Context(), w.call(), name))
+}
+
+// transitOutputs uses a key, and returns a function that counts how many of its two outputs another name accepts.
+func (w *fixture) transitOutputs(k *engine.TransitKeyInfo) func(name string) int {
+	ctx, e := w.t.Context(), w.engine
+	tag, err := e.TransitHMAC(ctx, w.call(), &engine.TransitHMACRequest{Key: k.Name()})
+	w.check(err)
+	var data []byte
+	if k.Signs {
+		signed, err := e.TransitSign(ctx, w.call(), &engine.TransitSignRequest{Key: k.Name()})
+		w.check(err)
+		data = signed.Data
+	} else {
+		data = w.transitSealed(engine.TransitRequest{Key: k.Name()}).Data
+	}
+	return func(name string) (accepted int) {
+		if out, _ := e.TransitVerifyHMAC(ctx, w.call(), &engine.TransitHMACRequest{Key: name}, tag.Data); out.Valid {
+			accepted++
+		}
+		out, _ := e.TransitVerify(ctx, w.call(), &engine.TransitSignRequest{Key: name}, data)
+		if _, err := w.transitDecrypt(engine.TransitRequest{Key: name, Data: data}); out.Valid || err == nil {
+			accepted++
+		}
+		return accepted
+	}
+}
+
+func TestReplacedTransitKeysAreRecoverable(t *testing.T) {
+	t.Parallel()
+	w := newOneKeyFixture(t)
+	outputs := map[string]func(string) int{} // by key ID
+	for i, kind := range []directory.TransitType{directory.TransitAES256, directory.TransitAES256, directory.TransitEd25519, directory.TransitAES128} {
+		w.setSettings(func(s *directory.Settings) { s.ForbidTransitFormat = i == 3 }) // format 4 has the name in its header
+		info := w.createTransitKey(engine.TransitKeySpec{Name: "t-key", Type: kind})
+		if info.Latest() != 1 || info.Type != string(kind) || info.Properties().DeletionAllowed {
+			t.Fatalf("key %d: %+v", i, info)
+		}
+		for id, accepts := range outputs {
+			if accepts("t-key") != 0 || accepts(w.store.View().Tenant(w.tenant).Version(id).Context) != 0 {
+				t.Errorf("the deleted version %s is still served", id)
+			}
+		}
+		outputs[info.ActiveKey()] = w.transitOutputs(&info)
+		w.deleteTransitKey("t-key")
+	}
+	current := w.transitOutputs(new(w.createTransitKey(engine.TransitKeySpec{Name: "t-key"})))
+	for id, accepts := range outputs {
+		v, err := w.engine.CancelDestruction(t.Context(), w.owner(), id, "")
+		if w.check(err); accepts(v.Record.Context) != 2 || accepts("t-key") != 0 || current("t-key") != 2 {
+			t.Errorf("recovering %s as %s failed, or changed the new key", id, v.Record.Context)
+		}
+	}
+}
+
+func TestErasingTransitKeysFreesQuotas(t *testing.T) {
+	t.Parallel()
+	w := newOneKeyFixture(t)
+	before := w.store.View().VersionCount(w.tenant)
+	for range 2 {
+		w.createTransitKey(engine.TransitKeySpec{Name: "t-key", Type: directory.TransitEd25519})
+		w.deleteTransitKey("t-key")
+	}
+	wantError(t, second(w.engine.CreateTransitKey(t.Context(), w.call(), engine.TransitKeySpec{Name: "t-other"})), fault.Forbidden, "quota")
+	w.clock.Add(int64(8 * day))
+	w.mustRunTasks()
+	if view := w.store.View(); view.VersionCount(w.tenant) != before || view.Tenant(w.tenant).Context("t-key") != nil {
+		t.Errorf("%d key versions remain, want %d and no context", view.VersionCount(w.tenant), before)
+	}
+	w.createTransitKey(engine.TransitKeySpec{Name: "t-other"})
+}
+
+func TestRecreatedTransitKeyKeepsRestrictions(t *testing.T) {
+	t.Parallel()
+	w := newOneKeyFixture(t)
+	create := func(kind directory.TransitType) error {
+		return second(w.engine.CreateTransitKey(t.Context(), w.call(), engine.TransitKeySpec{Name: "t-key", Type: kind}))
+	}
+	restricted := *w.createTransitKey(engine.TransitKeySpec{Name: "t-key"}).Context
+	restricted.MinimumBits, restricted.Revision = 256, restricted.Revision+1
+	w.propose(command.ChangeContext{Context: restricted})
+	for _, erased := range []bool{false, true} {
+		if w.deleteTransitKey("t-key"); erased {
+			w.clock.Add(int64(8 * day))
+			w.mustRunTasks()
+		}
+		w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "t-key", Status: directory.Disabled})
+		wantError(t, create(directory.TransitAES256), fault.KeyState, "disabled")
+		w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "t-key", Status: directory.Enabled})
+		wantError(t, create(directory.TransitAES128), fault.AlgorithmDisallowed, "algorithm policy")
+		w.check(create(directory.TransitEd25519))
+	}
+}
