@@ -81,6 +81,7 @@ func (b *Backup) plan(
 	}
 	for _, c := range displaced {
 		p.returnName(c)
+		p.restrictSuccessor(c)
 	}
 	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
 }

@@ -126,10 +126,7 @@ func (p *planner) returnName(c *directory.Context) {
 		return
 	}
 	if holder.TransitDeleted() || p.source.view.Tenant(c.Tenant).Context(holder.AsideName()) != nil {
-		next, restrictions := *lost, *holder
-		restrictions.Transit = nil
-		p.restrictContext(&next, &restrictions, diverged)
-		w := p.changing(tableContexts, lost, &next, lost.Stamps, diverged)
+		w := p.inheriting(lost, holder)
 		writes := []write{{t, holder, holder}, {t, lost, cmp.Or(w.next, w.old)}}
 		if step, size := encodeStep(p.txn, writes); exchangeNames(p.txn, writes) {
 			step.Exchange = true
@@ -139,6 +136,26 @@ func (p *planner) returnName(c *directory.Context) {
 		}
 	}
 	p.note(&p.plan.Kept, t, lost, "remains set aside, because another key has its name")
+}
+
+// restrictSuccessor applies the lost restrictions of a displaced key to a re-created key that only the cluster has.
+func (p *planner) restrictSuccessor(c *directory.Context) {
+	holder := p.result.Tenant(c.Tenant).Context(c.FormerName)
+	if holder != nil && holder.Transit != nil && holder.Transit.Recreated && !sameContext(holder, c) &&
+		p.backup.Tenant(c.Tenant).Context(holder.Name) == nil && !p.cluster.saw(c.Stamps.Last()) {
+		p.change(mergeTexts[diverged], p.inheriting(holder, c))
+	}
+}
+
+// inheriting returns the write that adds the administrative restrictions of another key of the same name to a context.
+func (p *planner) inheriting(c, other *directory.Context) write {
+	next, restrictions := *c, *other
+	restrictions.Transit = nil
+	if p.restrictContext(&next, &restrictions, diverged); !p.differs(c, &next) {
+		return write{table: tablesByName[tableContexts], old: c}
+	}
+	next.Revision++
+	return p.changing(tableContexts, c, &next, c.Stamps, diverged)
 }
 
 // exchangeNames applies a step with command.RestoreStep.Exchange, or reports that it cannot.

@@ -17,8 +17,10 @@ type lookup struct {
 	mayChange bool
 }
 
-// addLookups adds an HMAC and a convergent encryption, whose key is created on first use.
+// addLookups adds an HMAC and a convergent encryption, whose key is created on first use and replaces a deleted key.
+// The output changes if any later operation brings the deleted key back.
 func (w *world) addLookups(tenant string) {
+	w.createDeletedKey(w.entryNode(), tenant, transitKey+"-convergent")
 	input := []byte("alice@example.com")
 	convergent := map[string]any{"plaintext": input, "context": []byte("email"), "convergent_encryption": true}
 	w.model.lookups = append(w.model.lookups,

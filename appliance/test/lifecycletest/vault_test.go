@@ -66,6 +66,10 @@ func (w *world) vaultAs(n *node, token, path string, body map[string]any) (vault
 		w.must(err)
 		method = http.MethodPost
 	}
+	return w.vaultRequest(n, token, method, path, encoded)
+}
+
+func (w *world) vaultRequest(n *node, token, method, path string, encoded []byte) (vaultData, error) {
 	request, err := http.NewRequestWithContext(w.ctx, method, "https://"+n.api+"/v1/"+path, bytes.NewReader(encoded))
 	w.must(err)
 	request.Header.Set("X-Vault-Token", token)
@@ -78,6 +82,9 @@ func (w *world) vaultAs(n *node, token, path string, body map[string]any) (vault
 	if err != nil {
 		return vaultData{}, pending("%v", err)
 	}
+	if method == http.MethodDelete && response.StatusCode == http.StatusNoContent {
+		return vaultData{}, nil
+	}
 	if status := response.StatusCode; status != http.StatusOK {
 		return vaultData{}, &client.Error{Status: status, Detail: string(text), Retryable: status == http.StatusTooManyRequests}
 	}
@@ -86,6 +93,20 @@ func (w *world) vaultAs(n *node, token, path string, body map[string]any) (vault
 	}
 	err = json.Unmarshal(text, &envelope)
 	return envelope.Data, err
+}
+
+// createDeletedKey creates a transit key and deletes it.
+func (w *world) createDeletedKey(n *node, tenant, name string) {
+	path := "transit/keys/" + name
+	w.eventually("create and delete a transit key of "+tenant, func() error {
+		if _, err := w.vault(n, tenant, path, map[string]any{}); err != nil {
+			return err
+		}
+		if _, err := w.vault(n, tenant, path+"/config", map[string]any{"deletion_allowed": true}); err != nil {
+			return err
+		}
+		return errOf(w.vaultRequest(n, w.appTokens[tenant], http.MethodDelete, path, nil))
+	})
 }
 
 func (w *world) createSecretStore(tenant string) {

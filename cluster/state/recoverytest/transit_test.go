@@ -104,6 +104,11 @@ func (c *scenario) recreatedTransitKey() {
 	}
 	c.merge(farBehind, a)
 	c.requireAlone(farBehind, "pear", third)
+	c.replaceTransitKey(behind)
+	c.mustSubmit(a, command.SetContextStatus{Tenant: c.tenant, Name: "pear", Status: directory.Disabled})
+	if c.merge(behind, a); behind.view().Tenant(c.tenant).Context("pear").Status != directory.Disabled {
+		c.failf("re-creating the key shed a lost restriction")
+	}
 }
 
 func (c *scenario) recreatedInRestore() {
