@@ -90,7 +90,7 @@ func TestErasingTransitKeysFreesQuotas(t *testing.T) {
 		w.createTransitKey(engine.TransitKeySpec{Name: "t-key", Type: directory.TransitEd25519})
 		w.deleteTransitKey("t-key")
 	}
-	wantError(t, second(w.engine.CreateTransitKey(t.Context(), w.call(), engine.TransitKeySpec{Name: "t-other"})), fault.Forbidden, "quota")
+	wantError(t, second(w.engine.CreateTransitKey(t.Context(), w.call(), engine.TransitKeySpec{Name: "t-other"})), fault.Forbidden, "max-keys")
 	w.clock.Add(int64(8 * day))
 	w.mustRunTasks()
 	if view := w.store.View(); view.VersionCount(w.tenant) != before || view.Tenant(w.tenant).Context("t-key") != nil {

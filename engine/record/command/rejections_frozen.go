@@ -78,6 +78,26 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the transit key was deleted; cancel the destruction of its versions first",
 		"the transit key was deleted; cancel the destruction of its versions, or choose another name",
 	},
+	{
+		"the algorithm policy for this name does not allow the key type; choose another type",
+		"the algorithm policy for this name does not allow the key type; choose another type",
+	},
+	{
+		"one store's name cannot be a path prefix of another's; list the secret stores and choose another name",
+		"one store's name cannot be a path prefix of another's; list the secret stores and choose another name",
+	},
+	{
+		"a version to trim is in use or suspended; read the key and try again",
+		"a version to trim is in use or suspended; read the key and try again",
+	},
+	{
+		"the deleted key with this name is disabled or suspended; ask an administrator to lift that",
+		"the deleted key with this name is disabled or suspended; ask an administrator to lift that",
+	},
+	{
+		"the name is reserved for a transit key that was set aside; choose another name",
+		"the name is reserved for a transit key that was set aside; choose another name",
+	},
 	{"a key version with this id exists already", "a key version with this ID already exists; retry"},
 	{"a key with this name exists already", "a key with this name already exists; choose another name"},
 	{
@@ -801,7 +821,7 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{
 		"the application has reached its key quota",
 		"the application has created as many keys as its prefix grant allows; ask an administrator to raise the limit " +
-			"with 'cryptoserve app grant --max-keys', or to delete the contexts of destroyed keys",
+			"with 'cryptoserve app grant --max-keys', or wait until its deleted keys are erased",
 	},
 	{
 		"the prefix grants or secret grants are not valid",
