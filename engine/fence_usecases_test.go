@@ -78,6 +78,10 @@ func (w *fixture) localUseCases(t *testing.T) map[string]func() (any, error) {
 		out, err := e.ReadTransitKey(ctx, w.call(), "user-pii")
 		return orNil(out.Context == nil, out), err
 	}
+	all["ReadDerivedTransitKey"] = func() (any, error) {
+		out, err := e.ReadDerivedTransitKey(ctx, w.call(), "user-pii", []byte("c"))
+		return orNil(out.Context == nil, out), err
+	}
 	all["ListTransitKeys"] = func() (any, error) {
 		out, err := listAll(e.ListTransitKeys)(ctx, w.call())
 		return orNil(len(out) == 0, out), err

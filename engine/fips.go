@@ -35,7 +35,7 @@ func (e *Engine) checkFIPS(row algs.Row, use algs.Use) error {
 	case row.Approval == algs.Approved:
 		fix = "use an algorithm that 'cryptoserve algorithms' lists as running in the module"
 	}
-	return fault.New(fault.AlgorithmNotApproved, "engine.fips", string(row.Name)+problem+fix)
+	return fault.New(fault.AlgorithmNotApproved, "engine.fips", row.Label()+problem+fix)
 }
 
 // findAlgorithm resolves an algorithm name from a request. The algorithm must belong to one of the classes.

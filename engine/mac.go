@@ -187,7 +187,8 @@ func (p *plan) lookupVersion(number uint32) (*keys.Version, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !v.Allows(keys.Process, false) || v.Number < p.minVersion {
+	if !v.Allows(keys.Process, false) || v.Number < p.minVersion ||
+		v.ID != p.active.ID && v.Number < p.transitKey().MinEncryption() {
 		return nil, fault.New(fault.KeyState, "engine.key", fmt.Sprintf("version %d of key %q is not usable; check "+
 			"the version's state and the key's minimum version", number, p.transitKey().Name()))
 	}

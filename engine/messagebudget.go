@@ -30,7 +30,7 @@ type messageBudget struct {
 
 // messageBudgets holds this node's messageBudget for each active key version that has a message limit. After a
 // rotation, the older version's budget is discarded and its remaining messages count as used. The map therefore holds
-// about one entry per context or named key.
+// about one entry per context or named key, and one for each superseded version that transit requests select.
 type messageBudgets struct{ byKey sync.Map } // key version ID -> *messageBudget
 
 // budgetOf returns this node's budget for a key version.
@@ -39,7 +39,7 @@ func (e *Engine) budgetOf(v *keys.Version) *messageBudget {
 		return found.(*messageBudget)
 	}
 	found, raced := e.budgets.byKey.LoadOrStore(v.ID, &messageBudget{})
-	if !raced && v.Number > 1 {
+	if !raced && v.Number > 1 && v.State == keys.Active {
 		e.budgets.dropBefore(e.store.View().Tenant(v.Tenant), v)
 	}
 	return found.(*messageBudget)
@@ -80,7 +80,8 @@ func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	if m.remaining.Add(-1) >= 0 { // another call refilled the budget
 		return nil
 	}
-	out, err := e.store.Propose(ctx, command.LeaseUsage{Key: v.ID, Count: budgetBlock})
+	selected := v.State == keys.Deactivated // by a transit request's key_version
+	out, err := e.store.Propose(ctx, command.LeaseUsage{Key: v.ID, Count: budgetBlock, Superseded: selected})
 	if err != nil {
 		return err
 	}
@@ -92,6 +93,8 @@ func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	switch {
 	case out.Granted > 0:
 		return nil
+	case selected:
+		return errVersionExhausted
 	case e.isActive(v):
 		return errMessageLimit
 	default:

@@ -21,7 +21,7 @@ func (e *Engine) protectWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name string, purpose keys.Purpose,
 	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
 ) error {
-	return e.protectWith(ctx, c, r, action, e.namedKeyFinder(c, action, name, purpose, algs.Protect), work)
+	return e.protectWith(ctx, c, r, action, e.namedKeyFinder(c, action, name, purpose, algs.Protect), nil, work)
 }
 
 // keyFinder authorizes a call and returns its key, with an algorithm that the FIPS policy allows.
@@ -31,9 +31,9 @@ func (e *Engine) namedKeyFinder(c *usecase.Call, action rbac.Action, name string
 	return func() (*plan, algs.Row, error) { return e.keyPlan(c, action, name, purpose, use) }
 }
 
-// protectWith is protectWithKey for the key that find returns.
+// protectWith is protectWithKey for the key that find returns. A transit request can select another version with t.
 func (e *Engine) protectWith(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, find keyFinder,
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, find keyFinder, t *transitParams,
 	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
 ) error {
 	ctx = quota.WithCaller(ctx, c.Caller())
@@ -48,10 +48,11 @@ func (e *Engine) protectWith(
 					return err
 				}
 			}
-			if err := requireProtect(p.active); err != nil {
+			v, err := p.encryptingVersion(t)
+			if err != nil {
 				return err
 			}
-			r.Context, r.KeyID, r.Algorithm = p.context.Name, p.active.ID, string(p.active.Algorithm)
+			r.Context, r.KeyID, r.Algorithm = p.context.Name, v.ID, row.Label()
 			policyWarnings, err := e.checkPolicies(p, keys.Protect, row, r.In, r)
 			if err != nil {
 				return err
@@ -62,12 +63,12 @@ func (e *Engine) protectWith(
 			if err := e.base.RenewLease(ctx, c, p.strict()); err != nil {
 				return err
 			}
-			again, err := e.recheckProtect(c, action, p, row, r.In, r)
+			again, err := e.recheckEncrypt(c, action, p, row, t, r.In, r)
 			if err != nil {
 				return err
 			}
 			if !again {
-				e.countProtect(p, 1)
+				e.countUses(p, v, 1)
 				return nil
 			}
 		}
@@ -135,7 +136,7 @@ func (e *Engine) processWith(
 		if err != nil {
 			return err
 		}
-		r.Context, r.Algorithm = p.context.Name, string(row.Name)
+		r.Context, r.Algorithm = p.context.Name, row.Label()
 		if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 			return err
 		}

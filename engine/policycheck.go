@@ -30,6 +30,7 @@ type policySet struct {
 // staticVerdict is the result of the static policies for an algorithm.
 type staticVerdict struct {
 	algorithm algs.Name
+	variant   algs.Variant
 	input     rules.Input // including the algorithm
 	policyResult
 }
@@ -144,12 +145,12 @@ func (c *policySet) verdictFor(row algs.Row) *staticVerdict {
 	kept := c.verdicts.Load()
 	if kept != nil {
 		for _, v := range *kept {
-			if v.algorithm == row.Name {
+			if v.algorithm == row.Name && v.variant == row.Variant {
 				return v
 			}
 		}
 	}
-	v := &staticVerdict{algorithm: row.Name, input: c.input}
+	v := &staticVerdict{algorithm: row.Name, variant: row.Variant, input: c.input}
 	v.input.Algorithm = rules.AlgorithmOf(row)
 	for _, s := range c.static {
 		_, _ = v.add(s, &v.input) // the outcome is recorded in v

@@ -146,7 +146,7 @@ func (p *useDecoder) algorithmsOf(r *audit.Entry) []algs.Row {
 
 // algorithmsNamed returns the named algorithm, or all algorithms if the name is unknown.
 func algorithmsNamed(name string) []algs.Row {
-	if row, ok := algs.Lookup(algs.Name(name)); ok {
+	if row, ok := algs.LookupLabel(name); ok {
 		return []algs.Row{row}
 	}
 	return algs.Rows()

@@ -36,6 +36,7 @@ type TransitResult struct {
 	Data     []byte
 	Version  uint32 // number of the key version
 	Warnings []string
+	Public   []byte // the public key for a signature by a derived key
 }
 
 func (in *TransitRequest) params() *transitParams {
@@ -54,7 +55,9 @@ func (in *TransitRequest) result(out EncryptResult, err error) (TransitResult, e
 	if err != nil {
 		return TransitResult{}, err
 	}
-	return TransitResult{transit.Standard.Append(in.Dst[:0], out.Version, out.Ciphertext), out.Version, out.Warnings}, nil
+	return TransitResult{
+		Data: transit.Standard.Append(in.Dst[:0], out.Version, out.Ciphertext), Version: out.Version, Warnings: out.Warnings,
+	}, nil
 }
 
 // TransitEncrypt is like Encrypt for a transit key.

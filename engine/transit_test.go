@@ -87,8 +87,8 @@ func TestTransitDataRoundTrip(t *testing.T) {
 				t.Errorf("%s: decrypted %q, %v", name, out.Data, err)
 			}
 		}
-		if _, err := w.transitEncrypt(engine.TransitRequest{Key: name, Context: old.Context, Version: 1}); !errors.Is(err, fault.KeyState) {
-			t.Errorf("%s encrypts with an older version: %v", name, err)
+		if _, err := w.transitEncrypt(engine.TransitRequest{Key: name, Context: old.Context, Version: 1}); (err == nil) != (format == 5) {
+			t.Errorf("%s with an older version: %v", name, err)
 		}
 	}
 	for _, bits := range []int{-8, 7, 192, 257} {
@@ -263,7 +263,7 @@ func TestTransitEncryptRestrictions(t *testing.T) {
 	}
 }
 
-func TestTransitRSAEncryptsOnlyIfImported(t *testing.T) {
+func TestTransitRSAEncryption(t *testing.T) {
 	t.Parallel()
 	w := newTransitDataFixture(t)
 	imported := w.knownPair(algs.RSA2048)
@@ -287,9 +287,11 @@ func TestTransitRSAEncryptsOnlyIfImported(t *testing.T) {
 	}
 	w.deletePolicy("p")
 	foreign.Key = "t-generated"
+	w.check(second(w.transitDecrypt(foreign)))
+	foreign.Key = w.newKey(algs.Ed25519, keys.Host)
 	for _, err := range []error{second(w.transitEncrypt(engine.TransitRequest{Key: foreign.Key})), second(w.transitDecrypt(foreign))} {
 		if !errors.Is(err, fault.Conflict) {
-			t.Errorf("a generated key: %v", err)
+			t.Errorf("a native signing key: %v", err)
 		}
 	}
 }

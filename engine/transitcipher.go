@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
@@ -48,27 +47,23 @@ var oaepOf = map[algs.Name]algs.Name{
 }
 
 // encryptionAlgorithm returns the algorithm with which the key encrypts, or "" if it cannot. A key pair should have
-// only one purpose (SP 800-57 part 1, section 5.2), so an RSA signing key also encrypts only if it was imported from
-// Vault, where it may have encrypted data.
-func (k TransitKey) encryptionAlgorithm(tenant usecase.TenantView) algs.Name {
+// only one purpose (SP 800-57 part 1, section 5.2), so an RSA signing key also encrypts only if it is a transit key,
+// whose clients expect both.
+func (k TransitKey) encryptionAlgorithm() algs.Name {
 	if k.Object == nil || k.Object.Purpose == keys.PurposeEncrypt {
 		return k.Algorithm()
 	}
-	if oaep := oaepOf[k.Algorithm()]; oaep != "" && k.Properties().Type != "" {
-		for v := range tenant.VersionsBelow(k.Context.Name, k.Object.Name, 0) {
-			if v.Imported {
-				return oaep
-			}
-		}
+	if k.Properties().Type != "" {
+		return oaepOf[k.Algorithm()]
 	}
 	return ""
 }
 
 // namedKeyCipher returns the algorithm with which p's named key encrypts or decrypts.
 func (e *Engine) namedKeyCipher(p *plan, use algs.Use) (algs.Row, error) {
-	name := p.transitKey().encryptionAlgorithm(p.tenant)
+	name := p.transitKey().encryptionAlgorithm()
 	if name == "" {
-		return algs.Row{}, unsupportedByKey(p, "encryption", "use a symmetric key, or an RSA key that was imported from Vault")
+		return algs.Row{}, unsupportedByKey(p, "encryption", "use a symmetric key, or an RSA transit key")
 	}
 	return e.keyAlgorithm(p.namedKey, name, use)
 }
@@ -100,35 +95,23 @@ func (e *Engine) encryptionSuite(p *plan, algorithm, usage string, isTransit boo
 var errEncryptForbiddenFormat = algorithmDisallowed("the tenant forbids the transit format for new ciphertexts; rotate " +
 	"the key to switch it to format 4, or use another key if this one is derived")
 
-// encryptingVersion returns the key version that encrypts a message, if its state and format allow that.
+// encryptingVersion returns the key version that encrypts or signs a message, if its state and format allow that.
 func (p *plan) encryptingVersion(t *transitParams) (v *keys.Version, err error) {
 	switch {
 	case t == nil:
 		return p.active, requireProtect(p.active)
-	case p.transitKey().Properties().Convergent && t.version != 0 && t.version < p.active.Number:
-		if v, err = p.lookupVersion(t.version); err != nil {
-			return nil, fault.New(fault.KeyState, "engine.transit", fmt.Sprintf("version %d of the key is not "+
-				"usable; check the version's state and the key's minimum version", t.version))
-		}
+	case t.version == 0 || t.version == p.active.Number:
+		v, err = p.active, requireActive(p.active)
 	default:
-		if v, err = p.active, p.requireLatest(t.version); err != nil {
-			return nil, err
-		}
+		v, err = p.olderVersion(t.version)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if v.TransitFormat && p.tenant.Record().EffectiveSettings().ForbidTransitFormat {
 		return nil, errEncryptForbiddenFormat
 	}
 	return v, nil
-}
-
-// requireLatest returns fault.KeyState unless a request's key_version selects the active version, and that version may
-// protect new data.
-func (p *plan) requireLatest(number uint32) error {
-	if number != 0 && number != p.active.Number {
-		return fault.New(fault.KeyState, "engine.transit", fmt.Sprintf("only the latest key version, %d, can protect "+
-			"new data; omit key_version", p.active.Number))
-	}
-	return requireActive(p.active)
 }
 
 var errOAEPAssociatedData = fault.BadField("associated_data", "is not supported by RSA keys")
@@ -142,13 +125,8 @@ func (m *encrypter) encryptUnframed(ctx context.Context, dst, plaintext, associa
 		body, err := m.engine.keyEncrypt(ctx, m.v, m.row, &KeyEncryptRequest{Plaintext: plaintext, AssociatedData: associated})
 		return append(dst, body...), err
 	}
-	// Only the active version has a message budget. An older version encrypts only for lookups of convergent
-	// ciphertexts, which repeat earlier messages and so use no new nonces. Counting them would eventually block all
-	// lookups, and a rotation would not help.
-	if m.v.ID == m.plan.active.ID {
-		if err := m.engine.spendMessage(ctx, m.v); err != nil {
-			return nil, err
-		}
+	if err := m.engine.spendTransitMessage(ctx, m.plan, m.v); err != nil {
+		return nil, err
 	}
 	if m.gcm != nil {
 		return m.gcm.Seal(dst, nil, plaintext, associated), nil //nolint:gosec // G407: the AEAD generates a random nonce

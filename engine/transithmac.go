@@ -22,8 +22,16 @@ type TransitHMACRequest struct {
 	Hash    algs.Name // empty selects SHA-256, or the algorithm of a native MAC key
 }
 
+// These HMACs are weaker than their keys: SP 800-57 part 1, table 3.
+const (
+	hmacSHA1        algs.Name = "HMAC-SHA1"
+	hmacSHA224      algs.Name = "HMAC-SHA224"
+	hmacSHA3With224 algs.Name = "HMAC-SHA3-224"
+)
+
 // hmacNames maps each hash function that a request may select to the name of HMAC with that function.
 var hmacNames = map[algs.Name]algs.Name{
+	algs.SHA1: hmacSHA1, algs.SHA224: hmacSHA224, algs.SHA3_224: hmacSHA3With224,
 	algs.SHA256: algs.HMACSHA256, algs.SHA384: algs.HMACSHA384, algs.SHA512: algs.HMACSHA512,
 	algs.SHA3_256: algs.HMACSHA3_256, algs.SHA3_384: "HMAC-SHA3-384", algs.SHA3_512: "HMAC-SHA3-512",
 }
@@ -67,7 +75,7 @@ func (e *Engine) hmacAlgorithm(p *plan, isNative bool, hash algs.Name, use algs.
 	name, ok := hmacNames[cmp.Or(hash, algs.SHA256)]
 	switch {
 	case !ok:
-		return algs.Row{}, fault.BadField("algorithm", "must be SHA-2 or SHA-3 with 256, 384 or 512 bits")
+		return algs.Row{}, fault.BadField("algorithm", "must be SHA-1, SHA-2 or SHA-3")
 	case isNative && hash != "" && name != p.namedKey.Algorithm:
 		return algs.Row{}, fault.BadField("algorithm", "must be omitted or match the key's algorithm, "+string(p.namedKey.Algorithm))
 	case isNative:
@@ -77,11 +85,16 @@ func (e *Engine) hmacAlgorithm(p *plan, isNative bool, hash algs.Name, use algs.
 	return row, e.checkFIPS(row, use)
 }
 
-// transitHMACRow describes one of hmacNames with a transit key. The key has 256 bits or more whatever the hash, and the
-// approval is the same for every hash.
+// transitHMACRow describes one of hmacNames with a transit key. The key has 256 bits or more whatever the hash.
 func transitHMACRow(name algs.Name) algs.Row {
 	row, _ := algs.Lookup(algs.HMACSHA256)
-	row.Name = name
+	switch row.Name = name; name {
+	case hmacSHA1: // the Go Cryptographic Module has no SHA-1
+		row.SecurityBits, row.QuantumSafe, row.Approval, row.Runs = 128, false, algs.NotApproved, algs.RunsLibrary
+	case hmacSHA224, hmacSHA3With224:
+		row.SecurityBits = 192
+	default:
+	}
 	return row
 }
 
@@ -92,7 +105,7 @@ func (e *Engine) TransitHMAC(ctx context.Context, c *usecase.Call, in *TransitHM
 	if err != nil {
 		return TransitResult{}, err
 	}
-	return TransitResult{transit.Standard.Append(nil, out.Version, out.MAC), out.Version, out.Warnings}, nil
+	return TransitResult{Data: transit.Standard.Append(nil, out.Version, out.MAC), Version: out.Version, Warnings: out.Warnings}, nil
 }
 
 // TransitHMACBatch is like MACBatch for a transit key and at most MaxBatch inputs. It ignores in.Input.

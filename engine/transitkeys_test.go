@@ -120,7 +120,7 @@ func TestTransitKeySpecsAreChecked(t *testing.T) {
 		{engine.TransitKeySpec{Name: "t-" + strings.Repeat("a", 127)}, fault.Malformed, "name"},
 		{engine.TransitKeySpec{Type: "des"}, fault.Malformed, "aes256-gcm96"},
 		{engine.TransitKeySpec{Convergent: true}, fault.Malformed, "set derived"},
-		{engine.TransitKeySpec{Type: directory.TransitEd25519, Derived: true}, fault.Malformed, "ed25519"},
+		{engine.TransitKeySpec{Type: directory.TransitEd25519, Derived: true, Convergent: true}, fault.Malformed, "ed25519"},
 		{engine.TransitKeySpec{Type: directory.TransitHMAC, KeyBytes: 31}, fault.Malformed, "key_size"},
 		{engine.TransitKeySpec{Type: directory.TransitHMAC, KeyBytes: 1<<16 + 32}, fault.Malformed, "key_size"},
 		{engine.TransitKeySpec{RotationPeriod: -time.Hour}, fault.Malformed, "auto_rotate_period"},

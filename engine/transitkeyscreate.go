@@ -80,6 +80,10 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 		return TransitKey{}, err
 	}
 	t.RotationSeconds = seconds
+	if t.DerivesKeyPairs() && !view.Cluster().Since5() {
+		return TransitKey{}, fault.New(fault.Conflict, opTransitKey, "derived ed25519 keys require cluster protocol "+
+			"version 5; upgrade all nodes and run 'cryptoserve cluster finalise'")
+	}
 	if err := e.checkTransitFIPS(*t); err != nil {
 		return TransitKey{}, err
 	}
@@ -119,6 +123,9 @@ func (e *Engine) checkTransitRoom(c *usecase.Call, app *directory.Application, k
 // checkTransitFIPS checks that the FIPS policy lets a transit key protect new data.
 func (e *Engine) checkTransitFIPS(t directory.TransitKey) error {
 	row, _ := algs.Lookup(t.Type.Algorithm())
+	if t.DerivesKeyPairs() {
+		row = row.With(algs.WithDerivedKey)
+	}
 	if err := e.checkFIPS(row, algs.Protect); err != nil || !t.Convergent {
 		return err
 	}

@@ -30,6 +30,8 @@ type TransitKeyInfo struct {
 	// Available is like Oldest, but also skips the leading versions below Minimum that were trimmed or destroyed.
 	Available uint32
 	Warnings  []string
+	// DerivedPublic maps version IDs to the public keys for the derivation context of ReadDerivedTransitKey.
+	DerivedPublic map[string][]byte
 
 	active uint32
 }
@@ -39,7 +41,7 @@ func (i *TransitKeyInfo) Latest() uint32 { return i.active }
 
 func transitKeyInfo(tenant usecase.TenantView, k TransitKey) TransitKeyInfo {
 	info := TransitKeyInfo{
-		TransitKey: k, Type: transitTypeOf(k), Encrypts: k.encryptionAlgorithm(tenant) != "",
+		TransitKey: k, Type: transitTypeOf(k), Encrypts: k.encryptionAlgorithm() != "",
 		Signs: k.Object != nil && k.Object.Purpose == keys.PurposeSign,
 	}
 	for v := range tenant.VersionsBelow(k.Context.Name, k.objectName(), 0) {
@@ -84,6 +86,12 @@ func transitTypeOf(k TransitKey) string {
 // ReadTransitKey describes a key to an application that has any grant for it. It returns ErrNoTransitKey if the key does
 // not exist or was deleted.
 func (e *Engine) ReadTransitKey(ctx context.Context, c *usecase.Call, name string) (TransitKeyInfo, error) {
+	return e.ReadDerivedTransitKey(ctx, c, name, nil)
+}
+
+// ReadDerivedTransitKey is like ReadTransitKey. For a derived signing key, it also returns the public keys of a
+// derivation context, which requires the permission to verify.
+func (e *Engine) ReadDerivedTransitKey(ctx context.Context, c *usecase.Call, name string, derivation []byte) (TransitKeyInfo, error) {
 	r := c.Begin(rbac.ReadTransitKey)
 	r.Resource = name
 	var info TransitKeyInfo
@@ -101,7 +109,7 @@ func (e *Engine) ReadTransitKey(ctx context.Context, c *usecase.Call, name strin
 			return ErrNoTransitKey
 		}
 		r.Context, r.KeyID, info = k.Context.Name, k.ActiveKey(), transitKeyInfo(tenant, k)
-		return nil
+		return e.derivePublicKeys(ctx, c, &info, derivation)
 	})
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return TransitKeyInfo{}, err

@@ -20,11 +20,15 @@ import (
 type TransitSignRequest struct {
 	Key       string
 	Input     []byte
-	Version   uint32    // signing only: 0, or the number of the active version
+	Version   uint32    // signing only: 0 selects the active version
 	Hash      algs.Name // ECDSA and RSA only; empty selects SHA-256
 	Prehashed bool      // Input is already a digest
 	Padding   signature.Padding
-	JWS       bool // the signature is unpadded base64url and, for ECDSA, r || s instead of DER
+	JWS       bool   // the signature is unpadded base64url and, for ECDSA, r || s instead of DER
+	SaltBytes int    // signing with RSA-PSS only; 0 selects the hash length
+	Context   []byte // derivation context; ignored unless the key is derived
+	// UnknownPadding is an error only for RSA keys, and HasSignatureContext for keys other than RSA and ECDSA.
+	UnknownPadding, HasSignatureContext bool
 }
 
 func (in *TransitSignRequest) encoding() transit.Encoding {
@@ -34,27 +38,65 @@ func (in *TransitSignRequest) encoding() transit.Encoding {
 	return transit.Standard
 }
 
-func (in *TransitSignRequest) options(v *keys.Version) (signature.Options, error) {
-	if name := string(v.Algorithm); !strings.HasPrefix(name, "ECDSA") && !strings.HasPrefix(name, "RSA") {
-		if in.Prehashed {
-			return signature.Options{}, fault.BadField("prehashed", "is not supported by "+name+" keys; send the full message")
-		}
-		return signature.Options{}, nil
+// hashOfDigest names a hash function for each digest size.
+var hashOfDigest = map[int]algs.Name{20: algs.SHA1, 28: algs.SHA224, 32: algs.SHA256, 48: algs.SHA384, 64: algs.SHA512}
+
+// options returns the options for a version of k. Only a transit key accepts legacy hashes and other salt lengths, so
+// that this API does not weaken a native key.
+func (in *TransitSignRequest) options(k TransitKey, v *keys.Version) (o signature.Options, err error) {
+	name, native := string(v.Algorithm), k.Properties().Type == ""
+	isRSA, isECDSA := strings.HasPrefix(name, "RSA"), strings.HasPrefix(name, "ECDSA")
+	switch {
+	case isRSA && in.UnknownPadding:
+		return o, fault.BadField("signature_algorithm", "must be pss or pkcs1v15")
+	case isRSA || isECDSA:
+	case in.Prehashed:
+		return o, fault.BadField("prehashed", "is not supported by "+name+" keys; send the full message")
+	case in.HasSignatureContext:
+		return o, fault.BadField("signature_context", "is not supported with "+name+" keys; omit it")
+	default:
+		return o, transit.Params{Derived: k.Properties().Derived}.CheckContext(in.Context)
 	}
 	hash, err := (&SignRequest{Hash: string(in.Hash)}).hash(v)
-	o := signature.Options{
+	o = signature.Options{
 		Hash: cmp.Or(hash, algs.SHA256), Prehashed: in.Prehashed, Padding: in.Padding, AnySalt: true, AnyHash: true,
+		LegacyHash: !native,
 	}
 	if in.JWS {
 		o.Format = signature.FormatRaw
 	}
+	switch size := signature.DigestBytes(o.Hash); {
+	case isECDSA && !native && in.Prehashed && len(in.Input) != size: // an ECDSA signature does not name its hash
+		o.Hash = cmp.Or(hashOfDigest[len(in.Input)], o.Hash)
+	case isECDSA, in.Padding == signature.PaddingPKCS1, in.SaltBytes == 0, in.SaltBytes == size:
+	case native:
+		return o, fault.BadField("salt_length", "must be auto or hash for a native key")
+	default:
+		o.SaltBytes = in.SaltBytes
+	}
 	return o, err
 }
 
+var hashVariants = map[algs.Name]algs.Variant{
+	algs.SHA1: algs.WithSHA1, algs.SHA224: algs.With224BitHash, algs.SHA3_224: algs.With224BitHash, algs.NoHash: algs.WithNoHash,
+}
+
+// variant returns how the request weakens the algorithm of p's key. Invalid options are reported when they are used.
+func (in *TransitSignRequest) variant(p *plan) algs.Variant {
+	if p.transitKey().Properties().Derived {
+		return algs.WithDerivedKey
+	}
+	o, _ := in.options(p.transitKey(), &keys.Version{Algorithm: p.namedKey.Algorithm})
+	if o.SaltBytes > signature.DigestBytes(o.Hash) {
+		return hashVariants[o.Hash] | algs.WithLongSalt
+	}
+	return hashVariants[o.Hash]
+}
+
 // transitSigningKey finds a transit key that signs.
-func (e *Engine) transitSigningKey(c *usecase.Call, action rbac.Action, name string, use algs.Use, r *audit.Record) keyFinder {
+func (e *Engine) transitSigningKey(c *usecase.Call, action rbac.Action, in *TransitSignRequest, use algs.Use, r *audit.Record) keyFinder {
 	return func() (*plan, algs.Row, error) {
-		p, err := e.authorizeTransit(c, action, name, r)
+		p, err := e.authorizeTransit(c, action, in.Key, r)
 		if err != nil {
 			return nil, algs.Row{}, err
 		}
@@ -62,7 +104,8 @@ func (e *Engine) transitSigningKey(c *usecase.Call, action rbac.Action, name str
 			return nil, algs.Row{}, unsupportedByKey(p, "signatures", "use an ECDSA, Ed25519 or RSA key")
 		}
 		row, err := e.keyAlgorithm(p.namedKey, p.namedKey.Algorithm, use)
-		return p, row, err
+		row = row.With(in.variant(p))
+		return p, row, cmp.Or(err, e.checkFIPS(row, use))
 	}
 }
 
@@ -85,14 +128,23 @@ func (e *Engine) TransitSign(ctx context.Context, c *usecase.Call, in *TransitSi
 	r := c.Begin(rbac.Sign)
 	r.Resource, r.In = in.Key, len(in.Input)
 	var out TransitResult
-	find := e.transitSigningKey(c, rbac.Sign, in.Key, algs.Protect, &r)
-	err := e.protectWith(ctx, c, &r, rbac.Sign, find, func(ctx context.Context, p *plan, _ algs.Row, warnings []string) error {
-		o, err := in.options(p.active)
-		if err := cmp.Or(err, p.requireLatest(in.Version)); err != nil {
+	find, t := e.transitSigningKey(c, rbac.Sign, in, algs.Protect, &r), &transitParams{version: in.Version}
+	err := e.protectWith(ctx, c, &r, rbac.Sign, find, t, func(ctx context.Context, p *plan, _ algs.Row, warnings []string) error {
+		v, err := p.encryptingVersion(t)
+		if err != nil {
 			return err
 		}
-		signed, err := e.signMessage(ctx, p.active, in.Input, o)
-		out = TransitResult{in.encoding().Append(nil, p.active.Number, signed), p.active.Number, warnings}
+		o, err := in.options(p.transitKey(), v)
+		if err != nil {
+			return err
+		}
+		var signed, public []byte
+		if p.transitKey().Properties().Derived {
+			signed, public, err = e.signDerived(ctx, v, in.Context, in.Input)
+		} else {
+			signed, err = e.signMessage(ctx, v, in.Input, o)
+		}
+		out = TransitResult{Data: in.encoding().Append(nil, v.Number, signed), Version: v.Number, Warnings: warnings, Public: public}
 		r.Out = len(signed)
 		return err
 	})
@@ -106,9 +158,16 @@ func (e *Engine) TransitSign(ctx context.Context, c *usecase.Call, in *TransitSi
 func (e *Engine) TransitVerify(ctx context.Context, c *usecase.Call, in *TransitSignRequest, text []byte) (VerifyResult, error) {
 	r := c.Begin(rbac.Verify)
 	r.Resource, r.In = in.Key, len(in.Input)
-	find, use, signed := parseTag(e.transitSigningKey(c, rbac.Verify, in.Key, algs.Process, &r), in.encoding(), "signature", text)
+	var found *plan
+	find, use, signed := parseTag(func() (_ *plan, row algs.Row, err error) {
+		found, row, err = e.transitSigningKey(c, rbac.Verify, in, algs.Process, &r)()
+		return found, row, err
+	}, in.encoding(), "signature", text)
 	return e.verify(ctx, c, find, use, &r, func(v *keys.Version, public *signature.PublicKey) error {
-		o, err := in.options(v)
+		o, err := in.options(found.transitKey(), v)
+		if err == nil && found.transitKey().Properties().Derived {
+			public, err = e.derivedPublicKey(found.withCaller(ctx, c), v, in.Context)
+		}
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"testing"
 
@@ -85,7 +86,7 @@ func TestTransitSignatures(t *testing.T) {
 		"below the minimum": {second(verify(old)), fault.KeyState},
 		"unknown version":   {second(verify(transit.Standard.Append(nil, 3, signed))), fault.NotFound},
 		"no prefix":         {second(verify(old[9:])), fault.Malformed},
-		"older version":     {sign(engine.TransitSignRequest{Key: "t-ed25519", Version: 1}), fault.KeyState},
+		"retired version":   {sign(engine.TransitSignRequest{Key: "t-rsa-2048", Version: 1}), fault.KeyState},
 		"Ed25519ph":         {sign(engine.TransitSignRequest{Key: "t-ed25519", Input: make([]byte, 64), Prehashed: true}), fault.Malformed},
 		"short digest":      {sign(engine.TransitSignRequest{Key: "t-ecdsa-p521", Input: message, Prehashed: true}), fault.Malformed},
 		"symmetric key":     {sign(engine.TransitSignRequest{Key: "user-pii"}), fault.Conflict},
@@ -106,6 +107,7 @@ func TestTransitHMACs(t *testing.T) {
 	w.storeTransitKey("t-hmac", directory.TransitKey{Type: directory.TransitHMAC, KeyBytes: 32}, knownVersion{key: first.key})
 	for name, key := range map[string][]byte{"t-aes": first.hmacKey, "t-ed": pair.hmacKey, "t-hmac": first.key} {
 		for hash, f := range map[algs.Name]crypto.Hash{
+			algs.SHA1: crypto.SHA1, algs.SHA224: crypto.SHA224, algs.SHA3_224: crypto.SHA3_224,
 			"": crypto.SHA256, algs.SHA384: crypto.SHA384, algs.SHA512: crypto.SHA512,
 			algs.SHA3_256: crypto.SHA3_256, algs.SHA3_384: crypto.SHA3_384, algs.SHA3_512: crypto.SHA3_512,
 		} {
@@ -144,12 +146,93 @@ func TestTransitHMACs(t *testing.T) {
 		{engine.TransitHMACRequest{Key: "user-pii"}, fault.Unknown},
 		{engine.TransitHMACRequest{Key: "t-aes", Version: 1}, fault.KeyState},
 		{engine.TransitHMACRequest{Key: "t-aes", Version: 3}, fault.NotFound},
-		{engine.TransitHMACRequest{Key: "t-aes", Hash: algs.SHA224}, fault.Malformed},
+		{engine.TransitHMACRequest{Key: "t-aes", Hash: algs.NoHash}, fault.Malformed},
 		{engine.TransitHMACRequest{Key: native, Hash: algs.SHA256}, fault.Malformed},
 		{engine.TransitHMACRequest{Key: w.newKey(algs.Ed25519, keys.Host)}, fault.Malformed},
 	} {
 		if _, err := e.TransitHMAC(ctx, w.call(), &c.in); fault.Of(err) != c.want {
 			t.Errorf("%+v: %v", c.in, err)
 		}
+	}
+}
+
+// TestTransitSignatureVariants checks the weaker options against crypto/rsa, FIPS mode, a policy and its replay.
+func TestTransitSignatureVariants(t *testing.T) {
+	t.Parallel()
+	w := newTransitDataFixture(t, searchOwnLog)
+	ctx, e, pair := t.Context(), w.engine, w.knownPair(algs.RSA2048)
+	w.storeTransitKey("t-rsa", directory.TransitKey{Type: directory.TransitRSA2048}, pair)
+	public, err := x509.ParsePKCS1PublicKey(pair.public)
+	w.check(err)
+	strict, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, FIPS: algs.Enabled})
+	w.check(err)
+	defer strict.Close()
+	unhashed := func(input []byte) engine.TransitSignRequest {
+		return engine.TransitSignRequest{Key: "t-rsa", Hash: algs.NoHash, Prehashed: true, Padding: signature.PaddingPKCS1, Input: input}
+	}
+	digestInfo := crypto.SHA512.New().Sum([]byte{0x30, 0x51, 0x30, 13, 6, 9, 0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, 3, 5, 0, 4, 0x40})
+	cases := []struct {
+		in       engine.TransitSignRequest
+		hash     crypto.Hash
+		approved bool
+	}{
+		{engine.TransitSignRequest{Key: "t-rsa", SaltBytes: 20}, crypto.SHA256, true},
+		{engine.TransitSignRequest{Key: "t-rsa", SaltBytes: 222}, crypto.SHA256, false},
+		{engine.TransitSignRequest{Key: "t-rsa", Hash: algs.SHA3_224}, crypto.SHA3_224, true},
+		{engine.TransitSignRequest{Key: "t-rsa", Hash: algs.SHA1}, crypto.SHA1, false},
+		{unhashed(digestInfo), crypto.SHA512, false},
+	}
+	for _, c := range cases {
+		out, err := e.TransitSign(ctx, w.call(), &c.in)
+		w.check(err)
+		_, signed, err := transit.Standard.Parse(out.Data)
+		w.check(err)
+		if digest := c.hash.New().Sum(nil); c.in.Padding == signature.PaddingPKCS1 {
+			w.check(rsa.VerifyPKCS1v15(public, c.hash, digest, signed))
+		} else {
+			w.check(rsa.VerifyPSS(public, c.hash, digest, signed, &rsa.PSSOptions{SaltLength: c.in.SaltBytes}))
+		}
+		if got, err := e.TransitVerify(ctx, w.call(), &c.in, out.Data); err != nil || !got.Valid {
+			t.Errorf("%+v: %+v, %v", c.in, got, err)
+		}
+		if _, err := strict.TransitSign(ctx, w.call(), &c.in); errors.Is(err, fault.AlgorithmNotApproved) == c.approved {
+			t.Errorf("%+v in FIPS mode: %v", c.in, err)
+		}
+	}
+	wantError(t, second(strict.TransitHMAC(ctx, w.call(), &engine.TransitHMACRequest{Key: "t-rsa", Hash: algs.SHA1})),
+		fault.AlgorithmNotApproved, "HMAC-SHA1")
+	for _, in := range []engine.TransitSignRequest{
+		unhashed(nil), unhashed(make([]byte, len(digestInfo))), {Key: "t-rsa", SaltBytes: 223}, {Key: "t-rsa", UnknownPadding: true},
+		{Key: w.newKey(algs.ECDSAP256, keys.Host), Hash: algs.SHA1},
+	} {
+		if _, err := e.TransitSign(ctx, w.call(), &in); !errors.Is(err, fault.Malformed) {
+			t.Errorf("%+v: %v", in, err)
+		}
+	}
+
+	const rule = "algorithm.name == 'RSA-2048' && algorithm.security_bits >= 112"
+	replay, err := e.ReplayPolicy(ctx, w.userNamed("ann", directory.Auditor), &engine.PolicyReplay{Expression: rule})
+	if err != nil || len(replay.Unmet) == 0 {
+		t.Errorf("%+v, %v", replay, err)
+	}
+	w.putPolicy(engine.PolicySpec{Expression: rule})
+	for _, c := range cases {
+		if _, err := e.TransitSign(ctx, w.call(), &c.in); errors.Is(err, fault.Forbidden) != (c.in.Hash == algs.SHA1 || c.in.Hash == algs.NoHash) {
+			t.Errorf("%+v under the policy: %v", c.in, err)
+		}
+	}
+}
+
+// The test key and its signature come from Vault 2.0.1.
+func TestTransitDerivedEd25519MatchesVault(t *testing.T) {
+	t.Parallel()
+	w := newTransitDataFixture(t)
+	key, err := base64.StdEncoding.DecodeString("MH1NML+dAB2Qw+1lunQd92WuxUd4apYr3feYhBge9nfPHSIzGDC+9xLxiRGcbtl2eKBlcd56FTWgk6rZrg5yng==")
+	w.check(err)
+	w.storeTransitKey("t-ed", directory.TransitKey{Type: directory.TransitEd25519, Derived: true},
+		knownVersion{key: key[:32], public: key[32:], hmacKey: knownSecret(1).hmacKey})
+	out, err := w.engine.TransitSign(t.Context(), w.call(), &engine.TransitSignRequest{Key: "t-ed", Input: []byte("m"), Context: []byte("c")})
+	if err != nil || string(out.Data) != "vault:v1:JiH7kyiDZjN/6TuHkasj8KTCJP6mRcGO0i/ALlNIPVX9b4jfvq1xl5R9mf/LHr+y4dzi2Q2g5qWrU2TzUwDjAw==" {
+		t.Errorf("%s, %v", out.Data, err)
 	}
 }

@@ -112,8 +112,8 @@ func TestRejectedRequestsAreAudited(t *testing.T) {
 		{"transit/keys/app/config", `{"min_encryption_version":-1}`, "A", "", 400, "min_encryption_version"},
 		{"transit/keys/app/trim", `{}`, "A", "", 400, "min_available_version"},
 		{"transit/export/encryption-key/app", "", "A", "", 400, "keys never leave"},
-		{"transit/sign/app/sha1", `{"input":""}`, "A", "", 400, "sha1"},
-		{"transit/sign/app", `{"input":"","salt_length":20}`, "A", "", 400, "salt_length"},
+		{"transit/sign/app/md5", `{"input":""}`, "A", "", 400, "sha1"},
+		{"transit/sign/app", `{"input":"","salt_length":-2}`, "A", "", 400, "salt_length"},
 		{"transit/verify/app", `{"input":""}`, "A", "", 400, "signature or hmac"},
 		{"auth/token/create-orphan", "{}", "A", "", 400, "an administrator issues"},
 	} {

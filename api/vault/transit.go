@@ -2,6 +2,7 @@ package vault
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,6 +21,9 @@ func transitRoutes() []Route {
 	key := func(method, path string, action rbac.Action, class Class, handle func(*Adapter, *Request) error) Route {
 		return Route{Method: method, Path: "{transit}/keys" + path, Action: action, Class: class, Handle: handle}
 	}
+	other := func(method, path string, action rbac.Action, handle func(*Adapter, *Request) error) Route {
+		return Route{Method: method, Path: "{transit}/" + path, Action: action, Handle: handle}
+	}
 	return []Route{
 		use("encrypt", "/{name}", rbac.Encrypt, (*Adapter).encrypt),
 		use("decrypt", "/{name}", rbac.Decrypt, (*Adapter).decrypt),
@@ -31,6 +35,11 @@ func transitRoutes() []Route {
 		use("hmac", "/{name}/{path...}", rbac.MAC, (*Adapter).hmac),
 		use("random", "/{path...}", rbac.Random, (*Adapter).random),
 		use("hash", "/{path...}", rbac.Hash, (*Adapter).hash),
+		other(http.MethodGet, "export/public-key/{name}/{path...}", rbac.ReadTransitKey, (*Adapter).exportPublicKey),
+		other(http.MethodGet, "cache-config", rbac.ListTransitKeys, (*Adapter).cacheConfig),
+		other(http.MethodPost, "cache-config", rbac.ListTransitKeys, (*Adapter).cacheConfig),
+		other(http.MethodGet, "config/keys", rbac.ListTransitKeys, (*Adapter).keysConfig),
+		other(http.MethodPost, "config/keys", rbac.ListTransitKeys, (*Adapter).keysConfig),
 		key(MethodList, "", rbac.ListTransitKeys, ClassRecord, (*Adapter).listKeys),
 		key(http.MethodGet, "/{name}", rbac.ReadTransitKey, ClassRecord, (*Adapter).readKey),
 		key(http.MethodPost, "/{name}", rbac.CreateTransitKey, ClassKey, (*Adapter).createKey),
@@ -58,10 +67,10 @@ func (f *Fields) token(name string) []byte {
 	return v
 }
 
-// requiredBytes is like Bytes for a field that must be present, but may be empty.
+// requiredBytes is like Bytes for a field that must be present, but may be empty. Go clients encode empty bytes as null.
 func (f *Fields) requiredBytes(name string) []byte {
 	v := f.Bytes(name)
-	if v == nil {
+	if v == nil && !slices.ContainsFunc(f.members, func(m member) bool { return m.is(name) }) {
 		f.Fail(name, "is required")
 	}
 	return v

@@ -176,5 +176,55 @@ func TestRandomAndHash(t *testing.T) {
 	}
 	f.do("POST", "transit/random/many", "").want(400, "bytes")
 	f.do("POST", "transit/hash", `{"input":"aGk="}`).want(200).is("data.sum", fmt.Sprintf("%x", sha256.Sum256([]byte("hi"))))
-	f.do("POST", "transit/hash/sha2-224", `{"input":""}`).want(400, "224-bit")
+	f.do("POST", "transit/hash/sha2-224", `{"input":""}`).want(200).is("data.sum", fmt.Sprintf("%x", sha256.Sum224(nil)))
+	f.do("POST", "transit/hash/sha1", `{"input":""}`).want(400, "SHA-2")
+}
+
+func TestExportPublicKey(t *testing.T) {
+	f := newTransitFixture(t)
+	f.do("POST", "transit/keys/app-aes", "").want(200)
+	f.do("POST", "transit/keys/app", `{"type":"ecdsa-p256"}`).want(200)
+	key := f.do("POST", "transit/keys/app/rotate", "").want(200)
+	for selector, numbers := range map[string][]string{"": {"1", "2"}, "/1": {"1"}, "/v1": {"1"}, "/latest": {"2"}} {
+		r := f.do("GET", "transit/export/public-key/app"+selector, "").want(200).is("data.type", "ecdsa-p256")
+		for _, n := range numbers {
+			r.is("data.keys."+n, strings.TrimSpace(key.text("data.keys."+n+".public_key")))
+		}
+		if len(r.get("data.keys").(map[string]any)) != len(numbers) {
+			t.Errorf("%s: %s", selector, r.Body)
+		}
+	}
+	f.do("POST", "transit/keys/app/config", `{"min_decryption_version":2}`).want(200)
+	for path, status := range map[string]int{"app/0": 400, "app/1": 400, "app/3": 400, "app/x": 400, "app-aes": 400, "app-no": 404, "other": 403} {
+		f.do("GET", "transit/export/public-key/"+path, "").want(status)
+	}
+	f.do("GET", "transit/export/signing-key/app", "").want(400, "never leave")
+}
+
+func TestDerivedEd25519(t *testing.T) {
+	f := newTransitFixture(t)
+	f.do("POST", "transit/keys/app", `{"type":"ed25519","derived":true}`).want(200).is("data.keys.1.public_key", "")
+	f.do("POST", "transit/keys/app/rotate", "").want(200)
+	public := f.do("GET", "transit/keys/app?context=cm93", "").want(200).text("data.keys.2.public_key")
+	f.do("GET", "transit/keys/app?context=cm93!", "").want(400, "base64")
+	const item = `{"input":"","context":"cm93"}`
+	signature := f.do("POST", "transit/sign/app", item).want(200).is("data.public_key", public).text("data.signature")
+	f.do("POST", "transit/sign/app", batch(item, `{"input":"","context":"cm93!"}`)).want(200, "context is required").
+		is("data.batch_results.0.publickey", public).is("data.batch_results.1.key_version", "0")
+	for context, valid := range map[string]string{"cm93": "true", "AAAA": "false"} {
+		f.do("POST", "transit/verify/app", object("context", context, "signature", signature)).want(200).is("data.valid", valid)
+	}
+	f.do("POST", "transit/verify/app", object("signature", signature)).want(400, "context is required")
+}
+
+func TestOptionsWithoutEffect(t *testing.T) {
+	f := newTransitFixture(t)
+	ciphertext := f.do("POST", "transit/encrypt/app", `{"plaintext":null}`).want(200).text("data.ciphertext")
+	f.do("POST", "transit/decrypt/app", object("ciphertext", ciphertext, "nonce", "AAAA", "key_version", -1)).want(200)
+	f.do("POST", "transit/keys/app-ec", `{"type":"ecdsa-p256"}`).want(200)
+	f.do("POST", "transit/sign/app-ec", object("input", make([]byte, 48), "prehashed", true, "salt_length", 1,
+		"signature_algorithm", "ecdsa", "context", "!")).want(200)
+	f.do("GET", "transit/cache-config", "").want(200).is("data.size", "0")
+	f.do("POST", "transit/config/keys", `{"disable_upsert":false}`).want(200).is("data.disable_upsert", "false")
+	f.do("POST", "transit/config/keys", `{"disable_upsert":true}`).want(400, "manage permission")
 }

@@ -44,9 +44,10 @@ func (r *Request) growBatch(n int) error {
 
 // runBatch responds with the batch_results for batch_input. It reads each item with "read", passes the valid ones to
 // "run" in groups of at most size, and calls "write" for each successful result. The errors of the other items are
-// reported in their results and added to r.Failures. An error of "run" fails the whole request.
+// reported in their results and added to r.Failures. An error of "run" fails the whole request. Typed clients
+// require some members even in a failed result; "zero" holds their JSON text.
 func runBatch[T any](
-	r *Request, size int, read func(*Fields) T, run func([]T) (engine.BatchResult, error),
+	r *Request, size int, zero string, read func(*Fields) T, run func([]T) (engine.BatchResult, error),
 	write func(*engine.BatchItemResult),
 ) error {
 	if err := r.Body.Err(); err != nil {
@@ -99,6 +100,7 @@ func runBatch[T any](
 			}
 			if e.err != nil {
 				p := problem.Of(e.err)
+				r.write(zero)
 				r.writeText("error", message(&p))
 				r.Failures = append(r.Failures, e.err)
 			}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/hex"
 	"strings"
+
+	"cryptoserve/engine/crypto/algs"
 )
 
 // defaultRandomBytes is the length of a random value if the request gives none.
@@ -55,8 +57,11 @@ func (a *Adapter) random(r *Request) error {
 }
 
 func (a *Adapter) hash(r *Request) error {
-	name, input := hashes[r.hashName("algorithm", "hash_algorithm")].name, r.Body.requiredBytes("input")
+	name, input := r.hashName("algorithm", "hash_algorithm"), r.Body.requiredBytes("input")
 	asHex := hexFormat(&r.Body, "hex")
+	if name == algs.SHA1 || name == algs.NoHash {
+		r.Body.Fail("algorithm", "must be a SHA-2 or SHA-3 function")
+	}
 	if err := r.Body.Err(); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/internal/problem"
@@ -43,8 +44,14 @@ func readParameters(f *Fields) engine.TransitItem {
 	}
 }
 
-func checkPadding(f *Fields) {
-	for _, name := range []string{"padding_scheme", "encrypt_padding_scheme", "decrypt_padding_scheme"} {
+// checkPadding rejects PKCS#1 v1.5 encryption. Whether such a ciphertext decrypts is a padding oracle, with which a caller
+// that may only decrypt or rewrap could forge signatures.
+func checkPadding(f *Fields, rewrap bool) {
+	names := []string{"padding_scheme", "encrypt_padding_scheme", "decrypt_padding_scheme"}
+	if !rewrap {
+		names = names[:1]
+	}
+	for _, name := range names {
 		if scheme := f.Text(name); scheme != "" && scheme != "oaep" {
 			f.Fail(name, "is not supported with this value: RSA keys encrypt only with oaep")
 		}
@@ -52,14 +59,14 @@ func checkPadding(f *Fields) {
 }
 
 func (op *cipherOperation) readItem(f *Fields) engine.TransitItem {
+	if op.toPlaintext { // the ciphertext holds its version and nonce
+		return engine.TransitItem{Data: f.token("ciphertext"), Context: f.Bytes("context"), AssociatedData: f.Bytes("associated_data")}
+	}
 	item := readParameters(f)
 	if op.fromPlaintext {
 		item.Data = f.requiredBytes("plaintext")
 	} else {
 		item.Data = f.token("ciphertext")
-	}
-	if op.toPlaintext {
-		item.Version = 0 // the ciphertext names its version
 	}
 	return item
 }
@@ -85,7 +92,7 @@ func (op *cipherOperation) resultBytes(n int) int {
 }
 
 func (a *Adapter) cipher(r *Request, op *cipherOperation) error {
-	checkPadding(&r.Body)
+	checkPadding(&r.Body, op == &rewrapOperation)
 	if r.isBatch() {
 		return a.cipherBatch(r, op)
 	}
@@ -123,7 +130,8 @@ func (a *Adapter) cipherBatch(r *Request, op *cipherOperation) error {
 	version := readParameters(&r.Body).Version
 	partial := r.Body.Int("partial_failure_response_code")
 	if partial != 0 && (partial < 200 || partial > 599 || partial == http.StatusNoContent || partial == http.StatusNotModified) {
-		r.Body.Fail("partial_failure_response_code", "must be an HTTP status from 200 to 599 that allows a body")
+		r.Warn("partial_failure_response_code was ignored; use an HTTP status from 200 to 599 that allows a body")
+		partial = 0
 	}
 	read := func(f *Fields) engine.TransitItem {
 		item := op.readItem(f)
@@ -153,7 +161,7 @@ func (a *Adapter) cipherBatch(r *Request, op *cipherOperation) error {
 		return res, err
 	}
 	write := func(res *engine.BatchItemResult) { op.writeResult(r, res.Data, res.Version) }
-	if err := runBatch(r, engine.MaxBatch, read, run, write); err != nil {
+	if err := runBatch(r, engine.MaxBatch, "", read, run, write); err != nil {
 		return err
 	}
 	switch failed := len(r.Failures); {
@@ -174,8 +182,8 @@ func (a *Adapter) createOnFirstUse(r *Request, derived bool) error {
 		Name: r.Name, Type: directory.TransitType(r.Body.Text("type")), Derived: derived,
 		Convergent: r.Body.Bool("convergent_encryption"),
 	}
-	if spec.Type != "" && !spec.Type.Symmetric() {
-		r.Body.Fail("type", "must be aes256-gcm96, aes128-gcm96 or chacha20-poly1305 for a key that is created on first use")
+	if spec.Type != "" && !spec.Type.Symmetric() && !strings.HasPrefix(string(spec.Type), "rsa-") {
+		r.Body.Fail("type", "must be an AES, ChaCha20 or RSA type for a key that is created on first use")
 	}
 	if err := r.Body.Err(); err != nil {
 		return err
@@ -196,7 +204,7 @@ func (a *Adapter) createOnFirstUse(r *Request, derived bool) error {
 }
 
 func (a *Adapter) dataKey(r *Request, plaintext bool) error {
-	checkPadding(&r.Body)
+	checkPadding(&r.Body, false)
 	item, bits := readParameters(&r.Body), r.Body.Int("bits")
 	if err := r.Body.Err(); err != nil {
 		return err

@@ -4,9 +4,9 @@ import (
 	"encoding/base64"
 	"time"
 
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -34,7 +34,12 @@ func (a *Adapter) createKey(r *Request) error {
 }
 
 func (a *Adapter) readKey(r *Request) error {
-	return r.respondKey(a.Engine.ReadTransitKey(r.Context(), r.Call, r.Name))
+	derivation, invalid := base64.StdEncoding.DecodeString(r.HTTP.URL.Query().Get("context"))
+	info, err := a.Engine.ReadDerivedTransitKey(r.Context(), r.Call, r.Name, derivation)
+	if err == nil && invalid != nil && info.Signs && info.Properties().Derived {
+		return codec.InvalidField("context", codec.NotBase64)
+	}
+	return r.respondKey(info, err)
 }
 
 func (a *Adapter) rotateKey(r *Request) error {
@@ -97,7 +102,7 @@ func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
 		"derived": p.Derived, "exportable": false, "allow_plaintext_backup": false, "imported_key": info.Imported,
 		"deletion_allowed": p.DeletionAllowed, "auto_rotate_period": int64(info.RotationPeriod() / time.Second),
 		"supports_encryption": info.Encrypts, "supports_decryption": info.Encrypts, "supports_signing": info.Signs,
-		"supports_derivation": p.Type.Symmetric(),
+		"supports_derivation": p.Type.Symmetric() || p.Type == directory.TransitEd25519,
 	}
 	if p.Derived {
 		data["kdf"], data["convergent_encryption"] = "hkdf_sha256", p.Convergent
@@ -111,7 +116,7 @@ func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
 	r.Warn(info.Warnings...)
 	return r.respondVersions(data, "keys", func(yield func(uint32, any) bool) {
 		for _, v := range info.Versions {
-			if !yield(v.Number, describeVersion(info.Type, v)) {
+			if !yield(v.Number, describeVersion(&info, v)) {
 				return
 			}
 		}
@@ -122,18 +127,12 @@ func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
 var curveNames = map[algs.Name]string{algs.ECDSAP256: "P-256", algs.ECDSAP384: "P-384", algs.ECDSAP521: "P-521"}
 
 // describeVersion returns a version's creation time, with the public key if it has one.
-func describeVersion(keyType string, v *keys.Version) any {
+func describeVersion(info *engine.TransitKeyInfo, v *keys.Version) any {
 	created := time.UnixMilli(v.CreatedAt).UTC()
 	if len(v.Public) == 0 {
 		return created.Unix()
 	}
-	public := base64.StdEncoding.EncodeToString(v.Public)
-	if v.Algorithm != algs.Ed25519 {
-		// A native key whose algorithm has no SubjectPublicKeyInfo encoding keeps the bare form.
-		if text, err := keyenc.PEM(v.Algorithm, v.Public); err == nil {
-			public = string(text)
-		}
-	}
+	keyType, public := info.Type, verifyingKeyText(info, v)
 	if name, ok := curveNames[v.Algorithm]; ok {
 		keyType = name
 	}

@@ -31,8 +31,6 @@ var unsupportedCalls = []struct{ path, reason string }{
 	{"{transit}/keys/{name}/csr", "create the request on the client, and sign it with the sign endpoint"},
 	{"{transit}/keys/{name}/set-certificate", "certificates are not stored with keys"},
 	{"{transit}/cmac/{path...}", "use the hmac endpoint"},
-	{"{transit}/cache-config", "the key cache needs no configuration"},
-	{"{transit}/config/keys", "a key is created on first use only if the application has the manage permission for it"},
 	{"auth/token/{path...}", reasonTokens},
 	{"auth/{path...}", reasonLogin},
 	{"sys/auth/{path...}", reasonLogin},

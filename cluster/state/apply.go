@@ -85,10 +85,15 @@ func leaseUsage(txn *memdb.Txn, c command.LeaseUsage) command.Outcome {
 	if before == nil {
 		return rejection(fault.NotFound, "the key version does not exist")
 	}
-	if !before.Allows(keys.Protect, false) {
+	limit := keys.GCMRandomNonceLimit
+	switch {
+	case before.Allows(keys.Protect, false):
+	case c.Superseded && before.TransitFormat && before.Allows(keys.Process, false) && before.Leased < keys.RotateAt:
+		limit = keys.RotateAt // the rest covers the counts that a recovery loses; see charge
+	default:
 		return command.Outcome{Total: before.Leased}
 	}
-	granted := min(c.Count, keys.GCMRandomNonceLimit-before.Leased)
+	granted := min(c.Count, limit-before.Leased)
 	amend(txn, tableVersions, before, func(n *keys.Version) { n.Leased += granted })
 	return command.Outcome{Granted: granted, Total: before.Leased + granted}
 }

@@ -50,7 +50,9 @@ func charge(leased uint64) uint64 {
 // chargeVersion charges a key version that has a message limit and may encrypt again.
 func (f *fork) chargeVersion(v *keys.Version) {
 	c := f.from.Tenant(v.Tenant).Context(v.Context)
-	if (v.State == keys.Active || v.State == keys.Suspended) && (v.Leased > 0 || v.Object == "" && c != nil && c.CountsMessages()) {
+	selectable := v.State == keys.Deactivated && v.TransitFormat && v.Leased > 0 && f.from.Cluster().Since5() // by key_version
+	if (v.State == keys.Active || v.State == keys.Suspended || selectable) &&
+		(v.Leased > 0 || v.Object == "" && c != nil && c.CountsMessages()) {
 		v.Leased = charge(v.Leased)
 	}
 }

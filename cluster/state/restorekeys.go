@@ -438,6 +438,9 @@ const restoredDestruction = "destroyed in a restored backup"
 func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version {
 	next, lost := *current, p.orderOf(current.Stamps, backup.Stamps).lostChanges()
 	switch {
+	case lost && backup.State == keys.Deactivated && (current.TransitFormat || current.WithHMACKey) &&
+		current.Superseded(p.cluster.Tenant(current.Tenant)) && !backup.Superseded(p.backup.Tenant(backup.Tenant)):
+		next.DeactivatedAt = backup.DeactivatedAt // so that key_version can no longer select it
 	case current.State == keys.Destroyed || current.State == keys.Compromised || current.State == backup.State:
 	case backup.State == keys.Compromised, lost && backup.State == keys.Suspended && current.DestroyAt == 0:
 		next.State, next.Reason = backup.State, backup.Reason

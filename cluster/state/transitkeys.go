@@ -23,7 +23,8 @@ const transitDeletionReason = "the transit key was deleted"
 func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcome {
 	ctx, o := c.Context, c.Object
 	if ctx.Transit == nil || ctx.Transit.Deleted || ctx.Validate() != nil || len(c.Versions) == 0 ||
-		(o == nil) != ctx.Transit.Type.Symmetric() || (o == nil) != (c.ContextVersion == nil) {
+		(o == nil) != ctx.Transit.Type.Symmetric() || (o == nil) != (c.ContextVersion == nil) ||
+		ctx.Transit.DerivesKeyPairs() && !since5(txn) {
 		return transitKeyInvalid
 	}
 	if first[directory.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil {

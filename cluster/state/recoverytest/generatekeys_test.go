@@ -181,7 +181,10 @@ var keyCommands = []generator{
 		v := g.version()
 		return command.SetMinimumVersion{Tenant: v.Tenant, Context: v.Context, Object: v.Object, Minimum: v.Number}
 	},
-	func(g *gen) command.Command { return command.LeaseUsage{Key: g.version().ID, Count: 1 << g.IntN(28)} },
+	func(g *gen) command.Command {
+		id, bits := g.version().ID, g.IntN(28)
+		return command.LeaseUsage{Key: id, Count: 1 << bits, Superseded: bits%3 == 0}
+	},
 	func(g *gen) command.Command {
 		v := g.version()
 		return command.MergeUsage{Usage: []keys.Usage{{Key: v.ID, Tenant: v.Tenant, Protected: 1, LastProtect: g.now}}}

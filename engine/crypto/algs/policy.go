@@ -105,9 +105,9 @@ func (p Policy) Choose(name Name) Name {
 func (p Policy) Warning(r Row) string {
 	switch {
 	case p.Mode == Preferred && r.Approval != Approved:
-		return string(r.Name) + " is not a FIPS-approved algorithm"
+		return r.Label() + " is not a FIPS-approved algorithm"
 	case p.Mode == Enabled && !r.ApprovedService():
-		return string(r.Name) + " is not an approved service of the validated Go Cryptographic Module"
+		return r.Label() + " is not an approved service of the validated Go Cryptographic Module"
 	default:
 		return ""
 	}

@@ -15,6 +15,7 @@ type Row struct {
 	Source       string
 	Approval     Approval
 	Runs         Runs
+	Variant      Variant // zero in the table; see With
 	// Instead is the approved algorithm that replaces this one as a default in FIPS mode.
 	Instead Name
 	// ReadOnly algorithms can only decrypt data from an imported deployment.

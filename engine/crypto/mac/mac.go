@@ -2,6 +2,7 @@ package mac
 
 import (
 	"crypto/hmac"
+	"crypto/sha1" // #nosec G505 -- HMAC does not depend on collision resistance
 	"crypto/sha256"
 	"crypto/sha3"
 	"crypto/sha512"
@@ -105,6 +106,8 @@ func Sum(name algs.Name, key, message []byte, o Options) ([]byte, error) {
 // hmacHashes lists the hash functions that HMAC accepts.
 var hmacHashes = map[algs.Name]func() hash.Hash{
 	algs.SHA256: sha256.New, algs.SHA384: sha512.New384, algs.SHA512: sha512.New,
+	algs.SHA1: sha1.New, algs.SHA224: sha256.New224,
+	algs.SHA3_224: func() hash.Hash { return sha3.New224() },
 	algs.SHA3_256: newSHA3,
 	algs.SHA3_384: func() hash.Hash { return sha3.New384() },
 	algs.SHA3_512: func() hash.Hash { return sha3.New512() },
@@ -116,7 +119,7 @@ func HMAC(hashName algs.Name, key, message []byte) ([]byte, error) {
 	const op = "mac.hmac"
 	newHash, ok := hmacHashes[hashName]
 	if !ok {
-		return nil, malformed(op, "algorithm", "must be SHA-2 or SHA-3 with 256, 384 or 512 bits")
+		return nil, malformed(op, "algorithm", "must be SHA-1, SHA-2 or SHA-3")
 	}
 	if len(key) < sha256.Size {
 		return nil, malformed(op, "key", "must have at least 32 bytes")

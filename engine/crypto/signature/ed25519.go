@@ -3,6 +3,8 @@ package signature
 import (
 	"crypto"
 	"crypto/ed25519"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"errors"
 	"math/big"
 	"slices"
@@ -53,6 +55,21 @@ func (k ed25519Private) public() ([]byte, error) {
 }
 
 func (k ed25519Private) destroy() { clear(k) }
+
+// Derive returns the Ed25519 key for a derivation context of a transit key. Its seed is the HKDF-SHA256 of k's seed and
+// public key, with the context as info. The caller must destroy the result.
+func (k *PrivateKey) Derive(context []byte) (*PrivateKey, error) {
+	parent, ok := k.signer.(ed25519Private)
+	if !ok {
+		return nil, malformed("signature.Derive", "algorithm", "must be Ed25519")
+	}
+	seed, err := hkdf.Key(sha256.New, parent, nil, string(context), ed25519.SeedSize)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(seed)
+	return ParsePrivate(algs.Ed25519, seed)
+}
 
 type ed25519Public ed25519.PublicKey
 

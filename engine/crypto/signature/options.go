@@ -1,7 +1,9 @@
 package signature
 
 import (
+	"cmp"
 	"crypto"
+	_ "crypto/sha1" // #nosec G505 -- only for Options.LegacyHash
 	"crypto/sha256"
 	_ "crypto/sha3" // registers SHA3-256, SHA3-384 and SHA3-512
 	"crypto/sha512"
@@ -77,19 +79,24 @@ type Options struct {
 	// Padding is the padding scheme for RSA. Other algorithms ignore it.
 	Padding Padding
 	// AnySalt makes RSA-PSS verification accept every salt length. FIPS 186-5 section 5.4 approves only salts up to the
-	// hash length. Signing always uses the hash length.
+	// hash length.
 	AnySalt bool
+	// SaltBytes is the salt length with which PrivateKey.Sign creates an RSA-PSS signature; 0 selects the hash length.
+	SaltBytes int
+	// LegacyHash allows SHA-1, the 224-bit hashes and, for prehashed PKCS#1 v1.5, algs.NoHash.
+	LegacyHash bool
 	// AnyHash allows an ECDSA hash that is weaker than the curve, such as SHA-256 with P-384.
 	AnyHash bool
 }
 
 // settings holds validated Options with defaults applied.
 type settings struct {
-	hash      crypto.Hash // 0 if the algorithm hashes internally
+	hash      crypto.Hash // 0 if the algorithm hashes internally, and for algs.NoHash
 	prehashed bool
 	raw       bool
 	pss       bool
 	anySalt   bool
+	saltBytes int
 	context   []byte
 	// deterministic disables randomized (hedged) signing in ML-DSA and SLH-DSA, so that tests can compare signatures
 	// with test vectors.
@@ -104,6 +111,17 @@ var hashes = map[algs.Name]crypto.Hash{
 	algs.SHA3_256: crypto.SHA3_256,
 	algs.SHA3_384: crypto.SHA3_384,
 	algs.SHA3_512: crypto.SHA3_512,
+}
+
+// legacyHashes lists the additional hash functions of Options.LegacyHash.
+var legacyHashes = map[algs.Name]crypto.Hash{algs.SHA1: crypto.SHA1, algs.SHA224: crypto.SHA224, algs.SHA3_224: crypto.SHA3_224}
+
+// DigestBytes returns the digest size of a hash function for ECDSA and RSA, or 0 for any other name.
+func DigestBytes(name algs.Name) int {
+	if hash := cmp.Or(hashes[name], legacyHashes[name]); hash != 0 {
+		return hash.Size()
+	}
+	return 0
 }
 
 // hashName returns the algorithm name of h, or "" if h is not in the hashes map.
@@ -123,6 +141,9 @@ func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (se
 		name = defaultHash
 	}
 	hash, ok := hashes[name]
+	if !ok && o.LegacyHash {
+		hash, ok = legacyHashes[name]
+	}
 	if !ok {
 		return settings{}, malformed(op, "hash", "must be SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 or SHA3-512")
 	}
@@ -159,8 +180,11 @@ func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settin
 
 // checkDigest checks the length of a prehashed message.
 func (s settings) checkDigest(op string, message []byte) error {
+	if s.prehashed && s.hash == 0 {
+		return checkUnhashed(op, message)
+	}
 	if s.prehashed && len(message) != s.hash.Size() {
-		return malformed(op, "message", "must have the length of a digest from "+string(hashName(s.hash)))
+		return malformed(op, "message", "must have the length of a digest from "+s.hash.String())
 	}
 	return nil
 }

@@ -2,12 +2,14 @@ package signature
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha512"
 	"crypto/x509"
 	"errors"
 	"math/big"
+	"strconv"
 
 	"cryptoserve/engine/crypto/algs"
 )
@@ -87,12 +89,38 @@ func (c rsaScheme) resolveOptions(op string, o Options) (settings, error) {
 	if o.Format == FormatDER {
 		return settings{}, malformed(op, "signature_format", `can be "der" only for ECDSA`)
 	}
+	if o.Hash == algs.NoHash && o.LegacyHash && o.Prehashed && o.Padding == PaddingPKCS1 && c.both {
+		return settings{prehashed: true}, nil
+	}
 	s, err := prehashSettings(op, o, c.hash, 0)
 	s.pss, s.anySalt = o.Padding == PaddingPSS || o.Padding == PaddingDefault && c.pss, o.AnySalt
 	if err == nil && s.pss != c.pss && !c.both {
 		return settings{}, malformed(op, "signature_algorithm", "is not the padding scheme of this key")
 	}
+	if s.saltBytes = o.SaltBytes; err == nil && s.pss {
+		if most := c.bits/8 - s.hash.Size() - 2; s.saltBytes < 0 || s.saltBytes > most { // RFC 8017 section 9.1.1
+			return settings{}, malformed(op, "salt_length", "must be at most "+strconv.Itoa(most)+" for this key and hash")
+		}
+	}
 	return s, err
+}
+
+// longDigestInfos maps the DigestInfo prefixes of SHA-384, SHA-512, SHA3-384 and SHA3-512 to their digest sizes.
+var longDigestInfos = map[string]int{
+	"\x30\x41\x30\x0d\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x02\x05\x00\x04\x30": 48,
+	"\x30\x51\x30\x0d\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x03\x05\x00\x04\x40": 64,
+	"\x30\x41\x30\x0d\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x09\x05\x00\x04\x30": 48,
+	"\x30\x51\x30\x0d\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x0a\x05\x00\x04\x40": 64,
+}
+
+// checkUnhashed lets the caller of algs.NoHash choose no more bytes than a prehashed SHA-512 signature does. RSA is
+// multiplicative, so signatures of longer inputs can be combined to decrypt a ciphertext of the same key.
+func checkUnhashed(op string, message []byte) error {
+	const prefix = 19
+	if n := len(message); n == 0 || n > sha512.Size && longDigestInfos[string(message[:prefix])] != n-prefix {
+		return malformed(op, "message", "must be a DigestInfo, or have 1 to 64 bytes")
+	}
+	return nil
 }
 
 type rsaPrivate struct {
@@ -103,7 +131,7 @@ func (k *rsaPrivate) sign(message []byte, s settings) ([]byte, error) {
 	var buf [sha512.Size]byte
 	digest := s.digest(&buf, message)
 	if s.pss {
-		return rsa.SignPSS(rand.Reader, k.key, s.hash, digest, pssOptions)
+		return rsa.SignPSS(rand.Reader, k.key, s.hash, digest, &rsa.PSSOptions{SaltLength: cmp.Or(s.saltBytes, pssOptions.SaltLength)})
 	}
 	return rsa.SignPKCS1v15(rand.Reader, k.key, s.hash, digest)
 }

@@ -215,7 +215,7 @@ func TestRejections(t *testing.T) {
 		{aes(object{"soft_deleted": true}), "soft-deleted"},
 		{aes(object{"version_template": "x{{version}}:"}), "version_template"},
 		{aes(object{"derived": true, "kdf": 0}), "kdf 0"},
-		{aes(object{"derived": true, "kdf": 1, "type": 2}), "derived ed25519"},
+		{aes(object{"derived": true, "kdf": 1, "type": 1}), "derived ecdsa-p256"},
 		{aes(object{"convergent_encryption": true}), "not derived"},
 		{aes(convergent), "version 1 uses convergent_version 2"},
 		{aes(object{"latest_version": 0}), "latest_version"},

@@ -73,7 +73,7 @@ const (
 var keyTypes = map[int]keyType{
 	0: {"aes256-gcm96", true, secretKey(32, 32)},
 	1: {"ecdsa-p256", false, ecdsaKey(elliptic.P256())},
-	2: {"ed25519", false, ed25519Key},
+	2: {"ed25519", true, ed25519Key},
 	3: {"rsa-2048", false, rsaKey(2048)},
 	4: {"rsa-4096", false, rsaKey(4096)},
 	5: {"chacha20-poly1305", true, secretKey(32, 32)},

@@ -81,6 +81,8 @@ type RotateRefresh struct {
 type LeaseUsage struct {
 	Key   string `cbor:"1,keyasint"`
 	Count uint64 `cbor:"2,keyasint"`
+	// Superseded also grants messages to a deactivated version in the transit format, up to keys.RotateAt.
+	Superseded bool `cbor:"3,keyasint,omitempty" since:"5"`
 }
 
 // CreateKey adds a named key with its first version. The version must be active and have number 1, and the key's

@@ -93,7 +93,7 @@ func (t *TransitKey) Validate() error {
 		return fmt.Errorf("the key type is not supported; use one of %v", TransitTypes())
 	case t.Convergent && !t.Derived:
 		return fmt.Errorf("convergent encryption requires key derivation; set derived as well")
-	case t.Derived && !t.Type.Symmetric():
+	case t.Derived && !t.Type.Symmetric() && (t.Convergent || !t.DerivesKeyPairs()):
 		return fmt.Errorf("derived keys of type %s are not supported; omit derived and convergent_encryption", t.Type)
 	case t.Type == TransitHMAC && (t.KeyBytes < TransitHMACMinBytes || t.KeyBytes > TransitHMACMaxBytes):
 		return fmt.Errorf("key_size must be between %d and %d bytes", TransitHMACMinBytes, TransitHMACMaxBytes)
@@ -112,6 +112,9 @@ func (t *TransitKey) RotationPeriod(days uint16) time.Duration {
 	}
 	return time.Duration(days) * day
 }
+
+// DerivesKeyPairs reports whether the key is a derived Ed25519 key, which requires cluster protocol version 5.
+func (t *TransitKey) DerivesKeyPairs() bool { return t.Derived && t.Type == TransitEd25519 }
 
 // TransitDeleted reports whether the context belongs to a transit key that was deleted.
 func (c *Context) TransitDeleted() bool { return c.Transit != nil && c.Transit.Deleted }
@@ -140,7 +143,7 @@ func (c *Context) validateTransit() error {
 	case c.Format == FormatTransit && c.Algorithm != t.Type.Algorithm():
 		return fmt.Errorf("context %s uses the transit format with %s; switch to format 4 to change the algorithm",
 			c.Name, t.Type.Algorithm())
-	case t.Derived && c.Format != FormatTransit:
+	case t.Derived && t.Type.Symmetric() && c.Format != FormatTransit:
 		return fmt.Errorf("context %s is a derived transit key, which only the transit format supports; re-encrypt "+
 			"its data under a key that is not derived", c.Name)
 	}

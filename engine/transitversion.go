@@ -1,0 +1,55 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/keys"
+)
+
+// This file decides whether the key_version of a transit request may encrypt or sign.
+
+var errVersionExhausted = fault.New(fault.KeyState, "engine.transit", "the key version has reached its message limit; omit key_version")
+
+func unselectable(number uint32, reason string) error {
+	return fault.New(fault.KeyState, "engine.transit", fmt.Sprintf("version %d cannot protect new data, because %s; "+
+		"omit key_version", number, reason))
+}
+
+// olderVersion returns the version with a number other than the active one's, if it may protect new data.
+func (p *plan) olderVersion(number uint32) (*keys.Version, error) {
+	key := p.transitKey()
+	v, err := p.lookupVersion(number)
+	switch {
+	case number > p.active.Number:
+		return nil, unselectable(number, fmt.Sprintf("the latest key version is %d", p.active.Number))
+	case err != nil:
+		return nil, unselectable(number, "it is not usable, or is below min_encryption_version or min_decryption_version")
+	case key.Properties().Convergent: // a lookup computes a stored ciphertext again
+		return v, nil
+	case key.Properties().Type == "":
+		return nil, unselectable(number, "a native key uses only its latest version")
+	case v.Algorithm != p.active.Algorithm || v.TransitFormat != p.active.TransitFormat:
+		return nil, unselectable(number, "the key's algorithm or format has changed")
+	case !v.Superseded(p.tenant):
+		return nil, unselectable(number, "an administrator or a restore deactivated it")
+	case v.Leased >= keys.RotateAt:
+		return nil, errVersionExhausted
+	}
+	return v, requireActive(p.active)
+}
+
+// spendTransitMessage counts a message in the transit format against its version's limit.
+func (e *Engine) spendTransitMessage(ctx context.Context, p *plan, v *keys.Version) error {
+	switch {
+	case v.ID == p.active.ID:
+	case p.transitKey().Properties().Convergent:
+		// An older version serves lookups, which repeat earlier messages and so use no new nonces. Counting them would
+		// eventually block all lookups, and a rotation would not help.
+		return nil
+	case !e.store.View().Cluster().Since5():
+		return unselectable(v.Number, "the cluster has not finalized protocol version 5")
+	}
+	return e.spendMessage(ctx, v)
+}
