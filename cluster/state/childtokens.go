@@ -64,28 +64,29 @@ func createChildToken(txn *memdb.Txn, app *directory.Application, t *directory.O
 	case app.Status != directory.Enabled || t.Orphaned(tenant) || t.EffectiveExpiry(tenant) <= t.CreatedAt:
 		return tokenRevoked
 	}
-	expired, full := roomForChild(txn, t)
-	if full && expired == nil {
+	invalid, full := roomForChild(txn, t)
+	if full && invalid == nil {
 		return rejection(fault.Conflict, "there are too many child tokens")
 	}
-	if expired != nil {
-		dropToken(txn, expired)
+	if invalid != nil {
+		dropToken(txn, invalid)
 	}
 	put(txn, tableTokens, t)
 	return accepted
 }
 
-// roomForChild reports whether a limit is reached, and returns an expired token that counts toward the narrowest such
+// roomForChild reports whether a limit is reached, and returns an invalid token that counts toward the narrowest such
 // limit, if there is one. A child never evicts a valid token.
-func roomForChild(txn *memdb.Txn, t *directory.OpaqueToken) (expired *directory.OpaqueToken, full bool) {
+func roomForChild(txn *memdb.Txn, t *directory.OpaqueToken) (invalid *directory.OpaqueToken, full bool) {
 	reached := func(tenant string, scope directory.QuotaScope) bool {
 		tokens := clusterSettingsOf(txn).Quota(tablesByName[tableTokens].quota.noun, scope)
 		return countRecords(txn, countChildTokens, tenant, "")*100 >= tokens*directory.ChildTokenPercent
 	}
 	var candidates iter.Seq[*directory.OpaqueToken]
+	var lineages directory.Span
 	switch root := t.Ancestors()[:1]; {
 	case countKeys(txn, tableTokens, indexChildLineage, lineageKey(root), t.Application) >= directory.ChildTokensPerRoot:
-		candidates = descendants(txn, t.Application, root)
+		candidates, lineages.Prefix = descendants(txn, t.Application, root), lineageKey(root)
 	case countRecords(txn, countChildTokens, t.Tenant, t.Application) >= directory.ChildTokensPerApplication:
 		candidates = slices.Values(expiredTokens(txn, t.CreatedAt, 1, indexTokenOrigin, t.Application, originChild))
 	case reached(t.Tenant, directory.PerTenant), reached("", directory.PerCluster):
@@ -98,5 +99,25 @@ func roomForChild(txn *memdb.Txn, t *directory.OpaqueToken) (expired *directory.
 			return old, true
 		}
 	}
-	return nil, true
+	return orphanedChild(txn, t, lineages), true
+}
+
+// lineagesPerCommand limits the work that a rejected child token causes.
+const lineagesPerCommand = 128
+
+// orphanedChild returns a child token of t's application that ended with an ancestor, or nil. Such a token is not listed,
+// so no user can revoke it. Siblings share their ancestors, so it checks one token per lineage.
+func orphanedChild(txn *memdb.Txn, t *directory.OpaqueToken, lineages directory.Span) *directory.OpaqueToken {
+	tenant := (&View{txn: txn}).Tenant(t.Tenant)
+	for range lineagesPerCommand {
+		var old *directory.OpaqueToken
+		for old = range scan[directory.OpaqueToken](txn, tableTokens, indexChildLineage, lineages, t.Application) {
+			break
+		}
+		if old == nil || old.Orphaned(tenant) || old.EffectiveExpiry(tenant) <= t.CreatedAt {
+			return old
+		}
+		lineages.After = lineageKey(old.Ancestors()) + " " // sorts after the siblings and before their children
+	}
+	return nil
 }

@@ -76,3 +76,28 @@ func TestChildTokenNeedsAValidParent(t *testing.T) {
 		t.Errorf("%q are usable without the root", got)
 	}
 }
+
+func TestOrphanedChildTokensFreeTheirQuota(t *testing.T) {
+	root, login := issuedToken("a-root"), appRoleToken("login")
+	for name, end := range map[string]func(*memdb.Txn){
+		"secret ID revoked": func(txn *memdb.Txn) { dropToken(txn, tokenByHash(txn, secretIDToken("secret").Token.Hash)) },
+		"parent removed":    func(txn *memdb.Txn) { drop(txn, tableTokens, tokenByHash(txn, login.Token.Hash)) },
+		"parent expired": func(txn *memdb.Txn) {
+			replace(txn, tableTokens, tokenByHash(txn, login.Token.Hash), func(n *directory.OpaqueToken) { n.ExpiresAt = 30 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db, next := loginWorld(t, 0), childTokenOf(root, "next")
+			next.Token.CreatedAt = 30
+			mustApply(t, db, root, login, childTokenOf(root, "valid"), childTokenOf(login, "orphan"))
+			setRecordCount(db, countChildTokens, "ten-a", statetest.AppID("ten-a"), directory.ChildTokensPerApplication)
+			mustRejectChild(t, db, next, "too many child tokens")
+			edit(db, end)
+			mustApply(t, db, next)
+			if got := usableTokens(NewView(db, 0)); !strings.Contains(got, "valid") || strings.Contains(got, "orphan") {
+				t.Errorf("%q are usable, want the valid child and not the orphan", got)
+			}
+			mustRejectChild(t, db, childTokenOf(root, "more"), "too many child tokens")
+		})
+	}
+}
