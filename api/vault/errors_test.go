@@ -42,6 +42,14 @@ func TestRejectedWritesAreNotInternalErrors(t *testing.T) {
 	}
 }
 
+func TestInvalidUnicodeInVersion1DoesNotLookSuccessful(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t).addStores()
+	for _, text := range []string{`\ud800`, "\xff"} {
+		f.do("POST", "old/a", `{"name":"`+text+`"}`).want(500, "valid JSON")
+	}
+}
+
 func TestWritesFailWhileDisabled(t *testing.T) {
 	f := newFixture(t, func(c *api.Config) { c.Vault = nil })
 	f.login("app")

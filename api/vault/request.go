@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
@@ -124,6 +126,9 @@ func (a *Adapter) Serve(route *Route, r *Request, body []byte) error {
 		return errNamespace
 	}
 	if route.RawBody {
+		if v := jsontext.Value(body); !v.IsValid() && v.IsValid(jsontext.AllowInvalidUTF8(true)) {
+			return errSyntax // Vault would store this value, so the status must not be 400; see failedWriteStatus
+		}
 		r.rawBody, body = body, nil
 	}
 	if err := r.parser.parse(body, &r.Body); err != nil {
