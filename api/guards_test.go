@@ -261,6 +261,14 @@ func TestGuardMatrix(t *testing.T) {
 					cells.Go(func() { t.Run(name, func(t *testing.T) { g.check(cell{newSite(t), p, t}) }) })
 				}
 			}
+			for title, v := range variants {
+				if slices.Contains(v.guards, name) {
+					t.Run(title, func(t *testing.T) {
+						s := newSite(t)
+						g.check(cell{s, v.prepare(s), t})
+					})
+				}
+			}
 			cells.Wait()
 		})
 	}
@@ -282,6 +290,11 @@ func TestGuardMatrixIsComplete(t *testing.T) {
 			if value.IsNil() {
 				t.Errorf("%s lacks %s", name, field.Name)
 			}
+		}
+	}
+	for title, v := range variants {
+		if i := slices.IndexFunc(v.guards, func(name string) bool { return guards[name].check == nil }); i >= 0 {
+			t.Errorf("%s names the unknown guard %q", title, v.guards[i])
 		}
 	}
 	covered := map[string]bool{}

@@ -28,6 +28,7 @@ import (
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
 )
@@ -116,6 +117,55 @@ var protocols = map[string]protocol{
 			return s.sendKMIP(c, &payloads.CreateRequestPayload{
 				ObjectType: kmip.ObjectTypeSymmetricKey, TemplateAttribute: kmipAttributes(kmip.CryptographicAlgorithm(directory.Object3DES), 168),
 			})
+		},
+	},
+}
+
+// variant is an operation with its own route through a protocol. It is a partial column of the guard matrix.
+type variant struct {
+	guards []string
+	// prepare returns the protocol, with the operation in place of the requests that those guards send.
+	prepare func(*site) protocol
+}
+
+func commonGuardsAnd(more ...string) []string {
+	return append(more, "authentication", "revocation", "address rate limit", "subject rate limit", "context rate limit",
+		"memory for a request", "audit record", "audit failure", "sealed", "standby", "diverged", "read lease")
+}
+
+var variants = map[string]variant{
+	"KV version 1": {
+		guards: commonGuardsAnd("roles and grants", "revoked parent token", "authorization before a large input", "decryption budget"),
+		prepare: func(s *site) protocol {
+			_, err := s.Engine.CreateUnversionedStore(s.tb.Context(), s.Call(), "team/old")
+			s.Check(err)
+			s.owner = s.newCaller(enginetest.TenantID, iam.ApplicationSpec{
+				Name: "legacy", SecretGrants: []directory.SecretGrant{{Store: "team/old", Path: "*", Read: true, Write: true}},
+			}, iam.KMIPEnrollment{})
+			_, err = s.Engine.WriteSecret(s.tb.Context(), callOf(s.owner.app), secrets.Ref{Store: "team/old", Path: "a"}, []byte(`{"n":1}`), nil)
+			s.Check(err)
+			p := protocols["Vault"]
+			p.reveal = func(s *site, c *caller) error { return s.send(c.token, "GET /v1/team/old/a", "") }
+			p.large = func(s *site, c *caller) error { return s.send(c.token, "POST /v1/team/old/a", malformedBody) }
+			p.create = func(s *site, c *caller, name string, _ bool) error {
+				return s.send(c.token, "POST /v1/team/old/"+name, `{"n":1}`)
+			}
+			return p
+		},
+	},
+	"ReKey": {
+		guards: commonGuardsAnd("roles and grants", "tenant isolation"),
+		prepare: func(s *site) protocol {
+			second, err := s.Engine.CreateObject(s.tb.Context(), callOf(s.owner.kmipApp), enginetest.KMIPKey())
+			s.Check(err)
+			p := protocols["KMIP"]
+			p.reveal = func(s *site, c *caller) error {
+				id := s.object
+				s.object = second.ID // a key can be replaced only once
+				return s.sendKMIP(c, &payloads.RekeyRequestPayload{UniqueIdentifier: id})
+			}
+			p.create = func(s *site, c *caller, _ string, _ bool) error { return p.reveal(s, c) }
+			return p
 		},
 	},
 }
