@@ -10910,6 +10910,8 @@ components:
         path: { type: string }
         current_version: { type: integer, format: uint32, minimum: 0, description: 0 if no version has been written. }
         require_cas: { type: boolean, description: Every write must state the version that it replaces (check-and-set). }
+        max_versions: { type: integer, format: uint32, minimum: 1, description: "The number of versions that a write keeps, set for the secret or its store. Absent if there is no limit." }
+        delete_version_after: { type: string, description: "The time until a new version is deleted, such as `1h0m0s`. Absent if there is no limit." }
         removed: { type: boolean, description: The whole secret is scheduled for destruction. }
         labels: { type: array, items: { $ref: "#/components/schemas/SecretLabel" } }
         versions: { type: array, description: "Oldest first. An erased version is listed only if it is the current one.", items: { $ref: "#/components/schemas/SecretVersion" } }
@@ -10936,6 +10938,8 @@ components:
         created_at: { type: string, format: date-time }
         deleted_at: { type: string, format: date-time }
         destroy_at: { type: string, format: date-time, description: When the version will be erased. }
+        expires_at: { type: string, format: date-time, description: When the version is deleted automatically. }
+        pruned: { type: boolean, description: "`max_versions` has scheduled the destruction." }
     ChangeSecretMetadataRequest:
       type: object
       additionalProperties: false
@@ -10945,6 +10949,7 @@ components:
         labels: { type: array, description: Labels to add or replace., items: { $ref: "#/components/schemas/SecretLabel" } }
         remove_labels: { type: array, description: The names of labels to remove., items: { type: string } }
         require_cas: { type: boolean, description: "If omitted, the setting is unchanged." }
+        max_versions: { type: integer, format: uint32, minimum: 0, maximum: 2147483647, description: "The number of versions that a write keeps, unless the store keeps more. 0 removes the secret's own limit. If omitted, the setting is unchanged." }
     SecretVersionsRequest:
       type: object
       additionalProperties: false

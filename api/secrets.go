@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -110,6 +111,9 @@ func (s *Server) changeSecretMetadata(x *exchange, in *wire.ChangeSecretMetadata
 	change := secrets.MetadataChange{
 		Labels: map[string]string{}, Merge: true, Remove: in.RemoveLabels, RequireCAS: in.RequireCAS,
 	}
+	if change.Retention.MaxVersions = in.MaxVersions; in.MaxVersions != nil && *in.MaxVersions > math.MaxInt32 {
+		return codec.InvalidField("max_versions", "must be at most 2147483647")
+	}
 	for _, label := range in.Labels {
 		change.Labels[label.Name] = label.Value
 	}
@@ -174,7 +178,10 @@ func wireSecretStore(s secrets.Store) wire.SecretStore {
 func wireSecretMetadata(m secrets.Metadata) wire.SecretMetadata {
 	out := wire.SecretMetadata{
 		Store: m.Store, Path: m.Path, CurrentVersion: m.Current, RequireCAS: m.RequireCAS, Removed: m.Removed,
-		CreatedAt: formatUnixMilli(m.CreatedAt), UpdatedAt: formatUnixMilli(m.UpdatedAt),
+		CreatedAt: formatUnixMilli(m.CreatedAt), UpdatedAt: formatUnixMilli(m.UpdatedAt), MaxVersions: m.Effective.MaxVersions,
+	}
+	if after := m.Effective.Lifetime(); after != 0 {
+		out.DeleteVersionAfter = after.String()
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Labels)) {
 		out.Labels = append(out.Labels, wire.SecretLabel{Name: name, Value: m.Labels[name]})
@@ -192,7 +199,7 @@ func wireSecretMetadata(m secrets.Metadata) wire.SecretMetadata {
 		out.Versions = append(out.Versions, wire.SecretVersion{
 			Version: v.Number, State: state, Bytes: v.Size, CreatedBy: v.CreatedBy,
 			CreatedAt: formatOptionalTime(v.CreatedAt), DeletedAt: formatOptionalTime(v.DeletedAt),
-			DestroyAt: formatOptionalTime(v.DestroyAt),
+			DestroyAt: formatOptionalTime(v.DestroyAt), ExpiresAt: formatOptionalTime(v.ExpiresAt), Pruned: v.Pruned,
 		})
 	}
 	return out

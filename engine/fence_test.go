@@ -359,7 +359,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"IssueOpaqueToken", "RevokeOpaqueToken", "LoginForToken", "RevokeOwnToken", "CreateChildToken",
 		"RenewOwnToken", // a write, or reads like LookUpOwnToken
 		"CreateSecretStore", "DeleteSecretStore", "WriteSecret", "PatchSecret", "SetSecretMetadata", "DeleteSecretVersions",
-		"UndeleteSecretVersions", "DestroySecret", "CancelSecretDestruction",
+		"UndeleteSecretVersions", "ConfigureSecretStore", "DestroySecret", "CancelSecretDestruction",
 		"EnrollKMIPClient", "RenewKMIPClient", "DestroyKMIPObject", "DestroyKMIPObjects", "RecoverKMIPObject", "UnlockKMIPObject",
 		"CreateObject", "CreateObjectPair", "RegisterObject", "UpdateObject", "ActivateObject", "RevokeObject", "DestroyObject",
 		"RekeyObject",

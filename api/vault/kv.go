@@ -1,9 +1,12 @@
 package vault
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"cryptoserve/api/internal/codec"
@@ -25,6 +28,7 @@ func kvRoutes() []Route {
 	const data, metadata = "data/{path...}", "metadata/{path...}"
 	return []Route{
 		route(http.MethodGet, data, rbac.ReadSecret, (*Adapter).readSecret),
+		route(http.MethodGet, "subkeys/{path...}", rbac.ReadSecret, (*Adapter).readSubkeys),
 		route(http.MethodPost, data, rbac.WriteSecret, (*Adapter).writeSecret),
 		route(http.MethodPatch, data, rbac.WriteSecret, (*Adapter).patchSecret),
 		route(http.MethodDelete, data, rbac.DeleteSecret, (*Adapter).deleteLatestSecretVersion),
@@ -46,7 +50,7 @@ func (r *Request) secretRef() secrets.Ref { return secrets.Ref{Store: r.Mount, P
 // secretVersion describes a version in a secret's metadata.
 type secretVersion struct {
 	CreatedTime  string `json:"created_time"`
-	DeletionTime string `json:"deletion_time"` // empty unless the version is deleted
+	DeletionTime string `json:"deletion_time"` // empty unless the version is deleted or expires
 	Destroyed    bool   `json:"destroyed"`
 }
 
@@ -63,8 +67,8 @@ func secretTime(unixMilli int64) string {
 
 func secretVersionOf(v secrets.Version) secretVersion {
 	out := secretVersion{CreatedTime: secretTime(v.CreatedAt), Destroyed: v.Destroyed}
-	if v.DeletedAt != 0 {
-		out.DeletionTime = secretTime(v.DeletedAt)
+	if at := cmp.Or(v.DeletedAt, v.ExpiresAt); at != 0 {
+		out.DeletionTime = secretTime(at)
 	}
 	return out
 }
@@ -86,8 +90,35 @@ func (r *Request) queryInt(name string) (int, error) {
 	return n, nil
 }
 
+func isNegative(number string) bool {
+	n, err := strconv.ParseInt(strings.Trim(number, `"`), 10, 64)
+	return err == nil && n < 0
+}
+
+// querySigned is like queryInt, but returns a substitute for a negative number.
+func (r *Request) querySigned(name string, ifNegative int) (int, error) {
+	n, err := r.queryInt(name)
+	if err != nil && isNegative(strings.Join(r.HTTP.URL.Query()[name], ",")) {
+		return ifNegative, nil
+	}
+	return n, err
+}
+
+// signed is like Int, but returns a substitute for a negative number.
+func (f *Fields) signed(name string, ifNegative uint32) uint32 {
+	if isNegative(string(f.find(name))) {
+		return ifNegative
+	}
+	return uint32(f.Int(name)) // #nosec G115 -- 31 bits
+}
+
 func (a *Adapter) readSecret(r *Request) error {
-	version, err := r.queryInt("version")
+	return a.respondValue(r, "data", func(value []byte) ([]byte, error) { return value, nil })
+}
+
+// respondValue responds with a version's metadata, and with a view of its value in the given field.
+func (a *Adapter) respondValue(r *Request, field string, view func(value []byte) ([]byte, error)) error {
+	version, err := r.querySigned("version", 0)
 	if err != nil {
 		return err
 	}
@@ -100,11 +131,13 @@ func (a *Adapter) readSecret(r *Request) error {
 		return err
 	default:
 		defer v.Data.Destroy()
-		value = v.Data.Reveal()
+		if value, err = view(v.Data.Reveal()); err != nil {
+			return err
+		}
 	}
 	// The value is copied as it was written. Decoding it would round large numbers and leave copies in memory.
 	r.beginEnvelope(len(value))
-	r.write(`{"data":`)
+	r.write(`{"` + field + `":`)
 	r.Out = append(codec.Extend(r.Out, len(value)), value...)
 	r.write(`,"metadata":`)
 	if err := r.appendJSON(valueMetadataOf(&v)); err != nil {
@@ -118,9 +151,9 @@ func (a *Adapter) readSecret(r *Request) error {
 var (
 	errValueSize = fault.New(fault.TooLarge, "vault.kv", "data is larger than "+
 		strconv.Itoa(directory.MaxSecretBytes)+" bytes of JSON; split it into several secrets")
-	// Spring Vault recognizes a conflict by the words "check-and-set" or "did not match the current version".
-	errCAS = fault.New(fault.Conflict, "vault.kv", "check-and-set failed: options.cas did not match the current "+
-		"version; read the secret again and retry")
+	// Clients such as Percona Server for MongoDB recognize these errors by their exact text.
+	errCAS         = fault.Wrap(fault.Conflict, "vault.kv", "check-and-set parameter did not match the current version", secrets.ErrCAS)
+	errCASRequired = fault.Wrap(fault.Conflict, "vault.kv", "check-and-set parameter required for this call", secrets.ErrCASRequired)
 )
 
 // parseWrite returns the compact JSON object and the check-and-set version of a write.
@@ -130,13 +163,14 @@ func (r *Request) parseWrite() (data []byte, cas *uint32, err error) {
 		r.Body.Fail("data", `must be a JSON object, as in {"data":{"password":"..."}}`)
 	}
 	if options.Has("cas") {
-		cas = new(uint32(options.Int("cas"))) // #nosec G115 -- 31 bits
-	} else { // Terraform always sends "cas":0 here, where it has no effect
-		r.Body.Reject("cas", "put it in options")
+		cas = new(options.signed("cas", math.MaxUint32)) // no version has that number
+	} else { // Terraform sends its cas argument here, and relies on Vault ignoring it
+		r.warnIgnored(r.Body, "cas", "put it in options")
 	}
 	for _, f := range []*Fields{&r.Body, options} {
-		rejectRetention(f)
-		f.Reject("cas_required", "set it in the secret's metadata")
+		for _, name := range []string{"max_versions", "delete_version_after", "cas_required"} {
+			r.warnIgnored(*f, name, "set it in the secret's metadata")
+		}
 		if f.Err() != nil {
 			return nil, nil, f.Err()
 		}
@@ -145,6 +179,14 @@ func (r *Request) parseWrite() (data []byte, cas *uint32, err error) {
 		return nil, nil, errValueSize
 	}
 	return value, cas, nil
+}
+
+// warnIgnored warns of a misplaced option that is set. It works on a copy of the fields, so the request does not fail.
+func (r *Request) warnIgnored(f Fields, name, fix string) {
+	f.err = nil
+	if f.Reject(name, fix); f.Err() != nil {
+		r.Warn(name + " has no effect here; " + fix)
+	}
 }
 
 func (a *Adapter) writeSecret(r *Request) error {
@@ -165,6 +207,9 @@ func (a *Adapter) patchSecret(r *Request) error {
 	v, err := a.Engine.PatchSecret(r.Context(), r.Call, r.secretRef(), cas, func(old []byte) ([]byte, error) {
 		return mergePatch(r.parser.allocate(len(old) + len(patch))[:0], old, patch, maxPatchDepth)
 	})
+	if errors.Is(err, secrets.ErrUnreadable) {
+		r.Status, err = http.StatusNotFound, nil
+	}
 	if errors.Is(err, fault.NotFound) {
 		return WithStatus(http.StatusNotFound, err)
 	}
@@ -175,6 +220,8 @@ func (r *Request) respondWritten(v secrets.Value, err error) error {
 	switch {
 	case errors.Is(err, secrets.ErrCAS):
 		return errCAS
+	case errors.Is(err, secrets.ErrCASRequired):
+		return errCASRequired
 	case err != nil:
 		return err
 	}

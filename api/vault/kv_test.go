@@ -86,6 +86,7 @@ func TestKVCheckAndSet(t *testing.T) {
 	}
 	write("POST", "0").want(200)
 	write("POST", "0").want(400, "check-and-set", "did not match the current version")
+	write("POST", "-1").want(400, `["check-and-set parameter did not match the current version"]`)
 	write("PATCH", "2").want(400, "check-and-set")
 	write("PATCH", `"1"`).want(200).is("data.version", "2")
 	write("POST", "null").want(200)
@@ -94,6 +95,7 @@ func TestKVCheckAndSet(t *testing.T) {
 	f.do("GET", "secret/metadata/db", "").want(200).is("data.cas_required", "true")
 	write("POST", "null").want(400, "check-and-set")
 	write("POST", "3").want(200)
+	f.do("POST", "secret/data/new", `{"data":{},"cas":1}`).want(200, "cas has no effect")
 }
 
 func TestKVPatch(t *testing.T) {
@@ -146,7 +148,7 @@ func TestKVDeletion(t *testing.T) {
 	f.do("POST", "secret/undelete/db", `{"versions":[3]}`).want(204)
 	f.do("GET", "secret/data/db?version=3", "").want(404).is("data.metadata.destroyed", "true")
 	f.do("GET", "secret/metadata/db", "").want(200).is("data.current_version", "12").is("data.oldest_version", "1").
-		is("data.max_versions", "0").is("data.versions.3.destroyed", "true").is("data.versions.12.deletion_time", "")
+		is("data.max_versions", "2147483647").is("data.versions.3.destroyed", "true").is("data.versions.12.deletion_time", "")
 
 	for range 2 { // the second time, the secret does not exist
 		f.do("DELETE", "secret/metadata/db", "").want(204)
@@ -161,6 +163,7 @@ func TestKVDeletion(t *testing.T) {
 func TestKVCustomMetadata(t *testing.T) {
 	t.Parallel()
 	f := newKVFixture(t)
+	f.do("PATCH", "secret/metadata/db", `{"custom_metadata":{"a":"1"}}`).want(404)
 	f.do("PUT", "secret/metadata/db", `{"custom_metadata":{"managed-by":"eso","a":"1"}}`).want(204)
 	f.do("GET", "secret/metadata/db", "").want(200, `"versions":{}`).is("data.current_version", "0")
 	f.do("GET", "secret/data/db", "").want(404, `{"errors":[]}`)
@@ -192,7 +195,7 @@ func TestKVList(t *testing.T) {
 	f.loginForSecrets("narrow", "a/c/*", true, false)
 	f.do("LIST", "secret/metadata/a", "").want(200, `"keys":["c/"]`)
 	for _, request := range []string{
-		"GET data/z", "GET data/missing", "GET metadata/z", "POST data/a/c/d", "PATCH data/a/c/d", "DELETE data/a/c/d",
+		"GET data/z", "GET subkeys/z", "GET data/missing", "GET metadata/z", "POST data/a/c/d", "PATCH data/a/c/d", "DELETE data/a/c/d",
 		"POST delete/a/c/d", "POST undelete/a/c/d", "POST destroy/a/c/d", "POST metadata/a/c/d", "DELETE metadata/a/c/d",
 		"DELETE data/missing",
 	} {
@@ -210,19 +213,17 @@ func TestKVRejectsByName(t *testing.T) {
 		{"PATCH", "data/db", `{"data":"hunter2"}`, "data"},
 		{"POST", "data/db", `{"data":{},"options":7}`, "options"},
 		{"POST", "data/db", `{"data":{},"options":{"cas":"hunter2"}}`, "cas"},
-		{"POST", "data/db", `{"data":{},"cas":1}`, "cas"},
-		{"POST", "data/db", `{"data":{},"options":{"delete_version_after":"1h"}}`, "delete_version_after"},
 		{"POST", "data/db/", `{"data":{}}`, "path"},
 		{"GET", "data/db?version=latest", "", "version"},
 		{"POST", "delete/db", `{}`, "versions"},
 		{"POST", "destroy/db", `{"versions":[]}`, "versions"},
-		{"POST", "metadata/db", `{"max_versions":5}`, "max_versions"},
-		{"PATCH", "metadata/db", `{"delete_version_after":3600}`, "delete_version_after"},
+		{"POST", "metadata/db", `{"max_versions":"all"}`, "max_versions"},
+		{"PATCH", "metadata/db", `{"delete_version_after":"-1s"}`, "delete_version_after"},
 		{"POST", "metadata/db", `{"metadata_cas":0}`, "metadata_cas"},
 		{"POST", "metadata/db", `{"custom_metadata":{"a":[]}}`, "custom_metadata"},
-		{"PATCH", "metadata/db", `{"custom_metadata":{"a":1}}`, "custom_metadata"},
-		{"POST", "config", `{"max_versions":"10"}`, "max_versions"},
-		{"POST", "config", `{"cas_required":true}`, "cas_required"},
+		{"PATCH", "metadata/db", `{"custom_metadata":{"a":[]}}`, "custom_metadata"},
+		{"POST", "config", `{"max_versions":"ten"}`, "max_versions"},
+		{"POST", "config", `{"cas_required":"maybe"}`, "cas_required"},
 	} {
 		body := f.do(c.method, "secret/"+c.path, c.body).want(400, ": "+c.field+" ").Body.String()
 		if strings.Contains(body, "hunter2") {

@@ -1,46 +1,95 @@
 package vault
 
 import (
+	"errors"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
 	"github.com/go-json-experiment/json"
 
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
 
-// secretSettings holds the settings of a mount or a secret. The zero MaxVersions stands for the absence of a limit.
+// secretSettings holds the settings of a mount or a secret.
 type secretSettings struct {
 	CASRequired        bool   `json:"cas_required"`
-	MaxVersions        int    `json:"max_versions"`
+	MaxVersions        uint32 `json:"max_versions"`
 	DeleteVersionAfter string `json:"delete_version_after"`
 }
 
-const keepForever = "0s"
+// unlimitedVersions is the max_versions of a secret without a limit, because clients take 0 to mean 10. A mount reports 0
+// instead: clients use the larger of the two settings, and would overlook the limit of a secret.
+const unlimitedVersions = math.MaxInt32
 
-// rejectRetention rejects the options that would delete versions automatically. A database that encrypts its tables
-// with a secret needs every old version.
-func rejectRetention(f *Fields) {
-	const reason = "versions are kept until they are deleted or destroyed explicitly; omit it or set it to 0"
-	f.Reject("max_versions", reason)
-	f.Reject("delete_version_after", reason)
+func settingsOf(requireCAS bool, r directory.SecretRetention) secretSettings {
+	return secretSettings{requireCAS, r.MaxVersions, r.Lifetime().String()}
+}
+
+// parseSettings returns the settings that a request for a mount or a secret names.
+func parseSettings(f *Fields) (requireCAS *bool, retention directory.RetentionChange) {
+	f.Reject("metadata_cas_required", reasonMetadataCAS)
+	if f.Has("cas_required") {
+		requireCAS = new(f.Bool("cas_required"))
+	}
+	if f.Has("max_versions") {
+		retention.MaxVersions = new(f.signed("max_versions", unlimitedVersions))
+	}
+	if f.Has("delete_version_after") {
+		retention.DeleteAfter = new(f.Duration("delete_version_after").Truncate(time.Second).Milliseconds())
+	}
+	return requireCAS, retention
 }
 
 func (a *Adapter) readStoreConfig(r *Request) error {
-	if _, err := a.Engine.SecretStore(r.Context(), r.Call, r.Mount); err != nil {
+	store, err := a.Engine.SecretStore(r.Context(), r.Call, r.Mount)
+	if err != nil {
 		return err
 	}
-	return r.Data(secretSettings{DeleteVersionAfter: keepForever})
+	return r.Data(settingsOf(store.Record.RequireCAS, store.Record.Retention))
 }
 
-// writeStoreConfig accepts only the settings that every store has, so it changes nothing.
+// writeStoreConfig accepts the current settings from every caller that may read them.
 func (a *Adapter) writeStoreConfig(r *Request) error {
-	rejectRetention(&r.Body)
-	r.Body.Reject("cas_required", "set it in the metadata of each secret")
-	r.Body.Reject("metadata_cas_required", reasonMetadataCAS)
+	requireCAS, retention := parseSettings(&r.Body)
 	if err := r.Body.Err(); err != nil {
 		return err
 	}
-	_, err := a.Engine.SecretStore(r.Context(), r.Call, r.Mount)
+	store, err := a.Engine.SecretStore(r.Context(), r.Call, r.Mount)
+	if err != nil {
+		return err
+	}
+	if s := store.Record; requireCAS != nil && *requireCAS != s.RequireCAS || !s.Retention.With(retention).SameLimits(s.Retention) {
+		err = a.Engine.ConfigureSecretStore(r.Context(), r.Call, r.Mount, requireCAS, retention)
+	}
 	return r.NoContent(err)
+}
+
+// attribution names the application that wrote a version.
+type attribution struct {
+	Actor     string `json:"actor"`
+	Operation string `json:"operation"`
+	ClientID  string `json:"client_id"`
+}
+
+func writerOf(v secrets.Version) *attribution {
+	switch {
+	case v.CreatedBy == "":
+		return nil
+	case v.Number == 1:
+		return &attribution{v.CreatedBy, "create", v.CreatedBy}
+	default:
+		return &attribution{v.CreatedBy, "update", v.CreatedBy}
+	}
+}
+
+type listedVersion struct {
+	secretVersion
+	CreatedBy *attribution `json:"created_by"`
+	DeletedBy *attribution `json:"deleted_by"` // always null; the audit log has it
 }
 
 func (a *Adapter) readSecretMetadata(r *Request) error {
@@ -55,13 +104,17 @@ func (a *Adapter) readSecretMetadata(r *Request) error {
 		CurrentVersion uint32             `json:"current_version"`
 		OldestVersion  uint32             `json:"oldest_version"`
 		CustomMetadata *map[string]string `json:"custom_metadata"`
+		LastUpdatedBy  *attribution       `json:"last_updated_by"`
 	}{
-		secretSettings{CASRequired: m.RequireCAS, DeleteVersionAfter: keepForever},
-		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels),
+		settingsOf(m.RequireCAS, m.Retention),
+		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels), writerOf(m.Newest),
+	}
+	if m.Effective.MaxVersions == 0 && !m.Retention.MaxVersionsSet {
+		fields.MaxVersions = unlimitedVersions
 	}
 	return r.respondVersions(fields, "versions", func(yield func(uint32, any) bool) {
 		for v := range m.Versions {
-			if !yield(v.Number, secretVersionOf(v)) {
+			if !yield(v.Number, listedVersion{secretVersion: secretVersionOf(v), CreatedBy: writerOf(v)}) {
 				return
 			}
 		}
@@ -76,29 +129,32 @@ func (a *Adapter) writeSecretMetadata(r *Request) error {
 
 // patchSecretMetadata merges custom_metadata into the labels. A null value removes a label.
 func (a *Adapter) patchSecretMetadata(r *Request) error {
-	var labels map[string]*string
-	if text := r.Body.Raw("custom_metadata"); text != nil && json.Unmarshal(text, &labels) != nil {
+	change := secrets.MetadataChange{Labels: r.Body.TextMap("custom_metadata"), Merge: true, MustExist: true}
+	var labels map[string]any
+	if len(change.Labels) > 0 && json.Unmarshal(r.Body.Raw("custom_metadata"), &labels) != nil {
 		r.Body.Fail("custom_metadata", "must be a JSON object whose values are strings or null")
 	}
-	change := secrets.MetadataChange{Labels: map[string]string{}, Merge: true}
 	for name, value := range labels {
 		if value == nil {
 			change.Remove = append(change.Remove, name)
-		} else {
-			change.Labels[name] = *value
+			delete(change.Labels, name)
 		}
 	}
-	return a.setSecretMetadata(r, change)
+	err := a.setSecretMetadata(r, change)
+	if errors.Is(err, secrets.ErrNoSecret) {
+		return WithStatus(http.StatusNotFound, err)
+	}
+	return err
 }
 
 func (a *Adapter) setSecretMetadata(r *Request, change secrets.MetadataChange) error {
-	rejectRetention(&r.Body)
-	r.Body.Reject("metadata_cas_required", reasonMetadataCAS)
+	change.RequireCAS, change.Retention = parseSettings(&r.Body)
+	removesLimit := func(m member) bool { return m.is("max_versions") && string(m.value) == "null" }
+	if change.Merge && slices.ContainsFunc(r.Body.members, removesLimit) {
+		change.Retention.MaxVersions = new(uint32(0))
+	}
 	if r.Body.Has("metadata_cas") { // 0 also is a condition
 		r.Body.Fail("metadata_cas", "is not supported: "+reasonMetadataCAS)
-	}
-	if r.Body.Has("cas_required") {
-		change.RequireCAS = new(r.Body.Bool("cas_required"))
 	}
 	if err := r.Body.Err(); err != nil {
 		return err

@@ -40,7 +40,11 @@ func (r *Request) directoryAsMissing(err error) error {
 }
 
 func (a *Adapter) readUnversioned(r *Request) error {
-	v, err := a.Engine.ReadSecret(r.Context(), r.Call, r.secretRef(), 0)
+	version, err := r.queryInt("recovered_version") // an overwritten value whose destruction was canceled
+	if err != nil {
+		return err
+	}
+	v, err := a.Engine.ReadSecret(r.Context(), r.Call, r.secretRef(), uint32(version)) // #nosec G115 -- 31 bits
 	if err != nil {
 		return r.directoryAsMissing(err)
 	}

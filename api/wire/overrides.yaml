@@ -90,8 +90,9 @@ layouts:
 
 # Words that replace the defaults of a field: a type, "omitempty", "omitzero" or "always", and name=GoName.
 fields:
-  ChangeSecretMetadataRequest: {require_cas: "*bool omitzero name=RequireCAS"}
-  SecretMetadata: {require_cas: name=RequireCAS}
+  ChangeSecretMetadataRequest: {require_cas: "*bool omitzero name=RequireCAS", max_versions: "*uint32 omitzero"}
+  SecretMetadata: {require_cas: name=RequireCAS, max_versions: omitzero}
+  SecretVersion: {pruned: omitzero}
   SetupHost: {hsm: name=HSM}
   SecretEntry: {current_version: omitzero, removed: omitzero}
   CreateSecretStoreRequest: {kv_version: "*int omitzero name=KVVersion"}

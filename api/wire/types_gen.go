@@ -1898,6 +1898,10 @@ type SecretMetadata struct {
 	CurrentVersion uint32 `json:"current_version"`
 	// Every write must state the version that it replaces (check-and-set).
 	RequireCAS bool `json:"require_cas"`
+	// The number of versions that a write keeps, set for the secret or its store. Absent if there is no limit.
+	MaxVersions uint32 `json:"max_versions,omitzero"`
+	// The time until a new version is deleted, such as 1h0m0s. Absent if there is no limit.
+	DeleteVersionAfter string `json:"delete_version_after,omitempty"`
 	// The whole secret is scheduled for destruction.
 	Removed bool          `json:"removed"`
 	Labels  []SecretLabel `json:"labels"`
@@ -1933,6 +1937,10 @@ type SecretVersion struct {
 	DeletedAt string `json:"deleted_at,omitempty"`
 	// When the version will be erased. An RFC 3339 time.
 	DestroyAt string `json:"destroy_at,omitempty"`
+	// When the version is deleted automatically. An RFC 3339 time.
+	ExpiresAt string `json:"expires_at,omitempty"`
+	// max_versions has scheduled the destruction.
+	Pruned bool `json:"pruned,omitzero"`
 }
 
 // ChangeSecretMetadataRequest is the request body of POST /api/v1/secret-stores/{store}/metadata.
@@ -1945,6 +1953,9 @@ type ChangeSecretMetadataRequest struct {
 	RemoveLabels []string `json:"remove_labels,omitempty"`
 	// If omitted, the setting is unchanged.
 	RequireCAS *bool `json:"require_cas,omitzero"`
+	// The number of versions that a write keeps, unless the store keeps more. 0 removes the secret's own limit. If
+	// omitted, the setting is unchanged.
+	MaxVersions *uint32 `json:"max_versions,omitzero"`
 }
 
 // SecretVersionsRequest is the request body of POST /api/v1/secret-stores/{store}/delete, and is used by other

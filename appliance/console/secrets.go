@@ -91,6 +91,12 @@ func secretPage(v *request) (*page, error) {
 		{"Labels", listCell(labelLines(m.Labels), "none")}, {"Created", timeCell(m.CreatedAt)},
 		{"Updated", timeCell(m.UpdatedAt)},
 	}
+	if m.MaxVersions != 0 {
+		facts = append(facts, fact{"Version limit", countCell(m.MaxVersions)})
+	}
+	if m.DeleteVersionAfter != "" {
+		facts = append(facts, fact{"Versions are deleted after", text(m.DeleteVersionAfter)})
+	}
 	p := &page{
 		Title: name, Parent: &link{Text: m.Store + "/" + dir, URL: secretDirectoryURL(m.Store, dir)},
 		Sections: []section{{Facts: facts}, {Title: "Versions", Table: secretVersionsTable(v, &m)}},
@@ -124,10 +130,14 @@ func secretVersionsTable(v *request, m *wire.SecretMetadata) *table {
 		case pendingDestruction:
 			offered = []string{"cancel-secret-destruction"}
 		}
+		state := secretStateCell(ver.State)
+		if ver.Pruned {
+			state.Note = "pruned"
+		}
 		created := timeCell(ver.CreatedAt)
 		created.Note = ver.CreatedBy
 		t.Rows = append(t.Rows, []cell{
-			countCell(ver.Version), secretStateCell(ver.State), sizeCell(int64(ver.Bytes)), created, timeCell(ver.DestroyAt),
+			countCell(ver.Version), state, sizeCell(int64(ver.Bytes)), created, timeCell(ver.DestroyAt),
 			{Buttons: v.buttons(wire.SecretTarget(m.Store, m.Path, []uint32{ver.Version}, false), offered...)},
 		})
 	}

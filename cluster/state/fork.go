@@ -70,7 +70,7 @@ func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {
 		}
 		for record := range allRecords(f.from.txn, t.name) {
 			if next := t.afterFork(f, record); !bytes.Equal(encodedRecord(next), encodedRecord(record)) {
-				insert(txn, t.name, next)
+				swap(txn, t.name, record, next)
 			}
 		}
 	}

@@ -44,6 +44,8 @@ func secretKind() recordKind[directory.Secret] {
 			indexName:        {optional: true, custom: objectNameIndexer{}},
 			indexLocks:       {optional: true, of: lockKey},
 			indexRemoved:     {optional: true, of: removedKey},
+			indexMoved:       {optional: true, of: movedSecretKey},
+			indexErased:      {optional: true, of: erasedKey},
 		},
 		display: func(r *directory.Secret) (string, string) {
 			if r.Object != nil {
@@ -73,6 +75,8 @@ func secretVersionKind() recordKind[directory.SecretVersion] {
 		},
 		indexes: secondaryIndexes[directory.SecretVersion]{
 			indexDestruction: {optional: true, of: destructionKey},
+			indexMoved:       {optional: true, of: movedVersionKey},
+			indexUnpruned:    {optional: true, of: unprunedKey},
 		},
 		display: func(r *directory.SecretVersion) (string, string) {
 			if r.KMIP {
@@ -105,7 +109,7 @@ func secretMaterial() *keyMaterial[directory.SecretVersion] {
 		},
 		inventory: inventoryOf(tableSecretVersions, func(r *directory.SecretVersion, found keys.Inventory) {
 			generation, _ := keys.SealedUnder(r.Sealed)
-			name := fmt.Sprintf("secret/%s/%s/%d", r.Tenant, r.Name(), r.Number)
+			name := fmt.Sprintf("secret/%s/%s/%d/%s", r.Tenant, sealedRef(r).Name(), r.Number, birthKey(r.Stamps))
 			found[name] = keys.InventoryEntry{Count: 1, Generation: generation}
 		}),
 		keysUnder: func(t *TenantView, generation uint32, add reportLine) {

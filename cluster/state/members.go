@@ -157,6 +157,7 @@ func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome 
 	setProtocolVersion(txn, c.Version)
 	if since5(txn) && historyOf(txn) == nil {
 		startHistory(txn)
+		releaseErasedPaths(txn)
 	}
 	return accepted
 }

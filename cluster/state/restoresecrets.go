@@ -83,7 +83,14 @@ func mayBeErasedWithStore(in *side, v *directory.SecretVersion) bool {
 	return v.Stamps.Born.IsZero() && len(storeDeletions(in, v.SecretRef, v.Stamps, v.CreatedAt)) > 0
 }
 
-func mergeStore(p *planner, current, backup *directory.SecretStore, _ order) {
+func mergeStore(p *planner, current, backup *directory.SecretStore, o order) {
+	if next := *current; o.lostChanges() && current.Unversioned == backup.Unversioned {
+		if next.RequireCAS = current.RequireCAS || backup.RequireCAS; o == backupNewer {
+			next.Retention = backup.Retention
+		}
+		p.change(mergeTexts[o], p.changing(tableSecretStores, current, &next, backup.Stamps, o))
+		current = secretStoreOf(p.txn, current.Tenant, current.Name)
+	}
 	next := *current
 	added := slices.DeleteFunc(storeIDs(backup), func(id string) bool { return slices.Contains(storeIDs(current), id) })
 	next.MergedIDs = slices.Concat(current.MergedIDs, added)
@@ -109,8 +116,10 @@ func secretRecovery() recovery[directory.Secret] {
 		stamps:    func(r *directory.Secret) *stamp.Set { return &r.Stamps },
 		createdAt: func(r *directory.Secret) int64 { return r.CreatedAt },
 		same:      sameSecret,
+		moved:     movedSecret,
+		unmove:    func(r *directory.Secret) { r.SecretRef = firstRef(r) },
 		trace: func(in *side, r *directory.Secret) bool {
-			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
+			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || secretEvicted(in, r) ||
 				pruned(in.View, r) && in.saw(r.Stamps.Born) // see restoreObject and keepObject
 		},
 		lost: func(p *planner, r *directory.Secret) {
@@ -119,7 +128,7 @@ func secretRecovery() recovery[directory.Secret] {
 			case r.Object != nil:
 				p.restoreObject(r)
 			case secretOf(p.txn, r.SecretRef) == nil:
-				p.addAs("", p.adding(tableSecrets, r), p.addingNewest(r)...)
+				p.addAs("", p.adding(tableSecrets, r), p.addingNewest(r, r)...)
 			case len(p.erasedThere(r)) > 0: // its versions get another path, and so do its erasures
 				if w := p.besideSecret(r); w.next != nil && p.differs(w.old, w.next) {
 					p.step(w)
@@ -135,12 +144,18 @@ func secretRecovery() recovery[directory.Secret] {
 				p.mergeSecret(current, backup, o)
 			}
 		},
-		revoked: (*planner).revokeObject, // the versions of other secrets are scheduled for destruction
-		newer:   (*planner).keepObject,
+		revoked: func(p *planner, r *directory.Secret) {
+			if secretEvicted(p.backup, r) {
+				p.mark(r.Tenant, evictionID(r))
+			}
+			p.revokeObject(r) // the versions of other secrets are scheduled for destruction
+		},
+		newer: (*planner).keepObject,
 		forked: func(f *fork, r *directory.Secret) {
 			if r.Object == nil {
 				r.Erasures = erasedVersions(f.from.txn, r)
 				r.Reserved = f.reserve(r.Versions, r.Reserved)
+				r.Erased = r.Removed && !hasSecretVersions(f.from.txn, r.SecretRef) // a backup may predate the field
 			}
 		},
 	}
@@ -152,8 +167,8 @@ func sameSecret(a, b *directory.Secret) bool {
 
 // addingNewest returns the write that adds a secret's newest version, if that was lost. It must be applied with the
 // secret's record, or readers would find the secret destroyed.
-func (p *planner) addingNewest(s *directory.Secret) []write {
-	t, v := tablesByName[tableSecretVersions], secretVersionOf(p.backup.txn, s.SecretRef, s.Versions)
+func (p *planner) addingNewest(s, backup *directory.Secret) []write {
+	t, v := tablesByName[tableSecretVersions], secretVersionOf(p.backup.txn, backup.SecretRef, s.Versions)
 	if v == nil || secretVersionOf(p.txn, s.SecretRef, s.Versions) != nil || movedSecretVersion(p.txn, v) != nil ||
 		p.deletedHere(t, v) || underRetiredMasterKey(p.txn, t, v) {
 		return nil
@@ -166,7 +181,7 @@ func (p *planner) addingNewest(s *directory.Secret) []write {
 // addingSecretVersion returns the write that adds a lost version to a secret. If the secret has been removed since, the
 // version goes the way of the others.
 func (p *planner) addingSecretVersion(v *directory.SecretVersion, s *directory.Secret) write {
-	next := *v
+	next := *versionAt(v, s.SecretRef)
 	if v.DestroyAt == 0 && (v.Number <= s.RemovedThrough || mayBeErasedWithStore(p.cluster, v)) {
 		p.scheduleSecretVersion(&next)
 		p.joinsDeletion(tableSecretVersions, &next, &next.Stamps)
@@ -228,7 +243,7 @@ func (p *planner) schedules(v *directory.SecretVersion) bool {
 func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 	next := *current
 	if o == backupNewer {
-		next.Labels, next.Removed = backup.Labels, false
+		next.Labels, next.Retention, next.Removed = backup.Labels, backup.Retention, false
 		next.CreatedAt, next.CreatedBy, next.UpdatedAt = backup.CreatedAt, backup.CreatedBy, backup.UpdatedAt
 	}
 	next = *p.withNumbersOf(&next, backup)
@@ -239,7 +254,7 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 	w := p.changing(tableSecrets, current, &next, backup.Stamps, o.forward())
 	var newest []write
 	if next.Versions > current.Versions {
-		newest = p.addingNewest(&next)
+		newest = p.addingNewest(&next, backup)
 	}
 	text := ""
 	switch v := secretVersionOf(p.backup.txn, backup.SecretRef, next.Versions); {
@@ -247,7 +262,7 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 		if text = "gets a newer current version from the backup; its own versions stay readable by number"; v == nil || v.DestroyAt != 0 {
 			text += "; that version is destroyed or scheduled for destruction, so write the secret again"
 		}
-	case next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS:
+	case next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS || next.Retention != current.Retention:
 		text = mergeTexts[diverged]
 	}
 	p.change(text, w, newest...)
@@ -262,7 +277,7 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 		moved:     movedSecretVersion,
 		unmove:    func(r *directory.SecretVersion) { r.Path = cmp.Or(r.SealedPath, r.Path) },
 		trace: func(in *side, r *directory.SecretVersion) bool {
-			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) ||
+			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || secretEvicted(in, secretOf(in.other.txn, r.SecretRef)) ||
 				numberErased(in, r) && (!erasureInDoubt(in, r) || !in.isBackup && beganInOneStore(in, r))
 		},
 		newer: keepSecretVersion,
@@ -278,6 +293,8 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 		both: func(p *planner, current, backup *directory.SecretVersion, o order) {
 			if next := *current; o.lostChanges() && !current.KMIP {
 				p.noteCancellation(tableSecretVersions, current, backup, o)
+				next.ExpiresAt = min(cmp.Or(current.ExpiresAt, backup.ExpiresAt), cmp.Or(backup.ExpiresAt, current.ExpiresAt))
+				next.Pruned = current.Pruned || backup.Pruned
 				if next.DeletedAt = cmp.Or(next.DeletedAt, backup.DeletedAt); backup.DestroyAt != 0 {
 					p.scheduleSecretVersion(&next)
 				}
@@ -305,27 +322,10 @@ func sameSecretVersion(a, b *directory.SecretVersion) bool {
 // restoredSuffix separates the path of a secret from the time that restoreBeside appends.
 const restoredSuffix = ".restored-"
 
-// homesOf returns the secrets that a version can belong to: the one that it was written to, and those beside that one.
-func homesOf(txn *memdb.Txn, v *directory.SecretVersion) []*directory.Secret {
-	ref := v.SecretRef
-	ref.Path = cmp.Or(v.SealedPath, v.Path)
-	beside := scan[directory.Secret](txn, tableSecrets, indexID, directory.Span{Prefix: ref.Path + restoredSuffix}, v.Tenant, v.Store)
-	return slices.AppendSeq(listOf(secretOf(txn, ref)), beside)
-}
-
-func movedSecretVersion(txn *memdb.Txn, v *directory.SecretVersion) *directory.SecretVersion {
-	for _, s := range homesOf(txn, v) {
-		if found := secretVersionOf(txn, s.SecretRef, v.Number); found != nil && sameSecretVersion(found, v) {
-			return found
-		}
-	}
-	return nil
-}
-
 // numberErased reports whether a state has erased the version with the number of one of the other state's versions.
 func numberErased(in *side, v *directory.SecretVersion) bool {
 	of := secretOf(in.other.txn, v.SecretRef)
-	return of != nil && !storeMarkedDeleted(in, v.Tenant, v.Store) && slices.ContainsFunc(homesOf(in.txn, v), func(s *directory.Secret) bool {
+	return of != nil && !storeMarkedDeleted(in, v.Tenant, v.Store) && slices.ContainsFunc(homesOf(in.txn, v, of), func(s *directory.Secret) bool {
 		return sameSecret(s, of) && s.ErasedNumbers().Contains(v.Number) && secretVersionOf(in.txn, s.SecretRef, v.Number) == nil
 	})
 }
@@ -355,11 +355,15 @@ func beganInOneStore(in *side, v *directory.SecretVersion) bool {
 // earlier versions too, unless a recovery has combined two histories in the secret.
 func (s *side) sharedThrough(r directory.SecretRef) uint32 {
 	through, known := s.shared[r]
-	here, there := secretOf(s.txn, r), secretOf(s.other.txn, r)
-	if known || here == nil || there == nil || here.Reserved != 0 || there.Reserved != 0 {
+	there := secretOf(s.other.txn, r)
+	if known || there == nil || there.Reserved != 0 {
 		return through
 	}
-	for _, v := range secretVersionsNumbered(s.txn, r, nil) {
+	here := movedSecret(s.txn, there)
+	if here == nil || here.Reserved != 0 {
+		return 0
+	}
+	for _, v := range secretVersionsNumbered(s.txn, here.SecretRef, nil) {
 		if other := secretVersionOf(s.other.txn, r, v.Number); other != nil && sameSecretVersion(v, other) {
 			through = v.Number
 		}
@@ -383,13 +387,18 @@ func keepSecretVersion(p *planner, v *directory.SecretVersion) {
 
 func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 	t := tablesByName[tableSecretVersions]
-	switch s, of := secretOf(p.txn, v.SecretRef), secretOf(p.backup.txn, v.SecretRef); {
+	var s *directory.Secret
+	of := secretOf(p.backup.txn, v.SecretRef)
+	if of != nil {
+		s = movedSecret(p.txn, of)
+	}
+	switch {
 	case v.KMIP || p.isGone(tableSecretStores, v.Tenant, v.Store): // the material comes back with its object
 	case underRetiredMasterKey(p.txn, t, v):
 		p.skipKey(t, v, retiredMasterKey)
-	case s == nil || of == nil:
+	case of == nil || s == nil && secretOf(p.txn, v.SecretRef) == nil && deletedWithStore(p.cluster, of.SecretRef, of.Stamps, of.CreatedAt):
 		p.note(&p.plan.Skipped, t, v, "is not restored, because its secret is missing")
-	case sameSecret(s, of) && secretVersionOf(p.txn, v.SecretRef, v.Number) == nil && !numberErased(p.cluster, v):
+	case s != nil && secretVersionOf(p.txn, s.SecretRef, v.Number) == nil && !numberErased(p.cluster, v):
 		p.addAs("is restored", p.addingSecretVersion(v, s))
 	default:
 		p.restoreBeside(v, of)
@@ -399,30 +408,28 @@ func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 // restoreBeside restores a version under another path, because the cluster has given its name or number to another
 // value. "of" is its secret in the backup.
 func (p *planner) restoreBeside(v *directory.SecretVersion, of *directory.Secret) {
-	t, moved, w := tablesByName[tableSecretVersions], *v, p.besideSecret(of)
+	t, w := tablesByName[tableSecretVersions], p.besideSecret(of)
 	secret, _ := w.next.(*directory.Secret)
-	if secret != nil {
-		moved.SealedPath, moved.Path = cmp.Or(v.SealedPath, v.Path), secret.Path
-	}
-	if secret == nil || find(p.txn, t, &moved) != nil {
+	if secret == nil || secretVersionOf(p.txn, secret.SecretRef, v.Number) != nil {
 		p.note(&p.plan.Skipped, t, v, "is not restored, because another value has its name and number")
 		return
 	}
-	p.addAs("is restored under this path, because another value has its name and number", p.addingSecretVersion(&moved, secret), w)
+	p.addAs("is restored under this path, because another value has its name and number", p.addingSecretVersion(v, secret), w)
 }
 
 // besideSecret returns the write that creates or updates a secret of the backup under another path. Its "next" is nil if
 // that path cannot be used.
 func (p *planner) besideSecret(of *directory.Secret) write {
-	ref, w := of.SecretRef, write{table: tablesByName[tableSecrets]}
+	ref, w := firstRef(of), write{table: tablesByName[tableSecrets]}
 	ref.Path += restoredSuffix + time.UnixMilli(of.CreatedAt).UTC().Format("20060102T150405.000")
-	switch current := secretOf(p.txn, ref); {
+	switch current := secretBornAt(p.txn, ref, of); {
 	case directory.CheckSecretPath(ref.Store, ref.Path) != nil:
-	case current == nil:
-		w = p.adding(tableSecrets, of)
-		w.next.(*directory.Secret).SecretRef = ref
-	case sameSecret(current, of):
+	case current != nil:
 		w.old, w.next = current, p.withNumbersOf(current, of)
+	case secretOf(p.txn, ref) == nil:
+		w = p.adding(tableSecrets, of)
+		next := w.next.(*directory.Secret)
+		next.SecretRef, next.FirstPath = ref, ""
 	}
 	return w
 }

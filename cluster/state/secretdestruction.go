@@ -40,7 +40,7 @@ func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestructi
 		return secretInvalid
 	case c.Cancel:
 		return cancelSecretDestruction(txn, s, c.Versions)
-	case whole && c.Newest != s.Versions:
+	case whole && c.Newest != s.Versions, c.SecretCreatedAt != 0 && c.SecretCreatedAt != s.CreatedAt:
 		return secretChanged
 	}
 	for _, v := range secretVersionsNumbered(txn, c.Secret, c.Versions) {
@@ -61,7 +61,9 @@ func cancelSecretDestruction(txn *memdb.Txn, s *directory.Secret, numbers []uint
 	next, canceled := *s, false
 	for _, v := range secretVersionsNumbered(txn, s.SecretRef, numbers) {
 		if v.DestroyAt != 0 {
-			replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DestroyAt, n.Reason = 0, "" })
+			kept := *v
+			kept.DestroyAt, kept.Reason, kept.Pruned = 0, "", false
+			recount(txn, tableSecretVersions, v, &kept)
 			next.Removed, next.RemovedThrough, canceled = false, min(next.RemovedThrough, v.Number-1), true
 		}
 	}
@@ -110,12 +112,20 @@ func erasedVersions(txn *memdb.Txn, s *directory.Secret) directory.Numbers {
 	return s.ErasedNumbers().Without(present)
 }
 
-// trimRemovedSecret drops the labels of a removed secret once no version is left whose destruction could be canceled.
+// trimRemovedSecret reduces a removed secret to a tombstone once no version is left whose destruction could be canceled.
 func trimRemovedSecret(txn *memdb.Txn, r directory.SecretRef) {
-	if s := secretOf(txn, r); s != nil && s.Removed && len(s.Labels) > 0 && !hasSecretVersions(txn, r) {
+	s := secretOf(txn, r)
+	if s == nil || !s.Removed {
+		return
+	}
+	if len(s.Labels) > 0 && !hasSecretVersions(txn, r) {
 		next := *s
 		next.Labels = nil
 		recount(txn, tableSecrets, s, &next)
+	}
+	if since5(txn) {
+		markErased(txn, secretOf(txn, r))
+		evictSecretTombstone(txn, r.Tenant)
 	}
 }
 

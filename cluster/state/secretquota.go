@@ -30,10 +30,13 @@ func secretBytes(record any) int {
 
 // countSecret updates the record counts for a secret or a secret version. KMIP objects have their own counts.
 func countSecret(txn *memdb.Txn, table string, record any, by int) {
-	if adjustObjectCounts(txn, record, by) {
+	if s, ok := record.(*directory.Secret); ok && isSecretTombstone(s) || adjustObjectCounts(txn, record, by) {
 		return
 	}
 	tenant, creator := tablesByName[table].ownerOf(record)
+	if v, ok := record.(*directory.SecretVersion); ok && v.Pruned {
+		creator = ""
+	}
 	addToCounts(txn, table, tenant, creator, by)
 	if n := secretBytes(record); n > 0 {
 		addToCounts(txn, countSecretBytes, tenant, creator, by*n)
@@ -50,13 +53,27 @@ func (u secretUsage) plus(old, next *directory.Secret) secretUsage {
 	return u
 }
 
+func (u secretUsage) growth() []quotaGrowth {
+	return []quotaGrowth{
+		{directory.QuotaSecretPaths, "paths", u.secrets},
+		{directory.QuotaSecretVersions, "versions", u.versions},
+		{directory.QuotaSecretBytes, "bytes", u.bytes},
+	}
+}
+
 // checkSecretQuota rejects a write that would grow the secrets of the writer, the tenant or the cluster beyond a quota.
-func checkSecretQuota(txn *memdb.Txn, tenant, writer string, growth secretUsage) command.Outcome {
-	scope, limit, unit := exceededQuota(txn, tenant, directory.PerWriter, writer, []quotaGrowth{
-		{directory.QuotaSecretPaths, "paths", growth.secrets},
-		{directory.QuotaSecretVersions, "versions", growth.versions},
-		{directory.QuotaSecretBytes, "bytes", growth.bytes},
-	})
+// The versions that the write prunes stop counting for their writer, but not for the tenant or the cluster.
+func checkSecretQuota(txn *memdb.Txn, tenant, writer string, added secretUsage, pruned ...*directory.SecretVersion) command.Outcome {
+	own := added
+	for _, v := range pruned {
+		if v.CreatedBy == writer {
+			own.versions, own.bytes = own.versions-1, own.bytes-secretBytes(v)
+		}
+	}
+	scope, limit, unit := exceededQuota(txn, tenant, directory.PerWriter, writer, own.growth())
+	if scope == "" && own != added {
+		scope, limit, unit = exceededQuota(txn, tenant, directory.PerTenant, "", added.growth())
+	}
 	if scope == "" {
 		return accepted
 	}

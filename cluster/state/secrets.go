@@ -72,8 +72,8 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 	return accepted
 }
 
-// secretForWrite returns a secret's current record, which may be nil, and a copy for the caller to modify and store. It
-// starts a new secret if the secret is missing or was removed.
+// secretForWrite returns a secret's current record, which may be nil, and a copy for the caller to modify. It
+// starts a new secret if the secret is missing or was removed. Store it with saveSecret.
 func secretForWrite(
 	txn *memdb.Txn, r directory.SecretRef, by string, at int64,
 ) (old, next *directory.Secret, out command.Outcome) {
@@ -86,10 +86,16 @@ func secretForWrite(
 		return nil, nil, secretInvalid
 	}
 	next = &directory.Secret{SecretRef: r, CreatedAt: at, CreatedBy: by}
-	if old = secretOf(txn, r); old != nil && old.Removed {
-		next.Versions, next.RemovedThrough, next.Reserved, next.Erasures = old.Versions, old.RemovedThrough, old.Reserved, old.Erasures
-	} else if old != nil {
+	switch old = secretOf(txn, r); {
+	case old == nil:
+	case !old.Removed:
 		*next = *old
+	case !since5(txn):
+		next.Versions, next.RemovedThrough, next.Reserved, next.Erasures = old.Versions, old.RemovedThrough, old.Reserved, old.Erasures
+	case secretOf(txn, asideRef(old, at)) != nil:
+		return nil, nil, secretChanged
+	default:
+		old = nil
 	}
 	next.UpdatedAt = at
 	return old, next, accepted
@@ -97,28 +103,34 @@ func secretForWrite(
 
 func validNewSecretVersion(v *directory.SecretVersion) bool {
 	return v.Number > 0 && v.Size >= 0 && v.Size <= directory.MaxSecretBytes && len(v.Sealed) > v.Size &&
-		v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == ""
+		v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == "" && v.ExpiresAt == 0 && !v.Pruned
 }
 
 func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
 	v := c.Version
 	old, next, out := secretForWrite(txn, v.SecretRef, v.CreatedBy, v.CreatedAt)
 	generation, _ := keys.SealedUnder(v.Sealed)
+	store := secretStoreOf(txn, v.Tenant, v.Store)
 	switch {
 	case out.Refused != 0:
 		return out
 	case !validNewSecretVersion(&v) || v.KMIP:
 		return secretInvalid
-	case v.Number != next.NextVersion() || c.Replaces != next.Current() || next.RequireCAS && !c.Checked,
-		!mayProtect(txn, v.Tenant, generation):
+	case v.Number != next.NextVersion() || c.Replaces != next.Current() || (next.RequireCAS || store.RequireCAS) && !c.Checked,
+		c.SecretCreatedAt != 0 && c.SecretCreatedAt != next.CreatedAt, !mayProtect(txn, v.Tenant, generation):
 		return secretChanged
 	}
+	retention := store.RetentionOf(next)
+	displaced := displacedVersions(txn, next, c, retention.MaxVersions)
 	growth := secretUsage{versions: 1, bytes: secretBytes(&v)}.plus(old, next)
-	if out := checkSecretQuota(txn, v.Tenant, v.CreatedBy, growth); out.Refused != 0 {
+	if out := checkSecretQuota(txn, v.Tenant, v.CreatedBy, growth, displaced...); out.Refused != 0 {
 		return out
 	}
-	next.Versions = v.Number
-	recount(txn, tableSecrets, old, next)
+	for _, d := range displaced {
+		recount(txn, tableSecretVersions, secretVersionOf(txn, d.SecretRef, d.Number), d)
+	}
+	next.Versions, v.ExpiresAt = v.Number, retention.Expiry(v.CreatedAt)
+	saveSecret(txn, old, next)
 	put(txn, tableSecretVersions, &v)
 	return accepted
 }
@@ -142,13 +154,16 @@ func setSecretMetadata(txn *memdb.Txn, c command.SetSecretMetadata) command.Outc
 	if next.Labels = labels; len(labels) == 0 {
 		next.Labels = nil
 	}
+	if next.Retention = next.Retention.With(c.Retention); !next.Retention.Valid() {
+		return secretInvalid
+	}
 	if c.RequireCAS != nil {
 		next.RequireCAS = *c.RequireCAS
 	}
 	if out := checkSecretQuota(txn, next.Tenant, next.CreatedBy, secretUsage{}.plus(old, next)); out.Refused != 0 {
 		return out
 	}
-	recount(txn, tableSecrets, old, next)
+	saveSecret(txn, old, next)
 	return accepted
 }
 
@@ -160,16 +175,16 @@ func setSecretDeleted(txn *memdb.Txn, c command.SetSecretDeleted) command.Outcom
 	case c.At <= 0:
 		return secretInvalid
 	}
-	numbers, at := c.Versions, int64(0)
+	numbers, at, expiry := c.Versions, int64(0), secretStoreOf(txn, s.Tenant, s.Store).RetentionOf(s).Expiry(c.At)
 	if len(numbers) == 0 {
 		numbers = []uint32{s.Current()}
 	}
 	if c.Deleted {
-		at = c.At
+		at, expiry = c.At, 0
 	}
 	for _, v := range secretVersionsNumbered(txn, c.Secret, numbers) {
-		if v.DestroyAt == 0 && c.Deleted == (v.DeletedAt == 0) {
-			replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DeletedAt = at })
+		if v.DestroyAt == 0 && (c.Deleted == (v.DeletedAt == 0) || v.ExpiresAt != 0) {
+			replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DeletedAt, n.ExpiresAt = at, expiry })
 		}
 	}
 	return accepted

@@ -110,9 +110,21 @@ func (s *Service) destruction(c *usecase.Call, tenant usecase.TenantView, ref Re
 		return nil, err
 	}
 	return command.ScheduleSecretDestruction{
-		Secret: ref.in(c), Versions: d.Versions, Newest: record.Versions, Reason: d.Reason,
+		Secret: ref.in(c), Versions: d.Versions, Newest: record.Versions, SecretCreatedAt: s.identify(record), Reason: d.Reason,
 		At: s.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli(), Wait: wait,
 	}, nil
+}
+
+var errNothingToCancel = fault.New(fault.Conflict, op, "no such secret version is scheduled for destruction; if the "+
+	"secret was deleted and created again, 'cryptoserve secret list' shows the earlier one as PATH.deleted-TIME-ID")
+
+func (ref Ref) awaitsDestruction(tenant usecase.TenantView) bool {
+	for v := range tenant.SecretVersionsOf(ref.Store, ref.Path) {
+		if v.DestroyAt != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // CancelSecretDestruction cancels the destruction of the listed versions, or of all versions if the list is empty.
@@ -120,6 +132,9 @@ func (s *Service) CancelSecretDestruction(ctx context.Context, c *usecase.Call, 
 	return s.change(ctx, c, rbac.CancelSecretDestruction, ref, func(tenant usecase.TenantView) (command.Command, error) {
 		if _, err := ref.findListed(c, tenant, versions); err != nil {
 			return nil, err
+		}
+		if !ref.awaitsDestruction(tenant) {
+			return nil, errNothingToCancel
 		}
 		return command.ScheduleSecretDestruction{
 			Secret: ref.in(c), Versions: versions, At: s.base.Now().UnixMilli(), Cancel: true,

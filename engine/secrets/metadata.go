@@ -21,6 +21,10 @@ type Version struct {
 	CreatedBy string
 	DeletedAt int64
 	DestroyAt int64
+	// ExpiresAt is the time of an automatic soft deletion. Once it has passed, DeletedAt is set too.
+	ExpiresAt int64
+	// Pruned means that a version limit has scheduled the destruction. Only users see such a version.
+	Pruned bool
 	// Destroyed is set once the destruction is scheduled. After the version is erased, only Number is set besides.
 	Destroyed bool
 }
@@ -29,14 +33,18 @@ type Version struct {
 func (v Version) Readable() bool { return v.DeletedAt == 0 && !v.Destroyed }
 
 // versionOf describes a version whose record is nil if it was erased.
-func versionOf(number uint32, v *directory.SecretVersion) Version {
+func (s *Service) versionOf(number uint32, v *directory.SecretVersion) Version {
 	if v == nil {
 		return Version{Number: number, Destroyed: true}
 	}
-	return Version{
+	out := Version{
 		Number: number, Size: v.Size, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, DeletedAt: v.DeletedAt,
-		DestroyAt: v.DestroyAt, Destroyed: v.DestroyAt != 0,
+		DestroyAt: v.DestroyAt, Destroyed: v.DestroyAt != 0, ExpiresAt: v.ExpiresAt, Pruned: v.Pruned,
 	}
+	if v.DeletedAt == 0 && v.ExpiresAt != 0 && v.ExpiresAt <= s.base.Now().UnixMilli() {
+		out.DeletedAt = v.ExpiresAt
+	}
+	return out
 }
 
 // Metadata describes a secret and its versions.
@@ -47,6 +55,10 @@ type Metadata struct {
 	CreatedAt, UpdatedAt int64
 	Labels               map[string]string // must not be modified
 	RequireCAS           bool
+	// Retention holds the secret's own settings, and Effective the limits that result with those of its store.
+	Retention, Effective directory.SecretRetention
+	// Newest describes the current version, if there is one.
+	Newest Version
 	// Removed means that the whole secret awaits destruction. Only users see such a secret.
 	Removed bool
 	// Versions is in ascending order. It omits erased versions other than the current one. It reads lazily, because a
@@ -64,8 +76,10 @@ func (s *Service) SecretMetadata(ctx context.Context, c *usecase.Call, ref Ref) 
 		m := Metadata{
 			Ref: ref, Current: record.Current(), CreatedAt: record.CreatedAt, UpdatedAt: record.UpdatedAt,
 			Labels: record.Labels, RequireCAS: record.RequireCAS, Removed: record.Removed,
+			Retention: record.Retention, Effective: a.SecretStore(ref.Store).RetentionOf(record),
+			Newest: s.versionOf(record.Current(), a.SecretVersion(ref.Store, ref.Path, record.Current())),
 		}
-		m.Versions = a.versionsOf(record)
+		m.Versions = s.versionsOf(a, record)
 		for v := range m.Versions {
 			m.Oldest = v.Number
 			break
@@ -74,15 +88,15 @@ func (s *Service) SecretMetadata(ctx context.Context, c *usecase.Call, ref Ref) 
 	})
 }
 
-func (a access) versionsOf(record *directory.Secret) iter.Seq[Version] {
+func (s *Service) versionsOf(a access, record *directory.Secret) iter.Seq[Version] {
 	return func(yield func(Version) bool) {
 		for v := range a.SecretVersionsOf(record.Store, record.Path) {
-			if (a.app == nil || v.Number > record.RemovedThrough) && !yield(versionOf(v.Number, v)) {
+			if (a.app == nil || v.Number > record.RemovedThrough && !v.Pruned) && !yield(s.versionOf(v.Number, v)) {
 				return
 			}
 		}
 		if current := record.Current(); current != 0 && a.SecretVersion(record.Store, record.Path, current) == nil {
-			yield(versionOf(current, nil))
+			yield(s.versionOf(current, nil))
 		}
 	}
 }
@@ -95,12 +109,23 @@ type MetadataChange struct {
 	Merge      bool
 	Remove     []string
 	RequireCAS *bool
+	Retention  directory.RetentionChange
+	// MustExist makes the update fail with ErrNoSecret instead of creating the secret.
+	MustExist bool
 }
 
 // SetSecretMetadata updates a secret's metadata. If the secret does not exist, it is created without versions.
 func (s *Service) SetSecretMetadata(ctx context.Context, c *usecase.Call, ref Ref, change MetadataChange) error {
 	return s.change(ctx, c, rbac.SetSecretMetadata, ref, func(tenant usecase.TenantView) (command.Command, error) {
-		if _, err := ref.find(tenant); err != nil {
+		record, err := ref.find(tenant)
+		if err != nil {
+			return nil, err
+		}
+		if change.MustExist && (record == nil || record.Removed) {
+			return nil, ErrNoSecret
+		}
+		retention, err := s.storable(change.Retention)
+		if err != nil {
 			return nil, err
 		}
 		remove := map[string]string{}
@@ -114,7 +139,7 @@ func (s *Service) SetSecretMetadata(ctx context.Context, c *usecase.Call, ref Re
 		}
 		return command.SetSecretMetadata{
 			Secret: ref.in(c), Labels: change.Labels, Remove: slices.Sorted(maps.Keys(remove)),
-			Clear: change.Labels != nil && !change.Merge, RequireCAS: change.RequireCAS,
+			Clear: change.Labels != nil && !change.Merge, RequireCAS: change.RequireCAS, Retention: retention,
 			By: c.Subject.ID, At: s.base.Now().UnixMilli(),
 		}, nil
 	})

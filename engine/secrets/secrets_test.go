@@ -221,10 +221,10 @@ func TestDeleteAndDestroy(t *testing.T) {
 	f.reads(1, secrets.ErrUnreadable)
 
 	f.Check(f.destroy(f.app, secrets.Destruction{All: true}))
-	if v, err := f.Engine.WriteSecret(ctx, f.app, db, []byte("rewritten"), new(uint32(0))); err != nil || v.Number != 3 {
+	if v, err := f.Engine.WriteSecret(ctx, f.app, db, []byte("rewritten"), new(uint32(0))); err != nil || v.Number != 1 {
 		t.Errorf("the new secret starts with version %d, %v", v.Number, err)
 	}
-	if m, err := f.Engine.SecretMetadata(ctx, f.app, db); err != nil || m.Oldest != 3 || m.Current != 3 {
+	if m, err := f.Engine.SecretMetadata(ctx, f.app, db); err != nil || m.Oldest != 1 || m.Current != 1 {
 		t.Errorf("the application sees %+v, %v", m, err)
 	}
 }

@@ -48,7 +48,7 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 	if err := Charge(s.base, c, ref.Store); err != nil {
 		return Value{}, err
 	}
-	value, stored, err := ref.findVersion(tenant, number)
+	value, stored, err := s.findVersion(tenant, ref, number)
 	r.KeyID = auditVersion(value.Number)
 	if err != nil {
 		return value, err
@@ -60,7 +60,7 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 	if err != nil {
 		return Value{}, err
 	}
-	if value, err = s.recheckRead(ctx, c, ref, stored.Number); err != nil {
+	if value, err = s.recheckRead(ctx, c, ref, stored); err != nil {
 		data.Destroy()
 		return value, err
 	}
@@ -70,7 +70,7 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 
 // recheckRead repeats the checks of a read under a new lease, because the grant or the version may have been revoked
 // while the read waited for the HSM.
-func (s *Service) recheckRead(ctx context.Context, c *usecase.Call, ref Ref, number uint32) (Value, error) {
+func (s *Service) recheckRead(ctx context.Context, c *usecase.Call, ref Ref, read *directory.SecretVersion) (Value, error) {
 	if err := s.base.RenewLease(ctx, c, false); err != nil {
 		return Value{}, err
 	}
@@ -78,7 +78,10 @@ func (s *Service) recheckRead(ctx context.Context, c *usecase.Call, ref Ref, num
 	if err != nil {
 		return Value{}, err
 	}
-	value, _, err := ref.findVersion(tenant, number)
+	value, stored, err := s.findVersion(tenant, ref, read.Number)
+	if err == nil && stored.Stamps.Born != read.Stamps.Born { // a new secret has taken the path
+		return Value{}, ErrNoSecret
+	}
 	return value, err
 }
 
@@ -91,7 +94,7 @@ func auditVersion(number uint32) string {
 }
 
 // findVersion returns a version that applications can read. With ErrUnreadable, it still returns the metadata.
-func (ref Ref) findVersion(tenant usecase.TenantView, number uint32) (Value, *directory.SecretVersion, error) {
+func (s *Service) findVersion(tenant usecase.TenantView, ref Ref, number uint32) (Value, *directory.SecretVersion, error) {
 	record, err := ref.find(tenant)
 	if err != nil {
 		return Value{}, nil, err
@@ -106,7 +109,10 @@ func (ref Ref) findVersion(tenant usecase.TenantView, number uint32) (Value, *di
 	if stored == nil && number != record.Versions && !record.ErasedNumbers().Contains(number) { // a recovery skipped it
 		return Value{}, nil, ErrNoSecret
 	}
-	value := Value{Version: versionOf(number, stored), Labels: record.Labels}
+	if stored != nil && stored.Pruned {
+		return Value{}, nil, ErrNoSecret
+	}
+	value := Value{Version: s.versionOf(number, stored), Labels: record.Labels}
 	if !value.Readable() {
 		return value, nil, ErrUnreadable
 	}
@@ -121,13 +127,16 @@ func (s *Service) WriteSecret(ctx context.Context, c *usecase.Call, ref Ref, dat
 
 // PatchSecret is like WriteSecret, but computes the data from the current version, which must be readable. It needs
 // only the write permission, so an error from patch must not depend on the old value. The function is called again
-// after a concurrent write. Its argument and its result are zeroized afterward.
+// after a concurrent write. Its argument and its result are zeroized afterward. With ErrUnreadable, PatchSecret returns
+// the metadata of the current version.
 func (s *Service) PatchSecret(
 	ctx context.Context, c *usecase.Call, ref Ref, cas *uint32, patch func(old []byte) ([]byte, error),
 ) (Value, error) {
-	return s.write(ctx, c, ref, cas, func(tenant usecase.TenantView) (secret.Bytes, error) {
-		_, stored, err := ref.findVersion(tenant, 0)
+	var unreadable Value
+	written, err := s.write(ctx, c, ref, cas, func(tenant usecase.TenantView) (secret.Bytes, error) {
+		current, stored, err := s.findVersion(tenant, ref, 0)
 		if err != nil {
+			unreadable = current
 			return secret.Bytes{}, err
 		}
 		old, err := s.config.Decrypt(ctx, stored)
@@ -139,6 +148,10 @@ func (s *Service) PatchSecret(
 		defer clear(data)
 		return secret.Copy(data), err
 	})
+	if errors.Is(err, ErrUnreadable) {
+		return unreadable, err
+	}
+	return written, err
 }
 
 func (s *Service) write(
@@ -152,7 +165,7 @@ func (s *Service) write(
 				return nil, err
 			}
 		}
-		record, err := ref.findForWrite(tenant, cas)
+		record, err := s.findForWrite(tenant, ref, cas)
 		if err != nil {
 			return nil, err
 		}
@@ -170,8 +183,12 @@ func (s *Service) write(
 		if err := s.config.Encrypt(ctx, &v, data.Reveal()); err != nil {
 			return nil, err
 		}
-		written, r.KeyID, r.In = Value{Version: versionOf(v.Number, &v), Labels: record.Labels}, auditVersion(v.Number), v.Size
-		return command.PutSecret{Version: v, Replaces: record.Current(), Checked: cas != nil}, nil
+		written, r.KeyID, r.In = Value{Version: s.versionOf(v.Number, &v), Labels: record.Labels}, auditVersion(v.Number), v.Size
+		retention := tenant.SecretStore(ref.Store).RetentionOf(record)
+		written.ExpiresAt = retention.Expiry(v.CreatedAt)
+		put := command.PutSecret{Version: v, Replaces: record.Current(), Checked: cas != nil, SecretCreatedAt: s.identify(record)}
+		put.ErasePrunedAt, err = s.erasePrunedAt(tenant, retention)
+		return put, err
 	}
 	w := usecase.ApplicationWrite{Action: rbac.WriteSecret, Target: ref.target(), Build: build, Rebuild: true}
 	if err := s.base.ChangeAsApplication(ctx, c, &r, w); err != nil {
@@ -181,18 +198,18 @@ func (s *Service) write(
 }
 
 // findForWrite returns the record that a write builds on, which is never nil, and applies check-and-set to it.
-func (ref Ref) findForWrite(tenant usecase.TenantView, cas *uint32) (*directory.Secret, error) {
+func (s *Service) findForWrite(tenant usecase.TenantView, ref Ref, cas *uint32) (*directory.Secret, error) {
 	record, err := ref.find(tenant)
 	switch {
 	case err != nil:
 		return nil, err
-	case record == nil:
+	case record == nil, record.Removed && s.since5():
 		record = &directory.Secret{}
 	case record.Removed:
 		record = &directory.Secret{Versions: record.Versions, RemovedThrough: record.RemovedThrough, Reserved: record.Reserved}
 	}
 	switch {
-	case cas == nil && record.RequireCAS:
+	case cas == nil && (record.RequireCAS || tenant.SecretStore(ref.Store).RequireCAS):
 		return nil, ErrCASRequired
 	case cas != nil && *cas != record.Current():
 		return nil, ErrCAS

@@ -206,6 +206,12 @@ func secretView(m wire.SecretMetadata) table {
 		{"secret", m.Store + "/" + m.Path}, {"current version", m.CurrentVersion}, {"require cas", m.RequireCAS},
 		{"created", m.CreatedAt}, {"updated", m.UpdatedAt},
 	}
+	if m.MaxVersions != 0 {
+		view = append(view, []any{"max versions", m.MaxVersions})
+	}
+	if m.DeleteVersionAfter != "" {
+		view = append(view, []any{"delete versions after", m.DeleteVersionAfter})
+	}
 	for _, label := range m.Labels {
 		view = append(view, []any{"label", label.Name + "=" + label.Value})
 	}
@@ -213,6 +219,9 @@ func secretView(m wire.SecretMetadata) table {
 		view = append(view, []any{}, []any{"VERSION", "STATE", "BYTES", "CREATED", "CREATED BY", "DESTROY AT"})
 	}
 	for _, v := range m.Versions {
+		if v.Pruned {
+			v.State += " (pruned)"
+		}
 		view = append(view, []any{v.Version, v.State, v.Bytes, v.CreatedAt, v.CreatedBy, v.DestroyAt})
 	}
 	return view
@@ -223,6 +232,7 @@ func (a *app) secretSetCommand() *cobra.Command {
 	var req wire.ChangeSecretMetadataRequest
 	var labels []string
 	var requireCAS bool
+	var maxVersions uint32
 	cmd := s.bind(&cobra.Command{
 		Use: "set STORE/PATH", Short: "Change a secret's labels or require check-and-set",
 		Long: `Change a secret's metadata. Labels are not confidential; Vault clients see them as
@@ -236,10 +246,13 @@ custom_metadata. A secret that does not exist is created without versions.`,
 				}
 				req.Labels = append(req.Labels, wire.SecretLabel{Name: name, Value: value})
 			}
+			if cmd.Flags().Changed("max-versions") {
+				req.MaxVersions = &maxVersions
+			}
 			if cmd.Flags().Changed("require-cas") {
 				req.RequireCAS = &requireCAS
-			} else if len(req.Labels)+len(req.RemoveLabels) == 0 {
-				return commandUsageError(cmd, "specify --label, --remove-label or --require-cas")
+			} else if len(req.Labels)+len(req.RemoveLabels) == 0 && req.MaxVersions == nil {
+				return commandUsageError(cmd, "specify --label, --remove-label, --max-versions or --require-cas")
 			}
 			return callAndPrint(cmd.Context(), a, onSecret(&s, func(c *client.Client, ctx context.Context) (struct{}, error) {
 				req.Path = s.path
@@ -249,6 +262,7 @@ custom_metadata. A secret that does not exist is created without versions.`,
 	})
 	cmd.Flags().StringArrayVar(&labels, "label", nil, "`name=value` of a label to add or replace (repeatable)")
 	cmd.Flags().StringArrayVar(&req.RemoveLabels, "remove-label", nil, "`name` of a label to remove (repeatable)")
+	cmd.Flags().Uint32Var(&maxVersions, "max-versions", 0, "`number` of versions that a write keeps; 0 removes the secret's limit")
 	cmd.Flags().BoolVar(&requireCAS, "require-cas", false, "reject writes that do not state the version they replace")
 	return cmd
 }

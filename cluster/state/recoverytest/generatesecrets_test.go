@@ -41,10 +41,41 @@ func putSecret(g *gen) command.Command {
 	c := statetest.NewSecret(store.Tenant, oneOf(g.world, "db", "tls"), 1)
 	v := &c.Version
 	v.Store, v.Sealed, v.CreatedAt, c.Checked = store.Name, g.sealed(store.Tenant), g.now, true
-	if s := g.site.view().Tenant(v.Tenant).Secret(v.Store, v.Path); s != nil {
+	if g.IntN(4) == 0 { // this also reaches the secrets that have moved
+		for _, s := range list(g, "secrets", func(s *directory.Secret) bool { return s.Tenant == v.Tenant && s.Store == v.Store }) {
+			v.Path = oneOf(g.world, v.Path, s.Path)
+		}
+	}
+	return g.numbered(c)
+}
+
+// numbered completes a write as the engine does.
+func (g *gen) numbered(c command.PutSecret) command.PutSecret {
+	v := &c.Version
+	if g.site.since5() {
+		c.ErasePrunedAt = g.now + day
+	}
+	if s := g.site.view().Tenant(v.Tenant).Secret(v.Store, v.Path); s != nil && (!s.Removed || !g.site.since5()) {
 		v.Number, c.Replaces = s.NextVersion(), s.Current()
 	}
 	return c
+}
+
+func recreateSecret(g *gen) command.Command {
+	s := g.secret()
+	c := statetest.NewSecret(s.Tenant, s.Path, 1)
+	c.Version.Store, c.Version.Sealed, c.Checked = s.Store, g.sealed(s.Tenant), true
+	g.submit(g.site, command.ScheduleSecretDestruction{Secret: s.SecretRef, Newest: s.Versions, At: g.now, Wait: day})
+	c.Version.CreatedAt = g.now
+	return g.numbered(c)
+}
+
+func configureStore(g *gen) command.Command {
+	g.require(g.site.since5())
+	s := g.store(false)
+	return command.ConfigureSecretStore{Tenant: s.Tenant, Name: s.Name, RequireCAS: new(g.coin()), Retention: directory.RetentionChange{
+		MaxVersions: new(uint32(g.IntN(3))), DeleteAfter: new(int64(g.IntN(2)) * day),
+	}}
 }
 
 // deleteStore first erases the store's contents, which random commands would rarely do.
@@ -94,6 +125,7 @@ func updateObject(g *gen) command.Command {
 
 var secretCommands = []generator{
 	createStore, deleteStore, putSecret, putSecret, putSecret, createObject, createObject, updateObject, updateObject,
+	recreateSecret, configureStore,
 	func(g *gen) command.Command {
 		return command.SetSecretMetadata{
 			Secret: g.secret().SecretRef, Labels: map[string]string{"team": g.id("team")}, RequireCAS: new(g.coin()), By: "user", At: g.now,

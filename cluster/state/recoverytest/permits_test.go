@@ -110,6 +110,7 @@ func describe(record any) (d description) {
 	case *directory.SecretVersion:
 		d.isMaterial(r.DestroyAt, r.Tenant, payload(r.Sealed))
 		d.allow("is readable", r.DeletedAt == 0 && r.DestroyAt == 0)
+		d.allow("stays readable", r.DeletedAt == 0 && r.DestroyAt == 0 && r.ExpiresAt == 0)
 	case *directory.Secret:
 		if o := r.Object; o != nil && !o.Erased {
 			d.is(r.Tenant, r.Path)

@@ -64,6 +64,13 @@ func (w *world) checkValid(f *facts) {
 			w.failf("context %s has another algorithm than its active version", c.Name)
 		}
 	}
+	values := map[string]bool{}
+	for _, v := range recordsOf[directory.SecretVersion](f) {
+		if values[payload(v.Sealed)] || v.Pruned && v.DestroyAt == 0 {
+			w.failf("%s is stored twice, or is pruned without a deadline", v.ID())
+		}
+		values[payload(v.Sealed)] = true
+	}
 	for _, m := range f.MasterKeys() {
 		needs := 0
 		for _, n := range f.MasterNeeds(w.now)[m.Generation] {
@@ -336,7 +343,7 @@ func (r *restoration) canceledThere(d *description) bool {
 		return true
 	}
 	now, then := r.compared[0].Tenant(v.Tenant).Secret(v.Store, v.Path), r.backup.facts.Tenant(v.Tenant).Secret(v.Store, v.Path)
-	return now == nil || then == nil || then.RemovedThrough < now.RemovedThrough
+	return now == nil || then == nil || now.Stamps.Born != then.Stamps.Born || then.RemovedThrough < now.RemovedThrough
 }
 
 // checkNothingHidden checks that a removal hides only the versions that are scheduled for destruction.

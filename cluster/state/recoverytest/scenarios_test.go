@@ -17,6 +17,8 @@ import (
 func TestRareHistories(t *testing.T) {
 	for name, play := range map[string]func(*scenario){
 		"a secret that a restore skipped is not erased":                (*scenario).skippedSecret,
+		"a secret stays erased after its tombstone is evicted":         (*scenario).evictedSecret,
+		"secrets that had one path stay apart":                         (*scenario).recreatedSecrets,
 		"a secret that was erased before a fork stays erased":          (*scenario).erasedBeforeFork,
 		"a number that a release used twice destroys no value":         (*scenario).reusedNumber,
 		"a value that a restore left out in doubt is not destroyed":    (*scenario).leftOutInDoubt,
@@ -106,10 +108,7 @@ func (c *scenario) write(s *site) {
 	c.do(s, func(g *gen) command.Command {
 		put := statetest.NewSecret(c.tenant, "db", 1)
 		put.Version.Sealed, put.Version.CreatedAt = g.sealed(c.tenant), g.now
-		if old := s.view().Tenant(c.tenant).Secret(statetest.Cellar, "db"); old != nil {
-			put.Version.Number, put.Replaces = old.NextVersion(), old.Current()
-		}
-		return put
+		return g.numbered(put)
 	})
 }
 
@@ -317,6 +316,43 @@ func (c *scenario) rewrittenSecret() {
 		c.write(a)
 		c.merge(b, a)
 	}
+}
+
+func (c *scenario) recreatedSecrets() {
+	a := c.start(5)
+	c.createStore(a)
+	c.write(a)
+	b := c.promote(a, false)
+	for _, s := range []*site{a, a, b} {
+		c.write(s)
+		c.remove(s)
+		c.write(s)
+	}
+	c.merge(a, b)
+	c.merge(b, a)
+}
+
+func (c *scenario) evictedSecret() {
+	a := c.start(5)
+	c.createStore(a)
+	c.write(a)
+	b := c.promote(a, false)
+	c.write(a)
+	c.write(b)
+	older := c.snapshot(a)
+	c.mustSubmit(a, command.SetClusterSettings{Settings: directory.ClusterSettings{
+		Revision: 1, Values: []byte("{}"), Secrets: statetest.Fill(70, 1), ChangedBy: "user", ChangedAt: c.now,
+		Quotas: []directory.QuotaLimit{{Resource: directory.QuotaSecretPaths, Scope: directory.PerTenant, Limit: 1}},
+	}})
+	c.remove(a)
+	c.mustSubmit(a, command.ShredSecrets{Tenant: c.tenant, At: statetest.ExpiryTime})
+	if a.view().Tenant(c.tenant).Secret(statetest.Cellar, "db") != nil {
+		c.failf("the tombstone was kept")
+	}
+	c.merge(b, a)
+	c.restore(b, older, false, false)
+	c.merge(a, b)
+	c.restore(a, older, false, false)
 }
 
 func (c *scenario) missedByRemoval() {

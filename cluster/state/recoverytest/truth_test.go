@@ -138,7 +138,7 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 // firstName returns the name that a transit key had before it was set aside.
 func firstName(name string) string { return name[strings.LastIndex(name, ".")+1:] }
 
-// byIdentity pairs the old and new records of contexts and named keys by their subjects, because their names can change.
+// byIdentity pairs the old and new records of contexts, named keys and secret versions by subject, because they can move.
 func byIdentity(changes memdb.Changes) (paired memdb.Changes) {
 	at := map[string]int{}
 	pair := func(table string, record any) *memdb.Change {
@@ -149,7 +149,7 @@ func byIdentity(changes memdb.Changes) (paired memdb.Changes) {
 		return &paired[at[subject]]
 	}
 	for _, c := range changes {
-		if c.Table != "contexts" && c.Table != "objects" {
+		if c.Table != "contexts" && c.Table != "objects" && c.Table != "secretversions" {
 			paired = append(paired, c)
 			continue
 		}
@@ -166,6 +166,7 @@ func byIdentity(changes memdb.Changes) (paired memdb.Changes) {
 // secretName identifies a secret together with those that a restore has put beside it.
 func secretName(r directory.SecretRef) string {
 	path, _, _ := strings.Cut(r.Path, ".restored-")
+	path, _, _ = strings.Cut(path, ".deleted-")
 	return r.Tenant + " " + r.Store + "/" + path
 }
 

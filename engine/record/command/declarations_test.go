@@ -25,6 +25,7 @@ var notAuthored = map[string]string{
 		CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext ChangeSettings CompleteJoin
 		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainPerson CoverDisk CreateCluster
 		CreateContext CreateDevice CreateKey CreateSession CreateTenant CreateTransitKey CreateUser
+		ConfigureSecretStore
 		DeleteApplication DeleteBinding DeleteContext DeleteIssuer DeleteOrphanedKey DeletePolicy DeleteSecretStore
 		DeleteTenant DeleteTransitKey DeleteUser DestroyKMIPObject DestroyKMIPObjects DestroyLegacy DestroyVersion
 		DropImport DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinaliseVersion
@@ -62,7 +63,7 @@ var notApprovable = map[string]string{
 		BeginMasterKey CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext CompleteJoin
 		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainPerson CoverDisk
 		CreateApplication CreateBinding CreateCluster CreateContext CreateDevice CreateImport CreateInvitation
-		CreateIssuer CreateJoinInvitation CreateKMIPObjects CreateOpaqueToken CreateRefresh CreateSecretStore
+		CreateIssuer CreateJoinInvitation CreateKMIPObjects CreateOpaqueToken CreateRefresh CreateSecretStore ConfigureSecretStore
 		CreateServiceUser CreateSession CreateTenant CreateTransitKey CreateUser DecideDevice DecideJoin
 		DeleteApplication DeleteBinding DeleteIssuer DeleteOrphanedKey DeletePolicy DeleteUser DropImport
 		DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinaliseVersion

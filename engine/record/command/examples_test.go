@@ -346,6 +346,7 @@ var examples = [len(kinds)]Command{
 		Tenant: tenantID, Name: "secret", ID: "store_1", CreatedAt: 1760000000090, CreatedBy: "user_1",
 	}},
 	120: DeleteSecretStore{Tenant: tenantID, Name: "secret", At: 1760000000091},
+	145: ConfigureSecretStore{Tenant: tenantID, Name: "secret", RequireCAS: new(true), Retention: fullRetention},
 	121: PutSecret{Replaces: 1, Checked: true, Version: directory.SecretVersion{
 		SecretRef: secretRef, Number: 2, Sealed: []byte{1, 2, 3}, Size: 1, CreatedAt: 1760000000092,
 		CreatedBy: applicationID, DeletedAt: 1760000000093, DestroyAt: 1760000000094, Reason: "leaked",
@@ -397,6 +398,8 @@ var fullClusterSettings = directory.ClusterSettings{
 	ChangedAt: 1760000000146, ApprovedBy: "user_2", SecretRevisions: []directory.SecretRevision{{Field: "metrics.token", Revision: 1}},
 }
 
+var fullRetention = directory.RetentionChange{MaxVersions: new(uint32(10)), DeleteAfter: new(int64(60000))}
+
 var fullSecretVersion = directory.SecretVersion{
 	SecretRef: secretRef, Number: 1, Sealed: []byte{1, 2, 3}, Size: 1, CreatedAt: 1760000000092,
 	CreatedBy: applicationID, DeletedAt: 1760000000093, DestroyAt: 1760000000094, Reason: "leaked", KMIP: true,
@@ -437,6 +440,19 @@ var extendedExamples = map[string]Command{
 		return c
 	}(),
 	"PutSecret-kmip": PutSecret{Version: fullSecretVersion, Replaces: 1, Checked: true},
+	"PutSecret-retention": PutSecret{
+		Version: fullSecretVersion, Replaces: 1, Checked: true, ErasePrunedAt: 1760000000160, SecretCreatedAt: 1760000000161,
+	},
+	"SetSecretMetadata-retention": func() Command {
+		c := example[SetSecretMetadata]()
+		c.Retention = fullRetention
+		return c
+	}(),
+	"ScheduleSecretDestruction-created": func() Command {
+		c := example[ScheduleSecretDestruction]()
+		c.SecretCreatedAt = 1760000000161
+		return c
+	}(),
 	"RequestJoin-standby": func() Command {
 		c := example[RequestJoin]()
 		c.Join.InvitedBy, c.Join.Standby, c.Join.Transfer = userID, true, new(fullTransfer)

@@ -157,6 +157,7 @@ var kinds = [...]kind{
 	142: kindOf[RequestClusterSettings](5),
 	143: kindOf[DecideClusterSettings](5),
 	144: kindOf[RekeyKMIPObject](5),
+	145: kindOf[ConfigureSecretStore](5),
 }
 
 // kind describes one command type.

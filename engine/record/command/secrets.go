@@ -28,6 +28,14 @@ type DeleteSecretStore struct {
 	At     int64  `cbor:"3,keyasint"`
 }
 
+// ConfigureSecretStore changes the settings that apply to all secrets in a store. It affects only later writes.
+type ConfigureSecretStore struct {
+	Tenant     string                    `cbor:"1,keyasint"`
+	Name       string                    `cbor:"2,keyasint"`
+	RequireCAS *bool                     `cbor:"3,keyasint,omitempty"` // nil keeps the setting
+	Retention  directory.RetentionChange `cbor:"4,keyasint,omitzero"`
+}
+
 // PutSecret adds a version, and creates its secret if necessary. It is a conflict unless the version has the next
 // number and Replaces is the secret's current version.
 type PutSecret struct {
@@ -35,6 +43,11 @@ type PutSecret struct {
 	Replaces uint32                  `cbor:"2,keyasint,omitempty"`
 	// Checked means that the writer asked for check-and-set, which Secret.RequireCAS demands.
 	Checked bool `cbor:"3,keyasint,omitempty"`
+	// ErasePrunedAt is the end of the waiting period for the versions that the write prunes. None is pruned if it is 0,
+	// or if the tenant's destructions need approval.
+	ErasePrunedAt int64 `cbor:"4,keyasint,omitempty" since:"5"`
+	// SecretCreatedAt, unless it is 0, makes the command a conflict if another secret has taken the path.
+	SecretCreatedAt int64 `cbor:"5,keyasint,omitempty" since:"5"`
 }
 
 // SetSecretMetadata updates a secret's metadata, and creates the secret without versions if necessary. It first removes
@@ -47,6 +60,8 @@ type SetSecretMetadata struct {
 	RequireCAS *bool               `cbor:"5,keyasint,omitempty"` // nil keeps the setting
 	By         string              `cbor:"6,keyasint"`
 	At         int64               `cbor:"7,keyasint"`
+
+	Retention directory.RetentionChange `cbor:"8,keyasint,omitzero" since:"5"`
 }
 
 // SetSecretDeleted soft-deletes or undeletes versions. An empty list means the current version. Versions that do not
@@ -72,6 +87,8 @@ type ScheduleSecretDestruction struct {
 	Wait     int64               `cbor:"5,keyasint,omitempty"`
 	Cancel   bool                `cbor:"6,keyasint,omitempty"`
 	Reason   string              `cbor:"7,keyasint,omitempty"`
+	// SecretCreatedAt is as in PutSecret.
+	SecretCreatedAt int64 `cbor:"8,keyasint,omitempty" since:"5"`
 }
 
 // Approval implements Approvable.

@@ -34,8 +34,8 @@ var fields = []struct {
 	{directory.RevokedToken{}, "Token", "Tenant Application"},
 	{directory.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt"},
 	{directory.WorkloadBinding{}, "", "ID Tenant CreatedBy CreatedAt"},
-	{directory.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy PrunedThrough MergedIDs"},
-	{directory.Secret{}, "Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough Locks LocksDueAt"},
+	{directory.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy PrunedThrough MergedIDs Retention.MaxVersionsSet"},
+	{directory.Secret{}, "Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough Locks LocksDueAt FirstPath Erased Retention.MaxVersionsSet"},
 	{directory.Object{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
 		"AlwaysSensitive NeverExtractable Names.Index Names.Type Names.Shared"},
 	{directory.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP"},

@@ -13,6 +13,7 @@ func describeSecrets(record any) *object {
 	case *directory.SecretStore:
 		o := newObject("secret-store", r.Tenant, r.ID, r.Name)
 		o.mark("kmip", r.KMIP)
+		describeSecretSettings(o, r.RequireCAS, r.Retention)
 		o.mark("unversioned", r.Unversioned)
 		return o
 	case *directory.Secret:
@@ -21,7 +22,7 @@ func describeSecrets(record any) *object {
 		}
 		o := newObject("secret", r.Tenant, r.Name(), "")
 		o.mark("removed", r.Removed)
-		o.mark("require_cas", r.RequireCAS)
+		describeSecretSettings(o, r.RequireCAS, r.Retention)
 		// Clients copy arbitrary annotations into labels, so the log shows only that they changed.
 		var labels []byte
 		for _, name := range slices.Sorted(maps.Keys(r.Labels)) {
@@ -33,9 +34,17 @@ func describeSecrets(record any) *object {
 		o := newObject("secret-version", r.Tenant, r.Name(), fmt.Sprintf("v%d", r.Number))
 		o.time("deleted_at", r.DeletedAt)
 		o.time("destroy_at", r.DestroyAt)
+		o.time("expires_at", r.ExpiresAt)
+		o.mark("pruned", r.Pruned)
 		o.note("reason", r.Reason)
 		return o
 	default:
 		return describeCluster(record)
 	}
+}
+
+func describeSecretSettings(o *object, requireCAS bool, r directory.SecretRetention) {
+	o.mark("require_cas", requireCAS)
+	set(o, "max_versions", r.MaxVersions)
+	set(o, "delete_version_after", r.Lifetime())
 }

@@ -33,12 +33,15 @@ type SecretStore struct {
 	CreatedBy string `cbor:"5,keyasint"`
 	// KMIP means that the store holds KMIP objects instead of key-value secrets.
 	KMIP bool `cbor:"6,keyasint,omitempty"`
-	// PrunedThrough is the latest creation time of an erased KMIP object whose tombstone was dropped.
+	// PrunedThrough is the latest creation time of an erased secret or KMIP object whose tombstone was dropped.
 	PrunedThrough int64 `cbor:"7,keyasint,omitempty"`
 	// MergedIDs are the IDs of other stores with this name whose contents a restore added to this one.
 	MergedIDs []string `cbor:"8,keyasint,omitempty"`
 	// Unversioned marks a KV version 1 store, in which each secret has one value. It never changes.
 	Unversioned bool `cbor:"9,keyasint,omitempty" since:"5"`
+	// RequireCAS and Retention apply to every secret in the store, together with the secret's own settings.
+	RequireCAS bool            `cbor:"50,keyasint,omitempty" since:"5"`
+	Retention  SecretRetention `cbor:"51,keyasint,omitzero" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
@@ -53,8 +56,8 @@ type SecretRef struct {
 // Name returns the secret's name within its tenant.
 func (r SecretRef) Name() string { return r.Store + "/" + r.Path }
 
-// Secret holds the metadata of a stored secret. The record remains until its store is deleted, even after the secret is
-// destroyed, so that version numbers are never reused and a restore cannot bring back a destroyed version.
+// Secret holds the metadata of a stored secret. The record outlives the versions, so that a restore cannot bring back a
+// destroyed one. Since protocol version 5, a secret that is written after its removal is a new record.
 type Secret struct {
 	SecretRef
 	// Versions is the highest version number that was assigned.
@@ -80,6 +83,12 @@ type Secret struct {
 	// The state machine assigns both.
 	Locks      []ObjectLock `cbor:"42,keyasint,omitempty" since:"5"`
 	LocksDueAt int64        `cbor:"43,keyasint,omitempty" since:"5"`
+	// Retention holds the secret's own settings; see SecretStore.RetentionOf.
+	Retention SecretRetention `cbor:"50,keyasint,omitzero" since:"5"`
+	// FirstPath is the path that the secret had before a new secret took it.
+	FirstPath string `cbor:"51,keyasint,omitempty" since:"5"`
+	// Erased means that a removed secret has no versions left, and counts toward no quota.
+	Erased bool `cbor:"52,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
@@ -120,8 +129,12 @@ type SecretVersion struct {
 	Reason string `cbor:"11,keyasint,omitempty"`
 	// KMIP means that the value is the material of a KMIP object. The state machine assigns it.
 	KMIP bool `cbor:"12,keyasint,omitempty"`
-	// SealedPath is the path that the value was encrypted for, if a restore had to give it another one.
+	// SealedPath is the path that the value was encrypted for, if it has another one now.
 	SealedPath string `cbor:"40,keyasint,omitempty" since:"5"`
+	// ExpiresAt is the time from which the version counts as soft-deleted, or 0. Pruned means that newer versions have
+	// displaced it, which scheduled its destruction. The state machine assigns both.
+	ExpiresAt int64 `cbor:"50,keyasint,omitempty" since:"5"`
+	Pruned    bool  `cbor:"51,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

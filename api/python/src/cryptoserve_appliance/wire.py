@@ -1153,6 +1153,8 @@ class SecretMetadata(TypedDict):
     path: str
     current_version: int
     require_cas: bool
+    max_versions: NotRequired[int]
+    delete_version_after: NotRequired[str]
     removed: bool
     labels: list[SecretLabel]
     versions: list[SecretVersion]
@@ -1173,6 +1175,8 @@ class SecretVersion(TypedDict):
     created_at: NotRequired[str]
     deleted_at: NotRequired[str]
     destroy_at: NotRequired[str]
+    expires_at: NotRequired[str]
+    pruned: NotRequired[bool]
 
 
 class ChangeSecretMetadataRequest(TypedDict):
@@ -1180,6 +1184,7 @@ class ChangeSecretMetadataRequest(TypedDict):
     labels: NotRequired[list[SecretLabel]]
     remove_labels: NotRequired[list[str]]
     require_cas: NotRequired[bool]
+    max_versions: NotRequired[int]
 
 
 class SecretVersionsRequest(TypedDict):

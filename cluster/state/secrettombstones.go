@@ -1,0 +1,75 @@
+package state
+
+import (
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/directory"
+)
+
+// The record of an erased secret is a tombstone, which tells a restore exactly which versions were erased. It counts toward
+// no quota, so the oldest ones are evicted. The stamps and the store's PrunedThrough then take their place.
+
+const (
+	// indexErased orders a tenant's evictable tombstones by age.
+	indexErased = "erased"
+	// pathsPerTombstone is the ratio between the quota for paths and the number of tombstones that are kept.
+	pathsPerTombstone = 5
+)
+
+func isSecretTombstone(s *directory.Secret) bool { return s.Removed && s.Erased }
+
+// erasedKey omits the secrets from before protocol version 5. They have no stamps, and their number cannot grow.
+func erasedKey(s *directory.Secret) []string {
+	if !isSecretTombstone(s) || s.Stamps.Born.IsZero() {
+		return notIndexed
+	}
+	return []string{s.Tenant, signedKey(s.CreatedAt)}
+}
+
+// markErased brings the Erased field of a removed secret up to date. A restore does not regard that as a change.
+func markErased(txn *memdb.Txn, s *directory.Secret) {
+	next := *s
+	if next.Erased = !hasSecretVersions(txn, s.SecretRef); next.Erased != s.Erased {
+		swap(txn, tableSecrets, s, &next)
+	}
+}
+
+// releaseErasedPaths frees the quota of the secrets that were erased before protocol version 5. It runs once.
+func releaseErasedPaths(txn *memdb.Txn) {
+	defer batchCounts(txn)()
+	for _, s := range all[directory.Secret](txn, tableSecrets, indexRemoved) {
+		markErased(txn, s)
+	}
+}
+
+// evictSecretTombstone drops a tenant's oldest tombstone if the tenant or the cluster has too many.
+func evictSecretTombstone(txn *memdb.Txn, tenant string) {
+	over := func(scope directory.QuotaScope, within ...any) bool {
+		limit := clusterSettingsOf(txn).Quota(directory.QuotaSecretPaths, scope) / pathsPerTombstone
+		return countKeys(txn, tableSecrets, indexErased, "", within...) > limit
+	}
+	switch s := first[directory.Secret](txn, tableSecrets, indexErased+"_prefix", tenant); {
+	case s == nil || !over(directory.PerTenant, tenant) && !over(directory.PerCluster):
+	case hasSecretVersions(txn, s.SecretRef): // a restore has added one
+		markErased(txn, s)
+	default:
+		drop(txn, tableSecrets, s)
+		amend(txn, tableSecretStores, secretStoreOf(txn, tenant, s.Store), func(n *directory.SecretStore) {
+			n.PrunedThrough = max(n.PrunedThrough, s.CreatedAt)
+		})
+	}
+}
+
+// secretEvicted reports whether a state has erased one of the other state's secrets, which may be nil, and kept no
+// tombstone. Every version of the secret that the state has seen and lacks is then erased.
+func secretEvicted(in *side, s *directory.Secret) bool {
+	if s == nil || s.Object != nil || s.Stamps.Born.IsZero() || !in.saw(s.Stamps.Born) {
+		return false
+	}
+	store := secretStoreOf(in.txn, s.Tenant, s.Store)
+	return store != nil && !store.KMIP && s.CreatedAt <= store.PrunedThrough &&
+		(movedSecret(in.txn, s) == nil || markedDeleted(in.txn, s.Tenant, evictionID(s)))
+}
+
+// evictionID marks, in the table of tombstones, a secret that a restored backup has evicted. The cluster's record of the
+// secret does not know all the erased numbers.
+func evictionID(s *directory.Secret) string { return "~" + tombstoneID(tablesByName[tableSecrets], s) }
