@@ -341,7 +341,7 @@ func (c *scenario) evictedSecret() {
 	c.write(b)
 	older := c.snapshot(a)
 	c.mustSubmit(a, command.SetClusterSettings{Settings: directory.ClusterSettings{
-		Revision: 1, Values: []byte("{}"), Secrets: statetest.Fill(70, 1), ChangedBy: "user", ChangedAt: c.now,
+		Revision: 1, Values: []byte("{}"), Secrets: statetest.Fill(70, 1), ChangedAt: c.now,
 		Quotas: []directory.QuotaLimit{{Resource: directory.QuotaSecretPaths, Scope: directory.PerTenant, Limit: 1}},
 	}})
 	c.remove(a)
