@@ -145,7 +145,7 @@ func secretRecovery() recovery[directory.Secret] {
 			}
 		},
 		revoked: func(p *planner, r *directory.Secret) {
-			if secretEvicted(p.backup, r) {
+			if secretEvicted(p.backup, r) && !restoredBeside(r) {
 				p.mark(r.Tenant, evictionID(r))
 			}
 			p.revokeObject(r) // the versions of other secrets are scheduled for destruction

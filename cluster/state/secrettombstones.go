@@ -1,6 +1,8 @@
 package state
 
 import (
+	"strings"
+
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/directory"
 )
@@ -67,7 +69,13 @@ func secretEvicted(in *side, s *directory.Secret) bool {
 	}
 	store := secretStoreOf(in.txn, s.Tenant, s.Store)
 	return store != nil && !store.KMIP && s.CreatedAt <= store.PrunedThrough &&
-		(movedSecret(in.txn, s) == nil || markedDeleted(in.txn, s.Tenant, evictionID(s)))
+		(movedSecret(in.txn, s) == nil || restoredBeside(s) || markedDeleted(in.txn, s.Tenant, evictionID(s)))
+}
+
+// restoredBeside reports whether a restore created a secret. It has the birth of its original, so the stamps do not show
+// which states have had it.
+func restoredBeside(s *directory.Secret) bool {
+	return strings.Contains(firstRef(s).Path, restoredSuffix)
 }
 
 // evictionID marks, in the table of tombstones, a secret that a restored backup has evicted. The cluster's record of the
