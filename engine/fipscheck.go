@@ -152,7 +152,7 @@ func (e *Engine) askNodesForFIPS(ctx context.Context, q FIPSQuery, to *FIPSRepor
 			"or usage in_use, and data from upstream CryptoServe, is found only when it is read outside a batch",
 		"key derivation requests with a secret or output below 14 bytes, or a salt below 16 bytes",
 		"KMIP requests, such as those for new 3DES keys or for AES-GCM with the client's IV; stored objects stay readable",
-		"transit requests with SHA-1, the hash none, a PSS salt longer than the digest, or a derived Ed25519 key",
+		"transit requests with SHA-1, the hash none, or a PSS salt longer than the digest",
 		"policies whose decision about an algorithm depends on the caller, the message size or the time",
 		"disabled tenants, users, contexts and keys, versions that are suspended or below the minimum, and backups",
 	}

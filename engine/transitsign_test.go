@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/transit"
+	"cryptoserve/engine/inventory"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -234,5 +235,23 @@ func TestTransitDerivedEd25519MatchesVault(t *testing.T) {
 	out, err := w.engine.TransitSign(t.Context(), w.call(), &engine.TransitSignRequest{Key: "t-ed", Input: []byte("m"), Context: []byte("c")})
 	if err != nil || string(out.Data) != "vault:v1:JiH7kyiDZjN/6TuHkasj8KTCJP6mRcGO0i/ALlNIPVX9b4jfvq1xl5R9mf/LHr+y4dzi2Q2g5qWrU2TzUwDjAw==" {
 		t.Errorf("%s, %v", out.Data, err)
+	}
+}
+
+func TestFIPSCheckFindsDerivedEd25519(t *testing.T) {
+	t.Parallel()
+	w := newTransitDataFixture(t)
+	for name, derived := range map[string]bool{"t-derived": true, "t-plain": false} {
+		w.storeTransitKey(name, directory.TransitKey{Type: directory.TransitEd25519, Derived: derived}, w.knownPair(algs.Ed25519))
+	}
+	tenant := inventory.Tenant{TenantView: w.store.View().Tenant(w.tenant)}
+	for mode, want := range map[algs.Mode]int{algs.Enabled: 1, algs.Preferred: 0} {
+		checker, found := inventory.Checker{Tenant: tenant, Policy: algs.Policy{Mode: mode}}, map[string]int{}
+		for _, issue := range checker.Stored() {
+			found[issue.Name]++
+		}
+		if found["t-derived"] != want || found["t-plain"] != 0 {
+			t.Errorf("mode %s: found %v", mode, found)
+		}
 	}
 }

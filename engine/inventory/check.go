@@ -55,9 +55,22 @@ func (c *Checker) Stored() []Issue {
 			list = append(list, c.key(&k, false)...)
 		case k.Protects && k.TransitFormat && c.Context(k.Name).Transit.Convergent && !c.Policy.Allows(algs.Convergent, algs.Protect):
 			list = append(list, Issue{KindContext, k.Name, "encryption fails: the transit key is convergent", fixDerived(&k)})
+		case k.Protects && c.derivesKeyPairs(&k) && !c.Policy.Allows(row.With(algs.WithDerivedKey), algs.Protect):
+			list = append(list, Issue{
+				KindKey, k.Name, "signing fails: the transit key is derived",
+				"move its applications to a key that is not derived, then run 'cryptoserve key deactivate " + k.ID + "'",
+			})
 		}
 	}
 	return list
+}
+
+func (c *Checker) derivesKeyPairs(k *Key) bool {
+	if k.Kind != KindKey || k.Name != k.Context {
+		return false
+	}
+	record := c.Context(k.Context)
+	return record != nil && record.Transit != nil && record.Transit.DerivesKeyPairs()
 }
 
 // BlockedPassword returns the algorithm of a user's password hash, and whether a policy keeps it from being verified.
