@@ -132,7 +132,7 @@ func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, e
 	if active == nil {
 		return nil, fault.New(fault.Internal, "engine.authorize", "the context has no active key version")
 	}
-	grant, _ := app.EffectiveGrant(name)
+	grant := app.GrantIn(context)
 	p := &plan{
 		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active),
 		minVersion:       context.MinimumVersion,
@@ -206,7 +206,7 @@ func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string
 	if active == nil {
 		return nil, fault.New(fault.Internal, "engine.authorize", "the key has no active version")
 	}
-	grant, _ := app.EffectiveGrant(context.Name)
+	grant := app.GrantIn(context)
 	p := &plan{
 		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active),
 		namedKey:         object,

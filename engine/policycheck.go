@@ -101,7 +101,7 @@ func newPolicySet(
 ) *policySet {
 	c := &policySet{}
 	for _, s := range policies {
-		switch s := s.scoped(context.Name, action, class); {
+		switch s := s.scoped(context, action, class); {
 		case s == nil:
 		case s.dynamic():
 			c.dynamic = append(c.dynamic, s)
@@ -125,7 +125,7 @@ func ruleInput(context *directory.Context, app *directory.Application, action rb
 
 // ruleContext returns the policy input that describes a context. Without classification layers, only the name is set.
 func ruleContext(c *directory.Context) rules.Context {
-	out := rules.Context{Name: c.Name}
+	out := rules.Context{Name: c.FirstName()} // setting a key aside must not change the result of a rule
 	l := c.Layers
 	if l == nil {
 		return out

@@ -32,6 +32,7 @@ type loggedInput struct {
 	rules.Input // without algorithm, size and time
 
 	unknown []string
+	scope   *directory.Context
 }
 
 // loggedUseKey is the map key under which a loggedInput is cached. Calls with equal values share that policy input.
@@ -198,7 +199,7 @@ func (p *useDecoder) input(kind loggedUseKey) *loggedInput {
 		context = &directory.Context{Name: kind.context}
 		in.unknown = append(in.unknown, removeNames(rules.Fields("context"), "context.name")...)
 	}
-	in.Input = ruleInput(context, app, kind.action, kind.class)
+	in.Input, in.scope = ruleInput(context, app, kind.action, kind.class), context
 	if app == nil {
 		in.Identity.ID = kind.subject
 		in.unknown = append(in.unknown, removeNames(rules.Fields("identity"), "identity.id", "identity.type")...)
@@ -211,7 +212,7 @@ func (p *useDecoder) input(kind loggedUseKey) *loggedInput {
 // with which the rule must be evaluated (see policyOperations).
 func usesForPolicy(p *directory.Policy, uses []loggedUse) (seen []loggedUse) {
 	for _, u := range uses {
-		for _, name := range policyOperations(p, u.Context.Name, u.action, u.class) {
+		for _, name := range policyOperations(p, u.scope, u.action, u.class) {
 			in := *u.loggedInput
 			in.Operation = name
 			u.loggedInput = &in
@@ -259,7 +260,7 @@ func (u *loggedUse) deniedBy(policies []*compiledPolicy, at time.Time) bool {
 	in := u.Input
 	in.Algorithm, in.Bytes, in.Time = rules.AlgorithmOf(u.algorithms[0]), u.size, at
 	return slices.ContainsFunc(policies, func(s *compiledPolicy) bool {
-		if s = s.scoped(u.Context.Name, u.action, u.class); s == nil || s.dynamic() && u.size == sizeUnknown {
+		if s = s.scoped(u.scope, u.action, u.class); s == nil || s.dynamic() && u.size == sizeUnknown {
 			return false
 		}
 		pass, err := s.evaluate(&in)

@@ -120,3 +120,32 @@ func TestRecreatedTransitKeyKeepsRestrictions(t *testing.T) {
 		w.check(create(directory.TransitEd25519))
 	}
 }
+
+func TestRecoveredTransitKeyKeepsPoliciesAndBudget(t *testing.T) {
+	t.Parallel()
+	w := newOneKeyFixture(t)
+	old := w.createTransitKey(engine.TransitKeySpec{Name: "t-key"})
+	accepts := w.transitOutputs(&old)
+	w.deleteTransitKey("t-key")
+	w.createTransitKey(engine.TransitKeySpec{Name: "t-key"})
+	v, err := w.engine.CancelDestruction(t.Context(), w.owner(), old.ActiveKey(), "")
+	w.check(err)
+	aside := v.Record.Context
+	for _, spec := range []engine.PolicySpec{
+		{Expression: "false", Contexts: []string{"t-key"}},
+		{Expression: "false", Contexts: []string{aside}},
+		{Expression: `context.name != "t-key"`},
+	} {
+		if w.putPolicy(spec); accepts(aside) != 0 {
+			t.Errorf("the policy %+v does not apply", spec)
+		}
+	}
+	if w.deletePolicy("p"); accepts(aside) != 2 {
+		t.Error("the key is unusable without a policy")
+	}
+	budget := &directory.Budget{Seconds: 60}
+	app := directory.Application{PrefixGrants: []directory.PrefixGrant{{Decrypt: true}, {Prefix: "t-", Encrypt: true, Budget: budget}}}
+	if g := app.GrantIn(w.store.View().Tenant(w.tenant).Context(aside)); g.Budget != budget || g.Encrypt {
+		t.Errorf("got %+v, want the budget of the former name without its permissions", g)
+	}
+}

@@ -12,7 +12,8 @@ import (
 )
 
 // From protocol version 5 on, a new transit key can take the name of a deleted one, which is then set aside: it moves to
-// its directory.Context.AsideName. Grants, policies, other named keys and imported upstream keys stay with the name.
+// its directory.Context.AsideName. Grants, other named keys and imported upstream keys stay with the name. Policies and
+// budget limits apply to both keys.
 
 var (
 	transitNameTaken = rejection(fault.Conflict, "a key with this name exists already")

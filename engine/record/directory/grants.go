@@ -110,6 +110,16 @@ func (a *Application) EffectiveGrant(context string) (Grant, bool) {
 	return g, ok
 }
 
+// GrantIn is like EffectiveGrant, but a key that was set aside also keeps the budget for its former name.
+func (a *Application) GrantIn(c *Context) Grant {
+	g, _ := a.EffectiveGrant(c.Name)
+	if c.FormerName != "" {
+		former, _ := a.EffectiveGrant(c.FormerName)
+		g.Budget = combineBudgets(former.Budget, g.Budget)
+	}
+	return g
+}
+
 // combineBudgets returns the budget of two overlapping grants, either of which may have none. If their windows differ,
 // the result has the lower average rates and the longer window.
 func combineBudgets(a, b *Budget) *Budget {

@@ -68,7 +68,8 @@ func (p *Policy) Validate() error {
 
 // AppliesTo reports whether the policy is enabled and covers an action of the given class (protect or process) in a
 // context.
-func (p *Policy) AppliesTo(context, action, class string) bool {
-	return p.Status == Enabled && (len(p.Contexts) == 0 || slices.Contains(p.Contexts, context)) &&
+func (p *Policy) AppliesTo(context *Context, action, class string) bool {
+	named := slices.Contains(p.Contexts, context.Name) || slices.Contains(p.Contexts, context.FirstName())
+	return p.Status == Enabled && (len(p.Contexts) == 0 || named) &&
 		(len(p.Operations) == 0 || slices.Contains(p.Operations, action) || slices.Contains(p.Operations, class))
 }
