@@ -53,7 +53,11 @@ func namedKeyRecovery() recovery[keys.Object] {
 		same:      func(a, b *keys.Object) bool { return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt },
 		unmove:    func(r *keys.Object) { r.Name = cmp.Or(r.FormerName, r.Name) },
 		trace: func(in *side, r *keys.Object) bool {
-			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Context))
+			tenant := in.other.Tenant(r.Tenant)
+			if besideTransitKey(tenant.Context(r.Context), r.Name) && !r.Stamps.Born.IsZero() {
+				return anyMarkedDeleted(in, tenant.ObjectVersions(r.Name))
+			}
+			return anyMarkedDeleted(in, tenant.ContextVersions(r.Context))
 		},
 		lost:    restoreNamedKey,
 		both:    mergeNamedKey,
@@ -147,6 +151,7 @@ func (p *planner) addKey(table string, record any, tenant, active string) {
 func (p *planner) shareName(table string, current, next any, here, there keyNumbers) {
 	p.raiseNumbers(here.newest, here.reserved, *there.newest, *there.reserved)
 	*here.reserved = max(*here.reserved, 1) // version numbers are not consecutive
+	here.raiseFloor(there.lowestMinimum())
 	p.amend(table, current, next)
 	p.note(&p.plan.Kept, tablesByName[table], current, "keeps its current settings, and decrypts with the versions of a lost key of the same name")
 }
@@ -328,7 +333,12 @@ func (p *planner) keepsVersionOf(c *directory.Context) bool {
 func restoreNamedKey(p *planner, r *keys.Object) {
 	t := tablesByName[tableObjects]
 	context, gone := p.backupContext(r.Tenant, r.Context), p.isGone(tableContexts, r.Tenant, r.Context)
+	orphan := gone && besideTransitKey(context, r.Name)
 	switch current := p.result.Tenant(r.Tenant).Object(r.Name); {
+	case orphan && current == nil:
+		p.restoreOrphan(r)
+	case orphan:
+		p.skipKey(t, r, "is not restored, because its context is gone and another key has its name")
 	case gone && p.deletedHere(tablesByName[tableContexts], context):
 		p.staysDeleted(t, r)
 	case gone:
@@ -406,8 +416,9 @@ func blocksOf(in *View, v *keys.Version) (found blocks) {
 const retiredMasterKey = "is not restored, because its master key was retired"
 
 func restoreVersion(p *planner, v *keys.Version) {
+	contextGone := p.isGone(tableContexts, v.Tenant, v.Context) && !besideTransitKey(p.backupContext(v.Tenant, v.Context), v.Object)
 	switch {
-	case p.isGone(tableContexts, v.Tenant, v.Context) || p.isGone(tableObjects, v.Tenant, v.Object):
+	case contextGone || p.isGone(tableObjects, v.Tenant, v.Object):
 		if v.State == keys.Destroyed { // another backup may have the version in a key that can be restored
 			p.mark(v.Tenant, tombstoneID(tablesByName[tableVersions], v))
 		}

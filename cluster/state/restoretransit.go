@@ -141,9 +141,39 @@ func (p *planner) returnName(c *directory.Context) {
 // restrictSuccessor applies the lost restrictions of a displaced key to a re-created key that only the cluster has.
 func (p *planner) restrictSuccessor(c *directory.Context) {
 	holder := p.result.Tenant(c.Tenant).Context(c.FormerName)
-	if holder != nil && holder.Transit != nil && holder.Transit.Recreated && !sameContext(holder, c) &&
-		p.backup.Tenant(c.Tenant).Context(holder.Name) == nil && !p.cluster.saw(c.Stamps.Last()) {
+	if holder == nil || holder.Transit == nil || !holder.Transit.Recreated || sameContext(holder, c) ||
+		p.backup.Tenant(c.Tenant).Context(holder.Name) != nil {
+		return
+	}
+	if !p.cluster.saw(c.Stamps.Last()) {
 		p.change(mergeTexts[diverged], p.inheriting(holder, c))
+	}
+	if o := ownNamedKey(p.backup.txn, c); o != nil && o.Disabled && !p.cluster.saw(o.Stamps.Last()) {
+		holder = p.result.Tenant(c.Tenant).Context(c.FormerName)
+		next := *holder
+		next.Status = stricterStatus(next.Status, directory.Disabled) // the new key may have no named key
+		p.change("is disabled, because the key that it replaced is disabled in the backup",
+			p.changing(tableContexts, holder, &next, holder.Stamps, diverged))
+	}
+}
+
+// besideTransitKey reports whether a named key only shares the context c, which may be nil, with a transit key.
+func besideTransitKey(c *directory.Context, object string) bool {
+	return c != nil && c.Transit != nil && object != "" && object != c.Name
+}
+
+// restoreOrphan restores a lost named key whose context was erased with a transit key. An application can cause that
+// erasure, so it must not cost an administrator's key. The key returns disabled, because the grants may differ now.
+func (p *planner) restoreOrphan(r *keys.Object) {
+	t := tablesByName[tableObjects]
+	if p.result.Tenant(r.Tenant).Context(r.Context) == nil {
+		p.skipKey(t, r, "is not restored, because its context is gone; create a context with the same name, and repeat the restore")
+		return
+	}
+	next := *r
+	next.Disabled = true
+	if p.addKey(tableObjects, &next, r.Tenant, r.ActiveKey); !p.isGone(tableObjects, r.Tenant, r.Name) {
+		p.note(&p.plan.Kept, t, r, "remains unusable: it is disabled, because its context was replaced; check the grants, then enable it")
 	}
 }
 

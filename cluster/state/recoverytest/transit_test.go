@@ -139,3 +139,58 @@ func (c *scenario) lostTransitMinimums() {
 		c.failf("a lost minimum does not apply")
 	}
 }
+
+func (c *scenario) orphanedNamedKey() {
+	a := c.start(5)
+	c.createTransitKey(a)
+	b := c.promote(a, false)
+	c.do(a, func(g *gen) command.Command { return g.newKey(c.tenant, "pear", "press") })
+	c.do(a, func(g *gen) command.Command {
+		return command.RotateKey{Version: g.keyVersion(a.view().Tenant(c.tenant).Object("press"), 2)}
+	})
+	c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
+	c.eraseKeys(b)
+	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 1 {
+		c.failf("the plan does not report the key that has no context: %+v", plan)
+	}
+	c.merge(b, a)
+	key := c.createTransitKey(b)
+	c.merge(b, a)
+	c.requireAlone(b, "pear", key)
+	if t := b.view().Tenant(c.tenant); len(t.ObjectVersions("press")) != 2 || !t.Object("press").Disabled {
+		c.failf("the named key did not return complete and disabled")
+	}
+}
+
+func (c *scenario) lostDisabling() {
+	a := c.start(5)
+	c.do(a, func(g *gen) command.Command {
+		context, key := g.newContext(), g.newKey(c.tenant, "pear", "pear")
+		context.Name, context.Transit = "pear", &directory.TransitKey{Type: directory.TransitEd25519, DeletionAllowed: true}
+		v := g.contextVersion(&context, 1)
+		context.ActiveKey = v.ID
+		return command.CreateTransitKey{Context: context, Versions: []keys.Version{key.Version}, Object: &key.Object, ContextVersion: &v}
+	})
+	b := c.promote(a, false)
+	c.mustSubmit(a, command.SetKeyDisabled{Tenant: c.tenant, Name: "pear", Disabled: true})
+	c.replaceTransitKey(b)
+	if c.merge(b, a); b.view().Tenant(c.tenant).Context("pear").Status != directory.Disabled {
+		c.failf("the new key is enabled")
+	}
+}
+
+func (c *scenario) combinedMinimum() {
+	a := c.start(5)
+	b := c.promote(a, false)
+	for _, s := range []*site{a, b} {
+		key := c.createTransitKey(s)
+		c.do(s, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
+	}
+	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: "pear", Minimum: 2})
+	c.mustSubmit(b, command.ConfigureTransitKey{Tenant: c.tenant, Context: "pear", Minimum: new(uint32(2))})
+	c.merge(b, a)
+	if c.submit(b, command.ConfigureTransitKey{Tenant: c.tenant, Context: "pear", Minimum: new(uint32(1))}).Refused == 0 {
+		c.failf("an application unblocked a version that an administrator blocked")
+	}
+}
