@@ -24,7 +24,7 @@ export GO FIPS140
 # With GOGC=400 the compiler, the linker and the tests need about 10% less CPU time.
 GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle recovery drills sinks enterprise samba kubernetes workload clients clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-scale bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle recovery drills sinks enterprise samba kubernetes workload clients client-programs clients-installed clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-scale bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -205,14 +205,25 @@ clients-kmip: deps ## Test KMIP with PyKMIP and libmongocrypt, which it installs
 	$(KMIPTEST) -run '^Test(PyKMIP|Libmongocrypt)'
 	$(INMEMORY) $(TEST) -count=1 -v -run '^TestOASIS$$' ./api/kmip
 
-clients: deps build clients-kmip clients-kms ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
-	@tools/package/deps.sh curl jq npm openssl ansible-playbook:ansible /usr/lib/python3/dist-packages/hvac:python3-hvac
+client-programs:
+	@tools/package/deps.sh curl jq npm openssl ansible-playbook:ansible \
+		/usr/lib/python3/dist-packages/{castellan:python3-castellan,hvac:python3-hvac,kmip:python3-pykmip}
 	@tools/unpack.sh '$(SERVERS)' mariadb-server-core mariadb-client-core mariadb-plugin-hashicorp-key-management
+	@tools/unpack.sh '$(SERVERS)-ceph' radosgw ceph-mon ceph-osd
 	micromamba create --quiet --yes --prefix '$(CLIENTS)/conda' --override-channels --channel conda-forge \
-		vault=2.0.1 cosign=3.0.4 opentofu=1.11.5
-	npm install --silent --ignore-scripts --prefix '$(CLIENTS)' node-vault@0.12.0
-	export PATH="$(CLIENTS)/conda/bin:$$PATH" NODE_PATH='$(CLIENTS)/node_modules'; \
-		$(WITHSERVERS) $(CLIENTTEST) . -args -programs '$(abspath bin)'
+		vault=2.0.1 cosign=3.0.4 opentofu=1.11.5 terraform-provider-vault=5.9.0 nodejs=22
+	npm install --silent --ignore-scripts --prefix '$(CLIENTS)' node-vault@0.12.0 @litehex/node-vault@1.1.4
+
+WITHCLIENTS = export PATH="$(CLIENTS)/conda/bin:$$PATH" NODE_PATH='$(CLIENTS)/node_modules'; $(WITHSERVERS)
+
+clients-installed: deb build client-programs ## Run the Vault clients and PyKMIP against the installed package; needs root and micromamba
+	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps
+	$(GO) -C tools/clients test -trimpath -c -o '$(abspath bin)/clients.test' .
+	$(WITHCLIENTS) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e,clients -run '^TestThirdPartyClients$$' \
+		./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
+
+clients: deps build client-programs clients-kmip clients-kms clients-installed ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
+	$(WITHCLIENTS) $(CLIENTTEST) . -args -programs '$(abspath bin)'
 
 lint: ## Lint all Go modules and shell scripts
 	@tools/package/deps.sh shellcheck

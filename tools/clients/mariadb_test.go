@@ -31,8 +31,7 @@ func (db mariaDB) query(statement string) (string, error) {
 func (db mariaDB) start(plugin string) (stop func()) {
 	t, dir, base := db.t, db.dir, filepath.Join(os.Getenv("TEST_SERVERS"), "usr")
 	t.Helper()
-	write(t, dir, "my.cnf", strings.NewReplacer("https://keys.example.org:8443", os.Getenv("VAULT_ADDR"),
-		"/etc/mysql/cryptoserve-ca.pem", os.Getenv("VAULT_CACERT")).Replace(recipe(t, "MariaDB", "ini")))
+	write(t, dir, "my.cnf", configuration(t, "MariaDB"))
 	return serve(t, dir, func() error { _, err := db.query("select 1"); return err },
 		"env", "VAULT_TOKEN="+strings.TrimSpace(read(t, dir, "orders-db.token")), "mariadbd",
 		"--defaults-file="+filepath.Join(dir, "my.cnf"), "--datadir="+filepath.Join(dir, "data"), db.socketFlag(),

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,13 +21,12 @@ import (
 
 var programs = flag.String("programs", "", "the directory with cryptoserved and cryptoserve, which 'make clients' builds")
 
+var installed = flag.Bool("installed", false, "start no node, and use the one in CRYPTOSERVE_SERVER and CRYPTOSERVE_CA")
+
 const page = "../../appliance/docs/develop/vault.md"
 
 // commandTimeout only keeps a hung client from blocking the suite.
 const commandTimeout = 5 * time.Minute
-
-// nodeDir is the data directory of the node that all tests share.
-var nodeDir string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -38,14 +38,17 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// runWithNode runs the tests with environment variables that point the CLI and the clients at a development node.
+// runWithNode runs the tests against a development node, unless an installed one is given.
 func runWithNode(m *testing.M) (int, error) {
 	home, err := os.MkdirTemp("", "clients")
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = os.RemoveAll(home) }()
-	nodeDir = filepath.Join(home, "node")
+	if *installed {
+		return runAgainst(m, home, os.Getenv("CRYPTOSERVE_SERVER"), os.Getenv("CRYPTOSERVE_CA"))
+	}
+	nodeDir := filepath.Join(home, "node")
 	node := exec.Command(filepath.Join(*programs, "cryptoserved"), "dev", "--vault", "--dir", nodeDir, "--listen", "127.0.0.1:0")
 	node.Stderr = os.Stderr
 	out, err := node.StdoutPipe()
@@ -62,11 +65,17 @@ func runWithNode(m *testing.M) (int, error) {
 		return 0, fmt.Errorf("the node printed %q instead of its address: %w", line, err)
 	}
 	go func() { _, _ = io.Copy(io.Discard, out) }()
+	if err := os.Setenv("CRYPTOSERVE_TOKEN_FILE", filepath.Join(nodeDir, "owner.token")); err != nil {
+		return 0, err
+	}
+	return runAgainst(m, home, address, filepath.Join(nodeDir, "ca.pem"))
+}
 
-	ca := filepath.Join(nodeDir, "ca.pem")
+// runAgainst runs the tests with environment variables that point the CLI and the clients at a node.
+func runAgainst(m *testing.M, home, address, ca string) (int, error) {
 	for name, value := range map[string]string{
 		"HOME": home, "PATH": *programs + ":" + os.Getenv("PATH"), "LC_ALL": "C.UTF-8",
-		"CRYPTOSERVE_SERVER": address, "CRYPTOSERVE_CA": ca, "CRYPTOSERVE_TOKEN_FILE": filepath.Join(nodeDir, "owner.token"),
+		"CRYPTOSERVE_SERVER": address, "CRYPTOSERVE_CA": ca,
 		"VAULT_ADDR": address, "VAULT_CACERT": ca, "NODE_EXTRA_CA_CERTS": ca,
 		// No update checks, and no D-Bus daemon for Vault's keyring library.
 		"CHECKPOINT_DISABLE": "1", "DBUS_SESSION_BUS_ADDRESS": "disabled:",
@@ -117,6 +126,14 @@ func recipe(t *testing.T, heading, language string) string {
 	block, err := findRecipe(heading, language)
 	check(t, err)
 	return block
+}
+
+// configuration returns the INI file under a heading, for the node in VAULT_ADDR. Pairs of strings replace further
+// placeholders.
+func configuration(t *testing.T, heading string, placeholders ...string) string {
+	t.Helper()
+	return strings.NewReplacer(append(placeholders, "https://keys.example.org:8443", os.Getenv("VAULT_ADDR"),
+		"/etc/ssl/cryptoserve-ca.pem", os.Getenv("VAULT_CACERT"))...).Replace(recipe(t, heading, "ini"))
 }
 
 // execute runs a program in dir and returns its standard output.
@@ -174,6 +191,18 @@ func serve(t *testing.T, dir string, ready func() error, program string, args ..
 		}
 	}
 	return stop
+}
+
+func twoFreeAddresses(t *testing.T) [2]string {
+	t.Helper()
+	var addresses [2]string
+	for i := range addresses {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		check(t, err)
+		defer func() { check(t, l.Close()) }()
+		addresses[i] = l.Addr().String()
+	}
+	return addresses
 }
 
 func write(t *testing.T, dir, name, text string) {

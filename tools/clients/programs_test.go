@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -47,6 +48,36 @@ func TestVaultAutoUnseal(t *testing.T) {
 
 func TestNodeVault(t *testing.T) {
 	equal(t, run(t, "", "node", "--eval", recipe(t, "node-vault", "js")), card+"\n")
+}
+
+func TestTypedNodeVault(t *testing.T) {
+	run(t, "testdata", "node", "typed_calls.cjs")
+}
+
+func TestCastellan(t *testing.T) {
+	for _, version := range []string{"1", "2"} {
+		dir, variant := t.TempDir(), []string{"openstack", "openstack" + version, "version 1", "version " + version, "= 1", "= " + version}
+		shell(t, dir, strings.NewReplacer(variant...).Replace(recipe(t, "OpenStack", "sh")))
+		token := strings.TrimSpace(read(t, dir, "openstack"+version+".token"))
+		write(t, dir, "castellan.conf", configuration(t, "OpenStack", append(variant, "TOKEN", token)...))
+		run(t, dir, python, "-c", read(t, "testdata", "castellan_calls.py"))
+	}
+}
+
+// TestTerraformProvider uses the provider's default configuration, which creates a child token.
+func TestTerraformProvider(t *testing.T) {
+	dir := t.TempDir()
+	tofu, err := exec.LookPath("tofu")
+	check(t, err)
+	write(t, dir, "main.tf", recipe(t, "Terraform provider", "hcl"))
+	run(t, dir, tofu, "init", "-plugin-dir="+filepath.Join(tofu, "../../plugins"))
+	shell(t, dir, `tofu apply -auto-approve
+		tofu plan -detailed-exitcode
+		tofu apply -auto-approve -replace=vault_transit_secret_backend_key.orders -replace=vault_kv_secret_v2.queue
+		tofu plan -detailed-exitcode`)
+	equal(t, shell(t, dir, "vault kv get -version=1 -field=password secret/shop-queue"), password)
+	equal(t, shell(t, dir, "vault read -field=latest_version transit/keys/shop-orders"), "1")
+	shell(t, dir, "tofu destroy -auto-approve")
 }
 
 func TestAnsible(t *testing.T) {

@@ -3,7 +3,6 @@ package clients
 import (
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -150,13 +149,7 @@ const firstSiteName = "first"
 
 func newSite(t *testing.T, parent, name string) *site {
 	t.Helper()
-	var addresses [2]string
-	for i := range addresses {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		check(t, err)
-		defer func() { check(t, l.Close()) }()
-		addresses[i] = l.Addr().String()
-	}
+	addresses := twoFreeAddresses(t)
 	return &site{t: t, name: name, dir: filepath.Join(parent, name), api: addresses[0], peer: addresses[1]}
 }
 
