@@ -44,7 +44,7 @@ var otherNumbers = []string{
 	"ActivationAt", "DeactivationAt", "ExpiresAt", "From", "NotAfter", "NotBefore", "PreviousExpiresAt",
 	"ProcessStartAt", "ProtectStopAt", "SessionEnds", "To",
 	// Durations and amounts.
-	"Bytes", "DestroyWait", "Fenced", "MaxTTL", "Size", "TTL", "Took",
+	"Bytes", "DeleteAfter", "DestroyWait", "Fenced", "MaxTTL", "Size", "TTL", "Took",
 }
 
 // recordField is a field of a record or of a struct in it.
