@@ -12,6 +12,13 @@ import (
 // countSecretBytes takes the place of a table name in the record counts that hold the total size of secrets.
 const countSecretBytes = "secretbytes"
 
+const (
+	// countPruned, followed by a resource, names the record counts of a writer's pruned versions.
+	countPruned = "pruned_"
+	// prunedPercent is the share of a tenant's quota that a writer can fill beyond its own quota with pruned versions.
+	prunedPercent = 90
+)
+
 // secretUsage is an amount of secret storage. Removed secrets, and versions that await destruction, count too: every
 // node holds them in memory.
 type secretUsage struct{ secrets, versions, bytes int }
@@ -35,6 +42,9 @@ func countSecret(txn *memdb.Txn, table string, record any, by int) {
 	}
 	tenant, creator := tablesByName[table].ownerOf(record)
 	if v, ok := record.(*directory.SecretVersion); ok && v.Pruned {
+		batch := openCountBatch(txn)
+		batch.add(txn, countPruned+directory.QuotaSecretVersions, tenant, creator, by)
+		batch.add(txn, countPruned+directory.QuotaSecretBytes, tenant, creator, by*secretBytes(v))
 		creator = ""
 	}
 	addToCounts(txn, table, tenant, creator, by)
@@ -75,9 +85,28 @@ func checkSecretQuota(txn *memdb.Txn, tenant, writer string, added secretUsage, 
 		scope, limit, unit = exceededQuota(txn, tenant, directory.PerTenant, "", added.growth())
 	}
 	if scope == "" {
+		scope, limit, unit = exceededWithPruned(txn, tenant, writer, added)
+	}
+	if scope == "" {
 		return accepted
 	}
 	out := rejection(fault.Conflict, fmt.Sprintf("the %s has reached its secret quota of %d %s", scope, limit, unit))
 	out.Cause = command.CauseQuota
 	return out
+}
+
+// exceededWithPruned counts pruned versions toward their writer's quota once the tenant is nearly full. Otherwise, one
+// application that keeps rewriting a secret would block all others for the whole waiting period.
+func exceededWithPruned(txn *memdb.Txn, tenant, writer string, added secretUsage) (scope directory.QuotaScope, limit int, unit string) {
+	settings := clusterSettingsOf(txn)
+	for _, g := range added.growth() {
+		count := resourceCounts[g.resource]
+		held := countRecords(txn, count, tenant, writer) + countRecords(txn, countPruned+g.resource, tenant, writer)
+		limit = settings.Quota(g.resource, directory.PerWriter)
+		if g.by > 0 && held+g.by > limit &&
+			countRecords(txn, count, tenant, "")+g.by > settings.Quota(g.resource, directory.PerTenant)*prunedPercent/100 {
+			return directory.PerWriter, limit, g.unit
+		}
+	}
+	return "", 0, ""
 }

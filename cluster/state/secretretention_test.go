@@ -15,7 +15,7 @@ func removeDB(newest uint32) command.ScheduleSecretDestruction {
 	return c
 }
 
-func TestPrunedVersionsCountOnlyForTheTenant(t *testing.T) {
+func TestPrunedVersionsLeaveRoomForOtherWriters(t *testing.T) {
 	db, writer := worldAtProtocol(t, 5), statetest.AppID("ten-a")
 	store := statetest.NewSecretStore("ten-a", "store-2")
 	store.Store.Name, store.Store.Unversioned = "attic", true
@@ -26,8 +26,14 @@ func TestPrunedVersionsCountOnlyForTheTenant(t *testing.T) {
 	}
 	mustApply(t, db, noApprovals, store, write(1))
 	setRecordCount(db, tableSecretVersions, "ten-a", writer, 50_000)
-	setRecordCount(db, tableSecretVersions, "ten-a", "", 99_998)
+	setRecordCount(db, tableSecretVersions, "ten-a", "", 89_998)
 	mustApply(t, db, write(2), write(3))
+	setRecordCount(db, tableSecretVersions, "ten-a", writer, 49_998) // and two pruned versions
+	if out := applyAll(t, db, write(4))[0]; out.Cause != command.CauseQuota || !strings.HasPrefix(out.Detail, "the writer") {
+		t.Errorf("in a tenant that is nearly full: %+v", out)
+	}
+	mustApply(t, db, statetest.Changed(writeDB(1), func(c *command.PutSecret) { c.Version.CreatedBy = "other" }))
+	setRecordCount(db, tableSecretVersions, "ten-a", "", 100_000)
 	if out := applyAll(t, db, write(4))[0]; out.Cause != command.CauseQuota || !strings.HasPrefix(out.Detail, "the tenant") {
 		t.Errorf("at the tenant's quota: %+v", out)
 	}
