@@ -87,6 +87,8 @@ func mergeStore(p *planner, current, backup *directory.SecretStore, o order) {
 	if next := *current; o.lostChanges() && current.Unversioned == backup.Unversioned {
 		if next.RequireCAS = current.RequireCAS || backup.RequireCAS; o == backupNewer {
 			next.Retention = backup.Retention
+		} else if backup.Retention.MaxVersionsSet || !sameStore(current, backup) {
+			raiseVersionLimit(&next.Retention, current.Retention, backup.Retention)
 		}
 		p.change(mergeTexts[o], p.changing(tableSecretStores, current, &next, backup.Stamps, o))
 		current = secretStoreOf(p.txn, current.Tenant, current.Name)
@@ -245,6 +247,10 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 	if o == backupNewer {
 		next.Labels, next.Retention, next.Removed = backup.Labels, backup.Retention, false
 		next.CreatedAt, next.CreatedBy, next.UpdatedAt = backup.CreatedAt, backup.CreatedBy, backup.UpdatedAt
+	}
+	here, there := secretStoreOf(p.txn, current.Tenant, current.Store), secretStoreOf(p.backup.txn, backup.Tenant, backup.Store)
+	if o == diverged && backup.Retention.MaxVersionsSet && here != nil && there != nil {
+		raiseVersionLimit(&next.Retention, here.RetentionOf(current), there.RetentionOf(backup))
 	}
 	next = *p.withNumbersOf(&next, backup)
 	if o.lostChanges() {

@@ -1,6 +1,9 @@
 package state
 
 import (
+	"cmp"
+	"math"
+
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -59,4 +62,12 @@ func displacedVersions(txn *memdb.Txn, s *directory.Secret, c command.PutSecret,
 		displaced = append(displaced, &next)
 	}
 	return displaced
+}
+
+// raiseVersionLimit applies the backup's limit if it keeps more versions than the current one, so that the next write
+// does not prune what a restore has brought back. It never sets 0, which would defer to the store's or secret's limit.
+func raiseVersionLimit(next *directory.SecretRetention, current, backup directory.SecretRetention) {
+	if limit := cmp.Or(backup.MaxVersions, math.MaxInt32); current.MaxVersions != 0 && limit > current.MaxVersions {
+		next.MaxVersions, next.MaxVersionsSet = limit, true
+	}
 }

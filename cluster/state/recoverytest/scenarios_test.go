@@ -18,6 +18,7 @@ func TestRareHistories(t *testing.T) {
 	for name, play := range map[string]func(*scenario){
 		"a secret that a restore skipped is not erased":                (*scenario).skippedSecret,
 		"a secret stays erased after its tombstone is evicted":         (*scenario).evictedSecret,
+		"a lost increase of a version limit returns":                   (*scenario).raisedVersionLimit,
 		"secrets that had one path stay apart":                         (*scenario).recreatedSecrets,
 		"a secret that was erased before a fork stays erased":          (*scenario).erasedBeforeFork,
 		"a number that a release used twice destroys no value":         (*scenario).reusedNumber,
@@ -333,6 +334,31 @@ func (c *scenario) recreatedSecrets() {
 	}
 	c.merge(a, b)
 	c.merge(b, a)
+}
+
+func (c *scenario) raisedVersionLimit() {
+	for _, ofStore := range []bool{false, true} {
+		a := c.start(5)
+		ref := directory.SecretRef{Tenant: c.tenant, Store: statetest.Cellar, Path: "db"}
+		limit := func(s *site, n uint32) {
+			if change := (directory.RetentionChange{MaxVersions: &n}); ofStore {
+				c.mustSubmit(s, command.ConfigureSecretStore{Tenant: ref.Tenant, Name: ref.Store, Retention: change})
+			} else {
+				c.mustSubmit(s, command.SetSecretMetadata{Secret: ref, Retention: change, By: "user", At: c.now})
+			}
+		}
+		c.createStore(a)
+		c.write(a)
+		b := c.promote(a, false)
+		limit(a, 10)
+		c.write(a)
+		limit(b, 2)
+		c.merge(b, a)
+		c.write(b)
+		if b.view().Tenant(c.tenant).SecretVersion(ref.Store, ref.Path, 1).Pruned {
+			c.failf("the write after the restore pruned a version that the backup kept")
+		}
+	}
 }
 
 func (c *scenario) evictedSecret() {
