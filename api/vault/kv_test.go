@@ -148,7 +148,7 @@ func TestKVDeletion(t *testing.T) {
 	f.do("POST", "secret/undelete/db", `{"versions":[3]}`).want(204)
 	f.do("GET", "secret/data/db?version=3", "").want(404).is("data.metadata.destroyed", "true")
 	f.do("GET", "secret/metadata/db", "").want(200).is("data.current_version", "12").is("data.oldest_version", "1").
-		is("data.max_versions", "2147483647").is("data.versions.3.destroyed", "true").is("data.versions.12.deletion_time", "")
+		want(200, `"max_versions":2147483647`).is("data.versions.3.destroyed", "true").is("data.versions.12.deletion_time", "")
 
 	for range 2 { // the second time, the secret does not exist
 		f.do("DELETE", "secret/metadata/db", "").want(204)
