@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
@@ -176,7 +177,7 @@ func (e *Engine) newPolicy(
 	}
 	tenant := e.store.View().Tenant(tenantID)
 	for _, name := range spec.Contexts {
-		if !directory.ValidContextName(name) || tenant.Context(name) == nil {
+		if !directory.ValidContextName(name) || tenant.Context(name) == nil && !slices.Contains(before.Contexts, name) {
 			return nil, fault.BadField("contexts", "contains a context that does not exist")
 		}
 		if len(name) > policyContextNameMax {

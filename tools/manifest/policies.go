@@ -90,7 +90,9 @@ func (p *planner) checkPolicy(path string, want, current Policy) {
 		p.check(path+".expression", err)
 	}
 	for i, name := range want.Contexts {
-		p.checkContextExists(item(path+".contexts", i), name)
+		if !slices.Contains(current.Contexts, name) {
+			p.checkContextExists(item(path+".contexts", i), name)
+		}
 	}
 	operations := []string{"protect", "process"}
 	for _, action := range rbac.KeyActions() {
