@@ -149,3 +149,33 @@ func TestRecoveredTransitKeyKeepsPoliciesAndBudget(t *testing.T) {
 		t.Errorf("got %+v, want the budget of the former name without its permissions", g)
 	}
 }
+
+func TestPolicyForErasedTransitKeyIsEditable(t *testing.T) {
+	t.Parallel()
+	w := newOneKeyFixture(t)
+	w.createTransitKey(engine.TransitKeySpec{Name: "t-key"})
+	w.deleteTransitKey("t-key")
+	spec := engine.PolicySpec{Name: "p", Expression: "true", Contexts: []string{"t-key"}}
+	w.putPolicy(spec)
+	w.clock.Add(int64(8 * day))
+	w.mustRunTasks()
+	spec.Expression = "false"
+	w.check(second(w.engine.ChangePolicy(t.Context(), w.userCall(w.tenant, directory.Admin), spec)))
+	spec.Name = "other"
+	if _, err := w.engine.CreatePolicy(t.Context(), w.userCall(w.tenant, directory.Admin), spec); err == nil {
+		t.Error("a new policy lists a context that does not exist")
+	}
+}
+
+func TestPrefixGrantsForKeysSetAside(t *testing.T) {
+	t.Parallel()
+	aside := (&directory.Context{Name: "t-key"}).AsideName()
+	explicit := directory.PatternGrants{Prefixes: []directory.PrefixGrant{{Prefix: "_aside.", Decrypt: true}}}
+	for prefix, want := range map[string]bool{"": true, "_": false, "_aside": false, "_aside.": true, aside: true, "t-": false} {
+		g := directory.PrefixGrant{Prefix: prefix, Decrypt: true}
+		both := explicit.Intersect(directory.PatternGrants{Prefixes: []directory.PrefixGrant{g}})
+		if g.Covers(aside) != want || both.Empty() == want || !g.Covers(prefix+"x") {
+			t.Errorf("%s: covers the key: %t, want %t; intersection: %+v", g.Pattern(), g.Covers(aside), want, both)
+		}
+	}
+}

@@ -60,7 +60,9 @@ func (grantIndexer) FromArgs(args ...any) ([]byte, error) {
 func (t *TenantView) ContextGrantees(name string) []*directory.Application {
 	list := t.grantees(grantedContext, name)
 	for n := range len(name) + 1 {
-		list = append(list, t.grantees(grantedPrefix, name[:n])...)
+		if (directory.PrefixGrant{Prefix: name[:n]}).Covers(name) {
+			list = append(list, t.grantees(grantedPrefix, name[:n])...)
+		}
 	}
 	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)

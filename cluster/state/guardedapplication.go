@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
@@ -70,9 +71,14 @@ func credentialValid(txn *memdb.Txn, app *directory.Application, c *command.Cred
 	}
 }
 
+// manages compares only the prefix, as protocol version 4 does. The proposer also applies the exception in g.Covers.
+func manages(g directory.PrefixGrant, name string) bool {
+	return g.Manage && strings.HasPrefix(name, g.Prefix)
+}
+
 func mayWrite(app *directory.Application, t directory.Target) bool {
 	if t.Context != "" {
-		return app.Manages(t.Context)
+		return slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool { return manages(g, t.Context) })
 	}
 	_, write := app.SecretAccess(t.Store, t.Path)
 	return write
@@ -91,7 +97,7 @@ func belowKeyQuota(txn *memdb.Txn, app *directory.Application, name string) bool
 		}
 	}
 	return slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool {
-		return g.Manage && g.Covers(name) && int64(aside) < max(int64(g.MaxKeys), minAsideQuota) &&
+		return manages(g, name) && int64(aside) < max(int64(g.MaxKeys), minAsideQuota) &&
 			int64(countKeys(txn, tableContexts, indexOwner, g.Prefix, app.ID, app.Tenant)-freed) < int64(g.MaxKeys)
 	})
 }

@@ -106,6 +106,11 @@ func (t *TenantView) ContextsGrantedTo(a *directory.Application, s directory.Spa
 				contexts = slices.Values(listOf(t.Context(name)))
 			}
 			for c := range contexts {
+				if directory.IsAsideName(c.Name) {
+					if _, covered := a.EffectiveGrant(c.Name); !covered {
+						continue
+					}
+				}
 				if c.Name > last && !yield(c) {
 					return
 				}

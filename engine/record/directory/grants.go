@@ -23,7 +23,14 @@ type PrefixGrant struct {
 }
 
 // Covers reports whether the grant applies to a context name.
-func (g PrefixGrant) Covers(context string) bool { return strings.HasPrefix(context, g.Prefix) }
+func (g PrefixGrant) Covers(context string) bool {
+	return strings.HasPrefix(context, g.Prefix) && (!g.skipsAside() || !IsAsideName(context))
+}
+
+// skipsAside reports whether the prefix, such as "_", matches the keys that were set aside only by accident.
+func (g PrefixGrant) skipsAside() bool {
+	return g.Prefix != "" && g.Prefix != asidePrefix && strings.HasPrefix(asidePrefix, g.Prefix)
+}
 
 // Pattern returns the prefix followed by an asterisk, which is how the grant is shown to users.
 func (g PrefixGrant) Pattern() string { return g.Prefix + "*" }
@@ -195,7 +202,8 @@ func (p PatternGrants) Intersect(o PatternGrants) (both PatternGrants) {
 
 // addPrefix adds what two prefix grants have in common.
 func (p *PatternGrants) addPrefix(g, h PrefixGrant) {
-	if !g.Covers(h.Prefix) && !h.Covers(g.Prefix) {
+	if !g.Covers(h.Prefix) && !h.Covers(g.Prefix) ||
+		(g.skipsAside() || h.skipsAside()) && strings.HasPrefix(max(g.Prefix, h.Prefix), asidePrefix) {
 		return
 	}
 	next := PrefixGrant{

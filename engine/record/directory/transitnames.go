@@ -7,6 +7,8 @@ import (
 	"regexp"
 )
 
+const asidePrefix = "_aside."
+
 var asideName = regexp.MustCompile(`^_aside\.[0-9a-f]{16}\.`)
 
 // IsAsideName reports whether a name has the form that AsideName returns. No transit key can be created with one.
@@ -20,7 +22,7 @@ func (c *Context) FirstName() string { return cmp.Or(c.FormerName, c.Name) }
 func (c *Context) AsideName() string {
 	born := c.Stamps.Born
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d %d", c.FirstName(), born.History, born.Count, c.CreatedAt))
-	name := fmt.Sprintf("_aside.%x.%s", sum[:8], c.FirstName())
+	name := fmt.Sprintf("%s%x.%s", asidePrefix, sum[:8], c.FirstName())
 	return name[:min(len(name), ContextNameMax)]
 }
 
