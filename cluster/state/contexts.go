@@ -109,18 +109,26 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 	if before == nil {
 		return contextNotFound
 	}
+	out := removeEmptyContext(txn, before)
+	if out.Refused == 0 {
+		outdatePlans(txn)
+	}
+	return out
+}
+
+// removeEmptyContext replaces a context with tombstones, if its versions are destroyed and nothing refers to it.
+func removeEmptyContext(txn *memdb.Txn, c *directory.Context) command.Outcome {
 	versions := all[keys.Version](txn, tableVersions, indexContext, c.Tenant, c.Name)
 	if !allDestroyed(versions) {
 		return rejection(fault.Conflict, "the context is not empty: a version of its key, or of a key in it, is not destroyed")
 	}
-	if out := checkUnreferenced(txn, before); out.Refused != 0 {
+	if out := checkUnreferenced(txn, c); out.Refused != 0 {
 		return out
 	}
 	for _, v := range versions {
 		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
 	}
-	dropContext(txn, before, versions)
-	outdatePlans(txn)
+	dropContext(txn, c, versions)
 	return accepted
 }
 

@@ -41,6 +41,7 @@ type planner struct {
 	masters map[uint32]uint32                         // maps the numbers of the backup's imported master keys to the cluster's
 
 	replaced map[string]*keys.LegacyKey // the replaced imported key versions that the plan adds; txn does not show them
+	orphaned map[recordKey]bool         // contexts that takesImportedKeys has reported
 }
 
 // plan plans the restore that has begun in a state. txn must be a private copy of that state.
@@ -54,7 +55,7 @@ func (b *Backup) plan(
 		backup:  &side{View: b.view, isBackup: true, seen: there.vector(), unstamped: there.Unstamped, shared: shared},
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     here.restoreStamp(),
-		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{},
+		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{}, orphaned: map[recordKey]bool{},
 		erased: map[directory.SecretRef]directory.Numbers{}, blocked: map[string]bool{}, replaced: map[string]*keys.LegacyKey{},
 	}
 	p.cluster.other, p.backup.other, p.cluster.sawAll = p.backup, p.cluster, here.vector().Covers(there.vector()...)

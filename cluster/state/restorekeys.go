@@ -54,7 +54,7 @@ func namedKeyRecovery() recovery[keys.Object] {
 		unmove:    func(r *keys.Object) { r.Name = cmp.Or(r.FormerName, r.Name) },
 		trace: func(in *side, r *keys.Object) bool {
 			tenant := in.other.Tenant(r.Tenant)
-			if besideTransitKey(tenant.Context(r.Context), r.Name) && !r.Stamps.Born.IsZero() {
+			if c := tenant.Context(r.Context); c == nil || besideTransitKey(c, r.Name) { // nil if alignKeyNames moved it
 				return anyMarkedDeleted(in, tenant.ObjectVersions(r.Name))
 			}
 			return anyMarkedDeleted(in, tenant.ContextVersions(r.Context))

@@ -68,8 +68,8 @@ func legacyKeyRecovery() recovery[keys.LegacyKey] {
 func restoreLegacyKey(p *planner, r *keys.LegacyKey) {
 	next := *r
 	t := tablesByName[tableLegacy]
-	if next.Master = p.masters[r.Master]; next.Master == 0 || p.isGone(tableContexts, r.Tenant, r.Context) ||
-		underRetiredMasterKey(p.txn, t, r) {
+	if next.Master = p.masters[r.Master]; next.Master == 0 || underRetiredMasterKey(p.txn, t, r) ||
+		!p.takesImportedKeys(r.Tenant, r.Context) {
 		return
 	}
 	imported := next.AsImported()

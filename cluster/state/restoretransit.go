@@ -159,7 +159,7 @@ func (p *planner) restrictSuccessor(c *directory.Context) {
 
 // besideTransitKey reports whether a named key only shares the context c, which may be nil, with a transit key.
 func besideTransitKey(c *directory.Context, object string) bool {
-	return c != nil && c.Transit != nil && object != "" && object != c.Name
+	return c != nil && c.Transit != nil && !ofTransitKey(c, &keys.Version{Object: object})
 }
 
 // restoreOrphan restores a lost named key whose context was erased with a transit key. An application can cause that
@@ -175,6 +175,32 @@ func (p *planner) restoreOrphan(r *keys.Object) {
 	if p.addKey(tableObjects, &next, r.Tenant, r.ActiveKey); !p.isGone(tableObjects, r.Tenant, r.Name) {
 		p.note(&p.plan.Kept, t, r, "remains unusable: it is disabled, because its context was replaced; check the grants, then enable it")
 	}
+}
+
+// takesImportedKeys reports whether lost imported upstream keys can return to a context name. Like named keys, they
+// outlive a transit key. They cannot be disabled, so the plan names the context whose grants apply to them.
+func (p *planner) takesImportedKeys(tenant, name string) bool {
+	if !p.isGone(tableContexts, tenant, name) {
+		return true
+	}
+	lost, holder := p.backupContext(tenant, name), p.result.Tenant(tenant).Context(name)
+	if lost == nil || lost.Transit == nil {
+		return false
+	}
+	takes, list, text := false, &p.plan.Skipped, "is gone, so its imported keys are not restored; "
+	switch {
+	case holder == nil:
+		text += "create a context with the same name, and repeat the restore"
+	case holder.Status == directory.Enabled && lost.Status != directory.Enabled:
+		text += "it was disabled, so disable the context that has its name, and repeat the restore"
+	default:
+		takes, list, text = true, &p.plan.Kept, "leaves its imported keys to the context that has its name; check the grants"
+	}
+	if key := keyOf(tableContexts, lost); !p.orphaned[key] {
+		p.orphaned[key] = true
+		p.warn(list, tablesByName[tableContexts], lost, text)
+	}
+	return takes
 }
 
 // inheriting returns the write that adds the administrative restrictions of another key of the same name to a context.
@@ -208,17 +234,36 @@ func exchangeNames(txn *memdb.Txn, writes []write) bool {
 	return true
 }
 
-// contextCreatedAt returns the creation time of the context to which a write adds a key or key version, or 0.
-func contextCreatedAt(txn *memdb.Txn, w write) int64 {
-	var c *directory.Context
+// contextCreatedAt returns the sum of the creation times of the contexts for which a write adds a key, version or grant.
+func contextCreatedAt(txn *memdb.Txn, w write) (sum int64) {
+	for _, name := range newReferences(w) {
+		if c := first[directory.Context](txn, tableContexts, indexID, w.table.tenantOf(w.next), name); c != nil {
+			sum += c.CreatedAt
+		}
+	}
+	return sum
+}
+
+// newReferences returns the names of the contexts that a record refers to only after a write.
+func newReferences(w write) (names []string) {
+	old, _ := w.old.(*directory.Application)
+	if w.old != nil && old == nil {
+		return nil
+	}
 	switch r := w.next.(type) {
 	case *keys.Version:
-		c = first[directory.Context](txn, tableContexts, indexID, r.Tenant, r.Context)
+		return []string{r.Context}
 	case *keys.Object:
-		c = first[directory.Context](txn, tableContexts, indexID, r.Tenant, r.Context)
+		return []string{r.Context}
+	case *keys.LegacyKey:
+		return []string{r.Context}
+	case *directory.Application:
+		old = cmp.Or(old, &directory.Application{})
+		for _, g := range r.Grants {
+			if _, had := old.Grant(g.Context); !had {
+				names = append(names, g.Context)
+			}
+		}
 	}
-	if c == nil || w.old != nil {
-		return 0
-	}
-	return c.CreatedAt
+	return names
 }

@@ -118,6 +118,7 @@ func renameKey(txn *memdb.Txn, c *directory.Context, name string) *directory.Con
 
 // releaseErasedKey removes the records of a deleted transit key once all its versions are destroyed. If a grant or an
 // administrator's setting must pass to the next key of that name, they stay, but no longer count against the creator.
+// A running restore keeps its plan, because contextCreatedAt guards the steps that refer to the name.
 func releaseErasedKey(txn *memdb.Txn, tenant, name string) {
 	c := deletedTransitKey(txn, tenant, name)
 	if c == nil {
@@ -131,8 +132,7 @@ func releaseErasedKey(txn *memdb.Txn, tenant, name string) {
 	var settings directory.Context
 	settings.InheritSettings(c)
 	customized := !bytes.Equal(encodedRecord(&settings), encodedRecord(&directory.Context{Status: directory.Enabled}))
-	if c.FormerName == "" && (customized || outOfService(txn, c)) ||
-		deleteContext(txn, command.DeleteContext{Tenant: tenant, Name: name}).Refused != 0 {
+	if c.FormerName == "" && (customized || outOfService(txn, c)) || removeEmptyContext(txn, c).Refused != 0 {
 		amend(txn, tableContexts, c, func(n *directory.Context) { editTransitKey(n).CreatedBy = "" })
 	}
 }

@@ -1,6 +1,7 @@
 package recoverytest
 
 import (
+	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -140,14 +141,23 @@ func (c *scenario) lostTransitMinimums() {
 	}
 }
 
-func (c *scenario) orphanedNamedKey() {
-	a := c.start(5)
+func (c *scenario) orphanedNamedKey() { c.loseNamedKey(5, "press") }
+
+func (c *scenario) orphanedNamesake() { c.loseNamedKey(5, "pear") }
+
+func (c *scenario) orphanedUnstampedKey() { c.loseNamedKey(4, "press") }
+
+func (c *scenario) loseNamedKey(version uint32, name string) {
+	a := c.start(version)
 	c.createTransitKey(a)
-	b := c.promote(a, false)
-	c.do(a, func(g *gen) command.Command { return g.newKey(c.tenant, "pear", "press") })
+	b := c.promote(a, version < 5)
+	c.do(a, func(g *gen) command.Command { return g.newKey(c.tenant, "pear", name) })
 	c.do(a, func(g *gen) command.Command {
-		return command.RotateKey{Version: g.keyVersion(a.view().Tenant(c.tenant).Object("press"), 2)}
+		return command.RotateKey{Version: g.keyVersion(a.view().Tenant(c.tenant).Object(name), 2)}
 	})
+	if version < 5 {
+		c.finalize(b)
+	}
 	c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
 	c.eraseKeys(b)
 	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
@@ -158,7 +168,7 @@ func (c *scenario) orphanedNamedKey() {
 	key := c.createTransitKey(b)
 	c.merge(b, a)
 	c.requireAlone(b, "pear", key)
-	if t := b.view().Tenant(c.tenant); len(t.ObjectVersions("press")) != 2 || !t.Object("press").Disabled {
+	if t := b.view().Tenant(c.tenant); len(t.ObjectVersions(name)) != 2 || !t.Object(name).Disabled {
 		c.failf("the named key did not return complete and disabled")
 	}
 }
@@ -192,5 +202,40 @@ func (c *scenario) combinedMinimum() {
 	c.merge(b, a)
 	if c.submit(b, command.ConfigureTransitKey{Tenant: c.tenant, Context: "pear", Minimum: new(uint32(1))}).Refused == 0 {
 		c.failf("an application unblocked a version that an administrator blocked")
+	}
+}
+
+func (c *scenario) orphanedImportedKey() {
+	a := c.start(5)
+	c.createTransitKey(a)
+	b := c.promote(a, false)
+	c.mustSubmit(a, statetest.HSMImport(c.tenant, "import_0000000000000001", c.now, c.now+year))
+	c.do(a, importLegacy)
+	c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
+	c.eraseKeys(b)
+	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	if c.must(err); plan.Skipped.Count != 1 {
+		c.failf("the plan does not report the key that has no context: %+v", plan)
+	}
+	c.merge(b, a)
+	c.createTransitKey(b)
+	if c.merge(b, a); len(recordsOf[keys.LegacyKey](factsOf(b.view()))) != 1 {
+		c.failf("the imported key did not return")
+	}
+}
+
+func (c *scenario) keyChurnInRestore() {
+	a := c.start(5)
+	b := c.promote(a, false)
+	c.createStore(a)
+	c.must(c.snapshot(a).Restore(b.view, directory.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
+		c.createTransitKey(b)
+		c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
+		c.eraseKeys(b)
+		out, _ := c.apply(b, proposal)
+		return out, out.Err("restore")
+	}))
+	if b.view().Tenant(c.tenant).SecretStore(statetest.Cellar) == nil {
+		c.failf("the store was not restored")
 	}
 }

@@ -33,8 +33,8 @@ type RestoreWrite struct {
 	Table uint8  `cbor:"1,keyasint"`
 	Old   []byte `cbor:"2,keyasint,omitempty"`
 	New   []byte `cbor:"3,keyasint,omitempty"`
-	// Context, if set, is the creation time that the context of a new key or key version must have. Another transit key
-	// may have taken its name since the step was planned.
+	// Context, if set, is the creation time that the context of a new key or key version must have, or the sum of those
+	// times for an application's new grants. Another context may have taken a name since the step was planned.
 	Context int64 `cbor:"4,keyasint,omitempty"`
 }
 
