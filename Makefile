@@ -24,7 +24,7 @@ export GO FIPS140
 # With GOGC=400 the compiler, the linker and the tests need about 10% less CPU time.
 GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle recovery drills sinks enterprise samba kubernetes workload clients client-programs clients-installed clients-short clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-scale bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
+.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle recovery drills sinks enterprise samba kubernetes workload clients client-programs clients-installed clients-short clients-vault clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-scale bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -187,6 +187,9 @@ KUBERNETESTEST = PATH="$(CURDIR)/.cache/kubernetes/bin:$$PATH" $(TEST) -count=1 
 workload: deps kubernetes ## Test workload identity against kube-apiserver, which it installs with micromamba
 	$(KUBERNETESTEST) -run '^TestKubernetes' ./appliance/test/systemtest
 
+clients-vault: deps client-programs ## Record Vault's responses and compare the appliance with them; needs root and micromamba
+	$(INMEMORY) $(TEST) -count=1 -v -run '^TestDifferential$$' ./api/vault -args -vault '$(CLIENTS)/conda/bin/vault'
+
 clients-kms: deps kubernetes ## Test the KMS plugin with kube-apiserver, which it installs with micromamba
 	$(KUBERNETESTEST) -run '^TestKMSPlugin$$' ./appliance/test/systemtest
 
@@ -222,7 +225,7 @@ clients-installed: deb build client-programs ## Run the Vault clients and PyKMIP
 	$(WITHCLIENTS) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e,clients -run '^TestThirdPartyClients$$' \
 		./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
 
-clients: deps build client-programs clients-kmip clients-kms clients-installed ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
+clients: deps build client-programs clients-vault clients-kmip clients-kms clients-installed ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
 	$(WITHCLIENTS) $(CLIENTTEST) . -args -programs '$(abspath bin)'
 
 lint: ## Lint all Go modules and shell scripts
@@ -236,7 +239,7 @@ generate: deps ## Regenerate the API types, the clients and the manual's referen
 	$(GO) generate ./api/wire
 	python3 api/python/generate.py
 	$(TEST) -count=1 -short -p 1 ./appliance ./appliance/config ./api/internal/problem ./tools/cryptoserve \
-		./appliance/cmd/cryptoserved -args -update-reference
+		./appliance/cmd/cryptoserved ./api/vault -args -update-reference
 	$(TEST) -count=1 ./appliance/metrics -args -update
 
 vectors: deps ## Run the published test vectors and print a summary

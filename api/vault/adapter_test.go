@@ -51,7 +51,7 @@ func TestRouting(t *testing.T) {
 	f.do("LIST", "transit/keys/", "").want(200).is("data.keys", "[app]")
 	f.do("GET", "transit/keys?list=true", "").want(200).is("data.keys", "[app]")
 	f.do("GET", "transit/keys/app2", "").want(404, `{"errors":[]}`)
-	f.do("GET", "transit/encrypt/app", "").want(404, "unsupported path")
+	f.do("GET", "transit/encrypt/app", "").want(405, "unsupported operation")
 	f.do("POST", "transit2/encrypt/app", hello).want(403, "permission denied")
 	f.do("POST", "{transit}/encrypt/app", hello).want(403, "permission denied")
 	f.do("GET", "", "").want(404, "unsupported path")

@@ -170,7 +170,7 @@ func TestCertificateLogin(t *testing.T) {
 	app, err := f.Engine.CreateApplication(t.Context(), f.Call(),
 		iam.ApplicationSpec{Name: "pos", Key: iam.ApplicationKey{Certificate: hash[:]}})
 	f.Check(err)
-	f.do("PUT", path, `{"name":"other"}`, present).want(403, "role does not match")
+	f.do("PUT", path, `{"name":"other"}`, present).want(400, "role does not match")
 	f.token = f.do("PUT", path, `{"name":"pos"}`, present).want(200).text("auth.client_token")
 	child := f.child(f.child(f.token, "").token, "")
 	f.Clock.Advance(50 * time.Minute)
@@ -210,7 +210,7 @@ func TestWorkloadLogin(t *testing.T) {
 	}
 	f.do("POST", "auth/jwt/login", `{"role":"shop"}`).want(400, "jwt is required")
 	f.do("POST", "auth/jwt/login", body("shop", "ns:other")).want(400, "cryptoserve app bind")
-	f.do("POST", "auth/jwt/login", body("admin", "ns:shop")).want(403, "role does not match")
+	f.do("POST", "auth/jwt/login", body("admin", "ns:shop")).want(400, "role does not match")
 	for mount, role := range map[string]string{"jwt": "", "kubernetes": "shop", "k8s/eu/prod": app.ID, "ci": "binding_1"} {
 		f.token = f.do("POST", "auth/"+mount+"/login", body(role, "ns:shop")).want(200).text("auth.client_token")
 	}

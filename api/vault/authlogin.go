@@ -77,7 +77,7 @@ func (a *Adapter) login(r *Request) error {
 	var token string
 	token, in.Hash = auth.NewOpaqueToken()
 	own, err := a.Engine.LoginForToken(r.Context(), r.Call, in)
-	if fault.Of(err) == fault.Unauthenticated {
+	if fault.Of(err) == fault.Unauthenticated || fault.CauseOf(err) == "wrong-role" {
 		return WithStatus(http.StatusBadRequest, err)
 	} else if err != nil {
 		return err

@@ -112,6 +112,9 @@ func (a *Adapter) addCapabilities(r *Request, q *capabilityQuery, asked string) 
 		if route.Unsupported || route.Public || route.InStore() && store == nil || c.name == "create" && !creates {
 			continue
 		}
+		if route.Path == "auth/token/lookup-self" && c.method != http.MethodGet { // POST only reads, too
+			continue
+		}
 		p, err := a.permissionFor(r, route, params)
 		if err != nil {
 			return err

@@ -214,9 +214,9 @@ func (f *Fields) Duration(name string) time.Duration {
 	return d
 }
 
-// Raw returns the valid JSON text of a member. It points into the request body.
+// Raw returns the valid JSON text of a member that should be an object. It may point into the request body.
 func (f *Fields) Raw(name string) jsontext.Value {
-	v := jsontext.Value(f.find(name))
+	v := jsontext.Value(f.findObject(name))
 	if v != nil && !v.IsValid() {
 		f.Fail(name, "must be valid JSON")
 		return nil

@@ -125,6 +125,12 @@ func (a *Adapter) Serve(route *Route, r *Request, body []byte) error {
 	if namespace := r.Namespace(); namespace != "" && r.Call.Subject != nil && !a.Engine.IsTenant(r.Call.Tenant(), namespace) {
 		return errNamespace
 	}
+	if isForm(r.HTTP.Header, body) {
+		var err error
+		if body, err = r.parser.formToJSON(body); err != nil {
+			return err
+		}
+	}
 	if route.RawBody {
 		if v := jsontext.Value(body); !v.IsValid() && v.IsValid(jsontext.AllowInvalidUTF8(true)) {
 			return errSyntax // Vault would store this value, so the status must not be 400; see failedWriteStatus

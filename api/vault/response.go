@@ -9,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/api/internal/codec"
+	"cryptoserve/engine/access/rbac"
 )
 
 // envelopeBytes is the buffer space reserved for the envelope and the short fields of a response.
@@ -82,10 +83,10 @@ func (r *Request) appendWarnings() {
 }
 
 // mountType returns the type of the mount that serves the request. Vault leaves it empty for a login, for sys/internal
-// and in a response with an error status.
+// and in a response that sets its own status, as an encrypt or decrypt batch with a failed item does.
 func (r *Request) mountType() string {
 	switch path := r.route.Path; {
-	case r.Status != http.StatusOK:
+	case r.Status != http.StatusOK, len(r.Failures) > 0 && (r.route.Action == rbac.Encrypt || r.route.Action == rbac.Decrypt):
 		return ""
 	case strings.HasPrefix(path, "{transit}"):
 		return mountTransit

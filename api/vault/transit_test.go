@@ -74,7 +74,7 @@ func TestKeyLifecycle(t *testing.T) {
 	f.do("POST", "transit/keys/app/rotate", "").want(200).is("data.latest_version", "2").text("data.keys.1")
 	fresh := f.do("POST", "transit/rewrap/app", old).want(200).is("data.key_version", "2").text("data.ciphertext")
 	f.do("POST", "transit/keys/app/config", `{"min_decryption_version":"2","auto_rotate_period":"25h"}`).want(200).
-		is("data.min_decryption_version", "2").is("data.auto_rotate_period", "172800")
+		is("data.min_decryption_version", "2").is("data.auto_rotate_period", "90000")
 	f.do("POST", "transit/decrypt/app", old).want(400)
 	f.do("POST", "transit/decrypt/app", object("ciphertext", fresh)).want(200).is("data.plaintext", key.text("data.plaintext"))
 

@@ -161,7 +161,11 @@ func (a *Adapter) cipherBatch(r *Request, op *cipherOperation) error {
 		return res, err
 	}
 	write := func(res *engine.BatchItemResult) { op.writeResult(r, res.Data, res.Version) }
-	if err := runBatch(r, engine.MaxBatch, "", read, run, write); err != nil {
+	zero := ""
+	if op.toPlaintext {
+		zero = `"plaintext":""`
+	}
+	if err := runBatch(r, engine.MaxBatch, zero, read, run, write); err != nil {
 		return err
 	}
 	switch failed := len(r.Failures); {

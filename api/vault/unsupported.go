@@ -25,6 +25,7 @@ var unsupportedCalls = []struct{ path, reason string }{
 	{"{transit}/byok-export/{path...}", reasonExport},
 	{"{transit}/backup/{path...}", reasonExport},
 	{"{transit}/restore/{path...}", reasonImport},
+	{"{transit}/datakey/{arg}/{name}", "send POST to datakey/plaintext or datakey/wrapped"},
 	{"{transit}/wrapping_key", reasonImport},
 	{"{transit}/keys/{name}/import", reasonImport},
 	{"{transit}/keys/{name}/import_version", reasonImport},
@@ -54,6 +55,19 @@ var unsupportedHeaders = []struct{ key, name, reason string }{
 var errNoRoute = WithStatus(http.StatusNotFound, fault.New(fault.NotFound, "vault.route",
 	"unsupported path or method; the appliance serves transit and KV, so check the mount name and the path"))
 
+var errNoMethod = WithStatus(http.StatusMethodNotAllowed, fault.New(fault.NotFound, "vault.route",
+	"unsupported operation; this path needs another HTTP method"))
+
+// rejectUnknown responds to a request that no other route matches.
+func (a *Adapter) rejectUnknown(r *Request) error {
+	for _, method := range []string{http.MethodGet, http.MethodPost, MethodList} {
+		if route, _ := a.match(method, pathOf(r.HTTP)); !route.Unsupported && !route.InStore() {
+			return errNoMethod
+		}
+	}
+	return errNoRoute
+}
+
 func unsupportedRoutes() (routes []Route) {
 	reject := func(path string, public bool, err error) {
 		routes = append(routes, Route{
@@ -61,12 +75,15 @@ func unsupportedRoutes() (routes []Route) {
 			Handle: func(*Adapter, *Request) error { return err },
 		})
 	}
+	reject("sys/health", true, errNoMethod)
+	reject("{mount}/config", false, errNoMethod)
 	for _, c := range unsupportedCalls {
 		// Transit calls are authenticated, so that the audit log shows who tried to export a key.
 		reject(c.path, c.path[0] != '{', fault.New(fault.Malformed, "vault.route", "this call is not supported: "+c.reason))
 	}
-	reject("{path...}", true, errNoRoute)
-	return routes
+	return append(routes, Route{
+		Path: "{path...}", Action: rbac.Request, Public: true, Unsupported: true, Handle: (*Adapter).rejectUnknown,
+	})
 }
 
 func checkHeaders(h http.Header) error {
