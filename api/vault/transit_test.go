@@ -82,7 +82,7 @@ func TestKeyLifecycle(t *testing.T) {
 	f.do("POST", "transit/keys/app/config", `{"deletion_allowed":true}`).want(200).is("data.min_decryption_version", "2")
 	f.do("DELETE", "transit/keys/app", "").want(204)
 	f.do("GET", "transit/keys/app", "").want(404, `{"errors":[]}`)
-	f.do("POST", "transit/encrypt/app", hello).want(400)
+	f.do("POST", "transit/encrypt/app", hello).want(200).is("data.key_version", "1")
 }
 
 func TestBatchAboveTheEngineLimit(t *testing.T) {
