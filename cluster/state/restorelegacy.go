@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -59,6 +60,9 @@ func legacyKeyRecovery() recovery[keys.LegacyKey] {
 			if p.masters[backup.Master] != current.Master || backup.Algorithm == "" && !sameLegacyKey(current, backup) {
 				restoreLegacyKey(p, backup)
 			}
+		},
+		admits: func(txn *memdb.Txn, _, next *keys.LegacyKey) bool { // its master key may have been destroyed since the plan
+			return (&View{txn: txn}).Tenant(next.Tenant).LegacyMaster(next.Master) != nil
 		},
 	}
 }

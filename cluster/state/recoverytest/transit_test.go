@@ -239,3 +239,21 @@ func (c *scenario) keyChurnInRestore() {
 		c.failf("the store was not restored")
 	}
 }
+
+func (c *scenario) importDestroyedInRestore() {
+	a := c.start(5)
+	c.createTransitKey(a)
+	c.mustSubmit(a, statetest.HSMImport(c.tenant, "import_0000000000000001", c.now, c.now+year))
+	c.do(a, importLegacy)
+	b := c.promote(a, false)
+	c.do(a, importLegacy)
+	c.mustSubmit(b, command.DestroyLegacy{Tenant: c.tenant, Master: 1, At: c.now, Wait: day})
+	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
+		c.do(b, func(g *gen) command.Command {
+			return command.ShredLegacy{Tenant: c.tenant, Master: 1, At: g.waitUntil(g.importedMaster(true).DestroyAt)}
+		})
+	}))
+	if n := b.view().CountLegacyKeys(); n != 0 {
+		c.failf("%d imported keys have outlived their master key", n)
+	}
+}
