@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secrets"
 )
 
 func (f *fixture) loginWithSecrets(name string, grants ...directory.SecretGrant) {
@@ -83,6 +84,8 @@ func TestKVVersion1DestroysOnlyWithoutDualControl(t *testing.T) {
 		f.do("POST", "old/a", `{"n":2}`).want(204)
 		f.do("DELETE", "old/a", "").want(204)
 		f.do("GET", "old/a", "").want(404)
+		f.do("GET", "old/a?recovered_version=1", "").want(404)
+		f.do("GET", "old/a?recovered_version=2", "").want(404)
 		f.do("LIST", "old", "").want(404)
 		for n := range uint32(2) {
 			if v := f.State.View().Tenant(enginetest.TenantID).SecretVersion("old", "a", n+1); v == nil || (v.DestroyAt == 0) != dualControl {
@@ -91,6 +94,11 @@ func TestKVVersion1DestroysOnlyWithoutDualControl(t *testing.T) {
 		}
 		f.do("POST", "old/a", `{"n":3}`).want(204)
 		f.do("GET", "old/a", "").want(200).is("data.n", "3")
+		if dualControl {
+			f.AddUser(directory.User{ID: "ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+			f.Check(f.Engine.CancelSecretDestruction(t.Context(), enginetest.UserCall("ann"), secrets.Ref{Store: "old", Path: "a"}, []uint32{1}))
+			f.do("GET", "old/a?recovered_version=1", "").want(200).is("data.n", "1")
+		}
 	}
 }
 

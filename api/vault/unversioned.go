@@ -40,7 +40,7 @@ func (r *Request) directoryAsMissing(err error) error {
 }
 
 func (a *Adapter) readUnversioned(r *Request) error {
-	version, err := r.queryInt("recovered_version") // an overwritten value whose destruction was canceled
+	version, err := r.queryInt("recovered_version") // an overwritten value that a user has recovered
 	if err != nil {
 		return err
 	}

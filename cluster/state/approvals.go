@@ -177,6 +177,9 @@ func executeApproved(txn *memdb.Txn, a *directory.Approval, at int64) command.Ou
 	if err != nil {
 		return rejection(fault.Malformed, "the request holds no command") // unreachable: validated with the request
 	}
+	if c, ok := inside.(command.ScheduleSecretDestruction); ok && predatesSecret(txn, c) {
+		return secretChanged
+	}
 	// The waiting period starts at the final approval. Protocol version 4 omitted that for transit keys.
 	if d, ok := inside.(command.Delayed); ok {
 		if _, transit := inside.(command.DeleteTransitKey); !transit || since5(txn) {

@@ -57,12 +57,22 @@ func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestructi
 	return accepted
 }
 
+// predatesSecret reports whether a destruction was requested before protocol version 5, and a secret that was created
+// since then has taken the path. Only such a secret has a birth stamp.
+func predatesSecret(txn *memdb.Txn, c command.ScheduleSecretDestruction) bool {
+	s := secretOf(txn, c.Secret)
+	return c.SecretCreatedAt == 0 && s != nil && !s.Stamps.Born.IsZero()
+}
+
 func cancelSecretDestruction(txn *memdb.Txn, s *directory.Secret, numbers []uint32) command.Outcome {
 	next, canceled := *s, false
+	store := secretStoreOf(txn, s.Tenant, s.Store)
 	for _, v := range secretVersionsNumbered(txn, s.SecretRef, numbers) {
-		if v.DestroyAt != 0 {
+		// Under dual control, an overwritten value has no deadline. It is recovered only by number.
+		overwritten := store != nil && store.Unversioned && v.Number != s.Versions
+		if v.DestroyAt != 0 || overwritten && !v.Recovered && len(numbers) > 0 {
 			kept := *v
-			kept.DestroyAt, kept.Reason, kept.Pruned = 0, "", false
+			kept.DestroyAt, kept.Reason, kept.Pruned, kept.Recovered = 0, "", false, overwritten
 			recount(txn, tableSecretVersions, v, &kept)
 			next.Removed, next.RemovedThrough, canceled = false, min(next.RemovedThrough, v.Number-1), true
 		}

@@ -103,7 +103,7 @@ func secretForWrite(
 
 func validNewSecretVersion(v *directory.SecretVersion) bool {
 	return v.Number > 0 && v.Size >= 0 && v.Size <= directory.MaxSecretBytes && len(v.Sealed) > v.Size &&
-		v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == "" && v.ExpiresAt == 0 && !v.Pruned
+		v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == "" && v.ExpiresAt == 0 && !v.Pruned && !v.Recovered
 }
 
 func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {

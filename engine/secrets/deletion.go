@@ -127,13 +127,14 @@ func (ref Ref) awaitsDestruction(tenant usecase.TenantView) bool {
 	return false
 }
 
-// CancelSecretDestruction cancels the destruction of the listed versions, or of all versions if the list is empty.
+// CancelSecretDestruction cancels the destruction of the listed versions, or of all versions if the list is empty. In
+// a KV version 1 store, it also makes the listed overwritten values readable.
 func (s *Service) CancelSecretDestruction(ctx context.Context, c *usecase.Call, ref Ref, versions []uint32) error {
 	return s.change(ctx, c, rbac.CancelSecretDestruction, ref, func(tenant usecase.TenantView) (command.Command, error) {
 		if _, err := ref.findListed(c, tenant, versions); err != nil {
 			return nil, err
 		}
-		if !ref.awaitsDestruction(tenant) {
+		if !ref.awaitsDestruction(tenant) && (len(versions) == 0 || !tenant.SecretStore(ref.Store).Unversioned) {
 			return nil, errNothingToCancel
 		}
 		return command.ScheduleSecretDestruction{

@@ -53,6 +53,9 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 	if err != nil {
 		return value, err
 	}
+	if number != 0 && !stored.Recovered && tenant.SecretStore(ref.Store).Unversioned && number != tenant.Secret(ref.Store, ref.Path).Current() {
+		return Value{}, ErrNoSecret
+	}
 	if err := SpendBudget(s.base, c, tenant, ref.Store, stored.Size); err != nil {
 		return Value{}, err
 	}

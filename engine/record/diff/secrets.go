@@ -36,6 +36,7 @@ func describeSecrets(record any) *object {
 		o.time("destroy_at", r.DestroyAt)
 		o.time("expires_at", r.ExpiresAt)
 		o.mark("pruned", r.Pruned)
+		o.mark("recovered", r.Recovered)
 		o.note("reason", r.Reason)
 		return o
 	default:

@@ -135,6 +135,8 @@ type SecretVersion struct {
 	// displaced it, which scheduled its destruction. The state machine assigns both.
 	ExpiresAt int64 `cbor:"50,keyasint,omitempty" since:"5"`
 	Pruned    bool  `cbor:"51,keyasint,omitempty" since:"5"`
+	// Recovered means that a user has made an overwritten value of a KV version 1 store readable again.
+	Recovered bool `cbor:"52,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
