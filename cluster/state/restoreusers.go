@@ -215,7 +215,7 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 	}
 	if next.Departed != current.Departed && checkLastRoleHolder(p.txn, current).Refused != 0 {
 		if p.retry != nil { // another owner or operator may still be restored
-			p.retries = append(p.retries, p.retry)
+			p.retries = slices.Insert(p.retries, 0, p.retry) // first, so that the user blocks no other restriction
 			return
 		}
 		current = p.departLastHolder(current)
