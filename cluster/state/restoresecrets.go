@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/directory"
@@ -131,10 +130,11 @@ func secretRecovery() recovery[directory.Secret] {
 				p.restoreObject(r)
 			case secretOf(p.txn, r.SecretRef) == nil:
 				p.addAs("", p.adding(tableSecrets, r), p.addingNewest(r, r)...)
-			case len(p.erasedThere(r)) > 0: // its versions get another path, and so do its erasures
-				if w := p.besideSecret(r); w.next != nil && p.differs(w.old, w.next) {
+			default: // its versions get another path, and so do its erasures
+				if w := p.besideSecret(r); len(p.erasedThere(r)) > 0 && w.next != nil && p.differs(w.old, w.next) {
 					p.step(w)
 				}
+				p.last = append(p.last, func() { p.returnPath(r) })
 			}
 		},
 		both: func(p *planner, current, backup *directory.Secret, o order) {
@@ -426,8 +426,7 @@ func (p *planner) restoreBeside(v *directory.SecretVersion, of *directory.Secret
 // besideSecret returns the write that creates or updates a secret of the backup under another path. Its "next" is nil if
 // that path cannot be used.
 func (p *planner) besideSecret(of *directory.Secret) write {
-	ref, w := firstRef(of), write{table: tablesByName[tableSecrets]}
-	ref.Path += restoredSuffix + time.UnixMilli(of.CreatedAt).UTC().Format("20060102T150405.000")
+	ref, w := besideRef(of), write{table: tablesByName[tableSecrets]}
 	switch current := secretBornAt(p.txn, ref, of); {
 	case directory.CheckSecretPath(ref.Store, ref.Path) != nil:
 	case current != nil:
@@ -438,4 +437,36 @@ func (p *planner) besideSecret(of *directory.Secret) write {
 		next.SecretRef, next.FirstPath = ref, ""
 	}
 	return w
+}
+
+// returnPath moves a live secret of the backup from beside its path to that path, if the secret there is removed. A client
+// that finds nothing at the path might generate a new key.
+func (p *planner) returnPath(r *directory.Secret) {
+	t, holder, lost := tablesByName[tableSecrets], secretOf(p.txn, r.SecretRef), secretOf(p.txn, besideRef(r))
+	if r.Removed || r.FirstPath != "" || holder == nil || lost == nil || lost.Removed || !sameSecret(lost, r) || !p.vacates(holder) {
+		return
+	}
+	writtenThere := func(v *directory.SecretVersion) bool { return v.SealedPath != r.Path }
+	inUse := lost.Versions > r.Versions || movedSecret(p.backup.txn, lost) != nil ||
+		slices.ContainsFunc(secretVersionsNumbered(p.txn, lost.SecretRef, nil), writtenThere)
+	writes := []write{{t, holder, holder}, {t, lost, lost}}
+	step, size := encodeStep(p.txn, writes)
+	if inUse || !exchangeNames(p.txn, writes) {
+		p.note(&p.plan.Skipped, t, lost, "keeps this path, which may be in use; its first path has no value, so write it there")
+		return
+	}
+	step.Exchange = true
+	p.emitStep(step, size)
+	p.note(&p.plan.Changed, t, lost, "returns to its first path, and the deleted secret there is set aside")
+	p.mergeSecret(secretOf(p.txn, r.SecretRef), r, p.orderOf(lost.Stamps, r.Stamps)) // an earlier restore may have added it
+}
+
+// vacates reports whether a secret is removed, or has no usable version and was erased in the backup.
+func (p *planner) vacates(s *directory.Secret) bool {
+	if s.Removed || movedSecret(p.backup.txn, s) != nil {
+		return s.Removed
+	}
+	erased, _ := p.backup.deleted(tablesByName[tableSecrets], s)
+	usable := func(v *directory.SecretVersion) bool { return v.DestroyAt == 0 }
+	return erased && !slices.ContainsFunc(secretVersionsNumbered(p.txn, s.SecretRef, nil), usable)
 }

@@ -219,6 +219,9 @@ func exchangeNames(txn *memdb.Txn, writes []write) bool {
 	if len(writes) != 2 {
 		return false
 	}
+	if writes[0].table.name == tableSecrets {
+		return exchangePaths(txn, writes)
+	}
 	holder, _ := writes[0].old.(*directory.Context)
 	lost, _ := writes[1].next.(*directory.Context)
 	if holder == nil || lost == nil || lost.Tenant != holder.Tenant || lost.FormerName != holder.Name || holder.Transit == nil {

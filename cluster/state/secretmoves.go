@@ -55,21 +55,56 @@ func asideRef(s *directory.Secret, at int64) directory.SecretRef {
 	return withSuffix(firstRef(s), ".deleted-"+time.UnixMilli(s.UpdatedAt).UTC().Format("20060102T150405")+"-"+unique)
 }
 
+const besideTime = "20060102T150405.000"
+
+// besideRef returns where a restore puts a secret whose path or version numbers are taken.
+func besideRef(s *directory.Secret) directory.SecretRef {
+	r := firstRef(s)
+	r.Path = besidePrefix(r) + time.UnixMilli(s.CreatedAt).UTC().Format(besideTime)
+	return r
+}
+
+// besidePrefix returns the path of besideRef without the time. A hash keeps shortened paths distinct.
+func besidePrefix(r directory.SecretRef) string {
+	suffix := restoredSuffix + besideTime
+	if len(r.Name())+len(suffix) > directory.MaxSecretName {
+		suffix = "-" + hashedID("%q", r.Path)[1:9] + suffix
+	}
+	return strings.TrimSuffix(withSuffix(r, suffix).Path, besideTime)
+}
+
+// exchangePaths sets the secret of the first write aside and gives its path to that of the second, or reports that it cannot.
+func exchangePaths(txn *memdb.Txn, writes []write) bool {
+	holder, _ := writes[0].old.(*directory.Secret)
+	lost, _ := writes[1].old.(*directory.Secret)
+	if holder == nil || lost == nil || holder.Object != nil || lost.Tenant != holder.Tenant || lost.Store != holder.Store {
+		return false
+	}
+	aside := asideRef(holder, lost.CreatedAt)
+	if !strings.HasPrefix(lost.Path, besidePrefix(holder.SecretRef)) || secretOf(txn, aside) != nil ||
+		secretBornAt(txn, holder.SecretRef, lost) != nil {
+		return false
+	}
+	moveSecret(txn, holder, aside, firstRef(holder).Path)
+	moveSecret(txn, lost, holder.SecretRef, "")
+	return true
+}
+
 // saveSecret stores a record that secretForWrite returned.
 func saveSecret(txn *memdb.Txn, old, next *directory.Secret) {
 	if removed := secretOf(txn, next.SecretRef); old == nil && removed != nil {
-		moveSecret(txn, removed, asideRef(removed, next.UpdatedAt))
+		moveSecret(txn, removed, asideRef(removed, next.UpdatedAt), firstRef(removed).Path)
 	}
 	recount(txn, tableSecrets, old, next)
 }
 
-func moveSecret(txn *memdb.Txn, s *directory.Secret, to directory.SecretRef) {
+func moveSecret(txn *memdb.Txn, s *directory.Secret, to directory.SecretRef, firstPath string) {
 	defer batchCounts(txn)()
 	for _, v := range secretVersionsNumbered(txn, s.SecretRef, nil) {
 		swap(txn, tableSecretVersions, v, versionAt(v, to))
 	}
 	next := *s
-	next.SecretRef, next.FirstPath = to, firstRef(s).Path
+	next.SecretRef, next.FirstPath = to, firstPath
 	swap(txn, tableSecrets, s, &next)
 }
 
@@ -116,11 +151,15 @@ func movedSecretVersion(txn *memdb.Txn, v *directory.SecretVersion) *directory.S
 // homesOf returns the secrets that a version can belong to: the one that it was written to, and those that a restore has
 // put beside that one. "of" is the version's secret in the other state.
 func homesOf(txn *memdb.Txn, v *directory.SecretVersion, of *directory.Secret) []*directory.Secret {
-	r := sealedRef(v)
-	if !strings.HasPrefix(firstRef(of).Path, r.Path) { // it was written after the secret had moved
-		r.Path, _, _ = strings.Cut(firstRef(of).Path, restoredSuffix)
+	r, origin := sealedRef(v), firstRef(of)
+	if !strings.HasPrefix(origin.Path, r.Path) && !strings.HasPrefix(origin.Path, besidePrefix(r)) { // it was written after a move
+		r.Path, _, _ = strings.Cut(origin.Path, restoredSuffix)
 	}
-	beside := directory.Span{Prefix: r.Path + restoredSuffix}
-	homes := slices.AppendSeq(listOf(secretBornAt(txn, r, of)), scan[directory.Secret](txn, tableSecrets, indexID, beside, r.Tenant, r.Store))
-	return slices.AppendSeq(homes, scan[directory.Secret](txn, tableSecrets, indexMoved, beside, r.Tenant, r.Store, birthKey(of.Stamps)))
+	homes := listOf(secretBornAt(txn, r, of))
+	for _, prefix := range slices.Compact([]string{besidePrefix(r), besidePrefix(origin)}) {
+		beside := directory.Span{Prefix: prefix}
+		homes = slices.AppendSeq(homes, scan[directory.Secret](txn, tableSecrets, indexID, beside, r.Tenant, r.Store))
+		homes = slices.AppendSeq(homes, scan[directory.Secret](txn, tableSecrets, indexMoved, beside, r.Tenant, r.Store, birthKey(of.Stamps)))
+	}
+	return homes
 }

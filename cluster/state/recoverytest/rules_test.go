@@ -427,7 +427,10 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 	}
 	for _, old := range recordsOf[directory.SecretVersion](before) {
 		if v := after.Tenant(old.Tenant).SecretVersion(old.Store, old.Path, old.Number); v == nil || payload(v.Sealed) != payload(old.Sealed) {
-			w.failf("%s names another value", old.ID())
+			moved := after.bySubject[describe(old).subject]
+			if b == nil || moved == nil || moved.deadline == 0 && moved.record.(*directory.SecretVersion).Path != old.SealedPath {
+				w.failf("%s names another value", old.ID())
+			}
 		}
 	}
 }
@@ -520,7 +523,9 @@ func (r *restoration) checkPlan(before, after *facts) {
 		if v, ok := d.record.(*keys.Version); ok {
 			name = v.ID
 		} else if v, ok := d.record.(*directory.SecretVersion); ok && !v.KMIP {
-			name = versionName(v)
+			if name = versionName(v); lists(v.Store+"/", "returns to its first path") {
+				name = fmt.Sprintf(" v%d", v.Number) // the plan lists it under the path that it had before
+			}
 		}
 		switch {
 		case name == "":

@@ -19,6 +19,10 @@ func TestRareHistories(t *testing.T) {
 		"a secret that a restore skipped is not erased":                (*scenario).skippedSecret,
 		"a secret stays erased after its tombstone is evicted":         (*scenario).evictedSecret,
 		"a lost increase of a version limit returns":                   (*scenario).raisedVersionLimit,
+		"a re-created secret takes its path":                           (*scenario).recreatedInBackup,
+		"long paths are restored beside their successors":              (*scenario).longPaths,
+		"an approval from version 4 spares a re-created secret":        (*scenario).staleApproval,
+		"a departed operator keeps no tenant enabled":                  (*scenario).departedOperators,
 		"secrets that had one path stay apart":                         (*scenario).recreatedSecrets,
 		"a secret that was erased before a fork stays erased":          (*scenario).erasedBeforeFork,
 		"a number that a release used twice destroys no value":         (*scenario).reusedNumber,
@@ -768,4 +772,20 @@ func (c *scenario) restoreSteps(s *site, b *backup, steps int, meanwhile func())
 		return nil
 	}
 	return err
+}
+
+func (c *scenario) departedOperators() {
+	for _, rollBack := range []bool{true, false} {
+		a := c.start(5)
+		b, owner, heir := c.promote(a, false), c.owner(a), statetest.NewUser(c.id("tenant"), c.id("user"))
+		heir.User.Roles = []directory.Role{directory.Owner, directory.Operator}
+		c.mustSubmit(a, statetest.NewTenant(heir.User.Tenant))
+		c.mustSubmit(a, heir)
+		c.mustSubmit(a, command.SetUserDeparted{Tenant: c.tenant, User: owner, Departed: true, At: c.now})
+		c.mustSubmit(a, command.SetTenantStatus{Tenant: c.tenant, Status: directory.Disabled})
+		c.mustSubmit(a, command.SetUserDeparted{Tenant: heir.User.Tenant, User: heir.User.ID, Departed: true, At: c.now})
+		if c.restore(b, c.snapshot(a), rollBack, false); b.view().Tenant(c.tenant).Record().Status != directory.Disabled {
+			c.failf("the tenant stays enabled for an operator who has left")
+		}
+	}
 }

@@ -23,7 +23,7 @@ type RestoreRecords struct {
 // RestoreStep is a list of writes that take effect together or not at all.
 type RestoreStep struct {
 	Writes []RestoreWrite `cbor:"1,keyasint"`
-	// Exchange means that the writes are to two contexts, and that the second then takes the name of the first.
+	// Exchange means that the writes are to two contexts or secrets, and that the second then takes the name of the first.
 	Exchange bool `cbor:"2,keyasint,omitempty"`
 }
 
