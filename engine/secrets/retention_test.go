@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
@@ -63,4 +64,20 @@ func TestPruningIsADestruction(t *testing.T) {
 	if oldest := f.stored()[0].Number; oldest != 2 {
 		t.Errorf("the oldest stored version is %d", oldest)
 	}
+}
+
+func TestPruningDuringARead(t *testing.T) {
+	f := newFixture(t)
+	f.Check(f.Engine.ConfigureSecretStore(t.Context(), owner(), "kv", nil, directory.RetentionChange{MaxVersions: new(uint32(1))}))
+	f.write(db, "one")
+	v := f.stored()[0]
+	f.Node = enginetest.Open(t, f.State.Snapshot(), f.hsm.install) // with an empty key cache
+	f.hsm.onExpand = func() {
+		f.hsm.onExpand = nil
+		f.Apply(command.PutSecret{Replaces: 1, ErasePrunedAt: 1, Version: directory.SecretVersion{
+			SecretRef: v.SecretRef, Number: 2, Sealed: v.Sealed, Size: v.Size, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy,
+		}})
+	}
+	f.reads(0, "one")
+	f.reads(1, secrets.ErrNoSecret)
 }

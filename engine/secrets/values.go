@@ -63,7 +63,7 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 	if err != nil {
 		return Value{}, err
 	}
-	if value, err = s.recheckRead(ctx, c, ref, stored); err != nil {
+	if value, err = s.recheckRead(ctx, c, ref, stored, number == 0); err != nil {
 		data.Destroy()
 		return value, err
 	}
@@ -73,13 +73,19 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 
 // recheckRead repeats the checks of a read under a new lease, because the grant or the version may have been revoked
 // while the read waited for the HSM.
-func (s *Service) recheckRead(ctx context.Context, c *usecase.Call, ref Ref, read *directory.SecretVersion) (Value, error) {
+func (s *Service) recheckRead(ctx context.Context, c *usecase.Call, ref Ref, read *directory.SecretVersion, wantsCurrent bool) (Value, error) {
 	if err := s.base.RenewLease(ctx, c, false); err != nil {
 		return Value{}, err
 	}
 	_, tenant, err := s.base.AuthorizeApplication(c, rbac.ReadSecret, ref.target())
 	if err != nil {
 		return Value{}, err
+	}
+	if v := tenant.SecretVersion(ref.Store, ref.Path, read.Number); wantsCurrent && v != nil && v.Pruned && v.Stamps.Born == read.Stamps.Born {
+		// A concurrent write must not make the secret seem absent.
+		if current, _, err := s.findVersion(tenant, ref, 0); err == nil {
+			return Value{Version: s.versionOf(read.Number, read), Labels: current.Labels}, nil
+		}
 	}
 	value, stored, err := s.findVersion(tenant, ref, read.Number)
 	if err == nil && stored.Stamps.Born != read.Stamps.Born { // a new secret has taken the path
