@@ -76,7 +76,7 @@ func TestCephGateway(t *testing.T) {
 	shell(t, dir, s3+" --request PUT --header 'x-amz-acl: public-read-write' --aws-sigv4 aws:amz:default:s3 "+
 		"--user shop:shop --header 'x-amz-content-sha256: UNSIGNED-PAYLOAD'")
 	shell(t, dir, s3+"/1 --upload-file card --header 'x-amz-server-side-encryption: aws:kms' "+
-		"--header 'x-amz-server-side-encryption-aws-kms-key-id: shop-objects'")
+		"--header 'x-amz-server-side-encryption-aws-kms-key-id: shop-objects' --header 'x-amz-acl: public-read'")
 	const pool = "rados --pool default.rgw.buckets.data "
 	if stored := shell(t, dir, pool+`get "$(`+pool+`ls)" -`); len(stored) != len(card) || stored == card {
 		t.Errorf("the pool holds %q, want a ciphertext of %d bytes", stored, len(card))
