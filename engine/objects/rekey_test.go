@@ -41,7 +41,7 @@ func TestRekeyAfterAConcurrentWrite(t *testing.T) {
 	}
 }
 
-func TestInvariant17RekeyFollowsFIPSMode(t *testing.T) {
+func TestRekeyFollowsFIPSMode(t *testing.T) {
 	f := newFixture(t)
 	old, err := f.create(symmetric(directory.Object3DES, 168))
 	f.Check(err)
