@@ -22,6 +22,9 @@ func contextsPage(v *request) (*page, error) {
 			"algorithm and policies. Create a context, then grant it to an application.",
 	}
 	err := fillTable(v, t, v.api.AllContexts, func(c *wire.Context) []cell {
+		if c.Transit != nil && c.Transit.Deleted {
+			c.Status += " (key deleted)"
+		}
 		return []cell{linkCell(c.Name, "contexts", c.Name), text(c.Algorithm), stateCell(c.Status), countCell(c.Version), text(c.Description)}
 	})
 	return &page{

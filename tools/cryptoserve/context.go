@@ -19,6 +19,9 @@ func (a *app) contextCommand() *cobra.Command {
 			Use: "list", Short: "List contexts", Long: `List the contexts that you have access to, sorted by name.`,
 			Example: "  cryptoserve context list --output json",
 		}, true, (*client.Client).AllContexts, []any{"NAME", "ALGORITHM", "FORMAT", "STATUS", "VERSION", "KEY ID", "DESCRIPTION"}, func(c wire.Context) []any {
+			if c.Transit != nil && c.Transit.Deleted {
+				c.Status += " (key deleted)"
+			}
 			return []any{c.Name, c.Algorithm, formatName(c.Format), c.Status, c.Version, c.KeyID, c.Description}
 		}),
 		{
@@ -93,6 +96,9 @@ func contextView(c wire.ContextDetail) table {
 			{"transit key type", t.Type}, {"derived", t.Derived}, {"convergent", t.Convergent},
 			{"deletion allowed", t.DeletionAllowed}, {"deleted", t.Deleted},
 		}...)
+		if t.Deleted {
+			view = append(view, []any{"recoverable until", "see 'cryptoserve key versions --context " + c.Name + "'"})
+		}
 	}
 	if c.Format == formatTransit {
 		view = append(view, []any{"key commitment", false})

@@ -93,7 +93,7 @@ func (a *app) splitSecretName(ctx context.Context, name string) (store, path str
 }
 
 func secretStoreView(s wire.SecretStore) table {
-	return table{{"name", s.Name}, {"secrets", s.Secrets}, {"created", s.CreatedAt}}
+	return table{{"name", s.Name}, {"secrets", s.Secrets}, {"created", s.CreatedAt}, {"KV version", cmp.Or(s.KVVersion, 2)}}
 }
 
 func (a *app) secretListCommand() *cobra.Command {
