@@ -430,6 +430,14 @@ var fullPatterns = directory.PatternGrants{
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
+	"ConfigureTransitKey-5": ConfigureTransitKey{
+		Tenant: tenantID, Context: "Orders_1", Object: "Orders_1", Minimum: new(uint32(2)), RotationDays: new(uint16(1)),
+		DeletionAllowed: new(true), MinEncryption: new(uint32(3)), RotationSeconds: 43200,
+	},
+	"DeleteTransitKey-trim": DeleteTransitKey{Tenant: tenantID, Name: "Orders_1", At: 1760000000110, Wait: 86400000, Below: 2},
+	"RestoreRecords-context": RestoreRecords{Restore: 7, Contained: 5, Steps: []RestoreStep{{
+		Writes: []RestoreWrite{{Table: 4, Old: fill(3, 1), New: fill(3, 2), Context: 1760000000109}}, Exchange: true,
+	}}},
 	"UpdateKMIPObject-lock":    UpdateKMIPObject{Secret: secretRef, Object: fullKMIPObject, At: 1760000000120, UndoUntil: 1760000000131},
 	"RecoverKMIPObject-unlock": RecoverKMIPObject{Secret: secretRef, At: 1760000000122, Unlock: true},
 
