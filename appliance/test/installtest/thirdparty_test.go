@@ -14,7 +14,7 @@ import (
 func TestThirdPartyClients(t *testing.T) {
 	m := newLab(t).start("n1", "10.78.0.1")
 	m.run(noninteractive + manual(t, "From the repository"))
-	m.run(begin + "sed -i 's/^listen: .*/listen: 0.0.0.0:8443/' " + configFile + "; systemctl restart cryptoserve")
+	m.run(begin + "sed -i 's/^listen: .*/listen: 127.0.0.1:8443/' " + configFile + "; systemctl restart cryptoserve")
 	m.run(`sed -i 's/, bob//' /root/first-run.yaml
 cryptoserve init --file /root/first-run.yaml -o /media/share/record.txt`)
 	root, err := filepath.Abs("../../..")
