@@ -41,8 +41,8 @@ func restoreRecords(txn *memdb.Txn, c command.RestoreRecords) (out command.Outco
 		}
 		if writes := decodeStep(txn, step); !current || writes == nil || !run(txn, writes) {
 			out.Total++
-			if current && slices.ContainsFunc(step.Writes, writesStore) {
-				outdatePlans(txn) // later steps may grant the store by its name, which another store may have taken
+			if current && slices.ContainsFunc(step.Writes, claimsReference) {
+				outdatePlans(txn)
 				current = false
 			}
 		}
@@ -50,8 +50,10 @@ func restoreRecords(txn *memdb.Txn, c command.RestoreRecords) (out command.Outco
 	return out
 }
 
-func writesStore(w command.RestoreWrite) bool {
-	return w.Table == tablesByName[tableSecretStores].number
+// claimsReference reports whether later steps refer to the written record by a name or number that another record may
+// have taken: grants name a store, and imported keys have the number of their master key.
+func claimsReference(w command.RestoreWrite) bool {
+	return w.Table == tablesByName[tableSecretStores].number || w.Table == tablesByName[tableMasters].number
 }
 
 func finishRestore(txn *memdb.Txn, c command.FinishRestore) command.Outcome {

@@ -38,6 +38,7 @@ func TestRareHistories(t *testing.T) {
 		"erasing a transit key costs no lost imported key":             (*scenario).orphanedImportedKey,
 		"an erasure outdates only the steps that refer to the key":     (*scenario).keyChurnInRestore,
 		"imported keys that are destroyed in a restore do not return":  (*scenario).importDestroyedInRestore,
+		"an import during a restore gets none of the lost keys":        (*scenario).importTakesNumberInRestore,
 		"re-creating a key sheds no lost disabling of its named key":   (*scenario).lostDisabling,
 		"an application cannot lower the minimum of a combined key":    (*scenario).combinedMinimum,
 		"a lost administrator's minimum cannot be lowered":             (*scenario).lostTransitMinimums,

@@ -257,3 +257,19 @@ func (c *scenario) importDestroyedInRestore() {
 		c.failf("%d imported keys have outlived their master key", n)
 	}
 }
+
+func (c *scenario) importTakesNumberInRestore() {
+	a := c.start(5)
+	c.createTransitKey(a)
+	b := c.promote(a, false)
+	importOne := func(s *site) {
+		c.mustSubmit(s, statetest.HSMImport(c.tenant, "import_0000000000000001", c.now, c.now+year))
+		c.do(s, importLegacy)
+	}
+	importOne(a)
+	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() { importOne(b) }))
+	lost := a.view().LegacyKeysInMemory()[0]
+	if got := b.view().Tenant(c.tenant).LegacyKey(lost.KeyID); got == nil || got.Master != 2 {
+		c.failf("the lost key is restored as %+v, want it under the second master key", got)
+	}
+}
