@@ -132,6 +132,11 @@ func TestKVDeletion(t *testing.T) {
 	f := newKVFixture(t)
 	for n := 1; n <= 12; n++ { // more than Vault keeps
 		f.putSecret("db", `{"n":`+strconv.Itoa(n)+`}`).want(200)
+		limit := `"max_versions":0,`
+		if n >= 10 {
+			limit = `"max_versions":2147483647,`
+		}
+		f.do("GET", "secret/metadata/db", "").want(200, limit)
 	}
 	f.do("DELETE", "secret/data/db", "").want(204)
 	deleted := f.do("GET", "secret/data/db", "").want(404, `"data":{"data":null`).is("data.metadata.version", "12")

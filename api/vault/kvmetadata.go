@@ -21,9 +21,13 @@ type secretSettings struct {
 	DeleteVersionAfter string `json:"delete_version_after"`
 }
 
-// unlimitedVersions is the max_versions of a secret without a limit, because clients take 0 to mean 10. A mount reports 0
-// instead: clients use the larger of the two settings, and would overlook the limit of a secret.
-const unlimitedVersions = math.MaxInt32
+// Clients take a max_versions of 0 to mean vaultVersions. A secret without a limit therefore reports unlimitedVersions as soon
+// as they would expect the next write to prune. A mount always reports 0: clients use the larger of the two settings, and
+// would overlook the limit of a secret.
+const (
+	vaultVersions     = 10
+	unlimitedVersions = math.MaxInt32
+)
 
 func settingsOf(requireCAS bool, r directory.SecretRetention) secretSettings {
 	return secretSettings{requireCAS, r.MaxVersions, r.Lifetime().String()}
@@ -109,7 +113,7 @@ func (a *Adapter) readSecretMetadata(r *Request) error {
 		settingsOf(m.RequireCAS, m.Retention),
 		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels), writerOf(m.Newest),
 	}
-	if m.Effective.MaxVersions == 0 && !m.Retention.MaxVersionsSet {
+	if m.Effective.MaxVersions == 0 && !m.Retention.MaxVersionsSet && m.Current >= vaultVersions {
 		fields.MaxVersions = unlimitedVersions
 	}
 	return r.respondVersions(fields, "versions", func(yield func(uint32, any) bool) {

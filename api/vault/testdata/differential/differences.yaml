@@ -158,16 +158,15 @@
   reason: Mistakes stay recoverable, and only users can request approval
 
 - difference: >-
-    Without `max_versions`, KV keeps every version and a secret reports 2147483647. `oldest_version` is the oldest
-    listed version, `deleted_by` is null, a patch counts as an update, and `last_updated_by` names the last writer
+    Without `max_versions`, KV keeps every version and a secret reports 2147483647 from its tenth on. `oldest_version` is the
+    oldest listed version, `deleted_by` is null, a patch counts as an update, and `last_updated_by` names the last writer
   reason: Databases need their old keys, and clients read 0 as 10. The audit log has the full history
   requests:
     kv2/metadata-deleted: >-
-      data.last_updated_by.operation = update, data.max_versions = 2.147483647e+09, data.oldest_version = 1,
+      data.last_updated_by.operation = update, data.oldest_version = 1,
       data.versions.2.created_by.operation = update, data.versions.2.deleted_by is null instead of <object>,
       data.versions.3.created_by.operation = update
-    kv2/metadata-recreated: data.max_versions = 2.147483647e+09, data.oldest_version = 1
-    kv2/labels-read: data.max_versions = 2.147483647e+09
+    kv2/metadata-recreated: data.oldest_version = 1
 
 - difference: KV `config` needs a write grant for the whole store, and `subkeys` a read grant
   reason: The configuration affects every secret, and field names are part of a secret
