@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,6 +26,11 @@ func TestCompatRollingUpgrade(t *testing.T) {
 		t.Run(fmt.Sprint("v", version), func(t *testing.T) { rollingUpgrade(t, version) })
 	}
 }
+
+// finalizedMessages matches the errors that runbooks/upgrade-rollback.md lists for a finalized cluster. A release reports
+// the first newer data that it reads: an audit record, a snapshot, the finalization, or a later command in the same batch.
+var finalizedMessages = regexp.MustCompile(`install the (version|program) that the other nodes|upgrade (the|this) node|` +
+	`unknown field|the log was changed`)
 
 func rollingUpgrade(t *testing.T, before uint32) {
 	newest := command.LatestVersion()
@@ -105,10 +111,7 @@ func rollingUpgrade(t *testing.T, before uint32) {
 			t.Fatal("a program that does not know the commands of the cluster goes on")
 		}
 	}
-	// The v2 daemon opens the audit log first, and rejects a field that records have from version 3 on.
-	if tail := last.Process.LogTail(32 << 10); !strings.Contains(tail, "install the version that the other nodes run") &&
-		!strings.Contains(tail, "install the program that the other nodes have") &&
-		!strings.Contains(tail, "not a line of this log, or not the line that was written; the log was changed") {
+	if tail := last.Process.LogTail(32 << 10); !finalizedMessages.MatchString(tail) {
 		t.Errorf("the released program does not say what to do: %s", tail)
 	}
 	r.restartWith(last, c.binary)
