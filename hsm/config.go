@@ -29,6 +29,8 @@ type Config struct {
 	TokenLabel  string
 	TokenSerial string
 	Slot        *uint
+	// TokenManufacturer and TokenModel must also match if they are set.
+	TokenManufacturer, TokenModel string
 	// NodeLabel is the label of the node key. The default is cs-node. Nodes that share an HSM must each use
 	// cs-node-<suffix> with a unique suffix of lowercase letters, digits and hyphens. The label is at most 64 bytes.
 	NodeLabel string

@@ -61,6 +61,8 @@ func (c *Config) findToken(m p11.Module, op string) (slot uint, info pkcs11.Toke
 func (c *Config) selects(slot uint, token pkcs11.TokenInfo) bool {
 	return (c.TokenLabel == "" || c.TokenLabel == token.Label) &&
 		(c.TokenSerial == "" || c.TokenSerial == strings.TrimSpace(token.SerialNumber)) &&
+		(c.TokenManufacturer == "" || c.TokenManufacturer == strings.TrimSpace(token.ManufacturerID)) &&
+		(c.TokenModel == "" || c.TokenModel == strings.TrimSpace(token.Model)) &&
 		(c.Slot == nil || *c.Slot == slot)
 }
 
@@ -72,6 +74,12 @@ func (c *Config) selector() string {
 	}
 	if c.TokenSerial != "" {
 		parts = append(parts, fmt.Sprintf("the serial number %q", c.TokenSerial))
+	}
+	if c.TokenManufacturer != "" {
+		parts = append(parts, fmt.Sprintf("the manufacturer %q", c.TokenManufacturer))
+	}
+	if c.TokenModel != "" {
+		parts = append(parts, fmt.Sprintf("the model %q", c.TokenModel))
 	}
 	if c.Slot != nil {
 		parts = append(parts, fmt.Sprintf("slot %d", *c.Slot))

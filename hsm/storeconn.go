@@ -20,7 +20,8 @@ import (
 type storeConn struct {
 	helper *subprocess.Client
 	slot   uint
-	label  string // of the token
+	label  string           // of the token
+	token  pkcs11.TokenInfo // as of the login
 	limit  time.Duration
 
 	// users counts the callers of Store.acquire.
@@ -55,7 +56,7 @@ func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn.slot, conn.label = opened.slot, opened.label
+	conn.slot, conn.label, conn.token = opened.slot, opened.label, m.token
 	conn.session, conn.pool = opened.sessions[0], make(chan struct{}, m.sessions)
 	return conn, nil
 }
@@ -64,7 +65,8 @@ func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
 // opens its only session, storeModule hands the token to crypto11.
 type storeModule struct {
 	*subprocess.Client
-	sessions int // size of the crypto11 pool; zero selects the default
+	sessions int              // size of the crypto11 pool; zero selects the default
+	token    pkcs11.TokenInfo // set by OpenSession
 }
 
 func (m *storeModule) OpenSession(slot, flags uint) (pkcs11.SessionHandle, error) {
@@ -72,6 +74,7 @@ func (m *storeModule) OpenSession(slot, flags uint) (pkcs11.SessionHandle, error
 	if err != nil {
 		return 0, err
 	}
+	m.token = info
 	if m.sessions == 0 {
 		m.sessions = DefaultSessions
 		if limit, known := sessionLimit(info); known {

@@ -141,6 +141,12 @@ func (s *Store) Find(ctx context.Context, uri string) (StoredKey, error) {
 
 // lookUp returns the only key pair that matches selector.
 func (c *storeConn) lookUp(ctx context.Context, selector p11uri.Object) (*storePair, error) {
+	t := selector.Token
+	token := Config{TokenLabel: t.Label, TokenSerial: t.Serial, Slot: t.Slot, TokenManufacturer: t.Manufacturer, TokenModel: t.Model}
+	if !token.selects(c.slot, c.token) {
+		return nil, keyProblem(fault.KeyState, ErrKeyMissing,
+			"the URI describes another PKCS#11 token; choose that token's store, or keep only the attributes object and id")
+	}
 	objects, err := c.find(pkcs11.CKO_PRIVATE_KEY, selector.Label, selector.ID)
 	switch {
 	case err != nil:

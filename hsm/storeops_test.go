@@ -43,7 +43,12 @@ func TestStoreOAEP(t *testing.T) {
 	tool(generate...)
 	s := OpenStore(StoreConfig{Name: "pki", HSM: c, ReadPIN: readPIN})
 	defer s.Close()
-	found, err := s.Find(t.Context(), "pkcs11:object=inbox")
+	for _, attribute := range []string{"token", "serial", "manufacturer", "model"} {
+		if _, err := s.Find(t.Context(), "pkcs11:object=inbox;"+attribute+"=other"); !errors.Is(err, fault.NotFound) {
+			t.Errorf("a URI with another %s: got %v", attribute, err)
+		}
+	}
+	found, err := s.Find(t.Context(), "pkcs11:model=SoftHSM%20v2;manufacturer=SoftHSM%20project;token=pki;object=inbox;type=private")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -126,6 +126,7 @@ func (c *HSMConfig) StoreClientConfig(store StoreConfig) (hsm.StoreConfig, error
 	client := hsm.StoreConfig{Name: store.Name, HSM: hsm.Config{
 		Module: store.Module, Env: store.Env, Sessions: store.Sessions, Limit: store.CallTimeout,
 		TokenLabel: token.Label, TokenSerial: token.Serial, Slot: token.Slot,
+		TokenManufacturer: token.Manufacturer, TokenModel: token.Model,
 		UserType: userType, NoLogin: !store.logsIn(),
 	}}
 	if store.PINFile != "" {

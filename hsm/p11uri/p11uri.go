@@ -21,11 +21,12 @@ const maxLength = 2048
 type Object struct {
 	Label string
 	ID    []byte
+	Token Token // the token that must hold the key pair; not part of the canonical URI
 }
 
-// ParseObject parses a URI with the attributes "object", "id" and "type".
+// ParseObject parses a URI with the attributes "object", "id" and "type", and those of ParseToken.
 func ParseObject(uri string) (Object, error) {
-	values, err := parse(uri, "object", "id", "type")
+	values, err := parse(uri, append([]string{"object", "id", "type"}, tokenAttributes...)...)
 	if err != nil {
 		return Object{}, err
 	}
@@ -36,7 +37,8 @@ func ParseObject(uri string) (Object, error) {
 	if values["object"] == "" && values["id"] == "" {
 		return Object{}, errors.New(`the URI selects no key; add the attribute "object" or "id"`)
 	}
-	return Object{Label: values["object"], ID: []byte(values["id"])}, nil
+	token, err := tokenOf(values)
+	return Object{Label: values["object"], ID: []byte(values["id"]), Token: token}, err
 }
 
 // String returns the canonical URI, in which the whole ID is percent-encoded (RFC 7512 section 2.3).
@@ -57,31 +59,39 @@ func (o Object) String() string {
 
 // Token selects a PKCS#11 token. An empty field matches any value.
 type Token struct {
-	Label  string
-	Serial string
-	Slot   *uint
+	Label        string
+	Serial       string
+	Slot         *uint
+	Manufacturer string
+	Model        string
 }
 
-// ParseToken parses a URI with the attributes "token", "serial" and "slot-id". Text that does not start with the URI
-// scheme is a token label.
+var tokenAttributes = []string{"token", "serial", "slot-id", "manufacturer", "model"}
+
+// ParseToken parses a URI with the attributes "token", "serial", "slot-id", "manufacturer" and "model". Text that does
+// not start with the URI scheme is a token label.
 func ParseToken(text string) (Token, error) {
 	values := map[string]string{"token": text}
 	if hasScheme(text) {
 		var err error
-		if values, err = parse(text, "token", "serial", "slot-id"); err != nil {
+		if values, err = parse(text, tokenAttributes...); err != nil {
 			return Token{}, err
 		}
 	}
-	t := Token{Label: values["token"], Serial: values["serial"]}
+	if values["token"]+values["serial"]+values["slot-id"] == "" {
+		return Token{}, errors.New(`set a token label, or a URI with the attribute "token", "serial" or "slot-id"`)
+	}
+	return tokenOf(values)
+}
+
+func tokenOf(values map[string]string) (Token, error) {
+	t := Token{Label: values["token"], Serial: values["serial"], Manufacturer: values["manufacturer"], Model: values["model"]}
 	if id, ok := values["slot-id"]; ok {
 		n, err := strconv.ParseUint(id, 10, strconv.IntSize-1)
 		if err != nil {
 			return Token{}, errors.New(`attribute "slot-id" must be a decimal number`)
 		}
 		t.Slot = new(uint(n))
-	}
-	if t == (Token{}) {
-		return Token{}, errors.New(`set a token label, or a URI with the attribute "token", "serial" or "slot-id"`)
 	}
 	return t, nil
 }

@@ -9,6 +9,7 @@ import (
 func TestParseObject(t *testing.T) {
 	for uri, canonical := range map[string]string{
 		"pkcs11:object=issuing-ca;id=%01":      "pkcs11:object=issuing-ca;id=%01",
+		"pkcs11:model=m;token=t;object=a":      "pkcs11:object=a",
 		"PKCS11:type=private;id=a%ff":          "pkcs11:id=%61%FF",
 		"pkcs11:object=a%3Bb%3F c+d;type=cert": "pkcs11:object=a%3Bb%3F%20c+d",
 	} {
@@ -43,15 +44,16 @@ func TestForbiddenAttributesAreNamedWithoutTheirValue(t *testing.T) {
 
 func TestParseToken(t *testing.T) {
 	for text, want := range map[string]Token{
-		"my token":                       {Label: "my token"},
-		"pkcs11:token=a%20b;serial=0012": {Label: "a b", Serial: "0012"},
-		"pkcs11:slot-id=0":               {Slot: new(uint(0))},
+		"my token":                              {Label: "my token"},
+		"pkcs11:token=a%20b;serial=0012":        {Label: "a b", Serial: "0012"},
+		"pkcs11:model=m;manufacturer=n;token=a": {Label: "a", Manufacturer: "n", Model: "m"},
+		"pkcs11:slot-id=0":                      {Slot: new(uint(0))},
 	} {
 		if got, err := ParseToken(text); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v", text, got, err)
 		}
 	}
-	for _, text := range []string{"", "pkcs11:", "pkcs11:slot-id=-1", "pkcs11:object=a"} {
+	for _, text := range []string{"", "pkcs11:", "pkcs11:slot-id=-1", "pkcs11:model=m", "pkcs11:object=a"} {
 		if got, err := ParseToken(text); err == nil {
 			t.Errorf("%s: accepted as %+v", text, got)
 		}
@@ -68,6 +70,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil || len(first.String()) > maxLength {
 			return
 		}
+		first.Token = Token{}
 		if second, err := ParseObject(first.String()); err != nil || !reflect.DeepEqual(first, second) {
 			t.Errorf("%q became %q, which parses as %+v, %v", uri, first, second, err)
 		}
