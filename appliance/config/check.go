@@ -116,6 +116,8 @@ func (c *Config) textWarnings() (list []error) {
 				"text", s.Key, text))
 		case !isString && isFraction(value) && fmt.Sprint(s.Value) != fmt.Sprint(value):
 			list = append(list, fmt.Errorf("%s: is read as %v; write a whole number", s.Key, s.Value))
+		case !isString && strings.HasPrefix(text, "0") && strings.Trim(text, "01234567") == "" && len(strings.TrimLeft(text, "0")) > 1:
+			list = append(list, fmt.Errorf("%s: is read as the decimal number %v, not as octal; remove the leading zero", s.Key, s.Value))
 		case strings.IndexAny(text, "“”„‘’«") == 0:
 			list = append(list, fmt.Errorf(`%s: the typographic quotes are part of the value; use " instead`, s.Key))
 		}

@@ -111,13 +111,20 @@ func build(path string, file *yamlfile.Document, settings []byte) (Config, error
 }
 
 // applyStored applies settings in the JSON format of the node's identity file.
-func (c *Config) applyStored(settings []byte) error {
+func (c *Config) applyStored(settings []byte) error { return c.decodeStored(settings, true) }
+
+// checkNewSettings rejects the inexact and ambiguous numbers that applyStored tolerates for an existing node.
+func (c *Config) checkNewSettings(settings []byte) error {
+	return (&Config{file: c.file}).decodeStored(settings, false)
+}
+
+func (c *Config) decodeStored(settings []byte, lenient bool) error {
 	stored, err := yamlfile.Parse(settings)
 	if err != nil {
 		return fmt.Errorf("settings from initial setup: %w", err)
 	}
 	stored.NullIsText = func(string) bool { return false }
-	stored.DropFractions = true
+	stored.DropFractions, stored.AllowAmbiguous = lenient, lenient
 	c.stored = append(slices.Clip(c.stored), stored)
 	var problems []error
 	for _, err := range yamlfile.Errors(stored.Decode(c)) {

@@ -33,7 +33,7 @@ A node reads one YAML file, given with ´--config FILE´. Unknown keys are error
 - **Strings** keep their literal text, even ´0012´ or ´yes´. An unquoted ´null´ or ´~´ leaves an optional setting unset.
 - **Reload:** ´systemctl reload cryptoserve´ (SIGHUP) applies the keys marked "yes". If any other key has changed, the
   reload applies nothing and the node must be restarted.
-- **Durations** are numbers with the unit ´d´, ´h´, ´m´ (minutes) or ´s´, such as ´400d´ or ´1h30m´.
+- **Integers** are decimal, even ´030´, unless they start with ´0x´; ´1.000´ is an error. **Durations** have the unit ´d´, ´h´, ´m´ (minutes) or ´s´, such as ´400d´ or ´1h30m´.
 - A **secret file** contains a single line and may be [readable by its owner and group](../operate/tls.md#secret-files) only.
 - ´[]´ in a key stands for each entry of a list.
 `

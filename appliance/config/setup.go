@@ -44,6 +44,9 @@ func (c *Config) MergeSettings(input map[string]any) (merged Config, settings js
 		if settings, err = json.Marshal(input); err != nil {
 			return merged, err
 		}
+		if err := c.checkNewSettings(settings); err != nil {
+			return merged, err
+		}
 		return build(c.file, file, settings)
 	}
 	if merged, err = read(); err != nil {

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -148,16 +147,12 @@ func ParseTable(text []byte) (Table, error) {
 }
 
 func decode(text []byte, into any) error {
-	if err := yamlfile.CheckNesting(text); err != nil {
+	document, err := yamlfile.Parse(text)
+	if err != nil {
 		return err
 	}
-	d := yaml.NewDecoder(bytes.NewReader(text), yaml.Strict(), yaml.DisallowUnknownField())
-	if err := d.Decode(into); errors.Is(err, io.EOF) {
-		return errors.New("the file is empty")
-	} else if err != nil {
-		return errors.New(yaml.FormatError(err, false, true))
-	}
-	return nil
+	document.NullIsText = func(string) bool { return false }
+	return document.Decode(into)
 }
 
 // Named returns the profile with the given name, or fault.Malformed with the list of valid names.

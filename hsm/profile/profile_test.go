@@ -10,10 +10,12 @@ import (
 
 func TestParseRejects(t *testing.T) {
 	for text, says := range map[string]string{
-		"":                                        "empty",
-		"name: [":                                 "failed to parse",
-		"name: " + strings.Repeat("[", 101):       "nested",
+		"":        "empty",
+		"name: [": "failed to parse",
+		"name: " + strings.Repeat("[", 101) + strings.Repeat("]", 101): "nested",
 		"name: x\nkeyz: full":                     "keyz",
+		"name: x\n---\nkeys: full":                "line 3",
+		"name: x\nsessions: 1.5":                  "line 2",
 		"keys: full":                              "name: is required",
 		"name: x\nkeys: half":                     `keys: "half"`,
 		"name: x\nmade: [cs-wrap-secret-1]":       "cs-wrap-secret-1",

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/big"
 	"reflect"
 	"slices"
 	"strconv"
@@ -154,7 +153,7 @@ func (d *Document) setScalar(n *node, to reflect.Value) error {
 	case *time.Duration:
 		duration, err := userfile.Duration(n.text)
 		*p = duration
-		return err
+		return cmp.Or(err, d.checkUnambiguous(n.text))
 	}
 	switch {
 	case to.Kind() == reflect.String:
@@ -176,27 +175,6 @@ func (d *Document) setScalar(n *node, to reflect.Value) error {
 		to.SetFloat(f)
 	default:
 		return d.setInteger(n, to)
-	}
-	return nil
-}
-
-// setInteger accepts YAML's integer forms, also in quotes, and whole numbers in floating-point notation such as 1e3.
-func (d *Document) setInteger(n *node, to reflect.Value) error {
-	i, ok := new(big.Int).SetString(n.text, 0)
-	f, err := strconv.ParseFloat(n.text, 64)
-	if !ok && err == nil && !math.IsInf(f, 0) && !math.IsNaN(f) && (d.DropFractions || f == math.Trunc(f)) {
-		i, _ = big.NewFloat(f).Int(nil)
-		ok = true
-	}
-	switch {
-	case !ok:
-		return errors.New("must be a whole number without a unit or separators")
-	case to.CanInt() && i.IsInt64() && !to.OverflowInt(i.Int64()):
-		to.SetInt(i.Int64())
-	case to.CanUint() && i.IsUint64() && !to.OverflowUint(i.Uint64()):
-		to.SetUint(i.Uint64())
-	default:
-		return fmt.Errorf("%s is out of range", i)
 	}
 	return nil
 }

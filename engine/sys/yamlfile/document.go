@@ -8,13 +8,10 @@ package yamlfile
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
-	"github.com/goccy/go-yaml/parser"
-	"github.com/goccy/go-yaml/token"
+	"go.yaml.in/yaml/v4"
 
 	"cryptoserve/engine/sys/userfile"
 )
@@ -64,6 +61,8 @@ type Document struct {
 	NullIsText func(key string) bool
 	// DropFractions makes Decode read a number such as 8.5 into an integer as 8, instead of rejecting it.
 	DropFractions bool
+	// AllowAmbiguous makes Decode read 100.000 as 100. It is for stored values, which an earlier release has accepted.
+	AllowAmbiguous bool
 
 	root  *node
 	keys  []string // in file order
@@ -80,170 +79,61 @@ const (
 
 // node is a YAML value with its aliases and merge keys resolved.
 type node struct {
-	kind     kind
-	line     int    // line of the key, or of the list item
-	name     string // key within the parent mapping
-	text     string // literal text of a scalar
-	value    any    // YAML's interpretation of a scalar; nil for null
-	children []*node
+	kind      kind
+	line      int    // line of the key, or of the list item
+	name      string // key within the parent mapping
+	text      string // literal text of a scalar
+	value     any    // YAML's interpretation of a scalar; nil for null
+	children  []*node
+	hasAnchor bool // the value, or one below it, defines an anchor
 }
 
-// Parse parses a file that contains one YAML document.
+// Parse parses a file that contains one YAML document, not counting empty ones.
 func Parse(data []byte) (*Document, error) {
+	documents, err := ParseAll(data)
+	if err != nil {
+		return nil, err
+	}
+	if len(documents) > 1 {
+		return nil, &Error{Line: documents[1].root.line, Err: errors.New("unexpected second YAML document; merge it into the first")}
+	}
+	return documents[0], nil
+}
+
+// ParseAll returns the documents of a file that are not empty, or ErrEmpty. It omits each top-level key that starts
+// with "x-" and defines an anchor.
+func ParseAll(data []byte) (documents []*Document, err error) {
 	text, err := userfile.Config(data)
 	if e, ok := errors.AsType[*userfile.Error](err); ok {
-		return nil, &Error{Line: e.Line, Err: fmt.Errorf("%s; %s", e.Problem, e.Hint)}
+		return nil, &Error{Line: max(e.Line, 1), Err: fmt.Errorf("%s; %s", e.Problem, e.Hint)}
 	} else if err != nil {
 		return nil, err
 	}
-	tokens := lexer.Tokenize(string(text))
-	if err := checkNesting(tokens); err != nil {
+	c := converter{source: newSource(text), anchors: map[*yaml.Node]*node{}}
+	roots, err := c.source.parse()
+	if err != nil {
 		return nil, err
 	}
-	file, err := parser.Parse(tokens, 0)
-	if err != nil {
-		return nil, syntaxError(err, string(text))
-	}
-	d := &Document{nodes: map[string]*node{}}
-	for _, doc := range file.Docs {
-		if doc.Body == nil || doc.Body.Type() == ast.CommentType || doc.Body.Type() == ast.DirectiveType {
-			continue
-		}
-		if d.root != nil {
-			return nil, &Error{Line: lineOf(doc.Body), Err: errors.New("unexpected second YAML document")}
-		}
-		if d.root, err = (&converter{anchors: map[string]*node{}}).convert(doc.Body); err != nil {
-			return nil, err
-		}
-	}
-	if d.root == nil {
+	if len(roots) == 0 {
 		return nil, ErrEmpty
 	}
-	if err := new(expansion).check(d.root, 1, 0); err != nil {
-		return nil, err
-	}
-	d.index("", d.root)
-	return d, nil
-}
-
-// syntaxError converts a parser error. It does not quote the source, which could be a secret file given by mistake.
-func syntaxError(err error, text string) error {
-	var e yaml.Error
-	if !errors.As(err, &e) || e.GetToken() == nil {
-		return &Error{Err: fmt.Errorf("invalid YAML: %s", yaml.FormatError(err, false, false))}
-	}
-	line, hint := e.GetToken().Position.Line, ""
-	if lines := strings.Split(text, "\n"); line > 0 && line <= len(lines) && strings.Contains(lines[line-1], "\t") {
-		hint = "; indent with spaces, not tabs"
-	}
-	return &Error{Line: line, Err: fmt.Errorf("invalid YAML: %s%s", e.GetMessage(), hint)}
-}
-
-func lineOf(n ast.Node) int { return n.GetToken().Position.Line }
-
-// converter converts one document.
-type converter struct {
-	anchors map[string]*node // the anchored values so far, by name
-	merged  int              // mappings and entries that merge keys have visited
-}
-
-// convert returns a node that the caller may modify, although its children may be shared.
-func (c *converter) convert(from ast.Node) (*node, error) {
-	switch n := from.(type) {
-	case nil:
-		return &node{}, nil
-	case *ast.AnchorNode:
-		out, err := c.convert(n.Value)
+	var size expansion
+	for _, from := range roots {
+		root, err := c.convert(from)
 		if err == nil {
-			c.anchors[n.Name.GetToken().Value] = new(*out)
+			err = size.check(root, 1, 0)
 		}
-		return out, err
-	case *ast.AliasNode:
-		if target := c.anchors[n.Value.GetToken().Value]; target != nil {
-			return new(*target), nil
-		}
-		return nil, &Error{Line: lineOf(n), Err: errors.New("undefined alias; quote a value that starts with *")}
-	case *ast.TagNode:
-		out, err := c.convert(n.Value)
-		switch tag := n.Start.Value; {
-		case !strings.HasPrefix(tag, "!!") || tag == "!!binary":
-			return nil, &Error{Line: lineOf(n), Err: errors.New("unsupported tag; quote a value that starts with an exclamation mark")}
-		case err == nil && tag == "!!str":
-			out.value = out.text
-		}
-		return out, err
-	case *ast.MappingKeyNode:
-		return c.convert(n.Value)
-	case *ast.MappingNode:
-		return c.mapping(lineOf(n), n.Values)
-	case *ast.MappingValueNode:
-		return c.mapping(lineOf(n), []*ast.MappingValueNode{n})
-	case *ast.SequenceNode:
-		out := &node{kind: list, line: lineOf(n)}
-		for _, item := range n.Values {
-			child, err := c.convert(item)
-			if err != nil {
-				return nil, err
-			}
-			child.line = lineOf(item)
-			out.children = append(out.children, child)
-		}
-		return out, nil
-	case *ast.LiteralNode:
-		return &node{line: lineOf(n), text: n.Value.Value, value: n.Value.Value}, nil
-	case *ast.StringNode:
-		return &node{line: lineOf(n), text: n.Value, value: n.Value}, nil
-	case ast.ScalarNode:
-		out := &node{line: lineOf(n), text: n.GetToken().Value, value: n.GetValue()}
-		if n.GetToken().Type == token.ImplicitNullType {
-			out.text = ""
-		}
-		return out, nil
-	default:
-		return nil, &Error{Line: lineOf(n), Err: fmt.Errorf("unsupported YAML construct: %s", n.Type())}
-	}
-}
-
-// mapping converts a mapping. Its own keys take precedence over those from a merge key (<<).
-func (c *converter) mapping(line int, pairs []*ast.MappingValueNode) (*node, error) {
-	out, seen := &node{kind: mapping, line: line}, map[string]bool{}
-	var merged []*node
-	for _, pair := range pairs {
-		value, err := c.convert(pair.Value)
 		if err != nil {
 			return nil, err
 		}
-		if pair.Key.IsMergeKey() && value.kind == list {
-			merged = append(merged, value.children...)
-			continue
-		} else if pair.Key.IsMergeKey() {
-			merged = append(merged, value)
-			continue
-		}
-		key, err := c.convert(pair.Key)
-		if err != nil {
-			return nil, err
-		}
-		value.name, value.line = key.text, lineOf(pair.Key)
-		if seen[key.text] {
-			return nil, &Error{Line: value.line, Key: key.text, Err: errors.New("duplicate key")}
-		}
-		seen[key.text], out.children = true, append(out.children, value)
+		root.children = slices.DeleteFunc(slices.Clone(root.children), func(n *node) bool {
+			return n.hasAnchor && strings.HasPrefix(n.name, "x-")
+		})
+		d := &Document{root: root, nodes: map[string]*node{}}
+		d.index("", root)
+		documents = append(documents, d)
 	}
-	for _, source := range merged {
-		if source.kind != mapping {
-			return nil, &Error{Line: line, Key: "<<", Err: errors.New("must refer to a mapping")}
-		}
-		if c.merged += 1 + len(source.children); c.merged > maxValues {
-			return nil, errManyValues
-		}
-		for _, child := range source.children {
-			if !seen[child.name] {
-				seen[child.name], out.children = true, append(out.children, child)
-			}
-		}
-	}
-	return out, nil
+	return documents, nil
 }
 
 // childKey returns the key of the i-th child of the node at the given key.

@@ -49,7 +49,7 @@ func TestDecode(t *testing.T) {
 		"free: [12, 0012, 1.5, 1.50, true, True, null, '7', 9007199254740993]\n---\n"
 	want := sample{
 		Label: "default", Count: 100, On: new(true), Keep: 36 * time.Hour,
-		Items: []sample{{Label: "a", Count: 16}, {Label: "b\n", Count: 16}},
+		Items: []sample{{Label: "a", Count: 16}, {Label: "b", Count: 16}},
 		Free:  []any{uint64(12), "0012", 1.5, "1.50", true, "True", nil, "7", "9007199254740993"},
 	}
 	windows, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().

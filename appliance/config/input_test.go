@@ -1,0 +1,68 @@
+package config
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/sys/yamlfile"
+)
+
+// Each fragment with an @ gets a unique number, which must reach the settings.
+func TestAnyFileIsUsedCompletelyOrRejectedWithALine(t *testing.T) {
+	fragments := []string{
+		"listen: host:@\n", "names:\n  - n@\n", "  - m@\n", "hsm:\n  sessions: 0@\n", "  token_label: >\n    t@\n",
+		"hsm: {slot: '0@'}\n", "cluster: {name: c@}\n", `{"service_name": "s@"}` + "\n", "x-names: [n@]\n",
+		"---\n", "---\n# empty\n---\n", "...\n", "\n",
+	}
+	r, accepted := rand.New(rand.NewPCG(1, 2)), 0
+	for range 1000 {
+		text, numbers := "version: 1\n", []string{}
+		for i := range 1 + r.IntN(5) {
+			fragment, number := fragments[r.IntN(len(fragments))], fmt.Sprint(7100+i)
+			if text += strings.ReplaceAll(fragment, "@", number); strings.Contains(fragment, "@") {
+				numbers = append(numbers, number)
+			}
+		}
+		var c Config
+		file, err := yamlfile.Parse([]byte(text))
+		if err == nil {
+			c, err = build("node.yaml", file, nil)
+		}
+		if err != nil {
+			if !strings.Contains(err.Error(), "line ") {
+				t.Fatalf("%q: the error has no line: %v", text, err)
+			}
+			continue
+		}
+		accepted++
+		settings := fmt.Sprint(c.Settings())
+		for _, number := range numbers {
+			if !strings.Contains(settings, number) {
+				t.Fatalf("%q: %s is missing", text, number)
+			}
+		}
+	}
+	if accepted < 100 {
+		t.Errorf("only %d files are valid", accepted)
+	}
+}
+
+func TestInexactNumbersAreAcceptedOnlyIfAlreadyStored(t *testing.T) {
+	for _, settings := range []string{`{"hsm": {"sessions": "8.000"}}`, `{"hsm": {"sessions": 8.5}}`} {
+		c := nodeWith(t, "", settings)
+		if err := c.checkNewSettings([]byte(settings)); c.HSM.Sessions != 8 || !strings.Contains(fmt.Sprint(err), "hsm.sessions") {
+			t.Errorf("%s: %d sessions if stored; error if new: %v", settings, c.HSM.Sessions, err)
+		}
+	}
+	if _, err := Parse(writeConfig(t, "hsm: {sessions: 1.000}\n")); !strings.Contains(fmt.Sprint(err), "ambiguous") {
+		t.Errorf("in the file: %v", err)
+	}
+}
+
+func TestFormerOctalNumberHasAWarning(t *testing.T) {
+	if got := fmt.Sprint(parse(t, "hsm: {sessions: 010}\n").textWarnings()); !strings.Contains(got, "decimal number 10") {
+		t.Errorf("warnings: %s", got)
+	}
+}
