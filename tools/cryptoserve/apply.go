@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,8 +13,9 @@ import (
 )
 
 type applyOptions struct {
-	file, reason string
-	dryRun, yes  bool
+	files       filesFlag
+	reason      string
+	dryRun, yes bool
 }
 
 // applyResult is the JSON output of 'cryptoserve apply'.
@@ -32,6 +34,9 @@ func (a *app) applyCommand() *cobra.Command {
 file declares. The whole file is validated before the first change, and a second run
 changes nothing. 'cryptoserve export' prints the format.
 
+Several files, and the YAML and JSON files of a directory, are combined. Each object and
+each setting may be declared only once.
+
 An omitted field keeps its current value, and an object that the file does not name is left
 alone. A list of grants or bindings replaces the application's current list. No key is ever
 destroyed, and no credential is printed.
@@ -42,7 +47,7 @@ confirmation on a terminal, or --yes. A change that needs approval is reported a
   cryptoserve apply -f tenant.yaml --yes`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.apply(cmd, &o) },
 	}
-	cmd.Flags().StringVarP(&o.file, "file", "f", "", "YAML or JSON `file`, or - for standard input")
+	cmd.Flags().VarP(&o.files, "file", "f", "YAML or JSON `file`, directory, or - for standard input (repeatable)")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print the changes without making them")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
 	cmd.Flags().StringVar(&o.reason, "reason", "", "`text` stating the reason, shown to approvers")
@@ -69,13 +74,16 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 			return err
 		}
 	}
-	planned := plan.Count(manifest.Planned)
+	pending := plan.Count(manifest.Pending)
 	failure := plan.Apply(cmd.Context(), func(c *manifest.Change) {
 		if a.output != outputJSON {
 			writeChanges(a.stdout, c)
 		}
 	})
-	changed := planned > plan.Count(manifest.Planned)+plan.Count(manifest.Failed)
+	changed := plan.Count(manifest.Done) > 0 || plan.Count(manifest.Pending) > pending
+	if n := plan.Count(manifest.Manual); n > 0 {
+		a.note("warning: %d manual change(s) are not in effect; see their notes", n)
+	}
 	if err := a.showApplyResult(o, plan, changed, nil); failure == nil {
 		return err
 	}
@@ -83,11 +91,19 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 }
 
 func (a *app) planManifest(cmd *cobra.Command, o *applyOptions) (*manifest.Plan, error) {
-	data, err := a.input(cmd.Context(), []string{o.file})
+	names, err := a.expandFiles(o.files)
 	if err != nil {
 		return nil, err
 	}
-	file, err := manifest.Parse(data)
+	var sources []manifest.Source
+	for _, name := range names {
+		data, err := a.input(cmd.Context(), []string{name})
+		if err != nil {
+			return nil, err
+		}
+		sources = append(sources, manifest.Source{Name: inputName(name), Data: data, Optional: !slices.Contains(o.files, name)})
+	}
+	file, err := manifest.Parse(sources...)
 	if err != nil {
 		return nil, err
 	}
@@ -107,21 +123,21 @@ func (a *app) planManifest(cmd *cobra.Command, o *applyOptions) (*manifest.Plan,
 
 func (a *app) reportProblems(o *applyOptions, problems manifest.Problems) error {
 	for _, p := range problems {
-		a.note("%s: %s", inputName(o.file), stripControlChars(p.String()))
+		a.note("%s", stripControlChars(p.String()))
 	}
 	if a.output == outputJSON {
 		if err := a.print(applyResult{DryRun: o.dryRun, Changes: []*manifest.Change{}, Errors: problems}, nil); err != nil {
 			return err
 		}
 	}
-	return fmt.Errorf("%s has %d error(s); nothing was changed", inputName(o.file), len(problems))
+	return fmt.Errorf("%d error(s) in %s; nothing was changed", len(problems), inputName(o.files.String()))
 }
 
 // confirmManifest shows the changes and asks for confirmation. A manifest can revoke access merely by omitting a list
 // item, so a run without a terminal requires --yes.
 func (a *app) confirmManifest(cmd *cobra.Command, o *applyOptions, plan *manifest.Plan) error {
 	writeChanges(a.stderr, plan.Changes...)
-	if o.file == "-" || !isTerminal(a.stdin) {
+	if slices.Contains(o.files, "-") || !isTerminal(a.stdin) {
 		return commandUsageError(cmd, "some changes need confirmation, so --yes is required without a terminal; "+
 			"nothing was changed")
 	}

@@ -116,7 +116,7 @@ Each secret reads REDACTED, which keeps the stored value.`,
 }
 
 func (a *app) applySettingsCommand() *cobra.Command {
-	var name string
+	var files filesFlag
 	cmd := a.settingsChangeCommand(&cobra.Command{
 		Use: "apply --file FILE", Short: "Change cluster settings from a YAML file",
 		Long: `Set the keys in FILE, which has the format of the configuration file. Other settings keep
@@ -127,23 +127,21 @@ and the cluster stores their content. To edit the current settings, start from t
 of 'cryptoserve cluster settings show --yaml'.`,
 		Example: "  cryptoserve cluster settings apply --file settings.yaml --dry-run",
 	}, func(cmd *cobra.Command, _ []string) (settingsRequest, error) {
-		values, doc, err := a.readSettingsFile(cmd.Context(), name)
+		values, origins, err := a.readSettingsFiles(cmd.Context(), files)
 		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", inputName(name), err)
+			return nil, err
 		}
 		return func(c *client.Client, ctx context.Context, o settingsOptions) (wire.ClusterSettingsChange, error) {
 			change, err := changeSettings(values, nil)(c, ctx, o)
 			if rejected, ok := errors.AsType[*client.Error](err); ok {
 				for i, field := range rejected.Fields {
-					if line := doc.Line(field.Field); line > 0 {
-						rejected.Fields[i].Detail += fmt.Sprintf(" (%s, line %d)", inputName(name), line)
-					}
+					rejected.Fields[i].Detail += origins.describe(field.Field)
 				}
 			}
 			return change, err
 		}, nil
 	})
-	cmd.Flags().StringVarP(&name, "file", "f", "", "YAML `file` with the settings, or - for standard input")
+	cmd.Flags().VarP(&files, "file", "f", "YAML `file` with the settings, directory, or - for standard input (repeatable)")
 	markRequired(cmd, "file")
 	return cmd
 }

@@ -105,12 +105,15 @@ func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateK
 
 // pkcs8 decodes a PEM key file in place and returns the DER bytes. A file that is not PEM is returned unchanged.
 func pkcs8(file []byte) ([]byte, error) {
-	block, _ := pem.Decode(file)
+	block, rest := pem.Decode(file)
 	switch {
 	case block == nil && bytes.Contains(file, []byte("-----BEGIN ")):
 		return nil, errors.New("the key file contains incomplete PEM data")
 	case block == nil:
 		return file, nil
+	case block.Type == "PRIVATE KEY" && bytes.Contains(rest, []byte("PRIVATE KEY-----")):
+		clear(block.Bytes)
+		return nil, errors.New("the key file contains several private keys; import each from its own file")
 	case block.Type != "PRIVATE KEY":
 		clear(block.Bytes)
 		return nil, &hintError{

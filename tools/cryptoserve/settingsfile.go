@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"cryptoserve/engine/fault"
@@ -76,6 +78,48 @@ func readSettingContent(path string, kind clustersettings.Content) (string, erro
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), err
 }
 
+// settingOrigins holds the file that sets each cluster setting.
+type settingOrigins map[string]settingsFile
+
+type settingsFile struct {
+	name string
+	doc  *yamlfile.Document
+}
+
+// describe returns the place of a field, such as audit.sinks[0].url, as a suffix for an error, or "" if it is unknown.
+func (o settingOrigins) describe(field string) string {
+	for scope := field; scope != ""; scope = scope[:max(strings.LastIndexAny(scope, ".["), 0)] {
+		for _, key := range slices.Sorted(maps.Keys(o)) {
+			if line := o[key].doc.Line(field); line > 0 && strings.HasPrefix(key+".", scope+".") {
+				return fmt.Sprintf(" (%s, line %d)", o[key].name, line)
+			}
+		}
+	}
+	return ""
+}
+
+// readSettingsFiles combines the cluster settings of several files, no two of which may set the same key.
+func (a *app) readSettingsFiles(ctx context.Context, files filesFlag) (clustersettings.Values, settingOrigins, error) {
+	names, err := a.expandFiles(files)
+	if err != nil {
+		return nil, nil, err
+	}
+	all, origins := clustersettings.Values{}, settingOrigins{}
+	for _, name := range names {
+		values, doc, err := a.readSettingsFile(ctx, name)
+		if err != nil {
+			return nil, nil, fmt.Errorf("read %s: %w", inputName(name), err)
+		}
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			if first, repeated := origins[key]; repeated {
+				return nil, nil, fmt.Errorf("read %s: %w", inputName(name), doc.Errorf(key, "is already set in %s; remove one", first.name))
+			}
+			all[key], origins[key] = values[key], settingsFile{inputName(name), doc}
+		}
+	}
+	return all, origins, nil
+}
+
 // readSettingsFile reads cluster settings from a YAML file, or from standard input for "-".
 func (a *app) readSettingsFile(ctx context.Context, name string) (clustersettings.Values, *yamlfile.Document, error) {
 	text, err := a.read(ctx, name, settingsFileBytes)
@@ -90,6 +134,9 @@ func (a *app) readSettingsFile(ctx context.Context, name string) (clustersetting
 	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if version, _ := doc.Scalar("version"); doc.Has("version") && version != "1" {
+		return nil, nil, doc.Errorf("version", "must be 1")
 	}
 	delete(document, "version") // the user may have started from a configuration file
 	values, err := readClusterSettings(document, filepath.Dir(name))

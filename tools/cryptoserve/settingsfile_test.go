@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -52,5 +53,30 @@ func TestReadClusterSettingsInlinesFiles(t *testing.T) {
 		if !hasKey || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("error %v, want one that starts with %q and omits the secret", err, want)
 		}
+	}
+}
+
+func TestSettingsFilesAreCombined(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{"a": "audit: {keep: 9d}", "b": "\naudit: {searchable: 1d}", "c": "audit.keep: 8d", "d": "version: 2"} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	values, origins, err := new(app).readSettingsFiles(t.Context(), filesFlag{"a", "b"})
+	if place := origins.describe("audit.searchable"); err != nil || len(values) != 2 || place != " (b, line 2)" {
+		t.Errorf("got %v, %q, %v", values, place, err)
+	}
+	for name, want := range map[string]string{"c": "line 1: audit.keep: is already set in a", "d": "version: must be 1"} {
+		if _, _, err := new(app).readSettingsFiles(t.Context(), filesFlag{"a", name}); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", name, err, want)
+		}
+	}
+}
+
+func TestKeyFileWithTwoKeysIsRejected(t *testing.T) {
+	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte{1}})
+	if _, err := pkcs8(append(key, key...)); err == nil {
+		t.Error("the second key was ignored")
 	}
 }

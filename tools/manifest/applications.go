@@ -67,6 +67,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 		p.checkGrants(path+".grants", want.Grants)
 	}
 	want.sortGrants()
+	p.deferGrants(&want, &current)
 	id := new(stored.ID)
 	if stored.ID == "" {
 		p.createApplication(path, id, &want)

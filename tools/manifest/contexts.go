@@ -27,6 +27,10 @@ func (p *planner) planContext(path string, declared Context) {
 	want := merged.normalized()
 	p.checkOneOf(path+".status", want.Status, active, disabled)
 	switch fields := diff(current, want, "status"); {
+	case !exists && p.missingContexts[want.Name] != "": // an ordinary context must not take a transit key's name
+		p.addManual(Change{Action: "update", Kind: "context", Name: want.Name, Fields: p.createdFields(path, want), phase: phaseUpdate},
+			p.missingContexts[want.Name])
+		return
 	case !exists:
 		p.checkContext(path, merged, "")
 		p.createContext(path, want)

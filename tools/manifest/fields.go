@@ -76,7 +76,8 @@ func (p *planner) declare(path, kind, name string) bool {
 		return false
 	}
 	if first, ok := p.declared[[2]string{kind, name}]; ok {
-		p.reject(path+".name", "%s %q is already declared on line %d; merge the two entries", kind, name, p.line(first))
+		p.reject(path+".name", "%s %q is already declared on %s; merge the two entries", kind, name,
+			p.locate(first).relativeTo(p.locate(path)))
 		return false
 	}
 	p.declared[[2]string{kind, name}] = path
@@ -86,7 +87,7 @@ func (p *planner) declare(path, kind, name string) bool {
 // checkContextExists checks a reference to a context.
 func (p *planner) checkContextExists(path, name string) {
 	_, exists := p.state.contexts[name]
-	p.checkReference(path, "context", name, exists)
+	p.checkReference(path, "context", name, exists || p.missingContexts[name] != "")
 }
 
 func (p *planner) checkReference(path, kind, name string, exists bool) {

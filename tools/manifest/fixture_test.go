@@ -93,7 +93,7 @@ func testdata(tb testing.TB, name string) string {
 }
 
 func (n *tenant) tryPlan(c *client.Client, text string) (*Plan, error) {
-	f, err := Parse([]byte(text))
+	f, err := Parse(Source{Data: []byte(text)})
 	if err != nil {
 		return nil, err
 	}

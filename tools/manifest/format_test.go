@@ -38,7 +38,7 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 		api      []any
 		excluded string
 	}{
-		{Context{}, []any{wire.Context{}, wire.CreateContextRequest{}, wire.ChangeContextRequest{}}, versions + "transit"}, // not exported
+		{Context{}, []any{wire.Context{}, wire.CreateContextRequest{}, wire.ChangeContextRequest{}}, versions + "transit"}, // as transit_keys
 		{Key{}, []any{wire.Key{}, wire.CreateKeyRequest{}}, versions + "fips"},                                             // follows from the algorithm
 		{Policy{}, []any{wire.Policy{}, wire.CreatePolicyRequest{}}, ""},
 		{Issuer{}, []any{wire.Issuer{}, wire.CreateIssuerRequest{}, wire.SetIssuerKeysRequest{}}, "keys"}, // as jwks
@@ -65,7 +65,7 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 
 // TestSampleSetsEveryField keeps the round-trip tests complete.
 func TestSampleSetsEveryField(t *testing.T) {
-	f, err := Parse([]byte(testdata(t, "full.yaml")))
+	f, err := Parse(Source{Data: []byte(testdata(t, "full.yaml"))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +91,10 @@ func TestSampleSetsEveryField(t *testing.T) {
 	}
 	walk("", reflect.ValueOf(f.Manifest))
 	maps.DeleteFunc(set, func(_ string, ok bool) bool { return ok })
-	// TestDiscoveryAndPasskeyRoles sets these, which depend on the node's configuration and the caller's session.
-	if unset := slices.Sorted(maps.Keys(set)); !slices.Equal(unset, []string{".issuers.discovery", ".settings.passkey_roles"}) {
+	// Other tests set these, which depend on the node's configuration, the caller's session or another API.
+	if unset := slices.Sorted(maps.Keys(set)); !slices.Equal(unset, []string{
+		".deleted_contexts", ".issuers.discovery", ".settings.passkey_roles", ".transit_keys",
+	}) {
 		t.Errorf("testdata/full.yaml does not set %q", unset)
 	}
 }
@@ -136,7 +138,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if file, err := Parse([]byte(text)); err == nil {
+		if file, err := Parse(Source{Data: []byte(text)}); err == nil {
 			p := planner{File: file, client: new(client.Client), state: new(state), declared: map[[2]string]string{}}
 			p.rejected = func(string) bool { return false }
 			p.planObjects()
@@ -151,7 +153,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		want := Manifest{Version: Version, Policies: []Policy{{Expression: text, Contexts: []string{text}}}}
-		got, err := Parse(want.YAML())
+		got, err := Parse(Source{Data: want.YAML()})
 		if err != nil || got.err() != nil || len(diff(got.Policies[0], want.Policies[0], "operations")) > 0 {
 			t.Errorf("%q did not survive an export: %v", text, err)
 		}

@@ -63,9 +63,9 @@ func (p *planner) createKey(path string, k Key) bool {
 		},
 	}
 	if command, ok := map[string]string{imported: "import", adopted: "adopt"}[k.Origin]; ok {
-		change.Status = Manual
-		change.Notes = []string{"the key material comes from outside the appliance; run 'cryptoserve key " + command +
-			"' with these values, then apply the file again"}
+		change.setManual("the key material comes from outside the appliance; run 'cryptoserve key " + command + "' with these values")
+	} else if remedy := p.missingContexts[k.Context]; remedy != "" {
+		change.setManual(remedy)
 	}
 	p.add(change)
 	return change.Status != Manual

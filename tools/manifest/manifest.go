@@ -24,14 +24,16 @@ const Version = 1
 
 // Manifest describes a tenant. The JSON tags of its types define the file format.
 type Manifest struct {
-	Version      int           `json:"version"`
-	Contexts     []Context     `json:"contexts"`
-	Keys         []Key         `json:"keys"`
-	Policies     []Policy      `json:"policies"`
-	Issuers      []Issuer      `json:"issuers"`
-	SecretStores []SecretStore `json:"secret_stores,omitempty"`
-	Applications []Application `json:"applications"`
-	Settings     Settings      `json:"settings"`
+	Version         int           `json:"version"`
+	Contexts        []Context     `json:"contexts"`
+	TransitKeys     []TransitKey  `json:"transit_keys,omitempty"`
+	DeletedContexts []string      `json:"deleted_contexts,omitempty"` // names that other objects still refer to
+	Keys            []Key         `json:"keys"`
+	Policies        []Policy      `json:"policies"`
+	Issuers         []Issuer      `json:"issuers"`
+	SecretStores    []SecretStore `json:"secret_stores,omitempty"`
+	Applications    []Application `json:"applications"`
+	Settings        Settings      `json:"settings"`
 }
 
 // Values of the status field.
@@ -148,6 +150,7 @@ type Settings struct {
 
 // Problem is an error in a manifest.
 type Problem struct {
+	File    string `json:"file,omitempty"`
 	Line    int    `json:"line"`            // 1-based; 0 if the problem concerns the whole file
 	Field   string `json:"field,omitempty"` // such as contexts[0].algorithm
 	Message string `json:"message"`
@@ -161,10 +164,13 @@ func (p Problem) String() string {
 	if p.Line != 0 {
 		text = fmt.Sprintf("line %d: %s", p.Line, text)
 	}
+	if p.File != "" {
+		text = p.File + ": " + text
+	}
 	return text
 }
 
-// Problems is the error for an invalid manifest. It is sorted by line.
+// Problems is the error for an invalid manifest. It is sorted by file and line.
 type Problems []Problem
 
 func (ps Problems) Error() string {

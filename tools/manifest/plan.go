@@ -47,7 +47,7 @@ const (
 // Change is one API request of a plan. An object may need several.
 type Change struct {
 	Action   string        `json:"action"` // create, update, disable or enable
-	Kind     string        `json:"kind"`   // context, key, policy, issuer, secret-store, application or settings
+	Kind     string        `json:"kind"`   // context, transit-key, key, policy, issuer, secret-store, application or settings
 	Name     string        `json:"name,omitempty"`
 	Fields   []FieldChange `json:"fields,omitempty"`
 	Status   string        `json:"status"`
@@ -98,6 +98,10 @@ type planner struct {
 	bindings []boundWorkload // the bindings that will exist after the run
 	changes  []*Change
 	warnings []string
+
+	missingContexts map[string]string // the remedy for each declared context that the run cannot create
+	missingIssuers  map[string]bool   // likewise for issuers; the run adds those that the server rejects
+	unguarded       []string          // missing contexts for which a policy is waiting
 }
 
 // NewPlan validates a whole manifest and compares it with the tenant. It changes nothing. If the manifest is invalid,
@@ -146,6 +150,8 @@ func newPlanner(ctx context.Context, c *client.Client, f *File) (*planner, error
 }
 
 func (p *planner) planObjects() {
+	p.missingContexts, p.missingIssuers = map[string]string{}, map[string]bool{}
+	p.planExternalContexts()
 	for i, c := range p.Contexts {
 		if path := item("contexts", i); p.declare(path, "context", c.Name) {
 			p.planContext(path, c)

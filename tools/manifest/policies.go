@@ -31,8 +31,15 @@ func (p *planner) planPolicy(path string, declared Policy) {
 		current = policyOf(stored)
 	}
 	merged := merge(p.File, path, current, declared)
+	if merged.Expression+"\n" == current.Expression { // earlier releases stored the line break that ends a YAML block
+		merged.Expression = current.Expression
+	}
 	want := merged
 	want.Contexts, want.Operations = sortedSet(want.Contexts), sortedSet(want.Operations)
+	if !p.deferPolicyContexts(&want, current) {
+		p.checkPolicy(path, merged, current)
+		return
+	}
 	change := Change{
 		Action: "update", Kind: "policy", Name: want.Name, Fields: diff(current, want), phase: phaseUpdate,
 		needs: rbac.ChangePolicy, Notes: rules.Warnings(want.Expression), // a dry run shows them too

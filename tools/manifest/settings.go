@@ -41,7 +41,7 @@ func (p *planner) planSettings(ctx context.Context, reason string) error {
 		return nil
 	}
 	p.checkSettings(merged, current)
-	if err := p.checkApprovers(ctx, merged.Approvals); err != nil {
+	if err := p.deferSettings(ctx, &want, current); err != nil || len(diff(current, want)) == 0 {
 		return err
 	}
 	if current.settingsApprovers() > 0 {
@@ -136,26 +136,16 @@ func (p *planner) checkSettings(want, current Settings) {
 		p.check("settings.decrypt_budget.seconds", (&directory.Budget{Seconds: b.Seconds}).Validate())
 	}
 	p.checkRange("settings.destroy_wait_days", want.DestroyWaitDays, maxDestroyWaitDays)
-	switch limit := want.ResidentKeyLimit; {
-	case limit == current.ResidentKeyLimit:
-	case limit == 0 || limit > directory.MaxResidentKeyLimit:
+	if limit := want.ResidentKeyLimit; limit != current.ResidentKeyLimit && (limit == 0 || limit > directory.MaxResidentKeyLimit) {
 		p.reject("settings.resident_key_limit", "must be between 1 and %d", directory.MaxResidentKeyLimit)
-	case limit > max(current.ResidentKeyLimit, directory.DefaultResidentKeyLimit) && p.maySetSettings() &&
-		!slices.Contains(p.caller.User.Roles, string(directory.Operator)):
-		p.reject("settings.resident_key_limit", "raising the limit above %d also requires the operator role",
-			directory.DefaultResidentKeyLimit)
 	}
 	if want.OperatorAuditScope != current.OperatorAuditScope {
 		p.checkOneOf("settings.operator_audit_scope", want.OperatorAuditScope,
 			string(directory.TenantScope), string(directory.ApplianceScope))
 	}
 	for i, role := range want.PasskeyRoles {
-		switch at := item("settings.passkey_roles", i); {
-		case !directory.ValidRoles([]directory.Role{directory.Role(role)}):
-			p.reject(at, "unknown role %q; see 'cryptoserve role list'", role)
-		case !slices.Contains(current.PasskeyRoles, role) && p.maySetSettings() && p.caller.Session.Passkey == "":
-			p.reject(at, "only a user who logged in with a passkey can require passkeys; add this role in the "+
-				"console, or remove it from the file")
+		if !directory.ValidRoles([]directory.Role{directory.Role(role)}) {
+			p.reject(item("settings.passkey_roles", i), "unknown role %q; see 'cryptoserve role list'", role)
 		}
 	}
 	p.checkApprovalRules(want)
@@ -186,16 +176,48 @@ func (p *planner) checkApprovalRules(want Settings) {
 	}
 }
 
-// checkApprovers rejects approval rules that the tenant has too few users to satisfy.
-func (p *planner) checkApprovers(ctx context.Context, approvals []wire.ApprovalRule) error {
-	if len(approvals) == 0 || !p.maySetSettings() {
+// deferSettings resets each setting that needs users, roles or passkeys that do not exist yet, as in a new cluster, and
+// reports it as a manual change.
+func (p *planner) deferSettings(ctx context.Context, want *Settings, current Settings) error {
+	if !p.maySetSettings() {
 		return nil
 	}
+	before := *want
+	postpone := func(remedy string) {
+		p.addManual(Change{Action: "update", Kind: "settings", Fields: diff(*want, before), phase: phaseSettings}, remedy)
+		before = *want
+	}
+	if want.ResidentKeyLimit > max(current.ResidentKeyLimit, directory.DefaultResidentKeyLimit) &&
+		!slices.Contains(p.caller.User.Roles, string(directory.Operator)) {
+		want.ResidentKeyLimit = current.ResidentKeyLimit
+		postpone("raising the limit also requires the operator role; log in as an owner who has it")
+	}
+	isNew := func(role string) bool { return !slices.Contains(current.PasskeyRoles, role) }
+	if p.caller.Session.Passkey == "" && slices.ContainsFunc(want.PasskeyRoles, isNew) {
+		want.PasskeyRoles = current.PasskeyRoles
+		postpone("only a user who logged in with a passkey can require passkeys; add the roles in the console")
+	}
+	if len(want.Approvals) == 0 {
+		return nil
+	}
+	approvers, err := p.countApprovers(ctx)
+	if err != nil || approvers > want.settingsApprovers() { // no valid rule requires more than that for settings
+		return err
+	}
+	remedy := fmt.Sprintf("requires %d users who may approve requests, including the requester, but the tenant has %d; "+
+		"add users", want.settingsApprovers()+1, approvers)
+	if want.Approvals = current.Approvals; current.settingsApprovers() >= approvers {
+		*want = current // no change could be approved
+	}
+	postpone(remedy)
+	return nil
+}
+
+func (p *planner) countApprovers(ctx context.Context) (approvers int, err error) {
 	users, err := readAll(ctx, p.client.AllUsers, func(u wire.User) string { return u.ID })
 	if err != nil {
-		return fmt.Errorf("list users: %w", err)
+		return 0, fmt.Errorf("list users: %w", err)
 	}
-	approvers := 0
 	for _, u := range users {
 		if u.Standing() == active && !u.Service && slices.ContainsFunc(u.Roles, func(role string) bool {
 			return rbac.UserMay([]directory.Role{directory.Role(role)}, rbac.DecideApproval)
@@ -203,11 +225,5 @@ func (p *planner) checkApprovers(ctx context.Context, approvals []wire.ApprovalR
 			approvers++
 		}
 	}
-	for i, r := range approvals {
-		if r.Approvers >= approvers {
-			p.reject(item("settings.approvals", i)+".approvers", "requires %d users who may approve requests, "+
-				"including the requester, but the tenant has %d; add users first", r.Approvers+1, approvers)
-		}
-	}
-	return nil
+	return approvers, nil
 }

@@ -159,10 +159,7 @@ func Export(ctx context.Context, c *client.Client) (m *Manifest, warnings []stri
 	if err != nil {
 		return nil, nil, err
 	}
-	if n := s.dropTransitKeys(); n > 0 {
-		warnings = append(warnings, fmt.Sprintf("%d transit key(s) were not exported, because only the "+
-			"Vault-compatible API and 'cryptoserve vault import' create them", n))
-	}
+	transitKeys := s.takeTransitKeys()
 	if stores, clients := s.dropKMIP(); stores > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d KMIP store(s) and %d application(s) with a grant for one were not "+
 			"exported, because only 'cryptoserve kmip enroll' creates them", stores, clients))
@@ -170,7 +167,7 @@ func Export(ctx context.Context, c *client.Client) (m *Manifest, warnings []stri
 	m = &Manifest{
 		Version: Version, Contexts: exportAll(s.contexts, contextOf), Keys: exportAll(s.keys, keyOf),
 		Policies: exportAll(s.policies, policyOf), Issuers: []Issuer{}, Applications: []Application{},
-		SecretStores: exportAll(s.secretStores, secretStoreOf), Settings: settingsOf(s.settings),
+		SecretStores: exportAll(s.secretStores, secretStoreOf), Settings: settingsOf(s.settings), TransitKeys: transitKeys,
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.issuers)) {
 		issuer, err := issuerOf(s.issuers[name])
@@ -192,22 +189,8 @@ func Export(ctx context.Context, c *client.Client) (m *Manifest, warnings []stri
 			m.Applications = append(m.Applications, exported)
 		}
 	}
+	m.DeletedContexts = m.undeclaredContexts()
 	return m, warnings, nil
-}
-
-// dropTransitKeys removes the contexts and named keys of transit keys from s, and returns the number of transit keys.
-func (s *state) dropTransitKeys() (n int) {
-	for name, c := range s.contexts {
-		if c.Transit == nil {
-			continue
-		}
-		n++
-		delete(s.contexts, name)
-		if s.keys[name].Context == name {
-			delete(s.keys, name)
-		}
-	}
-	return n
 }
 
 func exportAll[W, T any](items map[string]W, convert func(W) T) []T {

@@ -10,8 +10,10 @@ import (
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
@@ -26,6 +28,9 @@ func (s *KeySet) UnmarshalJSON(data []byte) error {
 	}
 	if json.Unmarshal(data, (*map[string]any)(s)) != nil {
 		return errors.New(`must be a JWK Set: a mapping or JSON text with a "keys" list`)
+	}
+	if !jsontext.Value(data).IsValid() {
+		return errors.New("has a duplicate member or invalid Unicode; correct the JSON text")
 	}
 	keys, _ := (*s)["keys"].([]any)
 	for _, key := range keys {
@@ -100,7 +105,9 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 	if want.JWKS != nil {
 		keys.JWKS = encode(want.JWKS)
 	}
-	if want.Discovery == (want.JWKS != nil) {
+	// An export describes an issuer whose keys were revoked with 'discovery: false' and no jwks.
+	p.missingIssuers[want.Name] = !exists && p.has(path+".discovery") && !want.Discovery && want.JWKS == nil
+	if want.Discovery == (want.JWKS != nil) && !p.missingIssuers[want.Name] {
 		p.reject(path+".jwks", "specify either jwks or 'discovery: true'")
 	}
 	if !exists {
@@ -143,16 +150,25 @@ func (p *planner) createIssuer(path string, want Issuer, keys wire.SetIssuerKeys
 			p.reject(path+".audience", "issuer %q has the same issuer and audience; use another audience", other.Name)
 		}
 	}
-	p.add(Change{
+	change := Change{
 		Action: "create", Kind: "issuer", Name: want.Name, Fields: p.createdFields(path, want), phase: phaseIssuers,
 		needs: rbac.CreateIssuer,
-		run: func(ctx context.Context, _ *Change) error {
+		run: func(ctx context.Context, change *Change) error {
 			_, err := p.client.CreateIssuer(ctx, wire.CreateIssuerRequest{
 				Name: want.Name, Issuer: want.Issuer, Audience: want.Audience, JWKS: keys.JWKS, Discovery: keys.Discovery,
 			})
+			if e, ok := errors.AsType[*client.Error](err); ok && len(e.Fields) == 1 && e.Fields[0].Field == "discovery" {
+				p.missingIssuers[want.Name] = true // only the server knows which issuers its operator allows
+				change.setManual("discovery " + e.Fields[0].Detail)
+				return nil
+			}
 			return err
 		},
-	})
+	}
+	if p.missingIssuers[want.Name] {
+		change.setManual("the issuer has no keys; specify either jwks or 'discovery: true'")
+	}
+	p.add(change)
 }
 
 func (f *File) checkWorkloadText(path, field, text string) {
@@ -213,16 +229,7 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 		default:
 			p.checkBinding(at, declared)
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, at))
-			p.add(Change{
-				Action: "update", Kind: "application", Name: app.label(), Fields: []FieldChange{{Field: "bindings", To: b}},
-				phase: phaseCredentials, needs: rbac.CreateBinding,
-				run: func(ctx context.Context, _ *Change) error {
-					_, err := p.client.CreateBinding(ctx, *id, wire.CreateBindingRequest{
-						Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims,
-					})
-					return err
-				},
-			})
+			p.createBinding(id, app.label(), b)
 		}
 		seen[key] = true
 		delete(undeclared, key)
@@ -236,6 +243,26 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 			run:      func(ctx context.Context, _ *Change) error { return p.client.DeleteBinding(ctx, b.ID) },
 		})
 	}
+}
+
+func (p *planner) createBinding(id *string, label string, b Binding) {
+	remedy := "create the issuer " + encode(b.Issuer)
+	change := Change{
+		Action: "update", Kind: "application", Name: label, Fields: []FieldChange{{Field: "bindings", To: b}},
+		phase: phaseCredentials, needs: rbac.CreateBinding,
+		run: func(ctx context.Context, change *Change) error {
+			if p.missingIssuers[b.Issuer] {
+				change.setManual(remedy)
+				return nil
+			}
+			_, err := p.client.CreateBinding(ctx, *id, wire.CreateBindingRequest{Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims})
+			return err
+		},
+	}
+	if p.missingIssuers[b.Issuer] {
+		change.setManual(remedy)
+	}
+	p.add(change)
 }
 
 func (p *planner) checkBinding(path string, b Binding) {

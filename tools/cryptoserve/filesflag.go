@@ -1,0 +1,74 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// filesFlag is a repeatable flag that names YAML or JSON files, directories of them, or - for standard input.
+type filesFlag []string
+
+func (f *filesFlag) Type() string          { return "string" } // as released
+func (f *filesFlag) String() string        { return strings.Join(*f, ", ") }
+func (f *filesFlag) Set(name string) error { return f.Append(name) }
+func (f *filesFlag) GetSlice() []string    { return *f }
+
+func (f *filesFlag) Append(name string) error { return f.Replace(append(*f, name)) }
+
+func (f *filesFlag) Replace(names []string) error {
+	*f = names
+	return nil
+}
+
+// expandFiles replaces each directory with its files, and lists each file once.
+func (a *app) expandFiles(given filesFlag) (names []string, err error) {
+	var seen []fs.FileInfo
+	for _, name := range given {
+		found := []string{name}
+		if name != "-" && isDirectory(name) {
+			if found, err = a.documentsIn(name); err != nil {
+				return nil, fmt.Errorf("read directory %s: %w", name, err)
+			}
+		}
+		for _, file := range found {
+			info, _ := os.Stat(file) // reading the file reports the error
+			if !slices.Contains(names, file) && !slices.ContainsFunc(seen, func(s fs.FileInfo) bool { return os.SameFile(s, info) }) {
+				names, seen = append(names, file), append(seen, info)
+			}
+		}
+	}
+	return names, nil
+}
+
+// documentsIn returns the YAML and JSON files of a directory. It does not descend, because subdirectories often hold
+// the variants for different environments.
+func (a *app) documentsIn(dir string) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		name, hidden := filepath.Join(dir, entry.Name()), strings.HasPrefix(entry.Name(), ".")
+		isDocument := slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name)))
+		switch {
+		case isDocument && !hidden && !isDirectory(name):
+			names = append(names, name)
+		case isDocument || !hidden:
+			a.note("warning: skipped %s; to include it, name it with another -f", stripControlChars(name))
+		}
+	}
+	if len(names) == 0 {
+		return nil, errors.New("it has no .yaml, .yml or .json file; check the path")
+	}
+	return names, nil
+}
+
+func isDirectory(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
