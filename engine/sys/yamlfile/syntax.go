@@ -117,6 +117,8 @@ func (s *source) syntaxError(e *yaml.LoadError) error {
 		return &Error{Line: line, Err: errUndefinedAlias}
 	case strings.HasPrefix(strings.TrimLeft(lines[line-1], " "), "\t"):
 		problem += "; indent with spaces, not tabs"
+	case strings.HasPrefix(lines[line-1], "```"):
+		problem += "; remove the Markdown code fence"
 	case start < 1 || start >= line:
 	case e.Stage == yaml.ScannerStage: // a missing quote or colon is noticed only on a later line
 		line, problem = start, problem+" "+e.ContextMsg

@@ -96,3 +96,9 @@ func TestAnyFileIsUsedCompletelyOrRejectedWithALine(t *testing.T) {
 		t.Errorf("only %d files are valid", accepted)
 	}
 }
+
+func TestCodeFenceIsNamed(t *testing.T) {
+	if err := read("```yaml\nlabel: a\n```\n", new(sample)); !strings.Contains(fmt.Sprint(err), "code fence") {
+		t.Errorf("got %v", err)
+	}
+}
