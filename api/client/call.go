@@ -307,6 +307,7 @@ func (c *Client) send(ctx context.Context, op operation, token string, body []by
 	if err := decodeResponse(answer, out); err != nil {
 		return fmt.Errorf("client: %w: %s", ErrAnswer, describeJSONError(err))
 	}
+	c.warnings.addResponse(out)
 	return nil
 }
 

@@ -34,6 +34,9 @@ type Config struct {
 	// OnDiscovery, if set, receives the addresses that the cluster reports, even if Discover is false. It runs during a
 	// call, about once per second at most, and possibly concurrently.
 	OnDiscovery func(Addresses)
+	// OnWarning, if set, receives each distinct warning in the server's responses once, such as that of a policy with
+	// the enforcement "warn". It runs during a call, possibly concurrently. Package sdk logs with slog by default.
+	OnWarning func(warning string)
 	// CA holds the PEM certificates of the trusted CAs. If it is nil, Roots is used.
 	CA []byte
 	// CASource describes the origin of the CA field's certificates, such as a file name. It is optional and appears in
@@ -71,6 +74,7 @@ type Client struct {
 	maxResponseBytes int64
 	userAgent        string
 	caSource         string // empty if unknown
+	warnings         *warningFilter
 	now              func() time.Time
 }
 
@@ -101,6 +105,7 @@ func New(cfg Config) (*Client, error) {
 		maxResponseBytes: orDefault(cfg.MaxAnswerBytes, int64(defaultMaxResponseBytes)),
 		userAgent:        orDefault(cfg.UserAgent, "cryptoserve-go"),
 		caSource:         cfg.CASource,
+		warnings:         &warningFilter{report: cfg.OnWarning},
 		now:              time.Now,
 	}
 	if c.discovery, err = newDiscovery(&cfg, nodes); err != nil {

@@ -232,6 +232,7 @@ func (c *Client) attemptStream(
 		return nil, node, withRejectedCredential(err, req)
 	}
 	w.setAwaitingServer(false)
+	c.warnings.add(s.Warnings)
 	return s, node, nil
 }
 

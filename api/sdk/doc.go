@@ -12,6 +12,8 @@
 //
 // Error messages include a suggested fix. Test for an error kind with errors.Is, as in errors.Is(err, sdk.ErrForbidden).
 //
+// Each distinct server warning is logged once with log/slog, or passed to Config.Client.OnWarning if that is set.
+//
 // # Batches
 //
 // EncryptBatch, DecryptBatch, RewrapBatch and MACBatch process many values per request. Config.Coalesce gives

@@ -3,6 +3,7 @@ package sdk
 import (
 	"crypto/tls"
 	"errors"
+	"net/http"
 	"strings"
 
 	"cryptoserve/api/client"
@@ -79,6 +80,10 @@ func withHint(err error) error {
 	if apiErr, ok := errors.AsType[*client.Error](err); ok {
 		if apiErr.Reason != "" {
 			return err // the detail of a rejected workload token already names the fix
+		}
+		// A node's advice follows a semicolon. After a 401 response, only the SDK knows how to replace its credential.
+		if strings.Contains(apiErr.Detail, "; ") && apiErr.Status != http.StatusUnauthorized {
+			return err
 		}
 		if kind := apiErr.Kind(); kind != nil {
 			return &hintError{err, kind.Advice()}

@@ -3,6 +3,7 @@ package sdk
 import (
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"cryptoserve/api/client"
@@ -23,5 +24,14 @@ func TestEveryKindHasAnAlias(t *testing.T) {
 	}
 	if got, want := len(aliases), len(client.Kinds())+notKinds; got != want {
 		t.Errorf("%d aliases, want %d", got, want)
+	}
+}
+
+func TestAdviceIsGivenOnce(t *testing.T) {
+	for detail, want := range map[string]bool{"permission denied": true, "permission denied; ask for a role": false} {
+		err := withHint(withHint(&Error{Status: 403, Code: ErrForbidden.Code(), Detail: detail}))
+		if got := strings.Count(err.Error(), ErrForbidden.Advice()); got > 1 || (got == 1) != want {
+			t.Error(err)
+		}
 	}
 }

@@ -118,6 +118,9 @@ func (c *Config) newClient(settings credentials.Settings, token client.TokenSour
 	}
 	cfg := c.Client
 	cfg.Server, cfg.Token, cfg.Discover = settings.Server, token, true
+	if cfg.OnWarning == nil {
+		cfg.OnWarning = func(warning string) { slog.Warn("CryptoServe server warning", "detail", warning) }
+	}
 	if cfg.Learned == nil {
 		cfg.Learned = settings.Learned
 	}
