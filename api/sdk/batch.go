@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 
+	"cryptoserve/api/cipherform"
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 )
@@ -62,17 +63,66 @@ func (a *App) EncryptBatch(ctx context.Context, contextName string, items []Item
 
 // DecryptBatch decrypts any number of items. It reports results and errors as EncryptBatch does.
 func (a *App) DecryptBatch(ctx context.Context, contextName string, items []Item, with ...Option) ([]Result, error) {
-	return inBatches(applyOptions(with).bind(items), func(part []Item) ([]Result, error) {
+	results, _, err := readBatch(applyOptions(with).bind(items), func(part []Item) ([]Result, error) {
 		return a.decryptItems(ctx, contextName, part)
-	})
+	}, func(item Item) Result { return inMemory(ctx, a.client.DecryptTo, contextName, item) })
+	return results, err
 }
 
 // RewrapBatch rewraps any number of items, as Rewrap does. It reports results and errors as EncryptBatch does.
 func (a *App) RewrapBatch(ctx context.Context, contextName string, items []Item, with ...Option) ([]Result, error) {
-	return inBatches(applyOptions(with).bind(items), func(part []Item) ([]Result, error) {
+	results, forms, err := readBatch(applyOptions(with).bind(items), func(part []Item) ([]Result, error) {
 		resp, err := a.client.RewrapBatch(ctx, decryptRequest(contextName, part))
 		return ciphertextResults(resp), err
-	})
+	}, func(item Item) Result { return a.rewrapStream(ctx, contextName, item) })
+	for i, form := range forms {
+		results[i].Data = form.Encode(results[i].Data)
+	}
+	return results, err
+}
+
+// readBatch is inBatches for ciphertexts in any form, which it also returns. The batch routes do not accept streams, so
+// it sends them one at a time after the messages.
+func readBatch(
+	items []Item, send func([]Item) ([]Result, error), sendStream func(Item) Result,
+) ([]Result, []cipherform.Form, error) {
+	forms, messages, streams := make([]cipherform.Form, len(items)), make([]Item, 0, len(items)), map[int]Item{}
+	for i, item := range items {
+		if item.Data, forms[i] = cipherform.Decode(item.Data); cipherform.NeedsStream(item.Data, item.AssociatedData) {
+			streams[i] = item
+		} else {
+			messages = append(messages, item)
+		}
+	}
+	batched, err := inBatches(messages, send)
+	if len(streams) == 0 {
+		return batched, forms, err
+	}
+	results, allDenied := make([]Result, len(items)), true
+	for i := range results {
+		switch item, isStream := streams[i]; {
+		case !isStream:
+			results[i], batched = batched[0], batched[1:]
+		case stopsBatch(err):
+			results[i].Err = err
+		default:
+			results[i] = sendStream(item)
+			err = results[i].Err
+		}
+		allDenied = allDenied && errors.Is(results[i].Err, ErrForbidden)
+	}
+	if !allDenied && !stopsBatch(err) {
+		err = nil
+	}
+	return results, forms, err
+}
+
+// stopsBatch reports whether an error would also affect the remaining items. A damaged stream can cause ErrCut.
+func stopsBatch(err error) bool {
+	if apiErr, ok := errors.AsType[*Error](err); ok {
+		return apiErr.Retryable || apiErr.Status == http.StatusUnauthorized || apiErr.Status >= http.StatusInternalServerError
+	}
+	return err != nil && !errors.Is(err, ErrCut)
 }
 
 // MACBatch computes the MACs of any number of messages with a named key that is stored in the appliance. Version 0

@@ -6,9 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 
-	"cryptoserve/api/client"
+	"cryptoserve/api/cipherform"
 	"cryptoserve/api/wire"
 )
 
@@ -60,7 +59,8 @@ func (a *App) encrypt(ctx context.Context, contextName string, plaintext []byte,
 	return r.Data, r.Err
 }
 
-// Decrypt decrypts a ciphertext from Encrypt, Seal, the CLI or another SDK.
+// Decrypt decrypts a ciphertext from this SDK, the CLI or another SDK: a message or a stream, in binary, in base64, as
+// a column value ("ENC:...") or in the JSON of an encrypt response. All methods that take a ciphertext accept these.
 func (a *App) Decrypt(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
 	return a.decrypt(ctx, contextName, ciphertext, applyOptions(with))
 }
@@ -80,6 +80,10 @@ func (a *App) DecryptResult(
 }
 
 func (a *App) decryptResult(ctx context.Context, contextName string, ciphertext []byte, o options) Result {
+	ciphertext, _ = cipherform.Decode(ciphertext)
+	if cipherform.NeedsStream(ciphertext, o.associatedData) {
+		return inMemory(ctx, a.client.DecryptTo, contextName, Item{ciphertext, o.associatedData})
+	}
 	single := func(ctx context.Context) Result {
 		resp, err := a.client.Decrypt(ctx, wire.DecryptRequest{
 			Context: contextName, Ciphertext: ciphertext, AssociatedData: o.associatedData,
@@ -90,13 +94,22 @@ func (a *App) decryptResult(ctx context.Context, contextName string, ciphertext 
 	return a.coalescer.do(ctx, key, Item{Data: ciphertext, AssociatedData: o.associatedData}, single)
 }
 
-// Rewrap re-encrypts a ciphertext under the context's active key version. The plaintext does not leave the node. The
+// Rewrap re-encrypts a ciphertext under the context's active key version, and returns it in the same form. The
 // application needs permission to both encrypt and decrypt in the context. The only option that applies is Bind.
+//
+// The plaintext of a message does not leave the node. A stream, or a message of 12 MiB or more, is decrypted into this
+// process's memory and encrypted again, which counts against a decryption budget.
 func (a *App) Rewrap(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
+	associated := applyOptions(with).associatedData
+	ciphertext, form := cipherform.Decode(ciphertext)
+	if cipherform.NeedsStream(ciphertext, associated) {
+		r := a.rewrapStream(ctx, contextName, Item{ciphertext, associated})
+		return form.Encode(r.Data), r.Err
+	}
 	resp, err := a.client.Rewrap(ctx, wire.RewrapRequest{
-		Context: contextName, Ciphertext: ciphertext, AssociatedData: applyOptions(with).associatedData,
+		Context: contextName, Ciphertext: ciphertext, AssociatedData: associated,
 	})
-	return resp.Ciphertext, withHint(err)
+	return form.Encode(resp.Ciphertext), withHint(err)
 }
 
 // EncryptText encrypts a string and returns the ciphertext in base64.
@@ -108,11 +121,14 @@ func (a *App) EncryptText(ctx context.Context, contextName, text string, with ..
 var errNotBase64 = errors.New("sdk: the ciphertext is not base64; pass the output of EncryptText, or use Decrypt " +
 	"for raw bytes")
 
-// DecryptText decrypts the output of EncryptText.
+// DecryptText is Decrypt for strings, such as the output of EncryptText.
 func (a *App) DecryptText(ctx context.Context, contextName, ciphertext string, with ...Option) (string, error) {
-	frame, err := base64.StdEncoding.DecodeString(ciphertext)
-	if err != nil {
-		return "", errNotBase64
+	frame := []byte(ciphertext)
+	if !cipherform.IsBinary(frame) {
+		var ok bool
+		if frame, _, ok = cipherform.DecodeText(frame); !ok {
+			return "", errNotBase64
+		}
 	}
 	text, err := a.Decrypt(ctx, contextName, frame, with...)
 	return string(text), err
@@ -142,24 +158,4 @@ func (a *App) DecryptJSON(ctx context.Context, contextName string, ciphertext []
 		return fmt.Errorf("sdk: the plaintext is not valid JSON for %T", into) // err may quote the plaintext
 	}
 	return nil
-}
-
-// EncryptStream encrypts data of any size from src to dst in constant memory.
-func (a *App) EncryptStream(ctx context.Context, contextName string, dst io.Writer, src io.Reader, with ...Option) error {
-	_, _, err := a.client.EncryptTo(ctx, dst, contextName, applyOptions(with).associatedData, src)
-	return withStreamHint(err)
-}
-
-// DecryptStream decrypts the output of EncryptStream. On error, dst may contain truncated plaintext, which the caller
-// must discard.
-func (a *App) DecryptStream(ctx context.Context, contextName string, dst io.Writer, src io.Reader, with ...Option) error {
-	_, _, err := a.client.DecryptTo(ctx, dst, contextName, applyOptions(with).associatedData, src)
-	return withStreamHint(err)
-}
-
-func withStreamHint(err error) error {
-	if errors.Is(err, client.ErrCut) {
-		return &hintError{err, "discard the output and retry"}
-	}
-	return withHint(err)
 }

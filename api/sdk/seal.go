@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cryptoserve/api/cipherform"
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 )
@@ -20,6 +21,8 @@ const (
 	maxMessages     = 1 << 20
 	// deniedBackoff is how long the SDK waits before it requests a message key again after a node denied the request.
 	deniedBackoff = time.Minute
+	// maxSealBytes is the largest plaintext that Seal encrypts as one message. Nodes decrypt messages of up to 17 MiB.
+	maxSealBytes = 16 << 20
 )
 
 // keyCache holds the message keys that nodes issued.
@@ -94,6 +97,10 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 	if o.usage != "" || o.algorithm != "" {
 		return a.encrypt(ctx, contextName, plaintext, o)
 	}
+	if len(plaintext) > maxSealBytes {
+		r := inMemory(ctx, a.client.EncryptTo, contextName, Item{plaintext, o.associatedData})
+		return r.Data, r.Err
+	}
 	l, _ := a.keys.seal.slot(contextName)
 	key, err := l.acquire(a.now, func(messages int, ifAvailable bool) (wire.MessageKeyResponse, error) {
 		return a.client.MessageKey(ctx, wire.MessageKeyRequest{
@@ -115,6 +122,7 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 // most keys encrypt only one message. Open requests the key when it sees a second message under the same key.
 func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
 	o := applyOptions(with)
+	ciphertext, _ = cipherform.Decode(ciphertext)
 	prefix, ok := framePrefixLen(ciphertext)
 	if !ok {
 		return a.decrypt(ctx, contextName, ciphertext, o)

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"encoding/hex"
 	"errors"
-	"slices"
 
 	"cryptoserve/api/sdk"
 )
@@ -66,7 +65,7 @@ func (c *Column) DecryptAll(ctx context.Context, stored []sql.NullString) ([]sql
 
 // decryptMigrating decrypts items. If the column is migrating, it retries the failed ones with the other binding.
 func (c *Column) decryptMigrating(ctx context.Context, items []sdk.Item) ([]sdk.Result, error) {
-	results, err := c.decryptItems(ctx, items)
+	results, err := c.app.DecryptBatch(ctx, c.cfg.Context, items)
 	if err != nil || !c.cfg.Migrating {
 		return results, err
 	}
@@ -78,29 +77,11 @@ func (c *Column) decryptMigrating(ctx context.Context, items []sdk.Item) ([]sdk.
 			positions = append(positions, i)
 		}
 	}
-	retried, err := c.decryptItems(ctx, again)
+	retried, err := c.app.DecryptBatch(ctx, c.cfg.Context, again)
 	for n, r := range retried {
 		results[positions[n]] = r
 	}
 	return results, err
-}
-
-// decryptItems decrypts ordinary ciphertexts in batches, and streams one at a time.
-func (c *Column) decryptItems(ctx context.Context, items []sdk.Item) ([]sdk.Result, error) {
-	messages := slices.DeleteFunc(slices.Clone(items), func(item sdk.Item) bool { return isStream(item.Data) })
-	batched, err := c.app.DecryptBatch(ctx, c.cfg.Context, messages)
-	if err != nil {
-		return nil, err
-	}
-	results := make([]sdk.Result, len(items))
-	for i, item := range items {
-		if isStream(item.Data) {
-			results[i].Data, results[i].Err = c.decryptOne(ctx, item.Data, item.AssociatedData)
-		} else {
-			results[i], batched = batched[0], batched[1:]
-		}
-	}
-	return results, nil
 }
 
 // conversion describes a bulk operation. An error from input or output affects only that value.

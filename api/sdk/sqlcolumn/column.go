@@ -150,14 +150,8 @@ func (c *Column) wrap(err error) error {
 	return &Error{Column: c.name, Index: -1, Err: err}
 }
 
-// decryptOne decrypts an ordinary ciphertext or a stream.
 func (c *Column) decryptOne(ctx context.Context, ciphertext, associated []byte) ([]byte, error) {
-	if !isStream(ciphertext) {
-		return c.app.Decrypt(ctx, c.cfg.Context, ciphertext, sdk.Bind(associated))
-	}
-	var plaintext bytes.Buffer
-	err := c.app.DecryptStream(ctx, c.cfg.Context, &plaintext, bytes.NewReader(ciphertext), sdk.Bind(associated))
-	return plaintext.Bytes(), err
+	return c.app.Decrypt(ctx, c.cfg.Context, ciphertext, sdk.Bind(associated))
 }
 
 func checkText(text string) error {
@@ -199,6 +193,3 @@ func header(ciphertext []byte) []byte {
 	}
 	return ciphertext[2:end]
 }
-
-// isStream reports whether a ciphertext has the stream format, which the Python SDK uses for values over 8 MiB.
-func isStream(ciphertext []byte) bool { return bytes.Contains(header(ciphertext), []byte(`"seg":`)) }

@@ -113,7 +113,7 @@ func TestGoPrograms(t *testing.T) {
 	for _, found := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		blocks = append(blocks, found[1])
 	}
-	if len(blocks) != 8 {
+	if len(blocks) != 7 {
 		t.Fatalf("the page has %d programs", len(blocks))
 	}
 	c := newLocalCluster(t)
