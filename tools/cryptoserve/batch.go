@@ -12,6 +12,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
 
+	"cryptoserve/api/cipherform"
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/userfile"
@@ -22,8 +23,8 @@ const (
 	// request. The server accepts 1,000 items and 16 MiB.
 	batchItems = 1000
 	batchBytes = 8 << 20
-	// lineBytes is the maximum length of an input line. It allows for the largest ciphertext that fits in a request.
-	lineBytes = 15 << 20
+	// lineBytes is the maximum length of an input line. It exceeds a request, because a line can hold a stream.
+	lineBytes = 128 << 20
 )
 
 // batchOptions holds the flags shared by the line-oriented commands.
@@ -44,7 +45,6 @@ func (o *batchOptions) register(cmd *cobra.Command) {
 // forEachBatch splits the input lines into groups that each fit in one request. It passes each group to the callback,
 // along with the 1-based number of the group's first line, and updates the progress bar.
 func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar, handle func(first int, group [][]byte) error) error {
-	defer bar.finish()
 	in, name := a.stdin, "standard input"
 	if len(args) > 0 && args[0] != "-" {
 		f, err := userfile.Open(ctx, args[0])
@@ -54,6 +54,14 @@ func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar,
 		defer func() { _ = f.Close() }() // read-only
 		in, name = f, args[0]
 	}
+	return scanBatches(ctx, in, name, bar, handle)
+}
+
+// scanBatches is forEachBatch for an open input.
+func scanBatches(
+	ctx context.Context, in io.Reader, name string, bar *progressBar, handle func(first int, group [][]byte) error,
+) error {
+	defer bar.finish()
 	text, err := userfile.Reader(&contextReader{ctx: ctx, r: io.TeeReader(in, bar)})
 	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
@@ -155,7 +163,7 @@ fails, the other results are still written and the exit code is 1.`,
 		Example: "  cryptoserve batch decrypt --context user-pii rows.enc.jsonl | jq -r '.plaintext | @base64d'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runBatch(cmd, a, &o, args, decryptItem, func(c *client.Client, ctx context.Context, items []ciphertextItem) ([]any, int, error) {
-				answer, err := c.DecryptBatch(ctx, o.request(items))
+				answer, err := decryptBatch(ctx, c, o.request(items))
 				results := make([]any, len(answer.Results))
 				for i, r := range answer.Results {
 					results[i] = r
@@ -184,7 +192,7 @@ func (a *app) batchRewrapCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rewrap --context NAME [FILE]", Short: "Re-encrypt one item per line under the active key version",
 		Long: `Re-encrypt each item in FILE or standard input under the context's active key version.
-The plaintext never leaves the appliance.
+Only a stream's plaintext leaves the appliance; see 'cryptoserve rewrap --help'.
 
 ` + batchHelp + `  in   {"reference":17,"ciphertext":"ENC:BASE64","associated_data":"BASE64"}
   out  {"reference":"17","ciphertext":"ENC:BASE64","associated_data":"BASE64",
@@ -199,7 +207,7 @@ are still written, and the exit code is 1.`,
 		Example: "  cryptoserve batch rewrap --context user-pii rows.enc.jsonl -o rows.new.jsonl",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			send := func(c *client.Client, ctx context.Context, items []ciphertextItem) ([]batchRewrapResult, int, error) {
-				answer, err := c.RewrapBatch(ctx, o.request(items))
+				answer, err := a.rewrapBatch(ctx, c, o.request(items))
 				if err != nil {
 					return nil, 0, err
 				}
@@ -233,19 +241,19 @@ type batchRewrapResult struct {
 type ciphertextItem struct {
 	wire.BatchDecryptItem
 
-	column bool // the ciphertext had columnPrefix
+	form cipherform.Form
 }
 
 func (c *ciphertextItem) rewrapResult(r *wire.BatchEncryptResult) batchRewrapResult {
 	if r.Error != nil {
 		// Keep the input ciphertext, because the output may replace the only copy.
 		return batchRewrapResult{
-			Reference: c.Reference, Ciphertext: string(textCiphertext{c.Ciphertext, c.column}.text()),
+			Reference: c.Reference, Ciphertext: string(textCiphertext{c.Ciphertext, c.form}.text()),
 			AssociatedData: c.AssociatedData, Error: r.Error,
 		}
 	}
 	return batchRewrapResult{
-		Reference: c.Reference, Ciphertext: string(textCiphertext{r.Ciphertext, c.column}.text()),
+		Reference: c.Reference, Ciphertext: string(textCiphertext{r.Ciphertext, c.form}.text()),
 		AssociatedData: c.AssociatedData, Algorithm: r.Algorithm, KeyID: r.KeyID, Format: r.Format,
 	}
 }
@@ -410,5 +418,5 @@ func decryptItem(text []byte, number int) (ciphertextItem, error) {
 		return ciphertextItem{}, &hintError{err: err, hint: batchHint}
 	}
 	item := wire.BatchDecryptItem{Reference: l.reference(), Ciphertext: parsed.data, AssociatedData: l.associatedData()}
-	return ciphertextItem{item, parsed.column}, nil
+	return ciphertextItem{item, parsed.form}, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cryptoserve/api/cipherform"
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/userfile"
@@ -87,21 +88,6 @@ func parseRange(s string) (*byteRange, error) {
 	}
 }
 
-// isBinaryCiphertext reports whether head is the start of a binary (not base64-encoded) ciphertext: a two-byte header
-// length followed by a JSON header that begins with the format version.
-func isBinaryCiphertext(head []byte) bool {
-	return len(head) > 2 && bytes.HasPrefix(head[2:], []byte(`{"v":`))
-}
-
-// isStream reports whether the ciphertext's header has a segment size, which only streams do.
-func isStream(ciphertext []byte) bool {
-	if !isBinaryCiphertext(ciphertext) {
-		return false
-	}
-	header := ciphertext[2:]
-	return bytes.Contains(header[:min(int(ciphertext[0])<<8+int(ciphertext[1]), len(header))], []byte(`,"seg":`))
-}
-
 // isTranscodedStream reports whether head is a binary ciphertext that was corrupted by a text encoding conversion.
 func isTranscodedStream(head []byte) bool {
 	const around = 16 // bytes that may precede the JSON: a BOM and the transcoded length
@@ -111,7 +97,7 @@ func isTranscodedStream(head []byte) bool {
 }
 
 func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part *byteRange) error {
-	if o.raw || isBinaryCiphertext(j.input.head) {
+	if o.raw || cipherform.IsBinary(j.input.head) {
 		if part != nil && j.input.size < 0 {
 			return &hintError{
 				err: errors.New("--range cannot be used with a large ciphertext from a pipe, because its size is " +
@@ -153,7 +139,7 @@ func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part 
 		return err
 	}
 	ciphertext := parsed.data
-	if part != nil || isStream(ciphertext) {
+	if part != nil || cipherform.NeedsStream(ciphertext, o.associated) {
 		return a.decryptStream(ctx, j, o, bytes.NewReader(ciphertext), part)
 	}
 	answer, err := callWithTimeout(ctx, a, j.client, withArg((*client.Client).Decrypt, wire.DecryptRequest{

@@ -93,7 +93,12 @@ func (a *app) copyStream(j *cryptoJob, s *client.Stream, what string, quiet bool
 	if err == nil {
 		return j.out.Commit()
 	}
-	if held, ok := j.out.(*streamSink); ok && held.started {
+	return incompleteOutput(j.out, err)
+}
+
+// incompleteOutput adds the state of the output to the error of a stream.
+func incompleteOutput(out sink, err error) error {
+	if held, ok := out.(*streamSink); ok && held.started {
 		return fmt.Errorf("the output is incomplete: %w", withoutPath(err))
 	}
 	return fmt.Errorf("nothing was written: %w", withoutPath(err))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 
+	"cryptoserve/api/cipherform"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -144,23 +145,26 @@ func (m *inputSource) reader() (io.Reader, error) {
 	}
 }
 
-// textStream returns a decoding reader if the input is a base64-encoded ciphertext, and nil otherwise.
+// textStream returns a decoding reader if the input is a ciphertext in base64 or a column value, and nil otherwise.
 func (m *inputSource) textStream() (io.Reader, error) {
 	head := m.head[:min(len(m.head), headBytes)]
-	beginning, err := userfile.Base64Reader(bytes.NewReader(head))
+	beginning, err := userfile.Reader(bytes.NewReader(head))
 	if err != nil {
 		return nil, err
 	}
 	first := make([]byte, headBytes)
 	n, _ := io.ReadFull(beginning, first) // head is truncated, so an error is expected
-	if !isBinaryCiphertext(first[:n]) {
+	if !cipherform.IsText(first[:n]) {
 		return nil, nil
 	}
 	text, err := m.reader()
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the input: %w", err)
 	}
-	return userfile.Base64Reader(text)
+	if text, err = userfile.Reader(text); err != nil {
+		return nil, err
+	}
+	return cipherform.NewReader(text)
 }
 
 func (m *inputSource) close() {

@@ -3,15 +3,14 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
+	"cryptoserve/api/cipherform"
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/sys/userfile"
 )
 
 func (a *app) rewrapCommand() *cobra.Command {
@@ -22,12 +21,12 @@ func (a *app) rewrapCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rewrap --context NAME [FILE]", Short: "Re-encrypt ciphertexts under the active key version",
 		Long: `Re-encrypt the ciphertexts in FILE or standard input under the context's active key
-version. The plaintext never leaves the appliance.
+version. The plaintext of a frame never leaves the appliance. A stream is decrypted and
+encrypted again, so its plaintext passes through this process's memory.
 
 The input is one base64 ciphertext or encrypted column value (ENC:BASE64) per line, or a
-single binary frame. The output has the same format. For row IDs or per-row associated
-data, use 'cryptoserve batch rewrap'. Streams cannot be rewrapped; decrypt and encrypt
-them instead.
+single ciphertext that 'cryptoserve decrypt' accepts. The output has the same format, but
+JSON becomes base64. For row IDs or per-row associated data, use 'cryptoserve batch rewrap'.
 
 If any line fails, nothing is written and the exit code is 1. With --keep-failed, failed
 lines are copied unchanged and the other lines are rewrapped.`,
@@ -79,12 +78,23 @@ func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) err
 	}
 	defer out.Discard()
 	r.out = out
-	if len(args) > 0 && args[0] != "-" {
-		if done, err := r.frame(ctx, args[0]); done || err != nil {
-			return err
-		}
+	input, err := a.open(ctx, args, inputBytes)
+	if err != nil {
+		return err
 	}
-	err = a.forEachBatch(ctx, args, a.newProgressBar(o.quiet, "rewrapping", -1), func(first int, group [][]byte) error { return r.group(ctx, first, group) })
+	defer input.close()
+	src, err := input.reader()
+	if err != nil {
+		return fmt.Errorf("failed to read the input: %w", err)
+	}
+	if cipherform.IsBinary(input.head) {
+		return r.binary(ctx, input, src)
+	}
+	if one, ok := parseMultiline(input.head); ok && input.whole {
+		src, r.keep = bytes.NewReader(one.text()), false // a failure must not replace the original lines
+	}
+	err = scanBatches(ctx, src, inputName(argument(args, 0)), a.newProgressBar(o.quiet, "rewrapping", -1),
+		func(first int, group [][]byte) error { return r.group(ctx, first, group) })
 	if err != nil {
 		return err
 	}
@@ -109,48 +119,29 @@ func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) err
 	return nil
 }
 
-// frame rewraps the named file if it holds a single binary ciphertext, and reports whether it did. Other files are
-// rewrapped line by line.
-func (r *rewrapJob) frame(ctx context.Context, name string) (bool, error) {
-	f, err := userfile.Open(ctx, name)
-	if err != nil {
-		return false, fmt.Errorf("read %s: %w", name, err)
-	}
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		_ = f.Close() // read-only
-		return false, withoutPath(err)
-	}
-	defer func() { _ = f.Close() }() // read-only
-	head := make([]byte, 4<<10)      // enough for the header of a stream
-	n, err := io.ReadFull(f, head)
-	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		return false, fmt.Errorf("read %s: %w", name, withoutPath(err))
-	}
-	if !isBinaryCiphertext(head[:n]) {
-		return false, nil
-	}
-	if isStream(head[:n]) {
-		return false, &hintError{err: fmt.Errorf("%s is a stream, which cannot be rewrapped", name), hint: "decrypt it and encrypt it again"}
-	}
-	rest, err := userfile.ReadAll(ctx, f, requestBytes)
-	if err != nil {
-		return false, fmt.Errorf("read %s: %w", name, err)
+// binary rewraps an input that is a single binary ciphertext. src reads the input from its start.
+func (r *rewrapJob) binary(ctx context.Context, input *inputSource, src io.Reader) error {
+	if !input.whole || cipherform.NeedsStream(input.head, r.aad) {
+		if _, err := r.app.rewrapStream(ctx, r.client, r.out, r.context, r.aad, src); err != nil {
+			return incompleteOutput(r.out, err)
+		}
+		return r.out.Commit()
 	}
 	answer, err := callWithTimeout(ctx, r.app, r.client, withArg((*client.Client).Rewrap, wire.RewrapRequest{
-		Ciphertext: append(head[:n:n], rest...), Context: r.context, AssociatedData: r.aad,
+		Ciphertext: input.head, Context: r.context, AssociatedData: r.aad,
 	}))
 	if err != nil {
-		return false, err
+		return err
 	}
 	r.app.warn(answer.Warnings)
-	return true, r.app.show(r.out, answer, bytesWriter(answer.Ciphertext))
+	return r.app.show(r.out, answer, bytesWriter(answer.Ciphertext))
 }
 
 // group rewraps one batch of lines and writes the results. Empty lines are preserved.
 func (r *rewrapJob) group(ctx context.Context, first int, group [][]byte) error {
 	req := wire.BatchDecryptRequest{Context: r.context}
 	bad := map[int]string{}
-	column := make([]bool, len(group))
+	forms := make([]cipherform.Form, len(group))
 	for i, line := range group {
 		text := bytes.TrimSpace(line)
 		if len(text) == 0 {
@@ -161,17 +152,16 @@ func (r *rewrapJob) group(ctx context.Context, first int, group [][]byte) error 
 			bad[i] = "invalid base64"
 			continue
 		}
-		column[i] = frame.column
+		forms[i] = frame.form
 		req.Items = append(req.Items, wire.BatchDecryptItem{Ciphertext: frame.data, AssociatedData: r.aad})
 	}
-	var answer wire.BatchEncryptResponse
-	if len(req.Items) > 0 {
-		var err error
-		if answer, err = callWithTimeout(ctx, r.app, r.client, withArg((*client.Client).RewrapBatch, req)); err != nil {
-			return fmt.Errorf("batch starting at line %d: %w", first, err)
-		}
-		r.app.warn(answer.Warnings)
+	answer, err := callWithTimeout(ctx, r.app, r.client, func(c *client.Client, ctx context.Context) (wire.BatchEncryptResponse, error) {
+		return r.app.rewrapBatch(ctx, c, req)
+	})
+	if err != nil {
+		return fmt.Errorf("batch starting at line %d: %w", first, err)
 	}
+	r.app.warn(answer.Warnings)
 	next := 0
 	for i, line := range group {
 		switch {
@@ -186,7 +176,7 @@ func (r *rewrapJob) group(ctx context.Context, first int, group [][]byte) error 
 				break
 			}
 			r.count.succeeded++
-			line = textCiphertext{result.Ciphertext, column[i]}.text()
+			line = textCiphertext{result.Ciphertext, forms[i]}.text()
 		}
 		if _, err := r.out.Write(append(line, '\n')); err != nil {
 			return fmt.Errorf("write the result: %w", withoutPath(err))

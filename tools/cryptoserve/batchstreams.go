@@ -1,0 +1,116 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+
+	"cryptoserve/api/cipherform"
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+// The batch routes do not accept streams. The functions in this file send each stream in requests of its own, and
+// insert its result among those of the batch.
+
+func isStreamItem(item wire.BatchDecryptItem) bool {
+	return cipherform.NeedsStream(item.Ciphertext, item.AssociatedData)
+}
+
+// sendMessages sends the items that are not streams, if there are any.
+func sendMessages[R any](
+	ctx context.Context, req wire.BatchDecryptRequest, send func(context.Context, wire.BatchDecryptRequest) (R, error),
+) (none R, _ error) {
+	if req.Items = slices.DeleteFunc(slices.Clone(req.Items), isStreamItem); len(req.Items) == 0 {
+		return none, nil
+	}
+	return send(ctx, req)
+}
+
+// streamItemError converts an error that concerns only one stream. It returns nil for an error that stops the command.
+func streamItemError(err error) *wire.ItemError {
+	if errors.Is(err, client.ErrCut) { // a node interrupts its response at a damaged segment
+		return &wire.ItemError{Code: client.ErrDecryptFailed.Code(), Detail: "the stream is damaged or was interrupted"}
+	}
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Code != "" && !e.Retryable && e.Status != http.StatusUnauthorized {
+		return &wire.ItemError{Code: e.Code, Detail: e.Detail}
+	}
+	return nil
+}
+
+func decryptBatch(ctx context.Context, c *client.Client, req wire.BatchDecryptRequest) (wire.BatchDecryptResponse, error) {
+	resp, err := sendMessages(ctx, req, c.DecryptBatch)
+	if err != nil {
+		return resp, err
+	}
+	for i, item := range req.Items {
+		if !isStreamItem(item) {
+			continue
+		}
+		var out bytes.Buffer
+		info, _, err := c.DecryptTo(ctx, &out, req.Context, item.AssociatedData, bytes.NewReader(item.Ciphertext))
+		r := wire.BatchDecryptResult{Reference: item.Reference, Error: streamItemError(err)}
+		switch {
+		case r.Error != nil:
+			resp.Failed++
+		case err != nil:
+			return resp, err
+		default:
+			r.Plaintext, r.KeyID, r.Rewrap = out.Bytes(), info.KeyID, info.Rewrap
+		}
+		resp.Results = slices.Insert(resp.Results, i, r)
+	}
+	return resp, nil
+}
+
+func (a *app) rewrapBatch(ctx context.Context, c *client.Client, req wire.BatchDecryptRequest) (wire.BatchEncryptResponse, error) {
+	resp, err := sendMessages(ctx, req, c.RewrapBatch)
+	if err != nil {
+		return resp, err
+	}
+	for i, item := range req.Items {
+		if !isStreamItem(item) {
+			continue
+		}
+		var out bytes.Buffer
+		info, err := a.rewrapStream(ctx, c, &out, req.Context, item.AssociatedData, bytes.NewReader(item.Ciphertext))
+		r := wire.BatchEncryptResult{Reference: item.Reference, Error: streamItemError(err)}
+		switch {
+		case r.Error != nil:
+			resp.Failed++
+		case err != nil:
+			return resp, err
+		default:
+			r.Ciphertext, r.KeyID, r.Algorithm, r.Format = out.Bytes(), info.KeyID, info.Algorithm, info.Format
+		}
+		resp.Results = slices.Insert(resp.Results, i, r)
+	}
+	return resp, nil
+}
+
+// rewrapStream pipes a decryption into an encryption, because nodes have no streaming rewrap. If the decryption fails,
+// the encryption is aborted, so a truncated input never becomes a valid stream.
+func (a *app) rewrapStream(
+	ctx context.Context, c *client.Client, dst io.Writer, contextName string, aad []byte, src io.Reader,
+) (client.StreamInfo, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	plaintext, err := c.DecryptStream(ctx, contextName, aad, src)
+	if err != nil {
+		return client.StreamInfo{}, err
+	}
+	a.warnOnce("the plaintext of a stream passes through this process while it is rewrapped")
+	// The upload may still be reading when EncryptTo fails, and a Stream cannot be closed concurrently.
+	r, w := io.Pipe()
+	defer func() { _ = r.Close() }() // never fails
+	go func() {
+		_, err := io.Copy(w, plaintext)
+		_ = w.CloseWithError(errors.Join(err, plaintext.Close())) // never fails
+	}()
+	info, _, err := c.EncryptTo(ctx, dst, contextName, aad, r)
+	a.warn(info.Warnings)
+	return info, err
+}
