@@ -112,7 +112,12 @@ compat: deps netdeps ## Check compatibility with released versions: API, SDKs, C
 bin/columnreader:
 	$(GOVARS) $(GO) -C tools/columnreader build -trimpath -o '$(abspath $@)' .
 
-python: deps build bin/columnreader ## Lint and test the Python SDK, and build its wheel in .cache/python
+# The Go side of the Python SDK's ciphertext matrix test.
+.PHONY: bin/sdkdriver
+bin/sdkdriver:
+	$(GOVARS) $(GO) build -trimpath -o $@ ./tools/sdkdriver
+
+python: deps build bin/columnreader bin/sdkdriver ## Lint and test the Python SDK, and build its wheel in .cache/python
 	@tools/python.sh .cache/python
 
 openapi: deps build ## Lint the OpenAPI documents, and call a node through a generated TypeScript client

@@ -191,8 +191,6 @@ def test_text_where_bytes_belong(crypto: CryptoServe) -> None:
     """Confusing str and bytes raises an error that names the right method."""
     with pytest.raises(TypeError, match="encrypt_string"):
         crypto.encrypt("hello", "user-pii")  # type: ignore[arg-type]
-    with pytest.raises(TypeError, match="decrypt_string"):
-        crypto.decrypt(crypto.encrypt_string("hello", "user-pii"), "user-pii")  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="use encrypt for bytes"):
         crypto.encrypt_string(b"hello", "user-pii")  # type: ignore[arg-type]
     with pytest.raises(CryptoServeError, match="not base64"):

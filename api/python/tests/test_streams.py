@@ -20,7 +20,8 @@ from cryptoserve_appliance.files import Place
 from cryptoserve_appliance.operations import Operations
 from cryptoserve_appliance.protocol import Answer, Exchange, Protocol, Tokens
 from cryptoserve_appliance.run import Blocking
-from cryptoserve_appliance.sealing import Keys, is_stream
+from cryptoserve_appliance.forms import is_stream
+from cryptoserve_appliance.sealing import Keys
 from cryptoserve_appliance.streams import Source
 
 from .conftest import tokens_of

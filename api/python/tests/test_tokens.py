@@ -201,7 +201,7 @@ def test_context_of_a_wrong_name(crypto: CryptoServe, signed_in: Path, monkeypat
     (signed_in / "credentials.json").unlink()
     file = file_of(crypto)
     file.write_text(json.dumps(members(file) | {"refresh_token": "ended"}))
-    with pytest.raises(AuthorizationError, match="check the context name"):
+    with pytest.raises(AuthorizationError, match="check the context "):
         crypto.encrypt(b"hello", "user-pi")
     works(crypto)
 

@@ -7,12 +7,19 @@
 b'hello'
 """
 
+import importlib
+from typing import TYPE_CHECKING
+
 from . import calls
 from .errors import (
+    AlgorithmDisallowedError,
+    AlgorithmNotApprovedError,
     AnswerError,
+    AuditUnavailableError,
     AuthenticationError,
     AuthorizationError,
     CertificateError,
+    ConflictError,
     ConnectionFailed,
     ContextMismatchError,
     ContextNotFoundError,
@@ -22,11 +29,29 @@ from .errors import (
     CryptoServeNotLoggedInError,
     CryptoServeRegistrationError,
     DecryptionError,
+    HSMUnavailableError,
+    HeadersTooLargeError,
+    KeyStateError,
+    LedgerUnavailableError,
+    LengthRequiredError,
+    MalformedRequestError,
+    MethodNotAllowedError,
+    NoRangeError,
+    NotFoundError,
+    NotLeaderError,
     RateLimitError,
     ServerError,
+    SignInDeniedError,
+    SignInExpiredError,
+    SignInPendingError,
+    SlowDownError,
+    StaleReplicaError,
     StreamCutError,
     TokenExpiredError,
     TokenRefreshError,
+    TooLargeError,
+    UnavailableError,
+    UnsupportedMediaTypeError,
 )
 from .operations import DataKey, Decrypted, Usage
 from .service import AsyncClient, AsyncCryptoServe, Client, CryptoServe
@@ -43,13 +68,17 @@ __all__ = [
     "IN_TRANSIT",
     "IN_USE",
     "STREAMING",
+    "AlgorithmDisallowedError",
+    "AlgorithmNotApprovedError",
     "AnswerError",
     "AsyncClient",
     "AsyncCryptoServe",
+    "AuditUnavailableError",
     "AuthenticationError",
     "AuthorizationError",
     "CertificateError",
     "Client",
+    "ConflictError",
     "ConnectionFailed",
     "ContextMismatchError",
     "ContextNotFoundError",
@@ -62,11 +91,42 @@ __all__ = [
     "DataKey",
     "Decrypted",
     "DecryptionError",
+    "HSMUnavailableError",
+    "HeadersTooLargeError",
+    "KeyStateError",
+    "LedgerUnavailableError",
+    "LengthRequiredError",
+    "MalformedRequestError",
+    "MethodNotAllowedError",
+    "NoRangeError",
+    "NotFoundError",
+    "NotLeaderError",
     "RateLimitError",
     "ServerError",
+    "SignInDeniedError",
+    "SignInExpiredError",
+    "SignInPendingError",
+    "SlowDownError",
+    "StaleReplicaError",
     "StreamCutError",
     "TokenExpiredError",
     "TokenRefreshError",
+    "TooLargeError",
+    "UnavailableError",
+    "UnsupportedMediaTypeError",
     "Usage",
     "calls",
 ]
+
+# The errors of encrypted columns need SQLAlchemy, which is optional, so they are imported on first use.
+if TYPE_CHECKING:
+    from .column_rewrap import RewrapError as RewrapError  # noqa: F401
+    from .sql_guard import EncryptedColumnError as EncryptedColumnError  # noqa: F401
+else:
+
+    def __getattr__(name: str) -> type:
+        """Imports an error class of encrypted columns."""
+        module = {"EncryptedColumnError": ".sql_guard", "RewrapError": ".column_rewrap"}.get(name)
+        if module is None:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(importlib.import_module(module, __name__), name)

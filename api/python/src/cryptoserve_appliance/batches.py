@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from binascii import b2a_base64
-from typing import Any, Callable, Dict, Iterable, List, Optional, Sequence, TypeVar, Union
+from typing import Any, Callable, Dict, Iterable, List, Optional, Sequence, Tuple, TypeVar, Union
 
 from .errors import AnswerError, CryptoServeError, RateLimitError, TooLargeError, item_problem
 from .protocol import Protocol, Steps
@@ -39,6 +39,11 @@ def item_of(member: str, data: bytes, associated_data: Optional[bytes]) -> Item:
 
 def items_of(member: str, values: Iterable[bytes], associated_data: AssociatedData = None) -> List[Item]:
     """Encodes all items, so that a TypeError is raised before anything is sent."""
+    return [item_of(member, data, extra) for data, extra in pairs_of(values, associated_data)]
+
+
+def pairs_of(values: Iterable[A], associated_data: AssociatedData) -> Iterable[Tuple[A, Optional[bytes]]]:
+    """Pairs each value with its associated data."""
     if isinstance(values, (str, bytes, bytearray, memoryview)):
         raise TypeError(f"a batch must be an iterable of bytes, not {type(values).__name__}")
     values = list(values)
@@ -49,7 +54,7 @@ def items_of(member: str, values: Iterable[bytes], associated_data: AssociatedDa
         each = associated_data
     else:
         raise ValueError(f"the batch has {len(values)} items, but associated_data has {len(associated_data)} values")
-    return [item_of(member, data, extra) for data, extra in zip(values, each)]
+    return zip(values, each)
 
 
 def size_of(item: Item) -> int:

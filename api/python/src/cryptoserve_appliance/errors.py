@@ -312,20 +312,18 @@ def problem(
             document = parsed if isinstance(parsed, dict) else {}
         except ValueError:
             pass
-    request_id = _clean(document.get("request_id") or headers.get("x-request-id", ""))
-    fields = [(_clean(f.get("field")), _clean(f.get("detail"))) for f in _objects(document.get("errors"))]
-    text = _clean(document.get("detail") or document.get("title")) or f"the server returned status {status}"
+    request_id = clean(document.get("request_id") or headers.get("x-request-id", ""))
+    fields = [(clean(f.get("field")), clean(f.get("detail"))) for f in _objects(document.get("errors"))]
+    text = clean(document.get("detail") or document.get("title")) or f"the server returned status {status}"
     text += "".join(f"{', ' if i else ': '}{name} {why}" for i, (name, why) in enumerate(fields))
     text += f" (HTTP {status}{', request ' + request_id if request_id else ''})"
     if document:
         kind = CryptoServeError.by_code.get(str(document.get("code")), CryptoServeError)
-        reason = _clean(document.get("reason"))
+        reason = clean(document.get("reason"))
         if reason and kind is AuthenticationError:
             kind = TokenExpiredError if reason == "token-expired" else CredentialRejectedError
-        hint = kind.hint
-        for word, name in (names or {}).items():
-            hint = hint.replace(word, name or word)
-        error = kind(text, hint=hint, status_code=status)
+        error = _advised(kind, text, clean(document.get("detail")), names or {})
+        error.status_code = status
         error.retryable, error.reason = document.get("retryable") is True, reason
     else:
         error = (ServerError if status >= 500 else AnswerError)(text, status_code=status)
@@ -337,17 +335,26 @@ def problem(
 def item_problem(error: Mapping[str, object], names: Mapping[str, str]) -> CryptoServeError:
     """Converts the error of one batch item to an exception. It has no status code, because the request succeeded."""
     kind = CryptoServeError.by_code.get(str(error.get("code")), CryptoServeError)
+    detail = clean(error.get("detail"))
+    return _advised(kind, detail, detail, names)
+
+
+def _advised(kind: Type[CryptoServeError], text: str, detail: str, names: Mapping[str, str]) -> CryptoServeError:
+    """Returns an error that has either the node's advice, which follows a semicolon in its detail, or the SDK's."""
     hint = kind.hint
     for word, name in names.items():
         hint = hint.replace(word, name or word)
-    return kind(_clean(error.get("detail")), hint=hint)
+    error = kind(text, hint=hint)
+    if "; " in detail and not isinstance(error, AuthenticationError):  # only the SDK knows its kind of credential
+        error.args = (text,)
+    return error
 
 
 def _objects(value: object) -> List[Dict[str, object]]:
     return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []
 
 
-def _clean(value: object) -> str:
+def clean(value: object) -> str:
     """Truncates a server-supplied string and removes control characters."""
     return "".join(c for c in str(value or "")[:LONGEST_TEXT] if c.isprintable())
 

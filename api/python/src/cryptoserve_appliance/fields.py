@@ -179,15 +179,7 @@ def rewrap_all(context: str, values: Sequence[Tuple[str, Optional[bytes]]]) -> L
     """Re-encrypts pairs of a stored value and its associated data under the context's active key version."""
 
     def work(operations: Operations, part: Sequence[Tuple[str, Optional[bytes]]]) -> Steps[List[Result]]:
-        items = [_items("ciphertext", [value[len(MARK) :]], extra)[0] for value, extra in part]
-        try:
-            return (
-                yield from batches.send(operations.protocol, calls.rewrap_batch, {"context": context}, items, _stored)
-            )
-        except MalformedRequestError as error:  # a value is not base64
-            if len(part) == 1:
-                return [error]
-        return (yield from _halves(work, operations, part))
+        return operations.rewrap_batch([value for value, _ in part], context, [extra for _, extra in part])
 
     return _each(work, values)
 

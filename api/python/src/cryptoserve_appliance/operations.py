@@ -7,26 +7,49 @@ import functools
 import hashlib
 import hmac
 import json
+import re
 from binascii import a2b_base64
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, Dict, Iterable, List, Optional, Tuple, Union
+from typing import Any, AnyStr, Callable, Dict, Iterable, List, Optional, Tuple, Union
 
-from . import batches, calls, coalescing
+from . import batches, calls, coalescing, forms
 from .batches import AssociatedData, Item
 from .coalescing import Coalescer, Lane
-from .errors import ConnectionFailed, CryptoServeError, DecryptionError
+from .errors import (
+    ConnectionFailed,
+    CryptoServeError,
+    DecryptionError,
+    KeyStateError,
+    NotFoundError,
+    StreamCutError,
+    TooLargeError,
+)
+from .forms import Ciphertext
 from .protocol import Answer, Delegate, Protocol, Steps
 from .request import Request
-from .sealing import Keys, is_stream
+from .sealing import Keys
 from .streams import AsyncSource, Source, octets
 
 # Longer messages exceed the JSON body limit and are sent as streams.
 LONGEST_MESSAGE = 8 << 20
 
-HASHES = {"sha256": "sha256", "sha384": "sha384", "sha512": "sha512", "sha3-256": "sha3_256", "blake2b": "blake2b"}
-MACS = {"hmac-sha256": "sha256", "hmac-sha512": "sha512"}
+# The same algorithms as in the Go SDK, by their names in lowercase and without separators.
+HASHES: Dict[str, Callable[..., Any]] = {
+    "sha224": hashlib.sha224,
+    "sha256": hashlib.sha256,
+    "sha384": hashlib.sha384,
+    "sha512": hashlib.sha512,
+    "sha512256": functools.partial(hashlib.new, "sha512_256"),
+    "sha3256": hashlib.sha3_256,
+    "sha3384": hashlib.sha3_384,
+    "sha3512": hashlib.sha3_512,
+    "blake2b": hashlib.blake2b,
+    "blake2b256": functools.partial(hashlib.blake2b, digest_size=32),
+    "blake2b512": hashlib.blake2b,
+}
+MACS = {"hmac" + name: HASHES[name] for name in ("sha256", "sha384", "sha512", "sha3256")}
 
 
 class Usage(str, Enum):
@@ -79,7 +102,7 @@ class Operations:
         data = octets(plaintext, "plaintext", "encrypt_string")
         extra = octets(associated_data or b"", "associated_data")
         if len(data) > LONGEST_MESSAGE and usage is None:
-            return (yield from self._whole("encrypt", data, context, stream_headers(extra)))
+            return (yield from self._whole("encrypt", data, context, extra)).body
         if usage is None:
             key = yield from self.keys.to_seal(self.protocol, context)
             if key:
@@ -87,12 +110,16 @@ class Operations:
         lane = Lane("encrypt", context, None if usage is None else Usage(usage).value)
         return _ciphertext((yield from self._send(lane, batches.item_of("plaintext", data, extra))))
 
-    def decrypt(self, ciphertext: bytes, context: str, associated_data: Optional[bytes] = None) -> Steps[bytes]:
-        """Decrypts the output of encrypt, encrypt_file or encrypt_stream."""
-        data = octets(ciphertext, "ciphertext", "decrypt_string")
+    def decrypt(self, ciphertext: Ciphertext, context: str, associated_data: Optional[bytes] = None) -> Steps[bytes]:
+        """Decrypts a ciphertext from this SDK, the CLI or another SDK.
+
+        It can be a message or a stream: in binary, in base64, as a column value ("ENC:...") or in the JSON of an
+        encrypt response. All methods that take a ciphertext accept these forms.
+        """
+        data = forms.decode(ciphertext)
         extra = octets(associated_data or b"", "associated_data")
-        if len(data) > LONGEST_MESSAGE or is_stream(data):
-            return (yield from self._whole("decrypt", data, context, stream_headers(extra)))
+        if len(data) > LONGEST_MESSAGE or forms.is_stream(data):
+            return (yield from self._whole("decrypt", data, context, extra)).body
         key = yield from self.keys.to_open(self.protocol, context, data)
         if key:
             return key.open(data, extra)
@@ -112,10 +139,12 @@ class Operations:
             )
         return text_of((yield from self.encrypt(text.encode(), context, associated_data, usage)))
 
-    def decrypt_string(self, ciphertext: str, context: str, associated_data: Optional[bytes] = None) -> Steps[str]:
-        """Decrypts the output of encrypt_string."""
+    def decrypt_string(
+        self, ciphertext: Ciphertext, context: str, associated_data: Optional[bytes] = None
+    ) -> Steps[str]:
+        """Like decrypt, but returns the plaintext as a string."""
         try:
-            data = base64.b64decode(ciphertext, validate=True)
+            data = forms.decode_text(ciphertext.encode())[0] if isinstance(ciphertext, str) else ciphertext
         except ValueError:
             raise CryptoServeError("the ciphertext is not base64", hint="pass the encrypt_string output") from None
         plaintext = yield from self.decrypt(data, context, associated_data)
@@ -133,7 +162,7 @@ class Operations:
         """Encrypts a JSON-serializable value and returns the ciphertext in base64."""
         return (yield from self.encrypt_string(json.dumps(obj), context, associated_data, usage))
 
-    def decrypt_json(self, ciphertext: str, context: str, associated_data: Optional[bytes] = None) -> Steps[Any]:
+    def decrypt_json(self, ciphertext: Ciphertext, context: str, associated_data: Optional[bytes] = None) -> Steps[Any]:
         """Decrypts the output of encrypt_json."""
         text = yield from self.decrypt_string(ciphertext, context, associated_data)
         with suppress(json.JSONDecodeError):  # the exception holds the plaintext
@@ -141,16 +170,31 @@ class Operations:
         raise CryptoServeError("the plaintext is not valid JSON", hint="use decrypt_string")
 
     def decrypt_result(
-        self, ciphertext: bytes, context: str, associated_data: Optional[bytes] = None
+        self, ciphertext: Ciphertext, context: str, associated_data: Optional[bytes] = None
     ) -> Steps[Decrypted]:
         """Decrypts a message on a node, and reports whether the ciphertext should be rewrapped."""
-        item = batches.item_of("ciphertext", ciphertext, associated_data)
+        data = forms.decode(ciphertext)
+        if forms.needs_stream(data, associated_data):
+            answer = yield from self._whole("decrypt", data, context, associated_data)
+            return Decrypted(answer.body, answer.headers.get("x-key-id", ""), answer.headers.get("x-rewrap") == "true")
+        item = batches.item_of("ciphertext", data, associated_data)
         return _decrypted((yield from self._send(Lane("decrypt", context), item)))
 
-    def rewrap(self, ciphertext: bytes, context: str, associated_data: Optional[bytes] = None) -> Steps[bytes]:
-        """Re-encrypts a message under the context's active key version. The plaintext does not leave the node."""
-        body: Any = {"context": context, **batches.item_of("ciphertext", ciphertext, associated_data)}
-        return _ciphertext((yield from self.protocol.call(calls.rewrap(body))))
+    def rewrap(self, ciphertext: AnyStr, context: str, associated_data: Optional[bytes] = None) -> Steps[AnyStr]:
+        """Re-encrypts a ciphertext under the context's active key version, and returns it in the same form.
+
+        The plaintext of a message does not leave the node. A stream, or a message of 12 MiB or more, is decrypted into
+        this process's memory and encrypted again, which counts against a decryption budget.
+        """
+        data = forms.decode(ciphertext)
+        if forms.needs_stream(data, associated_data):
+            plaintext = (yield from self._whole("decrypt", data, context, associated_data)).body
+            data = (yield from self._whole("encrypt", plaintext, context, associated_data)).body
+        else:
+            body: Any = {"context": context, **batches.item_of("ciphertext", data, associated_data)}
+            data = _ciphertext((yield from self.protocol.call(calls.rewrap(body))))
+        rewrapped: AnyStr = forms.encode_like(ciphertext, data)
+        return rewrapped
 
     def encrypt_batch(
         self,
@@ -169,18 +213,19 @@ class Operations:
         return (yield from batches.send(self.protocol, calls.encrypt_batch, shared, items, _ciphertext))
 
     def decrypt_batch(
-        self, ciphertexts: Iterable[bytes], context: str, associated_data: AssociatedData = None
+        self, ciphertexts: Iterable[Ciphertext], context: str, associated_data: AssociatedData = None
     ) -> Steps[List[Union[Decrypted, CryptoServeError]]]:
-        """Decrypts any number of messages. See encrypt_batch."""
-        items = batches.items_of("ciphertext", ciphertexts, associated_data)
-        return (yield from batches.send(self.protocol, calls.decrypt_batch, {"context": context}, items, _decrypted))
+        """Decrypts any number of ciphertexts. See encrypt_batch."""
+        pairs = batches.pairs_of(ciphertexts, associated_data)
+        return (yield from self._read_batch(pairs, context, calls.decrypt_batch, _decrypted, self.decrypt_result))
 
     def rewrap_batch(
-        self, ciphertexts: Iterable[bytes], context: str, associated_data: AssociatedData = None
-    ) -> Steps[List[Union[bytes, CryptoServeError]]]:
-        """Rewraps any number of messages. See encrypt_batch."""
-        items = batches.items_of("ciphertext", ciphertexts, associated_data)
-        return (yield from batches.send(self.protocol, calls.rewrap_batch, {"context": context}, items, _ciphertext))
+        self, ciphertexts: Iterable[AnyStr], context: str, associated_data: AssociatedData = None
+    ) -> Steps[List[Union[AnyStr, CryptoServeError]]]:
+        """Rewraps any number of ciphertexts. See rewrap and encrypt_batch."""
+        pairs = list(batches.pairs_of(ciphertexts, associated_data))
+        results = yield from self._read_batch(pairs, context, calls.rewrap_batch, _ciphertext, self.rewrap)
+        return [forms.encode_like(old, new) if isinstance(new, bytes) else new for (old, _), new in zip(pairs, results)]
 
     def mac_batch(
         self, messages: Iterable[bytes], key_id: str, version: Optional[int] = None
@@ -203,7 +248,9 @@ class Operations:
         answer = yield from self.protocol.call(calls.data_key(body))
         return DataKey(a2b_base64(answer["plaintext"]), _ciphertext(answer), answer["key_id"])
 
-    def unwrap_data_key(self, ciphertext: bytes, context: str, associated_data: Optional[bytes] = None) -> Steps[bytes]:
+    def unwrap_data_key(
+        self, ciphertext: Ciphertext, context: str, associated_data: Optional[bytes] = None
+    ) -> Steps[bytes]:
         """Decrypts the ciphertext of a DataKey."""
         return (yield from self.decrypt_result(ciphertext, context, associated_data)).plaintext
 
@@ -218,11 +265,12 @@ class Operations:
     ) -> Steps[bool]:
         """Returns whether the signature is valid for data under the named key.
 
-        public_key is accepted for compatibility with upstream CryptoServe, and is ignored.
+        public_key, in PEM or base64, restricts the check to the key version that has this public key. It is an error
+        if there is no such version.
         """
         if key_id is None:
             raise CryptoServeError(
-                f"verify_signature requires key_id{' and does not support public_key' if public_key else ''}",
+                f"verify_signature requires key_id{', even with public_key' if public_key else ''}",
                 hint="use the cryptography package for keys outside the appliance",
             )
         body = {
@@ -230,6 +278,8 @@ class Operations:
             "message": text_of(octets(data, "data")),
             "signature": text_of(octets(signature, "signature")),
         }
+        if public_key is not None:
+            body["key_id"] = yield from self._version_with(key_id, public_key)
         return (yield from self.protocol.call(calls.verify(body)))["valid"]  # type: ignore[arg-type]
 
     def health_check(self) -> Steps[bool]:
@@ -267,7 +317,7 @@ class Operations:
                 # A node stops reading a rejected stream, and some httpx versions then lose the error response. Repeat
                 # the request with an empty body to obtain that error.
                 with suppress(DecryptionError):
-                    yield from self._whole(act, b"", context, stream_headers(extra))
+                    yield from self._whole(act, b"", context, extra)
             raise
 
     def _send(self, lane: Lane, item: Item) -> Steps[Any]:
@@ -276,9 +326,51 @@ class Operations:
             return (yield Delegate(functools.partial(self.coalescer.submit, lane, item)))
         return (yield from coalescing.alone(self.protocol, lane, item))
 
-    def _whole(self, act: str, data: bytes, context: str, headers: Dict[str, str]) -> Steps[bytes]:
+    def _whole(self, act: str, data: bytes, context: str, associated_data: Optional[bytes]) -> Steps[Answer]:
         """Runs a streaming operation on in-memory data."""
-        return (yield from self.protocol.exchange(stream_request(act, context), headers, data)).body
+        headers = stream_headers(octets(associated_data or b"", "associated_data"))
+        return (yield from self.protocol.exchange(stream_request(act, context), headers, data))
+
+    def _read_batch(
+        self,
+        pairs: Iterable[Tuple[Ciphertext, Optional[bytes]]],
+        context: str,
+        build: batches.Builder,
+        decode: Callable[[Any], Any],
+        single: Callable[[bytes, str, Optional[bytes]], Steps[Any]],
+    ) -> Steps[List[Any]]:
+        """Sends messages in batches. The batch routes do not accept streams, so each of those goes to ``single``."""
+        items, streams = [], []
+        for position, (value, extra) in enumerate(pairs):
+            data = forms.decode(value)
+            if forms.needs_stream(data, extra):
+                streams.append((position, data, extra))
+            else:
+                items.append(batches.item_of("ciphertext", data, extra))
+        results = yield from batches.send(self.protocol, build, {"context": context}, items, decode)
+        for position, data, extra in streams:
+            try:
+                results.insert(position, (yield from single(data, context, extra)))
+            except (DecryptionError, KeyStateError, TooLargeError) as error:
+                results.insert(position, error)
+            except ConnectionFailed as error:  # a node closes the connection at a damaged segment
+                if not error.sent or error.timed_out or not (yield from self.health_check()):
+                    raise
+                results.insert(position, StreamCutError("the stream is damaged or was interrupted"))
+        return results
+
+    def _version_with(self, key: str, public_key: Union[str, bytes]) -> Steps[str]:
+        """Returns the ID of the version of a named key that has a public key."""
+        text = public_key.decode("latin-1") if isinstance(public_key, bytes) else public_key
+        wanted = "".join(text.split())
+        known = active = yield from self.protocol.call(calls.public_key(key))
+        for version in range(active["version"], 0, -1):
+            with suppress(KeyStateError, NotFoundError):  # the version was destroyed
+                if version != active["version"]:
+                    known = yield from self.protocol.call(calls.public_key(key, version=version))
+                if wanted and wanted in (known["public_key"], "".join(known.get("pem", "").split())):
+                    return known["key_id"]
+        raise CryptoServeError(f"public_key is not a public key of {key}", hint="pass that key's PEM, or omit it")
 
 
 def _ciphertext(result: Any) -> bytes:
@@ -311,20 +403,19 @@ def stream_headers(associated_data: bytes = b"") -> Dict[str, str]:
 
 
 def digest(data: bytes, algorithm: str = "sha256") -> str:
-    """Computes a hex digest locally: sha256, sha384, sha512, sha3-256 or blake2b."""
-    return hashlib.new(_named(algorithm, HASHES), octets(data, "data")).hexdigest()
+    """Computes a hex digest locally with SHA-2, SHA-3 or BLAKE2b. Case and separators in the name are ignored."""
+    new = _named(algorithm, HASHES, "blake2b, sha256, sha3-256, sha384, sha512")
+    return str(new(octets(data, "data")).hexdigest())
 
 
 def mac(data: bytes, key: bytes, algorithm: str = "hmac-sha256") -> str:
-    """Computes a hex MAC locally: hmac-sha256 or hmac-sha512."""
-    return hmac.new(octets(key, "key"), octets(data, "data"), _named(algorithm, MACS)).hexdigest()
+    """Computes a hex MAC locally: hmac-sha256, hmac-sha384, hmac-sha512 or hmac-sha3-256."""
+    new = _named(algorithm, MACS, "hmac-sha256, hmac-sha512")
+    return hmac.new(octets(key, "key"), octets(data, "data"), new).hexdigest()
 
 
-def _named(algorithm: str, names: Dict[str, str]) -> str:
+def _named(algorithm: str, functions: Dict[str, Callable[..., Any]], common: str) -> Callable[..., Any]:
     try:
-        return names[algorithm.lower()]
+        return functions[re.sub("[-_/ ]", "", algorithm.lower())]
     except KeyError:
-        known: List[str] = sorted(names)
-        raise CryptoServeError(
-            f"unsupported algorithm {algorithm!r}", hint=f"choose one of {', '.join(known)}"
-        ) from None
+        raise CryptoServeError(f"unsupported algorithm {algorithm!r}", hint=f"choose one of {common}") from None

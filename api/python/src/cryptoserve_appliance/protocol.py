@@ -13,10 +13,13 @@ from dataclasses import dataclass, field
 from typing import Any, Callable, Dict, Generator, Mapping, Optional, TypeVar, Union
 from urllib.parse import urlencode
 
+import httpx
+
 from . import calls
 from .errors import AnswerError, CertificateError, ConnectionFailed, CryptoServeError, http_date, problem
 from .nodes import READY, Nodes
 from .request import Request
+from .server_warnings import WarningLog
 from .streams import AsyncSource, Source
 
 A = TypeVar("A")
@@ -136,6 +139,7 @@ class Protocol:
     def __init__(self, nodes: Nodes, tokens: Tokens) -> None:
         self.nodes = nodes
         self.tokens = tokens
+        self._warnings = WarningLog()
 
     def call(self, request: Request[A], token: str = "") -> Steps[A]:
         """Sends a request and decodes the response. ``token`` overrides the token source."""
@@ -152,9 +156,12 @@ class Protocol:
         if answer.status == 204:
             return None  # type: ignore[return-value]  # only for a message key request with if_available
         try:
-            return json.loads(answer.body)  # type: ignore[no-any-return]  # the OpenAPI document defines A
+            decoded: A = json.loads(answer.body)
         except ValueError:
             raise AnswerError("the response is not JSON") from None
+        if isinstance(decoded, dict):
+            self._warnings.add(decoded.get("warnings"))
+        return decoded
 
     def exchange(
         self, request: Request[Any], headers: Dict[str, str], content: Any, token: str = "", stream: bool = False
@@ -187,6 +194,8 @@ class Protocol:
                 if _useful(answer):
                     if answer.status == 503 and path == READY:
                         yield from self._leave(node)
+                    if request.raw:
+                        self._warnings.add(httpx.Headers(answer.headers).get_list("x-warning"))
                     return answer
                 names = {"APPLICATION": self.tokens.app_id, "CONTEXT": context}
                 failure = problem(answer.status, answer.headers, answer.body, names)

@@ -63,11 +63,6 @@ class MessageKey:
             raise DecryptionError("decryption failed") from None
 
 
-def is_stream(frame: bytes) -> bool:
-    """Whether a ciphertext's header marks it as a stream."""
-    return b'"seg":' in frame[2 : 2 + int.from_bytes(frame[:2], "big")]
-
-
 def head_of(frame: bytes) -> bytes:
     """Returns the bytes before the nonce of a format 4 frame, or b"" for other formats."""
     end = 2 + int.from_bytes(frame[:2], "big")

@@ -22,6 +22,7 @@ from . import files, operations, wire
 from .coalescing import TaskCoalescer, ThreadCoalescer
 from .errors import CryptoServeError
 from .files import Name
+from .forms import AsyncCiphertextSource, CiphertextSource
 from .operations import Operations
 from .protocol import Protocol, Steps, Tokens
 from .request import Request
@@ -275,18 +276,18 @@ class CryptoServe(_Application, Client):
 
     def decrypt_stream(
         self,
-        source: Pieces,
+        source: Union[Pieces, str],
         context: str,
         associated_data: Optional[bytes] = None,
         *,
         first: int = 0,
         last: Optional[int] = None,
     ) -> Iterator[bytes]:
-        """Decrypts the output of encrypt_stream, or only plaintext bytes first through last.
+        """Decrypts a ciphertext in any form that decrypt accepts, or only plaintext bytes first through last.
 
         Each chunk is authenticated, but the plaintext is complete only if iteration ends without StreamCutError.
         """
-        steps = self._operations.stream("decrypt", Source(source), context, associated_data, (first, last))
+        steps = self._operations.stream("decrypt", CiphertextSource(source), context, associated_data, (first, last))
         return self._runner.pieces(steps)
 
     def encrypt_file(self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None) -> None:
@@ -296,7 +297,7 @@ class CryptoServe(_Application, Client):
                 file.write(piece)
 
     def decrypt_file(self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None) -> None:
-        """Decrypts the output of encrypt_file. The target is replaced atomically on success."""
+        """Decrypts a file in any form that decrypt accepts. The target is replaced atomically on success."""
         with open(source, "rb") as data, replacing(target) as file:
             for piece in self.decrypt_stream(data, context, associated_data):
                 file.write(piece)
@@ -338,7 +339,7 @@ class AsyncCryptoServe(_Application, AsyncClient):
 
     def decrypt_stream(
         self,
-        source: Union[Pieces, AsyncIterable[bytes]],
+        source: Union[Pieces, str, AsyncIterable[bytes]],
         context: str,
         associated_data: Optional[bytes] = None,
         *,
@@ -346,7 +347,9 @@ class AsyncCryptoServe(_Application, AsyncClient):
         last: Optional[int] = None,
     ) -> AsyncIterator[bytes]:
         """See CryptoServe.decrypt_stream."""
-        steps = self._operations.stream("decrypt", AsyncSource(source), context, associated_data, (first, last))
+        steps = self._operations.stream(
+            "decrypt", AsyncCiphertextSource(source), context, associated_data, (first, last)
+        )
         return self._runner.pieces(steps)
 
     async def encrypt_file(
