@@ -3,7 +3,6 @@ package userfile
 import (
 	"bytes"
 	"encoding/base64"
-	"io"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -74,35 +73,3 @@ var alphabet = func() (to [0x80]byte) {
 	to['-'], to['_'] = '+', '/'
 	return to
 }()
-
-// Base64Reader is a streaming version of Base64 without JSON support.
-func Base64Reader(r io.Reader) (io.Reader, error) {
-	text, err := Reader(r)
-	if err != nil {
-		return nil, err
-	}
-	return base64.NewDecoder(base64.RawStdEncoding, &base64Filter{text}), nil
-}
-
-// base64Filter strips whitespace and padding and converts to the standard alphabet.
-type base64Filter struct{ r io.Reader }
-
-func (p *base64Filter) Read(to []byte) (int, error) {
-	for {
-		n, err := p.r.Read(to)
-		kept := 0
-		for _, c := range to[:n] {
-			switch {
-			case c == ' ', c == '\t', c == '\r', c == '\n', c == '=':
-				continue
-			case c < 0x80 && alphabet[c] != 0:
-				c = alphabet[c]
-			}
-			to[kept] = c
-			kept++
-		}
-		if kept > 0 || err != nil || len(to) == 0 {
-			return kept, err
-		}
-	}
-}

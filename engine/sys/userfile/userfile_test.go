@@ -187,16 +187,6 @@ func TestBase64OfEachForm(t *testing.T) {
 		if got, err := userfile.Base64([]byte(text), "ciphertext"); err != nil || !bytes.Equal(got, data) {
 			t.Errorf("%s: got %q, %v", text, got, err)
 		}
-		if strings.HasPrefix(text, "{") || strings.ContainsAny(text, "\"\u00a0") {
-			continue
-		}
-		r, err := userfile.Base64Reader(oneByte{strings.NewReader(text)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, data) {
-			t.Errorf("%s, as a stream: got %q, %v", text, got, err)
-		}
 	}
 	for text, want := range map[string]string{
 		"":                     "empty",
