@@ -66,6 +66,14 @@ def engine(postgres: str, application: CryptoServe) -> Iterator[Any]:
     made.dispose()
 
 
+@pytest.fixture(params=["postgresql", "sqlite"])
+def database(request: pytest.FixtureRequest, application: CryptoServe) -> Iterator[Any]:
+    """An engine for an empty database of each kind."""
+    made = request.getfixturevalue("engine") if request.param == "postgresql" else sa.create_engine("sqlite://")
+    yield made
+    made.dispose()
+
+
 @pytest.fixture
 def application(node: Node, crypto: CryptoServe) -> CryptoServe:
     """The configured client, and an HMAC key for blind indexes."""

@@ -108,6 +108,10 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 // ForRows returns a Column for the values of specific rows, which Config.BindRow requires. Pass one key for Value and
 // Into, and one key per value for EncryptAll and DecryptAll. Write an integer key in decimal, and a UUID in lowercase
 // with hyphens.
+//
+// Keys are compared as text, and this package does not see the row. If the database can normalize a key, as in a UUID,
+// numeric or CHAR column, pass the key that it returns and not the one that a user typed. To change a row's key, or to
+// repair a value that is bound to another spelling, read the value with the old key and write it with the new one.
 func (c *Column) ForRows(keys ...string) *Column {
 	rows := *c
 	rows.rowKeys = keys

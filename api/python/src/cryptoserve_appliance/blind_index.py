@@ -67,7 +67,19 @@ def pairs_of(table: Any) -> List[Tuple[Any, Any]]:
     """Returns the indexed columns of a table or table alias, each with its index column."""
     if isinstance(table, expression.Alias):
         return [(table.c[source.key], table.c[index.key]) for source, index in pairs_of(table.element)]
+    if type(table) is expression.TableClause and not hasattr(table, _PAIRS):
+        _link_lightweight(table)
     return getattr(table._deannotate(), _PAIRS, [])  # an annotated copy may predate the index column
+
+
+def _link_lightweight(table: Any) -> None:
+    """Links the columns of a ``table()``, which migrations use. Unlike a Table, it fires no event when it is built."""
+    indexed = {column.type.column for column in table.columns if isinstance(column.type, BlindIndex)}
+    sources = [column for column in table.columns if column.name in indexed and hasattr(column.type, "attach")]
+    for source in sources:
+        source.type.attach(source, table)
+    if sources:
+        link(table)
 
 
 def link(table: Any) -> None:
@@ -125,7 +137,7 @@ def _is_index_of(index: Any, column: Any, job: column_batches.Job) -> bool:
     tables = [getattr(c, "table", None) for c in (index, column)]
     if tables[0] is None or tables[1] is None or tables[0]._deannotate() is not tables[1]._deannotate():
         return False
-    if isinstance(tables[0], sqlalchemy.Table):
+    if isinstance(tables[0], expression.TableClause):
         return any((s.key, i.key, s.type.digest.job) == (column.key, index.key, job) for s, i in pairs_of(tables[0]))
     sources = [getattr(c, "_proxies", ()) for c in (index, column)]
     return len(sources[0]) == len(sources[1]) > 0 and all(_is_index_of(i, c, job) for i, c in zip(*sources))
@@ -186,7 +198,8 @@ def _extend(assignments: Any, source: Any, index: Any, rows: List[Dict[str, Any]
             elif value.callable:  # the parameter's value is not known here
                 _reject_write(source, index)
             else:
-                derived = sqlalchemy.bindparam(None, value.value, type_=digest)
+                kind = type(value._deannotate())  # Alembic's subclass is rendered as a literal
+                derived = kind(None, value.value, type_=digest, unique=True)
         elif isinstance(value, elements.Null):
             derived = value
         elif isinstance(value, elements.ClauseElement) or hasattr(value, "__clause_element__"):
@@ -246,22 +259,28 @@ def _extend_statement(statement: Any, source: Any, index: Any, rows: List[Dict[s
     return statement
 
 
-def _written_table(statement: Any) -> Any:
+def written_table(statement: Any) -> Any:
     """Returns the table that a statement writes. An ORM bulk write runs once for each table of an inherited class."""
     notes = statement._annotations
     return notes.get("_emit_insert_table", notes.get("_emit_update_table", statement.table))
 
 
+def extend(statement: Any, rows: List[Dict[str, Any]]) -> Any:
+    """Returns an INSERT or UPDATE that also sets the blind indexes. Adds the parameters it needs to rows."""
+    for source, index in pairs_of(written_table(statement)):
+        statement = _extend_statement(statement, source, index, rows)
+        setattr(statement, _EXTENDED, True)
+    return statement
+
+
 def _before_execute(_conn: Any, statement: Any, many: Any, one: Any, _options: Any) -> Any:
-    pairs = pairs_of(_written_table(statement)) if isinstance(statement, (expression.Insert, expression.Update)) else []
+    pairs = pairs_of(written_table(statement)) if isinstance(statement, (expression.Insert, expression.Update)) else []
     if not pairs:
         return statement, many, one
     if not all(hasattr(row, "keys") for row in many):
         raise EncryptedColumnError("a table with a blind index takes only named parameters", hint="pass dictionaries")
     rows = [dict(row) for row in many or ([one] if one else [])]
-    for source, index in pairs:
-        statement = _extend_statement(statement, source, index, rows)
-    setattr(statement, _EXTENDED, True)
+    statement = extend(statement, rows)
     return (statement, rows, {}) if many else (statement, [], rows[0] if rows else {})
 
 

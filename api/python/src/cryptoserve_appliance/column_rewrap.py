@@ -12,9 +12,9 @@ from typing import Any, Callable, Dict, List, Optional, Sequence, Tuple, Union
 import sqlalchemy
 from sqlalchemy import exc
 
-from . import blind_index, fields
+from . import blind_index, fields, row_models
 from .columns import EncryptedString
-from .errors import CryptoServeError
+from .errors import CryptoServeError, DecryptionError, KeyStateError
 from .sql_guard import EncryptedColumnError
 
 Key = Tuple[Any, ...]
@@ -60,6 +60,38 @@ def _encrypted_string(column: Any) -> EncryptedString:
     return column.type
 
 
+def _row_bound(attribute: Any) -> Tuple[Any, List[Any], Callable[[Any], Any]]:
+    """Returns the column of an encrypted_attribute, the columns of its key, and the function from a row to its key."""
+    binding, mapper = attribute.row_binding, sqlalchemy.inspect(attribute.class_).mapper
+    source = _table_column(getattr(attribute.class_, binding.column))
+    extra = [c for c in row_models.key_columns(mapper, binding) if getattr(c, "table", None) is source.table]
+
+    def key_of(row: Any) -> Any:
+        key = row_models.row_key(mapper, binding, dict(zip(extra, row[1:])))
+        if key is row_models.UNKNOWN:
+            raise EncryptedColumnError(
+                f"{binding.row_key} cannot be computed from the table {source.table.name}",
+                hint="load the objects and assign the attribute again",
+            )
+        return key
+
+    return source, extra, key_of
+
+
+def _rebinding(engine: Any, attribute: Any) -> _Walk:
+    source, extra, key_of = _row_bound(attribute)
+
+    def convert(row: Any) -> Change:
+        key = key_of(row)
+        try:
+            plaintext, outdated = attribute.row_binding.decrypt(row[0], key)
+            return {source.name: str(attribute.row_binding.encrypt(plaintext, key))} if outdated else None
+        except (DecryptionError, KeyStateError, EncryptedColumnError) as error:
+            return error
+
+    return _Walk(engine, source, extra, lambda rows: [convert(row) for row in rows])
+
+
 def rewrap(
     engine: Any,
     column: Any,
@@ -75,14 +107,14 @@ def rewrap(
     """
     binding = getattr(column, "row_binding", None)
     if binding:  # an encrypted_attribute
-        extra = [_table_column(getattr(column.class_, binding.row_key))]
-        source, context, fixed = _table_column(getattr(column.class_, binding.column)), binding.context, None
+        source, extra, key_of = _row_bound(column)
+        context, fixed = binding.context, None
     else:
         source, extra = _table_column(column), []
         context, fixed = _encrypted_string(source).encoding()
 
     def convert(rows: Sequence[Any]) -> List[Change]:
-        sealed = [(row[0], binding.of(row[1]) if binding else fixed) for row in rows if fields.is_sealed(row[0])]
+        sealed = [(row[0], binding.of(key_of(row)) if binding else fixed) for row in rows if fields.is_sealed(row[0])]
         results = iter(fields.rewrap_all(context, sealed))
         ordered = [next(results) if fields.is_sealed(row[0]) else fields.not_encrypted() for row in rows]
         return [{source.name: result} if isinstance(result, str) else result for result in ordered]
@@ -101,8 +133,11 @@ def backfill(
     """Brings existing rows in line with a column's definition. The arguments and errors are those of ``rewrap``.
 
     It fills in or corrects the blind index, encrypts plaintext unless the column is strict, and applies the binding if
-    the column is migrating. Rows that need none of these are not written.
+    the column is migrating. For an encrypted_attribute, it binds the values that match one of its ``former_keys`` to
+    their row's key. Rows that need none of these are not written.
     """
+    if getattr(column, "row_binding", None):
+        return _rebinding(engine, column).run(after, chunk_size, progress)
     source = _table_column(column)
     kind = _encrypted_string(source)
     extra = [index for indexed, index in blind_index.pairs_of(source.table) if indexed.key == source.key]
@@ -144,26 +179,33 @@ class _Walk:
         self._source = self._table.c[source.name]
         self._keys = [self._table.c[column.name] for column in keys]
         self._extra = [self._table.c[column.name].label(None) for column in extra]
+        # SQLite can store a key in another spelling than the one that its type returns, such as an uppercase UUID.
+        raw = engine.dialect.name == "sqlite"
+        self._stored_keys = [sqlalchemy.column(key.name) if raw else key for key in self._keys]
+        self._extra += [key.label(None) for key in self._stored_keys]
 
-    def _remaining(self, after: Optional[Key]) -> Any:
+    def _remaining(self, keys: List[Any], after: Optional[Key]) -> Any:
         present = self._source.isnot(None)
         if after is None:
             return present
-        if len(self._keys) == 1:
-            return present & (self._keys[0] > after[0])
-        values = [sqlalchemy.literal(value, key.type) for key, value in zip(self._keys, after)]
-        return present & (sqlalchemy.tuple_(*self._keys) > sqlalchemy.tuple_(*values))
+        if len(keys) == 1:
+            return present & (keys[0] > after[0])
+        values = [sqlalchemy.literal(value, key.type) for key, value in zip(keys, after)]
+        return present & (sqlalchemy.tuple_(*keys) > sqlalchemy.tuple_(*values))
 
     def _key(self, row: Any) -> Key:
         return tuple(row[-len(self._keys) :])
 
+    def _stored_key(self, row: Any) -> Key:
+        return tuple(row[-2 * len(self._keys) : -len(self._keys)])
+
     def _write(self, changes: List[Tuple[Any, Dict[str, str]]]) -> int:
         """Applies changes in one transaction, and returns the number of rows that still had the value that was read."""
-        conditions = [c == sqlalchemy.bindparam(f"old_{n}_") for n, c in enumerate([self._source, *self._keys])]
+        conditions = [c == sqlalchemy.bindparam(f"old_{n}_") for n, c in enumerate([self._source, *self._stored_keys])]
         update = self._table.update().where(*conditions)
         groups: Dict[Tuple[str, ...], List[Dict[str, Any]]] = {}
         for row, values in changes:
-            old = {f"old_{n}_": value for n, value in enumerate([row[0], *self._key(row)])}
+            old = {f"old_{n}_": value for n, value in enumerate([row[0], *self._stored_key(row)])}
             groups.setdefault(tuple(values), []).append({**values, **old})
         with self._engine.begin() as connection:
             parts: List[Any] = list(groups.values())
@@ -202,17 +244,19 @@ class _Walk:
             raise ValueError("chunk_size must be positive, and after must have one value per primary key column")
         done, first_error = Progress(last_key=after), None
         select = sqlalchemy.select(self._source, *self._extra, *self._keys).order_by(*self._keys).limit(size)
-        count = sqlalchemy.select(sqlalchemy.func.count(self._source)).where(self._remaining(after))
+        remaining = self._remaining(self._keys, after)
+        count = sqlalchemy.select(sqlalchemy.func.count(self._source)).where(remaining)
         while True:
             cause: Exception
             try:
                 with self._engine.connect() as connection:
                     if not done.read:
                         done = replace(done, total=connection.execute(count).scalar())
-                    rows = connection.execute(select.where(self._remaining(done.last_key))).all()
+                    rows = connection.execute(select.where(remaining)).all()
                 if not rows:
                     break
                 done, error = self._chunk(rows, done)
+                remaining = self._remaining(self._stored_keys, self._stored_key(rows[-1]))
             except CryptoServeError as failure:
                 cause, reason = failure, str(failure)
             except exc.SQLAlchemyError as failure:

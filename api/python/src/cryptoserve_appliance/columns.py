@@ -5,16 +5,16 @@ from __future__ import annotations
 import functools
 import importlib
 import sys
-import uuid
-from typing import Any, List, NamedTuple, Optional, Sequence, Tuple
+from typing import Any, Callable, Iterable, List, Optional, Sequence, Tuple
 
 import sqlalchemy
 from sqlalchemy import event
 from sqlalchemy.ext.hybrid import hybrid_property
 
-from . import blind_index, column_batches, fields, sql_guard
+from . import blind_index, column_batches, fields, offline_sql, row_guard, row_models, sql_guard
 from .blind_index import BlindIndex
 from .errors import DecryptionError
+from .row_binding import RowBinding
 from .sql_guard import Encrypted, EncryptedColumnError, encrypted_type
 
 
@@ -73,6 +73,14 @@ class EncryptedString(Encrypted):
         """Whether values can be converted in batches, which would bypass the conversions of a subclass."""
         methods = ("process_bind_param", "process_result_value", "bind_processor", "result_processor")
         return all(getattr(type(self), name) is getattr(EncryptedString, name) for name in methods)
+
+    def attach(self, column: Any, table: Any) -> None:
+        """Gives a column its own copy of this type, which knows the column's name and index."""
+        kind = self.copy()
+        vars(kind).pop("_static_cache_key", None)
+        kind.column_name, kind.digest = kind._given_name or f"{table.name}.{column.name}", None
+        column.type = kind
+        vars(column).pop("comparator", None)
 
     def _binding(self, bound: bool) -> Optional[bytes]:
         if not bound:
@@ -161,49 +169,51 @@ class Ciphertext(Encrypted):
         """Rejects plaintext."""
         if value is not None and not fields.is_ciphertext(value):
             raise EncryptedColumnError("this column takes only ciphertext", hint="set the attribute of an object")
-        return value
+        return None if value is None else str(value)
 
 
-class RowBinding(NamedTuple):
-    """The arguments of an ``encrypted_attribute``."""
-
-    column: str
-    context: str
-    associated_data: bytes
-    row_key: str
-
-    def of(self, key: object) -> bytes:
-        """Returns the associated data for the row with the given key."""
-        return self.associated_data + b"\0" + str(key).encode()
-
-
-def encrypted_attribute(column: str, context: str, *, associated_data: bytes, row_key: str) -> Any:
+def encrypted_attribute(
+    column: str,
+    context: str,
+    *,
+    associated_data: bytes,
+    row_key: str,
+    former_keys: Optional[Callable[[Any], Iterable[object]]] = None,
+) -> Any:
     """An ORM attribute whose ciphertext is bound to its row. Reading it is strict.
 
-    ``column`` names the attribute of a Ciphertext column, and ``row_key`` an immutable, unique attribute (str, int
-    or UUID) that must be set first. The ciphertext's associated data is ``associated_data``, a zero byte, and the
-    UTF-8 encoding of ``str(key)``.
+    ``column`` names the attribute of a Ciphertext column, and ``row_key`` a unique attribute (str, int, UUID, Decimal,
+    date or Enum) that must be set first. The ciphertext's associated data is ``associated_data``, a zero byte, and the
+    UTF-8 encoding of ``str(key)``, for the key as the database returns it. ``former_keys`` maps that key to others that
+    reading also accepts, until ``backfill`` has repaired the rows; see ``respellings``.
     """
-    row_binding = RowBinding(column, context, associated_data, row_key)
+    row_binding = RowBinding(column, context, associated_data, row_key, former_keys)
 
-    def binding(row: object) -> bytes:
+    def key_of(row: object) -> Any:
         if not isinstance(encrypted_type(getattr(type(row), column)), Ciphertext):
             raise EncryptedColumnError(f"{column} must be a column of type Ciphertext")
-        key = getattr(row, row_key)
-        if not isinstance(key, (str, int, uuid.UUID)):
-            raise EncryptedColumnError(
-                f"{row_key} is not set to a str, int or UUID", hint="set it first, or flush the row to generate it"
-            )
-        return row_binding.of(key)
+        return getattr(row, row_key)
 
     def read(row: object) -> Optional[str]:
         stored = getattr(row, column)
-        return None if stored is None else fields.unseal(stored, context, binding(row), strict=True)
+        if stored is None:
+            return None
+        key = row_binding.key_of(stored) or key_of(row)
+        try:
+            return row_binding.decrypt(stored, key)[0]
+        except DecryptionError:
+            # After a key change, the object can hold the new key with the old ciphertext, or the reverse.
+            current = row_models.reload(sqlalchemy.inspect(row), row_binding)
+            if current is None or (current[0], str(current[1])) == (stored, str(key)):
+                raise
+        return row_binding.decrypt(*current)[0]
 
     def write(row: object, value: Optional[str]) -> None:
         if isinstance(value, fields.Sealed):
             value = fields.unseal(value, value.context, value.associated_data)
-        setattr(row, column, None if value is None else fields.encrypt(value, context, binding(row)))
+        setattr(row, column, None if value is None else row_binding.encrypt(value, key_of(row)))
+        if value is not None:
+            row_models.note_write(sqlalchemy.inspect(row), row_binding, key_of(row))
 
     attribute = hybrid_property(read, write, expr=lambda model: getattr(model, column))
     attribute.row_binding = row_binding
@@ -211,15 +221,10 @@ def encrypted_attribute(column: str, context: str, *, associated_data: bytes, ro
 
 
 def _attach(column: Any, table: Any) -> None:
-    """Gives an encrypted column its own copy of its type, which knows the column's name and index."""
-    if not isinstance(table, sqlalchemy.Table):
+    if not isinstance(table, sqlalchemy.Table) or sql_guard.is_batch_copy(table):
         return
     if isinstance(column.type, EncryptedString):
-        kind = column.type.copy()
-        vars(kind).pop("_static_cache_key", None)
-        kind.column_name, kind.digest = kind._given_name or f"{table.name}.{column.name}", None
-        column.type = kind
-        vars(column).pop("comparator", None)
+        column.type.attach(column, table)
     if any(isinstance(other.type, BlindIndex) for other in table.columns):
         blind_index.link(table)
 
@@ -248,6 +253,8 @@ def _install_events() -> None:
     sql_guard.install()  # first, so that a statement is checked before its values are sent to the node
     column_batches.install()
     blind_index.install()
+    row_guard.install()
+    offline_sql.install()
     event.listen(sqlalchemy.Column, "after_parent_attach", _attach)
 
 

@@ -51,6 +51,11 @@ def configure(
     _clients[:] = [client for client in (crypto_instance, asynchronous) if client is not None]
 
 
+def is_configured() -> bool:
+    """Whether configure has been called."""
+    return bool(_clients)
+
+
 def _run(work: Work, parts: Sequence[Sequence[Any]]) -> List[List[Result]]:
     """Runs work on each part, with the configured client that suits the caller."""
     if not _clients:

@@ -164,7 +164,8 @@ def _check_value(column: Any, value: Any) -> None:
             )
 
 
-def _upserts(statement: Any) -> List[Any]:
+def upserts_of(statement: Any) -> List[Any]:
+    """Returns the ON CONFLICT or ON DUPLICATE KEY clauses of a statement."""
     clause = statement._post_values_clause
     return [] if clause is None else list(getattr(clause, "clauses", [clause]))
 
@@ -177,7 +178,7 @@ def assignments_of(statement: Any) -> List[List[Tuple[Any, Any]]]:
     groups = [own]
     for rows in statement._multi_values:
         groups += [list(row.items() if isinstance(row, dict) else zip(statement.table.columns, row)) for row in rows]
-    return groups + [list(_upsert_values(clause).items()) for clause in _upserts(statement)]
+    return groups + [list(_upsert_values(clause).items()) for clause in upserts_of(statement)]
 
 
 def _upsert_values(clause: Any) -> Dict[Any, Any]:
@@ -205,7 +206,7 @@ def _check_upsert_key(table: Any, key: Any) -> None:
 
 
 def _check_write(statement: Any) -> None:
-    for clause in _upserts(statement):
+    for clause in upserts_of(statement):
         for key in _upsert_values(clause):
             _check_upsert_key(statement.table, key)
         if getattr(clause, "update_whereclause", None) is not None:  # version 1.4 does not visit it
@@ -247,15 +248,27 @@ def _check_tree(root: Any) -> None:
         _check_element(element)
 
 
-def _before_execute(_conn: Any, _cursor: Any, _sql: str, _parameters: Any, context: Any, _many: bool) -> None:
-    compiled = getattr(context, "compiled", None)
+def is_batch_copy(table: Any) -> bool:
+    """Whether Alembic's batch mode created a table. Like ALTER TABLE, it keeps the stored values and constraints."""
+    # Alembic changes the name, but not the full name, while it creates the indexes.
+    return "_alembic_tmp_" in getattr(table, "fullname", "")
+
+
+def check(compiled: Any) -> None:
+    """Rejects a compiled statement that misuses an encrypted column."""
     state = getattr(compiled, "compile_state", None)
     if state is None or getattr(compiled, _CHECKED, False):  # compiled statements are cached
         return
+    if isinstance(state.statement, expression.Insert) and is_batch_copy(state.statement.table):
+        return
     _check_tree(state.statement)  # the Core statement that the ORM produced
-    for check in CHECKS:
-        check(compiled)
+    for further in CHECKS:
+        further(compiled)
     setattr(compiled, _CHECKED, True)
+
+
+def _before_execute(_conn: Any, _cursor: Any, _sql: str, _parameters: Any, context: Any, _many: bool) -> None:
+    check(getattr(context, "compiled", None))
 
 
 def _hide_parameters(context: Any) -> None:
@@ -265,8 +278,8 @@ def _hide_parameters(context: Any) -> None:
         error.params, error.hide_parameters = None, True
 
 
-def _check_column(column: Any, _table: Any) -> None:
-    if not encrypted_type(column):
+def _check_column(column: Any, table: Any) -> None:
+    if not encrypted_type(column) or is_batch_copy(table):
         return
     if column.primary_key:
         _reject("a primary key")
@@ -278,7 +291,9 @@ def _check_column(column: Any, _table: Any) -> None:
         _check_value(column, sqlalchemy.literal(value) if isinstance(value, str) else value)
 
 
-def _check_constraint(constraint: Any, _table: Any) -> None:
+def _check_constraint(constraint: Any, table: Any) -> None:
+    if is_batch_copy(table):
+        return
     if not isinstance(constraint, sqlalchemy.Index) or constraint.unique:
         _forbid("a unique, primary key or foreign key constraint", list(constraint.columns))
 

@@ -1,0 +1,348 @@
+"""Keeps row-bound values readable, whichever statement writes them or their row keys.
+
+Only the database knows how it spells a key, so the written rows are read back in the same transaction. A value that is
+bound to the key as it was typed, or to the row's previous key, is re-encrypted. Any other value that does not decrypt
+fails the statement and its transaction.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import uuid
+from collections import Counter
+from typing import Any, Dict, Iterator, List, Optional, Tuple
+
+import sqlalchemy
+from sqlalchemy import event, orm
+from sqlalchemy.engine import Engine
+from sqlalchemy.sql import elements, expression
+
+from . import blind_index, fields, row_models, sql_guard
+from .errors import AuthorizationError, DecryptionError, KeyStateError
+from .row_binding import Fresh
+from .row_models import UNKNOWN, Row, Watch
+from .sql_guard import EncryptedColumnError
+
+Values = Dict[Any, Any]  # Python values or SQL expressions, by column
+
+_WRITES = "row_bound_writes"  # execution option: the _Write objects to verify after the statement
+_FAILED = "_unreadable_rows"  # key in Connection.info: the transaction and savepoints of a rejected write
+_CHUNK = 200  # rows per query, to stay within every database's parameter limit
+_VERSION_1 = sqlalchemy.__version__.startswith("1.")
+
+
+def _is_sql(value: Any) -> bool:
+    return isinstance(value, elements.ClauseElement) or hasattr(value, "__clause_element__")
+
+
+def _chunks(items: List[Any]) -> Iterator[List[Any]]:
+    return (items[start : start + _CHUNK] for start in range(0, len(items), _CHUNK))
+
+
+def _assigned(statement: Any, parameters: Any) -> List[Values]:
+    """Returns what a statement assigns for one parameter set, grouped as by sql_guard.assignments_of."""
+    table, mapper = blind_index.written_table(statement)._deannotate(), statement.table._annotations.get("parentmapper")
+    groups: List[Values] = []
+    for assignments in sql_guard.assignments_of(statement):
+        groups.append({})
+        for key, value in assignments:
+            name = key if isinstance(key, str) else key.key
+            if isinstance(value, elements.BindParameter):
+                value = parameters.get(value.key, value.effective_value)
+            column = table.c.get(name, mapper.columns.get(name) if mapper else None)
+            groups[-1][column] = None if isinstance(value, elements.Null) else value
+    groups[0].update({table.c[name]: value for name, value in parameters.items() if name in table.c})
+    return groups
+
+
+def _is_verbatim(column: Any, key: Any, offline: bool) -> bool:
+    """Whether a column returns a key unchanged. Text may not, if the real column has another type than the model's."""
+    if type(key) is int:  # MySQL generates a key in place of 0
+        return isinstance(column.type, sqlalchemy.Integer) and (offline or key != 0)
+    if type(key) is uuid.UUID:
+        return type(column.type).__name__.upper() == "UUID" and hasattr(column.type, "as_uuid")
+    text = type(column.type) in (sqlalchemy.String, sqlalchemy.VARCHAR, sqlalchemy.Text, sqlalchemy.Unicode)
+    return offline and text and type(key) is str and not key.endswith(" ")
+
+
+class _Write:
+    """The effect of one INSERT or UPDATE on one row-bound column."""
+
+    def __init__(self, watch: Watch, statement: Any, parameters: List[Any]) -> None:
+        self.watch, self.bound, self.statement, self.parameters = watch, watch.bound, statement, parameters
+        self.name = f"{self.bound.column.table.name}.{self.bound.column.name}"
+        self.upserts = sql_guard.upserts_of(statement)
+        self.inserted: List[Values] = []
+        self.updated: List[Values] = []
+        for row in parameters:
+            groups = _assigned(statement, row)
+            inserts = len(groups) - len(self.upserts) if statement.is_insert else 0
+            self.inserted += filter(None, groups[:inserts])
+            self.updated += groups[inserts:]
+        generated = any(key.onupdate is not None or key.server_onupdate is not None for key in watch.keys)
+        self.rekeys = any(generated or not watch.keys.isdisjoint(values) for values in self.updated)
+        self.sources = [values.get(self.bound.column) for values in self.inserted + self.updated]
+        self.written = {value: value for value in self.sources if isinstance(value, str)}  # keeps Fresh objects
+        self.before: List[Row] = []
+        self.targets: List[Values] = list(self.inserted)  # the expected values of the affected rows
+        self.connection: Any = None
+        self.options: Dict[str, Any] = {_WRITES: (), **({"autocommit": False} if _VERSION_1 else {})}
+
+    def is_safe(self, offline: bool = False) -> bool:
+        """Whether the rows are known to be readable without asking the database."""
+        if self.rekeys or any(values.get(self.bound.column) is not None for values in self.updated):
+            return False
+        return all(
+            isinstance(values[self.bound.column], str)
+            and all(_is_verbatim(key, values.get(key), offline) for key in self.bound.keys)
+            and (offline or isinstance(values[self.bound.column], Fresh))
+            and self._is_readable(self.bound.row(values))
+            for values in self.inserted
+            if values.get(self.bound.column) is not None
+        )
+
+    def _execute(self, statement: Any, parameters: Any = None) -> Any:
+        connection = self.connection
+        if getattr(connection, "should_close_with_result", False):  # Engine.execute in version 1.4
+            connection = connection.connect()
+        return connection.execute(statement.execution_options(**self.options), parameters or {})
+
+    def _find(self) -> Tuple[List[Row], bool]:
+        """Looks up the target rows by key. Also returns whether as many rows were found as were targeted."""
+        table = self.bound.column.table
+        choices = [self.bound.primary, list(self.bound.keys)]
+        for clause in self.upserts:
+            names = [getattr(c, "name", c) for c in getattr(clause, "inferred_target_elements", None) or ()]
+            choices.insert(0, [column for column in table.c if column.name in names])
+        for columns in filter(None, choices):
+            if all(v.get(c) is not None and not _is_sql(v[c]) for v in self.targets for c in columns):
+                rows = []
+                for part in _chunks(self.targets):
+                    lists = [sqlalchemy.bindparam(None, [v[c] for v in part], c.type, expanding=True) for c in columns]
+                    rows += self.bound.select(self._execute, *(c.in_(keys) for c, keys in zip(columns, lists)))
+                return rows, len(rows) >= len(self.targets) and len(columns) == 1
+        return [], False
+
+    def prepare(self, connection: Any, options: Any) -> None:
+        """Reads the rows that the statement is about to change, and the ciphertexts that it is about to copy."""
+        self.connection = connection
+        if "schema_translate_map" in options:
+            self.options["schema_translate_map"] = options["schema_translate_map"]
+        if self.statement.is_update:
+            for parameters, values in zip(self.parameters, self.updated):
+                conditions = (*self.statement._where_criteria, *self.watch.joins)
+                rows = self.bound.select(lambda query: self._execute(query, parameters), *conditions, lock=self.rekeys)
+                self.before += rows
+                self.targets += [{**row.values, **values} for row in rows]
+                source = values.get(self.bound.column)
+                if _is_sql(source):
+                    self._copies(sqlalchemy.select(source, self.bound.column).where(*conditions), 0, parameters)
+            return
+        if self.statement._select_names:
+            if self.bound.column in self.inserted[0]:
+                self._copies(self.statement.select, list(self.inserted[0]).index(self.bound.column), self.parameters[0])
+        else:
+            for source in filter(_is_sql, self.sources):
+                if isinstance(source, expression.ScalarSelect):
+                    for parameters in self.parameters:
+                        self._copies(source.element, 0, parameters)
+        if self.rekeys:  # an upsert changes the key of a row that conflicts
+            named = all(getattr(clause, "inferred_target_elements", None) for clause in self.upserts)
+            plain = named and not self.statement._select_names and not self.watch.joins
+            replaces = all(self.bound.column in values for values in self.updated)
+            self.before = self._find()[0] if plain or replaces else self.bound.select(self._execute)
+
+    def _copies(self, query: Any, position: int, parameters: Any) -> None:
+        for row in self._execute(query, parameters):
+            if row[position] is not None:
+                self.written.setdefault(row[position], row[position])
+
+    def verify(self) -> None:
+        """Reads the affected rows back, and re-encrypts or rejects the values that no longer match their keys."""
+        if not self.targets:
+            return
+        previous = {row.stored: row for row in self.before if row.stored is not None and self.rekeys}
+        wanted = {*self.written, *previous}
+        rows, complete = self._find()
+        missing = wanted - {row.stored for row in rows}
+        if len(rows) < len(self.targets):  # a value that was found can be in a second row too
+            missing = wanted
+        elif not self.rekeys and (complete or self.statement.is_update):
+            missing = set()
+        elif not any(map(_is_sql, self.sources)) and all(self.bound.column in values for values in self.updated):
+            missing &= set(self.written)  # the previous values were overwritten
+        for part in _chunks(sorted(missing)):  # no key leads to these values, so this scans the table
+            rows += self.bound.select(self._execute, self._text().in_(part))
+        unchanged = {row.identity() for row in self.before}
+        changed = {row.identity(): row for row in rows if row.stored in wanted and row.identity() not in unchanged}
+        copies = Counter(row.stored for row in changed.values())
+        for row in changed.values():
+            if copies[row.stored] > 1 and row.stored in previous:  # re-encryption would make a substituted value valid
+                raise EncryptedColumnError(
+                    f"a row key cannot change, because several rows hold the same ciphertext in {self.name}",
+                    hint="roll back, and remove the copies first",
+                )
+            self._settle(row._replace(stored=self.written.get(row.stored, row.stored)), previous.get(row.stored))
+
+    def _text(self) -> Any:
+        return sqlalchemy.type_coerce(self.bound.column, sqlalchemy.Text())
+
+    def _is_readable(self, row: Row) -> bool:
+        """Whether a row decrypts. A copy that this application cannot decrypt in any row is assumed to be correct."""
+        if any(key is UNKNOWN for _, key in row.keys):
+            return True
+        if isinstance(row.stored, Fresh):
+            return any(binding.key_of(row.stored) == str(key) for binding, key in row.keys)
+        if not fields.is_configured():
+            return True
+        for binding, key in row.keys:
+            try:
+                binding.decrypt(row.stored, key)
+            except DecryptionError:
+                continue
+            except (AuthorizationError, KeyStateError):
+                pass
+            return True
+        return False
+
+    def _settle(self, row: Row, previous: Optional[Row]) -> None:
+        # The previous key comes first, so that a key change causes no failed decryption in the audit log.
+        for position, (binding, key) in enumerate(row.keys):
+            old = previous.keys[position][1] if previous else binding.key_of(row.stored)
+            if old is None or old is UNKNOWN or key is UNKNOWN or str(old) == str(key):
+                continue
+            if not previous and self._is_readable(row):  # by another class that maps the column
+                return
+            with contextlib.suppress(DecryptionError):
+                return self._replace(row, binding.encrypt(binding.decrypt(row.stored, old)[0], key))
+        if row.stored in self.written and not self._is_readable(row):
+            raise EncryptedColumnError(
+                f"a value written to {self.name} cannot be decrypted with its row's key",
+                hint="roll back, and set the encrypted attribute instead of copying ciphertext",
+            )
+
+    def _replace(self, row: Row, stored: str) -> None:
+        table = self.bound.column.table
+        kept = {column: column for column in table.c if column.onupdate is not None}
+        update = table.update().values({**kept, self.bound.column: stored}).where(self._text() == str(row.stored))
+        if self._execute(update.where(*(c == row.values[c] for c in self.bound.primary))).rowcount == 1:
+            return
+        # SQLite can store a key in another spelling than the one that its type returns.
+        if self._execute(update).rowcount != 1:
+            raise EncryptedColumnError(
+                f"a value written to {self.name} could not be bound to its row's key",
+                hint="roll back, and spell the key as the database returns it",
+            )
+
+
+def _writes(statement: Any, parameters: List[Any]) -> List[_Write]:
+    table = blind_index.written_table(statement)
+    if isinstance(table, expression.Alias):
+        names = {getattr(key, "key", key) for key, _ in sql_guard.assignments_of(statement)[0]}.union(parameters[0])
+        for watch in row_models.watches_of(table.element):
+            if any(column.key in names for column in (watch.bound.column, *watch.keys)):
+                raise EncryptedColumnError(
+                    "a row-bound value or its key cannot be set through a table alias", hint="update the table itself"
+                )
+    watches = row_models.watches_of(table)
+    if not watches:
+        return []
+    named = [row if hasattr(row, "keys") else dict(zip(table.c.keys(), row)) for row in parameters]
+    return [_Write(watch, statement, named) for watch in watches]
+
+
+def _before_execute(conn: Any, statement: Any, many: Any, one: Any, options: Any) -> Any:
+    resolved = statement._resolved if getattr(statement, "_is_lambda_element", False) else statement
+    inner = getattr(resolved, "element", resolved)  # as in select(...).from_statement(insert(...))
+    if not isinstance(inner, (expression.Insert, expression.Update)) or _WRITES in resolved._execution_options:
+        return statement, many, one
+    writes = [write for write in _writes(inner, many or [one]) if not write.is_safe()]
+    for write in writes:
+        write.prepare(conn, {**resolved._execution_options, **options})
+    return resolved.execution_options(**{_WRITES: writes}) if writes else statement, many, one
+
+
+def _failed(conn: Any) -> List[Any]:
+    """Returns the current transaction and its savepoints that contain a rejected write."""
+    scopes: List[Any] = [] if conn.invalidated else conn.info.get(_FAILED, [])
+    return scopes if conn.get_transaction() in scopes else []
+
+
+def _verify(conn: Any, context: Any) -> None:
+    # The statement cache keeps the statement, so empty the list to release the rows and the connection.
+    writes: Any = getattr(getattr(context, "invoked_statement", None), "_execution_options", {}).get(_WRITES)
+    try:
+        while writes:
+            writes.pop().verify()
+    except BaseException:
+        writes.clear()
+        savepoints = [conn.get_nested_transaction()]
+        while savepoints[-1] is not None:
+            savepoints.append(savepoints[-1]._previous_nested)
+        if conn.invalidated:
+            raise
+        if conn.get_transaction() is None:  # version 1.4 was about to autocommit
+            conn.dialect.do_rollback(conn.connection)
+        elif not _failed(conn):
+            conn.info[_FAILED] = [conn.get_transaction(), *savepoints[:-1]]
+        raise
+
+
+def _after_cursor_execute(conn: Any, _cursor: Any, _sql: str, _parameters: Any, context: Any, _many: bool) -> None:
+    if hasattr(context, "parameters"):  # otherwise, this was a query for a column default
+        _verify(conn, context)
+
+
+def _after_execute(conn: Any, _statement: Any, _rows: Any, _row: Any, _options: Any, result: Any) -> None:
+    _verify(conn, getattr(result, "context", None))
+
+
+def _commit(conn: Any, *_: Any) -> None:
+    """Keeps an application that catches the error of a rejected write from committing that write."""
+    if _failed(conn):
+        conn.dialect.do_rollback(conn.connection)
+        raise EncryptedColumnError(
+            "the transaction was rolled back, because it wrote a row-bound value that cannot be read",
+            hint="retry it without the rejected statement",
+        )
+
+
+def _rollback_savepoint(conn: Any, *_: Any) -> None:
+    if conn.get_nested_transaction() in _failed(conn):
+        del conn.info[_FAILED]
+
+
+def _reject_unverified(write: _Write) -> None:
+    raise EncryptedColumnError(
+        f"this statement could leave values in {write.name} bound to the wrong row key",
+        hint="run it as a top-level INSERT or UPDATE on a database connection",
+    )
+
+
+def check_unverified(statement: Any) -> None:
+    """Rejects a write whose rows cannot be read back, unless they are known to be readable."""
+    for write in _writes(statement, [{}]):
+        if not write.is_safe(offline=True):
+            _reject_unverified(write)
+
+
+def _check_nested(compiled: Any) -> None:
+    for cte in getattr(compiled, "ctes", None) or ():
+        if isinstance(cte.element, (expression.Insert, expression.Update)):
+            for write in _writes(cte.element, [dict.fromkeys(compiled.column_keys or ())]):
+                if write.rekeys or any(write.bound.column in values for values in write.inserted + write.updated):
+                    _reject_unverified(write)
+
+
+def install() -> None:
+    """Enables the verification for all engines and models."""
+    event.listen(orm.Mapper, "instrument_class", row_models.note_mapper)
+    event.listen(Engine, "before_execute", _before_execute, retval=True)
+    if _VERSION_1:  # it autocommits before after_execute, while version 2 can use a cursor several times
+        event.listen(Engine, "after_cursor_execute", _after_cursor_execute)
+    else:
+        event.listen(Engine, "after_execute", _after_execute)
+    for name in ("commit", "prepare_twophase", "commit_twophase"):
+        event.listen(Engine, name, _commit)
+    event.listen(Engine, "rollback_savepoint", _rollback_savepoint)
+    sql_guard.CHECKS.append(_check_nested)

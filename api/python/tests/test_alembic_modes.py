@@ -1,0 +1,77 @@
+"""Migrations give the same result online, in batch mode and as an SQL script."""
+
+import contextlib
+import io
+from typing import Any, Iterator
+
+import pytest
+import sqlalchemy as sa
+from alembic.operations import Operations
+from alembic.runtime.migration import MigrationContext
+
+from cryptoserve_appliance.fastapi import BlindIndex, EncryptedColumnError, EncryptedString, backfill
+
+from .postgres import INDEX_KEY
+from .test_column_migration import people
+from .test_row_keys import ciphertext, ibans, model
+
+
+@contextlib.contextmanager
+def migration(engine: Any, offline: bool = False) -> Iterator[Any]:
+    script = io.StringIO()
+    options = {"as_sql": offline, "literal_binds": offline, "output_buffer": script}
+    with engine.begin() as connection:
+        yield Operations(MigrationContext.configure(None if offline else connection, engine.url, opts=options))
+        for statement in script.getvalue().split(";")[:-1]:
+            connection.exec_driver_sql(statement)
+
+
+def search(engine: Any, *values: str) -> Any:
+    table = people()
+    with engine.connect() as connection:
+        return sorted(connection.scalars(sa.select(table.c.v).where(table.c.v.in_(values))))
+
+
+def test_batch(database: Any) -> None:
+    with migration(database) as op:
+        columns = sa.Column("id", sa.Integer, primary_key=True), sa.Column("v", sa.String(9), unique=True, index=True)
+        op.bulk_insert(op.create_table("people", *columns), [{"v": "a"}])
+        with op.batch_alter_table("people") as batch:
+            batch.alter_column("v", type_=EncryptedString("user-pii"))
+        with op.batch_alter_table("people") as batch:
+            batch.add_column(sa.Column("i", BlindIndex("v", key=INDEX_KEY)))
+            batch.create_unique_constraint("one_each", ["i"])
+    assert backfill(database, people().c.v).updated == 1
+    for offline in (False, True):
+        with migration(database, offline) as op, op.batch_alter_table("people", copy_from=people()) as batch:
+            batch.alter_column("v", nullable=offline)
+        assert search(database, "a") == ["a"]
+
+
+@pytest.mark.parametrize("offline", [False, True])
+@pytest.mark.parametrize("lightweight", [False, True])
+def test_writes_maintain_the_index(database: Any, offline: bool, lightweight: bool) -> None:
+    table = people()
+    table.create(database)
+    if lightweight:
+        columns = sa.column("v", EncryptedString("user-pii")), sa.column("i", BlindIndex("v", key=INDEX_KEY))
+        table = sa.table("people", sa.column("id", sa.Integer), *columns)
+    with migration(database, offline) as op:
+        op.bulk_insert(table, [{"id": 1, "v": "a"}, {"id": 2, "v": "b"}, {"id": 3, "v": None}])
+        op.execute(table.insert().values([{"id": 4, "v": "c"}, {"id": 5, "v": "d"}]))
+        op.execute(table.update().where(table.c.v == "b").values(v="e"))
+        for values in ({"i": "0"}, {"v": sa.func.lower("A")}, {"v": op.inline_literal("a")}):
+            with pytest.raises(EncryptedColumnError):
+                op.execute(table.update().values(values))
+    assert search(database, *"abcde") == list("acde")
+
+
+def test_offline_row_keys(database: Any) -> None:
+    account = model(database, sa.Integer)
+    with migration(database, offline=True) as op:
+        op.bulk_insert(account.__table__, [{"id": 1, "secret": ciphertext(account, 1)}])
+        with pytest.raises(EncryptedColumnError):
+            op.bulk_insert(account.__table__, [{"id": "02", "secret": ciphertext(account, "02")}])
+        with pytest.raises(EncryptedColumnError):
+            op.execute(account.__table__.update().values(id=2))
+    assert ibans(database, account) == ["CH"]

@@ -1,0 +1,269 @@
+"""Any row-bound value that commits reads back, for every key type and every way to write it."""
+
+import asyncio
+import contextlib
+import datetime
+import decimal
+import enum
+import uuid
+from typing import Any, Callable, Dict, List, Tuple
+
+import pytest
+import sqlalchemy as sa
+from sqlalchemy import orm
+from sqlalchemy.dialects import postgresql, sqlite
+from sqlalchemy.ext.asyncio import create_async_engine
+
+from cryptoserve_appliance import DecryptionError
+from cryptoserve_appliance.fastapi import (
+    Ciphertext,
+    EncryptedColumnError,
+    backfill,
+    encrypted_attribute,
+    respellings,
+    rewrap,
+)
+
+from .postgres import ASYNC_DRIVER, OLD, url
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*support Decimal objects natively")
+A, B = uuid.UUID(int=0xA1 << 120), uuid.UUID(int=0xB2 << 120)
+
+
+class Guid(sa.TypeDecorator):  # type: ignore[misc]
+    impl, cache_ok = sa.CHAR(32), True
+
+    def process_bind_param(self, value: Any, dialect: Any) -> Any:
+        return value and uuid.UUID(str(value)).hex
+
+    def process_result_value(self, value: Any, dialect: Any) -> Any:
+        return value and uuid.UUID(value)
+
+
+class Color(str, enum.Enum):
+    RED, BLUE = "red", "blue"
+
+
+# A column type, a key as the database returns it, and spellings of other keys.
+KEYS: Dict[str, Tuple[Any, Any, List[Any]]] = {
+    "uuid": (
+        Guid().with_variant(postgresql.UUID(), "postgresql") if OLD else sa.Uuid(as_uuid=False),
+        str(B),
+        [A.hex, str(A).upper()],
+    ),
+    "decorator": (Guid(), B, [A.urn]),
+    "integer": (sa.Integer(), 1, [7, "007"]),
+    "text": (sa.String(4), "b", [7, "a     ", Color.RED]),
+    "char": (sa.CHAR(4), "bbbb", ["a"]),
+    "decimal": (sa.Numeric(6, 2), decimal.Decimal("1.00"), [7, decimal.Decimal("7.126")]),
+    "date": (sa.Date(), datetime.date(2000, 1, 1), [datetime.date(2024, 2, 3), "20240203"]),
+    "enum": (sa.Enum(Color), Color.BLUE, ["RED"]),
+}
+
+
+def model(engine: Any, kind: Any, row_key: str = "id", **options: Any) -> Any:
+    base: Any = orm.declarative_base()
+
+    class Account(base):  # type: ignore[misc]
+        __tablename__ = "accounts"
+        id = sa.Column(kind, primary_key=True, autoincrement=False)
+        bank = sa.Column(sa.CHAR(3), unique=True)
+        stored = sa.Column("secret", Ciphertext())
+        iban = encrypted_attribute("stored", "user-pii", associated_data=b"iban", row_key=row_key, **options)
+        composite = property(lambda self: f"{self.bank}/{self.id}")
+
+    base.metadata.create_all(engine)
+    return Account
+
+
+def ciphertext(account: Any, key: Any) -> Any:
+    return account(id=key, iban="CH").stored
+
+
+def writers(db: Any, account: Any, first: Any, key: Any) -> Dict[str, Callable[[], Any]]:
+    table = account.__table__
+    insert = (sqlite if db.bind.name == "sqlite" else postgresql).insert(table)
+
+    def add(key: Any) -> Any:
+        db.add(account(id=key, bank="x", iban="CH"))
+        db.flush()
+        return db
+
+    def upsert(column: str) -> None:
+        statement = insert.values(id=key, bank="x", secret=ciphertext(account, key))
+        add(first).execute(statement.on_conflict_do_update(index_elements=["bank"], set_={column: new[column]}))
+
+    def row(name: str) -> List[Dict[str, Any]]:
+        return [{"id": key, name: ciphertext(account, key)}]
+
+    new = insert.excluded
+    return {
+        "add": lambda: add(key),
+        "bulk objects": lambda: db.bulk_save_objects([account(id=key, iban="CH")]),
+        "bulk mappings": lambda: db.bulk_insert_mappings(account, row("stored")),
+        "ORM insert": lambda: db.execute(sa.insert(account), row("secret" if OLD else "stored")),
+        "values": lambda: db.execute(table.insert().values(row("secret"))),
+        "key attribute": lambda: setattr(add(first).query(account).one(), "id", key),
+        "key update": lambda: add(first).query(account).update({"id": key}, synchronize_session=False),
+        "value update": lambda: add(key).query(account).update({account.iban: ciphertext(account, key)}, False),
+        "key upsert": lambda: upsert("id"),
+        "value upsert": lambda: upsert("secret"),
+    }
+
+
+def ibans(engine: Any, account: Any) -> List[str]:
+    with orm.Session(engine) as db:
+        return [row.iban for row in db.query(account)]
+
+
+@pytest.mark.parametrize("name, row_key", [*((name, "id") for name in KEYS), ("decorator", "composite")])
+def test_committed_rows_read_back(database: Any, name: str, row_key: str) -> None:
+    """The SDK rejects none of these writes, but a driver may reject a key of another type than its column's."""
+    kind, first, keys = KEYS[name]
+    account, committed = model(database, kind, row_key), set()
+    with orm.Session(database) as db:
+        for key in keys:
+            for way, write in writers(db, account, first, key).items():
+                expected = []
+                with contextlib.suppress(sa.exc.StatementError):
+                    write()
+                    db.commit()
+                    committed.add(way)
+                    expected = ["CH"]
+                db.close()
+                assert ibans(database, account) == expected, (key, way)
+                db.execute(account.__table__.delete())
+                db.commit()
+        assert committed == set(writers(db, account, first, first))
+
+
+def test_misplaced_ciphertext_cannot_commit(database: Any) -> None:
+    account = model(database, sa.Integer)
+    table, one = account.__table__, str(ciphertext(account, 1))
+    with database.begin() as connection:
+        connection.execute(table.insert(), [{"id": 1, "secret": one}, {"id": 2, "secret": ciphertext(account, 2)}])
+    other = table.alias()
+    copy = sa.select(other.c.secret).where(other.c.id == 1).scalar_subquery()
+    for statement in (
+        table.insert().values(id=3, secret=one),
+        sa.lambda_stmt(lambda: table.update().values(secret=copy)),
+        table.insert().from_select(["id", "secret"], sa.select(table.c.id + 2, table.c.secret)),
+        sa.update(account).values(stored=one),
+        table.update().values(secret=copy),
+    ):
+        with orm.Session(database) as db:
+            with pytest.raises(EncryptedColumnError, match="its row's key"):
+                db.execute(statement)
+            with pytest.raises(EncryptedColumnError, match="rolled back"):
+                db.commit()
+    with database.begin() as connection:
+        connection.execute(table.update().values(id=table.c.id + 10))
+        with pytest.raises(EncryptedColumnError), connection.begin_nested():
+            connection.execute(table.update().values(secret=one))
+        with pytest.raises(EncryptedColumnError, match="top-level"):
+            connection.execute(sa.select(1).add_cte(table.update().values(id=5).cte()))
+        with pytest.raises(EncryptedColumnError, match="alias"):
+            connection.execute(sa.update(other).values(id=5))
+    assert ibans(database, account) == ["CH", "CH"]
+
+
+def test_key_change_does_not_validate_a_substituted_value(database: Any) -> None:
+    account = model(database, sa.Integer)
+    with orm.Session(database) as db:
+        db.execute(sa.text("insert into accounts values (1, 'a', :c), (2, 'b', :c)"), {"c": ciphertext(account, 2)})
+        with pytest.raises(EncryptedColumnError, match="same ciphertext"):
+            db.execute(account.__table__.update().values(id=account.id + 10))
+
+
+def test_key_that_depends_on_more_than_columns(database: Any) -> None:
+    account = model(database, sa.Integer, "composite")
+    account.composite = property(lambda self: f"{type(self).__name__}/{self.id}")
+    with orm.Session(database) as db, db.begin():
+        db.add(account(id=1, iban="CH"))
+    assert ibans(database, account) == ["CH"]
+
+
+@pytest.mark.filterwarnings("ignore:Deprecated API features")  # Engine.execute in version 1.4
+def test_transaction_styles(engine: Any, postgres: str) -> None:
+    account = model(engine, sa.Integer)
+    insert = account.__table__.insert().returning(account.__table__.c.id)
+    rows = [{"id": key, "secret": ciphertext(account, key)} for key in ("01", "02")]
+    automatic = sa.create_engine(url(postgres), poolclass=sa.pool.NullPool, isolation_level="AUTOCOMMIT")
+    with automatic.connect() as connection:
+        assert (automatic if OLD else connection).execute(insert, rows[0]).scalar() == 1
+
+    async def change_key() -> None:
+        async with create_async_engine(url(postgres, ASYNC_DRIVER), poolclass=sa.pool.NullPool).begin() as connection:
+            await connection.execute(account.__table__.update().values(id=3))
+
+    asyncio.run(change_key())
+    with orm.Session(engine) as db, db.begin():
+        assert db.scalar(sa.select(account.id).from_statement(insert.values(rows[1]))) == 2
+    assert ibans(engine, account) == ["CH", "CH"]
+
+
+def test_unstable_key_is_rejected(database: Any) -> None:
+    account = model(database, sa.Float)
+    with orm.Session(database) as db, pytest.raises(EncryptedColumnError, match="another row_key"):
+        db.add(account(id=7, iban="CH"))
+        db.commit()
+    assert ibans(database, account) == []
+
+
+def test_writer_needs_no_decryption(database: Any, requests: List[str]) -> None:
+    account = model(database, sa.String)
+    with orm.Session(database) as db:
+        db.add(row := account(id="a", iban="CH"))
+        db.commit()
+        row.iban = "DE"
+        db.commit()
+        row.id, row.iban = "b", "FR"
+        db.commit()
+        assert "encrypt" in requests and "decrypt" not in requests
+        db.refresh(row)
+        row.id = "c"
+        assert row.iban == "FR"
+        db.flush()
+        assert row.iban == "FR"
+
+
+def test_inherited_and_cascading_keys(engine: Any) -> None:
+    account = model(engine, Guid())
+
+    class Savings(account):  # type: ignore[misc, valid-type]
+        __tablename__ = "savings"
+        id = sa.Column(sa.ForeignKey("accounts.id", onupdate="CASCADE"), primary_key=True)
+        hidden = sa.Column(Ciphertext())
+        pin = encrypted_attribute("hidden", "user-pii", associated_data=b"pin", row_key="bank")
+
+    class Card(account.__base__):  # type: ignore[misc, name-defined]
+        __tablename__ = "cards"
+        id = sa.Column(sa.ForeignKey("accounts.id", onupdate="CASCADE"), primary_key=True)
+        stored = sa.Column(Ciphertext())
+        iban = encrypted_attribute("stored", "user-pii", associated_data=b"card", row_key="id")
+
+    account.metadata.create_all(engine)
+    with orm.Session(engine) as db:
+        for row in (Savings(id=A.hex, bank="x", iban="CH", pin="1"), Card(id=A.hex, iban="DE")):
+            db.add(row)
+            db.flush()
+        db.execute(account.__table__.update().values(id=B, bank="y"))
+        db.commit()
+        assert db.query(Savings).one().pin == "1"
+    assert ibans(engine, Savings) + ibans(engine, Card) == ["CH", "DE"]
+
+
+@pytest.mark.parametrize(
+    "name, key", [("uuid", A.hex), ("uuid", str(A).upper()), ("integer", "007"), ("decimal", 7), ("enum", "RED")]
+)
+def test_repair(database: Any, name: str, key: Any) -> None:
+    account, lenient = model(database, KEYS[name][0]), model(database, KEYS[name][0], former_keys=respellings)
+    with database.begin() as connection:
+        unchecked = account.__table__.to_metadata(sa.MetaData())
+        connection.execute(unchecked.insert(), {"id": key, "secret": ciphertext(account, key)})
+    with pytest.raises(DecryptionError):
+        ibans(database, account)
+    assert ibans(database, lenient) == ["CH"]
+    assert [backfill(database, lenient.iban).updated for _ in range(2)] == [1, 0]
+    assert rewrap(database, account.iban).updated == 1
+    assert ibans(database, account) == ["CH"]
