@@ -57,15 +57,18 @@ Exit codes:
   4  appliance sealed, not ready or unreachable
   5  conflict, such as a socket path that is in use`
 
-// run executes one command line and returns the process exit code.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+// newRootCommand returns the command tree. It sets *parsed once the command line is accepted.
+func newRootCommand(parsed *bool) *cobra.Command {
 	var opts options
-	parsed := false // errors before a command runs are usage errors
 	root := &cobra.Command{
 		Use: "cryptoserve-kms", Short: "Kubernetes KMS v2 plugin for the CryptoServe Appliance", Long: rootHelp,
 		SilenceErrors: true, SilenceUsage: true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
-		PersistentPreRun:  func(*cobra.Command, []string) { parsed = true },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			*parsed = true
+			cmdutil.WarnRepeatedFlags(cmd)
+			return nil
+		},
 		RunE: func(*cobra.Command, []string) error {
 			return usageError{errors.New("a command is required; see 'cryptoserve-kms --help'")}
 		},
@@ -73,12 +76,21 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	opts.addFlags(root)
 	root.AddCommand(serveCommand(&opts), checkCommand(&opts), cmdutil.ManCommand("8"))
 	cmdutil.AddVersionFlag(root, func() error {
-		_, err := fmt.Fprintf(stdout, "cryptoserve-kms %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+		_, err := fmt.Fprintf(root.OutOrStdout(), "cryptoserve-kms %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 		return err
 	})
+	cmdutil.ApplyFlagRules(root)
+	return root
+}
+
+// run executes one command line and returns the process exit code.
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	parsed := false // errors before a command runs are usage errors
+	root := newRootCommand(&parsed)
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
+	cmdutil.CheckBuiltinArgs(root, func(err error) error { return usageError{err} })
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return exitOK

@@ -32,9 +32,12 @@ Exit codes:
   3   the HSM rejected the PIN; an automatic restart would use up another PIN attempt
   6   the audit log is incomplete
   75  restart requested for an upgrade (only if CRYPTOSERVE_STARTS_AGAIN is set)`,
-		SilenceUsage:      true,
-		SilenceErrors:     true,
-		PersistentPreRunE: runAsService,
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		PersistentPreRunE: func(c *cobra.Command, args []string) error {
+			cmdutil.WarnRepeatedFlags(c)
+			return runAsService(c, args)
+		},
 	}
 	root.SetOut(out)
 	root.SetErr(errOut)
@@ -58,6 +61,8 @@ Exit codes:
 		group.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 	}
 	cmdutil.AddVersionFlag(root, func() error { return printVersion(out) })
+	cmdutil.ApplyFlagRules(root)
+	cmdutil.AddJSONFlags(root)
 	return root
 }
 

@@ -11,8 +11,9 @@ import (
 
 func configCheckCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "check FILE",
-		Short: "Validate a configuration file",
+		Use:     "check FILE",
+		Aliases: []string{"validate"},
+		Short:   "Validate a configuration file",
 		Long: `Validate a configuration file as setup and a reload do, and check that the files it names
 are usable. Each problem is reported with its key and line. Warnings, such as an address
 that other hosts cannot reach, go to standard error and do not change the exit code. The
@@ -33,8 +34,9 @@ func configShowCommand() *cobra.Command {
 	var output string
 	var shareable bool
 	c := &cobra.Command{
-		Use:   "show [FILE]",
-		Short: "Print the effective configuration and the source of each value",
+		Use:     "show [FILE]",
+		Aliases: []string{"get"},
+		Short:   "Print the effective configuration and the source of each value",
 		Long: `Print the value that each setting has at the node's next start, and its source:
 
   flag         a flag of 'cryptoserved dev'; pass the same flags to this command

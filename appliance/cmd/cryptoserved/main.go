@@ -7,6 +7,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"cryptoserve/appliance"
 	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/appliance/internal/service"
@@ -42,8 +44,10 @@ func main() {
 	ctx, stop := cmdutil.SignalContext()
 	root := newRootCommand(service.OriginalPaths(os.Stdout), service.OriginalPaths(os.Stderr))
 	root.AddCommand(cmdutil.ManCommand("8"))
+	cmdutil.CheckBuiltinArgs(root, func(err error) error { return usageError{err} })
+	cmd := root
 	if err == nil {
-		err = root.ExecuteContext(ctx)
+		cmd, err = root.ExecuteContextC(ctx)
 	}
 	if code, ok := errors.AsType[serviceExit](err); ok {
 		os.Exit(int(code))
@@ -71,8 +75,18 @@ func main() {
 	if err == nil {
 		return
 	}
-	root.PrintErrln("cryptoserved:", atomicfile.Explain(err))
+	printError(cmd, os.Args[1:], err)
 	os.Exit(exitCode(err))
+}
+
+// printError reports the failure of cmd in the output format that args select.
+func printError(cmd *cobra.Command, args []string, err error) {
+	explained := atomicfile.Explain(err)
+	if cmdutil.JSONRequested(cmd, args) {
+		cmdutil.JSONError{Message: explained.Error(), ExitCode: exitCode(err)}.Print(cmd.ErrOrStderr())
+		return
+	}
+	cmd.PrintErrln("cryptoserved:", explained)
 }
 
 // stoppedError returns the result of a command that a signal stopped before it could restart. A node stops normally,
