@@ -41,16 +41,27 @@ func completeCommand(cmd *cobra.Command) {
 	acceptDays(cmd.PersistentFlags())
 }
 
-// argsValidator derives an argument count check from a Use line: [FILE] is optional, ROLE... is repeatable, and a word
-// after a flag is that flag's value.
+// commandName returns the path of cmd without the program name, such as "key rotate".
+func commandName(cmd *cobra.Command) string {
+	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
+
+// placeholders returns the arguments in a Use line. A word after a flag is that flag's value.
+func placeholders(use string) (list []string) {
+	words := strings.Fields(use)
+	for i, word := range words[1:] {
+		if word != "|" && !strings.Contains(word, "--") && !strings.Contains(words[i], "--") {
+			list = append(list, word)
+		}
+	}
+	return list
+}
+
+// argsValidator derives an argument count check from a Use line: [FILE] is optional, and ROLE... is repeatable.
 func argsValidator(use string) cobra.PositionalArgs {
 	var required []string
 	most, repeated := 0, false
-	words := strings.Fields(use)
-	for i, word := range words[1:] {
-		if word == "|" || strings.Contains(word, "--") || strings.Contains(words[i], "--") {
-			continue
-		}
+	for _, word := range placeholders(use) {
 		most++
 		if word[0] != '[' {
 			required = append(required, strings.TrimSuffix(word, "..."))
@@ -77,7 +88,7 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	message := fmt.Sprintf("unknown command %q", args[0])
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
+	if near := suggestCommands(cmd, args); len(near) > 0 {
 		message += "; did you mean " + strings.Join(near, " or ") + "?"
 	}
 	return errors.New(message)
@@ -116,6 +127,14 @@ func checkOptions(cmd *cobra.Command) (err error) {
 		}
 	})
 	return err
+}
+
+// warnFormatAsPath warns if -o names a file or directory for cmd, but its value looks like an output format.
+func (a *app) warnFormatAsPath(cmd *cobra.Command) {
+	switch path, _ := cmd.Flags().GetString("out"); strings.ToLower(path) { // "" if the command lacks the flag
+	case outputJSON, outputTable, "yaml":
+		a.note("warning: -o is a path for this command, so the output goes to ./%s; for JSON output, use --json", path)
+	}
 }
 
 // resetUnsetFlags changes the values of only those flags that the user did not set. It calls fill(), which may

@@ -44,6 +44,7 @@ func runDaemon(t *testing.T, scripts string) {
 			"clean": checkClean,
 			"spoil": corruptLastByte,
 
+			"hinted":         runHintedCommand,
 			"transit-backup": writeTransitBackup,
 		},
 	})

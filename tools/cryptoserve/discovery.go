@@ -21,7 +21,7 @@ import (
 // addressesOneNode reports whether a command reports on or seals the node that receives its requests. Such a command
 // must fail rather than move to a node that the user did not select.
 func addressesOneNode(cmd *cobra.Command, args []string) bool {
-	switch strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ") {
+	switch commandName(cmd) {
 	case "status", "doctor", "support bundle":
 		return true
 	case "seal":

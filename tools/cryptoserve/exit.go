@@ -14,6 +14,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
+	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/tools/manifest"
 )
@@ -201,10 +202,28 @@ func withConflictHint(cmd *cobra.Command, err error) error {
 	return err
 }
 
+func jsonError(err error) cmdutil.JSONError {
+	e := cmdutil.JSONError{Message: err.Error(), ExitCode: exitCode(err), Hint: hintFor(err)}
+	if problem, ok := errors.AsType[*client.Error](err); ok {
+		e.Code, e.Status, e.RequestID, e.Retryable = problem.Code, problem.Status, problem.RequestID, problem.Retryable
+		if len(problem.Fields) > 0 {
+			e.Fields = problem.Fields
+		}
+		if problem.ActPlan != nil {
+			e.Effects = problem.ActPlan.Effects
+		}
+	}
+	return e
+}
+
 // printError writes err and its hint. All command errors are printed here.
-func printError(w io.Writer, err error) {
+func printError(w io.Writer, err error, asJSON bool) {
 	if errors.Is(err, errBrokenPipe) {
 		return // exit silently, as Unix tools do when piped to head
+	}
+	if asJSON {
+		jsonError(err).Print(w)
+		return
 	}
 	_, _ = fmt.Fprintf(w, "cryptoserve: %v\n", err) // nowhere left to report a failure
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.ActPlan != nil {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -96,12 +97,16 @@ func run(ctx context.Context, args []string, getenv func(string) string, stdin i
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv}
 	root := a.root()
 	root.AddCommand(cmdutil.ManCommand("1"))
+	cmdutil.CheckBuiltinArgs(root, func(err error) error { return &usageError{err: err} })
+	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
+		a.addCompletions(root) // only on demand, because cobra keeps the functions in a global map
+	}
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
 	}
-	printError(stderr, withConflictHint(cmd, err))
+	printError(stderr, a.withContextHint(ctx, cmd, withConflictHint(cmd, err)), cmdutil.JSONRequested(cmd, args))
 	return exitCode(err)
 }
 
@@ -113,6 +118,8 @@ func (a *app) root() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			cmdutil.WarnRepeatedFlags(cmd)
+			a.warnFormatAsPath(cmd)
 			a.oneNode = addressesOneNode(cmd, args)
 			if a.output != outputTable && a.output != outputJSON {
 				return usagef("--output must be table or json, not %q", a.output)
@@ -127,6 +134,9 @@ func (a *app) root() *cobra.Command {
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 { // the flag may be valid for the intended command
+			err = unknownCommand(cmd, cmd.Flags().Args())
+		}
 		return &usageError{err: err, command: cmd.CommandPath()}
 	})
 	flags := root.PersistentFlags()
@@ -134,7 +144,7 @@ func (a *app) root() *cobra.Command {
 	flags.StringVar(&a.caFile, "ca", "", "`file` with the CA certificates to trust (default: the system roots)")
 	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with an access token, or a token file from 'app "+
 		"create --save'")
-	flags.StringVar(&a.output, "output", outputTable, "output `format`: table or json")
+	flags.StringVar(&a.output, "output", outputTable, "output `format`: table or json (also -o, unless that names a file)")
 	flags.DurationVar(&a.timeout, "timeout", time.Minute, "total timeout, including retries")
 	for _, part := range []struct {
 		title    string
@@ -172,5 +182,9 @@ func (a *app) root() *cobra.Command {
 	a.addRepeatFlags(root)
 	completeCommand(root)
 	cmdutil.AddVersionFlag(root, a.printVersion)
+	addNodeCommand(root)
+	addAliases(root)
+	cmdutil.ApplyFlagRules(root)
+	cmdutil.AddJSONFlags(root)
 	return root
 }

@@ -24,7 +24,7 @@ var (
 
 // deletions lists the commands that accept --if-exists.
 var deletions = []string{
-	"context delete", "key delete", "policy delete", "app delete", "app revoke-grant", "app unbind",
+	"context delete", "policy delete", "app delete", "app revoke-grant", "app unbind",
 	"app token revoke",
 	"app client-key remove", "issuer remove", "user delete", "user credential revoke", "invitation drop",
 	"secret store delete",
@@ -38,6 +38,8 @@ func (a *app) addRepeatFlags(root *cobra.Command) {
 	for _, path := range deletions {
 		a.ignoreMissing(find(path))
 	}
+	a.ignoreMissing(find("key")) // has no effect on a group, but released versions accept it
+	find("key").Flag("if-exists").Hidden = true
 	const create, exists = "if-not-exists", "succeed without changes if "
 	const named = exists + "the name is in use, whatever the other settings"
 	skipIfDone(a, find("context create"), create, named, existingByName((*client.Client).Context), contextView)

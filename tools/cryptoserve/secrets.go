@@ -172,6 +172,9 @@ func (s *secretSelection) target(*client.Client, context.Context, []string) (str
 // versionsFlag is a list of version numbers.
 type versionsFlag []uint32
 
+// Repeatable implements cmdutil.Repeatable.
+func (f *versionsFlag) Repeatable() {}
+
 func (f *versionsFlag) Type() string { return "numbers" }
 
 func (f *versionsFlag) String() string { return strings.Trim(fmt.Sprint([]uint32(*f)), "[]") }

@@ -186,7 +186,7 @@ func (a *app) rejectBackups(list []error) error {
 	}
 	a.note("no key was imported")
 	for _, err := range list[:len(list)-1] {
-		printError(a.stderr, err)
+		printError(a.stderr, err, a.output == outputJSON)
 	}
 	return list[len(list)-1]
 }
