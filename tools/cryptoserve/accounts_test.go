@@ -107,7 +107,7 @@ func TestDeviceLoginWaits(t *testing.T) {
 	}
 	code, out := login()
 	if code != exitOK || len(refusals) != 0 || last != "/api/v1/auth/device/token" || !strings.Contains(out, "approve-login BCDF-GHJK") ||
-		strings.Contains(out, "cs_device_") || strings.Contains(out, goodToken) {
+		!strings.Contains(out, "open https://n/device ") || strings.Contains(out, "cs_device_") || strings.Contains(out, goodToken) {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	var kept credentials.Session

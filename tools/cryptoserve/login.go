@@ -18,13 +18,13 @@ import (
 
 func (a *app) loginCommand() *cobra.Command {
 	var req wire.LoginRequest
-	var stdin bool
+	var stdin, noBrowser bool
 	cmd := &cobra.Command{
 		Use: "login [--user NAME]", Short: "Log in and save the session",
 		Long: `Log in and save the session for later commands. With --user, the password is read from the
 terminal, or from standard input with --password-stdin. Without --user, the command starts
-a device login and prints a code. Approve the code in a browser, or run
-'cryptoserve approve-login' in an existing session.
+a device login and prints a code and the URL at which to approve it. In a terminal on a
+desktop, it also opens that URL in a browser.
 
 The session, server and CA are saved in ~/.cryptoserve/credentials.json, which only you
 can read. Set CRYPTOSERVE_HOME to use another directory. The file also lists the cluster's
@@ -38,7 +38,7 @@ service name, nodes and standbys, so that later commands work after a switchover
 			}
 			return a.signIn(cmd.Context(), func(c *client.Client, ctx context.Context) (session wire.SessionResponse, err error) {
 				if req.Username == "" {
-					return a.deviceLogin(ctx, c)
+					return a.deviceLogin(ctx, c, !noBrowser)
 				}
 				file := ""
 				if stdin {
@@ -59,6 +59,7 @@ service name, nodes and standbys, so that later commands work after a switchover
 	cmd.Flags().StringVar(&req.Username, "user", "", "`name` of the user")
 	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "`name` of the user's tenant (default \"default\")")
 	cmd.Flags().BoolVar(&stdin, "password-stdin", false, "read the password from standard input")
+	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "print the approval URL without opening a browser")
 	return cmd
 }
 
@@ -97,7 +98,7 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 const slowDownIncrement = 5 * time.Second
 
 // deviceLogin prints a user code and polls until the login is approved (RFC 8628).
-func (a *app) deviceLogin(ctx context.Context, c *client.Client) (wire.SessionResponse, error) {
+func (a *app) deviceLogin(ctx context.Context, c *client.Client, browser bool) (wire.SessionResponse, error) {
 	var none wire.SessionResponse
 	name := "cryptoserve"
 	if host, err := os.Hostname(); err == nil && len(host) <= 48 {
@@ -107,7 +108,12 @@ func (a *app) deviceLogin(ctx context.Context, c *client.Client) (wire.SessionRe
 	if err != nil {
 		return none, err
 	}
-	a.note("to approve this login, run in an existing session: cryptoserve approve-login %s", stripControlChars(d.UserCode))
+	code := stripControlChars(d.UserCode)
+	a.note("to approve this login, open %s and enter the code %s", stripControlChars(d.VerificationURI), code)
+	a.note("or run in an existing session: cryptoserve approve-login %s", code)
+	if browser {
+		a.openBrowser(d.VerificationURI)
+	}
 	interval := time.Duration(max(d.Interval, 0)) * time.Second
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(d.ExpiresIn)*time.Second, errors.New("the login was not approved in time"))
 	defer cancel()
