@@ -157,13 +157,13 @@ func TestRegister(t *testing.T) {
 	for i, c := range []struct{ contexts, message string }{
 		{`["user-pii"]`, "the application was registered"},
 		{`["user-pii"]`, exists},
-		{`["a","b"]`, exists + "; it has no grant for a, b; ask an administrator to grant the application access to these contexts"},
+		{`["a","b"]`, exists + "; it has no grant for a, b; ask an administrator to run 'cryptoserve app grant ID a b'"},
 	} {
 		a := f.do(t, "POST", registerPath, `{"app_name":"blog","contexts":`+c.contexts+`}`)
 		got := decodeResponse[wire.RegisterResponse](t, a, http.StatusOK)
 		stored := f.tenant().ApplicationOf(alice, "blog", "development")
 		if stored == nil || got.AppID != stored.ID || got.AppName != "blog" || got.IsNew != (i == 0) ||
-			got.Message != c.message || !slices.Equal(got.Contexts, []string{"user-pii"}) {
+			strings.ReplaceAll(got.Message, got.AppID, "ID") != c.message || !slices.Equal(got.Contexts, []string{"user-pii"}) {
 			t.Errorf("request %d: new %v, %q, contexts %v", i, got.IsNew, got.Message, got.Contexts)
 		}
 		if a := f.do(t, "POST", refreshPath, `{"refresh_token":"`+got.RefreshToken+`"}`); a.StatusCode != 200 {

@@ -225,7 +225,7 @@ func notFoundInGrant(kind, name string) error {
 // deniedInContext returns the permission error for a context. The error is the same whether the subject may not use the
 // context or the context does not exist.
 func deniedInContext(s *rbac.Subject, action rbac.Action, name string) error {
-	return usecase.PermissionDenied(s, action, `in context "`+name+`"`)
+	return usecase.DeniedInContext(s, action, name)
 }
 
 // deniedWithKey is like deniedInContext for a named key. It omits the key's context, which the request did not name.

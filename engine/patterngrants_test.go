@@ -65,7 +65,7 @@ func TestPrefixGrantsApplyToTheNativeAPI(t *testing.T) {
 	wantError(t, errorOf(w.encrypt("payroll", "x", "")), fault.NotFound, `"payroll" not found`)
 	exists, missing := errorOf(w.encrypt("closed", "x", "")), errorOf(w.encrypt("absent", "x", ""))
 	wantError(t, exists, fault.Forbidden, "permission denied")
-	if strings.Replace(exists.Error(), "closed", "absent", 1) != missing.Error() {
+	if strings.ReplaceAll(exists.Error(), "closed", "absent") != missing.Error() {
 		t.Errorf("a denial reveals whether the context exists:\n%v\n%v", exists, missing)
 	}
 

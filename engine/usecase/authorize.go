@@ -31,12 +31,26 @@ var (
 // phrase such as `in context "billing"`. Build it only from the request, never from stored records, so that the error
 // does not reveal whether the object exists.
 func PermissionDenied(s *rbac.Subject, action rbac.Action, scope string) error {
+	return permissionDenied(s, action, scope, "CONTEXT")
+}
+
+// DeniedInContext is like PermissionDenied for the context that a request names.
+func DeniedInContext(s *rbac.Subject, action rbac.Action, name string) error {
+	scope := `in context "` + name + `"`
+	if !directory.ValidContextName(name) { // the suggested command must be safe to paste into a shell
+		return PermissionDenied(s, action, scope)
+	}
+	return permissionDenied(s, action, scope, name)
+}
+
+func permissionDenied(s *rbac.Subject, action rbac.Action, scope, contextName string) error {
 	caller, fix := s.Kind.String()+" "+s.ID, ""
 	switch usesKey := rbac.ClassOf(action) != keys.ClassUnknown; {
 	case s.Kind == rbac.KindAppliance:
 		caller = "the appliance"
 	case s.Kind == rbac.KindApplication && usesKey:
-		fix = "; check the context or key name and the application's grants; add a grant with 'cryptoserve app grant'"
+		fix = "; check the context name or key name, or ask an administrator to run 'cryptoserve app grant " + s.ID +
+			" " + contextName + "'"
 	case s.Kind == rbac.KindApplication && rbac.NeedsAdminGrant(action):
 		fix = "; check the name and the application's grants; an administrator can add one with 'cryptoserve app grant'"
 	case s.Kind == rbac.KindApplication:
@@ -128,7 +142,7 @@ func (b *Base) AwaitApplication(ctx context.Context, c *Call) (*directory.Applic
 
 func deniedOnTarget(s *rbac.Subject, action rbac.Action, t directory.Target) error {
 	if t.Store == "" {
-		return PermissionDenied(s, action, "in context "+strconv.Quote(redact.Name(t.Context)))
+		return DeniedInContext(s, action, redact.Name(t.Context))
 	}
 	return PermissionDenied(s, action, "on "+strconv.Quote(redact.Text(t.Store+"/"+t.Path)))
 }

@@ -287,7 +287,7 @@ func (a *app) appRegisterCommand() *cobra.Command {
 		Long: `Register an application and print its tokens. If you already have an application with the
 same name and environment, the command only issues new tokens for that application.
 Earlier tokens stay valid, and no additional contexts are granted.`,
-		Example: `  cryptoserve app register my-service --context user-pii --save`,
+		Example: `  cryptoserve app register my-service --context general --save`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.AppName = args[0]
 			register := func(c *client.Client, ctx context.Context, key *wire.NewClientKey) (wire.RegisterResponse, error) {

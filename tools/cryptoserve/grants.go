@@ -49,8 +49,8 @@ func (a *app) appGrantCommand() *cobra.Command {
 	var g grantspec.Spec
 	var budget wire.GrantBudget
 	cmd := &cobra.Command{
-		Use: "grant APPLICATION CONTEXT", Short: "Grant an application access to contexts or secrets",
-		Long: `Allow an application to encrypt and decrypt in a context. If you name permissions with
+		Use: "grant APPLICATION CONTEXT...", Short: "Grant an application access to contexts or secrets",
+		Long: `Allow an application to encrypt and decrypt in each context. If you name permissions with
 flags, it gets only those. The grant replaces any existing grant with the same name.
 
 Instead of CONTEXT, administrators can specify:
@@ -73,18 +73,26 @@ Only administrators can use --compromised or limit decryption with the budget fl
 			if budget.Seconds != 0 {
 				g.Budget = &budget
 			}
-			if g.Name = args[1]; !g.Encrypt && !g.Decrypt && !g.Manage && !g.Read && !g.Write {
-				g.Read = grantspec.KindOf(g.Name) == grantspec.Secret
-				g.Encrypt, g.Decrypt = !g.Read, !g.Read
-			}
 			if !g.Manage && !cmd.Flags().Changed("max-keys") {
 				g.MaxKeys = 0
 			}
-			if err := checkGrant(cmd, g); err != nil {
-				return err
+			var added []grantspec.Spec
+			for _, name := range args[1:] {
+				next := g
+				if next.Name = name; !g.Encrypt && !g.Decrypt && !g.Manage && !g.Read && !g.Write {
+					next.Read = grantspec.KindOf(name) == grantspec.Secret
+					next.Encrypt, next.Decrypt = !next.Read, !next.Read
+				}
+				if err := checkGrant(cmd, next); err != nil {
+					return err
+				}
+				added = append(added, next)
 			}
 			return a.changeGrants(cmd, args[0], func(list []grantspec.Spec) ([]grantspec.Spec, error) {
-				return grantspec.Put(list, g), nil
+				for _, next := range added {
+					list = grantspec.Put(list, next)
+				}
+				return list, nil
 			})
 		},
 	}
