@@ -179,7 +179,7 @@ func (f *TokenFile) read() error {
 	}
 	app, err := credentials.LoadApp(f.path)
 	if _, malformed := errors.AsType[*credentials.FormatError](err); malformed {
-		return fmt.Errorf("%w: %w; create one with 'cryptoserve app create --save'", ErrNoToken, err)
+		return fmt.Errorf("%w: %w; create one with 'cryptoserve app create NAME --out-dir DIR'", ErrNoToken, err)
 	}
 	if err != nil {
 		return fmt.Errorf("client: token file: %w", err)

@@ -13,12 +13,15 @@ import (
 	"cryptoserve/api/credentials"
 )
 
+const defaultEnvironment = "development"
+
 // Config identifies an application. Only Name is required.
 type Config struct {
 	// Name and Environment identify the registration. The default Environment is "development".
 	Name, Environment string
 	// Contexts lists the encryption contexts that the application is granted when Open registers it. The default is the
-	// context named "default". Changing the list later does not change an existing application's grants.
+	// context named "default". An administrator must grant contexts that are not self-service or are added later.
+	// While a user is logged in, Open reports those with ErrForbidden and the command that grants them.
 	Contexts []string
 	// Team and Description are informational.
 	Team, Description string
@@ -47,8 +50,9 @@ type App struct {
 }
 
 // Open loads an application's credential, or registers the application if it has none. ctx applies only to this call.
+// A credential that the appliance rejects is never replaced, because that would undo a revocation.
 func Open(ctx context.Context, cfg Config) (*App, error) {
-	cfg.Environment = cmp.Or(cfg.Environment, "development")
+	cfg.Environment = cmp.Or(cfg.Environment, defaultEnvironment)
 	c, err := cfg.connect(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("sdk: open %s: %w", cmp.Or(cfg.Name, "application"), withHint(err))
@@ -90,7 +94,7 @@ func (c *Config) connect(ctx context.Context) (*client.Client, error) {
 	switch {
 	case errors.Is(err, errNotSaved) && loginErr != nil:
 		return nil, loginErr
-	case errors.Is(err, errNotSaved), login != nil && errors.Is(err, client.ErrUnauthenticated):
+	case errors.Is(err, errNotSaved):
 		return c.register(ctx, store, settings, login)
 	default:
 		return app, err

@@ -34,7 +34,6 @@ type fakeNode struct {
 	refreshed  int
 	life       time.Duration // access token lifetime
 	ended      bool          // refresh tokens from earlier registrations are revoked
-	apiErr     func()        // called before a revoked refresh token is rejected
 	nodes      []string
 	clientKeys bool // otherwise the node rejects the client_key field, as released nodes do
 }
@@ -107,12 +106,11 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			writeProblem(w, http.StatusUnauthorized, "unauthenticated")
 			return
 		}
-		writeJSON(w, struct{}{})
+		writeJSON(w, wire.CurrentApplicationResponse{
+			Application: wire.Application{PrefixGrants: []wire.PrefixGrant{{Pattern: "user-*", Encrypt: true}}},
+		})
 	case "/api/v1/auth/refresh":
 		if n.ended {
-			if n.apiErr != nil {
-				n.apiErr()
-			}
 			writeProblem(w, http.StatusUnauthorized, "unauthenticated")
 			return
 		}
@@ -193,7 +191,7 @@ func TestOpenRegistersOnce(t *testing.T) {
 }
 
 // TestOpenAfterTokensExpire checks that expired tokens are refreshed, and that an application with revoked tokens is
-// registered again if a user is signed in.
+// not registered again, even if a user is signed in.
 func TestOpenAfterTokensExpire(t *testing.T) {
 	n := newFakeNode(t)
 	n.login(nil)
@@ -218,40 +216,24 @@ func TestOpenAfterTokensExpire(t *testing.T) {
 	if err := encrypts(t, named); !errors.Is(err, client.ErrUnauthenticated) || !strings.Contains(err.Error(), "--out-dir") {
 		t.Errorf("with a file that is named: %v", err)
 	}
-	if err := encrypts(t, shop); err != nil || n.registered != 2 {
+	if err := encrypts(t, shop); !errors.Is(err, client.ErrUnauthenticated) || n.registered != 1 {
 		t.Errorf("%v, and %d registrations", err, n.registered)
-	}
-	if _, err := saveTokens(defaultStore(), &ended); err != nil {
-		t.Fatal(err)
-	}
-	n.ended = true
-	n.apiErr = func() { // another process registers first
-		ended.AccessToken = n.access(1)
-		if _, err := saveTokens(defaultStore(), &ended); err != nil {
-			t.Error(err)
-		}
-	}
-	if err := encrypts(t, shop); err != nil || n.registered != 2 {
-		t.Errorf("%v, and %d registrations by two processes", err, n.registered)
 	}
 }
 
-// TestOpenRegistersClientKey checks that a client key replaces refreshing, and is itself replaced after a revocation.
+// TestOpenRegistersClientKey checks that a client key replaces refreshing, and is not replaced after a revocation.
 func TestOpenRegistersClientKey(t *testing.T) {
 	n := newFakeNode(t)
 	n.login(nil)
 	n.clientKeys, n.life = true, -time.Minute
-	for _, step := range []struct {
-		revoked bool
-		key     string
-	}{{false, "key-1"}, {false, "key-1"}, {true, "key-2"}} {
-		n.ended = step.revoked
-		if err := encrypts(t, shop); err != nil {
-			t.Fatal(err)
+	for _, want := range []error{nil, nil, client.ErrUnauthenticated} {
+		n.ended = want != nil
+		if err := encrypts(t, shop); !errors.Is(err, want) {
+			t.Fatalf("got %v, want %v", err, want)
 		}
 		saved, err := credentials.LoadApp(filepath.Join(defaultStore().AppsDir(), "app_shop_0123456789abcdef.json"))
-		if err != nil || saved.ClientKey == nil || saved.ClientKey.ID != step.key || n.refreshed != 0 {
-			t.Fatalf("want %s and no refresh; got %v and %d refreshes", step.key, err, n.refreshed)
+		if err != nil || saved.ClientKey == nil || saved.ClientKey.ID != "key-1" || n.refreshed != 0 {
+			t.Fatalf("want the first key and no refresh; got %v and %d refreshes", err, n.refreshed)
 		}
 	}
 }
@@ -339,7 +321,7 @@ func TestNoHome(t *testing.T) {
 	t.Chdir(defaultStore().Dir)
 	t.Setenv("CRYPTOSERVE_HOME", "")
 	t.Setenv("HOME", "")
-	if path := (&Config{Name: "shop"}).findTokenFile(defaultStore(), ""); path != "" {
+	if path := (&Config{Name: "shop", Environment: defaultEnvironment}).findTokenFile(defaultStore(), ""); path != "" {
 		t.Error(path)
 	}
 }

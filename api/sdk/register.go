@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -30,15 +31,13 @@ func (c *Config) useSaved(
 	}
 	settings.UseApp(path, saved)
 	app, err := c.authenticate(ctx, settings, login)
-	if err != nil || saved.ClientKey == nil || !settings.UseSession(login) || login.Expired(time.Now()) {
-		return app, err
+	if err == nil && settings.UseSession(login) && !login.Expired(time.Now()) {
+		err = c.checkAccess(ctx, app)
 	}
-	// Signing a token does not reveal that the key was removed, so ask the node while the login can replace the key.
-	if _, err := app.CurrentApplication(ctx); errors.Is(err, client.ErrUnauthenticated) {
-		app.CloseIdleConnections()
-		return nil, err
+	if errors.Is(err, client.ErrUnauthenticated) {
+		return nil, &hintError{err, rejectedHint(saved.AppID, path)}
 	}
-	return app, nil
+	return app, err
 }
 
 // register registers the application, or obtains a new credential for it, using the developer's login session. If
@@ -49,8 +48,8 @@ func (c *Config) register(
 	session := settings
 	switch {
 	case login == nil:
-		return nil, errors.New("no saved tokens on this host; run 'cryptoserve login', or 'cryptoserve app create " +
-			c.Name + " --save' in production")
+		return nil, errors.New("no saved tokens on this host; run 'cryptoserve login', or have an administrator run '" +
+			c.createCommand() + "' here")
 	case login.Expired(time.Now()):
 		return nil, errors.New("no saved tokens, and your session has expired; run 'cryptoserve login'")
 	case !session.UseSession(login):
@@ -63,7 +62,7 @@ func (c *Config) register(
 	}
 	defer func() { _ = lock.Close() }()
 	app, err := c.useSaved(ctx, store, session, login)
-	if !errors.Is(err, errNotSaved) && !errors.Is(err, client.ErrUnauthenticated) {
+	if !errors.Is(err, errNotSaved) {
 		return app, err
 	}
 	developer, err := c.newClient(session, client.StaticToken(login.Token))
@@ -86,7 +85,10 @@ func (c *Config) register(
 	}
 	settings.Server = saved.Server
 	settings.UseApp(path, saved)
-	return c.authenticate(ctx, settings, login)
+	if app, err = c.authenticate(ctx, settings, login); err != nil {
+		return nil, err
+	}
+	return app, c.checkAccess(ctx, app)
 }
 
 // requestCredential registers the application and returns the content of its token file, without the server and CA.
@@ -104,6 +106,15 @@ func (c *Config) requestCredential(ctx context.Context, developer *client.Client
 	if errors.Is(err, client.ErrMalformed) { // released nodes reject the client_key field
 		request.ClientKey = nil
 		registered, err = developer.Register(ctx, request)
+	}
+	if errors.Is(err, client.ErrForbidden) {
+		// An administrator can grant a context only to an application that exists, so create it without grants.
+		_, createErr := developer.CreateApplication(ctx, wire.CreateApplicationRequest{
+			Name: c.Name, Team: cmp.Or(c.Team, "default"), Environment: c.Environment, Description: c.Description,
+		})
+		if createErr == nil || errors.Is(createErr, client.ErrConflict) {
+			registered, err = developer.Register(ctx, request)
+		}
 	}
 	if err != nil {
 		return nil, err

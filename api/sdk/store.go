@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -39,10 +40,12 @@ func withFileHint(err error) error {
 // sameCluster is like credentials.SameCluster, but also returns true if either server list is empty.
 func sameCluster(a, b string) bool { return a == "" || b == "" || credentials.SameCluster(a, b) }
 
-// findTokenFile returns the newest token file of the configured application on the given server, or "".
+// findTokenFile returns the newest token file of the configured application on the given server, or "". An
+// application that was created without an environment counts as being in the default one.
 func (c *Config) findTokenFile(store credentials.Store, server string) string {
 	return store.FindApp(func(app *credentials.App) bool {
-		return app.AppName == c.Name && app.Environment == c.Environment && sameCluster(app.Nodes(), server)
+		return app.AppName == c.Name && cmp.Or(app.Environment, defaultEnvironment) == c.Environment &&
+			sameCluster(app.Nodes(), server)
 	})
 }
 

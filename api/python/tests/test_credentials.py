@@ -142,15 +142,12 @@ def test_replicas(keyed: Path, node: Node, monkeypatch: pytest.MonkeyPatch) -> N
 
 
 def test_registration(node: Node, signed_in: Path) -> None:
-    """Registration creates a client key, and a logged-in developer gets a new one after a revocation."""
+    """Registration creates a client key."""
     crypto = CryptoServe("keyed", contexts=["user-pii"])
     first = members(file_of(crypto))
     assert first["servers"] == [node.url] and first["refresh_token"]
-    with node.owner() as owner:
-        owner.send(calls.revoke_tokens(str(crypto.app_id)))
     works(crypto)
-    assert credential(crypto) == "client key " + members(file_of(crypto))["client_key"]["id"]
-    assert members(file_of(crypto))["client_key"]["id"] != first["client_key"]["id"]
+    assert credential(crypto) == "client key " + first["client_key"]["id"]
 
 
 def test_token_variable_comes_last(signed_in: Path, monkeypatch: pytest.MonkeyPatch) -> None:

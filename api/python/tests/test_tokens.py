@@ -120,15 +120,13 @@ def test_many_renew_at_once(crypto: CryptoServe) -> None:
     asyncio.run(program())
 
 
-def test_revoked(crypto: CryptoServe, node: Node, signed_in: Path) -> None:
-    """A revoked application registers again if a user is signed in; otherwise the error suggests a fix."""
+def test_revoked(crypto: CryptoServe, node: Node) -> None:
+    """An application whose refresh token was revoked does not register again, although a user is logged in."""
     with node.owner() as owner:
         owner.send(calls.revoke_tokens(str(crypto.app_id)))
-        works(crypto)
-        owner.send(calls.revoke_tokens(str(crypto.app_id)))
-    (signed_in / "credentials.json").unlink()
-    with pytest.raises(TokenRefreshError, match="run 'cryptoserve login'"):
-        works(crypto)
+    for instance in (crypto, again()):
+        with pytest.raises(TokenRefreshError, match=f"client-key add {crypto.app_id} --save"):
+            works(instance)
 
 
 def test_foreign(crypto: CryptoServe) -> None:

@@ -45,12 +45,10 @@ class ClientKey:
             self._signed = (token, int(now))
         return token
 
-    def discard(self, token: str) -> bool:
-        """Stops using a token that a node rejected. Returns whether it was this key's current token."""
-        current = self._signed[0] == token
-        if current:
+    def discard(self, token: str) -> None:
+        """Stops using a token that a node rejected."""
+        if self._signed[0] == token:
             self._signed = ("", 0)
-        return current
 
     def _sign(self, now: int) -> str:
         header = {"alg": "EdDSA", "typ": "JWT", "kid": self.id}

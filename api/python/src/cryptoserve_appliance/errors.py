@@ -91,7 +91,7 @@ class CryptoServeRegistrationError(CryptoServeError):
 class TokenRefreshError(CryptoServeError):
     """The application's tokens have expired or were revoked."""
 
-    hint = "run 'cryptoserve login' and start again, or save new tokens with 'cryptoserve app register NAME --save'"
+    hint = "save a new credential with 'cryptoserve app client-key add APPLICATION --save'"
 
 
 # The classes below each correspond to one server error code.

@@ -193,7 +193,8 @@ class _Application(_Connected):
         coalesce: bool = False,
     ) -> None:
         wanted: wire.RegisterRequest = {"app_name": app_name, "team": team, "environment": environment}
-        wanted["contexts"] = contexts or ["default"]
+        if contexts:
+            wanted["contexts"] = contexts
         if description:
             wanted["description"] = description
         self._name = app_name

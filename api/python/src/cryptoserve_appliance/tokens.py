@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict, List, Optional
 
-from . import calls, clientkey, files, wire
+from . import calls, clientkey, files, registration, wire
 from .clientkey import ClientKey, claims_of
 from .errors import (
     AuthenticationError,
@@ -20,7 +20,6 @@ from .errors import (
     CryptoServeError,
     CryptoServeNotLoggedInError,
     CryptoServeRegistrationError,
-    MalformedRequestError,
     TokenExpiredError,
     TokenRefreshError,
 )
@@ -94,7 +93,6 @@ class ApplicationTokens(Tokens):
         self.file: Optional[Path] = Path(named) if named else self._find()
         self.file_error: Optional[CredentialFileError] = None  # why the last read of the file failed
         self._key: Optional[ClientKey] = None
-        self._dead_key = ""  # ID of a rejected client key that a new registration will replace
         self._clock_offset = 0.0  # the node's clock minus the local clock, in seconds
         self._next_read = 0.0
         self._last_read: Dict[str, Any] = {}
@@ -146,7 +144,7 @@ class ApplicationTokens(Tokens):
             self._failure = None
             yield from self._renew(protocol)
         except CryptoServeError as failure:
-            self._failure, self._dead_key = failure, ""  # the key may work again, as after 'app enable'
+            self._failure = failure
             if time.time() >= self._ends:
                 raise
             self._due = self._ends - RENEW_BEFORE  # the token is still valid for its listed contexts
@@ -162,9 +160,7 @@ class ApplicationTokens(Tokens):
         key = self._key
         if key:
             error = CredentialRejectedError(
-                f"the node rejected client key {key.id} in {self.file}",
-                hint="the key was removed, or its application is disabled or belongs to another appliance; replace "
-                "the file, or run 'cryptoserve login' and start again",
+                f"the node rejected client key {key.id} in {self.file}", hint=self._rejected_hint()
             )
         elif self._read_only and not failure.reason:
             error = _rejected(token, f"the token in {self.file}", time.time() + self._clock_offset)
@@ -172,20 +168,22 @@ class ApplicationTokens(Tokens):
             return failure
         return _because(failure, error)
 
+    def _rejected_hint(self) -> str:
+        """Explains how to replace the credential. The SDK never does, because that would undo a revocation."""
+        app_id, target = self.app_id or "APPLICATION", "--out-dir DIR" if self._named else "--save"
+        return (
+            "the application's creator or an administrator can replace a revoked credential with "
+            f"'cryptoserve app client-key add {app_id} {target}', or enable a disabled application with "
+            f"'cryptoserve app enable {app_id}'; to register a deleted application again, remove {self.file}"
+        )
+
     def _reread(self, token: str) -> bool:
         """Rereads a file with a client key or bare token after a 401. Returns whether a retry may succeed."""
         key = self._key
         self._load()
         if key is None or key is not self._key:
             return not self._read_only or self._key is not None or self._access != token
-        if not key.discard(token):
-            return True
-        claims, now = claims_of(token), time.time() + self._clock_offset
-        # If the token was valid by the node's clock, the key itself was rejected. A logged-in developer gets a new one.
-        if claims.get("iat", 0) <= now < claims["exp"] - REREAD and self.registers and not self._named:
-            with suppress(CryptoServeError):
-                if files.session():
-                    self._dead_key, self._ends, self._due = key.id, 0.0, 0.0
+        key.discard(token)
         return True
 
     def refused(self, token: str, context: Optional[str]) -> bool:
@@ -205,9 +203,12 @@ class ApplicationTokens(Tokens):
         return True
 
     def ready(self, protocol: Protocol) -> Steps[None]:
-        """Registers the application if it has no tokens yet."""
+        """Registers the application if it has no tokens yet, and reports missing grants to a logged-in developer."""
         if not self.members:
             yield from self.token(protocol)
+        elif self._named or not self.registers or not registration.logged_in(protocol):
+            return
+        yield from registration.check_access(protocol, self.wanted.get("contexts", []))
 
     @property
     def _access(self) -> str:
@@ -216,8 +217,7 @@ class ApplicationTokens(Tokens):
     @property
     def _read_only(self) -> bool:
         """Whether the credential is usable without refreshing or registering."""
-        key = self._key
-        return key.id != self._dead_key if key else bool(self._access) and not self.members.get("refresh_token")
+        return self._key is not None or bool(self._access) and not self.members.get("refresh_token")
 
     def _find(self) -> Optional[Path]:
         """Returns the application's newest token file."""
@@ -227,7 +227,9 @@ class ApplicationTokens(Tokens):
             place = files.Place(files.nodes_of(members))
             if self._nodes and place.nodes and not place.knows(self._nodes):
                 continue  # never send tokens to a different cluster
-            if all(members.get(name) == self.wanted[name] for name in ("app_name", "environment")):  # type: ignore
+            environment = members.get("environment") or "development"  # optional in 'app create'
+            wanted = self.wanted["environment"] or "development"
+            if members.get("app_name") == self.wanted["app_name"] and environment == wanted:
                 with suppress(FileNotFoundError):
                     found.append((path.stat().st_mtime_ns, path))
         return max(found)[1] if found else None
@@ -247,12 +249,12 @@ class ApplicationTokens(Tokens):
             return self._read_only or time.time() < self._due
         self.file_error = None
         unchanged, self._last_read = members == self._last_read, members
-        if not members or unchanged and (self._key or self._read_only):  # a newer key may exist only in memory
+        if not members or unchanged and self._read_only:
             return self._read_only or time.time() < self._due
         if members.get("client_key") or not members.get("refresh_token"):
             self._adopt(members)
             return self._read_only
-        if self._key or self._read_only or not self.members:
+        if self._read_only or not self.members:
             self._adopt(members)
         access = members.get("access_token", "")
         if access and access != self._refused:
@@ -282,17 +284,15 @@ class ApplicationTokens(Tokens):
                 return
             saved = files.read(self.file) if self.file else {}
             refresh = saved.get("refresh_token") or self.members.get("refresh_token")
-            if not refresh or self._key:
+            if not refresh:
                 yield from self._register(protocol)
                 return
             try:
                 answer = yield from protocol.call(calls.refresh({"refresh_token": refresh}))
             except AuthenticationError as ended:
-                try:
-                    yield from self._register(protocol)
-                except CryptoServeNotLoggedInError:
-                    raise TokenRefreshError("the application's tokens have expired or were revoked") from ended
-                return
+                raise TokenRefreshError(
+                    "the application's tokens have expired or were revoked", hint=self._rejected_hint()
+                ) from ended
             renewed = {name: answer[name] for name in ("access_token", "refresh_token")}  # type: ignore
             self._keep({**self.members, **renewed})
         finally:
@@ -305,20 +305,17 @@ class ApplicationTokens(Tokens):
         if self.file_error and self.file and (session is None or _has_content(self.file)):
             raise self.file_error
         if session is None:
-            raise CryptoServeNotLoggedInError(f"no saved tokens for {name}")
+            raise CryptoServeNotLoggedInError(
+                f"no saved tokens for {name}", hint=registration.unsaved_hint(self.wanted)
+            )
         if not session.knows(protocol.nodes.addresses):
             raise CryptoServeNotLoggedInError(
                 f"no saved tokens for {name}, and your session is for {session.nodes[0]}",
                 hint=f"run 'cryptoserve login --server {protocol.nodes.addresses[0]}'",
             )
         private_key, public_key = clientkey.generate()
-        request: wire.RegisterRequest = self.wanted.copy()
-        request["client_key"] = public_key
         try:
-            try:
-                answer: Any = yield from protocol.call(calls.register_application(request), session.token)
-            except MalformedRequestError:  # nodes of earlier releases reject the client_key field
-                answer = yield from protocol.call(calls.register_application(self.wanted), session.token)
+            answer: Any = yield from registration.register(protocol, self.wanted, public_key, session.token)
         except AuthenticationError as ended:
             raise CryptoServeNotLoggedInError(
                 f"no saved tokens for {name}, and your session has expired", hint="run 'cryptoserve login'"
@@ -340,14 +337,6 @@ class ApplicationTokens(Tokens):
             members["ca"] = session.ca
         self.file = self.file or files.home() / "apps" / f"{answer['app_id']}.json"
         self._keep(members)
-        missing = set(self.wanted.get("contexts", [])) - set(answer["contexts"])
-        if missing:
-            log.warning(
-                "%s has no grant for %s; ask an administrator to run 'cryptoserve app grant %s CONTEXT'",
-                name,
-                ", ".join(sorted(missing)),
-                answer["app_id"],
-            )
 
     def _keep(self, members: Dict[str, Any]) -> None:
         """Adopts new tokens and saves them for other processes."""

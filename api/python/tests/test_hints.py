@@ -1,0 +1,92 @@
+"""Follows the SDK's hints with the real CLI, as the role that each one names."""
+
+import os
+import re
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from cryptoserve_appliance import (
+    AuthorizationError,
+    CryptoServe,
+    CryptoServeNotLoggedInError,
+    CryptoServeRegistrationError,
+    TokenRefreshError,
+    files,
+)
+
+from .conftest import PROGRAMS, Node
+from .test_tokens import works
+
+
+def cli(node: Node, token: str, command: str) -> str:
+    """Runs a command with a user's token and returns its output."""
+    settings = {
+        "CRYPTOSERVE_SERVER": node.url,
+        "CRYPTOSERVE_CA": str(node.folder / "ca.pem"),
+        "CRYPTOSERVE_TOKEN": token,
+    }
+    args = [str(PROGRAMS / "cryptoserve"), *shlex.split(command)]
+    return subprocess.check_output(args, env={**os.environ, **settings}, text=True).strip()
+
+
+def hint(error: Exception, start: str) -> str:
+    """Returns the one command in an error that starts with the given words."""
+    (command,) = re.findall(f"'cryptoserve ({start} [^']*)'", str(error))
+    return str(command)
+
+
+@pytest.fixture
+def developer(node: Node, home: Path, tmp_path: Path) -> str:
+    """Logs in a new user who has only the developer role, and returns the token."""
+    cli(node, node.session, f"user create {tmp_path.name} --service --role developer")
+    token = cli(node, node.session, f"user credential create {tmp_path.name}")
+    files.write(home / "credentials.json", {"server": node.url, "ca": node.ca, "token": token})
+    return token
+
+
+def service(*more: str) -> CryptoServe:
+    """Starts an application whose context is not self-service."""
+    return CryptoServe(app_name="my-service", team="platform", environment="development", contexts=["user-pii", *more])
+
+
+def test_missing_grants(node: Node, developer: str) -> None:
+    """One command grants all missing contexts, including those that are added to the list later."""
+    for more in ([], ["payment-data", "general"]):
+        for _ in range(2):
+            with pytest.raises(CryptoServeRegistrationError) as missing:
+                service(*more)
+        cli(node, node.session, hint(missing.value, "app"))
+        works(service(*more))
+    crypto = service()
+    with pytest.raises(AuthorizationError) as denied:
+        crypto.encrypt(b"hello", "default")
+    cli(node, node.session, hint(denied.value, "app"))
+    assert crypto.encrypt(b"hello", "default")
+
+
+@pytest.mark.parametrize("action, fix", [("revoke", "app client-key"), ("disable", "app enable"), ("delete", "")])
+def test_revocation_lasts(node: Node, developer: str, action: str, fix: str) -> None:
+    """Neither a running nor a new instance regains access until the developer follows the hint."""
+    running = CryptoServe("job")
+    cli(node, node.session, f"app {action} {running.app_id} --yes")
+    for crypto in (running, running, CryptoServe("job")):
+        with pytest.raises(TokenRefreshError) as rejected:
+            crypto.encrypt(b"hello", "default")
+    if fix:
+        cli(node, developer, hint(rejected.value, fix))
+    else:
+        os.remove(str(rejected.value).rpartition(" remove ")[2])
+    assert CryptoServe("job").encrypt(b"hello", "default")
+
+
+def test_saved_by_administrator(node: Node) -> None:
+    """The SDK finds what 'app create --save' writes, with or without an environment."""
+    cli(node, node.session, "app create billing --grant user-pii --save")
+    works(CryptoServe("billing"))
+    with pytest.raises(CryptoServeNotLoggedInError) as unsaved:
+        CryptoServe("billing", environment="production", contexts=["user-pii"], server_url=node.url, ca=node.ca)
+    cli(node, node.session, hint(unsaved.value, "app"))
+    works(CryptoServe("billing", environment="production"))

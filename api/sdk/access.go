@@ -1,0 +1,75 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+// checkAccess returns an error if the appliance rejects the credential, or if one of c.Contexts is not granted. It
+// ignores other failures, so that an application can start during an outage.
+func (c *Config) checkAccess(ctx context.Context, app *client.Client) error {
+	current, err := app.CurrentApplication(ctx)
+	if err == nil {
+		err = requireGrants(&current.Application, c.Contexts)
+	} else if !errors.Is(err, client.ErrUnauthenticated) {
+		return nil
+	}
+	if err != nil {
+		app.CloseIdleConnections()
+	}
+	return err
+}
+
+// requireGrants returns an error with the command that adds all missing grants.
+func requireGrants(app *wire.Application, contexts []string) error {
+	var missing []string
+	for _, name := range contexts {
+		exact := func(g wire.Grant) bool { return g.Context == name }
+		prefix := func(g wire.PrefixGrant) bool {
+			return (g.Encrypt || g.Decrypt) && strings.HasPrefix(name, strings.TrimSuffix(g.Pattern, "*"))
+		}
+		if !slices.ContainsFunc(app.Grants, exact) && !slices.ContainsFunc(app.PrefixGrants, prefix) {
+			missing = append(missing, shellQuote(name))
+		}
+	}
+	if missing == nil {
+		return nil
+	}
+	denial := &client.Error{
+		Status: http.StatusForbidden, Code: client.ErrForbidden.Code(),
+		Detail: "the application has no grant for " + strings.Join(missing, ", "),
+	}
+	return &hintError{denial, "ask an administrator to run 'cryptoserve app grant " + app.ID + " " +
+		strings.Join(missing, " ") + "'"}
+}
+
+// rejectedHint explains how to replace the saved credential at path.
+func rejectedHint(id, path string) string {
+	return fmt.Sprintf("the application's creator or an administrator can replace a revoked credential with "+
+		"'cryptoserve app client-key add %s --save', or enable a disabled application with 'cryptoserve app enable %s'; "+
+		"to register a deleted application again, remove %s", id, id, path)
+}
+
+// createCommand returns the command that saves a credential which Open finds.
+func (c *Config) createCommand() string {
+	return fmt.Sprintf("cryptoserve app create %s --environment %s --grant %s --save", shellQuote(c.Name),
+		shellQuote(c.Environment), shellQuote(cmp.Or(strings.Join(c.Contexts, ","), "default")))
+}
+
+var shellWord = regexp.MustCompile(`^[\w.,-]+$`)
+
+func shellQuote(s string) string {
+	if shellWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
