@@ -94,9 +94,11 @@ func issuedTokenSections(i *wire.IssuedApplication) []section {
 			"with a private key that it manages."}}}
 	}
 	return []section{
+		credentialFileSection(i.Application.ID),
 		{
-			Text: []string{"Copy these tokens into the application's configuration now. They are shown only once. " +
-				"If you lose them, use “Rotate tokens” to get new ones.", credentialFileAdvice(i.Application.ID)},
+			Text: []string{"A client that calls the REST API directly can use these tokens, which are shown only " +
+				"once. It sends the access token as a bearer token, and posts the refresh token to " +
+				"/api/v1/auth/refresh to get new tokens."},
 			Code: &code{Label: "Refresh token, expires " + timeCell(i.RefreshExpiresAt).Text, Text: i.RefreshToken},
 		},
 		{Code: &code{Label: "Access token, expires " + timeCell(i.ExpiresAt).Text, Text: i.AccessToken}},

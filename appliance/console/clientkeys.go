@@ -7,12 +7,15 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// credentialFileAdvice explains how to get a credential file. The console does not offer one for download, because the
+// credentialFileSection shows how to get a credential file. The console does not offer one for download, because the
 // node would then have to generate the client's private key.
-func credentialFileAdvice(applicationID string) string {
-	return "For replicas, read-only secrets and jobs that run rarely, use a credential file with a client key, " +
-		"which does not expire. Create the file on your own computer with: cryptoserve app client-key add " +
-		applicationID + " --out-dir DIR"
+func credentialFileSection(applicationID string) section {
+	return section{
+		Text: []string{"The SDKs and the CLI use a credential file with a client key, which does not expire. " +
+			"Log in with the CLI on your own computer, and create the file there."},
+		Code: &code{Label: "Create a credential file", Text: "cryptoserve app client-key add " + applicationID +
+			" --out-dir secrets\nexport CRYPTOSERVE_TOKEN_FILE=\"$PWD/secrets/" + applicationID + ".json\""},
+	}
 }
 
 // clientKeysSection lists an application's client keys. It has buttons only if the user may change the application.
@@ -27,7 +30,8 @@ func clientKeysSection(v *request, a *wire.Application, mayChange bool) section 
 	}
 	s := section{Title: "Client keys", Table: t}
 	if mayChange {
-		s.Text, s.Buttons = []string{credentialFileAdvice(a.ID)}, v.buttons(a.ID, "add-client-key")
+		advice := credentialFileSection(a.ID)
+		s.Text, s.Code, s.Buttons = advice.Text, advice.Code, v.buttons(a.ID, "add-client-key")
 	}
 	return s
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 	"strconv"
@@ -72,11 +73,28 @@ func contextPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Sections = append(p.Sections, versions, section{
-		Title: "Example",
-		Code:  &code{Label: "CLI", Text: "echo hello | cryptoserve encrypt --context " + interview.ShellQuote(c.Name)},
-	})
+	p.Sections = append(p.Sections, versions)
+	if c.Status == "active" && c.Transit == nil {
+		p.Sections = append(p.Sections, contextExample(v, &c.Context))
+	}
 	return p, nil
+}
+
+// contextExample shows how to encrypt in a context, with commands that the user's roles allow.
+func contextExample(v *request, c *wire.Context) section {
+	name, app := interview.ShellQuote(c.Name), interview.ShellQuote("try-"+c.Name)
+	text := "Log in with the CLI, then register a test application and encrypt with its credential file."
+	register := "cryptoserve app register " + app + " --context " + name + " --out-dir " + app + "\n"
+	file := app + "/app_*.json"
+	if !rbac.MayGrant(v.roles(), &directory.Context{SelfService: c.SelfService}) {
+		text = "Ask an administrator to run 'cryptoserve app grant APPLICATION " + name + "', and replace FILE with " +
+			"that application's credential file."
+		register, file = "", "FILE"
+	}
+	return section{
+		Title: "Example", Text: []string{"Only applications can encrypt. " + text},
+		Code: &code{Label: "CLI", Text: register + fmt.Sprintf("echo hello | cryptoserve encrypt --context %s --token-file %s", name, file)},
+	}
 }
 
 // transitFacts describes a context that was created or imported through the Vault-compatible API.
