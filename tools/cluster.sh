@@ -109,8 +109,8 @@ Three nodes running. Press Ctrl-C to stop them. Logs are in $dir/<n>.log and pro
 To use the CLI, run in another terminal:
 
   export CRYPTOSERVE_CA=$dir/1/ca.pem
-  echo hello | bin/cryptoserve encrypt --server https://$(api 1) --token-file $dir/1/app.token --context user-pii > hello.enc
-  bin/cryptoserve decrypt --server https://$(api 3) --token-file $dir/1/app.token --context user-pii < hello.enc
+  echo hello | bin/cryptoserve encrypt --server https://$(api 1) --token-file $dir/1/app.json --context user-pii > hello.enc
+  bin/cryptoserve decrypt --server https://$(api 3) --token-file $dir/1/app.json --context user-pii < hello.enc
   bin/cryptoserve cluster status --server https://$(api 2) --token-file $dir/1/owner.token
   kill -9 \$(cat $dir/1.pid)    # the other nodes keep serving; rerun make cluster to restart it
 

@@ -56,7 +56,12 @@ decrypt() { # base64 in, text out
 }
 
 cryptoserve() {
-	bin/cryptoserve "$1" --server "$url" --ca "$dir/ca.pem" --token-file "$dir/app.token" "${@:2}"
+	with_credential app.json "$@"
+}
+
+# with_credential FILE ARGUMENT...: runs the CLI with one of the node's credentials.
+with_credential() {
+	bin/cryptoserve "${@:2}" --server "$url" --ca "$dir/ca.pem" --token-file "$dir/$1"
 }
 
 # must TEXT: exits if a demo step returned nothing.
@@ -90,7 +95,16 @@ fi
 cat <&3 & # forward the node's remaining output
 
 umask 077
-printf 'Authorization: Bearer %s\n' "$(cat "$dir/app.token")" >"$work/header"
+# curl cannot sign tokens with the client key in app.json, so it gets an opaque token, which does not expire either.
+if ! with_credential curl.token whoami >/dev/null 2>&1; then
+	app=$(field app_id <"$dir/app.json")
+	if ! with_credential owner.token app token create "$app" --name curl >"$dir/curl.token" 2>"$work/error"; then
+		cat "$work/error" >&2
+		echo "run: $dir/curl.token is valid for only one hour" >&2
+		cp "$dir/app.token" "$dir/curl.token"
+	fi
+fi
+printf 'Authorization: Bearer %s\n' "$(cat "$dir/curl.token")" >"$work/header"
 
 if [ -s "$demo" ]; then
 	say "Decrypt the ciphertext from an earlier run ($demo):"
@@ -123,7 +137,7 @@ cat <<EOF
 
 To use the CLI, run in another terminal:
 
-  export CRYPTOSERVE_SERVER=$url CRYPTOSERVE_CA=$dir/ca.pem CRYPTOSERVE_TOKEN_FILE=$dir/app.token
+  export CRYPTOSERVE_SERVER=$url CRYPTOSERVE_CA=$dir/ca.pem CRYPTOSERVE_TOKEN_FILE=$dir/app.json
   bin/cryptoserve status
   echo hello | bin/cryptoserve encrypt --context $context
 

@@ -59,7 +59,7 @@ Exit codes:
   6  incomplete audit evidence or check`
 
 const rootExample = `  export CRYPTOSERVE_SERVER=https://127.0.0.1:8443
-  export CRYPTOSERVE_CA=.dev/ca.pem CRYPTOSERVE_TOKEN_FILE=.dev/app.token
+  export CRYPTOSERVE_CA=.dev/ca.pem CRYPTOSERVE_TOKEN_FILE=.dev/app.json
   cryptoserve status
   echo -n hello | cryptoserve encrypt --context user-pii > hello.enc
   cryptoserve decrypt --context user-pii hello.enc`
