@@ -44,7 +44,8 @@ type Adoption struct {
 
 // errAdoptedRotation is returned for operations that would put generated or imported key material into an adopted key.
 var errAdoptedRotation = fault.New(fault.Conflict, opAdopt, "the key is adopted, so the appliance cannot create its "+
-	"next version; create a key pair in the key store and run 'cryptoserve key adopt' with the same key name")
+	"next version; create a key pair in the key store and adopt it under the same key name with "+
+	"'cryptoserve key adopt NAME --context CONTEXT --store STORE --label LABEL --algorithm ALGORITHM'")
 
 // AdoptKey makes a key pair in a key store available as a named key. If an adopted key with that name exists, the key
 // pair becomes its next version. Every node must first verify the key pair with a test operation.

@@ -156,7 +156,8 @@ func (e *Engine) RotateTransitKey(ctx context.Context, c *usecase.Call, name str
 }
 
 var errTransitApproval = fault.New(fault.Forbidden, opTransitKey, "the tenant requires approval to destroy keys, and an "+
-	"application cannot request it; ask an administrator to run 'cryptoserve key destroy' for the key's versions")
+	"application cannot request it; ask an administrator to run 'cryptoserve key destroy VERSION --reason TEXT' "+
+	"for the key's versions")
 
 // TrimTransitKey schedules the destruction of the versions below the given number, as DeleteTransitKey does for all.
 func (e *Engine) TrimTransitKey(ctx context.Context, c *usecase.Call, name string, oldest uint32) (TransitKeyInfo, error) {
@@ -214,7 +215,8 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 		switch {
 		case sharesContext(w.tenant, k):
 			return nil, fault.New(fault.Forbidden, opTransitKey, "the key's context also holds an administrator's key; "+
-				"ask an administrator to run 'cryptoserve key destroy' for the transit key's versions")
+				"ask an administrator to run 'cryptoserve key destroy VERSION --reason TEXT' "+
+				"for the transit key's versions")
 		case !k.Properties().DeletionAllowed:
 			return nil, fault.New(fault.KeyState, opTransitKey, "deletion is not allowed for this key; set deletion_allowed first")
 		case settings.Approvers(directory.ActionDestroyKey) > 0:

@@ -82,7 +82,7 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 	t.RotationSeconds = seconds
 	if t.DerivesKeyPairs() && !view.Cluster().Since5() {
 		return TransitKey{}, fault.New(fault.Conflict, opTransitKey, "derived ed25519 keys require cluster protocol "+
-			"version 5; upgrade all nodes and run 'cryptoserve cluster finalise'")
+			"version 5; upgrade all nodes and run 'cryptoserve cluster finalise 5'")
 	}
 	if err := e.checkTransitFIPS(*t); err != nil {
 		return TransitKey{}, err

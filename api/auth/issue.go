@@ -127,7 +127,7 @@ func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error
 	case ahead > 2*leeway:
 		return fault.New(fault.Unavailable, "sign access token", "the last revocation of the application's tokens "+
 			"has a future timestamp, which indicates a clock error; correct the node clocks, then run "+
-			"'cryptoserve app rotate'")
+			"'cryptoserve app rotate APPLICATION'")
 	}
 	timer := time.NewTimer(ahead)
 	defer timer.Stop()

@@ -62,7 +62,7 @@ const (
 
 var workloadMessages = map[fault.Cause]string{
 	errUnknownIssuer: "the token's issuer is not trusted for the token's audience; check the iss and aud claims, or " +
-		"ask an administrator to run 'cryptoserve issuer add'",
+		"ask an administrator to run 'cryptoserve issuer add NAME --issuer URL --audience TEXT'",
 	errWrongAudience: "the token has the wrong audience; request a token with the audience that " +
 		"'cryptoserve issuer list' shows",
 	errTokenExpired:     "the token has expired; obtain a new token from its issuer",

@@ -106,7 +106,7 @@ func (c *Config) checkStored(k clustersettings.Key, before, next any) error {
 		for _, name := range clustersettings.EntryNames(c.replicableEntries(k.Name)) {
 			if !slices.Contains(listed, name) {
 				return fault.BadField(k.Name, fmt.Sprintf("would remove %q, which initial setup configured; include it, or "+
-					"first run 'cryptoserve cluster settings adopt' for the node", name))
+					"first run 'cryptoserve cluster settings adopt NODE' for the node", name))
 			}
 		}
 	}

@@ -142,7 +142,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 			Detail: "The certificate of a KMIP client expires within 30 days or has expired. The client then " +
 				"cannot fetch its keys.",
 			NextStep: "As an administrator of the tenant, find the client with 'cryptoserve kmip clients'. Run " +
-				"'cryptoserve kmip renew' and install the certificate, or disable the application if it is unused.",
+				"'cryptoserve kmip renew CLIENT' and install the certificate, or disable the application if it is unused.",
 		})
 	}
 	return list

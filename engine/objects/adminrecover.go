@@ -17,8 +17,8 @@ var (
 	errErased         = fault.New(fault.Conflict, op, "the object was erased when its waiting period ended and cannot be recovered")
 	errNotDestroyed   = fault.New(fault.Conflict, op, "the object is not destroyed and has no lock that can be undone, so there is nothing to recover")
 	errNotLocked      = fault.New(fault.Conflict, op, "the object has no lock that can be undone")
-	errStillDestroyed = fault.New(fault.Conflict, op, "the object is destroyed; run 'cryptoserve kmip object recover' first")
-	errRecovered      = fault.New(fault.Conflict, op, "the object was already recovered; to undo its locks, run 'cryptoserve kmip object unlock'")
+	errStillDestroyed = fault.New(fault.Conflict, op, "the object is destroyed; run 'cryptoserve kmip object recover ID' first")
+	errRecovered      = fault.New(fault.Conflict, op, "the object was already recovered; to undo its locks, run 'cryptoserve kmip object unlock ID'")
 	errNeedsOwner     = fault.New(fault.Forbidden, op, "only an owner may undo the locks of an object; ask an owner to run this command")
 )
 

@@ -190,7 +190,8 @@ func copyClientFields(to, from *directory.Object) {
 func reached(date, now int64) bool { return date != 0 && date <= now }
 
 var errNeedsApproval = fault.Wrap(fault.Forbidden, op, "this tenant requires approval for destructions, which only a user "+
-	"can request; revoke the object instead, or ask an administrator to run 'cryptoserve kmip object destroy'",
+	"can request; revoke the object instead, or ask an administrator to run "+
+	"'cryptoserve kmip object destroy ID --reason TEXT'",
 	fault.Cause("needs-approval"))
 
 // DestroyObject makes an object's material unavailable immediately, and erases it after the tenant's waiting period.

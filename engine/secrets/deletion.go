@@ -61,7 +61,8 @@ type Destruction struct {
 }
 
 var errNeedsApproval = fault.New(fault.Forbidden, op, "this tenant requires approval for destructions, which only a "+
-	"user can request; delete the versions instead, or ask an administrator to run 'cryptoserve secret destroy'")
+	"user can request; delete the versions instead, or ask an administrator to run "+
+	"'cryptoserve secret destroy STORE/PATH --versions NUMBERS --reason TEXT'")
 
 // DestroySecret makes versions unreadable immediately and erases them after the tenant's waiting period, because a
 // secret may be the only key to a database. If the tenant requires approval for key destruction, nothing changes yet

@@ -247,7 +247,7 @@ tokens and client keys are revoked immediately. With --out-dir or --save, write 
 file with a new client key instead of printing tokens.
 
 To rotate without downtime, add --keep-client-keys, deploy the new file, and then run
-'cryptoserve app client-key remove' for the old keys.
+'cryptoserve app client-key remove APPLICATION KEY-ID' for the old keys.
 
 If the application manages its own private key, supply the new key with --public-key or
 --certificate.`,

@@ -39,7 +39,7 @@ revoked.`,
 		a.appUnbindCommand(),
 		a.requireConfirmation("application.disable", false, targetByLookup(applicationID), &cobra.Command{
 			Use: "disable APPLICATION", Short: "Disable an application",
-			Long: `Deny all requests from an application until you run 'cryptoserve app enable'. Its grants
+			Long: `Deny all requests from an application until you use 'cryptoserve app enable'. Its grants
 are preserved.`,
 			Example: "  cryptoserve app disable app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).DisableApplication), applicationView),
@@ -70,7 +70,7 @@ themselves are not shown.`,
 			Use: "revoke APPLICATION", Short: "Revoke all of an application's tokens",
 			Long: `Revoke all of an application's tokens and remove its client keys and workload bindings. Its
 signing key and client certificate remain valid. To replace the signing key and issue new
-credentials, run 'cryptoserve app rotate'.`,
+credentials, run 'cryptoserve app rotate APPLICATION'.`,
 			Example: "  cryptoserve app revoke app_shop_0123456789abcdef",
 			RunE:    printResultOfArg(a, applicationStatusChange("without tokens", (*client.Client).RevokeTokens), applicationStatusView),
 		}),

@@ -121,7 +121,7 @@ automatically.`,
 			Use: "master-key", Short: "Show master key generations and the objects that depend on them",
 			Long: `Show each master key generation, the nodes that hold it and the objects that still depend
 on it. New keys are created under the active generation. Older generations stay in the
-HSMs until nothing depends on them and you run 'cryptoserve cluster retire-master-key'.`,
+HSMs until nothing depends on them and you use 'cryptoserve cluster retire-master-key'.`,
 			Example: "  cryptoserve cluster master-key", RunE: printResult(a, (*client.Client).MasterKeys, masterKeysView),
 		},
 		a.rotateMasterKeyCommand(),

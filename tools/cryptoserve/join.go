@@ -34,7 +34,7 @@ Without --name, the command prompts for any settings that the node's configurati
 lacks. With --file, it reads them from the "host" and "config" sections of FILE instead.
 
 The command prints a fingerprint, then waits for an operator to verify the fingerprint and
-run 'cryptoserve cluster approve'. If the command is interrupted, run it again. With
+use 'cryptoserve cluster approve'. If the command is interrupted, run it again. With
 --output json, it prints the join ID and the fingerprint as soon as they are known.`,
 		Example: `  cryptoserve join csj1_... --name node-2.example.com --hsm softhsm --backup-dir /mnt/backups
   cryptoserve join csj1_... --name dr-1.example.com --hsm /opt/vendor/lib/libpkcs11.so --standby
@@ -196,5 +196,5 @@ func withMethodHint(err error) error {
 	if problemCode(err) != "algorithm-disallowed" {
 		return err
 	}
-	return &hintError{err: err, hint: "run 'cryptoserve join' again with --method shared or --method preloaded"}
+	return &hintError{err: err, hint: "run 'cryptoserve join CODE' again with --method shared or --method preloaded"}
 }

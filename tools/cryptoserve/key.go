@@ -26,7 +26,7 @@ func (a *app) keyCommand() *cobra.Command {
 		&cobra.Command{
 			Use: "rotate NAME", Short: "Rotate a named key",
 			Long: `Create a new active version of a named key. Older versions can still verify and decrypt. To
-rotate an adopted key, run 'cryptoserve key adopt' with the same name and a new key pair.`,
+rotate an adopted key, use 'cryptoserve key adopt' with the same name and a new key pair.`,
 			Example: "  cryptoserve key rotate invoices",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return a.printNewVersion(call(cmd.Context(), a, withArg((*client.Client).RotateKey, args[0])))

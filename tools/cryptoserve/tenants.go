@@ -19,7 +19,7 @@ func (a *app) tenantCommand() *cobra.Command {
 		a.requireConfirmation("tenant.disable", false, targetFromArg, &cobra.Command{
 			Use: "disable TENANT", Short: "Disable a tenant",
 			Long: `Deny all requests from a tenant's users and applications until you run
-'cryptoserve tenant enable'. Nothing is deleted. TENANT is a name or ID.`,
+'cryptoserve tenant enable TENANT'. Nothing is deleted. TENANT is a name or ID.`,
 			Example: "  cryptoserve tenant disable acme", RunE: printResultOfArg(a, (*client.Client).DisableTenant, tenantView),
 		}),
 		{
@@ -32,7 +32,7 @@ must be restored first.`,
 		{
 			Use: "restore TENANT", Short: "Cancel a tenant's scheduled deletion",
 			Long: `Cancel the scheduled deletion of a tenant, given by name or ID. The tenant stays disabled
-until you run 'cryptoserve tenant enable'.`,
+until you run 'cryptoserve tenant enable TENANT'.`,
 			Example: "  cryptoserve tenant restore acme", RunE: printResultOfArg(a, (*client.Client).RestoreTenant, tenantView),
 		},
 	})

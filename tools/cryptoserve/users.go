@@ -135,7 +135,7 @@ func (a *app) userCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create NAME --role ROLE", Short: "Create a user",
 		Long: `Create a user. --password-file sets the initial password, which must be 12 to 1024 bytes.
-Without that flag, the user cannot log in until you run 'cryptoserve user reset-password'.
+Without that flag, the user cannot log in until you use 'cryptoserve user reset-password'.
 To let users choose their own password, use 'cryptoserve invitation create' instead.
 
 --service creates a service user for automation. It cannot log in and is never an approver.

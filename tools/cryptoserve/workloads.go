@@ -42,7 +42,7 @@ func issuerKeysText(i wire.Issuer) string {
 	for _, k := range i.Keys {
 		keys = append(keys, cmp.Or(k.ID, "no key ID")+" ("+k.Type+")")
 	}
-	return cmp.Or(strings.Join(keys, ", "), "revoked; run 'cryptoserve issuer set-keys'")
+	return cmp.Or(strings.Join(keys, ", "), "revoked; run 'cryptoserve issuer set-keys NAME --jwks FILE'")
 }
 
 func issuerView(i wire.Issuer) table {

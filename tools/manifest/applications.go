@@ -105,7 +105,7 @@ func (p *planner) createApplication(path string, id *string, app *Application) {
 	}
 	if len(app.Bindings) == 0 && len(app.ClientKeys) == 0 {
 		change.Notes = []string{"has no credentials; declare a binding or a client key, or run " +
-			"'cryptoserve app client-key add'"}
+			"'cryptoserve app client-key add APPLICATION --out-dir DIR'"}
 	}
 	for _, other := range p.state.applications[app.Name] { // the environment may be misspelled
 		change.Notes = append(change.Notes, "an application with this name already exists in environment "+

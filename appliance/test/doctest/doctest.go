@@ -3,6 +3,7 @@
 package doctest
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // Files returns the content of the repository's files that have one of the extensions, by their path from the root.
@@ -43,8 +45,8 @@ var (
 	codeBlock  = regexp.MustCompile("(?ms)^ *```(?:sh|bash|console)?\n.*?^ *```$|^ {4,}\\S[^\n]*")
 	otherBlock = regexp.MustCompile("(?ms)^ *```(?:go|python|ya?ml|json|text|ini|mermaid)\n.*?^ *```$")
 	codeSpan   = regexp.MustCompile("`[^`]+`")
-	quoted     = regexp.MustCompile(`'cryptoserved? [^'\n"]*'`)
-	shellText  = regexp.MustCompile(`"[^"\n]*"|'[^'\n]*'|\s#.*`)
+	shellText  = regexp.MustCompile(`"[^"\n]*"|'[^'\n]*'`)
+	comment    = regexp.MustCompile(`\s#.*`)
 	subcommand = regexp.MustCompile(`^[a-z][a-z-]*$`)
 	longFlag   = regexp.MustCompile(`^\[?--([a-z][a-z0-9-]*)`)
 )
@@ -66,7 +68,7 @@ func codeLines(page string) []string {
 func invocations(line, program string) [][]string {
 	call := regexp.MustCompile(`(?:^|[|;&(]|\bsudo|\s--|\$)\s*(?:[A-Z_]+=\S+\s+)*(?:\S*bin/)?` + program + `\s([^|;&)<>]*)`)
 	var calls [][]string
-	for _, m := range call.FindAllStringSubmatch(shellText.ReplaceAllString(line, " TEXT"), -1) {
+	for _, m := range call.FindAllStringSubmatch(shellText.ReplaceAllString(comment.ReplaceAllString(line, ""), "TEXT"), -1) {
 		calls = append(calls, strings.Fields(m[1]))
 	}
 	return calls
@@ -90,31 +92,69 @@ func unknownArgument(root *cobra.Command, args []string) string {
 	return ""
 }
 
+// checkArguments checks a command line against the command tree. A runnable one must also have the arguments, flags
+// and flag values that its command requires.
+func checkArguments(root *cobra.Command, args []string, runnable bool) error {
+	cmd, rest, _ := root.Find(args)
+	if cmd.HasSubCommands() && len(rest) > 0 && rest[0] == computed {
+		return nil
+	}
+	if unknown := unknownArgument(root, args); unknown != "" {
+		return fmt.Errorf("unknown command or flag %q", unknown)
+	}
+	if !runnable || slices.Contains(rest, "--help") {
+		return nil
+	}
+	given := map[string]bool{}
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.AddFlagSet(cmd.Flags())
+	// Values are often placeholders, so they are not parsed.
+	err := flags.ParseAll(rest, func(f *pflag.Flag, _ string) error { given[f.Name] = true; return nil })
+	flags.VisitAll(func(f *pflag.Flag) {
+		if err == nil && f.Annotations[cobra.BashCompOneRequiredFlag] != nil && !given[f.Name] {
+			err = fmt.Errorf("--%s is required", f.Name)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return checkCount(cmd, flags.Args())
+}
+
+// checkCount checks only the number of arguments, because a command may reject the values of placeholders.
+func checkCount(cmd *cobra.Command, args []string) error {
+	accepts := func(n int) bool { return cmd.ValidateArgs(slices.Repeat([]string{"a/b"}, n)) == nil }
+	switch n := len(args); {
+	case accepts(n), n > 0 && args[n-1] == computed && accepts(n-1): // a computed word may stand for flags
+		return nil
+	case !slices.ContainsFunc([]int{0, 1, 2, 3}, accepts): // the validator depends on flag values
+		return nil
+	default:
+		return cmd.ValidateArgs(args)
+	}
+}
+
 // CheckCommands fails the test if a page, a message or the API description quotes a subcommand or flag that the
-// program does not have. root is the repository's directory.
+// program does not have, or if a message tells the user to run an incomplete command. root is the repository's
+// directory.
 func CheckCommands(t *testing.T, root string, program *cobra.Command) {
 	t.Helper()
 	program.InitDefaultHelpCmd()
 	program.InitDefaultCompletionCmd()
 	program.InitDefaultVersionFlag()
 	checked := 0
-	for name, text := range Files(t, root, ".md", ".go", ".yaml", ".yml", ".py") {
-		var lines []string
-		if filepath.Ext(name) == ".md" {
-			lines = codeLines(text)
-		} else {
-			for _, quote := range quoted.FindAllString(text, -1) {
-				lines = append(lines, strings.Trim(quote, "'"))
-			}
+	for name, text := range Files(t, root, ".md", ".go", ".yaml", ".yml", ".py", ".html") {
+		if !strings.Contains(text, program.Name()+" ") {
+			continue
 		}
-		for _, line := range lines {
-			if !strings.Contains(line, program.Name()) {
+		for _, q := range quotes(name, text, program) {
+			if !strings.Contains(q.line, program.Name()) {
 				continue
 			}
-			for _, args := range invocations(line, program.Name()) {
+			for _, args := range invocations(q.line, program.Name()) {
 				checked++
-				if unknown := unknownArgument(program, args); unknown != "" {
-					t.Errorf("%s: %s has no %q: %s", name, program.Name(), unknown, strings.TrimSpace(line))
+				if err := checkArguments(program, args, q.runnable); err != nil {
+					t.Errorf("%s: %s: %v", name, strings.TrimSpace(q.line), err)
 				}
 			}
 		}

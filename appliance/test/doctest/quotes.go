@@ -1,0 +1,103 @@
+package doctest
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// computed replaces a part of a message that is known only at run time.
+const computed = "COMPUTED"
+
+// quote is a shell line in a page or a message.
+type quote struct {
+	line     string
+	runnable bool // the reader is meant to run it as it is; otherwise it may only name a command
+}
+
+var (
+	quoted       = regexp.MustCompile("([Rr]un\\s+)?(?:['`]|<code>|<pre>)(cryptoserved? [^'`\"<]*)['`<]")
+	unquoted     = regexp.MustCompile(`(?m)(?:^|: |\| )( *)(cryptoserved? (\S+).*)`)
+	fileMagic    = regexp.MustCompile(`^[a-z ]+ \d\n$`)
+	formatVerb   = regexp.MustCompile(`%(?:\[\d\])?[sdqv]`)
+	pythonField  = regexp.MustCompile(`\{[^{}\n]*\}`)
+	pythonJoined = regexp.MustCompile(`"\n\s*f?"`)
+)
+
+// quotes returns the shell lines in a file.
+func quotes(name, text string, program *cobra.Command) (found []quote) {
+	switch filepath.Ext(name) {
+	case ".md":
+		for _, line := range codeLines(text) {
+			found = append(found, quote{line: line})
+		}
+	case ".go":
+		messages, comments := goText(text)
+		for _, q := range quotedCommands(comments) {
+			found = append(found, quote{line: q.line})
+		}
+		for _, message := range messages {
+			message = formatVerb.ReplaceAllString(strings.ReplaceAll(message, "\\\n", " "), computed)
+			found = append(found, quotedCommands(message)...)
+			for _, m := range unquoted.FindAllStringSubmatch(message, -1) {
+				// Labels also start with the program's name, but are neither indented nor in the console.
+				cmd, _, _ := program.Find([]string{m[3]})
+				example := len(m[1]) > 1 || strings.HasPrefix(name, "appliance/console/")
+				if example || cmd != program && !fileMagic.MatchString(message) {
+					found = append(found, quote{m[2], example})
+				}
+			}
+		}
+	case ".py":
+		return quotedCommands(pythonField.ReplaceAllString(pythonJoined.ReplaceAllString(text, ""), computed))
+	default:
+		return quotedCommands(text)
+	}
+	return found
+}
+
+func quotedCommands(text string) (found []quote) {
+	for _, m := range quoted.FindAllStringSubmatch(text, -1) {
+		found = append(found, quote{m[2], m[1] != ""})
+	}
+	return found
+}
+
+// goText returns the strings of a Go file, with concatenations joined, and its comments.
+func goText(source string) (messages []string, comments string) {
+	file, _ := parser.ParseFile(token.NewFileSet(), "", source, parser.ParseComments) // the compiler reports errors
+	var visit func(ast.Node) bool
+	var join func(ast.Node) string
+	join = func(n ast.Node) string {
+		if sum, ok := n.(*ast.BinaryExpr); ok {
+			return join(sum.X) + join(sum.Y)
+		}
+		if literal, ok := n.(*ast.BasicLit); ok {
+			text, _ := strconv.Unquote(literal.Value) // empty for a number
+			return text
+		}
+		ast.Inspect(n, visit)
+		return computed
+	}
+	visit = func(n ast.Node) bool {
+		switch n.(type) {
+		case *ast.BinaryExpr, *ast.BasicLit:
+			text := join(n) // appends the strings of nested calls first
+			messages = append(messages, text)
+			return false
+		default:
+			return true
+		}
+	}
+	ast.Inspect(file, visit)
+	for _, group := range file.Comments {
+		comments += group.Text()
+	}
+	return messages, comments
+}
