@@ -55,8 +55,8 @@ func requireGrants(app *wire.Application, contexts []string) error {
 // rejectedHint explains how to replace the saved credential at path.
 func rejectedHint(id, path string) string {
 	return fmt.Sprintf("the application's creator or an administrator can replace a revoked credential with "+
-		"'cryptoserve app client-key add %s --save', or enable a disabled application with 'cryptoserve app enable %s'; "+
-		"to register a deleted application again, remove %s", id, id, path)
+		"'cryptoserve app client-key add %s --save'; an administrator can enable a disabled application with "+
+		"'cryptoserve app enable %s'; to register a deleted application again, remove %s", id, id, path)
 }
 
 // createCommand returns the command that saves a credential which Open finds.

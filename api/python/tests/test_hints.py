@@ -34,7 +34,7 @@ def cli(node: Node, token: str, command: str) -> str:
 
 def hint(error: Exception, start: str) -> str:
     """Returns the one command in an error that starts with the given words."""
-    (command,) = re.findall(f"'cryptoserve ({start} [^']*)'", str(error))
+    (command,) = set(re.findall(f"'cryptoserve ({start} [^']*)'", str(error)))
     return str(command)
 
 
@@ -69,14 +69,14 @@ def test_missing_grants(node: Node, developer: str) -> None:
 
 @pytest.mark.parametrize("action, fix", [("revoke", "app client-key"), ("disable", "app enable"), ("delete", "")])
 def test_revocation_lasts(node: Node, developer: str, action: str, fix: str) -> None:
-    """Neither a running nor a new instance regains access until the developer follows the hint."""
+    """Neither a running nor a new instance regains access until a user follows the hint."""
     running = CryptoServe("job")
     cli(node, node.session, f"app {action} {running.app_id} --yes")
     for crypto in (running, running, CryptoServe("job")):
         with pytest.raises(TokenRefreshError) as rejected:
             crypto.encrypt(b"hello", "default")
     if fix:
-        cli(node, developer, hint(rejected.value, fix))
+        cli(node, node.session if action == "disable" else developer, hint(rejected.value, fix))
     else:
         os.remove(str(rejected.value).rpartition(" remove ")[2])
     assert CryptoServe("job").encrypt(b"hello", "default")

@@ -125,7 +125,9 @@ func (h hintReader) revocations() {
 	cfg := sdk.Config{Name: "job"}
 	noError(h.t, h.encrypt(cfg, "default"))
 	for _, c := range []struct{ action, program, fix string }{
-		{"revoke", "", appCommand}, {"disable", "", `'(cryptoserve app enable [^']+)'`}, {"delete", "rm ", `remove (\S+)$`},
+		{"revoke", "", appCommand},
+		{"disable", "CRYPTOSERVE_TOKEN_FILE=node/owner.token ", `'(cryptoserve app enable [^']+)'`},
+		{"delete", "rm ", `remove (\S+)$`},
 	} {
 		h.runAsOwner("cryptoserve app " + c.action + " job --yes")
 		h.run(c.program + h.find(c.fix, h.failure(cfg, "default", sdk.ErrUnauthenticated)))

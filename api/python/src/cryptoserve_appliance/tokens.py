@@ -173,8 +173,8 @@ class ApplicationTokens(Tokens):
         app_id, target = self.app_id or "APPLICATION", "--out-dir DIR" if self._named else "--save"
         return (
             "the application's creator or an administrator can replace a revoked credential with "
-            f"'cryptoserve app client-key add {app_id} {target}', or enable a disabled application with "
-            f"'cryptoserve app enable {app_id}'; to register a deleted application again, remove {self.file}"
+            f"'cryptoserve app client-key add {app_id} {target}'; an administrator can enable a disabled application "
+            f"with 'cryptoserve app enable {app_id}'; to register a deleted application again, remove {self.file}"
         )
 
     def _reread(self, token: str) -> bool:
