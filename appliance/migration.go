@@ -32,7 +32,7 @@ func (n *node) checkMigration(ctx context.Context, c *directory.Cluster) error {
 	}
 	if err != nil {
 		return fmt.Errorf("the backup's CA key is wrapped, and this HSM cannot unwrap keys; first run 'cryptoserved "+
-			"recover' with this backup: %w", err)
+			"recover --config FILE BACKUP' with this backup: %w", err)
 	}
 	return nil
 }
@@ -48,7 +48,7 @@ func (n *node) reportMigration(ctx context.Context, out io.Writer, source *direc
 	problems, err := n.hsmOps.UnmigratedKeys(ctx, n.cluster.View())
 	if len(problems) > 0 {
 		fmt.Fprintf(&text, "WARNING: the backup contains keys that were not migrated to this HSM:\n  %s\n"+
-			"  To migrate them, set data_dir to an empty directory, run 'cryptoserved recover' with this backup, "+
+			"  To migrate them, set data_dir to an empty directory, run 'cryptoserved recover --config FILE BACKUP' with this backup, "+
 			"and restore again.\n", strings.Join(problems, "\n  "))
 	}
 	if err != nil {

@@ -189,7 +189,7 @@ func (n *node) openForRestore(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("the HSM has no cluster keys; connect an HSM of the lost cluster or a copy of one, or "+
-			"first run 'cryptoserved recover' with the custodians: %w", err)
+			"first run 'cryptoserved recover --config FILE BACKUP' with the custodians: %w", err)
 	}
 	n.peers = n.newPeers()
 	if err := n.openCluster(ctx); err != nil {

@@ -101,7 +101,7 @@ func (t *Token) checkTransferSupported(op string) error {
 	return fault.Wrap(fault.AlgorithmDisallowed, op, "this PKCS#11 module (profile "+p.Name+") does not support key "+
 		"transfer between HSMs; share one HSM among all nodes and join with --method shared, or put the keys into "+
 		"this HSM and join with --method preloaded. To do that, copy them with the vendor utility or, if the cluster "+
-		"has custodians, run 'cryptoserved recover' with a recent backup", ErrNoTransfer)
+		"has custodians, run 'cryptoserved recover --config FILE BACKUP' with a recent backup", ErrNoTransfer)
 }
 
 func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error) {

@@ -196,6 +196,6 @@ func describeStoreFailure(err error) string {
 	case isFault && f.Detail != "":
 		return f.Detail
 	default:
-		return "run 'cryptoserved config check' on the node, and see its log"
+		return "run 'cryptoserved config check FILE' on the node, and see its log"
 	}
 }

@@ -114,7 +114,7 @@ func (c *logVerifier) checkStart() (time.Time, bool) {
 		c.addUnproven("%s: the timestamp of record %d is withheld, so earlier records in the period could be missing", node, c.actual.First)
 	default:
 		c.addUnproven("%s: the records up to %d are not in the export and could belong to the period; run "+
-			"'cryptoserved audit verify' on the node to see whether they were removed", node, c.actual.First-1)
+			"'cryptoserved audit verify DIR' on the node to see whether they were removed", node, c.actual.First-1)
 	}
 	return slices.MaxFunc([]time.Time{from, first}, time.Time.Compare), !first.IsZero()
 }

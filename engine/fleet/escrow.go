@@ -237,7 +237,7 @@ func (f *Fleet) awaitsEscrowCopy(view usecase.View, m *directory.MasterKey) bool
 // itself. They come from initial setup, or from an offline ceremony with a quorum of the previous shares. Each copy has
 // a proof that only a holder of the first master key can compute.
 func (f *Fleet) acceptCustodianCopies(ctx context.Context, in *directory.Custodians) ([]directory.CustodianKeys, error) {
-	const renew = "run 'cryptoserved custodians new --from BACKUP' on an offline host, with a new backup and a " +
+	const renew = "run 'cryptoserved custodians new --from BACKUP DIR' on an offline host, with a new backup and a " +
 		"quorum of the current shares"
 	view := f.replica.View()
 	switch first := slices.IndexFunc(in.Keys, func(k directory.CustodianKeys) bool { return k.Generation == 1 }); {

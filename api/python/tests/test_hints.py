@@ -5,6 +5,7 @@ import re
 import shlex
 import subprocess
 from pathlib import Path
+from typing import List
 
 import pytest
 
@@ -54,7 +55,8 @@ def service(*more: str) -> CryptoServe:
 
 def test_missing_grants(node: Node, developer: str) -> None:
     """One command grants all missing contexts, including those that are added to the list later."""
-    for more in ([], ["payment-data", "general"]):
+    more: List[str]
+    for more in [[], ["payment-data", "general"]]:
         for _ in range(2):
             with pytest.raises(CryptoServeRegistrationError) as missing:
                 service(*more)

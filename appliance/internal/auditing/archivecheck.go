@@ -63,7 +63,7 @@ func (a *Archive) enableChecks(ctx context.Context, t *archiveTarget, log *slog.
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t.writer.Rewrote = func(first, last uint64) {
-		log.Warn("audit records were missing from the archive and were uploaded again; run 'cryptoserved audit verify-archive'",
+		log.Warn("audit records were missing from the archive and were uploaded again; run 'cryptoserved audit verify-archive TARGET'",
 			"target", t.Name, "first", first, "last", last)
 	}
 	t.startCheck = func(s audit.Span) <-chan struct{} {

@@ -58,7 +58,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 	custodians, err := ceremony.ParsePlan(in)
 	if err != nil {
 		found.problem("custodians", fmt.Sprintf("must be a threshold such as '3 of 5', the content of a "+
-			"ceremony.pem from 'cryptoserved custodians new', or %q; without custodians, losing all HSMs loses "+
+			"ceremony.pem from 'cryptoserved custodians new DIR', or %q; without custodians, losing all HSMs loses "+
 			"all data", wire.NoCustodians))
 	}
 	found.owners(in.Owners)
@@ -90,7 +90,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 	v.checkSettings(ctx, found, &c, node.input)
 	if c.FIPS.ValidatedOnly && custodians.New() {
 		found.problem("custodians", "secret sharing is not an approved service, and fips.validated_only is set; run "+
-			"'cryptoserved custodians new' on an offline host and use its ceremony.pem")
+			"'cryptoserved custodians new DIR' on an offline host and use its ceremony.pem")
 	}
 	if len(found.problems) == 0 { // probe the HSM last, because a wrong PIN uses up a login attempt
 		found.hsm(ctx, &c, custodians.Wanted())

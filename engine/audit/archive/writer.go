@@ -211,7 +211,7 @@ func (w *Writer) read(ctx context.Context, at *position, limit uint64) (lines []
 		case lines != nil && run.First != at.last+1:
 			return lines, nil
 		case run.First > limit:
-			return nil, fmt.Errorf("audit records %d to %d are missing; run 'cryptoserved audit verify'", at.part, limit)
+			return nil, fmt.Errorf("audit records %d to %d are missing; run 'cryptoserved audit verify DIR'", at.part, limit)
 		case lines == nil:
 			at.part = run.First
 		}

@@ -57,7 +57,7 @@ type line struct {
 	others [][]byte
 }
 
-var errLine = errors.New("malformed audit record; run 'cryptoserved audit verify' on the audit directory")
+var errLine = errors.New("malformed audit record; run 'cryptoserved audit verify DIR' on the audit directory")
 
 // parse splits a line into members. It relies on the canonical encoding of package audit: no whitespace and a fixed
 // member order.

@@ -322,7 +322,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 		text = text[end+1:]
 	}
 	if len(changed) > 0 {
-		s.Logger.Error("detected tampered audit records; run 'cryptoserved audit verify'",
+		s.Logger.Error("detected tampered audit records; run 'cryptoserved audit verify DIR'",
 			"first", changed[0], "records", len(changed))
 	}
 	s.mu.Lock()
