@@ -55,8 +55,8 @@ def service(*more: str) -> CryptoServe:
 
 def test_missing_grants(node: Node, developer: str) -> None:
     """One command grants all missing contexts, including those that are added to the list later."""
-    more: List[str]
-    for more in [[], ["payment-data", "general"]]:
+    additions: List[List[str]] = [[], ["payment-data", "general"]]
+    for more in additions:
         for _ in range(2):
             with pytest.raises(CryptoServeRegistrationError) as missing:
                 service(*more)
