@@ -118,7 +118,7 @@ func (x *exchange) respondPlaintexts(res *engine.BatchResult) {
 		}
 		out = append(out, '}')
 	}
-	x.out = append(appendCounts(out, res), '}')
+	x.out = endPlaintexts(appendCounts(out, res), res.Warnings)
 }
 
 // itemOverhead is the number of buffer bytes reserved for each item of a batch response, in addition to the item's

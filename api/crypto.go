@@ -134,6 +134,16 @@ func (s *Server) decrypt(x *exchange) error {
 	out = codec.AppendQuoted(out, res.KeyID)
 	out = append(out, `,"rewrap":`...)
 	out = strconv.AppendBool(out, res.Rewrap)
-	x.out = append(out, '}')
+	x.out = endPlaintexts(out, res.Warnings)
 	return nil
+}
+
+// endPlaintexts adds any warnings to a decrypt response and closes it. It grows the buffer with codec.Extend, because a
+// reallocation by append would leave plaintext in the old buffer.
+func endPlaintexts(out []byte, warnings []string) []byte {
+	if len(warnings) > 0 {
+		member := codec.AppendStrings([]byte(`,"warnings":`), warnings)
+		out = append(codec.Extend(out, len(member)+responseOverhead), member...)
+	}
+	return append(out, '}')
 }

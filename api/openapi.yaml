@@ -182,6 +182,7 @@ paths:
             X-Algorithm: { $ref: "#/components/headers/StreamAlgorithm" }
             X-Format: { $ref: "#/components/headers/StreamFormat" }
             X-Rewrap: { $ref: "#/components/headers/StreamRewrap" }
+            X-Warning: { $ref: "#/components/headers/StreamWarning" }
             X-Stream-Status: { $ref: "#/components/headers/StreamStatus" }
           content:
             application/json:
@@ -204,6 +205,7 @@ paths:
             X-Algorithm: { $ref: "#/components/headers/StreamAlgorithm" }
             X-Format: { $ref: "#/components/headers/StreamFormat" }
             X-Rewrap: { $ref: "#/components/headers/StreamRewrap" }
+            X-Warning: { $ref: "#/components/headers/StreamWarning" }
           content:
             application/octet-stream:
               schema: { type: string, format: binary }
@@ -9016,6 +9018,7 @@ components:
           type: boolean
           description: >-
             Whether the context now uses a different key version or format, so the ciphertext should be rewrapped.
+        warnings: { $ref: "#/components/schemas/Warnings" }
     RefreshRequest:
       type: object
       additionalProperties: false
@@ -9263,6 +9266,7 @@ components:
               error: { $ref: "#/components/schemas/ItemError" }
         succeeded: { type: integer, minimum: 0 }
         failed: { type: integer, minimum: 0 }
+        warnings: { $ref: "#/components/schemas/Warnings" }
     GivenKeyID:
       type: string
       maxLength: 128

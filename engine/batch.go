@@ -427,6 +427,7 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 		opened = opened[1:]
 		if item.Err = e.recheckDecrypt(c, rbac.DecryptBatch, p, o, len(in.Items[i].Data), r); item.Err == nil {
 			e.countDecrypt(o)
+			out.Warnings = mergeWarnings(out.Warnings, o.warnings)
 			continue
 		}
 		if !isItemError(item.Err) {

@@ -34,6 +34,7 @@ type DecryptResult struct {
 	Plaintext []byte
 	KeyID     string
 	Rewrap    bool
+	Warnings  []string
 }
 
 // Causes of a failed decryption, for the audit record only: the caller gets the same error for all of them.
@@ -95,7 +96,7 @@ func (e *Engine) decrypt(
 	}
 	e.countDecrypt(&o)
 	r.Out = len(o.plaintext)
-	return DecryptResult{Plaintext: o.plaintext, KeyID: o.keyID, Rewrap: o.needsRewrap(p)}, nil
+	return DecryptResult{Plaintext: o.plaintext, KeyID: o.keyID, Rewrap: o.needsRewrap(p), Warnings: o.warnings}, nil
 }
 
 // decryptFrame authorizes the call, checks limits and policies, and decrypts one ciphertext. The caller must not
@@ -129,6 +130,7 @@ type decryptedFrame struct {
 	legacy    bool          // the key came from upstream CryptoServe; see imported
 	imported  *keys.LegacyKey
 	plaintext []byte
+	warnings  []string // from policies
 }
 
 // needsRewrap reports whether the ciphertext should be re-encrypted because it does not use the context's current key
@@ -163,7 +165,7 @@ func (e *Engine) openFrame(
 		}
 		return o, e.decoyDecrypt(f, in, causeContext)
 	}
-	if err := e.checkDecryptPolicies(p, f, len(in.Ciphertext), r); err != nil {
+	if o.warnings, err = e.checkDecryptPolicies(p, f, len(in.Ciphertext), r); err != nil {
 		return o, err
 	}
 	key, cause, err := e.keyForFrame(ctx, p, &o)
@@ -197,13 +199,12 @@ func (o *decryptedFrame) openWith(key frameKey, in *DecryptRequest) (err error) 
 
 // checkDecryptPolicies evaluates the policies that apply to decrypting f. It uses the algorithm in the ciphertext
 // header and runs before any key lookup, so a denial reveals nothing about keys.
-func (e *Engine) checkDecryptPolicies(p *plan, f *envelope.Frame, size int, r *audit.Record) error {
+func (e *Engine) checkDecryptPolicies(p *plan, f *envelope.Frame, size int, r *audit.Record) (warnings []string, err error) {
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
-		return nil // decryption will fail anyway
+		return nil, nil // decryption will fail anyway
 	}
-	_, err := e.checkPolicies(p, keys.Process, row, size, r)
-	return err
+	return e.checkPolicies(p, keys.Process, row, size, r)
 }
 
 func contextMismatch(got, want string) error {
@@ -286,7 +287,7 @@ func (e *Engine) recheckDecrypt(
 	if o.version != nil && !isFramed(o.version) {
 		return e.recheckUnframed(now, o, size, r)
 	}
-	if err := e.checkDecryptPolicies(now, &o.frame, size, r); err != nil {
+	if _, err := e.checkDecryptPolicies(now, &o.frame, size, r); err != nil {
 		return err
 	}
 	if o.legacy {

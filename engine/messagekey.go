@@ -260,12 +260,12 @@ func (e *Engine) recoverMessageKey(
 		}
 		return issuedKey{}, e.decoyDecrypt(&f, &DecryptRequest{}, causeContext)
 	}
+	o := decryptedFrame{frame: f}
 	if row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid); ok {
-		if _, err := e.checkMessageKeyPolicies(plans, row, r); err != nil {
+		if o.warnings, err = e.checkMessageKeyPolicies(plans, row, r); err != nil {
 			return issuedKey{}, err
 		}
 	}
-	o := decryptedFrame{frame: f}
 	opening, cause, err := e.keyForFrame(ctx, p, &o)
 	if err != nil {
 		return issuedKey{}, err
@@ -279,7 +279,7 @@ func (e *Engine) recoverMessageKey(
 		return issuedKey{}, decryptFailed(decryptCause(err))
 	}
 	return issuedKey{
-		MessageKeyResult{Key: key, Algorithm: string(f.Algorithm), KeyID: o.keyID, Rewrap: o.needsRewrap(p)},
+		MessageKeyResult{Key: key, Algorithm: string(f.Algorithm), KeyID: o.keyID, Rewrap: o.needsRewrap(p), Warnings: o.warnings},
 		func(int) { e.countDecrypt(&o) },
 	}, nil
 }

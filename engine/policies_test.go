@@ -3,6 +3,7 @@ package engine_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -134,6 +135,19 @@ func TestPolicyWarnings(t *testing.T) {
 	batch, err := w.engine.EncryptBatch(t.Context(), w.call(), &engine.BatchRequest{Context: "user-pii", Items: items("a", "long enough")})
 	if err != nil || strings.Join(batch.Warnings, "|") != "policy fixed: one|policy sized" {
 		t.Errorf("batch: %q, %v", batch.Warnings, err)
+	}
+}
+
+func TestEveryUseOfAKeyReturnsWarnings(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	uses := w.keyUses()
+	w.putPolicy(engine.PolicySpec{Expression: "false", Message: "not so", Enforcement: directory.EnforceWarn})
+	for _, u := range uses {
+		out, err := u.run()
+		if _, isStream := out.([]byte); err != nil || !isStream && strings.Count(fmt.Sprint(out), "policy p: not so") != 1 {
+			t.Errorf("%s did not return the warning once: %v", u.name, err)
+		}
 	}
 }
 

@@ -45,9 +45,11 @@ func (e *Engine) rewrap(
 		return EncryptResult{}, err
 	}
 	r.Resource = plain.KeyID // the previous key version
-	return e.encrypt(ctx, c, action, &EncryptRequest{
+	out, err := e.encrypt(ctx, c, action, &EncryptRequest{
 		Context: in.Context, Plaintext: plain.Plaintext, AssociatedData: in.AssociatedData, Dst: in.Dst, transit: in.transit,
 	}, r)
+	out.Warnings = mergeWarnings(out.Warnings, plain.Warnings)
+	return out, err
 }
 
 // rewrappedItem is a re-encrypted batch item whose permissions have not yet been rechecked by finishRewrap.
@@ -151,5 +153,6 @@ func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRe
 		return e.rewrap(ctx, c, action, in, &w.record)
 	}
 	e.countDecrypt(&w.decrypted)
+	w.encrypted.warnings = mergeWarnings(w.encrypted.warnings, w.decrypted.warnings)
 	return e.encryptResult(&w.encrypted, &w.record), nil
 }

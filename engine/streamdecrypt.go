@@ -93,7 +93,8 @@ func (e *Engine) beginDecryptStream(
 		}
 		return nil, e.decoyDecrypt(f, &DecryptRequest{}, causeContext)
 	}
-	if err := e.checkDecryptPolicies(p, f, int(max(in.Length, sizeUnknown)), r); err != nil {
+	var err error
+	if o.warnings, err = e.checkDecryptPolicies(p, f, int(max(in.Length, sizeUnknown)), r); err != nil {
 		return nil, err
 	}
 	return e.streamKey(ctx, p, o, r)
@@ -130,7 +131,7 @@ func (e *Engine) decryptSegments(
 ) error {
 	info := StreamInfo{
 		KeyID: o.keyID, Algorithm: string(o.row.Name), Format: o.frame.Format, Rewrap: o.needsRewrap(p), Length: -1,
-		Total: -1,
+		Total: -1, Warnings: o.warnings,
 	}
 	body := int64(-1)
 	if in.Length >= 0 {
@@ -162,7 +163,7 @@ func (e *Engine) decryptSegments(
 		w: out, prefixWritten: true, epoch: p.epoch, engine: e, ctx: ctx, call: c, plan: p,
 		spend: func(n int) error {
 			if in.Length < 0 { // check the policies on the size read so far
-				if err := e.checkDecryptPolicies(p, &o.frame, src.n, r); err != nil {
+				if _, err := e.checkDecryptPolicies(p, &o.frame, src.n, r); err != nil {
 					return err
 				}
 			}
@@ -262,7 +263,7 @@ func (e *Engine) decryptUnsegmented(
 	}
 	out, err := begin(StreamInfo{
 		KeyID: got.KeyID, Algorithm: r.Algorithm, Format: r.Format, Rewrap: got.Rewrap, Length: int64(len(part)),
-		Total: total,
+		Total: total, Warnings: got.Warnings,
 	})
 	if err != nil {
 		return err

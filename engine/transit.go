@@ -78,7 +78,7 @@ func (e *Engine) TransitDecrypt(ctx context.Context, c *usecase.Call, in *Transi
 	if err != nil {
 		return TransitResult{}, err
 	}
-	return TransitResult{Data: out.Plaintext, Version: t.source}, nil
+	return TransitResult{Data: out.Plaintext, Version: t.source, Warnings: out.Warnings}, nil
 }
 
 // TransitRewrap is like Rewrap for a transit key.

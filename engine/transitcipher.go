@@ -193,7 +193,7 @@ func (e *Engine) openTransitVersion(
 			return o, err
 		}
 	}
-	if _, err := e.checkPolicies(p, keys.Process, o.row, len(in.Ciphertext), r); err != nil {
+	if o.warnings, err = e.checkPolicies(p, keys.Process, o.row, len(in.Ciphertext), r); err != nil {
 		return o, err
 	}
 	o.keyID, o.version, o.frame.Format = v.ID, v, p.formatOf(v)

@@ -40,7 +40,8 @@ type DecryptResponse struct {
 	// A key version ID. Versions imported from upstream CryptoServe use a different ID format.
 	KeyID string `json:"key_id"`
 	// Whether the context now uses a different key version or format, so the ciphertext should be rewrapped.
-	Rewrap bool `json:"rewrap"`
+	Rewrap   bool     `json:"rewrap"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // RefreshRequest is the request body of POST /api/v1/auth/refresh.
@@ -329,6 +330,7 @@ type BatchDecryptResponse struct {
 	Results   []BatchDecryptResult `json:"results"`
 	Succeeded int                  `json:"succeeded"`
 	Failed    int                  `json:"failed"`
+	Warnings  []string             `json:"warnings,omitempty"`
 }
 
 // BatchDecryptResult is used in BatchDecryptResponse.Results.

@@ -164,6 +164,7 @@ fails, the other results are still written and the exit code is 1.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runBatch(cmd, a, &o, args, decryptItem, func(c *client.Client, ctx context.Context, items []ciphertextItem) ([]any, int, error) {
 				answer, err := decryptBatch(ctx, c, o.request(items))
+				a.warn(answer.Warnings)
 				results := make([]any, len(answer.Results))
 				for i, r := range answer.Results {
 					results[i] = r

@@ -60,6 +60,7 @@ func decryptBatch(ctx context.Context, c *client.Client, req wire.BatchDecryptRe
 			return resp, err
 		default:
 			r.Plaintext, r.KeyID, r.Rewrap = out.Bytes(), info.KeyID, info.Rewrap
+			resp.Warnings = append(resp.Warnings, info.Warnings...)
 		}
 		resp.Results = slices.Insert(resp.Results, i, r)
 	}
@@ -103,6 +104,7 @@ func (a *app) rewrapStream(
 		return client.StreamInfo{}, err
 	}
 	a.warnOnce("the plaintext of a stream passes through this process while it is rewrapped")
+	a.warn(plaintext.Warnings)
 	// The upload may still be reading when EncryptTo fails, and a Stream cannot be closed concurrently.
 	r, w := io.Pipe()
 	defer func() { _ = r.Close() }() // never fails

@@ -164,6 +164,7 @@ func (a *app) decryptStream(ctx context.Context, j *cryptoJob, o *cryptoOptions,
 	}
 	defer func() { _ = s.Close() }() // reads report any error
 	if a.output != outputJSON {
+		a.warn(s.Warnings)
 		a.noteRewrap(s.Rewrap)
 		return a.copyStream(j, s, "decrypting", o.quiet)
 	}
@@ -171,10 +172,11 @@ func (a *app) decryptStream(ctx context.Context, j *cryptoJob, o *cryptoOptions,
 	if err != nil {
 		return fmt.Errorf("nothing was written: %w", err)
 	}
-	return a.showPlaintext(j, wire.DecryptResponse{Plaintext: plaintext, KeyID: s.KeyID, Rewrap: s.Rewrap})
+	return a.showPlaintext(j, wire.DecryptResponse{Plaintext: plaintext, KeyID: s.KeyID, Rewrap: s.Rewrap, Warnings: s.Warnings})
 }
 
 func (a *app) showPlaintext(j *cryptoJob, answer wire.DecryptResponse) error {
+	a.warn(answer.Warnings)
 	a.noteRewrap(answer.Rewrap)
 	return a.show(j.out, answer, bytesWriter(answer.Plaintext))
 }

@@ -88,7 +88,7 @@ type app struct {
 	setupFile answerFile // --file of init and join
 
 	scrubbed atomic.Bool // scrubHome has run
-	warned   sync.Map    // warnings that warnOnce has already printed
+	warned   sync.Map    // warnings that were already printed
 	piped    sync.Map    // content of the pipes that readSetting has read, by path
 }
 

@@ -99,8 +99,11 @@ func (a *app) note(format string, args ...any) {
 	_, _ = fmt.Fprintf(a.stderr, "cryptoserve: "+format+"\n", args...) // best effort
 }
 
+// warn prints each distinct server warning once, because the requests of one command repeat them.
 func (a *app) warn(warnings []string) {
 	for _, warning := range warnings {
-		a.note("server warning: %s", stripControlChars(warning))
+		if _, repeated := a.warned.LoadOrStore(warning, true); !repeated {
+			a.note("server warning: %s", stripControlChars(warning))
+		}
 	}
 }

@@ -181,6 +181,23 @@ def test_warnings_are_logged_once(node: Node, app: CryptoServe, caplog: pytest.L
     assert run("sdkdriver", "read", "general", "", data=stream).stderr.count(b"old, move on") == 1
 
 
+def test_decryption_warnings(node: Node, app: CryptoServe, caplog: pytest.LogCaptureFixture) -> None:
+    """Every reader reports a policy that applies only to decryption."""
+    policy: Any = {"name": "reads", "expression": "context.name != 'general'", "message": "stop reading"}
+    with node.owner() as owner:
+        owner.send(calls.create_policy(policy | {"enforcement": "warn", "operations": ["process"]}))
+    for stored in (app.encrypt(DATA, "general"), b"".join(app.encrypt_stream(DATA, "general"))):
+        for method in ("decrypt", "decrypt_batch", "decrypt_stream", "rewrap", "rewrap_batch"):
+            caplog.clear()
+            with CryptoServe("demo") as crypto:
+                list(getattr(crypto, method)([stored] if "batch" in method else stored, "general"))
+            assert caplog.text.count("stop reading") == 1, method
+        line = json.dumps({"ciphertext": operations.text_of(stored)}).encode() + b"\n"
+        for command, data in {"decrypt": line, "batch decrypt": 2 * line, "rewrap": stored}.items():
+            done = run("cryptoserve", *command.split(), "--context", "general", data=data)
+            assert done.stderr.count(b"stop reading") == 1, command
+
+
 def test_warnings_use_bounded_memory(caplog: pytest.LogCaptureFixture) -> None:
     """New warnings are still logged after the limit is reached."""
     log = WarningLog()

@@ -34,6 +34,7 @@ class DecryptResponse(TypedDict):
     plaintext: str
     key_id: str
     rewrap: bool
+    warnings: NotRequired[list[str]]
 
 
 class RefreshRequest(TypedDict):
@@ -176,6 +177,7 @@ class BatchDecryptResponse(TypedDict):
     results: list[BatchDecryptResponseResults]
     succeeded: int
     failed: int
+    warnings: NotRequired[list[str]]
 
 
 class DataKeyRequest(TypedDict):
