@@ -17,11 +17,8 @@ func TestSDKBatchWithStreams(t *testing.T) {
 	app, ctx := f.openSDK(), t.Context()
 	long := strings.Repeat("s", 70_000) // two segments
 	var stream bytes.Buffer
-	err := app.EncryptStream(ctx, "user-pii", &stream, strings.NewReader(long), sdk.Algorithm("ChaCha20-Poly1305"))
-	if err == nil || stream.Len() > 0 {
-		t.Fatal("EncryptStream ignored the Algorithm option")
-	}
-	f.Check(app.EncryptStream(ctx, "user-pii", &stream, strings.NewReader(long)))
+	// Applications share options between messages and streams, so an Algorithm must not fail the call.
+	f.Check(app.EncryptStream(ctx, "user-pii", &stream, strings.NewReader(long), sdk.Algorithm("ChaCha20-Poly1305")))
 	message, err := app.Encrypt(ctx, "user-pii", []byte("m"))
 	f.Check(err)
 	items := []sdk.Item{{Data: stream.Bytes()[:stream.Len()-1]}, {Data: message}, {Data: stream.Bytes()}, {Data: []byte("junk")}}

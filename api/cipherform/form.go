@@ -1,5 +1,5 @@
 // Package cipherform recognizes the forms in which the CLI and the SDKs store a ciphertext. The Python SDK's module
-// "forms" follows the same rules.
+// "forms" follows the same rules. Only the CLI and package sdk should import it: its API may change in any release.
 //
 // A binary ciphertext is a single message or a stream. Either can be stored as base64, as a column value or in the JSON
 // of an encrypt response. The forms cannot be confused, because the third byte of a binary ciphertext is a brace, which

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"cryptoserve/api/client"
@@ -47,6 +48,8 @@ type App struct {
 	now    func() time.Time
 
 	coalescer *coalescer // nil unless Config.Coalesce is set
+
+	streamAlgorithmWarning sync.Once
 }
 
 // Open loads an application's credential, or registers the application if it has none. ctx applies only to this call.

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
+	"log/slog"
 
 	"cryptoserve/api/cipherform"
 	"cryptoserve/api/client"
@@ -13,7 +13,7 @@ import (
 )
 
 // EncryptStream encrypts data of any size from src to dst in constant memory. The context determines the algorithm:
-// Usage has no effect, and an Algorithm that differs is an error.
+// Usage and Algorithm have no effect, and the first Algorithm that differs is logged.
 func (a *App) EncryptStream(ctx context.Context, contextName string, dst io.Writer, src io.Reader, with ...Option) error {
 	o := applyOptions(with)
 	s, err := a.client.EncryptStream(ctx, contextName, o.associatedData, src)
@@ -22,7 +22,10 @@ func (a *App) EncryptStream(ctx context.Context, contextName string, dst io.Writ
 	}
 	defer func() { _ = s.Close() }() // io.Copy reports errors
 	if o.algorithm != "" && algs.Canonical(o.algorithm) != algs.Name(s.Algorithm) {
-		return fmt.Errorf("sdk: streams in this context use %s, not %s; omit the Algorithm option", s.Algorithm, o.algorithm)
+		a.streamAlgorithmWarning.Do(func() {
+			slog.WarnContext(ctx, "CryptoServe streams ignore the Algorithm option; omit it",
+				"context", contextName, "requested", o.algorithm, "used", s.Algorithm)
+		})
 	}
 	_, err = io.Copy(dst, s)
 	return withStreamHint(err)
