@@ -164,6 +164,18 @@ def test_damaged_stream_fails_alone(app: CryptoServe) -> None:
         assert ["error" in line for line in lines] == [True, False, False, True]
 
 
+def test_denied_stream_fails_alone(node: Node, app: CryptoServe) -> None:
+    """A policy that denies one stream does not discard the other results of a batch."""
+    items = [b"".join(app.encrypt_stream(b"s" * 9000, "general")), app.encrypt(DATA, "general")]
+    policy: Any = {"name": "small", "expression": "data.size < 9000", "contexts": ["general"], "enforcement": "enforce"}
+    with node.owner() as owner:
+        owner.send(calls.create_policy(policy))
+    denied, allowed = app.decrypt_batch(items, "general")
+    assert isinstance(denied, cryptoserve_appliance.AuthorizationError) and as_bytes(allowed) == DATA
+    with pytest.raises(cryptoserve_appliance.AuthorizationError):
+        app.decrypt_batch(items[:1], "general")
+
+
 def test_warnings_are_logged_once(node: Node, app: CryptoServe, caplog: pytest.LogCaptureFixture) -> None:
     """Every kind of response reports a policy's warning, once per client."""
     policy: Any = {"name": "tiny", "expression": "context.name != 'general'", "message": "old, move on"}
@@ -219,9 +231,11 @@ def test_public_key_is_honored(node: Node, crypto: CryptoServe) -> None:
         owner.send(calls.create_key({"name": "letters", "context": CONTEXT, "algorithm": "Ed25519"}))
         old, signature = crypto.send(calls.public_key("letters"))["pem"], crypto.sign(DATA, "letters")
         owner.send(calls.rotate_key("letters"))
-    assert crypto.verify_signature(DATA, signature, "letters", old)
+    body = "".join(old.splitlines()[1:-1])
+    spellings: Any = [old, old.encode(), body, base64.b64decode(body), base64.b64decode(body)[-32:], ""]
+    assert all(crypto.verify_signature(DATA, signature, "letters", spelling) for spelling in spellings)
     assert not crypto.verify_signature(DATA, signature, "letters", crypto.send(calls.public_key("letters"))["pem"])
-    for garbage in ("garbage", ""):
+    for garbage in ("garbage", " "):
         with pytest.raises(CryptoServeError, match="not a public key of letters"):
             crypto.verify_signature(DATA, signature, "letters", garbage)
 

@@ -18,6 +18,7 @@ from . import batches, calls, coalescing, forms
 from .batches import AssociatedData, Item
 from .coalescing import Coalescer, Lane
 from .errors import (
+    AuthorizationError,
     ConnectionFailed,
     CryptoServeError,
     DecryptionError,
@@ -278,7 +279,7 @@ class Operations:
             "message": text_of(octets(data, "data")),
             "signature": text_of(octets(signature, "signature")),
         }
-        if public_key is not None:
+        if public_key:
             body["key_id"] = yield from self._version_with(key_id, public_key)
         return (yield from self.protocol.call(calls.verify(body)))["valid"]  # type: ignore[arg-type]
 
@@ -351,26 +352,32 @@ class Operations:
         for position, data, extra in streams:
             try:
                 results.insert(position, (yield from single(data, context, extra)))
-            except (DecryptionError, KeyStateError, TooLargeError) as error:
+            except (AuthorizationError, DecryptionError, KeyStateError, TooLargeError) as error:
                 results.insert(position, error)
             except ConnectionFailed as error:  # a node closes the connection at a damaged segment
                 if not error.sent or error.timed_out or not (yield from self.health_check()):
                     raise
                 results.insert(position, StreamCutError("the stream is damaged or was interrupted"))
+        if streams and all(type(result) is AuthorizationError for result in results):
+            raise results[0]  # as a node does when it denies every item
         return results
 
     def _version_with(self, key: str, public_key: Union[str, bytes]) -> Steps[str]:
         """Returns the ID of the version of a named key that has a public key."""
         text = public_key.decode("latin-1") if isinstance(public_key, bytes) else public_key
-        wanted = "".join(text.split())
+        wanted = {_unarmored(text), text_of(public_key) if isinstance(public_key, bytes) else ""} - {""}
         known = active = yield from self.protocol.call(calls.public_key(key))
         for version in range(active["version"], 0, -1):
             with suppress(KeyStateError, NotFoundError):  # the version was destroyed
                 if version != active["version"]:
                     known = yield from self.protocol.call(calls.public_key(key, version=version))
-                if wanted and wanted in (known["public_key"], "".join(known.get("pem", "").split())):
+                if wanted & {known["public_key"], _unarmored(known.get("pem", ""))}:
                     return known["key_id"]
         raise CryptoServeError(f"public_key is not a public key of {key}", hint="pass that key's PEM, or omit it")
+
+
+def _unarmored(pem: str) -> str:
+    return re.sub(r"-----[A-Z ]+-----|\s", "", pem)
 
 
 def _ciphertext(result: Any) -> bytes:
