@@ -19,7 +19,6 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine"
-	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/sys/atomicfile"
@@ -47,22 +46,6 @@ type DevConfig struct {
 	Vault bool
 	// KMIP is the host:port of the KMIP port. If it is empty, the configuration file's value applies.
 	KMIP string
-}
-
-// devContexts returns the default contexts for a new development cluster. The contexts used in the examples are pinned
-// to AES-256-GCM, so that the examples show one algorithm. Otherwise the context "user-pii" would get a hybrid
-// algorithm, and the context "general" would get AES-128-GCM.
-func devContexts() []engine.ContextSpec {
-	list := engine.DefaultContexts()
-	for i := range list {
-		switch c := &list[i]; c.Name {
-		case "default", "general":
-			c.Algorithm, c.Enforcement = algs.AES256GCM, directory.EnforceNone
-		case "user-pii", "payment-data":
-			c.Algorithm = algs.AES256GCM
-		}
-	}
-	return list
 }
 
 // Defaults of a new development cluster.
@@ -284,14 +267,13 @@ func (n *node) provisionDev(ctx context.Context) error {
 
 // populateDev creates the initial tenant with its contexts, the demo application and the owner.
 func (n *node) populateDev(ctx context.Context) error {
-	contexts := devContexts()
-	call, err := n.createInitialTenant(ctx, contexts)
+	call, err := n.createInitialTenant(ctx)
 	if err != nil {
 		return err
 	}
 	var grants []directory.Grant
-	for i := range contexts {
-		grants = append(grants, directory.Grant{Context: contexts[i].Name, Encrypt: true, Decrypt: true})
+	for _, spec := range engine.DefaultContexts() {
+		grants = append(grants, directory.Grant{Context: spec.Name, Encrypt: true, Decrypt: true})
 	}
 	app := iam.ApplicationSpec{Name: devApplication, Team: "default", Environment: "development", Grants: grants}
 	if _, err := n.engine.CreateApplication(ctx, call(), app); err != nil {

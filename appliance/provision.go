@@ -132,13 +132,13 @@ func initialRoles() []directory.Role {
 
 // createInitialTenant creates the first tenant and its contexts. The returned function creates a usecase.Call in that
 // tenant whose caller is the appliance itself rather than a user.
-func (n *node) createInitialTenant(ctx context.Context, contexts []engine.ContextSpec) (func() *usecase.Call, error) {
+func (n *node) createInitialTenant(ctx context.Context) (func() *usecase.Call, error) {
 	tenant, err := n.engine.CreateInitialTenant(ctx, n.engine.ApplianceCall("first-run", ""), initialTenant)
 	if err != nil {
 		return nil, err
 	}
 	call := func() *usecase.Call { return n.engine.ApplianceCall("first-run", tenant.ID) }
-	for _, spec := range contexts {
+	for _, spec := range engine.DefaultContexts() {
 		if _, err := n.engine.CreateContext(ctx, call(), spec); err != nil {
 			return nil, err
 		}
@@ -283,7 +283,7 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 func (n *node) createOwners(
 	ctx context.Context, in *wire.FirstRun,
 ) (owners []wire.FirstOwner, first string, err error) {
-	call, err := n.createInitialTenant(ctx, engine.DefaultContexts())
+	call, err := n.createInitialTenant(ctx)
 	if err != nil {
 		return nil, "", err
 	}

@@ -95,6 +95,37 @@ func TestDefaultContexts(t *testing.T) {
 	}
 }
 
+func TestDefaultAlgorithms(t *testing.T) {
+	t.Parallel()
+	for mode, hybrid := range map[algs.Mode]algs.Name{
+		algs.Disabled: algs.X25519MLKEM768AES256GCM, algs.Enabled: algs.P256MLKEM768AES256GCM,
+	} {
+		w := newFixture(t, func(c *engine.Config) { c.FIPS = mode })
+		tenant := w.newTenant("fresh")
+		for _, spec := range engine.DefaultContexts() {
+			w.newContext(tenant, spec)
+		}
+		records := w.store.View().Tenant(tenant)
+		for name, want := range map[string]algs.Name{
+			"default": algs.AES256GCM, "general": algs.AES256GCM, "user-pii": algs.AES256GCM, "quantum-ready": hybrid,
+		} {
+			if c := records.Context(name); c.Algorithm != want || c.Enforcement != directory.EnforceAll || engine.ContextAdvice(c) != nil {
+				t.Errorf("FIPS mode %s: %+v", mode, c)
+			}
+		}
+		// Naming the algorithm is enough to switch, and an update that omits it does not switch back.
+		for _, algorithm := range []algs.Name{hybrid, ""} {
+			c := w.store.View().Tenant(tenant).Context("user-pii")
+			spec := engine.ContextSpec{Algorithm: algorithm, Layers: c.Layers, MinimumBits: c.MinimumBits, QuantumSafe: c.QuantumSafe}
+			got, err := w.engine.ChangeContext(t.Context(), w.userCall(tenant, directory.Admin), c.Name,
+				engine.ContextChange{ContextSpec: spec, Revision: c.Revision})
+			if err != nil || got.Record.Algorithm != hybrid {
+				t.Errorf("FIPS mode %s, algorithm %q: %+v, %v", mode, algorithm, got.Record, err)
+			}
+		}
+	}
+}
+
 func TestContextsAreChecked(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -40,30 +40,19 @@ type ContextSpec struct {
 	// ClientKeySeconds is how long an application may use a message key, which the node issues for client-side
 	// encryption. If it is 0, the node issues no message keys for this context.
 	ClientKeySeconds uint16
+
+	placeholder bool // see directory.Context.Placeholder
 }
 
 // MaxRotationDays is the maximum rotation interval of a context or named key.
 const MaxRotationDays = 3650
 
-// DefaultContexts returns the suggested contexts for a new tenant. The contexts that are not meant for sensitive data
-// are self-service, which means that developers can grant their own applications access to them.
-func DefaultContexts() []ContextSpec {
-	var list []ContextSpec
-	for _, d := range classify.Defaults() {
-		layers := d.Layers
-		list = append(list, ContextSpec{
-			Name: d.Name, Description: d.Description, Layers: &layers,
-			SelfService: d.Name == classify.DefaultName || d.Name == "general",
-		})
-	}
-	return list
-}
-
-// CreateContext creates a context and its first key version in the caller's tenant.
+// CreateContext creates a context and its first key version in the caller's tenant. It replaces an unused
+// placeholder of the same name.
 func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec ContextSpec) (*directory.Context, error) {
 	record := &directory.Context{
 		Tenant: c.Tenant(), Name: spec.Name, Derivation: spec.Derivation, Status: directory.Enabled, Versions: 1,
-		CreatedAt: e.now().UnixMilli(),
+		CreatedAt: e.now().UnixMilli(), Placeholder: spec.placeholder,
 	}
 	if record.Derivation == directory.DerivationUnknown {
 		record.Derivation = directory.Salted
@@ -83,6 +72,10 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 		}
 		if err := e.checkContext(record); err != nil {
 			return nil, err
+		}
+		tenant := e.store.View().Tenant(record.Tenant)
+		if old := tenant.Context(record.Name); replaceable(tenant, old) {
+			return e.replacePlaceholder(ctx, contextInfo(tenant, old), record)
 		}
 		v, err := e.newVersion(ctx, record, 1)
 		if err != nil {

@@ -35,7 +35,9 @@ func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) Version
 		return info
 	}
 	if c := tenant.Context(v.Context); c != nil {
-		info.Active, info.Shreddable = c.ActiveKey == v.ID, c.Derivation != directory.Deterministic
+		// A restore can add a deterministic version to a salted context.
+		unsalted := v.Derived() && len(v.Salt) == 0 && v.State != keys.Destroyed
+		info.Active, info.Shreddable = c.ActiveKey == v.ID, c.Derivation != directory.Deterministic && !unsalted
 	}
 	return info
 }

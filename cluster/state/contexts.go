@@ -67,8 +67,12 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	if next.Revision != before.Revision+1 {
 		return rejection(fault.Conflict, "the context was changed in between: read it again")
 	}
+	if !before.Placeholder || c.Version == nil { // placeholders exist from protocol version 5 on
+		next.Derivation = before.Derivation
+	}
+	next.Placeholder = false
 	// The command cannot change these fields.
-	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
+	next.Status, next.CreatedAt = before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
 	next.Transit, next.Reserved, next.MinimumFloor, next.FormerName = before.Transit, before.Reserved, before.MinimumFloor, before.FormerName
 	if next.Validate() != nil || next.Format == directory.FormatTransit && before.Format != next.Format ||

@@ -262,12 +262,13 @@ func mergeContext(p *planner, current, backup *directory.Context, o order) {
 	numbered, next := *current, *current
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
 	switched := *current
-	switched.Algorithm, switched.Format = backup.Algorithm, backup.Format
+	switched.Algorithm, switched.Format, switched.Derivation = backup.Algorithm, backup.Format, backup.Derivation
 	mayActivate := switched.AllowsOwnAlgorithm() && switched.Validate() == nil
 	activation := p.mergeNumbers(contextNumbers(&next), contextNumbers(backup), o, mayActivate)
 	if len(activation) > 0 {
-		next.Algorithm, next.Format = backup.Algorithm, backup.Format
+		next.Algorithm, next.Format, next.Derivation = backup.Algorithm, backup.Format, backup.Derivation
 	}
+	next.Placeholder = current.Placeholder && backup.Placeholder
 	if p.applies(o) {
 		p.restrictContext(&next, backup, o)
 	}

@@ -24,7 +24,7 @@ import (
 const (
 	encryptPath = "/api/v1/crypto/encrypt"
 	decryptPath = "/api/v1/crypto/decrypt"
-	// benchContext is the encryption context of the benchmark requests. The daemon's demo application has access to it.
+	// benchContext is the built-in context of the benchmark requests, with the settings of a new installation.
 	benchContext = "default"
 	// warmUp is the number of requests sent on each connection before measurement starts.
 	warmUp = 20

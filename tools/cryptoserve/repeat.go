@@ -42,7 +42,7 @@ func (a *app) addRepeatFlags(root *cobra.Command) {
 	find("key").Flag("if-exists").Hidden = true
 	const create, exists = "if-not-exists", "succeed without changes if "
 	const named = exists + "the name is in use, whatever the other settings"
-	skipIfDone(a, find("context create"), create, named, existingByName((*client.Client).Context), contextView)
+	skipIfDone(a, find("context create"), create, named, existingContext, contextView)
 	skipIfDone(a, find("key create"), create, named, existingByName((*client.Client).Key), keyView)
 	skipIfDone(a, find("policy create"), create, named, existingByName((*client.Client).Policy), policyView)
 	skipIfDone(a, find("secret store create"), create, exists+"the store exists", existingStore, secretStoreView)
@@ -119,6 +119,14 @@ func existingByName[T any](read func(*client.Client, context.Context, string) (T
 	return func(ctx context.Context, c *client.Client, _ *cobra.Command, args []string) (T, error) {
 		return read(c, ctx, args[0])
 	}
+}
+
+func existingContext(ctx context.Context, c *client.Client, _ *cobra.Command, args []string) (wire.ContextDetail, error) {
+	found, err := c.Context(ctx, args[0])
+	if found.Replaceable {
+		return found, errNotFound
+	}
+	return found, err
 }
 
 func existingTenant(ctx context.Context, c *client.Client, _ *cobra.Command, args []string) (wire.Tenant, error) {

@@ -249,9 +249,7 @@ def test_documented_sizes(node: Node, signed_in: Path) -> None:
             lengths = [len(fields.MARK + result["ciphertext"]) for result in results]
             assert lengths == [4 + 4 * math.ceil((n + overhead) / 3) for n in (20, 21, 22, 1000)]
             measured[name] = overhead, lengths[0]
-    # A development node pins user-pii to AES-256-GCM. In production it has the algorithm of backup-data, and a header
-    # holds the context's name twice.
-    assert f"its H is {measured['user-pii'][0]}," in page
+    # A hybrid user-pii has the algorithm of backup-data, and a header holds the context's name twice.
     overhead = measured["backup-data"][0] - 2 * (len("backup-data") - len("user-pii"))
-    measured["user-pii"] = overhead, 4 + 4 * math.ceil((20 + overhead) / 3)
+    assert f"its H is {overhead:,}." in page
     assert documented == measured and len(measured) == 11

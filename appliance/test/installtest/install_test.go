@@ -103,6 +103,19 @@ TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
 	}
 }
 
+// quickStartSizes returns a command that encrypts as the README's examples do, and prints the algorithm and the size of
+// the ciphertext.
+func quickStartSizes(t *testing.T) string {
+	t.Helper()
+	readme, err := os.ReadFile("../../../README.md")
+	found := regexp.MustCompile(`"context":"([\w-]+)","plaintext":"([^"]+)"`).FindStringSubmatch(string(readme))
+	if found == nil {
+		t.Fatalf("the README has no encrypt request: %v", err)
+	}
+	encrypt := "echo " + found[2] + " | base64 -d | cryptoserve encrypt --context " + found[1]
+	return "{ " + encrypt + ` --output json | tr -d ' ' | grep '"algorithm"'; ` + encrypt + " | base64 -d | wc -c; }"
+}
+
 // TestPackage leads one machine through the life of the package: install, use, remove, purge, install again.
 func TestPackage(t *testing.T) {
 	t.Parallel()
@@ -114,12 +127,14 @@ func TestPackage(t *testing.T) {
 	}
 
 	m.requireOutput("useradd --create-home ci; cat >/home/ci/job <<'EOF'\nset -e\n"+codeBlocks(t, "develop/ci.md", "Start a test node")[0]+`echo hello from CI | cryptoserve encrypt --context user-pii | cryptoserve decrypt --context user-pii
+`+quickStartSizes(t)+` >/home/ci/sizes
 kill $!; wait
 EOF
 runuser -u ci -- bash /home/ci/job`, "hello from CI")
 
 	m.run(begin + firstRun)
 	m.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed")
+	m.requireOutput(client+quickStartSizes(t)+" | diff /home/ci/sizes - && cat /home/ci/sizes", `"algorithm":"AES-256-GCM"`)
 	m.sandbox()
 	m.kmsPlugin()
 	m.kmip()

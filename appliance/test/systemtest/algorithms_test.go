@@ -34,6 +34,14 @@ func newKey(owner *caller, algorithm, protection string) string {
 	return name
 }
 
+// allowOverrides lets requests choose any algorithm in a built-in context.
+func allowOverrides(owner *caller, context string) {
+	owner.d.t.Helper()
+	requestOK[wire.ContextDetail](owner, http.MethodPut, contextsPath+"/"+context, wire.ChangeContextRequest{
+		AlgorithmPolicy: &wire.AlgorithmPolicy{Enforcement: "none", AllowedAlgorithms: []string{}},
+	})
+}
+
 // TestInvariant06WhatWasMadeBeforeARestartServesAfterIt creates ciphertexts, streams, signatures, MACs and shared
 // secrets of every kind, kills the node, and checks that all of them still work after a restart.
 func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
@@ -51,6 +59,7 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 		sealed := app.encrypt(context, "plaintext")
 		later(func(app *caller) { app.requireDecrypts(context, sealed.Ciphertext, "plaintext") })
 	}
+	allowOverrides(owner, "default")
 	for _, algorithm := range []string{"AES-128-GCM", "AES-192-GCM", "AES-256-CBC", "AES-256-CTR", "AES-256-CCM", "AES-256-GCM-SIV", "ChaCha20-Poly1305"} {
 		sealed := requestOK[wire.EncryptResponse](app, http.MethodPost, encryptPath, wire.EncryptRequest{Context: "default", Plaintext: message, Algorithm: algorithm})
 		later(func(app *caller) { app.requireDecrypts("default", sealed.Ciphertext, "message") })
@@ -162,6 +171,7 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "node")
 	d := dev(t, dir)
 	app, owner := d.as("app.token"), d.as("owner.token")
+	allowOverrides(owner, "default")
 	frames := map[string][]byte{}
 	for _, algorithm := range []string{"AES-256-GCM-SIV", "ChaCha20-Poly1305"} {
 		frames["default/"+algorithm] = requestOK[wire.EncryptResponse](app, http.MethodPost, encryptPath,

@@ -78,6 +78,7 @@ func TestValidatedOnlyUnderEnforcement(t *testing.T) {
 		t.Errorf("%+v", status)
 	}
 	const streamQuery = "?context=general"
+	allowOverrides(owner, "general")
 	ccm := wire.EncryptRequest{Context: "general", Plaintext: []byte("p"), Algorithm: "AES-256-CCM"}
 	frame := requestOK[wire.EncryptResponse](app, http.MethodPost, encryptPath, ccm).Ciphertext
 	_, stream := app.stream(encryptPath+streamQuery, []byte("streamed"))

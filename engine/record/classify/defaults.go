@@ -1,6 +1,6 @@
 package classify
 
-// Default is a built-in context that every new tenant gets.
+// Default is a built-in context of a new cluster's first tenant.
 type Default struct {
 	Name        string
 	Description string
