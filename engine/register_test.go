@@ -59,6 +59,22 @@ func TestRegister(t *testing.T) {
 	}
 }
 
+func TestRegisterKeepsRevocation(t *testing.T) {
+	t.Parallel()
+	a, ctx := newAppFixture(t), t.Context()
+	for name, environment := range map[string]string{"job": "development", "task": ""} {
+		register := func() error {
+			return errorOf(a.engine.RegisterApplication(ctx, callOf(a.developer), iam.RegisterSpec{Name: name}))
+		}
+		app, err := a.engine.CreateApplication(ctx, callOf(a.developer), iam.ApplicationSpec{Name: name, Environment: environment})
+		a.check(err)
+		a.check(a.engine.RevokeTokens(ctx, callOf(a.admin), app.ID))
+		wantError(t, register(), fault.Conflict, "client-key add "+app.ID)
+		a.addClientKey(a.developer, app, name[0])
+		a.check(register())
+	}
+}
+
 func TestRegisterRefuses(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)

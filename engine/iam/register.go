@@ -14,6 +14,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
+const defaultEnvironment = "development"
+
 // RegisterSpec describes an application that registers itself on behalf of a user; see appliance/docs/operate/access.md.
 type RegisterSpec struct {
 	Name        string
@@ -73,7 +75,7 @@ func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) er
 		}
 	}
 	orText(&spec.Team, "default")
-	orText(&spec.Environment, "development")
+	orText(&spec.Environment, defaultEnvironment)
 	if len(spec.Contexts) == 0 {
 		spec.Contexts = []string{"default"}
 	}
@@ -109,14 +111,30 @@ func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *dire
 	return tenant.ApplicationOf(user.ID, norm.NFC.String(spec.Name), spec.Environment)
 }
 
+// checkNotRevoked returns an error if an application is disabled, or has had no new client key or refresh token since
+// its tokens were revoked. Registration is automatic, so it must undo neither.
+func (p *Manager) checkNotRevoked(app *directory.Application) error {
+	if app.Status != directory.Enabled {
+		return fault.New(fault.Conflict, "engine.register", "the application exists but is disabled; ask an "+
+			"administrator to run 'cryptoserve app enable "+app.ID+"'")
+	}
+	// A restore sets only NotBefore, and a rotation only Contained, which requires cluster protocol version 5.
+	revoked := app.NotBefore != 0 && !app.Contained.IsZero()
+	if revoked && len(app.ClientKeys) == 0 && len(p.store.View().Tenant(app.Tenant).RefreshFamilies(app.ID)) == 0 {
+		return fault.New(fault.Conflict, "engine.register", "the application's credentials were revoked; to restore "+
+			"its access, run 'cryptoserve app client-key add "+app.ID+" --save'")
+	}
+	return nil
+}
+
 // registerExisting adds the requested client key to an existing application, without changing its grants.
 func (p *Manager) registerExisting(
 	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, app *directory.Application,
 	spec *RegisterSpec,
 ) (Registration, error) {
 	r.Resource = app.ID
-	if app.Status != directory.Enabled {
-		return Registration{}, fault.New(fault.Conflict, "engine.register", "the application exists but is disabled; enable it first")
+	if err := p.checkNotRevoked(app); err != nil {
+		return Registration{}, err
 	}
 	out := Registration{Application: app}
 	for _, name := range spec.Contexts {
@@ -217,6 +235,12 @@ func (p *Manager) buildRegistration(
 ) (*directory.Application, command.Command, error) {
 	if directory.LooksLikeID(spec.Name) {
 		return nil, nil, usecase.ErrNameIsID
+	}
+	// The SDKs treat an application without an environment as being in the default one.
+	if same := p.findRegistered(user, &RegisterSpec{Name: spec.Name}); same != nil && spec.Environment == defaultEnvironment {
+		if err := p.checkNotRevoked(same); err != nil {
+			return nil, nil, err
+		}
 	}
 	of := ApplicationSpec{Name: spec.Name, Team: spec.Team, Environment: spec.Environment, Description: spec.Description}
 	for _, name := range spec.Contexts {
