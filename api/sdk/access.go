@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"regexp"
 	"slices"
@@ -14,8 +15,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// checkAccess returns an error if the appliance rejects the credential, or if one of c.Contexts is not granted. It
-// ignores other failures, so that an application can start during an outage.
+// checkAccess returns an error if the appliance rejects the credential, or if the application needs c.Contexts
+// but has no grants. It ignores other failures, so that an application can start during an outage.
 func (c *Config) checkAccess(ctx context.Context, app *client.Client) error {
 	current, err := app.CurrentApplication(ctx)
 	if err == nil {
@@ -29,7 +30,8 @@ func (c *Config) checkAccess(ctx context.Context, app *client.Client) error {
 	return err
 }
 
-// requireGrants returns an error with the command that adds all missing grants.
+// requireGrants returns an error with the command that adds all missing grants. If the application has other
+// grants, it only logs the error, because the missing contexts may be unused.
 func requireGrants(app *wire.Application, contexts []string) error {
 	var missing []string
 	for _, name := range contexts {
@@ -48,8 +50,13 @@ func requireGrants(app *wire.Application, contexts []string) error {
 		Status: http.StatusForbidden, Code: client.ErrForbidden.Code(),
 		Detail: "the application has no grant for " + strings.Join(missing, ", "),
 	}
-	return &hintError{denial, "ask an administrator to run 'cryptoserve app grant " + app.ID + " " +
+	err := &hintError{denial, "ask an administrator to run 'cryptoserve app grant " + app.ID + " " +
 		strings.Join(missing, " ") + "'"}
+	if len(app.Grants)+len(app.PrefixGrants)+len(app.SecretGrants) == 0 {
+		return err
+	}
+	slog.Warn("CryptoServe grants are missing", "error", err)
+	return nil
 }
 
 // rejectedHint explains how to replace the saved credential at path.

@@ -22,7 +22,8 @@ type Config struct {
 	Name, Environment string
 	// Contexts lists the encryption contexts that the application is granted when Open registers it. The default is the
 	// context named "default". An administrator must grant contexts that are not self-service or are added later.
-	// While a user is logged in, Open reports those with ErrForbidden and the command that grants them.
+	// While a user is logged in, Open logs the command that grants them, or returns it with ErrForbidden if the
+	// application has no grants at all.
 	Contexts []string
 	// Team and Description are informational.
 	Team, Description string
@@ -53,7 +54,7 @@ type App struct {
 }
 
 // Open loads an application's credential, or registers the application if it has none. ctx applies only to this call.
-// A credential that the appliance rejects is never replaced, because that would undo a revocation.
+// It replaces a credential that has expired or predates a new setup of the appliance, but never a revoked one.
 func Open(ctx context.Context, cfg Config) (*App, error) {
 	cfg.Environment = cmp.Or(cfg.Environment, defaultEnvironment)
 	c, err := cfg.connect(ctx)

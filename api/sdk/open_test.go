@@ -109,6 +109,14 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, wire.CurrentApplicationResponse{
 			Application: wire.Application{PrefixGrants: []wire.PrefixGrant{{Pattern: "user-*", Encrypt: true}}},
 		})
+	case "/api/v1/session":
+		writeJSON(w, wire.WhoAmIResponse{TenantID: "ten_1"})
+	case "/api/v1/applications/app_active":
+		writeJSON(w, wire.Application{Status: "active"})
+	case "/api/v1/applications/app_disabled":
+		writeJSON(w, wire.Application{Status: "disabled"})
+	case "/api/v1/applications/app_revoked":
+		writeJSON(w, wire.Application{Status: "active", TokensRevokedAt: "2026-01-01T00:00:00Z"})
 	case "/api/v1/auth/refresh":
 		if n.ended {
 			writeProblem(w, http.StatusUnauthorized, "unauthenticated")
@@ -218,6 +226,46 @@ func TestOpenAfterTokensExpire(t *testing.T) {
 	}
 	if err := encrypts(t, shop); !errors.Is(err, client.ErrUnauthenticated) || n.registered != 1 {
 		t.Errorf("%v, and %d registrations", err, n.registered)
+	}
+}
+
+func TestOpenReplacesObsoleteCredential(t *testing.T) {
+	const expired, foreign = `{"exp":1,"tid":"ten_1"}`, `{"tid":"ten_0"}`
+	for _, c := range []struct {
+		id, claims string
+		sameCA     bool
+		want       error
+	}{
+		{"app_active", expired, true, nil},
+		{"app_active", `{"tid":"ten_1"}`, true, client.ErrUnauthenticated},
+		{"app_disabled", expired, true, client.ErrUnauthenticated},
+		{"app_revoked", expired, true, client.ErrUnauthenticated},
+		{"app_deleted", expired, false, client.ErrUnauthenticated},
+		{"app_foreign", foreign, true, client.ErrUnauthenticated},
+		{"app_foreign", foreign, false, nil},
+	} {
+		n := newFakeNode(t)
+		n.login(nil)
+		n.ended = true
+		token := "e30." + base64.RawURLEncoding.EncodeToString([]byte(c.claims)) + ".e30"
+		saved := credentials.App{AppID: c.id, AppName: "shop", AccessToken: token, RefreshToken: token, Server: n.server.URL}
+		if c.sameCA {
+			saved.CA = n.ca()
+		}
+		dir := defaultStore().AppsDir()
+		if err := errors.Join(os.MkdirAll(dir, 0o700), credentials.Save(filepath.Join(dir, c.id+".json"), &saved)); err != nil {
+			t.Fatal(err)
+		}
+		if err := encrypts(t, shop); !errors.Is(err, c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestOpenWithUnusedContext(t *testing.T) {
+	newFakeNode(t).login(nil)
+	if err := encrypts(t, Config{Name: "shop", Contexts: []string{"user-pii", "ungranted"}}); err != nil {
+		t.Error(err)
 	}
 }
 

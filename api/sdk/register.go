@@ -35,6 +35,9 @@ func (c *Config) useSaved(
 		err = c.checkAccess(ctx, app)
 	}
 	if errors.Is(err, client.ErrUnauthenticated) {
+		if c.obsolete(ctx, settings, login) {
+			return nil, errNotSaved
+		}
 		return nil, &hintError{err, rejectedHint(saved.AppID, path)}
 	}
 	return app, err

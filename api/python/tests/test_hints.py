@@ -5,7 +5,6 @@ import re
 import shlex
 import subprocess
 from pathlib import Path
-from typing import List
 
 import pytest
 
@@ -33,7 +32,7 @@ def cli(node: Node, token: str, command: str) -> str:
     return subprocess.check_output(args, env={**os.environ, **settings}, text=True).strip()
 
 
-def hint(error: Exception, start: str) -> str:
+def hint(error: object, start: str) -> str:
     """Returns the one command in an error that starts with the given words."""
     (command,) = set(re.findall(f"'cryptoserve ({start} [^']*)'", str(error)))
     return str(command)
@@ -53,15 +52,15 @@ def service(*more: str) -> CryptoServe:
     return CryptoServe(app_name="my-service", team="platform", environment="development", contexts=["user-pii", *more])
 
 
-def test_missing_grants(node: Node, developer: str) -> None:
+def test_missing_grants(node: Node, developer: str, caplog: pytest.LogCaptureFixture) -> None:
     """One command grants all missing contexts, including those that are added to the list later."""
-    additions: List[List[str]] = [[], ["payment-data", "general"]]
-    for more in additions:
-        for _ in range(2):
-            with pytest.raises(CryptoServeRegistrationError) as missing:
-                service(*more)
-        cli(node, node.session, hint(missing.value, "app"))
-        works(service(*more))
+    for _ in range(2):
+        with pytest.raises(CryptoServeRegistrationError) as missing:
+            service()
+    cli(node, node.session, hint(missing.value, "app"))
+    works(service("payment-data", "general"))
+    cli(node, node.session, hint(caplog.text, "app"))
+    assert service().encrypt(b"hello", "payment-data") and service().encrypt(b"hello", "general")
     crypto = service()
     with pytest.raises(AuthorizationError) as denied:
         crypto.encrypt(b"hello", "default")

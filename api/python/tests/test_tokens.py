@@ -129,6 +129,39 @@ def test_revoked(crypto: CryptoServe, node: Node) -> None:
             works(instance)
 
 
+def unsigned(**claims: object) -> str:
+    """Returns a token that every node rejects."""
+    return "e30." + base64.urlsafe_b64encode(json.dumps(claims).encode()).decode().rstrip("=") + ".e30"
+
+
+def test_expired_refresh_token(crypto: CryptoServe, node: Node) -> None:
+    """An expired refresh token is replaced, unless the application was deleted or revoked."""
+    file = file_of(crypto)
+    expired = members(file) | {"access_token": unsigned(exp=1), "refresh_token": unsigned(exp=1)}
+    files.write(file, expired)
+    works(again())
+    with node.owner() as owner:
+        owner.send(calls.revoke_tokens(str(crypto.app_id)))
+    for app_id in (crypto.app_id, "app_deleted_0123456789abcdef"):
+        files.write(file, expired | {"app_id": app_id})
+        with pytest.raises(TokenRefreshError):
+            works(again())
+
+
+def test_recreated_node(signed_in: Path) -> None:
+    """A rejected client key is replaced only if both the CA and the tenant have changed."""
+    file = file_of(CryptoServe("recreated", contexts=["user-pii"]))
+    saved = members(file)
+    saved["client_key"]["id"] = "ck_unknown"
+    ca, tenant = {"ca": OTHER_CA}, {"access_token": unsigned(tid="earlier")}
+    for change in (ca, tenant):
+        files.write(file, saved | change)
+        with pytest.raises(TokenRefreshError):
+            works(CryptoServe("recreated"))
+    files.write(file, saved | ca | tenant)
+    works(CryptoServe("recreated"))
+
+
 def test_foreign(crypto: CryptoServe) -> None:
     """A token from another appliance passes local checks but is rejected by the server."""
     age(file_of(crypto), 3000)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import logging
 import shlex
+import time
 from contextlib import suppress
-from typing import List
+from typing import Any, Dict, List, Optional
 
 from . import calls, files, wire
+from .clientkey import claims_of
 from .errors import (
     AuthorizationError,
     ConflictError,
@@ -17,14 +20,38 @@ from .errors import (
 )
 from .protocol import Protocol, Steps
 
+log = logging.getLogger("cryptoserve_appliance")
 
-def logged_in(protocol: Protocol) -> bool:
-    """Whether this host has a saved session for the cluster."""
+
+def session_for(protocol: Protocol) -> Optional[files.Session]:
+    """Returns this host's saved session for the cluster, if any."""
     try:
         session = files.session()
     except CryptoServeError:
+        return None
+    return session if session and session.knows(protocol.nodes.addresses) else None
+
+
+def obsolete(protocol: Protocol, saved: Dict[str, Any]) -> Steps[bool]:
+    """Whether a rejected credential can be replaced without undoing a revocation.
+
+    Either the appliance was set up again, or the refresh token of an application that was never revoked has expired.
+    """
+    session = session_for(protocol)
+    if session is None:
         return False
-    return session is not None and session.knows(protocol.nodes.addresses)
+    with suppress(CryptoServeError):
+        # A new CA alone may be a rotation, and a new tenant alone a login to another tenant.
+        tenant = claims_of(saved.get("access_token") or "").get("tid")
+        if tenant and saved.get("ca") != session.ca:
+            user = yield from protocol.call(calls.who_am_i(), session.token)
+            if user["tenant_id"] != tenant:
+                return True
+        expired = 0 < claims_of(saved.get("refresh_token") or "")["exp"] <= time.time()
+        if expired and saved.get("app_id") and not saved.get("client_key"):
+            app = yield from protocol.call(calls.read_application(saved["app_id"]), session.token)
+            return app["status"] == "active" and not app.get("tokens_revoked_at")
+    return False
 
 
 def register(
@@ -52,7 +79,7 @@ def register(
 
 
 def check_access(protocol: Protocol, contexts: List[str]) -> Steps[None]:
-    """Raises an error with the command that adds all missing grants. An outage does not prevent a start."""
+    """Reports the command that adds all missing grants. Neither an outage nor an unused context prevents a start."""
     if not contexts:
         return
     try:
@@ -65,10 +92,13 @@ def check_access(protocol: Protocol, contexts: List[str]) -> Steps[None]:
     prefixes = tuple(g["pattern"][:-1] for g in app.get("prefix_grants", []) if g.get("encrypt") or g.get("decrypt"))
     missing = [name for name in contexts if name not in granted and not name.startswith(prefixes)]
     if missing:
-        raise CryptoServeRegistrationError(
+        error = CryptoServeRegistrationError(
             f"{app['name']} has no grant for {', '.join(missing)}",
             hint=f"ask an administrator to run 'cryptoserve app grant {app['id']} {shlex.join(missing)}'",
         )
+        if not (granted or app.get("prefix_grants") or app.get("secret_grants")):
+            raise error
+        log.warning("%s", error)
 
 
 def unsaved_hint(wanted: wire.RegisterRequest) -> str:

@@ -93,6 +93,7 @@ class ApplicationTokens(Tokens):
         self.file: Optional[Path] = Path(named) if named else self._find()
         self.file_error: Optional[CredentialFileError] = None  # why the last read of the file failed
         self._key: Optional[ClientKey] = None
+        self._rejected_key: Optional[ClientKey] = None  # the next call checks whether it is obsolete
         self._clock_offset = 0.0  # the node's clock minus the local clock, in seconds
         self._next_read = 0.0
         self._last_read: Dict[str, Any] = {}
@@ -121,10 +122,23 @@ class ApplicationTokens(Tokens):
             self._load()
             if not self._nodes:
                 protocol.nodes.add(files.nodes_of(self.members))
+        if self._rejected_key:
+            yield from self._replace_if_obsolete(protocol, self._rejected_key)
         if not self._read_only:
             yield from self._refresh_if_due(protocol)
         key = self._key
         return key.token(time.time() + self._clock_offset) if key else self._access
+
+    def _replace_if_obsolete(self, protocol: Protocol, key: ClientKey) -> Steps[None]:
+        if self.file and (yield from registration.obsolete(protocol, self.members)):
+            unlock = yield from files.lock(files.lock_of(self.file))
+            try:
+                self._load()
+                if self._key is key:  # not yet replaced by another thread or process
+                    yield from self._register(protocol)
+            finally:
+                unlock()
+        self._rejected_key = None
 
     def _refresh_if_due(self, protocol: Protocol) -> Steps[None]:
         began = time.time()
@@ -169,7 +183,7 @@ class ApplicationTokens(Tokens):
         return _because(failure, error)
 
     def _rejected_hint(self) -> str:
-        """Explains how to replace the credential. The SDK never does, because that would undo a revocation."""
+        """Explains how to replace a revoked credential, which the SDK never does."""
         app_id, target = self.app_id or "APPLICATION", "--out-dir DIR" if self._named else "--save"
         return (
             "the application's creator or an administrator can replace a revoked credential with "
@@ -184,6 +198,8 @@ class ApplicationTokens(Tokens):
         if key is None or key is not self._key:
             return not self._read_only or self._key is not None or self._access != token
         key.discard(token)
+        if self.registers and not self._named:
+            self._rejected_key = key
         return True
 
     def refused(self, token: str, context: Optional[str]) -> bool:
@@ -206,7 +222,7 @@ class ApplicationTokens(Tokens):
         """Registers the application if it has no tokens yet, and reports missing grants to a logged-in developer."""
         if not self.members:
             yield from self.token(protocol)
-        elif self._named or not self.registers or not registration.logged_in(protocol):
+        elif self._named or not self.registers or not registration.session_for(protocol):
             return
         yield from registration.check_access(protocol, self.wanted.get("contexts", []))
 
@@ -290,6 +306,9 @@ class ApplicationTokens(Tokens):
             try:
                 answer = yield from protocol.call(calls.refresh({"refresh_token": refresh}))
             except AuthenticationError as ended:
+                if self.registers and (yield from registration.obsolete(protocol, saved or self.members)):
+                    yield from self._register(protocol)
+                    return
                 raise TokenRefreshError(
                     "the application's tokens have expired or were revoked", hint=self._rejected_hint()
                 ) from ended
