@@ -11,7 +11,7 @@ import (
 	"cryptoserve/appliance/cmd/cmdutil"
 )
 
-// CheckFlagRules fails the test if a flag of any command reads an integer as anything but decimal, or drops a repeated
+// CheckFlagRules fails the test if a flag of any command reads a leading zero as an octal prefix, or drops a repeated
 // value without a warning. It runs only the PersistentPreRunE of root, and leaves the flags changed.
 func CheckFlagRules(t *testing.T, root *cobra.Command) {
 	t.Helper()
@@ -49,10 +49,12 @@ func CheckFlagRules(t *testing.T, root *cobra.Command) {
 
 func checkDecimal(t *testing.T, name string, value pflag.Value) {
 	t.Helper()
-	if err := value.Set("030"); err != nil || value.String() != "30" {
-		t.Errorf("%s 030: got %s, %v", name, value, err)
+	for _, text := range []string{"030", "+0030", "0_30", "3_0", "0x1e", "0o36", "0b11110"} {
+		if err := value.Set(text); err != nil || value.String() != "30" {
+			t.Errorf("%s %s: got %s, %v", name, text, value, err)
+		}
 	}
-	for _, text := range []string{"0x1e", "0o30", "0b11", "1_0", "1.000", "1e2", "", "18446744073709551616"} {
+	for _, text := range []string{"0x", "1_", "1,000", "1.000", "1e2", "", "18446744073709551616"} {
 		if value.Set(text) == nil {
 			t.Errorf("%s accepts %q", name, text)
 		}

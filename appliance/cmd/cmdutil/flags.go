@@ -29,7 +29,10 @@ type singleValue struct {
 	count int
 }
 
-var integerType = regexp.MustCompile(`^u?int\d*$`)
+var (
+	integerType  = regexp.MustCompile(`^u?int\d*$`)
+	leadingZeros = regexp.MustCompile(`^([+-]?)(?:0_?)+(\d)`) // pflag would read 030 as octal
+)
 
 // Set implements pflag.Value.
 func (v *singleValue) Set(text string) error {
@@ -37,7 +40,7 @@ func (v *singleValue) Set(text string) error {
 	if !integerType.MatchString(v.Type()) {
 		return v.Value.Set(text)
 	}
-	n, ok := new(big.Int).SetString(text, 10) // pflag would read 030 as octal
+	n, ok := new(big.Int).SetString(leadingZeros.ReplaceAllString(text, "$1$2"), 0)
 	if !ok {
 		return errors.New("must be a decimal integer, such as 30")
 	}
@@ -47,7 +50,7 @@ func (v *singleValue) Set(text string) error {
 	return nil
 }
 
-// ApplyFlagRules makes the integer flags of all commands decimal, and counts the occurrences of single-value flags for
+// ApplyFlagRules makes all integer flags ignore leading zeros, and counts the occurrences of single-value flags for
 // WarnRepeatedFlags. Call it after the commands have their flags.
 func ApplyFlagRules(root *cobra.Command) {
 	apply := func(f *pflag.Flag) {
