@@ -1,8 +1,8 @@
 package main
 
 import (
-	"net/url"
 	"os/exec"
+	"regexp"
 	"runtime"
 )
 
@@ -18,19 +18,21 @@ func (a *app) openBrowser(page string) {
 	}
 }
 
-// browserCommand returns the command that opens a page, or nil if the user would not see the browser. The URL comes
-// from the server and these programs also open files, so it must use HTTPS.
+// plainURL matches the URLs that are safe to open although the server chose them. The launchers also open files, and
+// some split their argument at spaces or pass it to a shell.
+var plainURL = regexp.MustCompile(`^https://(\w[\w.-]*|\[[[:xdigit:]:.]+\])(:\d+)?/[\w./-]*$`)
+
+// browserCommand returns the command that opens a page, or nil if the user would not see the browser.
 func browserCommand(system string, terminal bool, getenv func(string) string, page string) []string {
-	u, err := url.Parse(page)
 	switch {
-	case err != nil || u.Scheme != "https" || u.Host == "", !terminal, getenv("SSH_CONNECTION") != "":
+	case !plainURL.MatchString(page), !terminal, getenv("SSH_CONNECTION") != "":
 		return nil
 	case system == "darwin":
-		return []string{"open", u.String()}
+		return []string{"open", page}
 	case system == "windows":
-		return []string{"rundll32", "url.dll,FileProtocolHandler", u.String()}
+		return []string{"rundll32", "url.dll,FileProtocolHandler", page}
 	case getenv("DISPLAY") != "" || getenv("WAYLAND_DISPLAY") != "":
-		return []string{"xdg-open", u.String()}
+		return []string{"xdg-open", page}
 	default:
 		return nil
 	}

@@ -20,6 +20,11 @@ func TestBrowserCommand(t *testing.T) {
 		{"linux", "DISPLAY", page, false, ""},
 		{"darwin", "SSH_CONNECTION", page, true, ""},
 		{"darwin", "", "file://node/device", true, ""},
+		{"darwin", "", "https://[::1]:8443/device", true, "open https://[::1]:8443/device"},
+		{"linux", "DISPLAY", page + "?a --flag", true, ""},
+		{"linux", "DISPLAY", page + "/$(id)", true, ""},
+		{"windows", "", page + `?"&a`, true, ""},
+		{"darwin", "", "https://node@other/device", true, ""},
 		{"darwin", "", "--help", true, ""},
 	} {
 		getenv := func(name string) string { return map[string]string{c.variable: "set"}[name] }
