@@ -218,6 +218,9 @@ func nodeHSMsView(s wire.Cluster) table {
 // membersView lists the nodes. Removed nodes are included only if the "all" parameter is true.
 func membersView(s wire.Cluster, all bool) table {
 	view := table{{"ID", "NAME", "STATE", "ADDRESS", "LEASE", "APPLIED", "PROTOCOL", "VERSION", "REASON"}}
+	if len(s.Members) == 0 { // a standalone node has no member record
+		return append(view, []any{s.Node, "", "standalone", "", "", "", s.CommandVersion, "", ""})
+	}
 	var removed table
 	for _, m := range s.Members {
 		switch n := m.Now; {
