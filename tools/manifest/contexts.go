@@ -27,6 +27,9 @@ func (p *planner) planContext(path string, declared Context) {
 		current = contextOf(stored)
 	}
 	merged := merge(p.File, path, current, declared)
+	if exists {
+		p.postponeDerivation(path, &merged, current.Derivation)
+	}
 	want := merged.normalized()
 	p.checkOneOf(path+".status", want.Status, active, disabled)
 	switch fields := diff(current, want, "status"); {

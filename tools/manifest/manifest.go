@@ -25,6 +25,7 @@ const Version = 1
 // Manifest describes a tenant. The JSON tags of its types define the file format.
 type Manifest struct {
 	Version         int           `json:"version"`
+	Deferrable      []string      `json:"deferrable,omitempty"` // what may become a manual change instead of an error
 	Contexts        []Context     `json:"contexts"`
 	TransitKeys     []TransitKey  `json:"transit_keys,omitempty"`
 	DeletedContexts []string      `json:"deleted_contexts,omitempty"` // names that other objects still refer to

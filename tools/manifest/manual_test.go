@@ -27,6 +27,7 @@ func TestExportDeclaresEveryReferencedContext(t *testing.T) {
 func TestMissingPrerequisitesAreManual(t *testing.T) {
 	n := newTenant(t)
 	plan := n.apply(`
+deferrable: [approvals, issuers, passkey_roles, resident_key_limit]
 contexts: [{name: plain}, {name: orders, rotation_days: 9}]
 transit_keys: [{name: orders, type: aes256-gcm96}]
 deleted_contexts: [gone]
@@ -59,6 +60,7 @@ settings:
 func TestIssuerThatMayNotUseDiscoveryIsManual(t *testing.T) {
 	n := newTenant(t)
 	plan := n.plan(`
+deferrable: [issuers]
 issuers: [{name: ci, issuer: "https://ci.example.org", audience: keys, discovery: true}]
 applications: [{name: shop, bindings: [{issuer: ci, subject: job}]}]
 `)

@@ -151,6 +151,7 @@ func newPlanner(ctx context.Context, c *client.Client, f *File) (*planner, error
 
 func (p *planner) planObjects() {
 	p.missingContexts, p.missingIssuers = map[string]string{}, map[string]bool{}
+	p.checkDeferrable()
 	p.planExternalContexts()
 	for i, c := range p.Contexts {
 		if path := item("contexts", i); p.declare(path, "context", c.Name) {

@@ -25,7 +25,7 @@ func TestDepartedUserIsNoApprover(t *testing.T) {
 	for _, id := range []string{"user_otto", "user_ada"} {
 		n.Apply(command.SetUserDeparted{Tenant: enginetest.TenantID, User: id, Departed: true, At: enginetest.Start})
 	}
-	if plan := n.plan(text); plan.Count(Planned) > 0 || !strings.Contains(encode(plan), "the tenant has 1") {
-		t.Errorf("got %s", encode(plan))
+	if _, err := n.tryPlan(n.owner, text); err == nil || !strings.Contains(err.Error(), "the tenant has 1") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -36,12 +36,13 @@ func (s *Settings) settingsApprovers() int {
 func (p *planner) planSettings(ctx context.Context, reason string) error {
 	current, revision := settingsOf(p.state.settings), p.state.settings.Revision
 	merged := merge(p.File, "settings", current, p.Settings)
-	want := merged.normalized()
-	if len(diff(current, want)) == 0 {
+	if len(diff(current, merged.normalized())) == 0 {
 		return nil
 	}
 	p.checkSettings(merged, current)
-	if err := p.deferSettings(ctx, &want, current); err != nil || len(diff(current, want)) == 0 {
+	err := p.checkPrerequisites(ctx, &merged, current)
+	want := merged.normalized()
+	if err != nil || len(diff(current, want)) == 0 {
 		return err
 	}
 	if current.settingsApprovers() > 0 {
@@ -176,40 +177,49 @@ func (p *planner) checkApprovalRules(want Settings) {
 	}
 }
 
-// deferSettings resets each setting that needs users, roles or passkeys that do not exist yet, as in a new cluster, and
-// reports it as a manual change.
-func (p *planner) deferSettings(ctx context.Context, want *Settings, current Settings) error {
+// checkPrerequisites rejects each setting that needs users, roles or passkeys that do not exist, as in a new cluster. If
+// the setting is deferrable, it resets the setting and reports a manual change instead.
+func (p *planner) checkPrerequisites(ctx context.Context, want *Settings, current Settings) error {
 	if !p.maySetSettings() {
 		return nil
 	}
 	before := *want
-	postpone := func(remedy string) {
+	postpone := func(name, path, remedy string) {
+		if !p.mayDefer(name, path) {
+			p.reject(path, "%s", remedy)
+		}
 		p.addManual(Change{Action: "update", Kind: "settings", Fields: diff(*want, before), phase: phaseSettings}, remedy)
 		before = *want
 	}
 	if want.ResidentKeyLimit > max(current.ResidentKeyLimit, directory.DefaultResidentKeyLimit) &&
 		!slices.Contains(p.caller.User.Roles, string(directory.Operator)) {
 		want.ResidentKeyLimit = current.ResidentKeyLimit
-		postpone("raising the limit also requires the operator role; log in as an owner who has it")
+		postpone(deferResidentKeys, "settings.resident_key_limit",
+			"raising the limit also requires the operator role; log in as an owner who has it")
 	}
 	isNew := func(role string) bool { return !slices.Contains(current.PasskeyRoles, role) }
-	if p.caller.Session.Passkey == "" && slices.ContainsFunc(want.PasskeyRoles, isNew) {
+	if i := slices.IndexFunc(want.PasskeyRoles, isNew); i >= 0 && p.caller.Session.Passkey == "" {
 		want.PasskeyRoles = current.PasskeyRoles
-		postpone("only a user who logged in with a passkey can require passkeys; add the roles in the console")
+		postpone(deferPasskeys, item("settings.passkey_roles", i),
+			"only a user who logged in with a passkey can require passkeys; add the roles in the console")
 	}
 	if len(want.Approvals) == 0 {
 		return nil
 	}
 	approvers, err := p.countApprovers(ctx)
-	if err != nil || approvers > want.settingsApprovers() { // no valid rule requires more than that for settings
+	i := slices.IndexFunc(want.Approvals, func(r wire.ApprovalRule) bool { return r.Approvers >= approvers })
+	if err != nil || i < 0 {
 		return err
 	}
+	path := item("settings.approvals", i) + ".approvers"
 	remedy := fmt.Sprintf("requires %d users who may approve requests, including the requester, but the tenant has %d; "+
 		"add users", want.settingsApprovers()+1, approvers)
-	if want.Approvals = current.Approvals; current.settingsApprovers() >= approvers {
-		*want = current // no change could be approved
+	if current.settingsApprovers() >= max(approvers, 1) { // no other change to the settings could be approved either
+		p.reject(path, "%s", remedy)
+		return nil
 	}
-	postpone(remedy)
+	want.Approvals = current.Approvals
+	postpone(deferApprovals, path, remedy)
 	return nil
 }
 

@@ -189,7 +189,7 @@ func Export(ctx context.Context, c *client.Client) (m *Manifest, warnings []stri
 			m.Applications = append(m.Applications, exported)
 		}
 	}
-	m.DeletedContexts = m.undeclaredContexts()
+	m.DeletedContexts, m.Deferrable = m.undeclaredContexts(), m.neededDeferrals()
 	return m, warnings, nil
 }
 

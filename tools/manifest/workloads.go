@@ -106,7 +106,8 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 		keys.JWKS = encode(want.JWKS)
 	}
 	// An export describes an issuer whose keys were revoked with 'discovery: false' and no jwks.
-	p.missingIssuers[want.Name] = !exists && p.has(path+".discovery") && !want.Discovery && want.JWKS == nil
+	p.missingIssuers[want.Name] = !exists && p.has(path+".discovery") && !want.Discovery && want.JWKS == nil &&
+		p.mayDefer(deferIssuers, path)
 	if want.Discovery == (want.JWKS != nil) && !p.missingIssuers[want.Name] {
 		p.reject(path+".jwks", "specify either jwks or 'discovery: true'")
 	}
@@ -157,7 +158,8 @@ func (p *planner) createIssuer(path string, want Issuer, keys wire.SetIssuerKeys
 			_, err := p.client.CreateIssuer(ctx, wire.CreateIssuerRequest{
 				Name: want.Name, Issuer: want.Issuer, Audience: want.Audience, JWKS: keys.JWKS, Discovery: keys.Discovery,
 			})
-			if e, ok := errors.AsType[*client.Error](err); ok && len(e.Fields) == 1 && e.Fields[0].Field == "discovery" {
+			e, ok := errors.AsType[*client.Error](err)
+			if ok && len(e.Fields) == 1 && e.Fields[0].Field == "discovery" && p.mayDefer(deferIssuers, path) {
 				p.missingIssuers[want.Name] = true // only the server knows which issuers its operator allows
 				change.setManual("discovery " + e.Fields[0].Detail)
 				return nil

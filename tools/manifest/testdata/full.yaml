@@ -1,4 +1,5 @@
 version: 1
+deferrable: [approvals]
 contexts:
   - name: Orders.v2
     description: "Orders: \"paid\" & café #1"

@@ -61,6 +61,6 @@ applications:
       - public_key: AAAA # error: applications[2].client_keys[0].public_key
 settings:
   subject_rate: {per_second: 5} # error: settings.subject_rate
-  passkey_roles: [nobody] # error: settings.passkey_roles[0]
+  passkey_roles: [owner] # error: settings.passkey_roles[0]
   approvals:
-    - {act: settings.change, approvers: 99} # error: settings.approvals[0].approvers
+    - {act: settings.change, approvers: 3} # error: settings.approvals[0].approvers

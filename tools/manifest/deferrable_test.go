@@ -1,0 +1,82 @@
+package manifest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/record/command"
+)
+
+func TestOnlyTheDeclaringDocumentCanDefer(t *testing.T) {
+	n := newTenant(t)
+	n.apply("contexts: [{name: default}]")
+	run := func(text string) (*Plan, error) {
+		plan, err := n.tryPlan(n.owner, text)
+		if err != nil {
+			return nil, err
+		}
+		return plan, plan.Apply(t.Context(), func(*Change) {})
+	}
+	const issuer = "issuers: [{name: ci, issuer: 'https://ci.example.org', audience: keys, discovery: "
+	for _, c := range [][2]string{
+		{deferApprovals, "settings: {approvals: [{act: settings.change, approvers: 3}]}"},
+		{deferPasskeys, "settings: {passkey_roles: [owner]}"},
+		{deferResidentKeys, "settings: {resident_key_limit: 1000}"},
+		{deferDerivation, "contexts: [{name: default, derivation: deterministic}]"},
+		{deferIssuers, issuer + "false}]"},
+		{deferIssuers, issuer + "true}]"},
+	} {
+		waiver, text := "deferrable: ["+c[0]+"]\n", c[1]
+		for _, strict := range []string{text, waiver + "---\n" + text} {
+			if _, err := run(strict); err == nil {
+				t.Errorf("%q succeeded", strict)
+			}
+		}
+		if plan, err := run(waiver + text); err != nil || plan.Count(Manual) != 1 {
+			t.Errorf("%q: got %v, %s", waiver+text, err, encode(plan))
+		}
+		f, err := Parse(Source{Data: []byte(text)})
+		n.Check(err)
+		if got := strings.Join(f.neededDeferrals(), " "); got != c[0] {
+			t.Errorf("an export of %q defers %q", text, got)
+		}
+	}
+	if _, err := run("deferrable: [policies]"); err == nil {
+		t.Error("an unknown name was accepted")
+	}
+}
+
+func TestSettingsThatNobodyCanApproveAreNotDeferred(t *testing.T) {
+	n := newTenant(t)
+	const text = "deferrable: [approvals]\nsettings:\n  approvals: [{act: settings.change, approvers: 1}]\n"
+	n.apply(text)
+	for _, id := range []string{"user_otto", "user_ada"} {
+		n.Apply(command.SetUserDeparted{Tenant: enginetest.TenantID, User: id, Departed: true, At: enginetest.Start})
+	}
+	if _, err := n.tryPlan(n.owner, text+"  destroy_wait_days: 30"); !strings.Contains(fmt.Sprint(err), "the tenant has 1") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestExportAppliesOverBuiltInContexts(t *testing.T) {
+	source, target := newTenant(t), newTenant(t)
+	for _, spec := range engine.DefaultContexts() {
+		_, err := target.Engine.CreateContext(t.Context(), target.Engine.ApplianceCall("test", enginetest.TenantID), spec)
+		target.Check(err)
+		if spec.Name == "user-pii" || spec.Name == "general" { // as earlier releases created them: hybrid and AES-128
+			_, err = source.Engine.CreateContext(t.Context(), source.Engine.ApplianceCall("test", enginetest.TenantID),
+				engine.ContextSpec{Name: spec.Name, Layers: spec.Layers})
+			source.Check(err)
+		}
+	}
+	if plan := target.apply(string(source.export().YAML())); plan.Count(Done) != 2 || plan.Count(Manual) > 0 {
+		t.Errorf("without default: %s", encode(plan))
+	}
+	source.apply("contexts: [{name: default, derivation: deterministic, format: 3, algorithm: ChaCha20-Poly1305}]")
+	if plan := target.apply(string(source.export().YAML())); plan.Count(Done) != 1 || plan.Count(Manual) != 1 {
+		t.Errorf("with another default: %s", encode(plan))
+	}
+}
