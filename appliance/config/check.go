@@ -82,7 +82,16 @@ func (c *Config) CheckNewNode() error {
 
 // unusableValues reports the values that do not work, but that earlier releases started with.
 func (c *Config) unusableValues() []error {
-	return append(c.nameProblems(), c.Cluster.unusableValues()...)
+	list := append(c.nameProblems(), c.Cluster.unusableValues()...)
+	for _, err := range yamlfile.Errors(c.tolerated) { // without the file name, which locate adds
+		if p, ok := errors.AsType[*Problem](err); ok {
+			err = inSetting(p.Key, p.Err)
+		} else if e, ok := errors.AsType[*yamlfile.Error](err); ok {
+			err = e
+		}
+		list = append(list, err)
+	}
+	return list
 }
 
 // FileWarnings returns UnusableFiles and the API certificate's warnings, with the location of each setting.

@@ -80,6 +80,8 @@ type Config struct {
 	layer   *clusterLayer        // nil without cluster settings
 	// generated is true if the file starts with generatedHeader.
 	generated bool
+	// tolerated is the reason why the file had to be read as earlier releases did, or nil.
+	tolerated error
 }
 
 // AuditConfig configures audit log storage, retention and forwarding.

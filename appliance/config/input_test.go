@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/sys/yamlfile"
 )
 
@@ -58,6 +59,30 @@ func TestInexactNumbersAreAcceptedOnlyIfAlreadyStored(t *testing.T) {
 	}
 	if _, err := Parse(writeConfig(t, "hsm: {sessions: 1.000}\n")); !strings.Contains(fmt.Sprint(err), "ambiguous") {
 		t.Errorf("in the file: %v", err)
+	}
+}
+
+func TestProvisionedNodeStartsWithAFormerlyValidFile(t *testing.T) {
+	dir := datadir.Dir(t.TempDir())
+	if err := dir.WriteIdentity(&datadir.Identity{Format: datadir.IdentityFormat, NodeID: "node_1", ClusterID: "cluster_1"}); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]string{
+		"hsm: {pin_file: /p, sessions: 8.000}":                           "line 3: hsm.sessions: 8.000 is ambiguous",
+		"hsm: {pin_file: /p, sessions: 8}\n---\n---\nhsm: {sessions: 9}": "line 6: unexpected second YAML document",
+		"hsm: {pin_file: /p,#c\n  sessions: 8}":                          "line 3: invalid YAML",
+		`hsm: {pin_file:"/p", sessions: 8}`:                              "unknown field",
+	} {
+		c, err := Load(writeConfig(t, "version: 1\ndata_dir: "+string(dir)+"\n"+text))
+		if err != nil || c.HSM.Sessions != 8 {
+			t.Fatalf("%q: %d sessions, %v", text, c.HSM.Sessions, err)
+		}
+		_, unprovisioned := Load(writeConfig(t, "version: 1\ndata_dir: "+t.TempDir()+"\n"+text))
+		for _, got := range []any{c.StartupProblems(), c.Check(), c.CheckReload(new(Default())), unprovisioned} {
+			if !strings.Contains(fmt.Sprint(got), want) {
+				t.Errorf("%q: got %v, want %q", text, got, want)
+			}
+		}
 	}
 }
 

@@ -40,11 +40,45 @@ func Check(path string) error {
 func Parse(path string) (Config, error) {
 	c := Default()
 	c.file = path
-	file, err := c.readFile()
+	raw, err := c.readText()
 	if err != nil {
 		return c, err
 	}
 	generated := c.generated
+	file, err := c.parseText(raw)
+	if err == nil {
+		_, err = build(path, file, nil)
+	}
+	if err != nil {
+		if former := formerDocument(path, raw); former != nil {
+			return resolve(path, former, generated, err)
+		}
+	}
+	if file == nil {
+		return c, err
+	}
+	return resolve(path, file, generated, nil)
+}
+
+// formerDocument reads a rejected file as earlier releases did, so that an upgrade does not stop a node. It returns nil
+// unless the file then describes a provisioned node.
+func formerDocument(path string, raw []byte) *yamlfile.Document {
+	file := yamlfile.ParseFormer(raw)
+	if file == nil {
+		return nil
+	}
+	c, err := build(path, withFileRules(file), nil)
+	if err == nil {
+		_, err = c.Dir().ReadIdentity()
+	}
+	if err != nil {
+		return nil
+	}
+	return file
+}
+
+// resolve combines a parsed configuration file with the node's stored settings.
+func resolve(path string, file *yamlfile.Document, generated bool, tolerated error) (c Config, err error) {
 	if c, err = build(path, file, nil); err != nil {
 		return c, err
 	}
@@ -54,7 +88,7 @@ func Parse(path string) (Config, error) {
 			c, err = build(path, file, id.Settings)
 			c.HSM.owner = host.OwnerOf(filepath.Join(dir, datadir.IdentityFile))
 		}
-		if c.generated = generated; err != nil {
+		if c.generated, c.tolerated = generated, tolerated; err != nil {
 			return c, err
 		}
 		c.hashFiles()
@@ -71,21 +105,37 @@ func Parse(path string) (Config, error) {
 // readFile parses the configuration file. For a Config without a file, it returns the few settings that an
 // unprovisioned node needs.
 func (c *Config) readFile() (*yamlfile.Document, error) {
+	raw, err := c.readText()
+	if err != nil {
+		return nil, err
+	}
+	return c.parseText(raw)
+}
+
+func (c *Config) readText() ([]byte, error) {
 	raw, err := yaml.Marshal(map[string]any{"version": Version, "data_dir": c.DataDir, "listen": c.Listen})
 	if c.file != "" {
 		raw, err = host.ReadText(c.file, func(raw []byte) ([]byte, error) { return raw, nil })
-	}
-	var file *yamlfile.Document
-	if err == nil {
-		file, err = yamlfile.Parse(raw)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("config %s: %w", c.file, err)
 	}
 	c.generated = bytes.HasPrefix(raw, []byte(generatedHeader))
+	return raw, nil
+}
+
+func (c *Config) parseText(raw []byte) (*yamlfile.Document, error) {
+	file, err := yamlfile.Parse(raw)
+	if err != nil {
+		return nil, fmt.Errorf("config %s: %w", c.file, err)
+	}
+	return withFileRules(file), nil
+}
+
+func withFileRules(file *yamlfile.Document) *yamlfile.Document {
 	file.NullIsText = interview.NullIsText(file.Has, "")
 	file.DropFractions = true // as earlier releases did; a template may compute a size
-	return file, nil
+	return file
 }
 
 // build applies the settings from initial setup, if any, and then the configuration file to the defaults.

@@ -102,21 +102,27 @@ func Parse(data []byte) (*Document, error) {
 
 // ParseAll returns the documents of a file that are not empty, or ErrEmpty. It omits each top-level key that starts
 // with "x-" and defines an anchor.
-func ParseAll(data []byte) (documents []*Document, err error) {
+func ParseAll(data []byte) ([]*Document, error) {
 	text, err := userfile.Config(data)
 	if e, ok := errors.AsType[*userfile.Error](err); ok {
 		return nil, &Error{Line: max(e.Line, 1), Err: fmt.Errorf("%s; %s", e.Problem, e.Hint)}
 	} else if err != nil {
 		return nil, err
 	}
-	c := converter{source: newSource(text), anchors: map[*yaml.Node]*node{}}
-	roots, err := c.source.parse()
+	s := newSource(text)
+	roots, err := s.parse()
 	if err != nil {
 		return nil, err
 	}
 	if len(roots) == 0 {
 		return nil, ErrEmpty
 	}
+	return s.documents(roots)
+}
+
+// documents converts and indexes the parser's trees.
+func (s *source) documents(roots []*yaml.Node) (documents []*Document, err error) {
+	c := converter{source: s, anchors: map[*yaml.Node]*node{}}
 	var size expansion
 	for _, from := range roots {
 		root, err := c.convert(from)
