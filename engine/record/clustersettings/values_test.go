@@ -51,6 +51,8 @@ func TestNestedAndDottedKeysAreTheSame(t *testing.T) {
 func TestParseRejectsByName(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"hsm": {"module": "/x.so"}}`:                         "hsm.module is not a cluster setting",
+		`{"quotas": null}`:                                     "quotas is a section without settings",
+		`{"vault": {}}`:                                        "vault is a section without settings",
 		`{"vault": {"enable": true}}`:                          "this section has vault.enabled",
 		`{"vault": {"enabled": true}, "vault.enabled": true}`:  "vault.enabled is set twice",
 		`{"service_name": null}`:                               "service_name has no value",
