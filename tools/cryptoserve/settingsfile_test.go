@@ -80,3 +80,13 @@ func TestKeyFileWithTwoKeysIsRejected(t *testing.T) {
 		t.Error("the second key was ignored")
 	}
 }
+
+func TestKeySetWithDuplicateMemberIsRejected(t *testing.T) {
+	o := issuerKeysOption{file: filepath.Join(t.TempDir(), "jwks.json")}
+	if err := os.WriteFile(o.file, []byte(`{"keys": [{}, {"d": "private"}], "keys": [{}]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := o.read(nil); !strings.Contains(fmt.Sprint(err), `duplicate field "keys"`) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/userfile"
 )
 
 func (a *app) issuerCommand() *cobra.Command {
@@ -83,6 +84,9 @@ func (o *issuerKeysOption) read(cmd *cobra.Command) (wire.SetIssuerKeysRequest, 
 	var set struct{ Keys []struct{ D, K any } } // the members of private and symmetric keys (RFC 7518 section 6)
 	if json.Unmarshal(text, &set) != nil || len(set.Keys) == 0 {
 		return keys, fmt.Errorf(`%s is not a JWK Set; supply a JSON object with a "keys" array`, o.file)
+	}
+	if err := userfile.JSON(text, new(json.RawMessage)); err != nil { // a duplicate member could hide a private key
+		return keys, fmt.Errorf("read %s: %w", o.file, err)
 	}
 	for _, key := range set.Keys {
 		if key.D != nil || key.K != nil {
