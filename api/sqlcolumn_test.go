@@ -262,6 +262,31 @@ func (r *memoryRows) Next(dest []driver.Value) error {
 	return nil
 }
 
+func TestColumnUUIDKey(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	app, ctx := f.openSDK(), t.Context()
+	const key, other = "a1b2c3d4-0000-4000-8000-00000000000a", "a1b2c3d4-0000-4000-8000-00000000000b"
+	text := f.column(app, sqlcolumn.Config{BindRow: true})
+	uuids := f.column(app, sqlcolumn.Config{BindRow: true, UUIDKey: true})
+	for _, typed := range []string{strings.ToUpper(key), strings.ReplaceAll(key, "-", "")} {
+		f.Check(text.ForRows(key).Into(ctx, new(string)).Scan(f.valueOf(uuids.ForRows(typed).Value(ctx, "new"))))
+
+		old := f.valueOf(text.ForRows(typed).Value(ctx, "old")).(string)
+		f.Check(uuids.ForRows(key).Into(ctx, new(string)).Scan(old))
+		if err := text.ForRows(key).Into(ctx, new(string)).Scan(old); !errors.Is(err, sdk.ErrDecryptFailed) {
+			t.Errorf("a text key accepted the value of %s: %v", typed, err)
+		}
+		got, err := uuids.ForRows(other, key, other).DecryptAll(ctx, []sql.NullString{{}, notNull(old), notNull(old)})
+		if !errors.Is(err, sdk.ErrDecryptFailed) || !slices.Equal(got, []sql.NullString{{}, notNull("old"), {}}) {
+			t.Errorf("DecryptAll for %s: %v, %v", typed, got, err)
+		}
+	}
+	if _, err := uuids.ForRows("7").Value(ctx, "new").Value(); err == nil {
+		t.Error("a key that is not a UUID was accepted")
+	}
+}
+
 func TestColumnRewrap(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

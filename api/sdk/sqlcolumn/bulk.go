@@ -53,35 +53,20 @@ func (c *Column) DecryptAll(ctx context.Context, stored []sql.NullString) ([]sql
 	if err := c.checkRows(len(stored)); err != nil {
 		return nil, err
 	}
+	var positions []int // of the items in stored
+	others := func(n int) [][]byte { return c.otherBindings(positions[n]) }
+	decrypt := func(items []sdk.Item) ([]sdk.Result, error) { return c.app.DecryptBatch(ctx, c.cfg.Context, items) }
 	return c.convert(stored, conversion{
 		input: func(i int, text string) (sdk.Item, error) {
 			ciphertext, err := decode(text)
+			if err == nil {
+				positions = append(positions, i)
+			}
 			return sdk.Item{Data: ciphertext, AssociatedData: c.associatedData(i)}, err
 		},
-		send:   func(items []sdk.Item) ([]sdk.Result, error) { return c.decryptMigrating(ctx, items) },
+		send:   func(items []sdk.Item) ([]sdk.Result, error) { return sendWithFallback(items, others, decrypt) },
 		output: plaintextString,
 	})
-}
-
-// decryptMigrating decrypts items. If the column is migrating, it retries the failed ones with the other binding.
-func (c *Column) decryptMigrating(ctx context.Context, items []sdk.Item) ([]sdk.Result, error) {
-	results, err := c.app.DecryptBatch(ctx, c.cfg.Context, items)
-	if err != nil || !c.cfg.Migrating {
-		return results, err
-	}
-	var again []sdk.Item
-	var positions []int
-	for i, r := range results {
-		if errors.Is(r.Err, sdk.ErrDecryptFailed) {
-			again = append(again, sdk.Item{Data: items[i].Data, AssociatedData: c.otherBinding()})
-			positions = append(positions, i)
-		}
-	}
-	retried, err := c.app.DecryptBatch(ctx, c.cfg.Context, again)
-	for n, r := range retried {
-		results[positions[n]] = r
-	}
-	return results, err
 }
 
 // conversion describes a bulk operation. An error from input or output affects only that value.

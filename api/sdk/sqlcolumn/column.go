@@ -69,6 +69,10 @@ type Config struct {
 	// BindRow appends a zero byte and the row's key to the associated data, as encrypted_attribute does in Python, so
 	// that a value that is moved to another row cannot be decrypted. Pass the key to ForRows.
 	BindRow bool
+	// UUIDKey declares that the row key is in a UUID column. ForRows then takes any spelling, and values are bound to
+	// the lowercase one with hyphens. Reads and Rewrap also accept values that are bound to another common spelling. Do
+	// not set it for a text column, where two spellings are different rows.
+	UUIDKey bool
 	// IndexKey names the HMAC key of the blind index. It is required for Index and IndexAll.
 	IndexKey string
 	// IndexVersion is the version of IndexKey that computes the blind index, even after that key has been rotated. The
@@ -93,6 +97,8 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 		return nil, errors.New("sqlcolumn: an application, Config.Context, Config.Table and Config.Name are required")
 	case cfg.Bind && len(cfg.AssociatedData) > 0:
 		return nil, errors.New("sqlcolumn: set Config.Bind or Config.AssociatedData, not both")
+	case cfg.UUIDKey && !cfg.BindRow:
+		return nil, errors.New("sqlcolumn: Config.UUIDKey requires Config.BindRow")
 	case cfg.Migrating && (cfg.BindRow || len(cfg.AssociatedData) > 0):
 		return nil, errors.New("sqlcolumn: Config.Migrating cannot be combined with BindRow or AssociatedData")
 	}
@@ -107,7 +113,7 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 
 // ForRows returns a Column for the values of specific rows, which Config.BindRow requires. Pass one key for Value and
 // Into, and one key per value for EncryptAll and DecryptAll. Write an integer key in decimal, and a UUID in lowercase
-// with hyphens.
+// with hyphens unless Config.UUIDKey is set.
 //
 // Keys are compared as text, and this package does not see the row. If the database can normalize a key, as in a UUID,
 // numeric or CHAR column, pass the key that it returns and not the one that a user typed. To change a row's key, or to
@@ -125,25 +131,11 @@ func (c *Column) checkRows(n int) error {
 		return c.wrap(fmt.Errorf("got %d row keys for %d values; pass one key per value to ForRows", len(c.rowKeys), n))
 	case !c.cfg.BindRow && len(c.rowKeys) > 0:
 		return c.wrap(errors.New("ForRows requires Config.BindRow"))
+	case c.cfg.UUIDKey && slices.ContainsFunc(c.rowKeys, func(key string) bool { return canonicalUUID(key) == "" }):
+		return c.wrap(errors.New("a row key is not a UUID; pass its text form, or unset Config.UUIDKey"))
 	default:
 		return nil
 	}
-}
-
-// associatedData returns the associated data of value i.
-func (c *Column) associatedData(i int) []byte {
-	if !c.cfg.BindRow {
-		return c.binding
-	}
-	return slices.Concat(c.binding, []byte{0}, []byte(c.rowKeys[i]))
-}
-
-// otherBinding returns the associated data that a migrating column tries after its own.
-func (c *Column) otherBinding() []byte {
-	if len(c.binding) > 0 {
-		return nil
-	}
-	return []byte(c.label)
 }
 
 // wrap names the column in an error that concerns no particular value of a bulk call.

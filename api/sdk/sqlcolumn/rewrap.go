@@ -190,7 +190,10 @@ func (c *Column) rewrapPage(ctx context.Context, page []*storedRow) error {
 			sent = append(sent, row)
 		}
 	}
-	results, err := c.app.RewrapBatch(ctx, c.cfg.Context, items)
+	others := func(n int) [][]byte { return c.ForRows(keyText(sent[n].key)).respelledBindings(0) }
+	results, err := sendWithFallback(items, others, func(batch []sdk.Item) ([]sdk.Result, error) {
+		return c.app.RewrapBatch(ctx, c.cfg.Context, batch)
+	})
 	for i, row := range sent {
 		row.result = results[i]
 	}

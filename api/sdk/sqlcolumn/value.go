@@ -116,8 +116,10 @@ func (c *Column) decrypt(ctx context.Context, src any) (sql.NullString, error) {
 		return sql.NullString{}, err
 	}
 	plaintext, err := c.decryptOne(ctx, ciphertext, c.associatedData(0))
-	if c.cfg.Migrating && errors.Is(err, sdk.ErrDecryptFailed) {
-		plaintext, err = c.decryptOne(ctx, ciphertext, c.otherBinding())
+	for _, other := range c.otherBindings(0) {
+		if errors.Is(err, sdk.ErrDecryptFailed) {
+			plaintext, err = c.decryptOne(ctx, ciphertext, other)
+		}
 	}
 	if err != nil {
 		return sql.NullString{}, err

@@ -1,0 +1,97 @@
+package sqlcolumn
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"strings"
+
+	"cryptoserve/api/sdk"
+)
+
+// canonicalUUID returns a UUID in lowercase with hyphens, or "" if key is not a UUID.
+func canonicalUUID(key string) string {
+	digits := strings.ReplaceAll(strings.Trim(strings.TrimPrefix(strings.ToLower(key), "urn:uuid:"), "{}"), "-", "")
+	if _, err := hex.DecodeString(digits); err != nil || len(digits) != 32 {
+		return ""
+	}
+	return strings.Join([]string{digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]}, "-")
+}
+
+// associatedData returns the associated data of value i.
+func (c *Column) associatedData(i int) []byte {
+	switch {
+	case !c.cfg.BindRow:
+		return c.binding
+	case c.cfg.UUIDKey:
+		return c.rowBinding(cmp.Or(canonicalUUID(c.rowKeys[i]), c.rowKeys[i]))
+	default:
+		return c.rowBinding(c.rowKeys[i])
+	}
+}
+
+func (c *Column) rowBinding(key string) []byte {
+	return slices.Concat(c.binding, []byte{0}, []byte(key))
+}
+
+// otherBindings returns the associated data that a read of value i tries after its own.
+func (c *Column) otherBindings(i int) [][]byte {
+	switch {
+	case !c.cfg.Migrating:
+		return c.respelledBindings(i)
+	case len(c.binding) > 0:
+		return [][]byte{nil}
+	default:
+		return [][]byte{[]byte(c.label)}
+	}
+}
+
+// respelledBindings returns the associated data for other spellings of the UUID key of value i.
+func (c *Column) respelledBindings(i int) [][]byte {
+	if !c.cfg.UUIDKey || canonicalUUID(c.rowKeys[i]) == "" {
+		return nil
+	}
+	key := canonicalUUID(c.rowKeys[i])
+	spellings := []string{key, c.rowKeys[i]}
+	for _, form := range []string{key, strings.ReplaceAll(key, "-", ""), "{" + key + "}"} {
+		spellings = append(spellings, form, strings.ToUpper(form))
+	}
+	spellings = append(spellings, "urn:uuid:"+key)
+	var bindings [][]byte
+	for n, spelling := range spellings {
+		if n > 0 && !slices.Contains(spellings[:n], spelling) {
+			bindings = append(bindings, c.rowBinding(spelling))
+		}
+	}
+	return bindings
+}
+
+// sendWithFallback sends items, then retries each one that fails to decrypt with its other bindings in turn.
+func sendWithFallback(
+	items []sdk.Item, others func(n int) [][]byte, send func([]sdk.Item) ([]sdk.Result, error),
+) ([]sdk.Result, error) {
+	results, err := send(items)
+	for attempt := 0; err == nil; attempt++ {
+		var again []sdk.Item
+		var positions []int
+		for n, r := range results {
+			if !errors.Is(r.Err, sdk.ErrDecryptFailed) {
+				continue
+			}
+			if bindings := others(n); attempt < len(bindings) {
+				again = append(again, sdk.Item{Data: items[n].Data, AssociatedData: bindings[attempt]})
+				positions = append(positions, n)
+			}
+		}
+		if len(again) == 0 {
+			break
+		}
+		var retried []sdk.Result
+		retried, err = send(again)
+		for n, r := range retried {
+			results[positions[n]] = r
+		}
+	}
+	return results, err
+}
