@@ -8,6 +8,7 @@ import pytest
 import sqlalchemy as sa
 from alembic.operations import Operations
 from alembic.runtime.migration import MigrationContext
+from sqlalchemy.dialects import postgresql, sqlite
 
 from cryptoserve_appliance.fastapi import BlindIndex, EncryptedColumnError, EncryptedString, backfill
 
@@ -60,9 +61,12 @@ def test_writes_maintain_the_index(database: Any, offline: bool, lightweight: bo
         op.bulk_insert(table, [{"id": 1, "v": "a"}, {"id": 2, "v": "b"}, {"id": 3, "v": None}])
         op.execute(table.insert().values([{"id": 4, "v": "c"}, {"id": 5, "v": "d"}]))
         op.execute(table.update().where(table.c.v == "b").values(v="e"))
-        for values in ({"i": "0"}, {"v": sa.func.lower("A")}, {"v": op.inline_literal("a")}):
+        for values in ({"v": sa.func.lower("A")}, {"v": op.inline_literal("a")}):
             with pytest.raises(EncryptedColumnError):
                 op.execute(table.update().values(values))
+        outcome: Any = contextlib.nullcontext() if lightweight else pytest.raises(EncryptedColumnError)
+        with outcome:
+            op.execute(table.update().where(table.c.id == 3).values(i=None))
     assert search(database, *"abcde") == list("acde")
 
 
@@ -74,4 +78,14 @@ def test_offline_row_keys(database: Any) -> None:
             op.bulk_insert(account.__table__, [{"id": "02", "secret": ciphertext(account, "02")}])
         with pytest.raises(EncryptedColumnError):
             op.execute(account.__table__.update().values(id=2))
+        update = account.__table__.update().where(account.id == 1)
+        op.execute(update.values(secret=ciphertext(account, 1)))
+        with pytest.raises(EncryptedColumnError):
+            op.execute(update.values(secret=ciphertext(account, 2)))
+        op.execute(update.values(id=2, secret=ciphertext(account, 2)))
+        insert = (sqlite if database.name == "sqlite" else postgresql).insert(account.__table__)
+        upsert = insert.values(id=2, secret=ciphertext(account, 2)).on_conflict_do_update
+        op.execute(upsert(index_elements=["id"], set_={"secret": insert.excluded.secret}))
+        with pytest.raises(EncryptedColumnError):
+            op.execute(upsert(index_elements=["bank"], set_={"secret": insert.excluded.secret}))
     assert ibans(database, account) == ["CH"]

@@ -12,7 +12,7 @@ import pytest
 import sqlalchemy as sa
 from sqlalchemy import orm
 from sqlalchemy.dialects import postgresql, sqlite
-from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 from cryptoserve_appliance import DecryptionError
 from cryptoserve_appliance.fastapi import (
@@ -80,6 +80,12 @@ def ciphertext(account: Any, key: Any) -> Any:
     return account(id=key, iban="CH").stored
 
 
+def alias(table: Any) -> Any:
+    other = table.alias()
+    other.implicit_returning = False  # version 1.4 needs this to update an alias in PostgreSQL
+    return other
+
+
 def writers(db: Any, account: Any, first: Any, key: Any) -> Dict[str, Callable[[], Any]]:
     table = account.__table__
     insert = (sqlite if db.bind.name == "sqlite" else postgresql).insert(table)
@@ -90,8 +96,17 @@ def writers(db: Any, account: Any, first: Any, key: Any) -> Dict[str, Callable[[
         return db
 
     def upsert(column: str) -> None:
-        statement = insert.values(id=key, bank="x", secret=ciphertext(account, key))
+        statement = insert.values(id=key, bank="x", secret=account(id=key, bank="x", iban="CH").stored)
         add(first).execute(statement.on_conflict_do_update(index_elements=["bank"], set_={column: new[column]}))
+
+    def assign() -> None:
+        db.add(added := account(id=first, bank="x"))
+        added.iban, added.id = "CH", key
+
+    def update() -> None:
+        row = add(key).query(account).one()
+        stored = account(id=row.id, bank=row.bank, iban="CH").stored
+        db.query(account).update({account.iban: stored}, False)
 
     def row(name: str) -> List[Dict[str, Any]]:
         return [{"id": key, name: ciphertext(account, key)}]
@@ -105,7 +120,9 @@ def writers(db: Any, account: Any, first: Any, key: Any) -> Dict[str, Callable[[
         "values": lambda: db.execute(table.insert().values(row("secret"))),
         "key attribute": lambda: setattr(add(first).query(account).one(), "id", key),
         "key update": lambda: add(first).query(account).update({"id": key}, synchronize_session=False),
-        "value update": lambda: add(key).query(account).update({account.iban: ciphertext(account, key)}, False),
+        "value update": update,
+        "key after value": assign,
+        "alias": lambda: add(first).execute(sa.update(alias(table)).values(id=key)),
         "key upsert": lambda: upsert("id"),
         "value upsert": lambda: upsert("secret"),
     }
@@ -142,13 +159,18 @@ def test_misplaced_ciphertext_cannot_commit(database: Any) -> None:
     table, one = account.__table__, str(ciphertext(account, 1))
     with database.begin() as connection:
         connection.execute(table.insert(), [{"id": 1, "secret": one}, {"id": 2, "secret": ciphertext(account, 2)}])
-    other = table.alias()
+    other = alias(table)
     copy = sa.select(other.c.secret).where(other.c.id == 1).scalar_subquery()
+    swap = sa.select(other.c.secret).where(other.c.id == 3 - table.c.id).scalar_subquery()
     for statement in (
         table.insert().values(id=3, secret=one),
         sa.lambda_stmt(lambda: table.update().values(secret=copy)),
         table.insert().from_select(["id", "secret"], sa.select(table.c.id + 2, table.c.secret)),
         sa.update(account).values(stored=one),
+        sa.update(other).values(secret=one),
+        table.insert().values(id=3, secret=ciphertext(account, 1)),
+        table.update().where(table.c.id == 2).values(secret=ciphertext(account, 1)),
+        table.update().values(id=table.c.id + 10, secret=swap),
         table.update().values(secret=copy),
     ):
         with orm.Session(database) as db:
@@ -160,10 +182,7 @@ def test_misplaced_ciphertext_cannot_commit(database: Any) -> None:
         connection.execute(table.update().values(id=table.c.id + 10))
         with pytest.raises(EncryptedColumnError), connection.begin_nested():
             connection.execute(table.update().values(secret=one))
-        with pytest.raises(EncryptedColumnError, match="top-level"):
-            connection.execute(sa.select(1).add_cte(table.update().values(id=5).cte()))
-        with pytest.raises(EncryptedColumnError, match="alias"):
-            connection.execute(sa.update(other).values(id=5))
+        connection.execute(sa.update(other).where(other.c.id == 11).values(secret=ciphertext(account, "011")))
     assert ibans(database, account) == ["CH", "CH"]
 
 
@@ -173,6 +192,107 @@ def test_key_change_does_not_validate_a_substituted_value(database: Any) -> None
         db.execute(sa.text("insert into accounts values (1, 'a', :c), (2, 'b', :c)"), {"c": ciphertext(account, 2)})
         with pytest.raises(EncryptedColumnError, match="same ciphertext"):
             db.execute(account.__table__.update().values(id=account.id + 10))
+
+
+def test_copy_stays_unreadable_when_its_source_is_updated(database: Any) -> None:
+    account = model(database, sa.Integer)
+    update = account.__table__.update()
+    for statement in (
+        update.values(id=account.id * 2 - 2),
+        update.where(account.id == 2).values(id=sa.func.abs(account.id)),
+        update.where(account.id == 2).values(id=sa.func.abs(-3), secret=None),
+    ):
+        with orm.Session(database) as db:
+            db.execute(sa.text("insert into accounts values (1, 'a', :c), (2, 'b', :c)"), {"c": ciphertext(account, 2)})
+            with contextlib.suppress(EncryptedColumnError):
+                db.execute(statement)
+            with pytest.raises(DecryptionError):
+                db.query(account).filter_by(bank="a").one().iban
+
+
+@pytest.mark.parametrize("flushed", [False, True])
+def test_copy_between_objects(database: Any, flushed: bool) -> None:
+    account = model(database, sa.Integer)
+    with orm.Session(database) as db:
+        db.add(source := account(id=1, iban="CH"))
+        if flushed:
+            db.flush()
+        db.add(copy := account(id=2, stored=source.stored))
+        with pytest.raises(DecryptionError):
+            copy.iban
+        with pytest.raises(EncryptedColumnError):
+            db.commit()
+
+
+def test_writes_in_ctes(engine: Any) -> None:
+    account = model(engine, sa.Integer)
+    table, rows = account.__table__, [{"id": key, "secret": ciphertext(account, key)} for key in ("01", "02")]
+    with engine.begin() as connection:
+        for write in (*map(table.insert().values, rows), table.update().values(id=table.c.id + sa.bindparam("n"))):
+            assert connection.execute(sa.select(write.returning(table.c.id).cte()), {"n": 10}).all()
+        connection.execute(sa.select(1).add_cte(table.update().where(table.c.id == 11).values(id=5).cte()))
+        with pytest.raises(EncryptedColumnError), connection.begin_nested():
+            connection.execute(sa.select(1).add_cte(table.update().values(secret=ciphertext(account, 5)).cte()))
+        connection.exec_driver_sql("create table archive as table accounts; delete from accounts")
+        archive = table.to_metadata(sa.MetaData(), name="archive")
+        moved = archive.delete().returning(*archive.c).cte()
+        connection.execute(table.insert().from_select(table.c.keys(), sa.select(moved)))
+    assert ibans(engine, account) == ["CH", "CH"]
+
+
+def test_autocommit(database: Any) -> None:
+    account = model(database, sa.Integer)
+    insert = account.__table__.insert().values(secret=ciphertext(account, "01"))
+    with database.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
+        with pytest.raises(EncryptedColumnError):
+            connection.execute(insert.values(id=2))
+        with pytest.raises(sa.exc.CompileError):
+            connection.execute(insert.values(id="01", unknown=1))
+        connection.execute(insert.values(id="01"))
+        with pytest.raises(sa.exc.IntegrityError):
+            connection.execute(insert.values(id="01"))
+        connection.execute(account.__table__.insert().values(id=3))
+    assert ibans(database, account) == ["CH", None]
+
+
+@pytest.mark.usefixtures("application")
+def test_transaction_from_a_begin_handler_is_kept() -> None:
+    engine = sa.create_engine("sqlite://", future=True, connect_args={"isolation_level": None})
+    sa.event.listen(engine, "begin", lambda connection: connection.exec_driver_sql("BEGIN"))
+    account = model(engine, sa.Integer)
+    with engine.connect() as connection:
+        connection.execute(account.__table__.insert().values(id="01", secret=ciphertext(account, "01")))
+        connection.rollback()
+    assert ibans(engine, account) == []
+    engine.dispose()
+
+
+def test_asyncio_key_change(engine: Any, postgres: str) -> None:
+    account = model(engine, sa.Integer)
+    options = {"poolclass": sa.pool.NullPool, "isolation_level": "AUTOCOMMIT"}
+
+    async def change_key() -> None:
+        async with AsyncSession(create_async_engine(url(postgres, ASYNC_DRIVER), **options)) as db:
+            await db.execute(account.__table__.insert().values(id=1, secret=ciphertext(account, 1)))
+            row = await db.get(account, 1)
+            for row.id in (2, 3):
+                assert row.iban == "CH"
+                await db.flush()
+                assert row.iban == "CH"
+            with pytest.raises(EncryptedColumnError):
+                await db.execute(account.__table__.update().values(secret=ciphertext(account, 9)))
+
+    asyncio.run(change_key())
+    assert ibans(engine, account) == ["CH"]
+
+
+def test_computed_key_needs_no_scan(database: Any) -> None:
+    account, sent = model(database, sa.Integer), []
+    sa.event.listen(database, "before_cursor_execute", lambda *arguments: sent.append(arguments[2]))
+    with database.begin() as connection:
+        connection.execute(account.__table__.insert().values(id=1, secret=ciphertext(account, 1)))
+        connection.execute(account.__table__.update().values(id=account.id + 1))
+    assert ibans(database, account) == ["CH"] and not any("secret IN" in sql for sql in sent)
 
 
 def test_key_that_depends_on_more_than_columns(database: Any) -> None:

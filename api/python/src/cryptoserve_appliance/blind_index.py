@@ -298,6 +298,8 @@ def _check_write(statement: Any, keys: List[str], extended: bool) -> None:
         for table in tables + others:
             for source, index in pairs_of(table):
                 touched = {source.key, index.key} & names
+                if index.key in touched and type(table) is expression.TableClause:
+                    continue  # a migration can maintain the index itself
                 if len(touched) == 1 or touched and (not extended or table is not statement.table):
                     _reject_write(source, index)
                 if touched and statement._select_names and group is groups[0]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import importlib
 import sys
@@ -11,7 +12,7 @@ import sqlalchemy
 from sqlalchemy import event
 from sqlalchemy.ext.hybrid import hybrid_property
 
-from . import blind_index, column_batches, fields, offline_sql, row_guard, row_models, sql_guard
+from . import blind_index, column_batches, fields, offline_sql, row_guard, row_models, row_objects, sql_guard
 from .blind_index import BlindIndex
 from .errors import DecryptionError
 from .row_binding import RowBinding
@@ -198,7 +199,10 @@ def encrypted_attribute(
         stored = getattr(row, column)
         if stored is None:
             return None
-        key = row_binding.key_of(stored) or key_of(row)
+        key, own = key_of(row), row_objects.own_key(sqlalchemy.inspect(row), row_binding)
+        if own not in (None, str(key)):
+            with contextlib.suppress(DecryptionError):
+                return fields.unseal(stored, context, row_binding.of(own), strict=True)
         try:
             return row_binding.decrypt(stored, key)[0]
         except DecryptionError:
@@ -214,6 +218,7 @@ def encrypted_attribute(
         setattr(row, column, None if value is None else row_binding.encrypt(value, key_of(row)))
         if value is not None:
             row_models.note_write(sqlalchemy.inspect(row), row_binding, key_of(row))
+            row_objects.note_own(sqlalchemy.inspect(row), row_binding, key_of(row))
 
     attribute = hybrid_property(read, write, expr=lambda model: getattr(model, column))
     attribute.row_binding = row_binding

@@ -18,6 +18,7 @@ class Fresh(str):
     """A ciphertext that this process created, so its binding is known without permission to decrypt."""
 
     origin: Tuple[str, bytes]  # the context and the associated data
+    owned = False  # the object for which it was created is being flushed
 
 
 class RowBinding(NamedTuple):

@@ -8,24 +8,25 @@ fails the statement and its transaction.
 from __future__ import annotations
 
 import contextlib
+import functools
 import uuid
 from collections import Counter
-from typing import Any, Dict, Iterator, List, Optional, Tuple
+from typing import Any, Dict, Iterator, List, Optional, Set, Tuple
 
 import sqlalchemy
 from sqlalchemy import event, orm
 from sqlalchemy.engine import Engine
-from sqlalchemy.sql import elements, expression
+from sqlalchemy.sql import elements, expression, functions
 
-from . import blind_index, fields, row_models, sql_guard
+from . import autocommit, blind_index, fields, row_models, row_objects, sql_guard
 from .errors import AuthorizationError, DecryptionError, KeyStateError
-from .row_binding import Fresh
+from .row_binding import Fresh, respellings
 from .row_models import UNKNOWN, Row, Watch
 from .sql_guard import EncryptedColumnError
 
 Values = Dict[Any, Any]  # Python values or SQL expressions, by column
 
-_WRITES = "row_bound_writes"  # execution option: the _Write objects to verify after the statement
+_WRITES = "row_bound_writes"  # execution option: the Write objects to verify after the statement
 _FAILED = "_unreadable_rows"  # key in Connection.info: the transaction and savepoints of a rejected write
 _CHUNK = 200  # rows per query, to stay within every database's parameter limit
 _VERSION_1 = sqlalchemy.__version__.startswith("1.")
@@ -39,9 +40,41 @@ def _chunks(items: List[Any]) -> Iterator[List[Any]]:
     return (items[start : start + _CHUNK] for start in range(0, len(items), _CHUNK))
 
 
+def _parts(root: Any) -> Iterator[Any]:
+    """Yields each element of a statement once, including those of the subqueries and CTEs that its columns name."""
+    seen, pending = {}, [root]
+    while pending:
+        part = pending.pop()
+        if isinstance(part, elements.ClauseElement) and not isinstance(part, expression.TableClause):
+            if id(part) not in seen:
+                seen[id(part)] = part
+                pending += [*part.get_children(), vars(part).get("table")]
+                yield part
+
+
+def nested_writes(statement: Any) -> List[Any]:
+    """Returns the INSERT, UPDATE and DELETE statements in the CTEs of a statement."""
+    return list(
+        {part.element for part in _parts(statement) if isinstance(part, expression.CTE) and part.element.is_dml}
+    )
+
+
+def _is_repeatable(value: Any) -> bool:
+    """Whether a value is an SQL expression that can be evaluated in advance without side effects."""
+    return isinstance(value, elements.ColumnElement) and not any(
+        isinstance(part, (functions.FunctionElement, elements.TextClause)) or vars(part).get("is_literal")
+        for part in _parts(value)
+    )
+
+
+def _table(statement: Any) -> Any:
+    table = blind_index.written_table(statement)
+    return (table.element if isinstance(table, expression.Alias) else table)._deannotate()
+
+
 def _assigned(statement: Any, parameters: Any) -> List[Values]:
     """Returns what a statement assigns for one parameter set, grouped as by sql_guard.assignments_of."""
-    table, mapper = blind_index.written_table(statement)._deannotate(), statement.table._annotations.get("parentmapper")
+    table, mapper = _table(statement), statement.table._annotations.get("parentmapper")
     groups: List[Values] = []
     for assignments in sql_guard.assignments_of(statement):
         groups.append({})
@@ -55,17 +88,14 @@ def _assigned(statement: Any, parameters: Any) -> List[Values]:
     return groups
 
 
-def _is_verbatim(column: Any, key: Any, offline: bool) -> bool:
+def _is_verbatim(column: Any, key: Any) -> bool:
     """Whether a column returns a key unchanged. Text may not, if the real column has another type than the model's."""
     if type(key) is int:  # MySQL generates a key in place of 0
-        return isinstance(column.type, sqlalchemy.Integer) and (offline or key != 0)
-    if type(key) is uuid.UUID:
-        return type(column.type).__name__.upper() == "UUID" and hasattr(column.type, "as_uuid")
-    text = type(column.type) in (sqlalchemy.String, sqlalchemy.VARCHAR, sqlalchemy.Text, sqlalchemy.Unicode)
-    return offline and text and type(key) is str and not key.endswith(" ")
+        return isinstance(column.type, sqlalchemy.Integer) and key != 0
+    return type(key) is uuid.UUID and type(column.type).__name__.upper() == "UUID" and hasattr(column.type, "as_uuid")
 
 
-class _Write:
+class Write:
     """The effect of one INSERT or UPDATE on one row-bound column."""
 
     def __init__(self, watch: Watch, statement: Any, parameters: List[Any]) -> None:
@@ -84,19 +114,19 @@ class _Write:
         self.sources = [values.get(self.bound.column) for values in self.inserted + self.updated]
         self.written = {value: value for value in self.sources if isinstance(value, str)}  # keeps Fresh objects
         self.before: List[Row] = []
+        self.overwritten: Set[str] = set()  # ciphertexts that the statement removes from their rows
         self.targets: List[Values] = list(self.inserted)  # the expected values of the affected rows
         self.connection: Any = None
         self.options: Dict[str, Any] = {_WRITES: (), **({"autocommit": False} if _VERSION_1 else {})}
 
-    def is_safe(self, offline: bool = False) -> bool:
+    def is_safe(self) -> bool:
         """Whether the rows are known to be readable without asking the database."""
         if self.rekeys or any(values.get(self.bound.column) is not None for values in self.updated):
             return False
         return all(
-            isinstance(values[self.bound.column], str)
-            and all(_is_verbatim(key, values.get(key), offline) for key in self.bound.keys)
-            and (offline or isinstance(values[self.bound.column], Fresh))
-            and self._is_readable(self.bound.row(values))
+            isinstance(values[self.bound.column], Fresh)
+            and all(_is_verbatim(key, values.get(key)) for key in self.bound.keys)
+            and self.is_readable(self.bound.row(values))
             for values in self.inserted
             if values.get(self.bound.column) is not None
         )
@@ -106,6 +136,17 @@ class _Write:
         if getattr(connection, "should_close_with_result", False):  # Engine.execute in version 1.4
             connection = connection.connect()
         return connection.execute(statement.execution_options(**self.options), parameters or {})
+
+    def _preview(self, query: Any, parameters: Any) -> Any:
+        """Runs a query that is built from parts of the statement, and undoes the writes of any CTE among them."""
+        if not nested_writes(query):
+            return self._execute(query, parameters)
+        self._execute(sqlalchemy.text("SAVEPOINT row_bound_preview"))
+        try:
+            return self._execute(query, parameters).all()
+        finally:
+            self._execute(sqlalchemy.text("ROLLBACK TO SAVEPOINT row_bound_preview"))
+            self._execute(sqlalchemy.text("RELEASE SAVEPOINT row_bound_preview"))
 
     def _find(self) -> Tuple[List[Row], bool]:
         """Looks up the target rows by key. Also returns whether as many rows were found as were targeted."""
@@ -126,17 +167,12 @@ class _Write:
     def prepare(self, connection: Any, options: Any) -> None:
         """Reads the rows that the statement is about to change, and the ciphertexts that it is about to copy."""
         self.connection = connection
+        autocommit.begin(connection, self.statement)
         if "schema_translate_map" in options:
             self.options["schema_translate_map"] = options["schema_translate_map"]
         if self.statement.is_update:
             for parameters, values in zip(self.parameters, self.updated):
-                conditions = (*self.statement._where_criteria, *self.watch.joins)
-                rows = self.bound.select(lambda query: self._execute(query, parameters), *conditions, lock=self.rekeys)
-                self.before += rows
-                self.targets += [{**row.values, **values} for row in rows]
-                source = values.get(self.bound.column)
-                if _is_sql(source):
-                    self._copies(sqlalchemy.select(source, self.bound.column).where(*conditions), 0, parameters)
+                self._prepare_update(parameters, values)
             return
         if self.statement._select_names:
             if self.bound.column in self.inserted[0]:
@@ -151,17 +187,57 @@ class _Write:
             plain = named and not self.statement._select_names and not self.watch.joins
             replaces = all(self.bound.column in values for values in self.updated)
             self.before = self._find()[0] if plain or replaces else self.bound.select(self._execute)
+            held = {row.stored for row in self.before if row.stored is not None}
+            sources = [values[self.bound.column] for values in self.updated if self.bound.column in values]
+            if replaces and all(not _is_sql(s) or isinstance(vars(s).get("table"), expression.Alias) for s in sources):
+                self.overwritten = held
+            elif sources:  # a row may lose its value, so a copy must not be mistaken for that row afterwards
+                self.before += self._holders(held)
 
-    def _copies(self, query: Any, position: int, parameters: Any) -> None:
-        for row in self._execute(query, parameters):
+    def _prepare_update(self, parameters: Any, values: Values) -> None:
+        table, target = _table(self.statement), blind_index.written_table(self.statement)
+        conditions, computed = self.statement._where_criteria, {}
+        if isinstance(target, expression.Alias):
+            keys = list(table.primary_key) or list(self.watch.keys)
+            matches = sqlalchemy.select(*(target.c[key.key] for key in keys)).where(*conditions).correlate(None)
+            conditions = [sqlalchemy.tuple_(*keys).in_(matches)]
+        else:  # with their new keys, the rows can be found again without a table scan
+            keys = [key for key in table.primary_key if _is_repeatable(values.get(key))]
+            computed = {key: sqlalchemy.type_coerce(values[key], key.type).label(None) for key in keys}
+        preview = functools.partial(self._preview, parameters=parameters)
+        rows = self.bound.select(preview, *conditions, *self.watch.joins, lock=self.rekeys, extra=computed.values())
+        self.before += rows
+        for row in rows:
+            after = {**row.values, **values, **{key: row.values[label] for key, label in computed.items()}}
+            for join in reversed(self.watch.joins):
+                if join.right in after:
+                    after[join.left] = after[join.right]
+            self.targets.append(after)
+        source = values.get(self.bound.column)
+        if _is_sql(source):
+            query = sqlalchemy.select(source, target.c[self.bound.column.key]).where(*self.statement._where_criteria)
+            self.overwritten.update(old for new, old in self._copies(query, 0, parameters) if new != old)
+        elif self.bound.column in values:
+            self.overwritten.update(row.stored for row in rows if row.stored != source)
+
+    def _copies(self, query: Any, position: int, parameters: Any) -> List[Any]:
+        rows = list(self._preview(query, parameters))
+        for row in rows:
             if row[position] is not None:
                 self.written.setdefault(row[position], row[position])
+        return rows
+
+    def _holders(self, values: Set[str]) -> List[Row]:
+        """Scans the table for the rows that hold the given ciphertexts."""
+        parts = _chunks(sorted(values))
+        return [row for part in parts for row in self.bound.select(self._execute, self._text().in_(part))]
 
     def verify(self) -> None:
         """Reads the affected rows back, and re-encrypts or rejects the values that no longer match their keys."""
         if not self.targets:
             return
         previous = {row.stored: row for row in self.before if row.stored is not None and self.rekeys}
+        previous = {stored: row for stored, row in previous.items() if stored not in self.overwritten}
         wanted = {*self.written, *previous}
         rows, complete = self._find()
         missing = wanted - {row.stored for row in rows}
@@ -169,25 +245,38 @@ class _Write:
             missing = wanted
         elif not self.rekeys and (complete or self.statement.is_update):
             missing = set()
-        elif not any(map(_is_sql, self.sources)) and all(self.bound.column in values for values in self.updated):
-            missing &= set(self.written)  # the previous values were overwritten
-        for part in _chunks(sorted(missing)):  # no key leads to these values, so this scans the table
-            rows += self.bound.select(self._execute, self._text().in_(part))
+        rows += self._holders(missing)  # no key leads to these values
         unchanged = {row.identity() for row in self.before}
         changed = {row.identity(): row for row in rows if row.stored in wanted and row.identity() not in unchanged}
-        copies = Counter(row.stored for row in changed.values())
+        found = {row.identity() for row in rows}
+        copies = Counter(identity[0] for identity in unchanged) | Counter(identity[0] for identity in found)
+        paired = self._paired()
         for row in changed.values():
             if copies[row.stored] > 1 and row.stored in previous:  # re-encryption would make a substituted value valid
                 raise EncryptedColumnError(
                     f"a row key cannot change, because several rows hold the same ciphertext in {self.name}",
                     hint="roll back, and remove the copies first",
                 )
-            self._settle(row._replace(stored=self.written.get(row.stored, row.stored)), previous.get(row.stored))
+            row = row._replace(stored=self.written.get(row.stored, row.stored))
+            if copies[row.stored] == 1 and self._rebind(row, previous.get(row.stored), paired):
+                continue
+            if row.stored in self.written and not self.is_readable(row):
+                raise EncryptedColumnError(
+                    f"a value written to {self.name} cannot be decrypted with its row's key",
+                    hint="roll back, and set the encrypted attribute instead of copying ciphertext",
+                )
+
+    def _paired(self) -> Set[Tuple[str, str]]:
+        """Returns each written value with its row's key, as the statement spells it and as it was before."""
+        rows = [self.bound.row({**dict.fromkeys(self.bound.keys), **values}) for values in self.targets]
+        if self.statement.is_update:
+            rows += [row._replace(stored=after.stored) for row, after in zip(self.before, rows)]
+        return {(row.stored, str(key)) for row in rows if isinstance(row.stored, str) for _, key in row.keys}
 
     def _text(self) -> Any:
         return sqlalchemy.type_coerce(self.bound.column, sqlalchemy.Text())
 
-    def _is_readable(self, row: Row) -> bool:
+    def is_readable(self, row: Row) -> bool:
         """Whether a row decrypts. A copy that this application cannot decrypt in any row is assumed to be correct."""
         if any(key is UNKNOWN for _, key in row.keys):
             return True
@@ -205,21 +294,20 @@ class _Write:
             return True
         return False
 
-    def _settle(self, row: Row, previous: Optional[Row]) -> None:
+    def _rebind(self, row: Row, previous: Optional[Row], paired: Set[Tuple[str, str]]) -> bool:
+        """Re-encrypts a row's value for its new key, unless it came from another row. Returns whether it did."""
         # The previous key comes first, so that a key change causes no failed decryption in the audit log.
         for position, (binding, key) in enumerate(row.keys):
             old = previous.keys[position][1] if previous else binding.key_of(row.stored)
             if old is None or old is UNKNOWN or key is UNKNOWN or str(old) == str(key):
                 continue
-            if not previous and self._is_readable(row):  # by another class that maps the column
-                return
-            with contextlib.suppress(DecryptionError):
-                return self._replace(row, binding.encrypt(binding.decrypt(row.stored, old)[0], key))
-        if row.stored in self.written and not self._is_readable(row):
-            raise EncryptedColumnError(
-                f"a value written to {self.name} cannot be decrypted with its row's key",
-                hint="roll back, and set the encrypted attribute instead of copying ciphertext",
-            )
+            if not previous and self.is_readable(row):  # by another class that maps the column
+                return False
+            if previous or row.stored.owned or (row.stored, old) in paired or old in respellings(key):
+                with contextlib.suppress(DecryptionError):
+                    self._replace(row, binding.encrypt(binding.decrypt(row.stored, old)[0], key))
+                    return True
+        return False
 
     def _replace(self, row: Row, stored: str) -> None:
         table = self.bound.column.table
@@ -235,20 +323,14 @@ class _Write:
             )
 
 
-def _writes(statement: Any, parameters: List[Any]) -> List[_Write]:
-    table = blind_index.written_table(statement)
-    if isinstance(table, expression.Alias):
-        names = {getattr(key, "key", key) for key, _ in sql_guard.assignments_of(statement)[0]}.union(parameters[0])
-        for watch in row_models.watches_of(table.element):
-            if any(column.key in names for column in (watch.bound.column, *watch.keys)):
-                raise EncryptedColumnError(
-                    "a row-bound value or its key cannot be set through a table alias", hint="update the table itself"
-                )
+def writes_of(statement: Any, parameters: List[Any]) -> List[Write]:
+    """Returns the effects of an INSERT or UPDATE on row-bound columns."""
+    table = _table(statement)
     watches = row_models.watches_of(table)
     if not watches:
         return []
     named = [row if hasattr(row, "keys") else dict(zip(table.c.keys(), row)) for row in parameters]
-    return [_Write(watch, statement, named) for watch in watches]
+    return [Write(watch, statement, named) for watch in watches]
 
 
 def _before_execute(conn: Any, statement: Any, many: Any, one: Any, options: Any) -> Any:
@@ -256,10 +338,26 @@ def _before_execute(conn: Any, statement: Any, many: Any, one: Any, options: Any
     inner = getattr(resolved, "element", resolved)  # as in select(...).from_statement(insert(...))
     if not isinstance(inner, (expression.Insert, expression.Update)) or _WRITES in resolved._execution_options:
         return statement, many, one
-    writes = [write for write in _writes(inner, many or [one]) if not write.is_safe()]
+    writes = [write for write in writes_of(inner, many or [one]) if not write.is_safe()]
     for write in writes:
         write.prepare(conn, {**resolved._execution_options, **options})
     return resolved.execution_options(**{_WRITES: writes}) if writes else statement, many, one
+
+
+def _before_cursor_execute(conn: Any, _cursor: Any, _sql: str, _parameters: Any, context: Any, _many: bool) -> None:
+    """Prepares the writes in CTEs. Only the compiled statement shows cheaply whether there are any."""
+    compiled: Any = getattr(context, "compiled", None)
+    if not any(cte.element.is_dml for cte in getattr(compiled, "ctes", None) or ()):
+        return
+    if hasattr(context, _WRITES) or context.execution_options.get(_WRITES) == () or not hasattr(context, "parameters"):
+        return
+    names = {*(compiled.column_keys or ()), *(bind.key for bind in compiled.bind_names if not bind._is_crud)}
+    parameters = [{name: row[name] for name in names if name in row} for row in context.compiled_parameters]
+    nested = [statement for statement in nested_writes(context.invoked_statement) if not statement.is_delete]
+    writes = [write for statement in nested for write in writes_of(statement, parameters) if not write.is_safe()]
+    for write in writes:
+        write.prepare(conn, context.execution_options)
+    setattr(context, _WRITES, writes)
 
 
 def _failed(conn: Any) -> List[Any]:
@@ -270,7 +368,8 @@ def _failed(conn: Any) -> List[Any]:
 
 def _verify(conn: Any, context: Any) -> None:
     # The statement cache keeps the statement, so empty the list to release the rows and the connection.
-    writes: Any = getattr(getattr(context, "invoked_statement", None), "_execution_options", {}).get(_WRITES)
+    writes: Any = getattr(getattr(context, "invoked_statement", None), "_execution_options", {}).get(_WRITES) or []
+    writes += getattr(context, _WRITES, ())
     try:
         while writes:
             writes.pop().verify()
@@ -279,7 +378,7 @@ def _verify(conn: Any, context: Any) -> None:
         savepoints = [conn.get_nested_transaction()]
         while savepoints[-1] is not None:
             savepoints.append(savepoints[-1]._previous_nested)
-        if conn.invalidated:
+        if conn.invalidated or autocommit.is_open(conn):
             raise
         if conn.get_transaction() is None:  # version 1.4 was about to autocommit
             conn.dialect.do_rollback(conn.connection)
@@ -312,32 +411,12 @@ def _rollback_savepoint(conn: Any, *_: Any) -> None:
         del conn.info[_FAILED]
 
 
-def _reject_unverified(write: _Write) -> None:
-    raise EncryptedColumnError(
-        f"this statement could leave values in {write.name} bound to the wrong row key",
-        hint="run it as a top-level INSERT or UPDATE on a database connection",
-    )
-
-
-def check_unverified(statement: Any) -> None:
-    """Rejects a write whose rows cannot be read back, unless they are known to be readable."""
-    for write in _writes(statement, [{}]):
-        if not write.is_safe(offline=True):
-            _reject_unverified(write)
-
-
-def _check_nested(compiled: Any) -> None:
-    for cte in getattr(compiled, "ctes", None) or ():
-        if isinstance(cte.element, (expression.Insert, expression.Update)):
-            for write in _writes(cte.element, [dict.fromkeys(compiled.column_keys or ())]):
-                if write.rekeys or any(write.bound.column in values for values in write.inserted + write.updated):
-                    _reject_unverified(write)
-
-
 def install() -> None:
     """Enables the verification for all engines and models."""
     event.listen(orm.Mapper, "instrument_class", row_models.note_mapper)
+    event.listen(orm.Mapper, "mapper_configured", row_objects.track)
     event.listen(Engine, "before_execute", _before_execute, retval=True)
+    event.listen(Engine, "before_cursor_execute", _before_cursor_execute)
     if _VERSION_1:  # it autocommits before after_execute, while version 2 can use a cursor several times
         event.listen(Engine, "after_cursor_execute", _after_cursor_execute)
     else:
@@ -345,4 +424,4 @@ def install() -> None:
     for name in ("commit", "prepare_twophase", "commit_twophase"):
         event.listen(Engine, name, _commit)
     event.listen(Engine, "rollback_savepoint", _rollback_savepoint)
-    sql_guard.CHECKS.append(_check_nested)
+    autocommit.install()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import threading
 import weakref
-from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
+from typing import Any, Dict, Iterable, List, NamedTuple, Optional, Set, Tuple
 
 import sqlalchemy
 from sqlalchemy import exc, orm
@@ -96,9 +96,9 @@ class BoundColumn:
         keys = [(binding, row_key(mapper, binding, values)) for mapper, binding in self.attributes]
         return Row(values.get(self.column), keys, values)
 
-    def select(self, execute: Any, *conditions: Any, lock: bool = False) -> List[Row]:
-        """Reads the rows that meet the conditions."""
-        columns = list({self.column, *self.primary, *self.keys})
+    def select(self, execute: Any, *conditions: Any, lock: bool = False, extra: Iterable[Any] = ()) -> List[Row]:
+        """Reads the rows that meet the conditions, with the values of any extra expressions."""
+        columns = list({self.column, *self.primary, *self.keys, *extra})
         query = sqlalchemy.select(*columns).select_from(self.mapper.persist_selectable).where(*conditions)
         if lock:
             query = query.with_for_update(key_share=True, of=self.column)
@@ -166,13 +166,17 @@ def note_mapper(mapper: Any, _model: Any) -> None:
         _unseen.add(mapper)
 
 
+def bindings_of(mapper: Any) -> List[RowBinding]:
+    """Returns the encrypted attributes of a mapped class."""
+    members = {name: member for base in reversed(mapper.class_.__mro__) for name, member in vars(base).items()}
+    return [m.row_binding for m in members.values() if isinstance(m, hybrid_property) and hasattr(m, "row_binding")]
+
+
 def watches_of(table: Any) -> List[Watch]:
     """Returns the row-bound columns that a write to the table can affect."""
     with _lock:
         for mapper in [mapper for mapper in _unseen if getattr(mapper, "_ready_for_configure", False)]:
             _unseen.discard(mapper)
-            members = {name: member for base in reversed(mapper.class_.__mro__) for name, member in vars(base).items()}
-            for member in members.values():
-                if isinstance(member, hybrid_property) and hasattr(member, "row_binding"):
-                    register(mapper, member.row_binding)
+            for binding in bindings_of(mapper):
+                register(mapper, binding)
         return list(vars(table._deannotate()).get(_WATCHES, {}).values())
