@@ -16,7 +16,10 @@ import (
 // maxPolicies is the per-tenant policy limit.
 const maxPolicies = 1000
 
-var contextNotFound = rejection(fault.NotFound, "the context does not exist")
+var (
+	contextNotFound = rejection(fault.NotFound, "the context does not exist")
+	contextExists   = rejection(fault.Conflict, "a context with this name exists already")
+)
 
 // contextNameNeeds4 reports whether a context name is invalid because protocol version 4 is not finalized yet.
 func contextNameNeeds4(txn *memdb.Txn, name string) bool {
@@ -67,7 +70,11 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	if next.Revision != before.Revision+1 {
 		return rejection(fault.Conflict, "the context was changed in between: read it again")
 	}
-	if !before.Placeholder || c.Version == nil { // placeholders exist from protocol version 5 on
+	replaces := before.Placeholder && !next.Placeholder // placeholders exist from protocol version 5 on
+	if replaces && placeholderInUse(txn, before) {
+		return contextExists
+	}
+	if !replaces || c.Version == nil {
 		next.Derivation = before.Derivation
 	}
 	next.Placeholder = false
@@ -95,6 +102,11 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	put(txn, tableContexts, &next)
 	put(txn, tableVersions, &v)
 	return accepted
+}
+
+// placeholderInUse reports whether a placeholder is disabled or granted. Neither changes its revision.
+func placeholderInUse(txn *memdb.Txn, c *directory.Context) bool {
+	return c.Status != directory.Enabled || len((&View{txn: txn}).Tenant(c.Tenant).ContextGrantees(c.Name)) > 0
 }
 
 func setContextStatus(txn *memdb.Txn, c command.SetContextStatus) command.Outcome {
@@ -181,7 +193,7 @@ func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	case first[directory.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil:
 		return rejection(fault.NotFound, "the tenant does not exist")
 	case first[directory.Context](txn, tableContexts, indexID, ctx.Tenant, ctx.Name) != nil:
-		return rejection(fault.Conflict, "a context with this name exists already")
+		return contextExists
 	}
 	if out := checkQuota(txn, tableContexts, ctx.Tenant, ""); out.Refused != 0 {
 		return out

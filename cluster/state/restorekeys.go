@@ -36,6 +36,9 @@ func contextRecovery() recovery[directory.Context] {
 				editTransitKey(&next).Deleted = false // the deletion was of another key, whose versions keep their deadlines
 				p.note(&p.plan.Changed, tablesByName[tableContexts], current, "is no longer deleted, because a lost key has its name")
 			}
+			if current.Placeholder { // nobody chose its self-service, which would extend to the lost key
+				next.Placeholder, next.SelfService, next.Revision = false, current.SelfService && r.SelfService, current.Revision+1
+			}
 			p.shareName(tableContexts, current, &next, contextNumbers(&next), contextNumbers(r))
 			p.noteLostBlocks(all[keys.Version](p.backup.txn, tableVersions, indexContext+"_prefix", r.Tenant, r.Name))
 		},
@@ -268,7 +271,9 @@ func mergeContext(p *planner, current, backup *directory.Context, o order) {
 	if len(activation) > 0 {
 		next.Algorithm, next.Format, next.Derivation = backup.Algorithm, backup.Format, backup.Derivation
 	}
-	next.Placeholder = current.Placeholder && backup.Placeholder
+	if current.Placeholder && !backup.Placeholder { // policies must see the classification that the tenant chose
+		next.Placeholder, next.Layers = false, backup.Layers
+	}
 	if p.applies(o) {
 		p.restrictContext(&next, backup, o)
 	}

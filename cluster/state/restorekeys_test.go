@@ -5,6 +5,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -133,6 +134,7 @@ func TestRestoreKeepsReplacedPlaceholder(t *testing.T) {
 	v := statetest.NewVersion("ten-a", "default", 2, statetest.KeyID("default", 2))
 	change := command.ChangeContext{Context: create.Context, Version: &v}
 	change.Context.Revision, change.Context.Derivation, v.Salt = 1, directory.Deterministic, nil
+	change.Context.Placeholder, change.Context.Layers = false, &classify.Defaults()[1].Layers
 	before := finalized(NewView(world(t), 0))
 	mustApply(t, before, create)
 	after := finalized(NewView(before, 0))
@@ -142,7 +144,7 @@ func TestRestoreKeepsReplacedPlaceholder(t *testing.T) {
 		"newer backup": mustRestore(backupOf(after), NewView(before, 0), 5000),
 	} {
 		c := view.Tenant("ten-a").Context("default")
-		if c.Placeholder || (c.ActiveKey == v.ID) != (c.Derivation == directory.Deterministic) ||
+		if c.Placeholder || c.Layers == nil || (c.ActiveKey == v.ID) != (c.Derivation == directory.Deterministic) ||
 			!canDecrypt(view, &v) || !canDecrypt(view, &create.Version) {
 			t.Errorf("%s: %+v", name, c)
 		}
