@@ -9079,7 +9079,7 @@ components:
         replaceable:
           type: boolean
           description: >-
-            True for a new tenant's default context while it is unchanged, enabled and granted to no application.
+            True for a new tenant's default context while it is unchanged, enabled and not named in a grant.
             Creating a context with its name then replaces its settings.
         transit: { $ref: "#/components/schemas/TransitProperties" }
         warnings:

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
@@ -32,9 +33,14 @@ func (e *Engine) CreateTenant(
 	return tenant, invitation, nil
 }
 
-// replaceable reports whether c, which may be nil, is a placeholder that its tenant has not started to use.
+// replaceable reports whether c, which may be nil, is a placeholder that its tenant has not started to use. Prefix
+// grants do not count, because they would also cover a new context.
 func replaceable(tenant usecase.TenantView, c *directory.Context) bool {
-	return c != nil && c.Placeholder && c.Status == directory.Enabled && len(tenant.ContextGrantees(c.Name)) == 0
+	byName := func(a *directory.Application) bool {
+		_, ok := a.Grant(c.Name)
+		return ok
+	}
+	return c != nil && c.Placeholder && c.Status == directory.Enabled && !slices.ContainsFunc(tenant.ContextGrantees(c.Name), byName)
 }
 
 // replacePlaceholder returns the command that gives a placeholder the settings of record, and completes record. The

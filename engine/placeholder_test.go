@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"cryptoserve/engine"
@@ -97,5 +98,27 @@ func TestNoPlaceholderBeforeVersion5(t *testing.T) {
 	n.Check(err)
 	if c := n.State.View().Tenant(tenant.ID).Context("default"); c != nil {
 		t.Errorf("got %+v", c)
+	}
+}
+
+func TestPrefixGrantLeavesDefaultReplaceable(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	tenant := w.newPlaceholder("prefixed").Tenant
+	_, err := w.engine.CreateApplication(t.Context(), w.userCall(tenant, directory.Admin),
+		iam.ApplicationSpec{Name: "app", PrefixGrants: []directory.PrefixGrant{{Prefix: "def", Encrypt: true}}})
+	w.check(err)
+	_, err = w.engine.CreateContext(t.Context(), w.userCall(tenant, directory.Admin), engine.ContextSpec{Name: "default"})
+	w.check(err)
+}
+
+func TestNoUpstreamImportIntoSelfServicePlaceholder(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	_, err := w.engine.ImportLegacy(t.Context(), w.userCall(w.newPlaceholder("migrated").Tenant, directory.Owner), &engine.LegacyRequest{
+		Versions: []engine.LegacyVersion{{KeyID: "key_default_0123abcd", Context: "default", Tenant: "upstream", Number: 1}},
+	})
+	if e, ok := errors.AsType[*fault.Error](err); !ok || len(e.Fields) != 1 || !strings.Contains(e.Fields[0].Detail, "still self-service") {
+		t.Errorf("got %v", err)
 	}
 }

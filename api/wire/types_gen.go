@@ -90,7 +90,7 @@ type Context struct {
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
 	// The revision to send when updating the context.
 	Revision uint32 `json:"revision"`
-	// True for a new tenant's default context while it is unchanged, enabled and granted to no application. Creating a
+	// True for a new tenant's default context while it is unchanged, enabled and not named in a grant. Creating a
 	// context with its name then replaces its settings.
 	Replaceable bool               `json:"replaceable,omitzero"`
 	Transit     *TransitProperties `json:"transit,omitempty"`

@@ -27,6 +27,8 @@ func checkAdminRestrictions(txn *memdb.Txn, u *directory.User, c command.Command
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && a.DisabledByAdmin && c.Status == directory.Enabled {
 			return disabledByAdmin
 		}
+	case command.CreateApplication:
+		return checkSelfService(txn, u.Tenant, nil, c.Application.Grants)
 	case command.DeleteApplication: // the creator could otherwise recreate it without the restrictions
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && (a.DisabledByAdmin || len(a.RevokedByAdmin) > 0) {
 			return disabledByAdmin
@@ -42,6 +44,22 @@ func checkAdminRestrictions(txn *memdb.Txn, u *directory.User, c command.Command
 			if taken.Encrypt && g.Encrypt && !old.Encrypt || taken.Decrypt && g.Decrypt && !old.Decrypt {
 				return revokedByAdmin
 			}
+		}
+		return checkSelfService(txn, u.Tenant, a.Grants, c.Grants)
+	}
+	return accepted
+}
+
+// checkSelfService rejects a wider grant for a context whose self-service was turned off after the grant was authorized.
+func checkSelfService(txn *memdb.Txn, tenant string, before, after []directory.Grant) command.Outcome {
+	if !since5(txn) {
+		return accepted
+	}
+	for _, g := range after {
+		old, _ := grantIn(before, g.Context)
+		c := first[directory.Context](txn, tableContexts, indexID, tenant, g.Context)
+		if c != nil && !c.SelfService && (g.Encrypt && !old.Encrypt || g.Decrypt && !old.Decrypt) {
+			return rejection(fault.Forbidden, "the context is no longer self-service")
 		}
 	}
 	return accepted

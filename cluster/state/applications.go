@@ -72,6 +72,7 @@ func addApplication(txn *memdb.Txn, a directory.Application, unproved bool) comm
 		recordKeyIssuer(&directory.Application{}, &a, cmp.Or(a.CreatedBy, directory.ByAppliance))
 	}
 	reclaimCertificate(txn, &a, unproved)
+	restrictPlaceholder(txn, a.Tenant, a.PrefixGrants)
 	put(txn, tableApplications, &a)
 	return accepted
 }
@@ -113,10 +114,14 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 			return out
 		}
 	}
-	return updateApplication(txn, a, func(n *directory.Application) {
+	out := updateApplication(txn, a, func(n *directory.Application) {
 		n.Team, n.Description, n.Grants = c.Team, c.Description, c.Grants
 		n.PrefixGrants, n.SecretGrants = patterns.Prefixes, patterns.Secrets
 	})
+	if out.Refused == 0 {
+		restrictPlaceholder(txn, a.Tenant, patterns.Prefixes)
+	}
+	return out
 }
 
 func sameGrants(a, b []directory.Grant) bool {

@@ -8,6 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -104,9 +105,20 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	return accepted
 }
 
-// placeholderInUse reports whether a placeholder is disabled or granted. Neither changes its revision.
+// placeholderInUse reports whether a placeholder is disabled or granted by name. Neither changes its revision.
 func placeholderInUse(txn *memdb.Txn, c *directory.Context) bool {
-	return c.Status != directory.Enabled || len((&View{txn: txn}).Tenant(c.Tenant).ContextGrantees(c.Name)) > 0
+	return c.Status != directory.Enabled || len((&View{txn: txn}).Tenant(c.Tenant).grantees(grantedContext, c.Name)) > 0
+}
+
+// restrictPlaceholder turns off a placeholder's self-service if the grants allow creating a transit key with its name.
+// Such a request gets the placeholder's key, and developers must not be able to grant themselves a transit key.
+func restrictPlaceholder(txn *memdb.Txn, tenant string, grants []directory.PrefixGrant) {
+	if !slices.ContainsFunc(grants, func(g directory.PrefixGrant) bool { return g.Manage && g.Covers(classify.DefaultName) }) {
+		return
+	}
+	if c := first[directory.Context](txn, tableContexts, indexID, tenant, classify.DefaultName); c != nil && c.Placeholder && c.SelfService {
+		replace(txn, tableContexts, c, func(n *directory.Context) { n.SelfService = false })
+	}
 }
 
 func setContextStatus(txn *memdb.Txn, c command.SetContextStatus) command.Outcome {

@@ -3,6 +3,7 @@ package state
 import (
 	"testing"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -43,6 +44,11 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := finalizedWorld(t)
+			edit(db, func(txn *memdb.Txn) {
+				for _, ctx := range tenantA(db).Contexts() {
+					amend(txn, tableContexts, ctx, func(n *directory.Context) { n.SelfService = true })
+				}
+			})
 			developer := statetest.UserID("ten-a", 4)
 			mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: developer, Roles: []directory.Role{directory.Developer}})
 			session := statetest.NewSession("ten-a", developer, 0, 10, statetest.ExpiryTime)

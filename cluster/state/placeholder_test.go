@@ -48,3 +48,39 @@ func TestPlaceholderDoesNotMakeLostKeySelfService(t *testing.T) {
 		t.Errorf("got %+v", c)
 	}
 }
+
+func TestManageGrantRestrictsPlaceholder(t *testing.T) {
+	for prefix, want := range map[string]bool{"": false, "default": false, "shop-": true} {
+		grants := []directory.PrefixGrant{{Prefix: prefix, Encrypt: true, Manage: true, MaxKeys: 1}}
+		create := statetest.NewApplication("ten-a", "app-vault")
+		create.Application.PrefixGrants = grants
+		change := command.ChangeApplication{Tenant: "ten-a", Application: "app-early", Patterns: &directory.PatternGrants{Prefixes: grants}}
+		for _, grant := range []command.Command{create, change} {
+			db := finalized(NewView(world(t), 0))
+			mustApply(t, db, newPlaceholder(), statetest.NewApplication("ten-a", "app-early"), grant)
+			c := *NewView(db, 0).Tenant("ten-a").Context("default")
+			if c.SelfService != want || !c.Placeholder {
+				t.Errorf("%T with prefix %q: got %+v", grant, prefix, c)
+			}
+			replacement := newPlaceholder().Context
+			replacement.Placeholder, replacement.Revision = false, c.Revision+1
+			mustApply(t, db, command.ChangeContext{Context: replacement})
+		}
+	}
+}
+
+func TestSelfServiceIsCheckedAtApplyTime(t *testing.T) {
+	developer := &directory.User{Tenant: "ten-a", Roles: []directory.Role{directory.Developer}}
+	create := statetest.NewApplication("ten-a", "app-late", "default")
+	change := command.ChangeApplication{Tenant: "ten-a", Application: "app-early", Grants: create.Application.Grants}
+	for _, allowed := range []bool{true, false} {
+		db, c := finalized(NewView(world(t), 0)), newPlaceholder().Context
+		c.Placeholder, c.SelfService, c.Revision = false, allowed, c.Revision+1
+		mustApply(t, db, newPlaceholder(), statetest.NewApplication("ten-a", "app-early"), command.ChangeContext{Context: c})
+		for _, grant := range []command.Command{create, change} {
+			if out := checkAdminRestrictions(NewView(db, 0).txn, developer, grant); (out.Refused == 0) != allowed {
+				t.Errorf("%T, self-service %t: got %+v", grant, allowed, out)
+			}
+		}
+	}
+}

@@ -23,7 +23,7 @@ type DeletePolicy struct {
 // RotateContext.
 //
 // A command that clears Context.Placeholder replaces the placeholder, which must be enabled and granted to no
-// application. With a new key version, it can also set the derivation.
+// application by name. With a new key version, it can also set the derivation.
 type ChangeContext struct {
 	Context directory.Context `cbor:"1,keyasint"`
 	Version *keys.Version     `cbor:"2,keyasint,omitempty"`

@@ -560,6 +560,7 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the context does not name its first key version, or closes it",
 		"a new context must have version 1 as its active key version and a minimum version of at most 1",
 	},
+	{"the context is no longer self-service", "the context is no longer self-service; ask an administrator for the grant"},
 	{"the context is not valid", "the context is invalid"},
 	{"the context's status is unknown", "the context status is invalid"},
 	{"the decision is not valid", "the approval decision is invalid"},
