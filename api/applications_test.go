@@ -157,7 +157,7 @@ func TestRegister(t *testing.T) {
 	for i, c := range []struct{ contexts, message string }{
 		{`["user-pii"]`, "the application was registered"},
 		{`["user-pii"]`, exists},
-		{`["a","b"]`, exists + "; it has no grant for a, b; ask an administrator to run 'cryptoserve app grant ID a b'"},
+		{`["a","b"]`, exists + "; it has no grant for a, b; ask an administrator to run 'cryptoserve app grant ID a b --add'"},
 	} {
 		a := f.do(t, "POST", registerPath, `{"app_name":"blog","contexts":`+c.contexts+`}`)
 		got := decodeResponse[wire.RegisterResponse](t, a, http.StatusOK)

@@ -206,7 +206,7 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 	}
 	if len(found.Missing) > 0 {
 		resp.Message += "; it has no grant for " + strings.Join(found.Missing, ", ") + "; ask an administrator to " +
-			"run 'cryptoserve app grant " + app.ID + " " + strings.Join(found.Missing, " ") + "'"
+			"run 'cryptoserve app grant " + app.ID + " " + strings.Join(found.Missing, " ") + " --add'"
 	}
 	return x.respond(resp)
 }

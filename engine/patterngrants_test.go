@@ -65,6 +65,7 @@ func TestPrefixGrantsApplyToTheNativeAPI(t *testing.T) {
 	wantError(t, errorOf(w.encrypt("payroll", "x", "")), fault.NotFound, `"payroll" not found`)
 	exists, missing := errorOf(w.encrypt("closed", "x", "")), errorOf(w.encrypt("absent", "x", ""))
 	wantError(t, exists, fault.Forbidden, "permission denied")
+	wantError(t, exists, fault.Forbidden, " closed --add --encrypt'")
 	if strings.ReplaceAll(exists.Error(), "closed", "absent") != missing.Error() {
 		t.Errorf("a denial reveals whether the context exists:\n%v\n%v", exists, missing)
 	}

@@ -3,6 +3,7 @@
 package grantspec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -148,6 +149,21 @@ func Put(list []Spec, s Spec) []Spec {
 		return list
 	}
 	return append(list, s)
+}
+
+// Add is like Put, but an existing grant keeps its permissions, budget and key quota.
+func Add(list []Spec, s Spec) []Spec {
+	i := Index(list, s.Name)
+	if i < 0 {
+		return append(list, s)
+	}
+	g := &list[i]
+	if !g.Manage {
+		g.Manage, g.MaxKeys = s.Manage, s.MaxKeys
+	}
+	g.Encrypt, g.Decrypt, g.Compromised = g.Encrypt || s.Encrypt, g.Decrypt || s.Decrypt, g.Compromised || s.Compromised
+	g.Read, g.Write, g.Budget = g.Read || s.Read, g.Write || s.Write, cmp.Or(g.Budget, s.Budget)
+	return list
 }
 
 // Remove deletes the grant with a name from a list, if it is there.

@@ -51,7 +51,7 @@ func requireGrants(app *wire.Application, contexts []string) error {
 		Detail: "the application has no grant for " + strings.Join(missing, ", "),
 	}
 	err := &hintError{denial, "ask an administrator to run 'cryptoserve app grant " + app.ID + " " +
-		strings.Join(missing, " ") + "'"}
+		strings.Join(missing, " ") + " --add'"}
 	if len(app.Grants)+len(app.PrefixGrants)+len(app.SecretGrants) == 0 {
 		return err
 	}

@@ -87,7 +87,7 @@ func contextExample(v *request, c *wire.Context) section {
 	register := "cryptoserve app register " + app + " --context " + name + " --out-dir " + app + "\n"
 	file := app + "/app_*.json"
 	if !rbac.MayGrant(v.roles(), &directory.Context{SelfService: c.SelfService}) {
-		text = "Ask an administrator to run 'cryptoserve app grant APPLICATION " + name + "', and replace FILE with " +
+		text = "Ask an administrator to run 'cryptoserve app grant APPLICATION " + name + " --add', and replace FILE with " +
 			"that application's credential file."
 		register, file = "", "FILE"
 	}

@@ -246,7 +246,7 @@ func checkGrantChange(user *directory.User, context *directory.Context, old, nex
 func notGrantableError(context string) error {
 	return fault.New(fault.Forbidden, "engine.application",
 		"you may not grant access to context "+context+" because it is not self-service; ask an administrator "+
-			"to run 'cryptoserve app grant APPLICATION "+context+"' once the application exists without this grant")
+			"to run 'cryptoserve app grant APPLICATION "+context+" --add' once the application exists without this grant")
 }
 
 // ApplicationChange holds an application's new team, description and grants. If its Before field is not nil, that field

@@ -50,9 +50,9 @@ func permissionDenied(s *rbac.Subject, action rbac.Action, scope, contextName st
 		caller = "the appliance"
 	case s.Kind == rbac.KindApplication && usesKey:
 		fix = "; check the context name or key name, or ask an administrator to run 'cryptoserve app grant " + s.ID +
-			" " + contextName + "'"
+			" " + contextName + " --add --" + strings.Join(rbac.GrantPermissions(action), " --") + "'"
 	case s.Kind == rbac.KindApplication && rbac.NeedsAdminGrant(action):
-		fix = "; check the name and the application's grants; an administrator can add one with 'cryptoserve app grant'"
+		fix = "; check the name and the application's grants; an administrator can add one with 'cryptoserve app grant --add'"
 	case s.Kind == rbac.KindApplication:
 		fix = "; log in as a user with a role that allows it"
 	case strings.HasPrefix(string(action), "crypto."), strings.HasPrefix(string(action), "transit."),

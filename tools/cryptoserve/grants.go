@@ -48,10 +48,12 @@ func (a *app) changeGrants(cmd *cobra.Command, named string, edit func([]grantsp
 func (a *app) appGrantCommand() *cobra.Command {
 	var g grantspec.Spec
 	var budget wire.GrantBudget
+	var add bool
 	cmd := &cobra.Command{
 		Use: "grant APPLICATION CONTEXT...", Short: "Grant an application access to contexts or secrets",
 		Long: `Allow an application to encrypt and decrypt in each context. If you name permissions with
-flags, it gets only those. The grant replaces any existing grant with the same name.
+flags, it gets only those. Without --add, the grant replaces any existing grant with the
+same name, including its budget.
 
 Instead of CONTEXT, administrators can specify:
 
@@ -88,15 +90,11 @@ Only administrators can use --compromised or limit decryption with the budget fl
 				}
 				added = append(added, next)
 			}
-			return a.changeGrants(cmd, args[0], func(list []grantspec.Spec) ([]grantspec.Spec, error) {
-				for _, next := range added {
-					list = grantspec.Put(list, next)
-				}
-				return list, nil
-			})
+			return a.changeGrants(cmd, args[0], putGrants(added, add))
 		},
 	}
 	flags := cmd.Flags()
+	flags.BoolVar(&add, "add", false, "keep the permissions and limits of an existing grant")
 	flags.BoolVar(&g.Encrypt, "encrypt", false, "allow encryption and signing")
 	flags.BoolVar(&g.Decrypt, "decrypt", false, "allow decryption")
 	flags.BoolVar(&g.Compromised, "compromised", false, "allow decryption with compromised key versions")
@@ -110,7 +108,24 @@ Only administrators can use --compromised or limit decryption with the budget fl
 	return cmd
 }
 
+// putGrants returns an edit that replaces the grants with the same names, or extends them if add is set.
+func putGrants(grants []grantspec.Spec, add bool) func([]grantspec.Spec) ([]grantspec.Spec, error) {
+	put := grantspec.Put
+	if add {
+		put = grantspec.Add
+	}
+	return func(list []grantspec.Spec) ([]grantspec.Spec, error) {
+		for _, g := range grants {
+			list = put(list, g)
+		}
+		return list, nil
+	}
+}
+
 func checkGrant(cmd *cobra.Command, g grantspec.Spec) error {
+	if add, _ := cmd.Flags().GetBool("add"); add && (g.Budget != nil || cmd.Flags().Changed("max-keys")) {
+		return commandUsageError(cmd, "--add keeps existing limits; omit it to set a budget or --max-keys")
+	}
 	if err := g.Check(); err != nil {
 		return commandUsageError(cmd, "grant %q: %v", g.Name, err)
 	}

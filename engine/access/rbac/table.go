@@ -164,6 +164,18 @@ func ClassOf(a Action) keys.Class {
 	}
 }
 
+// GrantPermissions returns the fewest permissions in a context that allow an action that uses a key.
+func GrantPermissions(a Action) []string {
+	switch needs := rows[a].allowed & applications; {
+	case needs == appBoth:
+		return []string{"encrypt", "decrypt"}
+	case needs == appEncrypt, needs != appDecrypt && ClassOf(a) == keys.Protect:
+		return []string{"encrypt"}
+	default:
+		return []string{"decrypt"}
+	}
+}
+
 // NeedsAdminGrant reports whether an application needs the manage permission or a secret grant for the action. Only
 // administrators issue those.
 func NeedsAdminGrant(a Action) bool {

@@ -126,7 +126,7 @@ class AuthorizationError(CryptoServeError):
     """Permission was denied. An unknown context raises the same error, so that contexts cannot be enumerated."""
 
     code = "forbidden"
-    hint = "check the context name, or ask an administrator to run 'cryptoserve app grant APPLICATION CONTEXT'"
+    hint = "check the context name, or ask an administrator to run 'cryptoserve app grant APPLICATION CONTEXT --add'"
 
 
 class NotFoundError(CryptoServeError):

@@ -94,7 +94,7 @@ def check_access(protocol: Protocol, contexts: List[str]) -> Steps[None]:
     if missing:
         error = CryptoServeRegistrationError(
             f"{app['name']} has no grant for {', '.join(missing)}",
-            hint=f"ask an administrator to run 'cryptoserve app grant {app['id']} {shlex.join(missing)}'",
+            hint=f"ask an administrator to run 'cryptoserve app grant {app['id']} {shlex.join(missing)} --add'",
         )
         if not (granted or app.get("prefix_grants") or app.get("secret_grants")):
             raise error
