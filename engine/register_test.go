@@ -75,6 +75,18 @@ func TestRegisterKeepsRevocation(t *testing.T) {
 	}
 }
 
+func TestExplicitRegistrationAfterRevocation(t *testing.T) {
+	t.Parallel()
+	a, ctx := newAppFixture(t), t.Context()
+	spec := iam.RegisterSpec{Name: "job", Explicit: true}
+	first, err := a.engine.RegisterApplication(ctx, callOf(a.developer), spec)
+	a.check(err)
+	a.check(a.engine.RevokeTokens(ctx, callOf(a.admin), first.Application.ID))
+	if again, err := a.engine.RegisterApplication(ctx, callOf(a.developer), spec); err != nil || again.New {
+		t.Errorf("got new %v and error %v, want the existing application", again.New, err)
+	}
+}
+
 func TestRegisterRefuses(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)

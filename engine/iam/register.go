@@ -26,6 +26,9 @@ type RegisterSpec struct {
 	// ClientKey, if not nil, is added to the application. It is ignored before cluster protocol version 4, and if the
 	// application has the maximum number of client keys, so that the client can still start with a refresh token.
 	ClientKey *ClientKeySpec
+	// Explicit is set if the user asked for the registration, which may then restore a revoked application's access.
+	// It is not a permission: the user can always issue credentials for their own application.
+	Explicit bool
 }
 
 // Registration is the result of RegisterApplication. If the application already existed, its grants are not changed,
@@ -112,15 +115,15 @@ func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *dire
 }
 
 // checkNotRevoked returns an error if an application is disabled, or has had no new client key or refresh token since
-// its tokens were revoked. Registration is automatic, so it must undo neither.
-func (p *Manager) checkNotRevoked(app *directory.Application) error {
+// its tokens were revoked. An explicit registration skips the second check.
+func (p *Manager) checkNotRevoked(app *directory.Application, explicit bool) error {
 	if app.Status != directory.Enabled {
 		return fault.New(fault.Conflict, "engine.register", "the application exists but is disabled; ask an "+
 			"administrator to run 'cryptoserve app enable "+app.ID+"'")
 	}
 	// A restore sets only NotBefore, and a rotation only Contained, which requires cluster protocol version 5.
 	revoked := app.NotBefore != 0 && !app.Contained.IsZero()
-	if revoked && len(app.ClientKeys) == 0 && len(p.store.View().Tenant(app.Tenant).RefreshFamilies(app.ID)) == 0 {
+	if revoked && !explicit && len(app.ClientKeys) == 0 && len(p.store.View().Tenant(app.Tenant).RefreshFamilies(app.ID)) == 0 {
 		return fault.New(fault.Conflict, "engine.register", "the application's credentials were revoked; to restore "+
 			"its access, run 'cryptoserve app client-key add "+app.ID+" --save'")
 	}
@@ -133,7 +136,7 @@ func (p *Manager) registerExisting(
 	spec *RegisterSpec,
 ) (Registration, error) {
 	r.Resource = app.ID
-	if err := p.checkNotRevoked(app); err != nil {
+	if err := p.checkNotRevoked(app, spec.Explicit); err != nil {
 		return Registration{}, err
 	}
 	out := Registration{Application: app}
@@ -237,8 +240,9 @@ func (p *Manager) buildRegistration(
 		return nil, nil, usecase.ErrNameIsID
 	}
 	// The SDKs treat an application without an environment as being in the default one.
-	if same := p.findRegistered(user, &RegisterSpec{Name: spec.Name}); same != nil && spec.Environment == defaultEnvironment {
-		if err := p.checkNotRevoked(same); err != nil {
+	same := p.findRegistered(user, &RegisterSpec{Name: spec.Name})
+	if same != nil && !spec.Explicit && spec.Environment == defaultEnvironment {
+		if err := p.checkNotRevoked(same, false); err != nil {
 			return nil, nil, err
 		}
 	}

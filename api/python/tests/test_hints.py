@@ -83,6 +83,13 @@ def test_revocation_lasts(node: Node, developer: str, action: str, fix: str) -> 
     assert CryptoServe("job").encrypt(b"hello", "default")
 
 
+def test_explicit_registration(node: Node, developer: str) -> None:
+    """The CLI can register a revoked application again."""
+    cli(node, node.session, f"app revoke {CryptoServe('job').app_id} --yes")
+    cli(node, developer, "app register job --save")
+    assert CryptoServe("job").encrypt(b"hello", "default")
+
+
 def test_saved_by_administrator(node: Node) -> None:
     """The SDK finds what 'app create --save' writes, with or without an environment."""
     cli(node, node.session, "app create billing --grant user-pii --save")
