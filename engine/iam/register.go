@@ -123,7 +123,9 @@ func (p *Manager) checkNotRevoked(app *directory.Application, explicit bool) err
 	}
 	// A restore sets only NotBefore, and a rotation only Contained, which requires cluster protocol version 5.
 	revoked := app.NotBefore != 0 && !app.Contained.IsZero()
-	if revoked && !explicit && len(app.ClientKeys) == 0 && len(p.store.View().Tenant(app.Tenant).RefreshFamilies(app.ID)) == 0 {
+	live := func(f *directory.RefreshFamily) bool { return !f.Revoked }
+	if revoked && !explicit && len(app.ClientKeys) == 0 &&
+		!slices.ContainsFunc(p.store.View().Tenant(app.Tenant).RefreshFamilies(app.ID), live) {
 		return fault.New(fault.Conflict, "engine.register", "the application's credentials were revoked; to restore "+
 			"its access, run 'cryptoserve app client-key add "+app.ID+" --save'")
 	}
