@@ -95,6 +95,7 @@ func unknownArgument(root *cobra.Command, args []string) string {
 // checkArguments checks a command line against the command tree. A runnable one must also have the arguments, flags
 // and flag values that its command requires.
 func checkArguments(root *cobra.Command, args []string, runnable bool) error {
+	args = slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "--"+computed })
 	cmd, rest, _ := root.Find(args)
 	if cmd.HasSubCommands() && len(rest) > 0 && rest[0] == computed {
 		return nil
