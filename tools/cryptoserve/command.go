@@ -69,7 +69,7 @@ func argsValidator(use string) cobra.PositionalArgs {
 		repeated = repeated || strings.HasSuffix(strings.TrimSuffix(word, "]"), "...")
 	}
 	if most == 0 {
-		return cobra.NoArgs
+		return noArguments
 	}
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -80,6 +80,21 @@ func argsValidator(use string) cobra.PositionalArgs {
 		default:
 			return nil
 		}
+	}
+}
+
+// noArguments rejects any argument, and names the flag that it was probably meant for.
+func noArguments(cmd *cobra.Command, args []string) error {
+	err := cobra.NoArgs(cmd, args)
+	switch {
+	case err == nil:
+		return nil
+	case cmd.Flags().ShorthandLookup("f") != nil:
+		return fmt.Errorf("unexpected argument %q; put -f before each file, or give -f a directory", args[0])
+	case cmd.Flags().Lookup("context") != nil && !cmd.Flags().Changed("context"):
+		return fmt.Errorf("unexpected argument %q; to select a context, put --context before its name", args[0])
+	default:
+		return err
 	}
 }
 

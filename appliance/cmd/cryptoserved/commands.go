@@ -142,8 +142,8 @@ func devCommand() *cobra.Command {
 		Use:   "dev --dir DIR [--listen ADDR]",
 		Short: "Run a development node with SoftHSM2",
 		Long: `Run a node for development and testing. The first start creates a SoftHSM2 token,
-DIR/config.yaml, and a cluster with an application, an owner and the contexts default,
-user-pii, payment-data and general. Later starts reuse DIR and apply your edits to
+DIR/config.yaml, and a cluster with an application, an owner and the built-in contexts,
+such as default and user-pii. Later starts reuse DIR and apply your edits to
 config.yaml. --listen, --audit, --vault and --kmip apply only to the current run.
 
 Each start writes these files to DIR before printing "ready https://ADDR":
