@@ -387,3 +387,23 @@ def test_repair(database: Any, name: str, key: Any) -> None:
     assert [backfill(database, lenient.iban).updated for _ in range(2)] == [1, 0]
     assert rewrap(database, account.iban).updated == 1
     assert ibans(database, account) == ["CH"]
+
+
+@pytest.mark.parametrize("verb", ["insert", "update"])
+@pytest.mark.parametrize("value", ["DE89", None])
+def test_attribute_in_bulk_dictionary(application: Any, verb: str, value: Any) -> None:
+    """A bulk write never ignores an encrypted attribute, in whichever row it appears."""
+    engine = sa.create_engine("sqlite://")
+    account = model(engine, sa.Integer())
+    rows = [{"id": 1, "bank": "x"}, {"id": 2, "iban": value}]
+    with orm.Session(engine) as db, pytest.raises(EncryptedColumnError, match="Account.iban"):
+        getattr(db, f"bulk_{verb}_mappings")(account, iter(rows))
+    for target in (account, account.__table__):
+        with orm.Session(engine) as db, pytest.raises(EncryptedColumnError, match="Account.iban"):
+            db.execute(getattr(sa, verb)(target), rows)
+    with orm.Session(engine) as db:  # a bound parameter may have the attribute's name
+        db.execute(
+            account.__table__.insert().values(id=1, secret=sa.bindparam("iban")), {"iban": ciphertext(account, 1)}
+        )
+        assert db.query(account).one().iban == "CH"
+    engine.dispose()

@@ -12,7 +12,17 @@ import sqlalchemy
 from sqlalchemy import event
 from sqlalchemy.ext.hybrid import hybrid_property
 
-from . import blind_index, column_batches, fields, offline_sql, row_guard, row_models, row_objects, sql_guard
+from . import (
+    blind_index,
+    bulk_guard,
+    column_batches,
+    fields,
+    offline_sql,
+    row_guard,
+    row_models,
+    row_objects,
+    sql_guard,
+)
 from .blind_index import BlindIndex
 from .errors import DecryptionError
 from .row_binding import RowBinding
@@ -259,6 +269,7 @@ def _install_events() -> None:
     column_batches.install()
     blind_index.install()
     row_guard.install()
+    bulk_guard.install()
     offline_sql.install()
     event.listen(sqlalchemy.Column, "after_parent_attach", _attach)
 

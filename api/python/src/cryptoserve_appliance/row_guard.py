@@ -18,7 +18,7 @@ from sqlalchemy import event, orm
 from sqlalchemy.engine import Engine
 from sqlalchemy.sql import elements, expression, functions
 
-from . import autocommit, blind_index, fields, row_models, row_objects, sql_guard
+from . import autocommit, blind_index, bulk_guard, fields, row_models, row_objects, sql_guard
 from .errors import AuthorizationError, DecryptionError, KeyStateError
 from .row_binding import Fresh, respellings
 from .row_models import UNKNOWN, Row, Watch
@@ -323,6 +323,18 @@ class Write:
             )
 
 
+def _reject_attributes(statement: Any, parameters: List[Any]) -> None:
+    """Rejects the parameters that name an encrypted attribute, if SQLAlchemy would ignore them."""
+    table = _table(statement)
+    for mapper in {mapper for watch in row_models.watches_of(table) for mapper, _ in watch.bound.attributes}:
+        for name in row_models.attributes_of(mapper):
+            if name not in table.c and any(name in row.keys() for row in parameters if hasattr(row, "keys")):
+                values = [value for group in sql_guard.assignments_of(statement) for _, value in group]
+                parts = (part for root in (statement, *values) for part in _parts(root))
+                if not any(isinstance(part, elements.BindParameter) and part.key == name for part in parts):
+                    raise bulk_guard.rejection(mapper, name)
+
+
 def writes_of(statement: Any, parameters: List[Any]) -> List[Write]:
     """Returns the effects of an INSERT or UPDATE on row-bound columns."""
     table = _table(statement)
@@ -338,6 +350,7 @@ def _before_execute(conn: Any, statement: Any, many: Any, one: Any, options: Any
     inner = getattr(resolved, "element", resolved)  # as in select(...).from_statement(insert(...))
     if not isinstance(inner, (expression.Insert, expression.Update)) or _WRITES in resolved._execution_options:
         return statement, many, one
+    _reject_attributes(inner, many or [one])
     writes = [write for write in writes_of(inner, many or [one]) if not write.is_safe()]
     for write in writes:
         write.prepare(conn, {**resolved._execution_options, **options})

@@ -166,10 +166,12 @@ def note_mapper(mapper: Any, _model: Any) -> None:
         _unseen.add(mapper)
 
 
-def bindings_of(mapper: Any) -> List[RowBinding]:
-    """Returns the encrypted attributes of a mapped class."""
+def attributes_of(mapper: Any) -> Dict[str, RowBinding]:
+    """Returns the encrypted attributes of a mapped class, by name."""
     members = {name: member for base in reversed(mapper.class_.__mro__) for name, member in vars(base).items()}
-    return [m.row_binding for m in members.values() if isinstance(m, hybrid_property) and hasattr(m, "row_binding")]
+    return {
+        n: m.row_binding for n, m in members.items() if isinstance(m, hybrid_property) and hasattr(m, "row_binding")
+    }
 
 
 def watches_of(table: Any) -> List[Watch]:
@@ -177,6 +179,6 @@ def watches_of(table: Any) -> List[Watch]:
     with _lock:
         for mapper in [mapper for mapper in _unseen if getattr(mapper, "_ready_for_configure", False)]:
             _unseen.discard(mapper)
-            for binding in bindings_of(mapper):
+            for binding in attributes_of(mapper).values():
                 register(mapper, binding)
         return list(vars(table._deannotate()).get(_WATCHES, {}).values())

@@ -56,5 +56,5 @@ def _track(mapper: Any, binding: RowBinding) -> None:
 
 def track(mapper: Any, _model: Any) -> None:
     """Tracks the objects of a configured mapper."""
-    for binding in row_models.bindings_of(mapper):
+    for binding in row_models.attributes_of(mapper).values():
         _track(mapper, binding)
