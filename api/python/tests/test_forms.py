@@ -249,3 +249,26 @@ def test_errors(app: CryptoServe) -> None:
     with pytest.raises(cryptoserve_appliance.AuthorizationError) as caught:
         app.encrypt(DATA, "unknown")
     assert str(caught.value).count("app grant") == 1
+
+
+def test_size_warnings(node: Node, app: CryptoServe, caplog: pytest.LogCaptureFixture) -> None:
+    """Files of any size report the warning of a policy on data.size."""
+    policy: Any = {"name": "size", "expression": "data.size < 2", "message": "too big", "enforcement": "warn"}
+    with node.owner() as owner:
+        owner.send(calls.create_policy(policy))
+
+    async def check(method: str, source: str, target: str) -> None:
+        caplog.clear()
+        with CryptoServe("demo") as crypto:
+            await call(crypto, method, source, target)
+        async with AsyncCryptoServe("demo") as awaited:
+            await call(awaited, method, source, target)
+        assert caplog.text.count("too big") == 2, (source, size)
+
+    for size in (200_000, 5):
+        Path("plain").write_bytes(bytes(size))
+        asyncio.run(check("encrypt_file", "plain", "binary"))
+        Path("text").write_bytes(base64.encodebytes(Path("binary").read_bytes()))
+        for source in ("binary", "text"):
+            asyncio.run(check("decrypt_file", source, "out"))
+            assert Path("out").read_bytes() == bytes(size)

@@ -121,3 +121,17 @@ def test_awaited(crypto: CryptoServe, tmp_path: Path) -> None:
     asyncio.run(program())
     assert (tmp_path / "opened").read_bytes() == DATA
     assert crypto.decrypt((tmp_path / "sealed").read_bytes(), "user-pii") == DATA
+
+
+def test_file_changes_size(tmp_path: Path) -> None:
+    """A source yields exactly the length that it declared, or fails."""
+    with open(tmp_path / "log", "w+b", buffering=0) as file:
+        source = Source(file)
+        assert source.fix_length() is None  # as in /proc
+        file.truncate(300_000)
+        assert source.fix_length() == 300_000
+        file.truncate(400_000)
+        assert sum(map(len, source)) == 300_000 and source.rewind()
+        file.truncate(5)
+        with pytest.raises(OSError, match="truncated"):
+            list(source)

@@ -310,6 +310,9 @@ class Operations:
             if length is None or first < 0 or (last is not None and last < first):
                 raise ValueError("a range requires 0 <= first <= last and a source of known length (a file or bytes)")
             headers["Range"] = f"bytes={first}-{'' if last is None else last}"
+        else:
+            length = source.fix_length()
+        if length is not None:  # without it, policies on data.size run too late for their warnings to be returned
             headers["Content-Length"] = str(length)
         try:
             return (yield from self.protocol.exchange(stream_request(act, context), headers, source, stream=True))

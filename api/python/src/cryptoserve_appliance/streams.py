@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import io
+import mmap
 import os
+import sys
 import tempfile
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -24,6 +26,11 @@ def octets(data: Any, name: str, instead: str = "") -> bytes:
     raise TypeError(f"{name} must be bytes, not {type(data).__name__}; call .encode() on a string{other}")
 
 
+def _has_size(status: os.stat_result) -> bool:
+    """Whether a file's size is reliable. Files in /proc report 0, and those in /sys one page without any blocks."""
+    return status.st_size > 0 and (status.st_size != mmap.PAGESIZE or getattr(status, "st_blocks", 1) > 0)
+
+
 class Source:
     """A stream input: an open file, bytes, or an iterable of chunks. Seekable inputs can be rewound for a retry."""
 
@@ -34,14 +41,19 @@ class Source:
         self._pieces = data
         self._began = False
         self._start: Optional[int] = None
+        self._size: Optional[int] = None  # set by fix_length
         with suppress(AttributeError, OSError):  # not a file, or not seekable
             self._start = self._file.tell()
 
     def __iter__(self) -> Iterator[bytes]:
         self._began = True
         if self._file:
-            while piece := octets(self._file.read(PIECE), "file content", "a file opened with mode 'rb'"):
+            left = sys.maxsize if self._size is None else self._size
+            while piece := octets(self._file.read(min(PIECE, left)), "file content", "a file opened with mode 'rb'"):
+                left -= len(piece)
                 yield piece
+            if self._size is not None and left:
+                raise OSError("the file was truncated while it was being read; retry when it is no longer written")
             return
         for piece in self._pieces:
             if octets(piece, "a stream chunk"):
@@ -56,11 +68,24 @@ class Source:
 
     def length(self) -> Optional[int]:
         """Returns the length in bytes, or None if it is unknown."""
-        if self._start is None:
-            return None
+        if self._start is None or self._size is not None:
+            return self._size
         end: int = self._file.seek(0, os.SEEK_END)
         self._file.seek(self._start)
         return end - self._start
+
+    def fix_length(self) -> Optional[int]:
+        """Returns the length of bytes or a regular file, and ignores data that is appended later.
+
+        Returns None for other inputs, such as decompressors, where seeking may be slow or impossible.
+        """
+        raw = getattr(self._file, "raw", self._file)
+        regular = type(raw) is io.FileIO and _has_size(os.fstat(raw.fileno()))
+        size = Source.length(self) if regular or type(raw) is io.BytesIO else None
+        if size is None or size < 0:
+            return None
+        self._size = size
+        return self.length()
 
 
 class AsyncSource:
@@ -71,6 +96,10 @@ class AsyncSource:
         self._source = Source(() if isinstance(data, AsyncIterable) else data)
         self._began = False
         self.length = self._source.length
+
+    def fix_length(self) -> Optional[int]:
+        """See Source.fix_length."""
+        return None if self._source.fix_length() is None else self.length()
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         self._began = True
