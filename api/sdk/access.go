@@ -66,13 +66,16 @@ func rejectedHint(id, path string) string {
 		"'cryptoserve app enable %s'; to register a deleted application again, remove %s", id, id, path)
 }
 
-// createCommand returns the command that saves a credential which Open finds.
+// createCommand returns the command that saves a credential which Open finds. For an existing application,
+// 'app create' saves none.
 func (c *Config) createCommand() string {
-	return fmt.Sprintf("cryptoserve app create %s --environment %s --grant %s --save", shellQuote(c.Name),
-		shellQuote(c.Environment), shellQuote(cmp.Or(strings.Join(c.Contexts, ","), "default")))
+	return fmt.Sprintf("cryptoserve app create %s --team %s --environment %s --grant %s --if-not-exists --save && "+
+		"cryptoserve app client-key add %s --save", shellQuote(c.Name), shellQuote(cmp.Or(c.Team, "default")),
+		shellQuote(c.Environment), shellQuote(cmp.Or(strings.Join(c.Contexts, ","), "default")),
+		shellQuote(c.Name+"/"+c.Environment))
 }
 
-var shellWord = regexp.MustCompile(`^[\w.,-]+$`)
+var shellWord = regexp.MustCompile(`^[\w.,/-]+$`)
 
 func shellQuote(s string) string {
 	if shellWord.MatchString(s) {

@@ -97,7 +97,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		n.registered++
 		n.ended = false
 		writeJSON(w, wire.RegisterResponse{
-			ClientKeyID: keyID, TenantID: "ten_1",
+			ClientKeyID: keyID, TenantID: "ten_1", IsNew: n.registered == 1,
 			AppID: "app_shop_0123456789abcdef", AppName: in.AppName, Environment: in.Environment, AccessToken: n.access(n.registered),
 			RefreshToken: fmt.Sprintf("refresh-%d", n.registered), Servers: n.nodes,
 		})

@@ -112,15 +112,21 @@ func (c *Config) requestCredential(ctx context.Context, developer *client.Client
 	}
 	if errors.Is(err, client.ErrForbidden) {
 		// An administrator can grant a context only to an application that exists, so create it without grants.
-		_, createErr := developer.CreateApplication(ctx, wire.CreateApplicationRequest{
+		created, createErr := developer.CreateApplication(ctx, wire.CreateApplicationRequest{
 			Name: c.Name, Team: cmp.Or(c.Team, "default"), Environment: c.Environment, Description: c.Description,
 		})
+		if createErr == nil {
+			c.logCreated(created.Application.ID)
+		}
 		if createErr == nil || errors.Is(createErr, client.ErrConflict) {
 			registered, err = developer.Register(ctx, request)
 		}
 	}
 	if err != nil {
 		return nil, err
+	}
+	if registered.IsNew {
+		c.logCreated(registered.AppID)
 	}
 	saved := &credentials.App{
 		AppID: registered.AppID, AppName: c.Name, Environment: c.Environment, Servers: registered.Servers,
@@ -134,4 +140,9 @@ func (c *Config) requestCredential(ctx context.Context, developer *client.Client
 	key.ID, key.Application, key.Tenant = registered.ClientKeyID, registered.AppID, registered.TenantID
 	saved.ClientKey = key
 	return saved, nil
+}
+
+// logCreated reports a new application, which may replace one that was deleted on purpose.
+func (c *Config) logCreated(id string) {
+	slog.Warn("CryptoServe created a new application", "name", c.Name, "environment", c.Environment, "application", id)
 }

@@ -3,6 +3,7 @@
 import os
 import re
 import shlex
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -57,6 +58,7 @@ def test_missing_grants(node: Node, developer: str, caplog: pytest.LogCaptureFix
     for _ in range(2):
         with pytest.raises(CryptoServeRegistrationError) as missing:
             service()
+    assert caplog.text.count("created a new application") == 1
     cli(node, node.session, hint(missing.value, "app"))
     works(service("payment-data", "general"))
     cli(node, node.session, hint(caplog.text, "app"))
@@ -69,7 +71,7 @@ def test_missing_grants(node: Node, developer: str, caplog: pytest.LogCaptureFix
 
 
 @pytest.mark.parametrize("action, fix", [("revoke", "app client-key"), ("disable", "app enable"), ("delete", "")])
-def test_revocation_lasts(node: Node, developer: str, action: str, fix: str) -> None:
+def test_revocation_lasts(node: Node, developer: str, action: str, fix: str, caplog: pytest.LogCaptureFixture) -> None:
     """Neither a running nor a new instance regains access until a user follows the hint."""
     running = CryptoServe("job")
     cli(node, node.session, f"app {action} {running.app_id} --yes")
@@ -81,6 +83,7 @@ def test_revocation_lasts(node: Node, developer: str, action: str, fix: str) -> 
     else:
         os.remove(str(rejected.value).rpartition(" remove ")[2])
     assert CryptoServe("job").encrypt(b"hello", "default")
+    assert caplog.text.count("created a new application: job") == (2 if action == "delete" else 1)
 
 
 def test_explicit_registration(node: Node, developer: str) -> None:
@@ -94,7 +97,13 @@ def test_saved_by_administrator(node: Node) -> None:
     """The SDK finds what 'app create --save' writes, with or without an environment."""
     cli(node, node.session, "app create billing --grant user-pii --save")
     works(CryptoServe("billing"))
-    with pytest.raises(CryptoServeNotLoggedInError) as unsaved:
-        CryptoServe("billing", environment="production", contexts=["user-pii"], server_url=node.url, ca=node.ca)
-    cli(node, node.session, hint(unsaved.value, "app"))
-    works(CryptoServe("billing", environment="production"))
+    for _ in ("new application", "existing application"):
+        shutil.rmtree(files.home())
+        with pytest.raises(CryptoServeNotLoggedInError) as unsaved:
+            CryptoServe(
+                "billing", team="web", environment="production", contexts=["user-pii"], server_url=node.url, ca=node.ca
+            )
+        for command in hint(unsaved.value, "app").split(" && cryptoserve "):
+            cli(node, node.session, command)
+        works(CryptoServe("billing", environment="production"))
+        assert '"web"' in cli(node, node.session, "app show billing/production --json")  # fails for a duplicate

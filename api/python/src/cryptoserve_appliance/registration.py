@@ -54,6 +54,19 @@ def obsolete(protocol: Protocol, saved: Dict[str, Any]) -> Steps[bool]:
     return False
 
 
+def _log_created(wanted: wire.RegisterRequest, app_id: str) -> None:
+    # Lower levels are hidden by default, and the application may replace one that was deleted on purpose.
+    environment = wanted["environment"] or "development"
+    log.warning("CryptoServe created a new application: %s (%s), ID %s", wanted["app_name"], environment, app_id)
+
+
+def _register(protocol: Protocol, request: wire.RegisterRequest, session: str) -> Steps[wire.RegisterResponse]:
+    response = yield from protocol.call(calls.register_application(request), session)
+    if response.get("is_new"):
+        _log_created(request, response["app_id"])
+    return response
+
+
 def register(
     protocol: Protocol, wanted: wire.RegisterRequest, key: wire.NewClientKey, session: str
 ) -> Steps[wire.RegisterResponse]:
@@ -62,10 +75,10 @@ def register(
     request["client_key"] = key
     with suppress(AuthorizationError):
         try:
-            return (yield from protocol.call(calls.register_application(request), session))
+            return (yield from _register(protocol, request, session))
         except MalformedRequestError:  # nodes of earlier releases reject the client_key field
             request = wanted
-            return (yield from protocol.call(calls.register_application(request), session))
+            return (yield from _register(protocol, request, session))
     # An administrator can grant a context only to an application that exists.
     bare: wire.CreateApplicationRequest = {
         "name": wanted["app_name"],
@@ -74,8 +87,9 @@ def register(
         "description": wanted.get("description", ""),
     }
     with suppress(ConflictError):  # another host created it first
-        yield from protocol.call(calls.create_application(bare), session)
-    return (yield from protocol.call(calls.register_application(request), session))
+        created = yield from protocol.call(calls.create_application(bare), session)
+        _log_created(wanted, created["application"]["id"])
+    return (yield from _register(protocol, request, session))
 
 
 def check_access(protocol: Protocol, contexts: List[str]) -> Steps[None]:
@@ -102,10 +116,14 @@ def check_access(protocol: Protocol, contexts: List[str]) -> Steps[None]:
 
 
 def unsaved_hint(wanted: wire.RegisterRequest) -> str:
-    """Explains how to get a credential that the SDK finds."""
+    """Explains how to get a credential that the SDK finds. For an existing application, 'app create' saves none."""
     contexts = ",".join(wanted.get("contexts", ["default"]))
-    name, environment, grants = map(shlex.quote, (wanted["app_name"], wanted["environment"], contexts))
+    name, environment = wanted["app_name"], wanted["environment"] or "development"
+    create = shlex.join(
+        [name, "--team", wanted["team"] or "default", "--environment", environment, "--grant", contexts]
+    )
     return (
         "run 'cryptoserve login' once, or have an administrator run "
-        f"'cryptoserve app create {name} --environment {environment} --grant {grants} --save' here"
+        f"'cryptoserve app create {create} --if-not-exists --save && "
+        f"cryptoserve app client-key add {shlex.quote(f'{name}/{environment}')} --save' here"
     )
