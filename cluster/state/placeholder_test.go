@@ -42,8 +42,9 @@ func TestPlaceholderDoesNotMakeLostKeySelfService(t *testing.T) {
 	base := NewView(world(t), 0)
 	lost, current := finalized(base), finalized(base)
 	mustApply(t, lost, own)
-	mustApply(t, current, newPlaceholder())
+	mustApply(t, current, command.StartHistory{History: 7, At: 500}, newPlaceholder())
 	view := mustRestore(backupOf(lost), NewView(current, 0), 5000)
+	own.Version.Shadowed = true // the placeholder has a version 1 too
 	if c := view.Tenant("ten-a").Context("default"); c.SelfService || c.Placeholder || !canDecrypt(view, &own.Version) {
 		t.Errorf("got %+v", c)
 	}
