@@ -30,7 +30,8 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 	dir := t.TempDir()
 	checkout := filepath.Join(dir, "cryptoserve")
 	for _, part := range []string{
-		"api/client", "api/credentials", "api/wire", "api/sdk", "engine/crypto/algs", "engine/sys/atomicfile", "engine/sys/filelock",
+		"api/cipherform", "api/client", "api/credentials", "api/wire", "api/sdk",
+		"engine/crypto/algs", "engine/sys/atomicfile", "engine/sys/filelock",
 	} {
 		if err := os.CopyFS(filepath.Join(checkout, part), os.DirFS("../"+part)); err != nil {
 			t.Fatal(err)
