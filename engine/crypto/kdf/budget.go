@@ -19,8 +19,12 @@ const (
 )
 
 // gcThresholdBytes is the memory use at or above which a password hashing computation triggers a garbage collection
-// when it finishes. A collection takes a few milliseconds, far less than the computation.
+// when it finishes.
 const gcThresholdBytes = 32 << 20
+
+// maxCollectionWait limits how long a request waits for that collection. It usually takes a few milliseconds, but
+// runtime.GC yields after each span that it sweeps, so it is very slow in a busy process with a large heap.
+const maxCollectionWait = time.Second
 
 // budget limits concurrent password hashing. User logins have their own queue, so that applications cannot starve them.
 type budget struct{ signIns, others *quota.Queue }
@@ -69,10 +73,22 @@ func (b *budget) acquire(ctx context.Context, memoryBytes int64, wait time.Durat
 	return func() {
 		if memoryBytes >= gcThresholdBytes {
 			// Free the computation's memory before returning it to the budget.
-			runtime.GC()
+			awaitCollection(runtime.GC)
 		}
 		end()
 	}, nil
+}
+
+func awaitCollection(collect func()) {
+	done := make(chan struct{})
+	go func() {
+		collect()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(maxCollectionWait):
+	}
 }
 
 func busyError(err error) error {

@@ -123,3 +123,16 @@ func testAcquireUsesSharedBudget(t *testing.T) {
 	}
 	release()
 }
+
+func TestSlowCollectionDoesNotHoldTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, takes := range []time.Duration{time.Millisecond, time.Minute} {
+			began := time.Now()
+			awaitCollection(func() { time.Sleep(takes) })
+			if got, want := time.Since(began), min(takes, maxCollectionWait); got != want {
+				t.Errorf("waited %v for a collection of %v, want %v", got, takes, want)
+			}
+			time.Sleep(takes) // let the collection end
+		}
+	})
+}
