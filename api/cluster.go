@@ -37,6 +37,9 @@ func clusterRoutes(l Limits) []route {
 	switchover := writeRoute(l, http.MethodPost, clusterPath+"/switchover", rbac.SwitchOver,
 		withBody((*Server).switchOver))
 	switchover.timeout = l.KeyTimeout // it tests the HSM keys and waits for Raft membership changes
+	rotate := writeRoute(l, http.MethodPost, masterKeysPath, rbac.RotateMasterKey,
+		withOptionalBody((*Server).rotateMasterKey))
+	rotate.timeout = l.KeyTimeout // it generates and wraps keys in the HSM
 	digest := getRoute(l, clusterPath+"/digest", rbac.ReadDigest, (*Server).getClusterDigest)
 	digest.timeout = l.WriteTimeout * 5 / 6 // each node hashes its whole state
 	return []route{
@@ -66,8 +69,7 @@ func clusterRoutes(l Limits) []route {
 		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rbac.FinalizeVersion,
 			withBody((*Server).finalizeVersion)),
 		getRoute(l, masterKeysPath, rbac.ReadMasterKeys, (*Server).listMasterKeys),
-		writeRoute(l, http.MethodPost, masterKeysPath, rbac.RotateMasterKey,
-			withOptionalBody((*Server).rotateMasterKey)),
+		rotate,
 		writeRoute(l, http.MethodPost, masterKeysPath+"/cancel", rbac.CancelRotation,
 			withoutBody((*Server).cancelRotation)),
 		writeRoute(l, http.MethodPost, masterKeysPath+"/waive-standbys", rbac.WaiveStandbys,
