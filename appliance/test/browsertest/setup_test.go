@@ -73,9 +73,12 @@ func (b *browser) found(pattern string) string {
 // signIn signs a user in and requires a text on the next page.
 func (b *browser) signIn(name, password, sees string) {
 	b.t.Helper()
-	b.fillIn("username", name)
-	b.fillIn("password", password)
-	b.click("Sign in")
+	until(b.t, "the node to serve", func() bool { // a node that has just joined shows the form before it has a lease
+		b.fillIn("username", name)
+		b.fillIn("password", password)
+		b.click("Sign in")
+		return !strings.Contains(b.pageText(), "This error is temporary")
+	})
 	b.requireText(sees)
 }
 
