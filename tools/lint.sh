@@ -26,6 +26,12 @@ echo "lint: shell scripts"
 
 # The compiler settings of tools/gotest.sh, to share its compiled packages.
 GOFLAGS="$("$go" env GOFLAGS) -trimpath"
+# The cached output of cgo names its sources by absolute path, and the linters open them. With -trimpath, that could be
+# another checkout, so give these packages a cache key per checkout. The flag -D does not change the compiled code.
+checkout=$(cksum <<<"$PWD")
+for package in command-line-arguments $(git grep --untracked -l '^import "C"' -- '*.go' | xargs dirname | sort -u | sed 's,^,cryptoserve/,'); do
+	GOFLAGS+=" -gcflags=$package=-D=${checkout% *}"
+done
 export GOFLAGS GOFIPS140=${FIPS140:-v1.0.0}
 lint=$PWD/.cache/lint/golangci-lint
 "$go" build -modfile=tools/lint/go.mod -ldflags=-s -o "$lint" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
