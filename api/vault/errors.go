@@ -3,6 +3,7 @@ package vault
 import (
 	"errors"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"cryptoserve/api/internal/codec"
@@ -49,7 +50,22 @@ func AppendError(out []byte, q *http.Request, action rbac.Action, err error) (bo
 	default:
 		status = p.Status
 	}
+	if status < http.StatusInternalServerError && status != http.StatusForbidden && mayBeCastellan(q, action, err) {
+		status = http.StatusInternalServerError
+	}
 	return append(codec.AppendQuoted(append(out, `{"errors":[`...), message(&p)), "]}"...), status
+}
+
+// castellanPath matches the paths that castellan chooses, which end in a random UUID without hyphens.
+var castellanPath = regexp.MustCompile(`/[0-9a-f]{12}4[0-9a-f]{3}[89ab][0-9a-f]{15}$`)
+
+// mayBeCastellan reports whether a failed request could be castellan storing or deleting a key, perhaps at the wrong
+// mount. It would take Vault's status for success and lose the key. No header identifies castellan, and it never sends
+// a check-and-set version.
+func mayBeCastellan(q *http.Request, action rbac.Action, err error) bool {
+	return (q.Method == http.MethodPost || q.Method == http.MethodDelete) &&
+		(action == rbac.WriteSecret || action == rbac.Request) &&
+		!errors.Is(err, secrets.ErrCAS) && castellanPath.MatchString(q.URL.Path)
 }
 
 // failedWriteStatus returns the status for a KV write or deletion that failed. OpenStack's castellan takes every status

@@ -56,3 +56,21 @@ func TestWritesFailWhileDisabled(t *testing.T) {
 	f.putSecret("a", `{}`).want(503, "vault.enabled")
 	f.do("POST", "keys/a", `{"a":"b"}`).want(503, "vault.enabled") // also a native path
 }
+
+func TestMisconfiguredCastellanSeesItsWritesFail(t *testing.T) {
+	t.Parallel()
+	const id = "3f2b8c1e9a7d4e06b5c4d3e2f1a09876"
+	f := newKVFixture(t)
+	for _, mount := range []string{"secret", "transit", "transit/data", "sys/data", "auth"} {
+		f.do("POST", mount+"/"+id, `{"value":"00"}`).want(500, "support")
+		f.do("DELETE", mount+"/"+id, "").want(500, "support")
+	}
+	f.do("POST", "secret/data/"+id, `{"value":"00"}`).want(500, "data must be")
+	f.do("POST", "secret/metadata/"+id, `{"cas_required":true}`).want(204)
+	f.putSecret(id, `{}`).want(500, "check-and-set parameter required")
+
+	// These are not castellan's requests, so they keep Vault's statuses.
+	f.do("POST", "secret/data/"+id, `{"data":{},"options":{"cas":7}}`).want(400, "did not match")
+	f.do("POST", "secret/other", `{"value":"00"}`).want(404)
+	f.do("GET", "secret/"+id, "").want(404)
+}

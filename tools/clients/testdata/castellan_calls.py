@@ -3,6 +3,7 @@
 import subprocess
 from unittest import TestCase
 
+import requests
 from castellan import key_manager
 from castellan.common.exception import Forbidden, KeyManagerError, ManagedObjectNotFoundError
 from castellan.common.objects.opaque_data import OpaqueData
@@ -34,6 +35,19 @@ try:
 finally:
     subprocess.run([*SETTINGS, "unset", "quotas.secret_paths_per_writer", "--yes"], check=True)
 
-cfg.CONF.set_override("kv_mountpoint", "misspelled", group="vault")
-with raises(REFUSED):
-    key_manager.API(cfg.CONF).create_key(None, "AES", 256)
+vault = cfg.CONF.vault
+refusing = [("misspelled", vault.kv_version), ("transit", vault.kv_version)]
+if vault.kv_version == 2:
+    requests.post(
+        f"{vault.vault_url}/v1/{vault.kv_mountpoint}/config",
+        json={"cas_required": True},
+        headers={"X-Vault-Token": vault.root_token_id},
+        verify=vault.ssl_ca_crt_file,
+        timeout=60,
+    ).raise_for_status()
+    refusing += [(vault.kv_mountpoint, 1), (vault.kv_mountpoint, 2)]
+for mount, version in refusing:
+    cfg.CONF.set_override("kv_mountpoint", mount, group="vault")
+    cfg.CONF.set_override("kv_version", version, group="vault")
+    with raises(REFUSED):
+        key_manager.API(cfg.CONF).create_key(None, "AES", 256)
