@@ -41,7 +41,9 @@ type planner struct {
 	masters map[uint32]uint32                         // maps the numbers of the backup's imported master keys to the cluster's
 
 	replaced map[string]*keys.LegacyKey // the replaced imported key versions that the plan adds; txn does not show them
-	orphaned map[recordKey]bool         // contexts that takesImportedKeys has reported
+	orphaned map[recordKey]bool         // caches disableHolder
+
+	hasOrphanedImports bool // keys are waiting for restoreOrphanedImports
 }
 
 // plan plans the restore that has begun in a state. txn must be a private copy of that state.
@@ -84,6 +86,7 @@ func (b *Backup) plan(
 		p.returnName(c)
 		p.restrictSuccessor(c)
 	}
+	p.restoreOrphanedImports()
 	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
 }
 
@@ -195,7 +198,7 @@ func (p *planner) applies(o order) bool { return o.lostChanges() || p.RollBack }
 // step applies writes to the planner's state and emits them, or reports that the state machine would not accept them.
 func (p *planner) step(writes ...write) bool {
 	encoded, size := encodeStep(p.txn, writes)
-	if w := writes[0]; w.table.name == tableLegacy { // there can be too many to store again
+	if w := writes[len(writes)-1]; w.table.name == tableLegacy { // too many to store again; other writes only guard it
 		if !admissible(p.txn, w) || !consistent(p.txn, w.table, w.next) {
 			return false
 		}

@@ -20,15 +20,53 @@ func legacyMasterRecovery() recovery[keys.LegacyMaster] {
 	}
 }
 
-func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
-	var current *keys.LegacyMaster
-	masters := all[keys.LegacyMaster](p.txn, tableMasters, indexID)
-	for _, m := range masters {
-		importedTwice := m.Tenant == backup.Tenant && !m.Destroyed() && !backup.Destroyed()
-		if bytes.Equal(m.KCV, backup.KCV) && (m.CreatedAt == backup.CreatedAt || current == nil && importedTwice) {
-			current = m
+// masterImports holds a state's records of one upstream master key in one tenant. The key check value identifies the key
+// on every site. A tenant can import it again only after destroying it, so the number of destroyed records orders the
+// imports of two states without a clock.
+type masterImports struct {
+	same      *keys.LegacyMaster // the record of the very import that was looked up
+	live      *keys.LegacyMaster
+	destroyed []*keys.LegacyMaster
+}
+
+func importsOf(txn *memdb.Txn, key *keys.LegacyMaster) (found masterImports) {
+	for _, m := range all[keys.LegacyMaster](txn, tableMasters, indexID) {
+		if !bytes.Equal(m.KCV, key.KCV) {
+			continue
+		}
+		if m.CreatedAt == key.CreatedAt && (found.same == nil || m.Destroyed() == key.Destroyed()) {
+			found.same = m
+		}
+		switch {
+		case m.Tenant != key.Tenant:
+		case m.Destroyed():
+			found.destroyed = append(found.destroyed, m)
+		case found.live == nil:
+			found.live = m
 		}
 	}
+	return found
+}
+
+// masterInCluster returns the cluster's record that stands for an imported master key of the backup, or nil.
+func (p *planner) masterInCluster(backup *keys.LegacyMaster) *keys.LegacyMaster {
+	here, there := importsOf(p.txn, backup), importsOf(p.backup.txn, backup)
+	lostDestructions := len(there.destroyed) - len(here.destroyed)
+	// After a new import, the cluster's live record stands for that, unless it is already being destroyed.
+	reimported := backup.Destroyed() && there.live != nil && !here.live.Scheduled()
+	switch {
+	case backup.Tenant == "", here.same != nil && (here.same.Destroyed() || !reimported):
+		return here.same
+	case lostDestructions < 0, lostDestructions == 0 && backup.Destroyed():
+		return here.destroyed[0]
+	case !backup.Destroyed(), lostDestructions == 1 && !reimported:
+		return here.live
+	}
+	return nil
+}
+
+func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
+	current, masters := p.masterInCluster(backup), all[keys.LegacyMaster](p.txn, tableMasters, indexID)
 	t := tablesByName[tableMasters]
 	switch next := *backup; {
 	case current == nil:
@@ -38,10 +76,17 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 		if p.add(tableMasters, &next) && !next.Destroyed() {
 			p.masters[backup.Number] = next.Number
 		}
+		if live := importsOf(p.cluster.txn, backup).live; live != nil && backup.Destroyed() && importsOf(p.backup.txn, backup).live != nil {
+			p.note(&p.plan.Skipped, t, live, "keeps all its key versions, although the backup shows that it was destroyed and imported again")
+		}
 	case current.Destroyed() && !backup.Destroyed():
 		p.note(&p.plan.Kept, t, current, "remains destroyed")
 	case !current.Destroyed():
 		p.masters[backup.Number] = current.Number
+		if there := importsOf(p.backup.txn, backup).live; backup.Destroyed() && there != nil && !there.Scheduled() {
+			p.note(&p.plan.Skipped, t, current, "remains scheduled for destruction, although the backup shows a new import; "+
+				"cancel the destruction, and repeat the restore")
+		}
 		// Without stamps, any lost write may be the one that scheduled the destruction.
 		lostWrites := historyOf(p.backup.txn) != nil && !p.cluster.seen.Covers(p.backup.seen...)
 		if !current.Scheduled() && (backup.Destroyed() || backup.Scheduled() && lostWrites) {
@@ -67,24 +112,31 @@ func legacyKeyRecovery() recovery[keys.LegacyKey] {
 	}
 }
 
-// restoreLegacyKey adds an imported key version. If the cluster has another with its ID, either may be the correct one, so
-// the lost one is added as a replaced version.
 func restoreLegacyKey(p *planner, r *keys.LegacyKey) {
+	if p.leftItsName(r.Tenant, r.Context) {
+		p.hasOrphanedImports = true
+	} else if !p.isGone(tableContexts, r.Tenant, r.Context) {
+		p.mergeLegacyKey(r, func(k *keys.LegacyKey) bool { return p.add(tableLegacy, k) })
+	}
+}
+
+// mergeLegacyKey calls "add" if the cluster lacks an imported key version. If the cluster has another with its ID, either
+// may be the correct one, so the lost one is added as a replaced version.
+func (p *planner) mergeLegacyKey(r *keys.LegacyKey, add func(*keys.LegacyKey) bool) {
 	next := *r
 	t := tablesByName[tableLegacy]
-	if next.Master = p.masters[r.Master]; next.Master == 0 || underRetiredMasterKey(p.txn, t, r) ||
-		!p.takesImportedKeys(r.Tenant, r.Context) {
+	if next.Master = p.masters[r.Master]; next.Master == 0 || underRetiredMasterKey(p.txn, t, r) {
 		return
 	}
 	imported := next.AsImported()
 	switch current := legacyKey(p.txn, r.Tenant, imported.KeyID); {
 	case current == nil && imported.KeyID == r.KeyID:
-		p.add(tableLegacy, &next)
+		add(&next)
 	case r.Algorithm != "", current != nil && sameLegacyKey(current, imported):
 	default:
 		if kept, ok := asReplaced(p.txn, imported, p.replaced); !ok {
 			p.skipKey(t, r, "is not restored, because too many imports have used its ID; destroy the wrong ones and repeat the restore")
-		} else if kept != nil && p.add(tableLegacy, kept) {
+		} else if kept != nil && add(kept) {
 			p.replaced[legacyID(kept.Tenant, kept.KeyID)] = kept
 		}
 	}

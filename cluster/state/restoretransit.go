@@ -177,30 +177,56 @@ func (p *planner) restoreOrphan(r *keys.Object) {
 	}
 }
 
-// takesImportedKeys reports whether lost imported upstream keys can return to a context name. Like named keys, they
-// outlive a transit key. They cannot be disabled, so the plan names the context whose grants apply to them.
-func (p *planner) takesImportedKeys(tenant, name string) bool {
-	if !p.isGone(tableContexts, tenant, name) {
-		return true
+// leftItsName reports whether the backup's context with a name is a transit key that is erased or set aside.
+func (p *planner) leftItsName(tenant, name string) bool {
+	lost, aligned := p.source.view.Tenant(tenant).Context(name), p.backup.Tenant(tenant).Context(name)
+	return lost != nil && (aligned == nil || !sameContext(aligned, lost) || lost.Transit != nil && p.isGone(tableContexts, tenant, name))
+}
+
+// restoreOrphanedImports restores the imported upstream keys of the contexts that left their names. Like named keys, they
+// outlive a transit key. It must follow returnName, which decides what has each name.
+func (p *planner) restoreOrphanedImports() {
+	if !p.hasOrphanedImports {
+		return
 	}
-	lost, holder := p.backupContext(tenant, name), p.result.Tenant(tenant).Context(name)
-	if lost == nil || lost.Transit == nil {
+	for k := range legacyKeys(p.backup.txn, "") {
+		if p.err == nil && p.hasTenant(k.Tenant) && p.leftItsName(k.Tenant, k.Context) {
+			p.mergeLegacyKey(k, p.addOrphanedImport)
+		}
+	}
+}
+
+// addOrphanedImport adds an imported key to the context that has its context's name, from which the key is derived. If that
+// is another context, its grants were not meant for the key, so it is disabled first.
+func (p *planner) addOrphanedImport(k *keys.LegacyKey) bool {
+	t, tenant := tablesByName[tableContexts], p.result.Tenant(k.Tenant)
+	lost, holder := p.source.view.Tenant(k.Tenant).Context(k.Context), tenant.Context(k.Context)
+	if holder != nil && sameContext(holder, lost) {
+		return p.add(tableLegacy, k)
+	}
+	key := keyOf(tableContexts, lost)
+	if _, decided := p.orphaned[key]; !decided {
+		p.orphaned[key] = p.disableHolder(lost, holder)
+	}
+	holder = tenant.Context(k.Context)
+	return p.orphaned[key] && p.add(tableLegacy, k, write{t, holder, holder}) // the step fails unless it is still disabled
+}
+
+// disableHolder disables the context, if any, that has the name of a lost one, and reports whether it could.
+func (p *planner) disableHolder(lost, holder *directory.Context) bool {
+	t := tablesByName[tableContexts]
+	if holder == nil {
+		p.warn(&p.plan.Skipped, t, lost, "is gone, so its imported keys are not restored; create a context with the same name, and repeat the restore")
 		return false
 	}
-	takes, list, text := false, &p.plan.Skipped, "is gone, so its imported keys are not restored; "
-	switch {
-	case holder == nil:
-		text += "create a context with the same name, and repeat the restore"
-	case holder.Status == directory.Enabled && lost.Status != directory.Enabled:
-		text += "it was disabled, so disable the context that has its name, and repeat the restore"
-	default:
-		takes, list, text = true, &p.plan.Kept, "leaves its imported keys to the context that has its name; check the grants"
+	next := *holder
+	next.Status = stricterStatus(next.Status, directory.Disabled)
+	if !p.change("", p.changing(tableContexts, holder, &next, holder.Stamps, diverged)) {
+		return false
 	}
-	if key := keyOf(tableContexts, lost); !p.orphaned[key] {
-		p.orphaned[key] = true
-		p.warn(list, tablesByName[tableContexts], lost, text)
-	}
-	return takes
+	p.warn(&p.plan.Changed, t, holder, "is disabled, because it receives the imported keys of another context with its name; "+
+		"check the grants, then enable it")
+	return true
 }
 
 // inheriting returns the write that adds the administrative restrictions of another key of the same name to a context.
