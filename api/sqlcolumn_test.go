@@ -262,29 +262,38 @@ func (r *memoryRows) Next(dest []driver.Value) error {
 	return nil
 }
 
-func TestColumnUUIDKey(t *testing.T) {
+func TestColumnRespelledKeys(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	app, ctx := f.openSDK(), t.Context()
-	const key, other = "a1b2c3d4-0000-4000-8000-00000000000a", "a1b2c3d4-0000-4000-8000-00000000000b"
-	text := f.column(app, sqlcolumn.Config{BindRow: true})
-	uuids := f.column(app, sqlcolumn.Config{BindRow: true, UUIDKey: true})
-	for _, typed := range []string{strings.ToUpper(key), strings.ReplaceAll(key, "-", "")} {
-		f.Check(text.ForRows(key).Into(ctx, new(string)).Scan(f.valueOf(uuids.ForRows(typed).Value(ctx, "new"))))
-
-		old := f.valueOf(text.ForRows(typed).Value(ctx, "old")).(string)
-		f.Check(uuids.ForRows(key).Into(ctx, new(string)).Scan(old))
-		if err := text.ForRows(key).Into(ctx, new(string)).Scan(old); !errors.Is(err, sdk.ErrDecryptFailed) {
-			t.Errorf("a text key accepted the value of %s: %v", typed, err)
-		}
-		got, err := uuids.ForRows(other, key, other).DecryptAll(ctx, []sql.NullString{{}, notNull(old), notNull(old)})
-		if !errors.Is(err, sdk.ErrDecryptFailed) || !slices.Equal(got, []sql.NullString{{}, notNull("old"), {}}) {
-			t.Errorf("DecryptAll for %s: %v, %v", typed, got, err)
+	const id, mixed = "a1b2c3d4-0000-4000-8000-00000000000a", "A1b2-c3d40000-4000-8000-00000000000a"
+	column := f.column(app, sqlcolumn.Config{BindRow: true})
+	exact := f.column(app, sqlcolumn.Config{BindRow: true, ExactKeys: true}) // behaves like release 1.2.0
+	check := func(writer *sqlcolumn.Column, written string, reader *sqlcolumn.Column, read string, want bool) {
+		t.Helper()
+		stored := f.valueOf(writer.ForRows(written).Value(ctx, "a")).(string)
+		_, bulk := reader.ForRows("", read).DecryptAll(ctx, []sql.NullString{{}, notNull(stored)})
+		for _, err := range []error{bulk, reader.ForRows(read).Into(ctx, new(string)).Scan(stored)} {
+			if want && err != nil || !want && !errors.Is(err, sdk.ErrDecryptFailed) {
+				t.Errorf("written for %q, read for %q: %v", written, read, err)
+			}
 		}
 	}
-	if _, err := uuids.ForRows("7").Value(ctx, "new").Value(); err == nil {
-		t.Error("a key that is not a UUID was accepted")
+	for typed, returned := range map[string]string{
+		strings.ToUpper(id): id, strings.ReplaceAll(id, "-", ""): id, "{" + id + "}": id, "urn:uuid:" + id: id,
+		"007": "7", "+7": "7", "-07": "-7", "70": "70.00", "a": "a   ", "2024-02-03": "2024-02-03 00:00:00 +0000 UTC",
+	} {
+		check(column, typed, column, returned, true)
+		check(column, typed, exact, typed, true)
+		check(column, typed, exact, returned, false)
+		check(column, returned, column, typed, false)
 	}
+	check(column, mixed, column, id, true)
+	check(column, mixed, column, mixed, true)
+	check(exact, mixed, column, mixed, true)
+	check(column, id[:35]+"b", column, id, false)
+	check(column, "7", column, "70.00", false)
+	check(column, "A", column, "a", false)
 }
 
 func TestColumnRewrap(t *testing.T) {

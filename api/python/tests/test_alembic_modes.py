@@ -14,7 +14,7 @@ from cryptoserve_appliance.fastapi import BlindIndex, EncryptedColumnError, Encr
 
 from .postgres import INDEX_KEY
 from .test_column_migration import people
-from .test_row_keys import ciphertext, ibans, model
+from .test_row_keys import A, Guid, ciphertext, ibans, model
 
 
 @contextlib.contextmanager
@@ -61,10 +61,13 @@ def test_writes_maintain_the_index(database: Any, offline: bool, lightweight: bo
         op.bulk_insert(table, [{"id": 1, "v": "a"}, {"id": 2, "v": "b"}, {"id": 3, "v": None}])
         op.execute(table.insert().values([{"id": 4, "v": "c"}, {"id": 5, "v": "d"}]))
         op.execute(table.update().where(table.c.v == "b").values(v="e"))
-        for values in ({"v": sa.func.lower("A")}, {"v": op.inline_literal("a")}):
-            with pytest.raises(EncryptedColumnError):
-                op.execute(table.update().values(values))
-        outcome: Any = contextlib.nullcontext() if lightweight else pytest.raises(EncryptedColumnError)
+        with pytest.raises(EncryptedColumnError):
+            op.execute(table.update().values(v=op.inline_literal("a")))
+        unverified: Any = pytest.warns if offline else pytest.raises
+        problem = RuntimeWarning if offline else EncryptedColumnError
+        with unverified(problem):
+            op.execute(table.update().where(table.c.id == 3).values(v=sa.func.nullif("A", "A")))
+        outcome = contextlib.nullcontext() if lightweight else unverified(problem)
         with outcome:
             op.execute(table.update().where(table.c.id == 3).values(i=None))
     assert search(database, *"abcde") == list("acde")
@@ -75,9 +78,9 @@ def test_offline_row_keys(database: Any) -> None:
     with migration(database, offline=True) as op:
         op.bulk_insert(account.__table__, [{"id": 1, "secret": ciphertext(account, 1)}])
         with pytest.raises(EncryptedColumnError):
-            op.bulk_insert(account.__table__, [{"id": "02", "secret": ciphertext(account, "02")}])
-        with pytest.raises(EncryptedColumnError):
-            op.execute(account.__table__.update().values(id=2))
+            op.bulk_insert(account.__table__, [{"id": " 2", "secret": ciphertext(account, " 2")}])
+        with pytest.warns(RuntimeWarning, match="row key"):
+            op.execute(account.__table__.update().where(account.stored.is_(None)).values(id=2))
         update = account.__table__.update().where(account.id == 1)
         op.execute(update.values(secret=ciphertext(account, 1)))
         with pytest.raises(EncryptedColumnError):
@@ -86,6 +89,22 @@ def test_offline_row_keys(database: Any) -> None:
         insert = (sqlite if database.name == "sqlite" else postgresql).insert(account.__table__)
         upsert = insert.values(id=2, secret=ciphertext(account, 2)).on_conflict_do_update
         op.execute(upsert(index_elements=["id"], set_={"secret": insert.excluded.secret}))
-        with pytest.raises(EncryptedColumnError):
+        op.bulk_insert(account.__table__, [{"id": "03", "bank": "x", "secret": ciphertext(account, "03")}])
+        upsert = insert.values(id=3, bank="x", secret=ciphertext(account, 3)).on_conflict_do_update
+        with pytest.warns(RuntimeWarning, match="row key"):
             op.execute(upsert(index_elements=["bank"], set_={"secret": insert.excluded.secret}))
+    assert ibans(database, account) == ["CH", "CH"]
+
+
+def test_correct_offline_writes_that_cannot_be_verified(database: Any) -> None:
+    account = model(database, Guid())
+    table, stored = account.__table__, str(ciphertext(account, A))
+    with migration(database, offline=True) as op:
+        for statement in (
+            table.insert().values(id=A, bank="x", secret=stored),
+            table.update().where(table.c.bank == "x").values(secret=op.inline_literal(stored)),
+            table.delete().where(sa.func.length(table.c.secret) == 0),
+        ):
+            with pytest.warns(RuntimeWarning, match="review the SQL script"):
+                op.execute(statement)
     assert ibans(database, account) == ["CH"]

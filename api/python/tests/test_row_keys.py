@@ -5,6 +5,8 @@ import contextlib
 import datetime
 import decimal
 import enum
+import os
+import subprocess
 import uuid
 from typing import Any, Callable, Dict, List, Tuple
 
@@ -20,10 +22,10 @@ from cryptoserve_appliance.fastapi import (
     EncryptedColumnError,
     backfill,
     encrypted_attribute,
-    respellings,
     rewrap,
 )
 
+from .conftest import PROGRAMS
 from .postgres import ASYNC_DRIVER, OLD, url
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*support Decimal objects natively")
@@ -377,16 +379,46 @@ def test_inherited_and_cascading_keys(engine: Any) -> None:
     "name, key", [("uuid", A.hex), ("uuid", str(A).upper()), ("integer", "007"), ("decimal", 7), ("enum", "RED")]
 )
 def test_repair(database: Any, name: str, key: Any) -> None:
-    account, lenient = model(database, KEYS[name][0]), model(database, KEYS[name][0], former_keys=respellings)
+    account = model(database, KEYS[name][0])
     with database.begin() as connection:
         unchecked = account.__table__.to_metadata(sa.MetaData())
         connection.execute(unchecked.insert(), {"id": key, "secret": ciphertext(account, key)})
+    assert ibans(database, account) == ["CH"]
+    assert rewrap(database, account.iban).updated == 1
+    assert [backfill(database, account.iban).updated for _ in range(2)] == [1, 0]
+    assert ibans(database, account) == ["CH"]
+
+
+@pytest.mark.parametrize("key, other", [(str(A), str(A).upper()), ("7", "007"), ("a ", "a")])
+def test_text_keys_are_distinct(database: Any, key: str, other: str) -> None:
+    account = model(database, sa.Text)
+    with database.begin() as connection:
+        unchecked = account.__table__.to_metadata(sa.MetaData())
+        connection.execute(unchecked.insert(), {"id": key, "secret": ciphertext(account, other)})
     with pytest.raises(DecryptionError):
         ibans(database, account)
-    assert ibans(database, lenient) == ["CH"]
-    assert [backfill(database, lenient.iban).updated for _ in range(2)] == [1, 0]
-    assert rewrap(database, account.iban).updated == 1
+    assert backfill(database, model(database, sa.Text, former_keys=lambda _: [other]).iban).updated == 1
     assert ibans(database, account) == ["CH"]
+
+
+@pytest.mark.parametrize("name", ["uuid", "text", "integer", "decimal", "char", "date"])
+def test_rows_written_in_go(engine: Any, node: Any, signed_in: Any, postgres: Any, name: str) -> None:
+    ids = [uuid.UUID(int=(0xABCD << 112) + n) for n in range(4)]
+    uuids = [str(ids[0]).upper(), ids[1].hex, f"{{{ids[2].hex.upper()}}}", "aBcD-" + ids[3].hex[4:]]
+    keys = {"integer": ["007"], "decimal": ["7.5"], "char": ["a"], "date": ["2024-02-03"]}.get(name, uuids)
+    account = model(engine, sa.Text if name == "text" else KEYS[name][0])
+    (credential,) = (signed_in / "apps").glob("*.json")
+    settings = {"SERVER": node.url, "CA": str(node.folder / "ca.pem"), "TOKEN_FILE": str(credential)}
+    environment = {**os.environ, **{f"CRYPTOSERVE_{setting}": value for setting, value in settings.items()}}
+    go = [str(PROGRAMS / "columnreader"), "-dsn", f"host={postgres} user=test dbname=postgres", "-row-bound"]
+    go += ["-table", "accounts", "-column", "secret", "-context", "user-pii", "-associated-data", "iban"]
+    for key in keys:
+        with engine.begin() as connection:
+            connection.exec_driver_sql(f"insert into accounts (id) values ('{key}')")
+        subprocess.check_call([*go, "-row", key, "-set", "CH"], env=environment)
+    subprocess.check_call([*go, "-rewrap"], env=environment)
+    assert subprocess.check_output(go, env=environment).count(b'"CH"') == len(keys)
+    assert ibans(engine, account) == ["CH"] * len(keys)
 
 
 @pytest.mark.parametrize("verb", ["insert", "update"])

@@ -1,33 +1,21 @@
 package sqlcolumn
 
 import (
-	"cmp"
-	"encoding/hex"
 	"errors"
 	"slices"
-	"strings"
 
 	"cryptoserve/api/sdk"
 )
-
-// canonicalUUID returns a UUID in lowercase with hyphens, or "" if key is not a UUID.
-func canonicalUUID(key string) string {
-	digits := strings.ReplaceAll(strings.Trim(strings.TrimPrefix(strings.ToLower(key), "urn:uuid:"), "{}"), "-", "")
-	if _, err := hex.DecodeString(digits); err != nil || len(digits) != 32 {
-		return ""
-	}
-	return strings.Join([]string{digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]}, "-")
-}
 
 // associatedData returns the associated data of value i.
 func (c *Column) associatedData(i int) []byte {
 	switch {
 	case !c.cfg.BindRow:
 		return c.binding
-	case c.cfg.UUIDKey:
-		return c.rowBinding(cmp.Or(canonicalUUID(c.rowKeys[i]), c.rowKeys[i]))
-	default:
+	case c.cfg.ExactKeys:
 		return c.rowBinding(c.rowKeys[i])
+	default:
+		return c.rowBinding(boundKey(c.rowKeys[i]))
 	}
 }
 
@@ -47,22 +35,14 @@ func (c *Column) otherBindings(i int) [][]byte {
 	}
 }
 
-// respelledBindings returns the associated data for other spellings of the UUID key of value i.
+// respelledBindings returns the associated data for other spellings of the key of value i.
 func (c *Column) respelledBindings(i int) [][]byte {
-	if !c.cfg.UUIDKey || canonicalUUID(c.rowKeys[i]) == "" {
+	if !c.cfg.BindRow || c.cfg.ExactKeys {
 		return nil
 	}
-	key := canonicalUUID(c.rowKeys[i])
-	spellings := []string{key, c.rowKeys[i]}
-	for _, form := range []string{key, strings.ReplaceAll(key, "-", ""), "{" + key + "}"} {
-		spellings = append(spellings, form, strings.ToUpper(form))
-	}
-	spellings = append(spellings, "urn:uuid:"+key)
 	var bindings [][]byte
-	for n, spelling := range spellings {
-		if n > 0 && !slices.Contains(spellings[:n], spelling) {
-			bindings = append(bindings, c.rowBinding(spelling))
-		}
+	for _, spelling := range respellings(c.rowKeys[i]) {
+		bindings = append(bindings, c.rowBinding(spelling))
 	}
 	return bindings
 }

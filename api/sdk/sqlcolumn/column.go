@@ -69,10 +69,9 @@ type Config struct {
 	// BindRow appends a zero byte and the row's key to the associated data, as encrypted_attribute does in Python, so
 	// that a value that is moved to another row cannot be decrypted. Pass the key to ForRows.
 	BindRow bool
-	// UUIDKey declares that the row key is in a UUID column. ForRows then takes any spelling, and values are bound to
-	// the lowercase one with hyphens. Reads and Rewrap also accept values that are bound to another common spelling. Do
-	// not set it for a text column, where two spellings are different rows.
-	UUIDKey bool
+	// ExactKeys makes BindRow compare keys byte for byte. Set it for a text column in which two spellings of a number,
+	// date or UUID, such as "7" and "007", are different rows. See ForRows.
+	ExactKeys bool
 	// IndexKey names the HMAC key of the blind index. It is required for Index and IndexAll.
 	IndexKey string
 	// IndexVersion is the version of IndexKey that computes the blind index, even after that key has been rotated. The
@@ -97,8 +96,8 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 		return nil, errors.New("sqlcolumn: an application, Config.Context, Config.Table and Config.Name are required")
 	case cfg.Bind && len(cfg.AssociatedData) > 0:
 		return nil, errors.New("sqlcolumn: set Config.Bind or Config.AssociatedData, not both")
-	case cfg.UUIDKey && !cfg.BindRow:
-		return nil, errors.New("sqlcolumn: Config.UUIDKey requires Config.BindRow")
+	case cfg.ExactKeys && !cfg.BindRow:
+		return nil, errors.New("sqlcolumn: Config.ExactKeys requires Config.BindRow")
 	case cfg.Migrating && (cfg.BindRow || len(cfg.AssociatedData) > 0):
 		return nil, errors.New("sqlcolumn: Config.Migrating cannot be combined with BindRow or AssociatedData")
 	}
@@ -112,12 +111,12 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 }
 
 // ForRows returns a Column for the values of specific rows, which Config.BindRow requires. Pass one key for Value and
-// Into, and one key per value for EncryptAll and DecryptAll. Write an integer key in decimal, and a UUID in lowercase
-// with hyphens unless Config.UUIDKey is set.
+// Into, and one key per value for EncryptAll and DecryptAll. Pass each key as the database returns it, if you can.
 //
-// Keys are compared as text, and this package does not see the row. If the database can normalize a key, as in a UUID,
-// numeric or CHAR column, pass the key that it returns and not the one that a user typed. To change a row's key, or to
-// repair a value that is bound to another spelling, read the value with the old key and write it with the new one.
+// This package does not see the key's column, so a read also tries the spellings that a database normalizes to the
+// given key: a UUID in any form, a number with a plus sign, leading zeros or fewer trailing zeros, a date without
+// hyphens, and text without its CHAR padding. Any other change, such as rounding, makes it another key. To change a
+// row's key, read the value with the old key and write it with the new one.
 func (c *Column) ForRows(keys ...string) *Column {
 	rows := *c
 	rows.rowKeys = keys
@@ -131,8 +130,6 @@ func (c *Column) checkRows(n int) error {
 		return c.wrap(fmt.Errorf("got %d row keys for %d values; pass one key per value to ForRows", len(c.rowKeys), n))
 	case !c.cfg.BindRow && len(c.rowKeys) > 0:
 		return c.wrap(errors.New("ForRows requires Config.BindRow"))
-	case c.cfg.UUIDKey && slices.ContainsFunc(c.rowKeys, func(key string) bool { return canonicalUUID(key) == "" }):
-		return c.wrap(errors.New("a row key is not a UUID; pass its text form, or unset Config.UUIDKey"))
 	default:
 		return nil
 	}

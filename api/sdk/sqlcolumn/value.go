@@ -116,9 +116,11 @@ func (c *Column) decrypt(ctx context.Context, src any) (sql.NullString, error) {
 		return sql.NullString{}, err
 	}
 	plaintext, err := c.decryptOne(ctx, ciphertext, c.associatedData(0))
-	for _, other := range c.otherBindings(0) {
-		if errors.Is(err, sdk.ErrDecryptFailed) {
-			plaintext, err = c.decryptOne(ctx, ciphertext, other)
+	if errors.Is(err, sdk.ErrDecryptFailed) {
+		for _, other := range c.otherBindings(0) {
+			if plaintext, err = c.decryptOne(ctx, ciphertext, other); !errors.Is(err, sdk.ErrDecryptFailed) {
+				break
+			}
 		}
 	}
 	if err != nil {

@@ -84,7 +84,7 @@ def _rebinding(engine: Any, attribute: Any) -> _Walk:
     def convert(row: Any) -> Change:
         key = key_of(row)
         try:
-            plaintext, outdated = attribute.row_binding.decrypt(row[0], key)
+            plaintext, outdated = attribute.row_binding.decrypt(attribute.class_, row[0], key)
             return {source.name: str(attribute.row_binding.encrypt(plaintext, key))} if outdated else None
         except (DecryptionError, KeyStateError, EncryptedColumnError) as error:
             return error
@@ -117,6 +117,13 @@ def rewrap(
         sealed = [(row[0], binding.of(key_of(row)) if binding else fixed) for row in rows if fields.is_sealed(row[0])]
         results = iter(fields.rewrap_all(context, sealed))
         ordered = [next(results) if fields.is_sealed(row[0]) else fields.not_encrypted() for row in rows]
+        if binding:
+            failed = [n for n, row in enumerate(rows) if fields.is_sealed(row[0]) and not isinstance(ordered[n], str)]
+            keys = {n: binding.other_keys(column.class_, key_of(rows[n])) for n in failed}
+            while failed := [n for n in failed if keys[n] and isinstance(ordered[n], DecryptionError)]:
+                again = [(rows[n][0], binding.of(keys[n].pop(0))) for n in failed]
+                for n, retried in zip(failed, fields.rewrap_all(context, again)):
+                    ordered[n] = retried
         return [{source.name: result} if isinstance(result, str) else result for result in ordered]
 
     return _Walk(engine, source, extra, convert).run(after, chunk_size, progress)
@@ -133,7 +140,7 @@ def backfill(
     """Brings existing rows in line with a column's definition. The arguments and errors are those of ``rewrap``.
 
     It fills in or corrects the blind index, encrypts plaintext unless the column is strict, and applies the binding if
-    the column is migrating. For an encrypted_attribute, it binds the values that match one of its ``former_keys`` to
+    the column is migrating. For an encrypted_attribute, it binds the values that match a former key or spelling to
     their row's key. Rows that need none of these are not written.
     """
     if getattr(column, "row_binding", None):

@@ -196,7 +196,7 @@ def encrypted_attribute(
     ``column`` names the attribute of a Ciphertext column, and ``row_key`` a unique attribute (str, int, UUID, Decimal,
     date or Enum) that must be set first. The ciphertext's associated data is ``associated_data``, a zero byte, and the
     UTF-8 encoding of ``str(key)``, for the key as the database returns it. ``former_keys`` maps that key to others that
-    reading also accepts, until ``backfill`` has repaired the rows; see ``respellings``.
+    reading also accepts, until ``backfill`` has repaired the rows. Common spellings of the key need no option.
     """
     row_binding = RowBinding(column, context, associated_data, row_key, former_keys)
 
@@ -214,13 +214,13 @@ def encrypted_attribute(
             with contextlib.suppress(DecryptionError):
                 return fields.unseal(stored, context, row_binding.of(own), strict=True)
         try:
-            return row_binding.decrypt(stored, key)[0]
+            return row_binding.decrypt(type(row), stored, key)[0]
         except DecryptionError:
             # After a key change, the object can hold the new key with the old ciphertext, or the reverse.
             current = row_models.reload(sqlalchemy.inspect(row), row_binding)
             if current is None or (current[0], str(current[1])) == (stored, str(key)):
                 raise
-        return row_binding.decrypt(*current)[0]
+        return row_binding.decrypt(type(row), *current)[0]
 
     def write(row: object, value: Optional[str]) -> None:
         if isinstance(value, fields.Sealed):

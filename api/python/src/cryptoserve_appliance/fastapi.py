@@ -101,5 +101,4 @@ else:
     from .columns import Ciphertext as Ciphertext
     from .columns import EncryptedString as EncryptedString
     from .columns import encrypted_attribute as encrypted_attribute
-    from .row_binding import respellings as respellings
     from .sql_guard import EncryptedColumnError as EncryptedColumnError

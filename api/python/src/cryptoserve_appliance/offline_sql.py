@@ -1,5 +1,7 @@
 """Maintains blind indexes and checks writes in the scripts of ``alembic upgrade --sql``, where no engine event fires.
 
+Without the rows, some statements cannot be verified. They may be correct, so they cause a warning and not an error.
+
 The hook is on SQLAlchemy's statements, because an application can import Alembic after it has defined its models.
 """
 
@@ -10,12 +12,15 @@ import decimal
 import enum
 import re
 import sys
-from typing import Any
+import warnings
+from typing import Any, Callable, List, Tuple
 
 import sqlalchemy
 from sqlalchemy.sql import elements, expression, operators
 
-from . import blind_index, row_guard, sql_guard
+from . import blind_index, fields, row_guard, sql_guard
+from .errors import CryptoServeError
+from .key_spellings import uuid_spellings
 from .row_guard import Values, Write
 from .row_models import UNKNOWN
 
@@ -25,8 +30,6 @@ def _is_canonical(column: Any, key: Any) -> bool:
     kind = column.type
     if isinstance(kind, sqlalchemy.TypeDecorator):
         return False
-    if hasattr(kind, "as_uuid"):
-        return re.fullmatch("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", str(key)) is not None
     if isinstance(kind, sqlalchemy.Enum):
         return isinstance(key, enum.Enum) if kind.enum_class else type(key) is str and key in kind.enums
     if isinstance(kind, sqlalchemy.String) and type(key) is str:
@@ -35,6 +38,16 @@ def _is_canonical(column: Any, key: Any) -> bool:
     if isinstance(kind, sqlalchemy.Numeric) and isinstance(key, decimal.Decimal):
         return bool(kind.asdecimal and kind.scale is not None and key.as_tuple().exponent == -kind.scale)
     return isinstance(kind, {int: sqlalchemy.Integer, datetime.date: sqlalchemy.Date}.get(type(key), ()))
+
+
+def _returned(column: Any, key: Any) -> Any:
+    """Returns a key as its column will return it, or UNKNOWN."""
+    if hasattr(column.type, "as_uuid") and not isinstance(column.type, sqlalchemy.TypeDecorator):
+        canonical = next(iter(uuid_spellings(str(key))), UNKNOWN)
+        return key if str(key) == canonical else canonical
+    if isinstance(column.type, sqlalchemy.Integer) and isinstance(key, str) and re.fullmatch(r" *[+-]?[0-9]+ *", key):
+        return int(key)
+    return key if _is_canonical(column, key) else UNKNOWN
 
 
 def _pinned(conditions: Any) -> Values:
@@ -50,15 +63,27 @@ def _pinned(conditions: Any) -> Values:
 
 
 def _is_correct(write: Write, before: Values, assigned: Values) -> bool:
-    """Whether the values that are known of a row show that it is readable after an assignment."""
+    """Whether the values that are known of a row show that it is readable after an assignment. Raises if it is not."""
     bound, values = write.bound, {**before, **assigned}
     if bound.column not in assigned:  # the key must not depend on an assigned column
         kept = bound.row({column: value for column, value in before.items() if column not in assigned})
         return not write.rekeys or not write.watch.joins and all(key is not UNKNOWN for _, key in kept.keys)
-    keys = {key: values[key] for key in bound.keys if _is_canonical(key, values.get(key))}
+    keys = {column: key for column in bound.keys if (key := _returned(column, values.get(column))) is not UNKNOWN}
     row = bound.row({**keys, bound.column: values[bound.column]})
-    known = isinstance(row.stored, str) and all(key is not UNKNOWN for _, key in row.keys)
-    return row.stored is None or known and write.is_readable(row)
+    if not isinstance(row.stored, str) or any(key is UNKNOWN for _, key in row.keys):
+        return row.stored is None
+    for (mapper, _), (binding, key) in zip(bound.attributes, row.keys):
+        if binding.key_of(row.stored) in binding.other_keys(mapper, key):
+            return True
+    try:
+        if write.is_readable(row):
+            return True
+    except CryptoServeError:  # a script with ready-made ciphertext needs no node
+        return False
+    raise sql_guard.EncryptedColumnError(
+        f"this statement would leave a value in {write.name} bound to the wrong row key",
+        hint="give each value with its row's key as the database spells it, or run the migration online",
+    )
 
 
 def _is_proposed(column: Any, value: Any) -> bool:
@@ -70,38 +95,71 @@ def _is_write_correct(write: Write) -> bool:
     if write.statement.is_update:
         pinned = _pinned(write.statement._where_criteria)
         return _is_correct(write, {key: pinned[key] for key in keys if key in pinned}, write.updated[0])
+    correct = True
     for row in write.inserted:
-        if not _is_correct(write, {}, {write.bound.column: None, **row}):
-            return False
+        correct &= _is_correct(write, {}, {write.bound.column: None, **row})
         for clause, values in zip(write.upserts, write.updated):
             names = [getattr(c, "name", c) for c in getattr(clause, "inferred_target_elements", None) or ()]
             assigned = {c: row.get(c, v) if _is_proposed(c, v) else v for c, v in values.items() if c is not None}
-            if not _is_correct(write, {key: row.get(key) for key in keys if key.name in names}, assigned):
-                return False
-    return True
+            correct &= _is_correct(write, {key: row.get(key) for key in keys if key.name in names}, assigned)
+    return correct
+
+
+def _warn(problem: object) -> None:
+    warnings.warn(f"review the SQL script, or run the migration online: {problem}", RuntimeWarning, stacklevel=2)
+
+
+def _assignments(statement: Any) -> List[Tuple[Any, Any]]:
+    """Returns the column key and value of every assignment."""
+    return [(getattr(key, "key", key), value) for group in sql_guard.assignments_of(statement) for key, value in group]
 
 
 def _check(statement: Any) -> None:
     for write in row_guard.writes_of(statement, [{}]):
         if not _is_write_correct(write):
-            raise sql_guard.EncryptedColumnError(
-                f"this statement could leave values in {write.name} bound to the wrong row key",
-                hint="give each value with its row's key as the database spells it, or run the migration online",
-            )
+            _warn(f"a statement could leave values in {write.name} bound to the wrong row key")
+    for key, value in _assignments(statement):
+        if isinstance(value, elements.BindParameter) and value.value and not fields.is_ciphertext(value.value):
+            sql_guard.check_value(statement.table.c.get(key), value)  # a literal that would be stored as plaintext
+    for clause in sql_guard.upserts_of(statement):
+        for key, value in sql_guard.upsert_values(clause).items():
+            literal = value.value if isinstance(value, elements.BindParameter) else value
+            if isinstance(literal, str) and not fields.is_ciphertext(literal):
+                sql_guard.check_upsert_key(statement.table, key)
+
+
+def _compile_indexed(statement: Any, render: Callable[[Any], Any]) -> Any:
+    """Compiles a write so that it sets the blind indexes, or as it is if the migration must maintain them."""
+    try:
+        extended = blind_index.extend(statement, [])
+    except sql_guard.EncryptedColumnError as error:
+        _warn(error)
+        return render(statement)
+    try:
+        return render(extended)
+    except (CryptoServeError, sqlalchemy.exc.CompileError):  # ready-made indexes need no permission to compute MACs
+        keys = dict(_assignments(statement))
+        if any(source.key in keys and index.key not in keys for source, index in blind_index.pairs_of(statement.table)):
+            raise
+    return render(statement)
 
 
 def _compile(statement: Any, *args: Any, **kwargs: Any) -> Any:
+    def render(final: Any) -> Any:
+        return elements.ClauseElement.compile(final, *args, **kwargs)
+
     # Other callers compile a statement to print it, or supply its parameters later.
-    if not sys._getframe(1).f_globals.get("__name__", "").startswith("alembic."):
-        return elements.ClauseElement.compile(statement, *args, **kwargs)
-    if not statement.is_delete and not sql_guard.is_batch_copy(statement.table):
-        _check(statement)
-        statement = blind_index.extend(statement, [])
-    for nested in row_guard.nested_writes(statement):
-        if not nested.is_delete:
-            _check(nested)
-    compiled = elements.ClauseElement.compile(statement, *args, **kwargs)
-    sql_guard.check(compiled)
+    caller = sys._getframe(1).f_globals.get("__name__", "")
+    if not caller.startswith("alembic.") or sql_guard.is_batch_copy(statement.table):
+        return render(statement)
+    for write in (statement, *row_guard.nested_writes(statement)):
+        if not write.is_delete:
+            _check(write)
+    compiled = render(statement) if statement.is_delete else _compile_indexed(statement, render)
+    try:
+        sql_guard.check(compiled)
+    except sql_guard.EncryptedColumnError as error:  # the column may still hold plaintext, or a backfill may follow
+        _warn(error)
     return compiled
 
 

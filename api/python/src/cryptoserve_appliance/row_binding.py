@@ -9,8 +9,11 @@ import enum
 import uuid
 from typing import Any, Callable, Iterable, List, NamedTuple, Optional, Tuple
 
+import sqlalchemy
+
 from . import fields
 from .errors import DecryptionError
+from .key_spellings import respellings
 from .sql_guard import EncryptedColumnError
 
 
@@ -54,33 +57,19 @@ class RowBinding(NamedTuple):
         stored.origin = self.context, self.of(key)
         return stored
 
-    def decrypt(self, stored: str, key: object) -> Tuple[str, bool]:
-        """Returns the plaintext of a row's value, and whether the value is bound to a former key."""
+    def other_keys(self, model: Any, key: object) -> List[str]:
+        """Returns the keys, besides its own, that the value of a row of a mapped class can be bound to."""
+        kind = getattr(sqlalchemy.inspect(model).columns.get(self.row_key), "type", None)
+        text = isinstance(kind, sqlalchemy.String) and not isinstance(kind, (sqlalchemy.CHAR, sqlalchemy.NCHAR))
+        verbatim = text and isinstance(key, str) and not getattr(kind, "_variant_mapping", None)
+        return [*map(str, self.former_keys(key) if self.former_keys else ()), *respellings(key, verbatim)]
+
+    def decrypt(self, model: Any, stored: str, key: object) -> Tuple[str, bool]:
+        """Returns the plaintext of a row's value, and whether the value is bound to one of the other keys."""
         try:
             return fields.unseal(stored, self.context, self.of(key), strict=True), False
         except DecryptionError:
-            for former in self.former_keys(key) if self.former_keys else ():
+            for former in self.other_keys(model, key):
                 with contextlib.suppress(DecryptionError):
                     return fields.unseal(stored, self.context, self.of(former), strict=True), True
             raise
-
-
-def respellings(key: object) -> List[str]:
-    """Returns common spellings that a database normalizes to the given key. Pass this function as ``former_keys``."""
-    text = str(key).rstrip(" ")
-    found = [text]
-    if isinstance(key, enum.Enum):
-        found += [key.name, str(key.value), f"{type(key).__name__}.{key.name}"]
-    elif isinstance(key, datetime.date):
-        found += [key.isoformat(), key.isoformat().replace("-", "")]
-    elif isinstance(key, (int, float, decimal.Decimal)):
-        whole, _, fraction = text.partition(".")
-        found += [f"{whole}.{fraction[:n]}".rstrip(".") for n in range(len(fraction.rstrip("0")), len(fraction))]
-        found += [f"+{text}", *(text.zfill(width) for width in range(len(text), 13))]
-    else:
-        with contextlib.suppress(ValueError):
-            parsed = uuid.UUID(text)
-            for form in (parsed.hex, str(parsed), f"{{{parsed}}}"):
-                found += [form, form.upper()]
-            found.append(parsed.urn)
-    return [spelling for spelling in dict.fromkeys(found) if spelling != str(key)]

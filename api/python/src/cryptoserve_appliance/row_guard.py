@@ -20,7 +20,8 @@ from sqlalchemy.sql import elements, expression, functions
 
 from . import autocommit, blind_index, bulk_guard, fields, row_models, row_objects, sql_guard
 from .errors import AuthorizationError, DecryptionError, KeyStateError
-from .row_binding import Fresh, respellings
+from .key_spellings import respellings
+from .row_binding import Fresh
 from .row_models import UNKNOWN, Row, Watch
 from .sql_guard import EncryptedColumnError
 
@@ -284,9 +285,9 @@ class Write:
             return any(binding.key_of(row.stored) == str(key) for binding, key in row.keys)
         if not fields.is_configured():
             return True
-        for binding, key in row.keys:
+        for (mapper, _), (binding, key) in zip(self.bound.attributes, row.keys):
             try:
-                binding.decrypt(row.stored, key)
+                binding.decrypt(mapper, row.stored, key)
             except DecryptionError:
                 continue
             except (AuthorizationError, KeyStateError):
@@ -305,7 +306,8 @@ class Write:
                 return False
             if previous or row.stored.owned or (row.stored, old) in paired or old in respellings(key):
                 with contextlib.suppress(DecryptionError):
-                    self._replace(row, binding.encrypt(binding.decrypt(row.stored, old)[0], key))
+                    plaintext, _ = binding.decrypt(self.bound.attributes[position][0], row.stored, old)
+                    self._replace(row, binding.encrypt(plaintext, key))
                     return True
         return False
 

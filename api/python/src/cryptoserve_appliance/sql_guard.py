@@ -143,7 +143,7 @@ def _check_select(select: Any) -> None:
         _forbid_without_key("DISTINCT", _resolve(select, select._distinct_on) or select.selected_columns)
 
 
-def _check_value(column: Any, value: Any) -> None:
+def check_value(column: Any, value: Any) -> None:
     """Accepts only values that the column's type encrypts, and copies of ciphertext that it can decrypt."""
     target = encrypted_type(column)
     if target is None:
@@ -156,7 +156,7 @@ def _check_value(column: Any, value: Any) -> None:
                 continue
         source = encrypted_type(part)
         if isinstance(part, functions.coalesce):
-            _check_value(column, part.clauses)
+            check_value(column, part.clauses)
         elif isinstance(part, (elements.Case, elements.Cast)) or not source or source.encoding() != target.encoding():
             raise EncryptedColumnError(
                 f"the encrypted column {column.name} cannot be set to an SQL expression, which would not be encrypted",
@@ -178,10 +178,11 @@ def assignments_of(statement: Any) -> List[List[Tuple[Any, Any]]]:
     groups = [own]
     for rows in statement._multi_values:
         groups += [list(row.items() if isinstance(row, dict) else zip(statement.table.columns, row)) for row in rows]
-    return groups + [list(_upsert_values(clause).items()) for clause in upserts_of(statement)]
+    return groups + [list(upsert_values(clause).items()) for clause in upserts_of(statement)]
 
 
-def _upsert_values(clause: Any) -> Dict[Any, Any]:
+def upsert_values(clause: Any) -> Dict[Any, Any]:
+    """Returns the assignments of an ON CONFLICT or ON DUPLICATE KEY clause."""
     return dict(getattr(clause, "update_values_to_set", None) or getattr(clause, "update", {}))
 
 
@@ -192,7 +193,7 @@ def _target(table: Any, key: Any) -> Any:
     return key if getattr(key, "table", None) is not None else table.columns.get(key.key)  # as in column("email")
 
 
-def _check_upsert_key(table: Any, key: Any) -> None:
+def check_upsert_key(table: Any, key: Any) -> None:
     """Rejects a key that names an encrypted column in SQL only, because SQLAlchemy would send its value unconverted."""
     if key in table.columns if isinstance(key, str) else table.columns.contains_column(key):
         return
@@ -207,13 +208,13 @@ def _check_upsert_key(table: Any, key: Any) -> None:
 
 def _check_write(statement: Any) -> None:
     for clause in upserts_of(statement):
-        for key in _upsert_values(clause):
-            _check_upsert_key(statement.table, key)
+        for key in upsert_values(clause):
+            check_upsert_key(statement.table, key)
         if getattr(clause, "update_whereclause", None) is not None:  # version 1.4 does not visit it
             _check_tree(clause.update_whereclause)
     for assignments in assignments_of(statement):
         for key, value in assignments:
-            _check_value(_target(statement.table, key), value)
+            check_value(_target(statement.table, key), value)
 
 
 def _check_element(element: Any) -> None:
@@ -285,10 +286,10 @@ def _check_column(column: Any, table: Any) -> None:
         _reject("a primary key")
     for default in (column.default, column.onupdate):
         if getattr(default, "is_clause_element", False):
-            _check_value(column, default.arg)
+            check_value(column, default.arg)
     if isinstance(column.server_default, sqlalchemy.DefaultClause):
         value = column.server_default.arg
-        _check_value(column, sqlalchemy.literal(value) if isinstance(value, str) else value)
+        check_value(column, sqlalchemy.literal(value) if isinstance(value, str) else value)
 
 
 def _check_constraint(constraint: Any, table: Any) -> None:
