@@ -49,3 +49,6 @@ func ProfileNamed(name string) (*Profile, error) { return builtinProfiles().Name
 
 // ParseProfile parses a custom profile, which has the fields of one entry in profiles.yaml.
 func ParseProfile(text []byte) (*Profile, error) { return profile.Parse(text) }
+
+// ParseTolerantProfile is like ParseProfile, but returns the profile with the error if earlier releases accepted it.
+func ParseTolerantProfile(text []byte) (*Profile, error) { return profile.ParseTolerant(text) }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"slices"
 	"strings"
@@ -36,7 +35,7 @@ func (c *Config) check(files *Config, more ...error) error {
 }
 
 // StartupProblems reports the part of Check that a starting node logs: unusable values and missing PIN files. It opens no
-// file, because a PIN file may be a pipe that can be read only once.
+// PIN file, because that may be a pipe that can be read only once.
 func (c *Config) StartupProblems() []*Problem {
 	problems := c.unusableValues()
 	for _, f := range [][2]string{{"hsm.pin_file", c.HSM.PINFile}, {"hsm.so_pin_file", c.HSM.SOPINFile}} {
@@ -91,6 +90,24 @@ func (c *Config) unusableValues() []error {
 		}
 		list = append(list, err)
 	}
+	if profile, err := c.HSM.readProfile(); profile != nil && err != nil {
+		list = append(list, fmt.Errorf("hsm.profile: %s: %w", c.HSM.Profile, err))
+	}
+	return append(list, c.droppedFractions()...)
+}
+
+// droppedFractions reports the numbers in the configuration file that were truncated to an integer.
+func (c *Config) droppedFractions() (list []error) {
+	if c.written == nil {
+		return nil
+	}
+	strict := *c.written
+	strict.DropFractions = false
+	for _, err := range yamlfile.Errors(strict.Decode(new(Config))) {
+		if e, ok := errors.AsType[*yamlfile.Error](err); ok {
+			list = append(list, inSetting(e.Key, e.Err))
+		}
+	}
 	return list
 }
 
@@ -123,8 +140,6 @@ func (c *Config) textWarnings() (list []error) {
 		case text != "" && value == nil && isString && s.textual:
 			list = append(list, fmt.Errorf("%s: %s leaves this optional setting unset; quote it if you mean the "+
 				"text", s.Key, text))
-		case !isString && isFraction(value) && fmt.Sprint(s.Value) != fmt.Sprint(value):
-			list = append(list, fmt.Errorf("%s: is read as %v; write a whole number", s.Key, s.Value))
 		case !isString && strings.HasPrefix(text, "0") && strings.Trim(text, "01234567") == "" && len(strings.TrimLeft(text, "0")) > 1:
 			list = append(list, fmt.Errorf("%s: is read as the decimal number %v, not as octal; remove the leading zero", s.Key, s.Value))
 		case strings.IndexAny(text, "“”„‘’«") == 0:
@@ -132,11 +147,6 @@ func (c *Config) textWarnings() (list []error) {
 		}
 	}
 	return list
-}
-
-func isFraction(value any) bool {
-	f, ok := value.(float64)
-	return ok && f != math.Trunc(f)
 }
 
 // keepFormerLabel lets a node find the token that it used with an earlier release. Those converted an unquoted number,

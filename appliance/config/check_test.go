@@ -233,7 +233,7 @@ func TestValuesOfEarlierReleases(t *testing.T) {
 	if c.HSM.TokenLabel != defaultTokenLabel || c.HSM.Sessions != 8 {
 		t.Errorf("got %+v", c.HSM)
 	}
-	if warnings := c.textWarnings(); len(warnings) != 2 {
-		t.Errorf("warnings %v, want one for the label and one for the sessions", warnings)
+	if warnings := c.textWarnings(); len(warnings) != 1 {
+		t.Errorf("warnings %v, want one for the label", warnings)
 	}
 }

@@ -144,6 +144,15 @@ func (c *HSMConfig) Library() (library string, store *softhsm.Store, err error) 
 // loadProfile loads hsm.profile, which is a built-in name or a file. It returns nil if the setting is empty, so that
 // package hsm detects the profile.
 func (c *HSMConfig) loadProfile() (*hsm.Profile, error) {
+	profile, err := c.readProfile()
+	if profile == nil {
+		return nil, err
+	}
+	return profile, nil
+}
+
+// readProfile returns both a profile and an error for a malformed file that a node can start with.
+func (c *HSMConfig) readProfile() (*hsm.Profile, error) {
 	switch {
 	case c.Profile == "":
 		return nil, nil
@@ -154,7 +163,7 @@ func (c *HSMConfig) loadProfile() (*hsm.Profile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return hsm.ParseProfile(text)
+	return hsm.ParseTolerantProfile(text)
 }
 
 // External reports whether the operator provides the HSM, as opposed to a SoftHSM2 token that the node manages.

@@ -3,6 +3,8 @@ package config
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -89,5 +91,39 @@ func TestProvisionedNodeStartsWithAFormerlyValidFile(t *testing.T) {
 func TestFormerOctalNumberHasAWarning(t *testing.T) {
 	if got := fmt.Sprint(parse(t, "hsm: {sessions: 010}\n").textWarnings()); !strings.Contains(got, "decimal number 10") {
 		t.Errorf("warnings: %s", got)
+	}
+}
+
+func TestFractionStartsButFailsTheCheck(t *testing.T) {
+	for _, number := range []string{"8.5", `"8.5"`, "85e-1"} {
+		c, err := Load(writeConfig(t, "version: 1\ndata_dir: "+t.TempDir()+"\nhsm: {pin_file: /p, sessions: "+number+"}"))
+		if err != nil || c.HSM.Sessions != 8 {
+			t.Fatalf("%s: %d sessions, %v", number, c.HSM.Sessions, err)
+		}
+		for _, got := range []any{c.StartupProblems(), c.Check()} {
+			if !strings.Contains(fmt.Sprint(got), "line 3: hsm.sessions: must be a whole number") {
+				t.Errorf("%s: got %v", number, got)
+			}
+		}
+	}
+}
+
+func TestFormerlyValidProfileStartsButFailsTheCheck(t *testing.T) {
+	for text, starts := range map[string]bool{
+		"key_wrap: 8\nsessions: 1.5": true, "key_wrap: 8.000": true, "key_wrap: 8\n---\nname: y": true,
+		"key_wrap: 010": true, "key_wrap: 8\nkeyz: full": false, "key_wrap: 8\nkeys: half": false,
+	} {
+		path := filepath.Join(t.TempDir(), "profile.yaml")
+		if err := os.WriteFile(path, []byte("name: x\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := parse(t, "hsm: {profile: "+path+"}\n")
+		if p, err := c.HSM.loadProfile(); (err == nil) != starts || starts && p.KeyWrap != 8 {
+			t.Errorf("%q: %v, %v", text, p, err)
+		}
+		logged := strings.Contains(fmt.Sprint(c.StartupProblems()), "hsm.profile")
+		if err := c.Check(); logged != starts || !strings.Contains(fmt.Sprint(err), "hsm.profile") {
+			t.Errorf("%q: logged %v, check: %v", text, logged, err)
+		}
 	}
 }

@@ -1,6 +1,9 @@
 package yamlfile
 
 import (
+	"bytes"
+
+	former "github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
@@ -41,6 +44,13 @@ func ParseFormer(data []byte) *Document {
 	}
 	documents[0].AllowAmbiguous = true
 	return documents[0]
+}
+
+// DecodeFormer is like ParseFormer for a file that earlier releases also decoded with that parser's library, which
+// converts scalars loosely and ignores all documents but the first. It reports whether they accepted the file.
+func DecodeFormer(text []byte, into any) bool {
+	return len(text) > 0 && len(lexer.Tokenize(string(text))) <= maxFormerCost/len(text) &&
+		former.NewDecoder(bytes.NewReader(text), former.Strict()).Decode(into) == nil
 }
 
 type formerAnchors map[string]*yaml.Node
