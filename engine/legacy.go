@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
@@ -127,7 +128,7 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range tenant.LegacyMasters() {
+	for _, m := range slices.Backward(tenant.LegacyMasters()) { // after a restore, an earlier import may await destruction
 		if bytes.Equal(m.KCV, kcv) {
 			return m, nil // already imported
 		}

@@ -21,12 +21,12 @@ func legacyMasterRecovery() recovery[keys.LegacyMaster] {
 }
 
 // masterImports holds a state's records of one upstream master key in one tenant. The key check value identifies the key
-// on every site. A tenant can import it again only after destroying it, so the number of destroyed records orders the
+// on every site. A tenant can import it again only after destroying it, so the number of former imports orders the
 // imports of two states without a clock.
 type masterImports struct {
-	same      *keys.LegacyMaster // the record of the very import that was looked up
-	live      *keys.LegacyMaster
-	destroyed []*keys.LegacyMaster
+	same   *keys.LegacyMaster   // the record of the very import that was looked up
+	live   *keys.LegacyMaster   // the latest import that is not destroyed
+	former []*keys.LegacyMaster // destroyed, or superseded by an import that a restore brought back
 }
 
 func importsOf(txn *memdb.Txn, key *keys.LegacyMaster) (found masterImports) {
@@ -40,8 +40,10 @@ func importsOf(txn *memdb.Txn, key *keys.LegacyMaster) (found masterImports) {
 		switch {
 		case m.Tenant != key.Tenant:
 		case m.Destroyed():
-			found.destroyed = append(found.destroyed, m)
-		case found.live == nil:
+			found.former = append(found.former, m)
+		case found.live != nil:
+			found.former, found.live = append(found.former, found.live), m
+		default:
 			found.live = m
 		}
 	}
@@ -51,15 +53,20 @@ func importsOf(txn *memdb.Txn, key *keys.LegacyMaster) (found masterImports) {
 // masterInCluster returns the cluster's record that stands for an imported master key of the backup, or nil.
 func (p *planner) masterInCluster(backup *keys.LegacyMaster) *keys.LegacyMaster {
 	here, there := importsOf(p.txn, backup), importsOf(p.backup.txn, backup)
-	lostDestructions := len(there.destroyed) - len(here.destroyed)
-	// After a new import, the cluster's live record stands for that, unless it is already being destroyed.
-	reimported := backup.Destroyed() && there.live != nil && !here.live.Scheduled()
+	lostDestructions := len(there.former) - len(here.former)
+	isLatest := func(m *keys.LegacyMaster) bool {
+		return m != nil && there.live != nil && !m.Destroyed() && m.CreatedAt == there.live.CreatedAt
+	}
 	switch {
-	case backup.Tenant == "", here.same != nil && (here.same.Destroyed() || !reimported):
+	case backup.Tenant == "", here.same != nil:
 		return here.same
-	case lostDestructions < 0, lostDestructions == 0 && backup.Destroyed():
-		return here.destroyed[0]
-	case !backup.Destroyed(), lostDestructions == 1 && !reimported:
+	case lostDestructions < 0, lostDestructions == 0 && !isLatest(backup):
+		return here.former[0]
+	case lostDestructions == 0:
+		return here.live
+	case isLatest(backup), isLatest(here.live): // a new import gets its own record, so that it outlives the destruction
+		return nil
+	case lostDestructions == 1, !backup.Destroyed():
 		return here.live
 	}
 	return nil
@@ -76,23 +83,18 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 		if p.add(tableMasters, &next) && !next.Destroyed() {
 			p.masters[backup.Number] = next.Number
 		}
-		if live := importsOf(p.cluster.txn, backup).live; live != nil && backup.Destroyed() && importsOf(p.backup.txn, backup).live != nil {
-			p.note(&p.plan.Skipped, t, live, "keeps all its key versions, although the backup shows that it was destroyed and imported again")
-		}
 	case current.Destroyed() && !backup.Destroyed():
 		p.note(&p.plan.Kept, t, current, "remains destroyed")
 	case !current.Destroyed():
 		p.masters[backup.Number] = current.Number
-		if there := importsOf(p.backup.txn, backup).live; backup.Destroyed() && there != nil && !there.Scheduled() {
-			p.note(&p.plan.Skipped, t, current, "remains scheduled for destruction, although the backup shows a new import; "+
-				"cancel the destruction, and repeat the restore")
-		}
 		// Without stamps, any lost write may be the one that scheduled the destruction.
 		lostWrites := historyOf(p.backup.txn) != nil && !p.cluster.seen.Covers(p.backup.seen...)
 		if !current.Scheduled() && (backup.Destroyed() || backup.Scheduled() && lostWrites) {
 			next = *current
 			next.DestroyAt = p.deadline(current.Tenant)
-			p.revoke(tableMasters, current, &next, "is scheduled for destruction")
+			if p.change("", write{t, current, &next}) {
+				p.warn(&p.plan.Changed, t, current, "was deleted before the backup and is scheduled for destruction")
+			}
 		}
 	}
 }
@@ -132,14 +134,41 @@ func (p *planner) mergeLegacyKey(r *keys.LegacyKey, add func(*keys.LegacyKey) bo
 	switch current := legacyKey(p.txn, r.Tenant, imported.KeyID); {
 	case current == nil && imported.KeyID == r.KeyID:
 		add(&next)
+	case current != nil && imported.KeyID == r.KeyID && p.importedAgain(current, &next):
+		p.moveLegacyKey(current, &next)
 	case r.Algorithm != "", current != nil && sameLegacyKey(current, imported):
 	default:
-		if kept, ok := asReplaced(p.txn, imported, p.replaced); !ok {
-			p.skipKey(t, r, "is not restored, because too many imports have used its ID; destroy the wrong ones and repeat the restore")
-		} else if kept != nil && add(kept) {
-			p.replaced[legacyID(kept.Tenant, kept.KeyID)] = kept
-		}
+		p.keepAsReplaced(imported, add)
 	}
+}
+
+// keepAsReplaced calls "add" unless the cluster has an imported key among the replaced versions of its ID.
+func (p *planner) keepAsReplaced(k *keys.LegacyKey, add func(*keys.LegacyKey) bool) {
+	if kept, ok := asReplaced(p.txn, k, p.replaced); !ok {
+		p.skipKey(tablesByName[tableLegacy], k,
+			"is not restored, because too many imports have used its ID; destroy the wrong ones and repeat the restore")
+	} else if kept != nil && add(kept) {
+		p.replaced[legacyID(kept.Tenant, kept.KeyID)] = kept
+	}
+}
+
+// importedAgain reports whether "next" is from a later import of the upstream master key of "current".
+func (p *planner) importedAgain(current, next *keys.LegacyKey) bool {
+	if next.Master <= current.Master || next.Context != current.Context && p.leftItsName(next.Tenant, next.Context) {
+		return false
+	}
+	tenant := p.result.Tenant(next.Tenant)
+	from, to := tenant.LegacyMaster(current.Master), tenant.LegacyMaster(next.Master)
+	return from != nil && to != nil && bytes.Equal(from.KCV, to.KCV)
+}
+
+// moveLegacyKey replaces a key version with its later import, so that it is not destroyed with the earlier one.
+func (p *planner) moveLegacyKey(current, next *keys.LegacyKey) {
+	moved := *current
+	if moved.Master = next.Master; current.Algorithm == "" && !sameLegacyKey(&moved, next) {
+		p.keepAsReplaced(current, func(k *keys.LegacyKey) bool { return p.add(tableLegacy, k) })
+	}
+	p.change("was imported again and moves to the new import", write{tablesByName[tableLegacy], current, next})
 }
 
 func usageRecovery() recovery[keys.Usage] {

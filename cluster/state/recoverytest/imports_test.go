@@ -6,6 +6,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 )
 
 // importUpstream imports a new key version, always of the same upstream master key.
@@ -73,7 +74,7 @@ func (c *scenario) lostDestructionOfCopy() {
 	a, b := c.destroyOneCopy()
 	c.mergeUpstream(b, c.snapshot(a), 0)
 	c.importUpstream(a)
-	c.mergeUpstream(b, c.snapshot(a), 0)
+	c.mergeUpstream(b, c.snapshot(a), 1)
 	c.destroyUpstream(b)
 	c.mergeUpstream(a, c.snapshot(b), 1)
 	c.mergeUpstream(b, c.snapshot(a), 1)
@@ -84,13 +85,42 @@ func (c *scenario) lostReimport() {
 	destroyed := c.snapshot(a)
 	c.importUpstream(a)
 	behind := c.promote(a, false)
-	c.mergeUpstream(b, c.snapshot(a), 2)
-	c.mergeUpstream(b, destroyed, 2)
+	c.mergeUpstream(b, c.snapshot(a), 1)
+	c.mergeUpstream(b, destroyed, 1)
+	c.mergeUpstream(a, c.snapshot(b), 1)
+	c.destroyUpstream(b)
+	c.mergeUpstream(b, destroyed, 1)
 	c.destroyUpstream(b)
 	c.mergeUpstream(b, c.snapshot(a), 0)
 	c.destroyUpstream(a)
 	c.importUpstream(a)
-	c.mergeUpstream(behind, c.snapshot(a), 2)
+	c.mergeUpstream(behind, c.snapshot(a), 1)
+}
+
+func (c *scenario) lostPartialReimport() {
+	a := c.start(5)
+	c.createTransitKey(a)
+	empty := c.promote(a, false)
+	c.importUpstream(a)
+	again := *a.view().LegacyKeysInMemory()[0]
+	omitted := again
+	omitted.KeyID += "0"
+	c.mustSubmit(a, command.ImportLegacy{Tenant: c.tenant, Keys: []keys.LegacyKey{omitted}})
+	b := c.promote(a, false)
+	before := c.snapshot(b)
+	c.destroyUpstream(a)
+	c.importUpstream(a)
+	again.Master = 2
+	c.mustSubmit(a, command.ImportLegacy{Tenant: c.tenant, Keys: []keys.LegacyKey{again}})
+
+	c.mergeUpstream(b, c.snapshot(a), 2)
+	c.mergeUpstream(empty, c.snapshot(b), 2)
+	c.mergeUpstream(b, before, 2)
+	c.destroyUpstream(b)
+	c.mergeUpstream(b, before, 2)
+	if t := b.view().Tenant(c.tenant); t.LegacyKey(again.KeyID) == nil || t.LegacyKey(omitted.KeyID) != nil {
+		c.failf("the destruction must spare exactly the key versions that were imported again")
+	}
 }
 
 // reuseImportName returns a site with an imported key, and one that lost it and has given its context's name to a new key.

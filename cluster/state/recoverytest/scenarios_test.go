@@ -42,6 +42,7 @@ func TestRareHistories(t *testing.T) {
 		"a copy of a destroyed upstream key does not return":           (*scenario).copyOfDestroyedImport,
 		"a lost destruction applies to a copy of an upstream key":      (*scenario).lostDestructionOfCopy,
 		"a new import outlives an earlier destruction":                 (*scenario).lostReimport,
+		"a new import saves only the key versions that it names":       (*scenario).lostPartialReimport,
 		"a reused name gives no access to lost imported keys":          (*scenario).importUnderReusedName,
 		"a rotation in a restore exposes no lost imported key":         (*scenario).reusedNameChangesInRestore,
 		"imported keys return with the key that takes its name back":   (*scenario).importOfLostSuccessor,
