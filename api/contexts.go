@@ -29,7 +29,7 @@ func wireContext(info engine.ContextInfo) wire.Context {
 		},
 		Layers: wireLayers(c.Layers), RotationDays: int(c.RotationDays), RotateAfter: c.RotateAfter,
 		SelfService: c.SelfService, MinimumVersion: c.MinimumVersion, Revision: c.Revision,
-		Consistency: c.Consistency.String(), ClientKeySeconds: int(c.ClientKeySeconds), Replaceable: info.Replaceable,
+		Consistency: c.Consistency.String(), ClientKeySeconds: int(c.ClientKeySeconds),
 	}
 	for _, name := range c.Allowed {
 		out.AlgorithmPolicy.AllowedAlgorithms = append(out.AlgorithmPolicy.AllowedAlgorithms, string(name))

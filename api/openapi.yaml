@@ -3307,7 +3307,6 @@ paths:
     post:
       operationId: createTenant
       summary: Creates a tenant and invites its first owner
-      description: From cluster protocol version 5 on, the tenant starts with a self-service context named default.
       tags: [tenants]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -9076,11 +9075,6 @@ components:
         client_key_seconds: { $ref: "#/components/schemas/ClientKeySeconds" }
         minimum_version: { type: integer, minimum: 1, description: Key versions below this number cannot be used. }
         revision: { type: integer, minimum: 0, description: The revision to send when updating the context. }
-        replaceable:
-          type: boolean
-          description: >-
-            True for a new tenant's default context while it is unchanged, enabled and not named in a grant.
-            Creating a context with its name then replaces its settings.
         transit: { $ref: "#/components/schemas/TransitProperties" }
         warnings:
           type: array
@@ -12055,7 +12049,6 @@ components:
         client_key_seconds: { $ref: "#/components/schemas/ClientKeySeconds" }
         minimum_version: { type: integer, minimum: 1, description: Key versions below this number cannot be used. }
         revision: { type: integer, minimum: 0, description: The revision to send when updating the context. }
-        replaceable: { type: boolean, description: Whether creating a context with this name replaces its settings; see Context. }
         transit: { $ref: "#/components/schemas/TransitProperties" }
         warnings:
           type: array

@@ -1,8 +1,11 @@
 package engine
 
 import (
+	"context"
+
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/classify"
+	"cryptoserve/engine/usecase"
 )
 
 // hybridBits is the strength of the hybrid algorithms that a classification recommends, which is that of ML-KEM-768.
@@ -29,4 +32,11 @@ func DefaultContexts() []ContextSpec {
 		list = append(list, spec)
 	}
 	return list
+}
+
+// createDefaultContext implements iam.CreateDefaultContext. It acts as the appliance, because developers cannot create
+// contexts.
+func (e *Engine) createDefaultContext(ctx context.Context, c *usecase.Call) error {
+	_, err := e.CreateContext(ctx, e.ApplianceCall(c.RequestID, c.Tenant()), DefaultContexts()[0])
+	return err
 }

@@ -164,7 +164,8 @@ func (e *Engine) reloadContext(c *usecase.Call, name string) (ContextDetail, err
 	if err != nil { // deleted concurrently
 		return ContextDetail{}, err
 	}
-	return e.contextDetail(c.Subject, contextInfo(e.store.View().Tenant(record.Tenant), record)), nil
+	version := e.store.View().Tenant(record.Tenant).Version(record.ActiveKey)
+	return e.contextDetail(c.Subject, ContextInfo{Record: record, Version: version}), nil
 }
 
 // SetContextDisabled disables or enables a context. A disabled context allows neither encryption nor decryption.

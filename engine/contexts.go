@@ -19,12 +19,6 @@ import (
 type ContextInfo struct {
 	Record  *directory.Context
 	Version *keys.Version
-	// Replaceable is true if CreateContext would replace the context instead of reporting a conflict.
-	Replaceable bool
-}
-
-func contextInfo(tenant usecase.TenantView, c *directory.Context) ContextInfo {
-	return ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey), Replaceable: replaceable(tenant, c)}
 }
 
 // Contexts lists the contexts that the subject may use, sorted by name.
@@ -66,7 +60,7 @@ func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Con
 		}
 		return c.Name
 	}), func(c *directory.Context) ContextInfo {
-		return contextInfo(tenant, c)
+		return ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey)}
 	}), nil
 }
 

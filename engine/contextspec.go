@@ -40,19 +40,16 @@ type ContextSpec struct {
 	// ClientKeySeconds is how long an application may use a message key, which the node issues for client-side
 	// encryption. If it is 0, the node issues no message keys for this context.
 	ClientKeySeconds uint16
-
-	placeholder bool // see directory.Context.Placeholder
 }
 
 // MaxRotationDays is the maximum rotation interval of a context or named key.
 const MaxRotationDays = 3650
 
-// CreateContext creates a context and its first key version in the caller's tenant. It replaces an unused
-// placeholder of the same name.
+// CreateContext creates a context and its first key version in the caller's tenant.
 func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec ContextSpec) (*directory.Context, error) {
 	record := &directory.Context{
 		Tenant: c.Tenant(), Name: spec.Name, Derivation: spec.Derivation, Status: directory.Enabled, Versions: 1,
-		CreatedAt: e.now().UnixMilli(), Placeholder: spec.placeholder,
+		CreatedAt: e.now().UnixMilli(),
 	}
 	if record.Derivation == directory.DerivationUnknown {
 		record.Derivation = directory.Salted
@@ -72,10 +69,6 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 		}
 		if err := e.checkContext(record); err != nil {
 			return nil, err
-		}
-		tenant := e.store.View().Tenant(record.Tenant)
-		if old := tenant.Context(record.Name); replaceable(tenant, old) {
-			return e.replacePlaceholder(ctx, contextInfo(tenant, old), record)
 		}
 		v, err := e.newVersion(ctx, record, 1)
 		if err != nil {

@@ -232,11 +232,11 @@ func New(c Config) (*Engine, error) {
 	fips := algs.Policy{Mode: c.FIPS, ValidatedOnly: c.ValidatedOnly, Enforced: fips140.Enforced()}
 	e := &Engine{
 		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now,
-		Manager: iam.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword, c.ClientCA),
-		hsm:     hsm, fips: fips, plans: plans, policyCache: cache,
+		hsm: hsm, fips: fips, plans: plans, policyCache: cache,
 		stores:         newStoreSet(c.Stores),
 		minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
 	}
+	e.Manager = iam.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword, c.ClientCA, e.createDefaultContext)
 	e.fipsCheck.nodes, e.fipsCheck.observer, e.fipsCheck.startedAt = c.FIPSNodes, observer, c.Now().UnixMilli()
 	e.Fleet = fleet.New(base, fleet.Config{
 		Standalone: c.Standalone, Settings: c.Settings,

@@ -258,12 +258,8 @@ func checkLegacyKeys(tenant usecase.TenantView, list []keys.LegacyKey) error {
 		if err := k.Validate(); err != nil {
 			return fault.BadField("keys", err.Error())
 		}
-		switch c := tenant.Context(k.Context); {
-		case c == nil || c.Status != directory.Enabled:
+		if c := tenant.Context(k.Context); c == nil || c.Status != directory.Enabled {
 			return fault.BadField("keys", "context "+k.Context+" of key "+k.KeyID+" does not exist or is disabled; create or enable it first")
-		case c.Placeholder && c.SelfService:
-			return fault.BadField("keys", "context "+c.Name+" is still self-service, so any developer could decrypt the imported "+
-				"data; review its grants and run 'cryptoserve context change "+c.Name+" --self-service=false' (or =true) first")
 		}
 	}
 	return nil

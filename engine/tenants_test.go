@@ -79,9 +79,6 @@ func TestTenantPermissions(t *testing.T) {
 			}
 			var got []audit.Result
 			for _, r := range records {
-				if want == fault.Unknown && r.Action == string(rbac.CreateContext) { // the new tenant's default context
-					continue
-				}
 				got = append(got, r.Result)
 				if r.Action != string(u.action) {
 					t.Errorf("%s by %s: recorded as %s", u.action, by.name, r.Action)

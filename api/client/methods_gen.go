@@ -896,8 +896,6 @@ func (c *Client) AllTenants(ctx context.Context, p *Page) iter.Seq2[wire.Tenant,
 
 // CreateTenant creates a tenant and invites its first owner.
 //
-// From cluster protocol version 5 on, the tenant starts with a self-service context named default.
-//
 // If the outcome is unknown, check with Tenants whether the tenant exists, and call InviteOwner for a new
 // invitation.
 //

@@ -102,7 +102,7 @@ fields:
   DestroySecretRequest: {all: omitzero, wait_days: "*int"}
   Context: {
     version: uint32, rotate_after: uint64, minimum_version: uint32 omitzero, client_key_seconds: omitzero,
-    revision: uint32, replaceable: omitzero,
+    revision: uint32,
   }
   AlgorithmPolicy: {
     enforcement: always, allowed_algorithms: always, minimum_bits: always, require_quantum_safe: always,

@@ -89,11 +89,8 @@ type Context struct {
 	// encryption and decryption). 0 disables message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
 	// The revision to send when updating the context.
-	Revision uint32 `json:"revision"`
-	// True for a new tenant's default context while it is unchanged, enabled and not named in a grant. Creating a
-	// context with its name then replaces its settings.
-	Replaceable bool               `json:"replaceable,omitzero"`
-	Transit     *TransitProperties `json:"transit,omitempty"`
+	Revision uint32             `json:"revision"`
+	Transit  *TransitProperties `json:"transit,omitempty"`
 	// Warnings about the change just made, or about an algorithm that does not meet the classification's requirements.
 	Warnings []string `json:"warnings,omitempty"`
 }

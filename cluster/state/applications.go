@@ -72,7 +72,6 @@ func addApplication(txn *memdb.Txn, a directory.Application, unproved bool) comm
 		recordKeyIssuer(&directory.Application{}, &a, cmp.Or(a.CreatedBy, directory.ByAppliance))
 	}
 	reclaimCertificate(txn, &a, unproved)
-	restrictPlaceholder(txn, a.Tenant, a.PrefixGrants)
 	put(txn, tableApplications, &a)
 	return accepted
 }
@@ -114,14 +113,10 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 			return out
 		}
 	}
-	out := updateApplication(txn, a, func(n *directory.Application) {
+	return updateApplication(txn, a, func(n *directory.Application) {
 		n.Team, n.Description, n.Grants = c.Team, c.Description, c.Grants
 		n.PrefixGrants, n.SecretGrants = patterns.Prefixes, patterns.Secrets
 	})
-	if out.Refused == 0 {
-		restrictPlaceholder(txn, a.Tenant, patterns.Prefixes)
-	}
-	return out
 }
 
 func sameGrants(a, b []directory.Grant) bool {

@@ -17,10 +17,7 @@ import (
 // maxPolicies is the per-tenant policy limit.
 const maxPolicies = 1000
 
-var (
-	contextNotFound = rejection(fault.NotFound, "the context does not exist")
-	contextExists   = rejection(fault.Conflict, "a context with this name exists already")
-)
+var contextNotFound = rejection(fault.NotFound, "the context does not exist")
 
 // contextNameNeeds4 reports whether a context name is invalid because protocol version 4 is not finalized yet.
 func contextNameNeeds4(txn *memdb.Txn, name string) bool {
@@ -71,16 +68,8 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	if next.Revision != before.Revision+1 {
 		return rejection(fault.Conflict, "the context was changed in between: read it again")
 	}
-	replaces := before.Placeholder && !next.Placeholder // placeholders exist from protocol version 5 on
-	if replaces && placeholderInUse(txn, before) {
-		return contextExists
-	}
-	if !replaces || c.Version == nil {
-		next.Derivation = before.Derivation
-	}
-	next.Placeholder = false
 	// The command cannot change these fields.
-	next.Status, next.CreatedAt = before.Status, before.CreatedAt
+	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
 	next.Transit, next.Reserved, next.MinimumFloor, next.FormerName = before.Transit, before.Reserved, before.MinimumFloor, before.FormerName
 	if next.Validate() != nil || next.Format == directory.FormatTransit && before.Format != next.Format ||
@@ -103,22 +92,6 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	put(txn, tableContexts, &next)
 	put(txn, tableVersions, &v)
 	return accepted
-}
-
-// placeholderInUse reports whether a placeholder is disabled or granted by name. Neither changes its revision.
-func placeholderInUse(txn *memdb.Txn, c *directory.Context) bool {
-	return c.Status != directory.Enabled || len((&View{txn: txn}).Tenant(c.Tenant).grantees(grantedContext, c.Name)) > 0
-}
-
-// restrictPlaceholder turns off a placeholder's self-service if the grants allow creating a transit key with its name.
-// Such a request gets the placeholder's key, and developers must not be able to grant themselves a transit key.
-func restrictPlaceholder(txn *memdb.Txn, tenant string, grants []directory.PrefixGrant) {
-	if !slices.ContainsFunc(grants, func(g directory.PrefixGrant) bool { return g.Manage && g.Covers(classify.DefaultName) }) {
-		return
-	}
-	if c := first[directory.Context](txn, tableContexts, indexID, tenant, classify.DefaultName); c != nil && c.Placeholder && c.SelfService {
-		replace(txn, tableContexts, c, func(n *directory.Context) { n.SelfService = false })
-	}
 }
 
 func setContextStatus(txn *memdb.Txn, c command.SetContextStatus) command.Outcome {
@@ -205,14 +178,22 @@ func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	case first[directory.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil:
 		return rejection(fault.NotFound, "the tenant does not exist")
 	case first[directory.Context](txn, tableContexts, indexID, ctx.Tenant, ctx.Name) != nil:
-		return contextExists
+		return rejection(fault.Conflict, "a context with this name exists already")
 	}
 	if out := checkQuota(txn, tableContexts, ctx.Tenant, ""); out.Refused != 0 {
 		return out
 	}
 	put(txn, tableContexts, &ctx)
+	clearDefaultPending(txn, &ctx)
 	put(txn, tableVersions, &v)
 	return accepted
+}
+
+// clearDefaultPending ensures that a new context named "default" is not created again automatically after its deletion.
+func clearDefaultPending(txn *memdb.Txn, c *directory.Context) {
+	if t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant); t != nil && t.DefaultPending && c.Name == classify.DefaultName {
+		amend(txn, tableTenants, t, func(n *directory.Tenant) { n.DefaultPending = false })
+	}
 }
 
 // checkNewVersion validates a version that is about to become a context's active version.

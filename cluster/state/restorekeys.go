@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
@@ -36,8 +37,9 @@ func contextRecovery() recovery[directory.Context] {
 				editTransitKey(&next).Deleted = false // the deletion was of another key, whose versions keep their deadlines
 				p.note(&p.plan.Changed, tablesByName[tableContexts], current, "is no longer deleted, because a lost key has its name")
 			}
-			if current.Placeholder { // nobody chose its self-service, which would extend to the lost key
-				next.Placeholder, next.SelfService, next.Revision = false, current.SelfService && r.SelfService, current.Revision+1
+			// A grant may have recreated the context, whose self-service must not extend to the lost key.
+			if r.Name == classify.DefaultName && current.SelfService && !r.SelfService {
+				next.SelfService, next.Revision = false, current.Revision+1
 			}
 			p.shareName(tableContexts, current, &next, contextNumbers(&next), contextNumbers(r))
 			p.noteLostBlocks(all[keys.Version](p.backup.txn, tableVersions, indexContext+"_prefix", r.Tenant, r.Name))
@@ -265,14 +267,11 @@ func mergeContext(p *planner, current, backup *directory.Context, o order) {
 	numbered, next := *current, *current
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
 	switched := *current
-	switched.Algorithm, switched.Format, switched.Derivation = backup.Algorithm, backup.Format, backup.Derivation
+	switched.Algorithm, switched.Format = backup.Algorithm, backup.Format
 	mayActivate := switched.AllowsOwnAlgorithm() && switched.Validate() == nil
 	activation := p.mergeNumbers(contextNumbers(&next), contextNumbers(backup), o, mayActivate)
 	if len(activation) > 0 {
-		next.Algorithm, next.Format, next.Derivation = backup.Algorithm, backup.Format, backup.Derivation
-	}
-	if current.Placeholder && !backup.Placeholder { // policies must see the classification that the tenant chose
-		next.Placeholder, next.Layers = false, backup.Layers
+		next.Algorithm, next.Format = backup.Algorithm, backup.Format
 	}
 	if p.applies(o) {
 		p.restrictContext(&next, backup, o)

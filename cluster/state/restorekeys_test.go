@@ -5,7 +5,6 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
-	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -124,29 +123,5 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 	}
 	if r := (&Backup{Cluster: "cls_new", view: after}).Report(); r.Found != 0 {
 		t.Errorf("%q", r.Problems)
-	}
-}
-
-// A restore revives no placeholder and keeps both keys, whether the cluster or the backup has the replacement.
-func TestRestoreKeepsReplacedPlaceholder(t *testing.T) {
-	create := statetest.NewContext("ten-a", "default", statetest.KeyID("default", 1))
-	create.Context.Placeholder = true
-	v := statetest.NewVersion("ten-a", "default", 2, statetest.KeyID("default", 2))
-	change := command.ChangeContext{Context: create.Context, Version: &v}
-	change.Context.Revision, change.Context.Derivation, v.Salt = 1, directory.Deterministic, nil
-	change.Context.Placeholder, change.Context.Layers = false, &classify.Defaults()[1].Layers
-	before := finalized(NewView(world(t), 0))
-	mustApply(t, before, create)
-	after := finalized(NewView(before, 0))
-	mustApply(t, after, change)
-	for name, view := range map[string]*View{
-		"older backup": mustRestore(backupOf(before), NewView(after, 0), 5000),
-		"newer backup": mustRestore(backupOf(after), NewView(before, 0), 5000),
-	} {
-		c := view.Tenant("ten-a").Context("default")
-		if c.Placeholder || c.Layers == nil || (c.ActiveKey == v.ID) != (c.Derivation == directory.Deterministic) ||
-			!canDecrypt(view, &v) || !canDecrypt(view, &create.Version) {
-			t.Errorf("%s: %+v", name, c)
-		}
 	}
 }

@@ -51,6 +51,11 @@ func restoreTenant(p *planner, r *directory.Tenant) {
 }
 
 func mergeTenant(p *planner, current, backup *directory.Tenant, o order) {
+	if current.DefaultPending && !backup.DefaultPending {
+		cleared := *current
+		cleared.DefaultPending = false
+		current = p.amend(tableTenants, current, &cleared).(*directory.Tenant)
+	}
 	if !p.applies(o) {
 		return
 	}

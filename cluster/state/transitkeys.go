@@ -75,6 +75,7 @@ func addTransitKey(txn *memdb.Txn, ctx directory.Context, c command.CreateTransi
 	}
 	putVersions(txn, c.Versions)
 	put(txn, tableContexts, &ctx)
+	clearDefaultPending(txn, &ctx)
 	if o != nil {
 		put(txn, tableObjects, o)
 		put(txn, tableVersions, own)

@@ -157,7 +157,7 @@ func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 		if err := spec.check(); err != nil {
 			return nil, err
 		}
-		if err := p.checkGrants(c.Subject, user, spec.Grants, nil); err != nil {
+		if err := p.prepareGrants(ctx, c, user, spec.Grants, nil); err != nil {
 			return nil, err
 		}
 		patterns := directory.PatternGrants{Prefixes: spec.PrefixGrants, Secrets: spec.SecretGrants}
@@ -189,11 +189,10 @@ func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 // checkGrants checks that the user may replace an application's current grants (the "before" argument) with new ones.
 // Keeping or narrowing an existing grant is allowed even if the user could not have created it. A nil user stands for
 // the appliance itself, which creates applications during initial setup.
-func (p *Manager) checkGrants(s *rbac.Subject, user *directory.User, grants, before []directory.Grant) error {
+func checkGrants(contextNamed func(string) *directory.Context, user *directory.User, grants, before []directory.Grant) error {
 	if user == nil {
 		return nil
 	}
-	tenant := p.store.View().Tenant(s.Tenant)
 	for i, g := range grants {
 		place := fmt.Sprintf("grants[%d]", i)
 		switch {
@@ -210,7 +209,7 @@ func (p *Manager) checkGrants(s *rbac.Subject, user *directory.User, grants, bef
 		if j := slices.IndexFunc(before, func(b directory.Grant) bool { return b.Context == g.Context }); j >= 0 {
 			old = before[j]
 		}
-		if err := checkGrantChange(user, tenant.Context(g.Context), old, g); err != nil {
+		if err := checkGrantChange(user, contextNamed(g.Context), old, g); err != nil {
 			return err
 		}
 	}
@@ -283,7 +282,7 @@ func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 		); err != nil {
 			return nil, err
 		}
-		if err := p.checkGrants(c.Subject, user, change.Grants, app.Grants); err != nil {
+		if err := p.prepareGrants(ctx, c, user, change.Grants, app.Grants); err != nil {
 			return nil, err
 		}
 		if change.Before == nil {

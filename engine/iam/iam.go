@@ -27,7 +27,8 @@ type Manager struct {
 	hsm   derive.HSM
 	fips  algs.Mode
 	// clientCA is nil if the node cannot issue client certificates.
-	clientCA ClientCA
+	clientCA      ClientCA
+	createDefault CreateDefaultContext
 	// deletionMinimum is the minimum waiting period before a tenant is deleted. A negative value removes the minimum.
 	deletionMinimum time.Duration
 	// Rate limiters for application registrations, session activity updates, device login polls and token logins.
@@ -49,14 +50,14 @@ type Manager struct {
 // New returns a Manager that derives its keys in hsm. If verify is nil, password.Verify is used.
 func New(
 	base *usecase.Base, hsm derive.HSM, fips algs.Mode, deletionMinimum time.Duration, verify VerifyPassword,
-	clientCA ClientCA,
+	clientCA ClientCA, createDefault CreateDefaultContext,
 ) *Manager {
 	if verify == nil {
 		verify = password.Verify
 	}
 	return &Manager{
 		base: base, store: base.Store, log: base.Log, now: base.Now, hsm: hsm, fips: fips,
-		deletionMinimum: deletionMinimum, verify: verify, clientCA: clientCA,
+		deletionMinimum: deletionMinimum, verify: verify, clientCA: clientCA, createDefault: createDefault,
 		registrations: limit.NewBuckets[string](maxRegistrationKeys), touches: limit.NewBuckets[[32]byte](maxPollers),
 		devicePolls: limit.NewBuckets[[32]byte](maxPollers), decoy: password.Decoy(fips.Choose(algs.Argon2id)),
 		tokenLogins: limit.NewBuckets[string](maxPollers), tokens: newTokenCache(),

@@ -177,7 +177,7 @@ func (p *Manager) registerExisting(
 func (p *Manager) registerNew(
 	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, spec *RegisterSpec,
 ) (Registration, error) {
-	app, cmd, err := p.buildRegistration(ctx, c.Subject, r, user, spec)
+	app, cmd, err := p.buildRegistration(ctx, c, r, user, spec)
 	if err != nil {
 		return Registration{}, p.base.Finish(c, r, err)
 	}
@@ -236,7 +236,7 @@ func (p *Manager) apiAddresses(standbys bool) (list []string) {
 
 // buildRegistration returns a new application and the command that creates it.
 func (p *Manager) buildRegistration(
-	ctx context.Context, s *rbac.Subject, r *audit.Record, user *directory.User, spec *RegisterSpec,
+	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, spec *RegisterSpec,
 ) (*directory.Application, command.Command, error) {
 	if directory.LooksLikeID(spec.Name) {
 		return nil, nil, usecase.ErrNameIsID
@@ -252,14 +252,14 @@ func (p *Manager) buildRegistration(
 	for _, name := range spec.Contexts {
 		of.Grants = append(of.Grants, directory.Grant{Context: name, Encrypt: true, Decrypt: true})
 	}
-	if err := p.checkGrants(s, user, of.Grants, nil); err != nil {
+	if err := p.prepareGrants(ctx, c, user, of.Grants, nil); err != nil {
 		return nil, nil, err
 	}
-	app := p.newApplication(s.Tenant, user, &of)
+	app := p.newApplication(c.Tenant(), user, &of)
 	if err := p.setKey(ctx, app, ApplicationKey{}); err != nil {
 		return nil, nil, err
 	}
 	addClientKeyTo(app, p.newClientKey(user, spec.ClientKey), r)
-	cmd, err := p.base.GuardCommand(s, user, command.CreateApplication{Application: *app})
+	cmd, err := p.base.GuardCommand(c.Subject, user, command.CreateApplication{Application: *app})
 	return app, cmd, err
 }

@@ -68,6 +68,7 @@ func (p *Manager) CreateTenant(
 			return nil, errTenantName
 		}
 		tenant = &directory.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: directory.Enabled, CreatedAt: p.now().UnixMilli()}
+		tenant.DefaultPending = p.store.View().Cluster().Since5()
 		r.Resource = tenant.ID
 		c.Affect(tenant.ID)
 		var err error

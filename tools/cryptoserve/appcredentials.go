@@ -216,7 +216,8 @@ private key. Pass either --proof or --private-key. The private key is used only 
 					return answer, err
 				}
 				existing, lookupErr := existingApplication(ctx, c, cmd, args)
-				if answer, err = c.CreateApplication(ctx, req); err == nil && lookupErr == nil {
+				answer, err = c.CreateApplication(ctx, req)
+				if err == nil && lookupErr == nil && existing.Application.Environment == req.Environment {
 					// The appliance allows this, because each developer may register a copy of an application.
 					a.note("WARNING: application %s has the same name and environment, so commands need the ID; "+
 						"to avoid duplicates, add --if-not-exists", stripControlChars(existing.Application.ID))

@@ -97,6 +97,21 @@ func applicationID(c *client.Client, ctx context.Context, named string) (string,
 	return uniqueID("application", named, ids, places, "see 'cryptoserve app list'")
 }
 
+// defaultEnvironment is the environment that the SDKs assume for an application without one.
+const defaultEnvironment = "development"
+
+// sdkApplicationID is like applicationID, but NAME/development falls back to an application without an environment.
+// Destructive commands must not use it, because repeating one would affect a second application.
+func sdkApplicationID(c *client.Client, ctx context.Context, named string) (string, error) {
+	id, err := applicationID(c, ctx, named)
+	if name, ok := strings.CutSuffix(named, "/"+defaultEnvironment); ok && isMissing(err) {
+		if other, otherErr := applicationID(c, ctx, name+"/"); !isMissing(otherErr) {
+			return other, otherErr
+		}
+	}
+	return id, err
+}
+
 // uniqueID returns the single ID that matched a name. It returns an error if ids is empty or has several elements. The
 // "places" parameter describes each match for the error message.
 func uniqueID(what, named string, ids, places []string, hint string) (string, error) {

@@ -87,7 +87,7 @@ With --public-key, register an existing Ed25519 key instead, and write no file.`
 			return issueTokens(cmd, a, &to, false, func(
 				c *client.Client, ctx context.Context, generated *wire.NewClientKey,
 			) (wire.IssuedApplication, error) {
-				id, err := applicationID(c, ctx, args[0])
+				id, err := sdkApplicationID(c, ctx, args[0])
 				if err != nil {
 					return wire.IssuedApplication{}, err
 				}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -42,7 +43,7 @@ func (a *app) addRepeatFlags(root *cobra.Command) {
 	find("key").Flag("if-exists").Hidden = true
 	const create, exists = "if-not-exists", "succeed without changes if "
 	const named = exists + "the name is in use, whatever the other settings"
-	skipIfDone(a, find("context create"), create, named, existingContext, contextView)
+	skipIfDone(a, find("context create"), create, named, existingByName((*client.Client).Context), contextView)
 	skipIfDone(a, find("key create"), create, named, existingByName((*client.Client).Key), keyView)
 	skipIfDone(a, find("policy create"), create, named, existingByName((*client.Client).Policy), policyView)
 	skipIfDone(a, find("secret store create"), create, exists+"the store exists", existingStore, secretStoreView)
@@ -121,14 +122,6 @@ func existingByName[T any](read func(*client.Client, context.Context, string) (T
 	}
 }
 
-func existingContext(ctx context.Context, c *client.Client, _ *cobra.Command, args []string) (wire.ContextDetail, error) {
-	found, err := c.Context(ctx, args[0])
-	if found.Replaceable {
-		return found, errNotFound
-	}
-	return found, err
-}
-
 func existingTenant(ctx context.Context, c *client.Client, _ *cobra.Command, args []string) (wire.Tenant, error) {
 	list, err := c.Tenants(ctx)
 	return firstMatch(list, err, func(t wire.Tenant) bool { return t.Name == args[0] })
@@ -148,12 +141,16 @@ func existingApplication(
 	ctx context.Context, c *client.Client, cmd *cobra.Command, args []string,
 ) (wire.IssuedApplication, error) {
 	environment, _ := cmd.Flags().GetString("environment")
+	found, missing := wire.IssuedApplication{}, errNotFound
 	for p, err := range c.AllApplications(ctx, &client.Page{Prefix: args[0]}) {
 		if err != nil || p.Name == args[0] && p.Environment == environment {
 			return wire.IssuedApplication{Application: p}, err
 		}
+		if p.Name == args[0] && cmp.Or(p.Environment, defaultEnvironment) == cmp.Or(environment, defaultEnvironment) {
+			found.Application, missing = p, nil
+		}
 	}
-	return wire.IssuedApplication{}, errNotFound
+	return found, missing
 }
 
 // minFingerprintDigits is the number of leading digits of a node's fingerprint that an operator must enter.

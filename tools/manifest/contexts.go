@@ -20,9 +20,6 @@ const maxRotationDays = 3650
 func (p *planner) planContext(path string, declared Context) {
 	stored, exists := p.state.contexts[declared.Name]
 	current := Context{Format: 4, Derivation: "salted", Consistency: "lease", Status: active}
-	if stored.Replaceable { // the declaration must not inherit a placeholder's settings, such as self-service
-		exists = len(diff(contextOf(stored), merge(p.File, path, current, declared).normalized(), "status")) == 0
-	}
 	if exists {
 		current = contextOf(stored)
 	}

@@ -21,9 +21,6 @@ type DeletePolicy struct {
 // classification and self-service. Context.Revision must be one more than the current revision, so a concurrent change
 // causes a conflict. A new algorithm or format requires a new key version in Version, which becomes active as in
 // RotateContext.
-//
-// A command that clears Context.Placeholder replaces the placeholder, which must be enabled and granted to no
-// application by name. With a new key version, it can also set the derivation.
 type ChangeContext struct {
 	Context directory.Context `cbor:"1,keyasint"`
 	Version *keys.Version     `cbor:"2,keyasint,omitempty"`

@@ -22,7 +22,7 @@ var fields = []struct {
 	// ignored fields identify the object, follow from the audit record or from other fields, or are bookkeeping.
 	ignored string
 }{
-	{directory.Tenant{}, "", "ID CreatedAt FirstUser Settings.Revision"},
+	{directory.Tenant{}, "", "ID CreatedAt FirstUser DefaultPending Settings.Revision"},
 	{directory.User{}, "Password", "ID Tenant Revision Controls Passkeys.Credential Passkeys.PublicKey Passkeys.Synced " +
 		"Passkeys.Counter Passkeys.CreatedAt Passkeys.UsedAt Passkeys.Answers"},
 	{directory.Session{}, "Hash", "Tenant CreatedAt SeenAt Source Passkey"},

@@ -17,7 +17,6 @@ func keyContext(c *directory.Context) *object {
 	o.note("description", c.Description)
 	set(o, "algorithm", c.Algorithm)
 	set(o, "former_name", c.FormerName)
-	o.mark("placeholder", c.Placeholder)
 	set(o, "format", c.Format)
 	set(o, "derivation", c.Derivation)
 	set(o, "active_key", c.ActiveKey)

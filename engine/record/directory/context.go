@@ -79,9 +79,6 @@ type Context struct {
 	MinimumFloor uint32 `cbor:"26,keyasint,omitempty" since:"5"`
 	// FormerName is set if the context has left that name to another transit key; see AsideName.
 	FormerName string `cbor:"27,keyasint,omitempty" since:"5"`
-	// Placeholder marks the context that a new tenant starts with, until its first change. It lets the tenant create
-	// its own context of that name.
-	Placeholder bool `cbor:"28,keyasint,omitempty" since:"5"`
 	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
 

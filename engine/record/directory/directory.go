@@ -95,6 +95,9 @@ type Tenant struct {
 	// FirstUser preserves the ID of the tenant's first user after that user is deleted. Dual control treats the first
 	// user specially; see CommonController.
 	FirstUser string `cbor:"7,keyasint,omitempty"`
+	// DefaultPending means that a grant for the context "default" creates that context. It is cleared permanently once
+	// the tenant has a context with that name.
+	DefaultPending bool `cbor:"8,keyasint,omitempty" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

@@ -68,7 +68,6 @@ class Context(TypedDict):
     client_key_seconds: NotRequired[int]
     minimum_version: NotRequired[int]
     revision: int
-    replaceable: NotRequired[bool]
     transit: NotRequired[TransitProperties]
     warnings: NotRequired[list[str]]
 
@@ -1919,7 +1918,6 @@ class ContextDetail(TypedDict):
     client_key_seconds: NotRequired[int]
     minimum_version: NotRequired[int]
     revision: int
-    replaceable: NotRequired[bool]
     transit: NotRequired[TransitProperties]
     warnings: NotRequired[list[str]]
     derived: NotRequired[Derived]
