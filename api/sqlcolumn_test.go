@@ -269,6 +269,7 @@ func TestColumnRespelledKeys(t *testing.T) {
 	const id, mixed = "a1b2c3d4-0000-4000-8000-00000000000a", "A1b2-c3d40000-4000-8000-00000000000a"
 	column := f.column(app, sqlcolumn.Config{BindRow: true})
 	exact := f.column(app, sqlcolumn.Config{BindRow: true, ExactKeys: true}) // behaves like release 1.2.0
+	normalized := f.column(app, sqlcolumn.Config{BindRow: true, NormalizedKeys: true})
 	check := func(writer *sqlcolumn.Column, written string, reader *sqlcolumn.Column, read string, want bool) {
 		t.Helper()
 		stored := f.valueOf(writer.ForRows(written).Value(ctx, "a")).(string)
@@ -277,23 +278,38 @@ func TestColumnRespelledKeys(t *testing.T) {
 			if want && err != nil || !want && !errors.Is(err, sdk.ErrDecryptFailed) {
 				t.Errorf("written for %q, read for %q: %v", written, read, err)
 			}
+			if read == "7" && strings.Contains(fmt.Sprint(err), "Config.NormalizedKeys") != (reader == column) {
+				t.Errorf("wrong hint for a value written for %q: %v", written, err)
+			}
 		}
 	}
 	for typed, returned := range map[string]string{
 		strings.ToUpper(id): id, strings.ReplaceAll(id, "-", ""): id, "{" + id + "}": id, "urn:uuid:" + id: id,
 		"007": "7", "+7": "7", "-07": "-7", "70": "70.00", "a": "a   ", "2024-02-03": "2024-02-03 00:00:00 +0000 UTC",
 	} {
-		check(column, typed, column, returned, true)
+		check(column, typed, column, returned, returned == id)
+		check(column, typed, normalized, returned, true)
 		check(column, typed, exact, typed, true)
 		check(column, typed, exact, returned, false)
-		check(column, returned, column, typed, false)
+		check(column, returned, normalized, typed, false)
 	}
 	check(column, mixed, column, id, true)
 	check(column, mixed, column, mixed, true)
 	check(exact, mixed, column, mixed, true)
 	check(column, id[:35]+"b", column, id, false)
-	check(column, "7", column, "70.00", false)
+	check(column, "7", normalized, "70.00", false)
 	check(column, "A", column, "a", false)
+}
+
+func TestColumnRewrapRespelledInteger(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	column := f.column(f.openSDK(), sqlcolumn.Config{BindRow: true})
+	db := sql.OpenDB(&memoryTable{values: []driver.Value{nil, f.valueOf(column.ForRows("01").Value(t.Context(), "a"))}})
+	defer func() { f.Check(db.Close()) }()
+	if got, err := column.Rewrap(t.Context(), db, sqlcolumn.RewrapOptions{PageRows: 2}); err != nil || got.Current != 1 {
+		t.Errorf("Rewrap returned %+v, %v", got, err)
+	}
 }
 
 func TestColumnRewrap(t *testing.T) {

@@ -41,6 +41,7 @@ func main() {
 	flag.StringVar(&o.key, "id", "id", "name of the primary key column")
 	flag.BoolVar(&o.column.Bind, "bound", false, "values are bound to their table and column")
 	flag.BoolVar(&o.column.BindRow, "row-bound", false, "values are bound to their row's primary key")
+	flag.BoolVar(&o.column.NormalizedKeys, "normalized-keys", false, "the primary key is a number, date or padded text")
 	flag.Func("associated-data", "values are bound to this text", func(s string) error {
 		o.column.AssociatedData = []byte(s)
 		return nil

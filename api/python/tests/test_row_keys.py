@@ -401,6 +401,12 @@ def test_text_keys_are_distinct(database: Any, key: str, other: str) -> None:
     assert ibans(database, account) == ["CH"]
 
 
+@pytest.mark.parametrize("kind", [sa.Text().with_variant(sa.String(9), "mysql"), sa.CHAR(9)])
+def test_trailing_space_is_not_padding(database: Any, kind: Any) -> None:
+    account = model(database, kind)
+    assert account.iban.row_binding.other_keys(account, "a ") == []
+
+
 @pytest.mark.parametrize("name", ["uuid", "text", "integer", "decimal", "char", "date"])
 def test_rows_written_in_go(engine: Any, node: Any, signed_in: Any, postgres: Any, name: str) -> None:
     ids = [uuid.UUID(int=(0xABCD << 112) + n) for n in range(4)]
@@ -412,6 +418,7 @@ def test_rows_written_in_go(engine: Any, node: Any, signed_in: Any, postgres: An
     environment = {**os.environ, **{f"CRYPTOSERVE_{setting}": value for setting, value in settings.items()}}
     go = [str(PROGRAMS / "columnreader"), "-dsn", f"host={postgres} user=test dbname=postgres", "-row-bound"]
     go += ["-table", "accounts", "-column", "secret", "-context", "user-pii", "-associated-data", "iban"]
+    go += [] if keys is uuids else ["-normalized-keys"]
     for key in keys:
         with engine.begin() as connection:
             connection.exec_driver_sql(f"insert into accounts (id) values ('{key}')")

@@ -2,7 +2,9 @@ package sqlcolumn
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
 	"cryptoserve/api/sdk"
 )
@@ -41,10 +43,30 @@ func (c *Column) respelledBindings(i int) [][]byte {
 		return nil
 	}
 	var bindings [][]byte
-	for _, spelling := range respellings(c.rowKeys[i]) {
+	for _, spelling := range respellings(c.rowKeys[i], c.cfg.NormalizedKeys) {
 		bindings = append(bindings, c.rowBinding(spelling))
 	}
 	return bindings
+}
+
+// forScannedKey is like ForRows for a key that a driver has returned, whose type can show that the column is not text.
+func (c *Column) forScannedKey(key any) *Column {
+	row := c.ForRows(keyText(key))
+	switch key.(type) {
+	case int64, uint64, time.Time:
+		row.cfg.NormalizedKeys = true
+	}
+	return row
+}
+
+// withKeyHint names Config.NormalizedKeys in the error for value i, if that option could make the value readable.
+func (c *Column) withKeyHint(i int, err error) error {
+	if !errors.Is(err, sdk.ErrDecryptFailed) || !c.cfg.BindRow || c.cfg.ExactKeys || c.cfg.NormalizedKeys ||
+		len(typedSpellings(c.rowKeys[i])) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; the value may belong to another row, but if a numeric, date or CHAR column "+
+		"respelled the row's key, set Config.NormalizedKeys", err)
 }
 
 // sendWithFallback sends items, then retries each one that fails to decrypt with its other bindings in turn.

@@ -64,7 +64,13 @@ func (c *Column) DecryptAll(ctx context.Context, stored []sql.NullString) ([]sql
 			}
 			return sdk.Item{Data: ciphertext, AssociatedData: c.associatedData(i)}, err
 		},
-		send:   func(items []sdk.Item) ([]sdk.Result, error) { return sendWithFallback(items, others, decrypt) },
+		send: func(items []sdk.Item) ([]sdk.Result, error) {
+			results, err := sendWithFallback(items, others, decrypt)
+			for n := range results {
+				results[n].Err = c.withKeyHint(positions[n], results[n].Err)
+			}
+			return results, err
+		},
 		output: plaintextString,
 	})
 }

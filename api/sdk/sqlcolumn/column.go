@@ -69,9 +69,13 @@ type Config struct {
 	// BindRow appends a zero byte and the row's key to the associated data, as encrypted_attribute does in Python, so
 	// that a value that is moved to another row cannot be decrypted. Pass the key to ForRows.
 	BindRow bool
-	// ExactKeys makes BindRow compare keys byte for byte. Set it for a text column in which two spellings of a number,
-	// date or UUID, such as "7" and "007", are different rows. See ForRows.
+	// ExactKeys makes BindRow compare UUIDs byte for byte, like other keys. Set it before the first write, for a text
+	// column in which two spellings of a UUID are different rows.
 	ExactKeys bool
+	// NormalizedKeys declares that the row key is in a numeric, date or padded CHAR column. Reads then also accept a
+	// value that was written for a number with a plus sign, leading zeros or fewer trailing zeros, a date without
+	// hyphens, or text without its padding. Do not set it for other text: row "7" would accept the value of row "007".
+	NormalizedKeys bool
 	// IndexKey names the HMAC key of the blind index. It is required for Index and IndexAll.
 	IndexKey string
 	// IndexVersion is the version of IndexKey that computes the blind index, even after that key has been rotated. The
@@ -98,6 +102,8 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 		return nil, errors.New("sqlcolumn: set Config.Bind or Config.AssociatedData, not both")
 	case cfg.ExactKeys && !cfg.BindRow:
 		return nil, errors.New("sqlcolumn: Config.ExactKeys requires Config.BindRow")
+	case cfg.NormalizedKeys && (!cfg.BindRow || cfg.ExactKeys):
+		return nil, errors.New("sqlcolumn: Config.NormalizedKeys requires Config.BindRow without ExactKeys")
 	case cfg.Migrating && (cfg.BindRow || len(cfg.AssociatedData) > 0):
 		return nil, errors.New("sqlcolumn: Config.Migrating cannot be combined with BindRow or AssociatedData")
 	}
@@ -113,10 +119,9 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 // ForRows returns a Column for the values of specific rows, which Config.BindRow requires. Pass one key for Value and
 // Into, and one key per value for EncryptAll and DecryptAll. Pass each key as the database returns it, if you can.
 //
-// This package does not see the key's column, so a read also tries the spellings that a database normalizes to the
-// given key: a UUID in any form, a number with a plus sign, leading zeros or fewer trailing zeros, a date without
-// hyphens, and text without its CHAR padding. Any other change, such as rounding, makes it another key. To change a
-// row's key, read the value with the old key and write it with the new one.
+// This package does not see the key's column, so it compares keys as text, except that a UUID in lowercase with hyphens
+// also matches its other spellings. For numbers, dates and padding, see Config.NormalizedKeys. To change a row's key,
+// read the value with the old key and write it with the new one.
 func (c *Column) ForRows(keys ...string) *Column {
 	rows := *c
 	rows.rowKeys = keys

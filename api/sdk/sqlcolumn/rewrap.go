@@ -185,17 +185,18 @@ func (c *Column) rewrapPage(ctx context.Context, page []*storedRow) error {
 	var sent []*storedRow
 	for _, row := range page {
 		if row.old, row.result.Err = decode(row.stored); row.result.Err == nil {
-			associated := c.ForRows(keyText(row.key)).associatedData(0)
+			associated := c.forScannedKey(row.key).associatedData(0)
 			items = append(items, sdk.Item{Data: row.old, AssociatedData: associated})
 			sent = append(sent, row)
 		}
 	}
-	others := func(n int) [][]byte { return c.ForRows(keyText(sent[n].key)).respelledBindings(0) }
+	others := func(n int) [][]byte { return c.forScannedKey(sent[n].key).respelledBindings(0) }
 	results, err := sendWithFallback(items, others, func(batch []sdk.Item) ([]sdk.Result, error) {
 		return c.app.RewrapBatch(ctx, c.cfg.Context, batch)
 	})
 	for i, row := range sent {
 		row.result = results[i]
+		row.result.Err = c.forScannedKey(row.key).withKeyHint(0, row.result.Err)
 	}
 	return err
 }

@@ -42,20 +42,31 @@ func boundKey(key string) string {
 }
 
 // respellings returns the texts other than boundKey(key) that a row's value can be bound to. Only a key that a database
-// could have normalized stands for other keys: "7" stands for "007", but not the reverse.
-func respellings(key string) []string {
+// could have normalized stands for other keys: "7" stands for "007", but not the reverse. Unless the column is known to
+// normalize its keys, those can be different rows, and only UUIDs have other spellings.
+func respellings(key string, normalized bool) []string {
 	list := []string{key}
-	if unpadded := strings.TrimRight(key, " "); unpadded != key { // a CHAR column
-		list = append(list, unpadded, boundKey(unpadded))
-	} else if standard := uuidSpellings(key); standard != nil && standard[0] == key {
+	if standard := uuidSpellings(key); standard != nil && standard[0] == key {
 		list = standard
-	} else if m := numberKey.FindStringSubmatch(key); m != nil {
-		list = append(list, numberSpellings(m[1], m[2], m[3])...)
-	} else if m := dateKey.FindStringSubmatch(key); m != nil {
-		list = append(list, m[1], strings.ReplaceAll(m[1], "-", ""), m[1]+"T00:00:00Z")
+	} else if normalized {
+		list = append(list, typedSpellings(key)...)
 	}
 	bound := boundKey(key)
 	return slices.DeleteFunc(slices.Compact(list), func(s string) bool { return s == bound })
+}
+
+// typedSpellings returns the texts that a CHAR, numeric or date column normalizes to key.
+func typedSpellings(key string) []string {
+	if unpadded := strings.TrimRight(key, " "); unpadded != key {
+		return []string{unpadded, boundKey(unpadded)}
+	}
+	if m := numberKey.FindStringSubmatch(key); m != nil {
+		return numberSpellings(m[1], m[2], m[3])
+	}
+	if m := dateKey.FindStringSubmatch(key); m != nil {
+		return []string{m[1], strings.ReplaceAll(m[1], "-", ""), m[1] + "T00:00:00Z"}
+	}
+	return nil
 }
 
 // numberSpellings returns a number with fewer trailing zeros, with a plus sign, and with leading zeros.

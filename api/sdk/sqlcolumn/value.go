@@ -124,7 +124,7 @@ func (c *Column) decrypt(ctx context.Context, src any) (sql.NullString, error) {
 		}
 	}
 	if err != nil {
-		return sql.NullString{}, err
+		return sql.NullString{}, c.withKeyHint(0, err)
 	}
 	text, err := plaintextString(plaintext)
 	return sql.NullString{String: text, Valid: true}, err

@@ -62,6 +62,9 @@ class RowBinding(NamedTuple):
         kind = getattr(sqlalchemy.inspect(model).columns.get(self.row_key), "type", None)
         text = isinstance(kind, sqlalchemy.String) and not isinstance(kind, (sqlalchemy.CHAR, sqlalchemy.NCHAR))
         verbatim = text and isinstance(key, str) and not getattr(kind, "_variant_mapping", None)
+        if isinstance(key, str) and key.endswith(" "):  # the spaces are part of the key unless they fill a CHAR column
+            base: Any = getattr(kind, "impl", kind)
+            verbatim = not isinstance(base, (sqlalchemy.CHAR, sqlalchemy.NCHAR)) or base.length not in (None, len(key))
         return [*map(str, self.former_keys(key) if self.former_keys else ()), *respellings(key, verbatim)]
 
     def decrypt(self, model: Any, stored: str, key: object) -> Tuple[str, bool]:
