@@ -130,6 +130,11 @@
     kv2/write-80k: 500 instead of 200
     kv2/write-long-path: 500 instead of 200
 
+- difference: A misdirected write to a path that ends in a UUID without hyphens returns 500
+  reason: castellan would take Vault's status for [success](#failed-writes)
+  requests:
+    kv2/castellan-wrong-version: 500 instead of 404
+
 - difference: Child tokens reject `num_uses`, `type=batch`, `no_default_policy` and `bound_cidrs`
   reason: These restrictions are not implemented, so the token would allow more than requested
   requests:
