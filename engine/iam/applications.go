@@ -297,7 +297,7 @@ func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 		current := app.PatternGrants()
 		patterns := withLists(current, change.PrefixGrants, change.SecretGrants)
 		if !withLists(current, change.PrefixGrantsBefore, change.SecretGrantsBefore).Equal(current) {
-			return nil, errPatternsChanged
+			return nil, errGrantsChanged
 		}
 		if !patterns.Equal(current) {
 			if err := p.checkPatternGrants(c.Subject, user, patterns, current); err != nil {
@@ -308,6 +308,10 @@ func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 		}
 		if user == nil || user.Administers() {
 			return cmd, nil
+		}
+		// The command replaces the grants that the caller named, which an administrator may be about to set.
+		if p.checkGrants(c.Subject, user, change.Grants, change.Before) != nil {
+			return nil, errGrantsChanged
 		}
 		if p.store.View().Cluster().Since5() { // the check below must still hold when the command is applied
 			cmd.TeamBefore, cmd.PatternsBefore = &app.Team, &current

@@ -17,7 +17,7 @@ var errPatternsNeedAdmin = fault.New(fault.Forbidden, "engine.application",
 var errPatternsNeedVersion4 = fault.New(fault.Conflict, "engine.application", "prefix grants and secret grants "+
 	"require cluster protocol version 4; upgrade all nodes, then run 'cryptoserve cluster finalise 4'")
 
-var errPatternsChanged = fault.New(fault.Conflict, "engine.application",
+var errGrantsChanged = fault.New(fault.Conflict, "engine.application",
 	"the application's grants have changed since you read them; read them again and retry")
 
 // checkPatternGrants checks that the user may replace an application's prefix grants and secret grants (the "before"

@@ -80,11 +80,7 @@ Only administrators can use --compromised or limit decryption with the budget fl
 			}
 			var added []grantspec.Spec
 			for _, name := range args[1:] {
-				next := g
-				if next.Name = name; !g.Encrypt && !g.Decrypt && !g.Manage && !g.Read && !g.Write {
-					next.Read = grantspec.KindOf(name) == grantspec.Secret
-					next.Encrypt, next.Decrypt = !next.Read, !next.Read
-				}
+				next := namedGrant(g, name, add)
 				if err := checkGrant(cmd, next); err != nil {
 					return err
 				}
@@ -106,6 +102,20 @@ Only administrators can use --compromised or limit decryption with the budget fl
 	flags.Uint64Var(&budget.Bytes, "budget-bytes", 0, "decrypt at most `n` bytes per budget window")
 	flags.Uint32Var(&budget.Seconds, "budget-seconds", 0, "length of the budget window in `seconds`")
 	return cmd
+}
+
+// namedGrant returns g with a name, and with the default permissions if it has none.
+func namedGrant(g grantspec.Spec, name string, add bool) grantspec.Spec {
+	switch g.Name = name; {
+	case g.Encrypt, g.Decrypt, g.Manage, g.Read, g.Write:
+	case grantspec.KindOf(name) == grantspec.Secret:
+		g.Read = true
+	case add && g.Compromised: // it must not let an application that only decrypts also encrypt and sign
+		g.Decrypt = true
+	default:
+		g.Encrypt, g.Decrypt = true, true
+	}
+	return g
 }
 
 // putGrants returns an edit that replaces the grants with the same names, or extends them if add is set.
