@@ -172,6 +172,19 @@ func TestRegister(t *testing.T) {
 	}
 }
 
+func TestRegisterExplicitly(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	const automatic = `{"app_name":"blog","contexts":["user-pii"]`
+	for _, c := range []struct{ field, agent string }{{"", "curl/8"}, {`,"explicit":true`, "curl/8"}, {"", "cryptoserve/1"}} {
+		a := f.do(t, "POST", registerPath, automatic+c.field+"}", func(r *http.Request) { r.Header.Set("User-Agent", c.agent) })
+		f.do(t, "DELETE", "/api/v1/applications/"+decodeResponse[wire.RegisterResponse](t, a, http.StatusOK).AppID, "")
+		if a := f.do(t, "POST", registerPath, automatic+"}"); a.StatusCode != http.StatusConflict {
+			t.Errorf("automatic registration after a deletion: %s", a.Status)
+		}
+	}
+}
+
 // TestRegisterHasNoOtherMethod checks that the register route, which is dispatched outside the router, rejects other
 // methods and paths like any other route.
 func TestRegisterHasNoOtherMethod(t *testing.T) {

@@ -185,8 +185,8 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 	found, err := s.config.Engine.RegisterApplication(x.r.Context(), &x.call, iam.RegisterSpec{
 		Name: in.AppName, Team: in.Team, Environment: in.Environment, Contexts: in.Contexts,
 		Description: in.Description, ClientKey: clientKey,
-		// Only the User-Agent distinguishes a released CLI from an SDK, which registers automatically.
-		Explicit: strings.HasPrefix(x.r.UserAgent(), "cryptoserve/"),
+		// Released CLIs do not send the field.
+		Explicit: in.Explicit || strings.HasPrefix(x.r.UserAgent(), "cryptoserve/"),
 	})
 	if err != nil {
 		return err

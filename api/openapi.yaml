@@ -11490,6 +11490,11 @@ components:
         contexts: { type: array, items: { $ref: "#/components/schemas/ContextName" }, default: [default] }
         description: { type: string, maxLength: 1024 }
         client_key: { $ref: "#/components/schemas/NewClientKey" }
+        explicit:
+          type: boolean
+          description: >-
+            Set only when a user asks for this registration. Without it, a revoked or deleted application gets status 409.
+            The CLI's User-Agent implies it. Earlier releases reject the field with status 400; retry without it.
     RegisterResponse:
       type: object
       additionalProperties: false

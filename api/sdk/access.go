@@ -63,7 +63,7 @@ func requireGrants(app *wire.Application, contexts []string) error {
 func rejectedHint(id, path string) string {
 	return fmt.Sprintf("the application's creator or an administrator can replace a revoked credential with "+
 		"'cryptoserve app client-key add %s --save'; an administrator can enable a disabled application with "+
-		"'cryptoserve app enable %s'; to register a deleted application again, remove %s", id, id, path)
+		"'cryptoserve app enable %s'; if the application was deleted, remove %s", id, id, path)
 }
 
 // createCommand returns the command that saves a credential which Open finds. For an existing application,

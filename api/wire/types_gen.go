@@ -2554,6 +2554,9 @@ type RegisterRequest struct {
 	Contexts    []string      `json:"contexts,omitempty"`
 	Description string        `json:"description,omitempty"`
 	ClientKey   *NewClientKey `json:"client_key,omitempty"`
+	// Set only when a user asks for this registration. Without it, a revoked or deleted application gets status 409.
+	// The CLI's User-Agent implies it. Earlier releases reject the field with status 400; retry without it.
+	Explicit bool `json:"explicit,omitempty"`
 }
 
 // RegisterResponse is the response of POST /api/v1/applications/sdk/register.

@@ -244,6 +244,7 @@ func deleteApplication(txn *memdb.Txn, c command.DeleteApplication) command.Outc
 		return applicationNotFound
 	}
 	rememberLastKeys(txn, a)
+	rememberName(txn, a)
 	dropApplication(txn, a)
 	return accepted
 }

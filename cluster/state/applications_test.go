@@ -284,3 +284,23 @@ func TestRefreshNeedsItsApplication(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreDiffersFromRevocation(t *testing.T) {
+	db, id := worldAtProtocol(t, 4), "app-job"
+	revoke := command.RevokeApplicationTokens{Tenant: "ten-a", Application: id, NotBefore: 1}
+	expect := func(when string, got *TenantView, want bool) {
+		t.Helper()
+		if a := got.Application(id); a.NotBefore == 0 || a.WasRevoked() != want {
+			t.Errorf("%s: revoked is %t, with the cutoff %d", when, a.WasRevoked(), a.NotBefore)
+		}
+	}
+	mustApply(t, db, statetest.NewApplication("ten-a", id))
+	site := rebuiltFrom(t, takeBackup(t, db), "cls_second")
+	third := rebuiltFrom(t, takeBackup(t, site), "cls_third")
+	expect("restored twice", tenantA(third), false)
+	mustApply(t, site, revoke)
+	expect("revoked after a restore", tenantA(site), true)
+	expect("revoked at another site", tenantA(restoredDB(t, takeBackup(t, site), third)), true)
+	mustApply(t, db, revoke)
+	expect("revoked at version 4 and restored", tenantA(rebuiltFrom(t, takeBackup(t, db), "cls_fourth")), true)
+}

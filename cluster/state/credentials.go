@@ -54,7 +54,7 @@ var revocations = map[*credential.Kind]func(*revocation, *credential.Credential)
 
 	credential.AccessToken: func(r *revocation, c *credential.Credential) {
 		replace(r.txn, tableApplications, r.holder(c), func(n *directory.Application) {
-			n.NotBefore, n.Contained = max(n.NotBefore, r.notBefore), outdatePlans(r.txn)
+			n.NotBefore, n.OnlyRestored, n.Contained = max(n.NotBefore, r.notBefore), false, outdatePlans(r.txn)
 		})
 	},
 	credential.RefreshToken: revokeFamily,

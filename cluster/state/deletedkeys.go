@@ -17,8 +17,8 @@ import (
 const (
 	// lastKeysPrefix starts the deletedRecord.Version of such a record, and is followed by the application's ID.
 	lastKeysPrefix = "@"
-	// maxLastKeys is the number of these records that a tenant keeps.
-	maxLastKeys = 1000
+	// maxRecentDeletions is the number of records with one prefix that a tenant keeps.
+	maxRecentDeletions = 1000
 )
 
 // ownKeysDigest identifies an application's self-managed key and its certificate. It is zero if it has neither.
@@ -45,24 +45,29 @@ func rememberLastKeys(txn *memdb.Txn, a *directory.Application) {
 	if next.Keys == [32]byte{} && a.Rekeyed.IsZero() { // it never had any
 		return
 	}
-	others := lastKeysOf(txn, a.Tenant)
+	putRecentDeletion(txn, lastKeysPrefix, next)
+}
+
+// putRecentDeletion stores a record as the tenant's latest one with a prefix, and drops the oldest ones over the limit.
+func putRecentDeletion(txn *memdb.Txn, prefix string, next *deletedRecord) {
+	others := recentDeletions(txn, next.Tenant, prefix)
 	slices.SortStableFunc(others, func(a, b *deletedRecord) int { return cmp.Compare(b.At, a.At) })
 	for i, o := range others {
-		if next.At = max(next.At, o.At+1); i >= maxLastKeys-1 {
+		if next.At = max(next.At, o.At+1); i >= maxRecentDeletions-1 {
 			drop(txn, tableDeleted, o)
 		}
 	}
 	put(txn, tableDeleted, next)
 }
 
-func lastKeysOf(txn *memdb.Txn, tenant string) (list []*deletedRecord) {
-	found, err := txn.LowerBound(tableDeleted, indexID, tenant, lastKeysPrefix)
+func recentDeletions(txn *memdb.Txn, tenant, prefix string) (list []*deletedRecord) {
+	found, err := txn.LowerBound(tableDeleted, indexID, tenant, prefix)
 	if err != nil {
 		panic(fmt.Sprintf("cluster: seek in %s: %v", tableDeleted, err)) // the schema is fixed
 	}
 	for {
 		r, more := found.Next().(*deletedRecord)
-		if !more || r.Tenant != tenant || !r.holdsLastKeys() {
+		if !more || r.Tenant != tenant || !strings.HasPrefix(r.Version, prefix) {
 			return list
 		}
 		list = append(list, r)

@@ -20,7 +20,7 @@ type deletedRecord struct {
 	Tenant string `cbor:"1,keyasint"`
 	// Version is the ID of a key version or secret store, or the result of tombstoneID. It is empty for the whole tenant.
 	Version string `cbor:"2,keyasint,omitempty"`
-	At      int64  `cbor:"3,keyasint"` // when the keys were destroyed; a serial number in a record of last keys
+	At      int64  `cbor:"3,keyasint"` // when the keys were destroyed; or the serial number from putRecentDeletion
 	// Keys identifies the last key and certificate of a deleted application; see rememberLastKeys.
 	Keys [32]byte `cbor:"4,keyasint,omitzero" since:"5"`
 }

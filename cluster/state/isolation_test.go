@@ -24,6 +24,9 @@ func TestTenantViewIsolates(t *testing.T) {
 	of := ownedBy(t, db)
 	given := argumentsFrom(t, of["ten-a"])
 	of["ten-a"][someObjects{}] = true
+	edit(db, func(txn *memdb.Txn) {
+		put(txn, tableDeleted, &deletedRecord{Tenant: "ten-a", Version: deletedNameID(statetest.UserID("ten-a", 1), statetest.Orchard, "")})
+	})
 	v := NewView(db, 0)
 	for _, id := range []string{"ten-a", "ten-b"} {
 		for _, u := range v.Tenant(id).Users() {
@@ -87,7 +90,7 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 	}
 }
 
-// someObjects stands for a count other than 0.
+// someObjects stands for a count other than 0, or for true.
 type someObjects struct{}
 
 // worldWithObject gives only ten-a a deleted user, a KMIP client, HSM-only key versions and two KMIP objects. An object's
@@ -210,7 +213,7 @@ func recordsIn(t testing.TB, v reflect.Value) []any {
 			found = append(found, recordsIn(t, v.Index(i))...)
 		}
 		return found
-	case reflect.Int:
+	case reflect.Int, reflect.Bool:
 		if v.IsZero() {
 			return nil
 		}

@@ -33,7 +33,7 @@ func applicationRecovery() recovery[directory.Application] {
 		revoked: func(p *planner, r *directory.Application) {
 			next, note := disabledApplication(r), ""
 			if len(r.ClientKeys) > 0 || r.Status == directory.Enabled {
-				next.ClientKeys, next.Contained, next.NotBefore = nil, p.now, max(r.NotBefore, p.At)
+				next.ClientKeys, next.Contained, next.NotBefore, next.OnlyRestored = nil, p.now, max(r.NotBefore, p.At), false
 			}
 			if p.backup.saw(r.Rekeyed) {
 				note = p.removeReplacedKeys(next, p.backup.View)
@@ -48,6 +48,7 @@ func applicationRecovery() recovery[directory.Application] {
 		},
 		rename: func(r *directory.Application, n int) { r.Name = fmt.Sprintf("%.240s-%d", r.Name, n) },
 		copied: func(r *directory.Application, at int64) bool {
+			r.OnlyRestored = !r.WasRevoked()
 			r.NotBefore = max(r.NotBefore, at) // its access tokens may have been revoked since the backup
 			return true
 		},
@@ -67,6 +68,7 @@ func (p *planner) addDisabled(a *directory.Application, text string) {
 	next := disabledApplication(p.withValidReferences(a))
 	p.removeRevokedKeys(next, &directory.Application{})
 	next.ClientKeys, next.Contained, next.Stamps = nil, p.now, stamp.Set{Born: a.Stamps.Born, Changed: p.now}
+	next.NotBefore, next.OnlyRestored = max(a.NotBefore, p.At), false
 	p.addAs(text, p.adding(tableApplications, next))
 }
 
@@ -187,9 +189,11 @@ func (p *planner) mergeCredentials(next, backup *directory.Application, o order)
 	next.ClientKeys = slices.DeleteFunc(next.ClientKeys, func(k directory.ClientKey) bool {
 		return p.cluster.Application(next.ID).ClientKey(k.ID) == nil && p.containedHere(k.CreatedBy)
 	})
+	revoked := next.WasRevoked() || backup.WasRevoked()
 	if next.KeyID == backup.KeyID { // otherwise, the key may have been replaced to correct a cutoff from a wrong clock
 		next.NotBefore = max(next.NotBefore, backup.NotBefore)
 	}
+	next.OnlyRestored = next.NotBefore != 0 && !revoked
 	next.Contained = p.laterContainment(next.Contained, backup.Contained)
 	next.ClientKeysAdded, next.TokensIssued = max(next.ClientKeysAdded, backup.ClientKeysAdded), max(next.TokensIssued, backup.TokensIssued)
 	switch {

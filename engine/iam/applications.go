@@ -310,7 +310,7 @@ func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 			return cmd, nil
 		}
 		// The command replaces the grants that the caller named, which an administrator may be about to set.
-		if p.checkGrants(c.Subject, user, change.Grants, change.Before) != nil {
+		if checkGrants(p.store.View().Tenant(app.Tenant).Context, user, change.Grants, change.Before) != nil {
 			return nil, errGrantsChanged
 		}
 		if p.store.View().Cluster().Since5() { // the check below must still hold when the command is applied

@@ -26,7 +26,7 @@ type RegisterSpec struct {
 	// ClientKey, if not nil, is added to the application. It is ignored before cluster protocol version 4, and if the
 	// application has the maximum number of client keys, so that the client can still start with a refresh token.
 	ClientKey *ClientKeySpec
-	// Explicit is set if the user asked for the registration, which may then restore a revoked application's access.
+	// Explicit is set if the user asked for the registration, which may then undo a revocation or deletion.
 	// It is not a permission: the user can always issue credentials for their own application.
 	Explicit bool
 }
@@ -112,24 +112,6 @@ func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *dire
 		return app
 	}
 	return tenant.ApplicationOf(user.ID, norm.NFC.String(spec.Name), spec.Environment)
-}
-
-// checkNotRevoked returns an error if an application is disabled, or has had no new client key or refresh token since
-// its tokens were revoked. An explicit registration skips the second check.
-func (p *Manager) checkNotRevoked(app *directory.Application, explicit bool) error {
-	if app.Status != directory.Enabled {
-		return fault.New(fault.Conflict, "engine.register", "the application exists but is disabled; ask an "+
-			"administrator to run 'cryptoserve app enable "+app.ID+"'")
-	}
-	// A restore sets only NotBefore, and a rotation only Contained, which requires cluster protocol version 5.
-	revoked := app.NotBefore != 0 && !app.Contained.IsZero()
-	live := func(f *directory.RefreshFamily) bool { return !f.Revoked }
-	if revoked && !explicit && len(app.ClientKeys) == 0 &&
-		!slices.ContainsFunc(p.store.View().Tenant(app.Tenant).RefreshFamilies(app.ID), live) {
-		return fault.New(fault.Conflict, "engine.register", "the application's credentials were revoked; to restore "+
-			"its access, run 'cryptoserve app client-key add "+app.ID+" --save'")
-	}
-	return nil
 }
 
 // registerExisting adds the requested client key to an existing application, without changing its grants.
@@ -241,12 +223,8 @@ func (p *Manager) buildRegistration(
 	if directory.LooksLikeID(spec.Name) {
 		return nil, nil, usecase.ErrNameIsID
 	}
-	// The SDKs treat an application without an environment as being in the default one.
-	same := p.findRegistered(user, &RegisterSpec{Name: spec.Name})
-	if same != nil && !spec.Explicit && spec.Environment == defaultEnvironment {
-		if err := p.checkNotRevoked(same, false); err != nil {
-			return nil, nil, err
-		}
+	if err := p.checkNoPredecessor(user, spec); err != nil {
+		return nil, nil, err
 	}
 	of := ApplicationSpec{Name: spec.Name, Team: spec.Team, Environment: spec.Environment, Description: spec.Description}
 	for _, name := range spec.Contexts {

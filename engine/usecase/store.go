@@ -163,6 +163,8 @@ type TenantView interface {
 	Application(id string) *directory.Application
 	// ApplicationOf returns the application that a user created with the given name and environment.
 	ApplicationOf(user, name, environment string) *directory.Application
+	// ApplicationDeleted reports whether such an application is among the most recently deleted ones.
+	ApplicationDeleted(user, name, environment string) bool
 	Applications() []*directory.Application // sorted by ID
 	// ContextVersions returns the versions of a context key, newest first. Versions returns all of the tenant's key
 	// versions, unordered.

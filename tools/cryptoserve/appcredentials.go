@@ -293,7 +293,7 @@ Earlier tokens stay valid, and no additional contexts are granted.`,
 			req.AppName = args[0]
 			register := func(c *client.Client, ctx context.Context, key *wire.NewClientKey) (wire.RegisterResponse, error) {
 				req.ClientKey = key
-				return c.Register(ctx, req)
+				return registerExplicitly(ctx, c.Register, req)
 			}
 			return issueTokens(cmd, a, &o, o.save, register, func(p *wire.RegisterResponse) issuedCredentials {
 				a.note("%s", stripControlChars(p.Message))
@@ -313,6 +313,19 @@ Earlier tokens stay valid, and no additional contexts are granted.`,
 	flags.StringVar(&req.Description, "description", "", "description `text`")
 	o.register(cmd)
 	return cmd
+}
+
+// registerExplicitly registers an application even if it was revoked or deleted.
+func registerExplicitly(
+	ctx context.Context, send func(context.Context, wire.RegisterRequest) (wire.RegisterResponse, error), req wire.RegisterRequest,
+) (wire.RegisterResponse, error) {
+	req.Explicit = true
+	resp, err := send(ctx, req)
+	if rejectsField(err, "explicit") { // the node predates the field and does not need it
+		req.Explicit = false
+		return send(ctx, req)
+	}
+	return resp, err
 }
 
 // ownKeyOption holds the flags for an application that manages its own private key.

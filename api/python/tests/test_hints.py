@@ -82,8 +82,11 @@ def test_revocation_lasts(node: Node, developer: str, action: str, fix: str, cap
         cli(node, node.session if action == "disable" else developer, hint(rejected.value, fix))
     else:
         os.remove(str(rejected.value).rpartition(" remove ")[2])
+        with pytest.raises(CryptoServeRegistrationError, match="was deleted") as deleted:
+            CryptoServe("job")
+        cli(node, developer, hint(deleted.value, "app create"))
     assert CryptoServe("job").encrypt(b"hello", "default")
-    assert caplog.text.count("created a new application: job") == (2 if action == "delete" else 1)
+    assert caplog.text.count("created a new application: job") == 1
 
 
 def test_explicit_registration(node: Node, developer: str) -> None:

@@ -28,7 +28,7 @@ var fields = []struct {
 	{directory.Session{}, "Hash", "Tenant CreatedAt SeenAt Source Passkey"},
 	{directory.Invitation{}, "Hash", "ID Tenant Email CreatedBy CreatedAt"},
 	{directory.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
-		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy"},
+		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy OnlyRestored"},
 	{directory.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
 	{directory.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},
 	{directory.RevokedToken{}, "Token", "Tenant Application"},

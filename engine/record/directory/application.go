@@ -66,12 +66,18 @@ type Application struct {
 	// Certificate, or ByAppliance. They are empty if that happened before cluster protocol version 5.
 	KeyIssuedBy         string `cbor:"34,keyasint,omitempty" since:"5"`
 	CertificateIssuedBy string `cbor:"35,keyasint,omitempty" since:"5"`
+	// OnlyRestored means that NotBefore comes from a restore, and that no revocation preceded or followed it.
+	OnlyRestored bool `cbor:"36,keyasint,omitempty" since:"5"`
 	// Rekeyed is the latest replacement of the key or certificate, and Contained the latest revocation of all tokens.
 	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
+
+// WasRevoked reports whether all of the application's tokens were ever revoked. A restore before cluster protocol
+// version 5 counts, because it overwrote the only trace of an earlier revocation.
+func (a *Application) WasRevoked() bool { return a.NotBefore != 0 && !a.OnlyRestored }
 
 // KMIPCertificate is a client certificate that is stored for renewal and expiry warnings. It is not used to
 // authenticate.

@@ -188,7 +188,7 @@ class ApplicationTokens(Tokens):
         return (
             "the application's creator or an administrator can replace a revoked credential with "
             f"'cryptoserve app client-key add {app_id} {target}'; an administrator can enable a disabled application "
-            f"with 'cryptoserve app enable {app_id}'; to register a deleted application again, remove {self.file}"
+            f"with 'cryptoserve app enable {app_id}'; if the application was deleted, remove {self.file}"
         )
 
     def _reread(self, token: str) -> bool:

@@ -1533,6 +1533,7 @@ class RegisterRequest(TypedDict):
     contexts: NotRequired[list[str]]
     description: NotRequired[str]
     client_key: NotRequired[NewClientKey]
+    explicit: NotRequired[bool]
 
 
 class RegisterResponse(TypedDict):

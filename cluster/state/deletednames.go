@@ -1,0 +1,27 @@
+package state
+
+import (
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/directory"
+)
+
+// deletedNamePrefix starts the deletedRecord.Version that keeps an SDK from registering a deleted application again.
+const deletedNamePrefix = "&"
+
+func deletedNameID(user, name, environment string) string {
+	return deletedNamePrefix + hashedID("%d:%s%d:%s%s", len(user), user, len(name), name, environment)
+}
+
+// rememberName records the creator, name and environment of an application that is being deleted.
+func rememberName(txn *memdb.Txn, a *directory.Application) {
+	if since5(txn) && a.CreatedBy != "" {
+		id := deletedNameID(a.CreatedBy, a.Name, a.Environment)
+		putRecentDeletion(txn, deletedNamePrefix, &deletedRecord{Tenant: a.Tenant, Version: id})
+	}
+}
+
+// ApplicationDeleted reports whether a user's application is among the tenant's most recently deleted ones. It may have
+// been created again since.
+func (t *TenantView) ApplicationDeleted(user, name, environment string) bool {
+	return markedDeleted(t.view.txn, t.id, deletedNameID(user, name, environment))
+}
