@@ -53,14 +53,16 @@ func (w *fixture) useTransitKeys() (check func()) {
 	}
 }
 
-// forkedBackup returns a backup of a copy of the state to which a command was applied.
-func (w *fixture) forkedBackup(c command.Command) *state.Backup {
+// forkedBackup returns a backup of a copy of the state to which commands were applied.
+func (w *fixture) forkedBackup(commands ...command.Command) *state.Backup {
 	w.t.Helper()
 	view, db := w.store.Node.View(), state.New()
 	txn := db.Txn(true)
 	w.check(view.EncodeItems(func(item []byte) error { return second(state.DecodeItems(txn, item)) }))
-	if out := state.Apply(txn, view.Applied()+1, c); out.Refused != 0 {
-		w.t.Fatal(out)
+	for _, c := range commands {
+		if out := state.Apply(txn, view.Applied()+1, c); out.Refused != 0 {
+			w.t.Fatal(out)
+		}
 	}
 	txn.Commit()
 	b, err := state.NewBackup(state.NewView(db, view.Applied()), view.Cluster().ID, 1)

@@ -312,6 +312,10 @@ func TestLegacyKeysAdded(t *testing.T) {
 	if n := LegacyKeysAdded(sealed); n != 1 {
 		t.Errorf("%d", n)
 	}
+	guarded := command.RestoreStep{Writes: []command.RestoreWrite{{Table: tablesByName[tableContexts].number}, {Table: legacyTableNumber}}}
+	if n := LegacyKeysAdded(command.RestoreRecords{Steps: []command.RestoreStep{guarded}}); n != 1 {
+		t.Errorf("a guarded restore step counts as %d keys", n)
+	}
 	if n := LegacyKeysAdded(statetest.NewLegacy("ten-a", "orchard", "old", 1)); n != 1 {
 		t.Errorf("%d", n)
 	}

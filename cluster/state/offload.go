@@ -55,7 +55,7 @@ func LegacyKeysAdded(c command.Command) (n int) {
 		return len(c.Keys)
 	case command.RestoreRecords:
 		for _, step := range c.Steps {
-			if len(step.Writes) > 0 && step.Writes[0].Table == legacyTableNumber {
+			if len(step.Writes) > 0 && step.Writes[len(step.Writes)-1].Table == legacyTableNumber { // guards come first
 				n++
 			}
 		}

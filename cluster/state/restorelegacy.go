@@ -142,19 +142,32 @@ func (p *planner) mergeLegacyKey(r *keys.LegacyKey, add func(*keys.LegacyKey) bo
 	}
 }
 
-// keepAsReplaced calls "add" unless the cluster has an imported key among the replaced versions of its ID.
-func (p *planner) keepAsReplaced(k *keys.LegacyKey, add func(*keys.LegacyKey) bool) {
-	if kept, ok := asReplaced(p.txn, k, p.replaced); !ok {
+// keepAsReplaced calls "add" unless the cluster has an imported key among the replaced versions of its ID. It reports
+// whether the key is among them afterward.
+func (p *planner) keepAsReplaced(k *keys.LegacyKey, add func(*keys.LegacyKey) bool) bool {
+	kept, ok := asReplaced(p.txn, k, p.replaced)
+	if !ok {
 		p.skipKey(tablesByName[tableLegacy], k,
 			"is not restored, because too many imports have used its ID; destroy the wrong ones and repeat the restore")
-	} else if kept != nil && add(kept) {
-		p.replaced[legacyID(kept.Tenant, kept.KeyID)] = kept
+	} else if kept != nil {
+		if ok = add(kept); ok {
+			p.replaced[legacyID(kept.Tenant, kept.KeyID)] = kept
+		}
 	}
+	return ok
 }
 
-// importedAgain reports whether "next" is from a later import of the upstream master key of "current".
+func sameApartFromMaster(a, b *keys.LegacyKey) bool {
+	moved := *a
+	moved.Master = b.Master
+	return sameLegacyKey(&moved, b)
+}
+
+// importedAgain reports whether "next" is from a later import of the upstream master key of "current", and may take its
+// place. A different key may not displace a key pair, which cannot be a replaced version, or bypass addOrphanedImport.
 func (p *planner) importedAgain(current, next *keys.LegacyKey) bool {
-	if next.Master <= current.Master || next.Context != current.Context && p.leftItsName(next.Tenant, next.Context) {
+	if next.Master <= current.Master ||
+		!sameApartFromMaster(current, next) && (current.Algorithm != "" || p.leftItsName(next.Tenant, next.Context)) {
 		return false
 	}
 	tenant := p.result.Tenant(next.Tenant)
@@ -164,9 +177,9 @@ func (p *planner) importedAgain(current, next *keys.LegacyKey) bool {
 
 // moveLegacyKey replaces a key version with its later import, so that it is not destroyed with the earlier one.
 func (p *planner) moveLegacyKey(current, next *keys.LegacyKey) {
-	moved := *current
-	if moved.Master = next.Master; current.Algorithm == "" && !sameLegacyKey(&moved, next) {
-		p.keepAsReplaced(current, func(k *keys.LegacyKey) bool { return p.add(tableLegacy, k) })
+	add := func(k *keys.LegacyKey) bool { return p.add(tableLegacy, k) }
+	if !sameApartFromMaster(current, next) && !p.keepAsReplaced(current, add) {
+		return
 	}
 	p.change("was imported again and moves to the new import", write{tablesByName[tableLegacy], current, next})
 }
