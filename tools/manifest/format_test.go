@@ -29,7 +29,7 @@ func fieldNames(t reflect.Type) (names []string) {
 // objects need no entry, because manifests use the API's own types for them.
 func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 	const (
-		assigned   = "id key_id created_at created_by updated_at updated_by revision warnings replaceable "
+		assigned   = "id key_id created_at created_by updated_at updated_by revision warnings "
 		versions   = "version versions minimum_version " // key versions exist only in one cluster
 		credential = "public_key client_certificate certificate_key_sha256 proof kept_here keyless tokens_revoked_at "
 	)

@@ -131,6 +131,9 @@ func (h hintReader) revocations() {
 	} {
 		h.runAsOwner("cryptoserve app " + c.action + " job --yes")
 		h.run(c.program + h.find(c.fix, h.failure(cfg, "default", sdk.ErrUnauthenticated)))
+		if c.action == "delete" { // without its file, the SDK tries to register
+			h.run(h.find(appCommand, h.failure(cfg, "default", sdk.ErrConflict)))
+		}
 		noError(h.t, h.encrypt(cfg, "default"))
 	}
 }
