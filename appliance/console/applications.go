@@ -1,23 +1,8 @@
 package console
 
 import (
-	"cryptoserve/api/grantspec"
-	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
-
-func applicationsPage(v *request) (*page, error) {
-	t := &table{
-		Columns: []string{"Application", "Team", "Environment", "Status", "Grants", "Created"},
-		Empty:   "No applications found. An application is a client identity with its own grants and access tokens.",
-	}
-	err := fillTable(v, t, v.api.AllApplications, func(a *wire.Application) []cell {
-		return []cell{linkCell(a.Name, "applications", a.ID), text(a.Team), text(a.Environment), stateCell(a.Status), countCell(len(grantspec.Of(a))), timeCell(a.CreatedAt)}
-	})
-	return &page{
-		Title: "Applications", Buttons: v.buttons("", "create-application"), Sections: []section{{Filter: v.nameFilter("applications"), Table: t}},
-	}, err
-}
 
 func applicationPage(v *request) (*page, error) {
 	a, err := v.api.Application(v.ctx, v.pathValue("id"))
@@ -74,99 +59,4 @@ func applicationURL(id string) string { return pageURL("applications", id) }
 func applicationName(v *request, id string) (string, error) {
 	a, err := v.api.Application(v.ctx, id)
 	return a.Name, err
-}
-
-// applicationOperation returns an operation without form fields that acts on one application.
-func applicationOperation(name string, needs rbac.Action, takes, label, title, command, done string, do func(v *request, id string) error) *operation {
-	return &operation{
-		name: name, permission: needs, planName: takes, label: label, title: title, command: command, notice: done, targetName: applicationName, returnURL: applicationURL,
-		run: func(v *request, id string, _ formValues) (outcome, error) { return outcome{}, do(v, id) },
-	}
-}
-
-// issuedTokenSections displays newly issued tokens, which cannot be retrieved later.
-func issuedTokenSections(i *wire.IssuedApplication) []section {
-	if len(i.Application.PublicKey) == 0 && i.Application.CertificateKey == "" {
-		return []section{{Text: []string{"The application has no credentials. Add a workload binding to use it."}}}
-	}
-	if i.AccessToken == "" {
-		return []section{{Text: []string{"No tokens were issued, because the application signs its own tokens " +
-			"with a private key that it manages."}}}
-	}
-	return []section{
-		credentialFileSection(i.Application.ID),
-		{
-			Text: []string{"A client that calls the REST API directly can use these tokens, which are shown only " +
-				"once. It sends the access token as a bearer token, and posts the refresh token to " +
-				"/api/v1/auth/refresh to get new tokens."},
-			Code: &code{Label: "Refresh token, expires " + timeCell(i.RefreshExpiresAt).Text, Text: i.RefreshToken},
-		},
-		{Code: &code{Label: "Access token, expires " + timeCell(i.ExpiresAt).Text, Text: i.AccessToken}},
-	}
-}
-
-var applicationOperations = []*operation{
-	{
-		name: "create-application", permission: rbac.CreateApplication, label: "Create application", title: "Create application", button: "Create application",
-		command: "cryptoserve app create NAME --grant CONTEXT", returnURL: func(string) string { return pageURL("applications") }, notice: "Application created",
-		fields: func(*request, string) ([]field, error) {
-			return []field{
-				{Name: "name", Label: "Name", Kind: textField, Required: true},
-				{Name: "team", Label: "Team", Kind: textField},
-				{Name: "environment", Label: "Environment", Kind: textField, Help: "For example, production or test."},
-				{Name: "description", Label: "Description", Kind: textField},
-				{Name: "contexts", Label: "Contexts", Kind: textField, Help: "Comma-separated. The " +
-					"application may encrypt and decrypt in these contexts."},
-				{Name: "keyless", Label: "Issue no tokens; use only workload bindings", Kind: checkboxField},
-			}, nil
-		},
-		run: func(v *request, _ string, f formValues) (outcome, error) {
-			in := wire.CreateApplicationRequest{
-				Name: f.text("name"), Team: f.text("team"), Environment: f.text("environment"), Description: f.text("description"),
-				Keyless: f.checked("keyless"),
-			}
-			for _, c := range f.names("contexts") {
-				in.Grants = append(in.Grants, wire.Grant{Context: c, Encrypt: true, Decrypt: true})
-			}
-			made, err := v.api.CreateApplication(v.ctx, in)
-			if err != nil {
-				return outcome{}, err
-			}
-			return outcome{sections: issuedTokenSections(&made), returnURL: applicationURL(made.Application.ID)}, nil
-		},
-	},
-	grantOperation, revokeGrantOperation,
-	{
-		name: "rotate-tokens", permission: rbac.RotateTokens, label: "Rotate tokens", title: "Rotate the signing key and tokens of {}", planName: "token.rotate", targetName: applicationName,
-		command: "cryptoserve app rotate {}", returnURL: applicationURL, notice: "Previous tokens and client keys were revoked",
-		run: func(v *request, id string, _ formValues) (outcome, error) {
-			made, err := v.api.RotateTokens(v.ctx, id, wire.ApplicationKey{})
-			if err != nil {
-				return outcome{}, err
-			}
-			return outcome{sections: issuedTokenSections(&made)}, nil
-		},
-	},
-	addClientKeyOperation, removeClientKeyOperation, issueOpaqueTokenOperation, revokeOpaqueTokenOperation,
-	applicationOperation("revoke-tokens", rbac.RevokeTokens, "token.revoke-all", "Revoke all tokens", "Revoke all tokens of {}", "cryptoserve app revoke {}",
-		"All tokens and client keys of the application were revoked.",
-		func(v *request, id string) error { return v.api.RevokeTokens(v.ctx, id) }),
-	applicationOperation("disable-application", rbac.DisableApplication, "application.disable", "Disable", "Disable application {}", "cryptoserve app disable {}",
-		"The application was disabled. Its requests are denied until you enable it.",
-		func(v *request, id string) error { _, err := v.api.DisableApplication(v.ctx, id); return err }),
-	applicationOperation("enable-application", rbac.EnableApplication, "", "Enable", "Enable application {}", "cryptoserve app enable {}",
-		"The application was enabled.",
-		func(v *request, id string) error { _, err := v.api.EnableApplication(v.ctx, id); return err }),
-	{
-		name: "delete-application", permission: rbac.DeleteApplication, label: "Delete", title: "Delete application {}", planName: "application.delete", targetName: applicationName,
-		command: "cryptoserve app delete {} --yes", returnURL: func(string) string { return pageURL("applications") }, notice: "The application was deleted.",
-		run: func(v *request, id string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DeleteApplication(v.ctx, id)
-		},
-	},
-	incidentOperation("contain-application", rbac.ContainApplication, "Report compromise", "Revoke the compromised credentials of {}", "cryptoserve incident application {}",
-		applicationName, applicationURL, []field{{Name: "disable", Label: "Also disable the application", Kind: checkboxField}},
-		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
-			return v.api.ContainApplication(v.ctx, wire.ApplicationIncident{Application: id, Disable: f.checked("disable"), Plan: plan})
-		}),
 }

@@ -2,61 +2,14 @@ package console
 
 import (
 	"cmp"
-	"context"
-	"iter"
 	"net/url"
 	"slices"
 	"strings"
 	"unicode"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
-
-func kmipObjectsPage(v *request) (*page, error) {
-	selected := client.KMIPObjectFilter{Store: v.query("store"), State: v.query("state")}
-	p := &page{Title: "KMIP objects", Lead: "Keys and other objects of KMIP clients. The console never shows key material."}
-	stores, states := []choice{{Label: "All"}}, []choice{{Label: "All"}}
-	for s, err := range v.api.AllSecretStores(v.ctx, nil) {
-		if err != nil {
-			return nil, err
-		}
-		if s.Kind != wire.StoreKindKMIP {
-			continue
-		}
-		stores = append(stores, choice{Value: s.Name, Label: s.Name, Selected: s.Name == selected.Store})
-		switch {
-		case s.Name != selected.Store:
-		case s.Objects == 0:
-			p.Buttons = v.buttons(s.Name, "delete-secret-store")
-		case selected.State == "" && v.query("find") == "": // otherwise it would destroy more than the page lists
-			p.Buttons = v.buttons(s.Name, "destroy-kmip-objects")
-		}
-	}
-	for _, state := range []string{"pre-active", "active", "deactivated", "compromised", "destroyed"} {
-		states = append(states, choice{Value: state, Label: state, Selected: state == selected.State})
-	}
-	t := &table{Columns: []string{"Object", "Store", "Type", "State", "Created", "Recoverable until"}, Empty: "No KMIP objects."}
-	list := func(ctx context.Context, p *client.Page) iter.Seq2[wire.KMIPObject, error] {
-		return v.api.AllKMIPObjects(ctx, selected, p)
-	}
-	err := fillTable(v, t, list, func(o *wire.KMIPObject) []cell {
-		return []cell{
-			{Text: o.ID, URL: kmipObjectURL(o.ID), Note: shortNames(o.Names)}, {Text: o.Store, URL: kmipStoreURL(o.Store)},
-			{Text: o.Type, Note: o.AlgorithmAndBits()}, kmipStateCell(o), timeCell(o.CreatedAt), timeCell(o.EraseAt),
-		}
-	})
-	if t.NextURL != "" {
-		t.NextURL += "&" + url.Values{"store": {selected.Store}, "state": {selected.State}}.Encode()
-	}
-	p.Sections = []section{{Form: &formSpec{Get: true, Button: "Filter", Secondary: true, Fields: []field{
-		{Name: "store", Label: "Store", Kind: selectField, Choices: stores},
-		{Name: "state", Label: "State", Kind: selectField, Choices: states},
-		{Name: "find", Label: "Name prefix", Kind: textField, Value: v.query("find")},
-	}}}, {Table: t}}
-	return p, err
-}
 
 // clientText joins text that a client chose. It removes invisible characters, which could reorder the text around them.
 func clientText(texts ...string) string {

@@ -57,19 +57,6 @@ type fact struct {
 	Value cell
 }
 
-// table is a list of rows. Empty is the message shown when there are no rows.
-type table struct {
-	Columns []string
-	Rows    [][]cell
-	Empty   string
-	Note    string // shown below the table
-	Compact bool   // hide the column headers visually
-	NextURL string // URL of the next page of results
-}
-
-// filter is a search box for server-side filtering by name prefix.
-type filter struct{ Label, Value string }
-
 // code is a block of text with a copy button. If File is set, it can also be downloaded under that name.
 type code struct{ Label, Text, File string }
 

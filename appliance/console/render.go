@@ -17,6 +17,9 @@ import (
 //go:embed assets/page.html
 var pageHTML string
 
+//go:embed assets/table.html
+var tableHTML string
+
 //go:embed assets/console.css assets/console.js assets/icon.svg
 var assetFiles embed.FS
 
@@ -60,7 +63,7 @@ func newAssets() (*assets, error) {
 		a.files[e.Name()] = asset{contentType: contentTypes[path.Ext(e.Name())], plain: body, gzipped: small.Bytes()}
 		a.urls[e.Name()] = basePath + "/assets/" + e.Name() + "?" + hex.EncodeToString(hash[:6])
 	}
-	a.layout, err = template.New("page").Funcs(template.FuncMap{"asset": func(name string) string { return a.urls[name] }}).Parse(pageHTML)
+	a.layout, err = template.New("page").Funcs(template.FuncMap{"asset": func(name string) string { return a.urls[name] }}).Parse(tableHTML + pageHTML)
 	return a, err
 }
 

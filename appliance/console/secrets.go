@@ -1,66 +1,13 @@
 package console
 
 import (
-	"context"
-	"iter"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 )
-
-func secretStoresPage(v *request) (*page, error) {
-	t := &table{Columns: []string{"Name", "Kind", "Items", "Versions", "Size", "Created"}, Empty: "No secret stores."}
-	err := fillTable(v, t, v.api.AllSecretStores, func(s *wire.SecretStore) []cell {
-		if s.Kind == wire.StoreKindKMIP {
-			return []cell{
-				{Text: s.Name, URL: kmipStoreURL(s.Name)}, text("KMIP"), countCell(s.Objects), text("–"), text("–"), timeCell(s.CreatedAt),
-			}
-		}
-		return []cell{
-			linkCell(s.Name, "secret-stores", s.Name), text("KV version " + strconv.Itoa(s.KVVersion)), countCell(s.Secrets), countCell(s.Versions),
-			sizeCell(int64(s.Bytes)), timeCell(s.CreatedAt),
-		}
-	})
-	return &page{
-		Title: "Secret stores", Buttons: v.buttons("", "create-secret-store"), Sections: []section{{Table: t}},
-		Lead: "Applications use KV stores through the Vault-compatible API, and KMIP stores through KMIP. The console " +
-			"never shows a value.",
-	}, err
-}
-
-// secretStorePage lists one directory of a store. The path filter selects the directory.
-func secretStorePage(v *request) (*page, error) {
-	store, err := v.api.SecretStore(v.ctx, v.pathValue("name"))
-	if err != nil {
-		return nil, err
-	}
-	t := &table{Columns: []string{"Path", "Current version", "Updated"}, Empty: "No secrets."}
-	list := func(ctx context.Context, p *client.Page) iter.Seq2[wire.SecretEntry, error] {
-		return v.api.AllSecrets(ctx, store.Name, p)
-	}
-	err = fillTable(v, t, list, func(e *wire.SecretEntry) []cell {
-		if strings.HasSuffix(e.Path, "/") {
-			return []cell{{Text: e.Path, URL: secretDirectoryURL(store.Name, e.Path)}, {}, {}}
-		}
-		version := countCell(e.CurrentVersion)
-		if e.Removed {
-			version = secretStateCell(pendingDestruction)
-		}
-		return []cell{{Text: e.Path, URL: secretURL(store.Name + "/" + e.Path)}, version, timeCell(e.UpdatedAt)}
-	})
-	p := &page{
-		Title: store.Name, Parent: &link{Text: "Secret stores", URL: secretStoresURL("")},
-		Sections: []section{{Filter: &filter{Label: "Filter secrets by path prefix", Value: v.query("find")}, Table: t}},
-	}
-	if store.Versions == 0 {
-		p.Buttons = v.buttons(store.Name, "delete-secret-store")
-	}
-	return p, err
-}
 
 const pendingDestruction = "pending-destruction"
 

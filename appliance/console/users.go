@@ -4,35 +4,7 @@ import (
 	"slices"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rbac"
 )
-
-func usersPage(v *request) (*page, error) {
-	t := &table{Columns: []string{"Name", "Roles", "Status", "Sign-in methods", "Created"}, Empty: "No users found."}
-	err := fillTable(v, t, v.api.AllUsers, func(u *wire.User) []cell {
-		return []cell{linkCell(u.Name, "users", u.ID), listCell(u.Roles, "none"), stateCell(u.Standing()), listCell(signInMethods(u), "none"), timeCell(u.CreatedAt)}
-	})
-	if err != nil {
-		return nil, err
-	}
-	p := &page{Title: "Users", Buttons: v.buttons("", "invite-user", "create-service-user"), Sections: []section{{Filter: v.nameFilter("users"), Table: t}}}
-	if v.can(rbac.ListInvitations) {
-		open := &table{Columns: []string{"Email", "Roles", "Expires", ""}, Empty: "No pending invitations."}
-		invitations, err := v.api.Invitations(v.ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, i := range invitations {
-			email := i.Email
-			if email == "" {
-				email = "anyone with the code"
-			}
-			open.Rows = append(open.Rows, []cell{text(email), listCell(i.Roles, "none"), timeCell(i.ExpiresAt), {Buttons: v.buttons(i.ID, "uninvite-user")}})
-		}
-		p.Sections = append(p.Sections, section{Title: "Pending invitations", Table: open})
-	}
-	return p, nil
-}
 
 func signInMethods(u *wire.User) (ways []string) {
 	if u.Service {
@@ -88,129 +60,9 @@ func userPage(v *request) (*page, error) {
 	return p, nil
 }
 
-func rolesPage(v *request) (*page, error) {
-	roles, err := v.api.Roles(v.ctx)
-	if err != nil {
-		return nil, err
-	}
-	t := &table{Columns: []string{"Role", "Allowed actions"}}
-	for _, r := range roles {
-		t.Rows = append(t.Rows, []cell{text(r.Role), listCell(sorted(r.Actions), "none")})
-	}
-	return &page{Title: "Roles", Lead: "The actions that each role allows. The audit log uses the same action names.", Sections: []section{{Table: t}}}, nil
-}
-
 func userURL(id string) string { return pageURL("users", id) }
 
 func userName(v *request, id string) (string, error) {
 	u, err := v.api.User(v.ctx, id)
 	return u.Name, err
-}
-
-// roleChoices returns an option for each role and selects those listed in chosen.
-func roleChoices(v *request, chosen []string) ([]choice, error) {
-	roles, err := v.api.Roles(v.ctx)
-	if err != nil {
-		return nil, err
-	}
-	names := make([]string, 0, len(roles))
-	for _, r := range roles {
-		names = append(names, r.Role)
-	}
-	return choices(chosen, names...), nil
-}
-
-// userOperation returns an operation without form fields that acts on one user.
-func userOperation(name string, needs rbac.Action, takes, label, title, command, done string, do func(v *request, id string) error) *operation {
-	return &operation{
-		name: name, permission: needs, planName: takes, label: label, title: title, command: command, notice: done, targetName: userName, returnURL: userURL,
-		run: func(v *request, id string, _ formValues) (outcome, error) { return outcome{}, do(v, id) },
-	}
-}
-
-var userOperations = []*operation{
-	createServiceUserOperation, issueCredentialOperation, revokeCredentialOperation,
-	{
-		name: "invite-user", permission: rbac.CreateInvitation, label: "Invite user", title: "Invite a user", button: "Create invitation",
-		command: "cryptoserve invitation create --role ROLE", returnURL: func(string) string { return pageURL("users") }, notice: "Invitation created",
-		fields: func(v *request, _ string) ([]field, error) {
-			roles, err := roleChoices(v, nil)
-			return []field{
-				{Name: "email", Label: "Email", Kind: "email", Help: "If set, accepting the invitation " +
-					"through single sign-on requires an account with this email address."},
-				{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roles},
-			}, err
-		},
-		run: func(v *request, _ string, f formValues) (outcome, error) {
-			made, err := v.api.CreateInvitation(v.ctx, wire.CreateInvitationRequest{Email: f.text("email"), Roles: f.Values["roles"]})
-			return outcome{sections: []section{{
-				Text: []string{"Send this code to the user. It is single-use, expires " + timeCell(made.ExpiresAt).Text + " and is shown only once. The user enters it at " +
-					made.Server + pageURL("invitation") + "."},
-				Code: &code{Label: "Invitation code", Text: made.Code},
-			}}}, err
-		},
-	},
-	{
-		name: "uninvite-user", permission: rbac.DropInvitation, label: "Revoke", title: "Revoke invitation", command: "cryptoserve invitation drop {}",
-		returnURL: func(string) string { return pageURL("users") }, notice: "The invitation was revoked.",
-		run: func(v *request, id string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DropInvitation(v.ctx, id)
-		},
-	},
-	{
-		name: "user-roles", permission: rbac.ChangeRoles, label: "Edit roles", title: "Edit the roles of {}", button: "Save", targetName: userName, returnURL: userURL,
-		command: "cryptoserve user roles {} ROLE...", notice: "The roles were saved and apply on all nodes.",
-		fields: func(v *request, id string) ([]field, error) {
-			u, err := v.api.User(v.ctx, id)
-			if err != nil {
-				return nil, err
-			}
-			roles, err := roleChoices(v, u.Roles)
-			return []field{{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roles}}, err
-		},
-		run: func(v *request, id string, f formValues) (outcome, error) {
-			_, err := v.api.SetUserRoles(v.ctx, id, wire.RolesRequest{Roles: f.Values["roles"]})
-			return outcome{}, err
-		},
-	},
-	{
-		name: "reset-password", permission: rbac.ResetPassword, label: "Reset password", title: "Reset the password of {}", planName: "user.password-reset", targetName: userName, returnURL: userURL,
-		command: "cryptoserve user reset-password {}", notice: "The password was reset and the user's sessions were revoked.",
-		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "password", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters. The user changes it after signing in."}}, nil
-		},
-		run: func(v *request, id string, f formValues) (outcome, error) {
-			return outcome{}, v.api.ResetPassword(v.ctx, id, wire.PasswordRequest{Password: f.Get("password")})
-		},
-	},
-	userOperation("end-user-sessions", rbac.EndUserSessions, "user.sessions-end", "Revoke sessions", "Revoke all sessions of {}", "cryptoserve user end-sessions {}",
-		"The user's sessions were revoked.", func(v *request, id string) error { return v.api.EndUserSessions(v.ctx, id) }),
-	userOperation("disable-user", rbac.DisableUser, "user.disable", "Disable", "Disable user {}", "cryptoserve user disable {}", "The user was disabled and cannot sign in.",
-		func(v *request, id string) error { _, err := v.api.DisableUser(v.ctx, id); return err }),
-	userOperation("enable-user", rbac.EnableUser, "", "Enable", "Enable user {}", "cryptoserve user enable {}", "The user was enabled.",
-		func(v *request, id string) error { _, err := v.api.EnableUser(v.ctx, id); return err }),
-	{
-		name: "delete-user", permission: rbac.DeleteUser, label: "Delete", title: "Delete user {}", planName: "user.delete", targetName: userName, command: "cryptoserve user delete {} --yes",
-		returnURL: func(string) string { return pageURL("users") }, notice: "The user was deleted.",
-		run: func(v *request, id string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DeleteUser(v.ctx, id)
-		},
-	},
-	incidentOperation("contain-person", rbac.ContainUser, "Report lost device or offboard", "Revoke the credentials of {}", "cryptoserve incident person {}",
-		userName, userURL, []field{
-			{Name: "left", Label: "Offboard: also disable the user", Kind: checkboxField},
-			{
-				Name: "applications", Label: "Revoke the tokens of applications that the user created", Kind: checkboxField,
-				Help: "This also revokes the tokens, client keys, workload bindings and static issuer keys that the user issued.",
-			},
-			{
-				Name: "keys", Label: "Revoke those tokens, and also client certificates and self-managed keys", Kind: checkboxField,
-				Help: "KMIP clients that the user enrolled stop working until they have a new key.",
-			},
-		},
-		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
-			return v.api.ContainPerson(v.ctx, wire.PersonIncident{
-				User: id, Left: f.checked("left"), RevokeApplications: f.checked("applications"), RevokeKeys: f.checked("keys"), Plan: plan,
-			})
-		}),
 }

@@ -1,12 +1,8 @@
 package console
 
 import (
-	"context"
-	"iter"
-	"net/url"
 	"strings"
 
-	"cryptoserve/api/client"
 	"cryptoserve/engine/access/rbac"
 )
 
@@ -106,32 +102,4 @@ func menu(v *request) []menuGroup {
 		})
 	}
 	return groups
-}
-
-// pageSize is the number of rows on one page of a list.
-const pageSize = 50
-
-// fillTable loads one page of an API list into t. The query parameters "after" and "find" supply the cursor and the
-// name prefix.
-func fillTable[T any](v *request, t *table, all func(context.Context, *client.Page) iter.Seq2[T, error], row func(*T) []cell) error {
-	p := &client.Page{After: v.query("after"), Limit: pageSize, Prefix: v.query("find")}
-	for item, err := range all(v.ctx, p) {
-		if err != nil {
-			return err
-		}
-		t.Rows = append(t.Rows, row(&item))
-	}
-	if p.After != "" {
-		query := url.Values{"after": {p.After}}
-		if p.Prefix != "" {
-			query.Set("find", p.Prefix)
-		}
-		t.NextURL = v.r.URL.Path + "?" + query.Encode()
-	}
-	return nil
-}
-
-// nameFilter returns the name prefix filter for a list of the given resource type.
-func (v *request) nameFilter(what string) *filter {
-	return &filter{Label: "Filter " + what + " by name prefix", Value: v.query("find")}
 }
