@@ -23,6 +23,13 @@ type Page struct {
 	Limit int
 	// Prefix filters items by name prefix. It is an error to set it for a list whose items have no names.
 	Prefix string
+
+	// Contains filters items by a substring of their name, in any letter case.
+	Contains string
+	// Count requests Total. Contains implies it.
+	Count bool
+	// Total is the number of matching items on all pages. Iteration sets it if Count or Contains is set.
+	Total int
 }
 
 // paginate returns an iterator that fetches each page of a list on demand. An error ends the iteration.
