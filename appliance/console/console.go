@@ -206,7 +206,11 @@ func (c *Console) buildPage(v *request, h handler) (*page, error) {
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
-		return h(v)
+		p, err := h(v)
+		if p != nil && err == nil {
+			v.loadSuggestions(p)
+		}
+		return p, err
 	case <-v.ctx.Done():
 		return nil, v.ctx.Err()
 	}

@@ -28,6 +28,7 @@ type formSpec struct {
 	// none.
 	Passkey   string
 	Secondary bool // style the submit button as secondary
+	Suggest   bool // offer a button that updates the suggestions of pickers without JavaScript
 }
 
 // CancelLabel returns the text of the button that leaves the form. It is "Back" if the submit button itself cancels
@@ -58,7 +59,8 @@ type field struct {
 	Required          bool
 	Help              string
 	Choices           []choice
-	Autocomplete      string // HTML autocomplete attribute
+	Autocomplete      string     // HTML autocomplete attribute
+	Picker            pickerSpec // set by request.picker
 }
 
 // Optional reports whether the field's label is marked "optional".
@@ -92,8 +94,10 @@ func (f formValues) checked(name string) bool { return f.Get(name) != "" }
 
 // names splits a field's value at commas and whitespace.
 func (f formValues) names(name string) []string {
-	return strings.FieldsFunc(f.Get(name), func(r rune) bool { return r == ',' || r == ' ' || r == '\n' || r == '\r' || r == '\t' })
+	return strings.FieldsFunc(f.Get(name), isNameSeparator)
 }
+
+func isNameSeparator(r rune) bool { return strings.ContainsRune(", \n\r\t", r) }
 
 // number parses a field as an integer between 0 and math.MaxInt32. An empty field is 0.
 func (f formValues) number(name string) (int, error) { return f.numberBetween(name, 0, math.MaxInt32) }

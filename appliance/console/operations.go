@@ -249,6 +249,9 @@ func runOperation(v *request) (*page, error) {
 			return nil, err
 		}
 	}
+	if submitted.Has(suggestButton) && strings.HasPrefix(submitted.Get("plan"), digest(fields)+".") { // not stale
+		return a.page(v, target, &submitted, nil)
+	}
 	if why, err := a.checkSubmission(v, target, fields, submitted); why != nil || err != nil {
 		if err != nil {
 			return nil, err

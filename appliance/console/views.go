@@ -72,6 +72,7 @@ func views() []view {
 		{path: "usage/{month}", permission: rbac.SearchAudit, show: usageFile},
 		{path: "api/{id}", show: apiOperationPage},
 		{path: "search", show: searchPage},
+		{path: "suggestions/{kind}", show: suggestionsFile},
 		{path: "elements", show: elementsPage},
 	}
 }

@@ -70,7 +70,30 @@ function passkeyForms(root) {
   }
 }
 
+// pickers updates the suggestions of each picker after a pause in typing.
+function pickers(root) {
+  for (const input of root.querySelectorAll("input[data-picker]")) {
+    let timer;
+    input.addEventListener("input", () => {
+      clearTimeout(timer);
+      timer = setTimeout(() => suggest(input), 200);
+    });
+  }
+}
+async function suggest(input) {
+  const text = input.value;
+  const query = new URLSearchParams("several" in input.dataset ? { text, several: "yes" } : { text });
+  const found = await fetch(`/console/suggestions/${input.dataset.picker}?${query}`, { redirect: "error" })
+    .then((response) => response.json())
+    .catch(() => ({ options: [], note: "Suggestions are unavailable. Enter the full name." }));
+  if (input.value !== text) return;
+  // The label repeats the value because Firefox displays and matches only the label.
+  input.list.replaceChildren(...found.options.map((o) => new Option(o.detail ? `${o.value} · ${o.detail}` : o.value, o.value)));
+  input.parentElement.querySelector(".matches").textContent = found.note;
+}
+
 function enhance(root) {
+  pickers(root);
   passkeyForms(root);
   localTimes(root);
   copyButtons(root);
