@@ -91,8 +91,23 @@ func (s *Server) whoAmI(x *exchange) error {
 	return x.respond(wire.WhoAmIResponse{
 		User: wireUser(self.User), Tenant: self.Tenant.Name, TenantID: self.Tenant.ID,
 		Session: wireSession(self.Record, self.Record.Hash), Actions: toStrings(self.Actions),
-		PasskeyNeeded: string(self.Needs), PasskeyAddress: s.passkeyOrigin(),
+		PasskeyNeeded: string(self.Needs), PasskeyAddress: s.passkeyOrigin(), Features: s.features(self.Tenant),
 	})
+}
+
+// features returns the optional features that are enabled on this node, or for which the tenant has a store.
+func (s *Server) features(t *directory.Tenant) (list []string) {
+	has := s.config.Engine.StoreKinds(t)
+	if has.HSM {
+		list = append(list, wire.FeatureKeyStores)
+	}
+	if has.KMIP || s.kmip.Load() != nil {
+		list = append(list, wire.FeatureKMIP)
+	}
+	if has.KeyValue || s.vault.Load() != nil {
+		list = append(list, wire.FeatureSecrets)
+	}
+	return list
 }
 
 func (s *Server) listSessions(x *exchange) error {

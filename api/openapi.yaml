@@ -11783,6 +11783,10 @@ components:
         tenant_id: { type: string }
         session: { $ref: "#/components/schemas/Session" }
         actions: { type: array, items: { type: string } }
+        features:
+          type: array
+          description: The optional features that are enabled on the responding node, or for which the tenant has a store.
+          items: { type: string, x-extensible-enum: [key-stores, kmip, secrets] }
         passkey_needed: { $ref: "#/components/schemas/PasskeyNeeded" }
         passkey_address: { type: string, format: uri, description: The address at which passkeys work. Absent if passkeys are unavailable. }
     CreateInvitationRequest:
@@ -12858,6 +12862,7 @@ components:
       properties:
         id: { type: string, description: An opaque value that changes with every restart. }
         ready: { type: boolean, description: Whether the node serves requests. A standby is never ready. }
+        scraped: { type: boolean, description: True if the process has served its Prometheus metrics. }
     InviteMemberRequest:
       type: object
       additionalProperties: false

@@ -25,7 +25,11 @@ const metricsConnections = 64
 func (n *node) prepareMetrics(next *Config) (commit, abort func(), err error) {
 	server := n.apiServer
 	c := metrics.Config{
-		Log: n.log.With("part", "metrics"), Read: func() *metrics.Snapshot { return n.readMetrics(server) },
+		Log: n.log.With("part", "metrics"),
+		Read: func() *metrics.Snapshot {
+			n.scraped.Store(true)
+			return n.readMetrics(server)
+		},
 	}
 	if next.Metrics.HasToken() {
 		c.Token = next.Metrics.ReadToken

@@ -75,6 +75,7 @@ type node struct {
 	kmipBound     atomic.Pointer[string] // see kmipAddress
 	metricsPort   port
 	scrapes       atomic.Pointer[http.Handler] // serves metricsPort with the current token
+	scraped       atomic.Bool                  // an authorized scrape has been served
 	closers       []io.Closer
 
 	// These signals stop or interrupt the serve method.

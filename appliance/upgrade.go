@@ -40,7 +40,9 @@ var processID = sync.OnceValue(rand.Text)
 // process describes this process to the other members.
 func (n *node) process() *fleet.Process {
 	u := &n.upgrades
-	return &fleet.Process{ID: processID(), Ready: u.started.Load() && !u.leaving.Load() && n.ready() == nil}
+	return &fleet.Process{
+		ID: processID(), Ready: u.started.Load() && !u.leaving.Load() && n.ready() == nil, Scraped: n.scraped.Load(),
+	}
 }
 
 // upgradeNode restarts a node into the version that is installed on its host.

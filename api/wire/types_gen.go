@@ -2832,6 +2832,8 @@ type WhoAmIResponse struct {
 	TenantID string   `json:"tenant_id"`
 	Session  Session  `json:"session"`
 	Actions  []string `json:"actions"`
+	// The optional features that are enabled on the responding node, or for which the tenant has a store.
+	Features []string `json:"features,omitempty"`
 	// The passkey step that the session must complete before the user's roles take effect: signing in with an existing
 	// passkey (show) or registering a new one (add). Absent if no step is required. One of: show, add.
 	PasskeyNeeded string `json:"passkey_needed,omitempty"`
@@ -3357,6 +3359,8 @@ type NodeProcess struct {
 	ID string `json:"id"`
 	// Whether the node serves requests. A standby is never ready.
 	Ready bool `json:"ready"`
+	// True if the process has served its Prometheus metrics.
+	Scraped bool `json:"scraped,omitempty"`
 }
 
 // ClusterMember is the response of DELETE /api/v1/cluster/members/{member}.

@@ -36,6 +36,7 @@ func clusterSettingsPage(v *request) (*page, error) {
 			Buttons: v.buttons(r.ID, "approve-cluster-settings", "reject-cluster-settings"),
 		})
 	}
+	p.Sections = append(p.Sections, disabledFeatureSections(v)...)
 	values := &table{Columns: []string{"Setting", "Value"}}
 	for _, k := range s.Keys {
 		value := text("not set")

@@ -140,6 +140,7 @@ func (c *Console) routes() *http.ServeMux {
 	mux.HandleFunc("POST "+addPasskeyPath, c.authenticated(addPasskey))
 	mux.HandleFunc("POST "+basePath+"/sign-out", c.authenticated(signOut))
 	mux.HandleFunc("POST "+basePath+"/theme", c.public(setTheme))
+	mux.HandleFunc("POST "+hideChecklistPath, c.authenticated(hideChecklist))
 	for _, v := range views() {
 		mux.HandleFunc("GET "+basePath+"/"+v.path, c.authenticated(v.handler()))
 	}
@@ -182,6 +183,9 @@ func (c *Console) authenticated(h handler) http.HandlerFunc {
 
 func (c *Console) serve(v *request, h handler) {
 	p, err := c.buildPage(v, h)
+	if v.user != nil && v.r.Method == http.MethodPost {
+		c.sessions.Invalidate(v.sessionHash()) // the operation may have changed the navigation
+	}
 	switch {
 	case err != nil:
 		c.renderError(v, err)

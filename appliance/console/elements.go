@@ -7,7 +7,7 @@ import (
 )
 
 // elementsPage is the style guide: it renders an example of every UI component.
-func elementsPage(*request) (*page, error) {
+func elementsPage(v *request) (*page, error) {
 	all := []choice{{Value: "a", Label: "First option"}, {Value: "b", Label: "Second option", Selected: true}}
 	now := time.Now().UTC()
 	return &page{
@@ -19,6 +19,10 @@ func elementsPage(*request) (*page, error) {
 			{Name: "Tile", Value: "Healthy", Detail: "Supporting detail", Level: "good"}, {Name: "Tile", Value: "Degraded", Detail: "Supporting detail", Level: "warn"},
 			{Name: "Tile", Value: "No quorum", Detail: "Supporting detail", Level: "bad"}, tile{Name: "Tile"}.unknown("Why the value is missing"),
 		},
+		Checklist: []checklistItem{
+			{Name: "Completed step", Detail: "What was checked.", Done: true},
+			{Name: "Open step", Detail: "What is missing.", Buttons: []link{{Text: "Action", URL: "#"}}},
+		},
 		Sections: []section{
 			{Title: "Alerts", Alerts: []alert{
 				{Level: "bad", Lines: []string{"A failure that requires immediate action."}, Next: "The recommended next step."},
@@ -27,6 +31,7 @@ func elementsPage(*request) (*page, error) {
 			}},
 			{Title: "Properties", Facts: []fact{
 				{"Text", text("Plain text")}, {"Status", stateCell("active")}, {"Time", timeCell("2026-12-23T19:48:00Z")}, {"ID", mono("key_user-pii_0123456789abcdef")}, {"Number", countCell(1234567)},
+				{"Control character", text("invoice\u202efdp.exe")},
 			}},
 			activitySection([]wire.Minute{{At: now.Add(-20 * time.Minute).Format(time.RFC3339), Answered: 1200, Refused: 2, WithinUS: 2500, TokenWithinUS: 500}}, now),
 			{
@@ -42,7 +47,7 @@ func elementsPage(*request) (*page, error) {
 				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Help text for the field."}, {Name: "secret", Label: "Secret", Kind: passwordField},
 				{Name: "number", Label: "Number", Kind: numberField, Value: "7"}, {Name: "long", Label: "Text area", Kind: textareaField, Value: "algorithm.security_bits >= 256"},
 				{Name: "one", Label: "Select", Kind: selectField, Choices: all}, {Name: "some", Label: "Checkbox group", Kind: multiSelectField, Choices: all},
-				{Name: "check", Label: "Checkbox", Kind: checkboxField},
+				{Name: "check", Label: "Checkbox", Kind: checkboxField}, v.pickers(field{Name: "picked", Label: "Picker"}, pickContext),
 			}}},
 			{Title: "Code block", Code: &code{Label: "CLI", Text: "cryptoserve context rotate invoices"}},
 		},

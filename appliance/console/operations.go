@@ -322,7 +322,7 @@ func (a *operation) checkSubmission(v *request, target string, current []field, 
 	if err != nil {
 		return nil, err
 	}
-	if a.needsConfirmation(name) && submitted.text("confirm") != name {
+	if a.needsConfirmation(name) && revealControls(submitted.text("confirm")) != revealControls(name) {
 		return &alert{Level: "warn", Lines: []string{"The confirmation text does not match " + name + ". No changes were made."}}, nil
 	}
 	return nil, nil //nolint:nilnil // the operation may run

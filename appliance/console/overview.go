@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -120,8 +121,13 @@ func overviewPage(v *request) (*page, error) {
 		}
 		p.Tiles = []tile{healthTile(&o, cluster), toleranceTile(cluster), hsmTile(&o, cluster)}
 	}
+	var backups *wire.Backups
 	if v.can(rbac.ListBackups) {
-		p.Tiles = append(p.Tiles, backupTile(listBackups(v), now))
+		backups = listBackups(v)
+		p.Tiles = append(p.Tiles, backupTile(backups, now))
+	}
+	if !slices.ContainsFunc(o.Reasons, func(r wire.Reason) bool { return r.Urgency == "page" }) { // critical findings come first
+		p.Checklist = v.checklist(backups, cluster)
 	}
 	if v.can(rbac.ReadCluster) {
 		p.Tiles = append(p.Tiles, certificateTile(&o, cluster, now))

@@ -12,15 +12,16 @@ import (
 
 // page is the content that a view renders. /console/elements shows an example of each component.
 type page struct {
-	Title    string
-	Parent   *link  // breadcrumb link
-	Lead     string // one-sentence introduction
-	Alert    *alert
-	Buttons  []link
-	Tiles    []tile
-	Sections []section
-	Wide     bool  // use the wide layout when signed out
-	File     *file // if set, sent instead of the page
+	Title     string
+	Parent    *link  // breadcrumb link
+	Lead      string // one-sentence introduction
+	Alert     *alert
+	Buttons   []link
+	Tiles     []tile
+	Checklist []checklistItem
+	Sections  []section
+	Wide      bool  // use the wide layout when signed out
+	File      *file // if set, sent instead of the page
 }
 
 // file is a download.

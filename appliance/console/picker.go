@@ -50,8 +50,8 @@ type suggestions struct {
 
 // suggestion is a complete value for a picker and a description of the object that it adds.
 type suggestion struct {
-	Value  string `json:"value"`
-	Detail string `json:"detail"`
+	Value string `json:"value"`
+	Label string `json:"label"`
 }
 
 // picker makes f a text field that suggests the names of existing objects. The field submits a name, not an ID, and
@@ -135,7 +135,9 @@ func (v *request) suggest(p pickerSpec, typed string) suggestions {
 		}
 		for _, o := range options {
 			if !slices.Contains(chosen, o.Value) {
-				found.Options = append(found.Options, suggestion{before + o.Value, o.Detail})
+				// The label repeats the value because Firefox displays and matches only the label.
+				label := strings.TrimSuffix(before+o.Value+" · "+o.Label, " · ")
+				found.Options = append(found.Options, suggestion{before + o.Value, revealControls(label)})
 			}
 		}
 		if wanted.After != "" {

@@ -92,6 +92,7 @@ type layoutData struct {
 
 	User, Tenant string // empty when signed out
 	Menu         []menuGroup
+	Tabs         []menuLink
 	Theme        string
 	CurrentURL   string // return URL for the theme switcher
 	Search       string
@@ -112,7 +113,8 @@ func (c *Console) render(v *request, status int, p *page) {
 		page: p, Theme: themeOf(v.r), CurrentURL: v.r.URL.RequestURI(), Search: v.query("q"), Notice: noticeOf(v),
 	}
 	if v.user != nil {
-		f.User, f.Tenant, f.Menu = v.user.User.Name, v.user.Tenant, menu(v)
+		f.User, f.Tenant = v.user.User.Name, v.user.Tenant
+		f.Menu, f.Tabs = v.navigation(p)
 	}
 	out := buffers.Get().(*bytes.Buffer)
 	defer func() {
@@ -125,10 +127,12 @@ func (c *Console) render(v *request, status int, p *page) {
 		http.Error(v.w, "The page could not be rendered. See the node's log for details.", http.StatusInternalServerError)
 		return
 	}
+	body := revealPageControls(out.Bytes())
+	defer clear(body)
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	v.w.Header().Set("Content-Length", fmt.Sprint(out.Len()))
+	v.w.Header().Set("Content-Length", fmt.Sprint(len(body)))
 	v.w.WriteHeader(status)
-	_, _ = v.w.Write(out.Bytes()) // the client may have disconnected
+	_, _ = v.w.Write(body) // #nosec G705 -- escaped by the template; the client may have disconnected
 }
 
 const themeCookie = "theme"
@@ -140,12 +144,17 @@ func themeOf(r *http.Request) string {
 	return "" // follow the system preference
 }
 
-func setTheme(v *request) (*page, error) {
+// setPreference stores a display preference in the browser.
+func (v *request) setPreference(name, value string) {
 	const year = 365 * 24 * 3600
 	http.SetCookie(v.w, &http.Cookie{
-		Name: themeCookie, Value: v.r.PostForm.Get("theme"), Path: basePath, MaxAge: year, Secure: true, HttpOnly: true,
+		Name: name, Value: value, Path: basePath, MaxAge: year, Secure: true, HttpOnly: true,
 		SameSite: http.SameSiteLaxMode,
 	})
+}
+
+func setTheme(v *request) (*page, error) {
+	v.setPreference(themeCookie, v.r.PostForm.Get("theme"))
 	http.Redirect(v.w, v.r, safeRedirect(v.r.PostForm.Get("back")), http.StatusSeeOther) //nolint:gosec // safeRedirect allows only console URLs
 	return nil, nil                                                                      //nolint:nilnil // the response has been written
 }

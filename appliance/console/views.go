@@ -3,16 +3,20 @@ package console
 import (
 	"strings"
 
+	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
 
-// view is a read-only page. A view with a group appears in the navigation for users who have its permission.
+// view is a read-only page. A view with a group is a tab of that sidebar entry for users who have its permission.
 type view struct {
 	path        string
 	group, name string
 	permission  rbac.Action
 	show        handler
+	features    []string // if set, the tab appears only with one of these features
 }
+
+func (v *view) url() string { return basePath + "/" + strings.TrimSuffix(v.path, "{$}") }
 
 func (v *view) handler() handler {
 	return func(r *request) (*page, error) {
@@ -23,37 +27,40 @@ func (v *view) handler() handler {
 
 // views returns all read-only pages in navigation order.
 func views() []view {
+	kmip, keyStores := []string{wire.FeatureKMIP}, []string{wire.FeatureKeyStores}
+	secrets := []string{wire.FeatureSecrets, wire.FeatureKMIP} // KMIP stores are secret stores
 	return []view{
-		{path: "{$}", group: "Overview", name: "Dashboard", permission: rbac.ReadOverview, show: overviewPage},
-		{path: "approvals", group: "Overview", name: "Approvals", permission: rbac.ListApprovals, show: approvalsPage},
-		{path: "nodes", group: "Cluster", name: "Nodes", permission: rbac.ReadCluster, show: nodesPage},
-		{path: "cluster-settings", group: "Cluster", name: "Cluster settings", permission: rbac.ReadClusterSettings, show: clusterSettingsPage},
-		{path: "backups", group: "Cluster", name: "Backups", permission: rbac.ListBackups, show: backupsPage},
-		{path: "certificates", group: "Cluster", name: "Certificates", permission: rbac.ReadCluster, show: certificatesPage},
-		{path: "tokens", group: "Cluster", name: "HSMs", permission: rbac.ReadCluster, show: hsmPage},
-		{path: "hsm-keys", group: "Cluster", name: "Keys in HSMs", permission: rbac.ListHSMKeys, show: hsmKeysPage},
-		{path: "master-keys", group: "Cluster", name: "Master keys", permission: rbac.ReadMasterKeys, show: masterKeysPage},
-		{path: "tenants", group: "Cluster", name: "Tenants", permission: rbac.ListTenants, show: tenantsPage},
-		{path: "contexts", group: "Keys", name: "Contexts", permission: rbac.ListContexts, show: contextsPage},
+		{path: "{$}", group: "Dashboard", name: "Dashboard", permission: rbac.ReadOverview, show: overviewPage},
+		{path: "approvals", group: "Approvals", name: "Approvals", permission: rbac.ListApprovals, show: approvalsPage},
+		{path: "contexts", group: "Contexts", name: "Contexts", permission: rbac.ListContexts, show: contextsPage},
 		{path: "keys", group: "Keys", name: "Named keys", permission: rbac.ListKeys, show: keysPage},
-		{path: "key-stores", group: "Keys", name: "Key stores", permission: rbac.ListStores, show: keyStoresPage},
-		{path: "secret-stores", group: "Keys", name: "Secret stores", permission: rbac.ListSecretStores, show: secretStoresPage},
-		{path: "kmip-objects", group: "Keys", name: "KMIP objects", permission: rbac.ListKMIPObjects, show: kmipObjectsPage},
+		{path: "kmip-objects", group: "Keys", name: "KMIP objects", permission: rbac.ListKMIPObjects, show: kmipObjectsPage, features: kmip},
+		{path: "key-stores", group: "Keys", name: "Key stores", permission: rbac.ListStores, show: keyStoresPage, features: keyStores},
 		{path: "old-keys", group: "Keys", name: "Old keys in use", permission: rbac.KeyUsage, show: legacyKeysPage},
 		{path: "inventory", group: "Keys", name: "Inventory", permission: rbac.ReadInventory, show: inventoryPage},
-		{path: "policies", group: "Keys", name: "Policies", permission: rbac.ListPolicies, show: policiesPage},
-		{path: "applications", group: "Access", name: "Applications", permission: rbac.ListApplications, show: applicationsPage},
-		{path: "kmip-clients", group: "Access", name: "KMIP clients", permission: rbac.ListKMIPClients, show: kmipClientsPage},
-		{path: "issuers", group: "Access", name: "Trusted issuers", permission: rbac.ListIssuers, show: issuersPage},
-		{path: "users", group: "Access", name: "Users", permission: rbac.ListUsers, show: usersPage},
-		{path: "roles", group: "Access", name: "Roles", permission: rbac.ListRoles, show: rolesPage},
-		{path: "audit", group: "Audit", name: "Audit log", permission: rbac.SearchAudit, show: auditPage},
-		{path: "holds", group: "Audit", name: "Legal holds", permission: rbac.ListAuditHolds, show: holdsPage},
-		{path: "usage", group: "Audit", name: "Usage", permission: rbac.SearchAudit, show: usagePage},
+		{path: "secret-stores", group: "Secrets", name: "Secret stores", permission: rbac.ListSecretStores, show: secretStoresPage, features: secrets},
+		{path: "policies", group: "Policies", name: "Policies", permission: rbac.ListPolicies, show: policiesPage},
+		{path: "applications", group: "Applications", name: "Applications", permission: rbac.ListApplications, show: applicationsPage},
+		{path: "kmip-clients", group: "Applications", name: "KMIP clients", permission: rbac.ListKMIPClients, show: kmipClientsPage, features: kmip},
+		{path: "issuers", group: "Applications", name: "Trusted issuers", permission: rbac.ListIssuers, show: issuersPage},
+		{path: "users", group: "Users", name: "Users", permission: rbac.ListUsers, show: usersPage},
+		{path: "roles", group: "Users", name: "Roles", permission: rbac.ListRoles, show: rolesPage},
+		{path: "audit", group: "Audit log", name: "Audit log", permission: rbac.SearchAudit, show: auditPage},
+		{path: "usage", group: "Audit log", name: "Usage", permission: rbac.SearchAudit, show: usagePage},
+		{path: "holds", group: "Audit log", name: "Legal holds", permission: rbac.ListAuditHolds, show: holdsPage},
+		{path: "nodes", group: "Cluster", name: "Nodes", permission: rbac.ReadCluster, show: nodesPage},
+		{path: "certificates", group: "Cluster", name: "Certificates", permission: rbac.ReadCluster, show: certificatesPage},
+		{path: "monitoring", group: "Cluster", name: "Monitoring", permission: rbac.ReadCluster, show: monitoringPage},
+		{path: "tokens", group: "HSMs", name: "HSMs", permission: rbac.ReadCluster, show: hsmPage},
+		{path: "master-keys", group: "HSMs", name: "Master keys", permission: rbac.ReadMasterKeys, show: masterKeysPage},
+		{path: "hsm-keys", group: "HSMs", name: "Keys in HSMs", permission: rbac.ListHSMKeys, show: hsmKeysPage},
+		{path: "backups", group: "Backups", name: "Backups", permission: rbac.ListBackups, show: backupsPage},
 		{path: "settings", group: "Settings", name: "Limits and approvals", permission: rbac.ReadSettings, show: settingsPage},
+		{path: "cluster-settings", group: "Settings", name: "Cluster settings", permission: rbac.ReadClusterSettings, show: clusterSettingsPage},
+		{path: "tenants", group: "Settings", name: "Tenants", permission: rbac.ListTenants, show: tenantsPage},
 		{path: "algorithms", group: "Settings", name: "Algorithms and FIPS", permission: rbac.ListAlgorithms, show: algorithmsPage},
-		{path: "api", group: "Settings", name: "API reference", permission: rbac.WhoAmI, show: apiIndexPage},
-		{path: "account", group: "Settings", name: "Account", permission: rbac.WhoAmI, show: accountPage},
+		{path: "api", permission: rbac.WhoAmI, show: apiIndexPage},
+		{path: "account", permission: rbac.WhoAmI, show: accountPage},
 		{path: "approvals/{id}", permission: rbac.ReadApproval, show: approvalPage},
 		{path: "nodes/{id}", permission: rbac.ReadCluster, show: nodePage},
 		{path: "contexts/{name}", permission: rbac.ListContexts, show: contextPage},
@@ -75,32 +82,4 @@ func views() []view {
 		{path: "suggestions/{kind}", show: suggestionsFile},
 		{path: "elements", show: elementsPage},
 	}
-}
-
-type menuGroup struct {
-	Name  string
-	Links []menuLink
-}
-
-type menuLink struct {
-	Text, URL string
-	Current   bool
-}
-
-func menu(v *request) []menuGroup {
-	var groups []menuGroup
-	for _, view := range views() {
-		if view.group == "" || !v.can(view.permission) {
-			continue
-		}
-		if len(groups) == 0 || groups[len(groups)-1].Name != view.group {
-			groups = append(groups, menuGroup{Name: view.group})
-		}
-		g := &groups[len(groups)-1]
-		to := basePath + "/" + strings.TrimSuffix(view.path, "{$}")
-		g.Links = append(g.Links, menuLink{
-			Text: view.name, URL: to, Current: v.r.URL.Path == to || view.path != "{$}" && strings.HasPrefix(v.r.URL.Path, to+"/"),
-		})
-	}
-	return groups
 }

@@ -44,6 +44,8 @@ type NodeInfo struct {
 type Process struct {
 	ID    string `json:"id"`    // random; it changes with every restart
 	Ready bool   `json:"ready"` // the API is open and the readiness probe succeeds
+	// Scraped is true if the process has served its Prometheus metrics.
+	Scraped bool `json:"scraped,omitempty"`
 }
 
 // HSMState is the status of a node's HSM.

@@ -87,8 +87,7 @@ async function suggest(input) {
     .then((response) => response.json())
     .catch(() => ({ options: [], note: "Suggestions are unavailable. Enter the full name." }));
   if (input.value !== text) return;
-  // The label repeats the value because Firefox displays and matches only the label.
-  input.list.replaceChildren(...found.options.map((o) => new Option(o.detail ? `${o.value} · ${o.detail}` : o.value, o.value)));
+  input.list.replaceChildren(...found.options.map((o) => new Option(o.label, o.value)));
   input.parentElement.querySelector(".matches").textContent = found.note;
 }
 

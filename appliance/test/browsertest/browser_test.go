@@ -121,6 +121,13 @@ func (b *browser) click(text string) {
 	b.navigate("press "+text, chromedp.Click(fmt.Sprintf(`//*[self::a or self::button][normalize-space()=%q]`, text)))
 }
 
+// openTab clicks a sidebar entry and then one of its tabs.
+func (b *browser) openTab(entry, tab string) {
+	b.t.Helper()
+	b.navigate("open "+entry, chromedp.Click(fmt.Sprintf(`//nav[@class="sidebar"]//a[.=%q]`, entry)))
+	b.navigate("open "+tab, chromedp.Click(fmt.Sprintf(`//nav[@class="tabs"]/a[.=%q]`, tab)))
+}
+
 // fillIn fills a field in. What a field of a form has is replaced.
 func (b *browser) fillIn(name, value string) {
 	b.t.Helper()
@@ -154,7 +161,9 @@ type screen struct {
 
 var (
 	desk  = screen{"desk", 1440, 900}
-	phone = screen{"phone", 360, 740}
+	phone = screen{"phone", 390, 844}
+	// smallPhone is only checked for overflow.
+	smallPhone = screen{"small phone", 360, 740}
 )
 
 // setScreen sets the viewport and the color scheme.

@@ -65,7 +65,10 @@ func TestPages(t *testing.T) {
 	capturePage(b, string(axe), "sign-in", queue[0])
 	capturePage(b, string(axe), "invitation", queue[1])
 	becomeUser(s, b, "olga", "owner,operator,auditor")
-	queue, seen := []string{"/console/", "/console/search?q=in", "/device", "/console/elements"}, map[string]bool{}
+	checkNavigation(b)
+	checkPicker(b)
+	// No tab leads to the key stores, because the site has none.
+	queue, seen := []string{"/console/", "/console/key-stores", "/console/search?q=in", "/device", "/console/elements"}, map[string]bool{}
 	for len(queue) > 0 {
 		path := queue[0]
 		queue = queue[1:]
@@ -92,6 +95,31 @@ func TestPages(t *testing.T) {
 	t.Logf("%d kinds of pages", len(seen))
 }
 
+// checkNavigation checks that the sidebar is visible without scrolling, and that the menu opens on a phone.
+func checkNavigation(b *browser) {
+	b.t.Helper()
+	bottoms, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]float64](
+		`[...document.querySelectorAll(".sidebar a")].map((a) => a.getBoundingClientRect().bottom)`))
+	if err != nil || len(bottoms) == 0 || len(bottoms) > 14 || slices.Max(bottoms) > 800 {
+		b.t.Errorf("the sidebar entries end at %v px (%v), want at most 14 above 800 px", bottoms, err)
+	}
+	b.setScreen(phone, "light")
+	b.do("open the menu", chromedp.Click(chromedp.CSS("#menu summary")))
+	b.saveScreenshot("menu-phone-light.png")
+	b.openTab("HSMs", "Master keys")
+	b.requireTitle("Master keys")
+	b.setScreen(desk, "light")
+}
+
+// checkPicker checks that a picker's suggestions follow the typed text.
+func checkPicker(b *browser) {
+	b.t.Helper()
+	b.open("/console/elements")
+	b.do("type part of a name", chromedp.SendKeys(chromedp.CSS("#f-picked"), "invoices,PII"),
+		chromedp.WaitReady(chromedp.CSS(`#l-picked option[value="invoices,user-pii"]:only-child`)))
+	b.requireNoCSPViolation()
+}
+
 // capturePage opens a page, has it looked at, and saves screenshots in both themes. Operation pages share one layout and get fewer checks.
 func capturePage(b *browser, axe, name, path string) {
 	b.t.Helper()
@@ -105,12 +133,17 @@ func capturePage(b *browser, axe, name, path string) {
 	b.do("load axe", chromedp.Evaluate[chromedp.Void](axe+";undefined"))
 	act := strings.HasPrefix(name, "do-")
 	for _, colours := range []string{"light", "dark"} {
-		for _, at := range []screen{desk, phone} {
-			if act && colours == "light" && at == phone {
+		if *pictures != "" {
+			for _, at := range []screen{phone, desk} {
+				b.setScreen(at, colours)
+				b.saveScreenshot(fmt.Sprintf("%s-%s-%s.png", name, at.name, colours))
+			}
+		}
+		for _, at := range []screen{desk, smallPhone} {
+			if act && colours == "light" && at == smallPhone {
 				continue
 			}
 			b.setScreen(at, colours)
-			b.saveScreenshot(fmt.Sprintf("%s-%s-%s.png", name, at.name, colours))
 			if outside, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]string](fmt.Sprintf(wide, at.width))); err != nil || len(outside) > 0 {
 				b.t.Errorf("%s is wider than a %s: %v %v", path, at.name, err, outside)
 			}

@@ -1723,6 +1723,7 @@ class WhoAmIResponse(TypedDict):
     tenant_id: str
     session: Session
     actions: list[str]
+    features: NotRequired[list[str]]
     passkey_needed: NotRequired[str]
     passkey_address: NotRequired[str]
 
@@ -2438,6 +2439,7 @@ class RestartedNode(TypedDict):
 class NodeProcess(TypedDict):
     id: str
     ready: bool
+    scraped: NotRequired[bool]
 
 
 class InviteMemberRequest(TypedDict):

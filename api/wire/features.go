@@ -1,0 +1,8 @@
+package wire
+
+// The values of WhoAmIResponse.Features.
+const (
+	FeatureKeyStores = "key-stores"
+	FeatureKMIP      = "kmip"
+	FeatureSecrets   = "secrets"
+)
