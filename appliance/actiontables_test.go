@@ -113,7 +113,7 @@ func TestConfirmationLevelsAreDocumented(t *testing.T) {
 	checkGeneratedTable(t, "docs/reference/roles.md", "confirmation levels", rows)
 }
 
-// auditGroup is a row of the action table in docs/security/audit.md: actions whose audit records have the same shape.
+// auditGroup is a row of the action table in docs/reference/audit-records.md: actions whose audit records have the same shape.
 type auditGroup struct {
 	operation string
 	patterns  string // of path.Match, separated by spaces
@@ -206,7 +206,7 @@ func auditGroupOf(a rbac.Action) int {
 	})
 }
 
-// TestActionsAreDocumented generates the action table of docs/security/audit.md.
+// TestActionsAreDocumented generates the action table of docs/reference/audit-records.md.
 func TestActionsAreDocumented(t *testing.T) {
 	members := make([][]rbac.Action, len(auditGroups))
 	for _, a := range rbac.All() {
@@ -223,5 +223,5 @@ func TestActionsAreDocumented(t *testing.T) {
 		}
 		rows = append(rows, []string{g.operation, codeList(members[i]), g.records, g.fields})
 	}
-	checkGeneratedTable(t, "docs/security/audit.md", "actions", rows)
+	checkGeneratedTable(t, "docs/reference/audit-records.md", "actions", rows)
 }

@@ -38,7 +38,7 @@ type viewAdapter struct{ *cluster.View }
 func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
 // TestReferenceDerivations decrypts a format 4 frame and a stored key, both produced by an engine with SoftHSM2, using
-// only the derivations described in docs/reference/formats.md and docs/security/keys.md.
+// only the derivations described in docs/reference/formats.md and docs/reference/keys.md.
 func TestReferenceDerivations(t *testing.T) {
 	defer func() {
 		if p := recover(); p != nil { // must panics on error

@@ -22,7 +22,7 @@ import (
 // The tests in this file compare tables in the manual, such as derivation labels, login failure causes and HSM
 // profiles, with the code and report entries missing from either side.
 
-// TestDerivationsAreDocumented compares the key derivation and domain separation labels in docs/security/keys.md with
+// TestDerivationsAreDocumented compares the key derivation and domain separation labels in docs/reference/keys.md with
 // those in the code.
 func TestDerivationsAreDocumented(t *testing.T) {
 	testenv.Sequential(t)
@@ -62,12 +62,12 @@ func TestDerivationsAreDocumented(t *testing.T) {
 		})
 	}
 	documented := map[string]bool{}
-	for _, row := range tableRows(t, "docs/security/keys.md", "Derivations") {
+	for _, row := range tableRows(t, "docs/reference/keys.md", "Derivations") {
 		for _, m := range regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(strings.Join(row, " "), -1) {
 			documented[m[1]] = true
 		}
 	}
-	compareSets(t, "docs/security/keys.md", "label", documented, coded, 20)
+	compareSets(t, "docs/reference/keys.md", "label", documented, coded, 20)
 }
 
 // TestSignInCausesAreDocumented compares the causes in docs/operate/sso.md with the constants of api/signin, api/passkey and engine/iam.

@@ -59,7 +59,7 @@ type HSMConfig struct {
 	ProbeInterval time.Duration `yaml:"probe_interval"`
 	// Grace is how long cached keys remain usable during an HSM outage. 0 rejects requests immediately.
 	Grace *time.Duration `yaml:"grace"`
-	// Stores lists the HSM partitions whose existing key pairs can be adopted. See docs/operate/key-stores.md.
+	// Stores lists the HSM partitions whose existing key pairs can be adopted. See docs/operate/hsm-keys.md.
 	Stores []StoreConfig `yaml:"stores,omitempty"`
 
 	// owner is the UID that owns the node's identity file. It is set only if settings were read from that file. That

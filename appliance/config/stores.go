@@ -15,7 +15,7 @@ import (
 	"cryptoserve/hsm/p11uri"
 )
 
-// StoreConfig is an HSM partition whose existing key pairs can be adopted. See docs/operate/key-stores.md.
+// StoreConfig is an HSM partition whose existing key pairs can be adopted. See docs/operate/hsm-keys.md.
 type StoreConfig struct {
 	// Name identifies the store in commands and key records, so it must be the same on every node. Required.
 	Name string `yaml:"name"`

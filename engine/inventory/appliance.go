@@ -17,7 +17,7 @@ var keyWrap = algs.Row{
 
 // Appliance lists the appliance's own long-lived keys, starting after the given cursor. Its cursors follow those of
 // Tenant.Keys, and self is the ID of this node. Nodes do not record the use of these keys. See
-// appliance/docs/security/keys.md.
+// appliance/docs/reference/keys.md.
 func Appliance(view usecase.View, self string, hsmWraps bool, after string) usecase.List[Key] {
 	found := map[string]Key{}
 	add := func(id, name string, row algs.Row, in keys.Protection, origin string, state keys.State, createdAt int64) {

@@ -16,7 +16,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the support matrix in the manual")
 
 const (
-	matrixPage    = "../../appliance/docs/operate/hsms.md"
+	matrixPage    = "../../appliance/docs/reference/hsm-support.md"
 	matrixHeading = "## Support matrix"
 )
 
