@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
@@ -89,6 +90,9 @@ func (s *Server) whoAmI(x *exchange) error {
 		return err
 	}
 	return x.respond(wire.WhoAmIResponse{
+		Server: cmp.Or(s.serviceURL(), "https://"+s.publicHost(x.r)), KMIPServers: s.kmipServers(x.r),
+		CACertificates: string(s.config.Engine.KMIPTrust()), // both ports have the same CA
+
 		User: wireUser(self.User), Tenant: self.Tenant.Name, TenantID: self.Tenant.ID,
 		Session: wireSession(self.Record, self.Record.Hash), Actions: toStrings(self.Actions),
 		PasskeyNeeded: string(self.Needs), PasskeyAddress: s.passkeyOrigin(), Features: s.features(self.Tenant),

@@ -11789,6 +11789,12 @@ components:
           items: { type: string, x-extensible-enum: [key-stores, kmip, secrets] }
         passkey_needed: { $ref: "#/components/schemas/PasskeyNeeded" }
         passkey_address: { type: string, format: uri, description: The address at which passkeys work. Absent if passkeys are unavailable. }
+        server: { type: string, description: "The base URL of the cluster's service name, or else the one that the caller used." }
+        ca_certificates: { type: string, description: The PEM certificates that clients must trust. }
+        kmip_servers:
+          type: array
+          description: The addresses for KMIP clients. Absent if KMIP is disabled on the responding node.
+          items: { type: string }
     CreateInvitationRequest:
       type: object
       additionalProperties: false

@@ -180,7 +180,7 @@ var layers = []layer{
 	{path: "appliance/metrics", never: []string{"api/client", "engine/record/command"}},
 	{path: "appliance/console/openapi", alone: true},
 	{path: "appliance/console", only: []string{
-		"appliance/console/openapi", "api/client", "api/grantspec", "api/interview", "api/wire", "engine/access/impact", "engine/access/rbac", "engine/record/directory", "engine/record/classify",
+		"appliance/console/openapi", "api/client", "api/credentials", "api/grantspec", "api/interview", "api/wire", "engine/access/impact", "engine/access/rbac", "engine/record/directory", "engine/record/classify",
 		"engine/fault", "engine/record/clustersettings", "engine/sys/certfile", "engine/sys/yamlfile",
 	}},
 	{path: "appliance/internal/tlscheck", alone: true},

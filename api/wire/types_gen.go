@@ -2839,6 +2839,12 @@ type WhoAmIResponse struct {
 	PasskeyNeeded string `json:"passkey_needed,omitempty"`
 	// The address at which passkeys work. Absent if passkeys are unavailable.
 	PasskeyAddress string `json:"passkey_address,omitempty"`
+	// The base URL of the cluster's service name, or else the one that the caller used.
+	Server string `json:"server,omitempty"`
+	// The PEM certificates that clients must trust.
+	CACertificates string `json:"ca_certificates,omitempty"`
+	// The addresses for KMIP clients. Absent if KMIP is disabled on the responding node.
+	KMIPServers []string `json:"kmip_servers,omitempty"`
 }
 
 // CreateInvitationRequest is the request body of POST /api/v1/invitations.

@@ -93,10 +93,13 @@ var accountOperations = []*operation{
 			}, nil
 		},
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "decision", Label: "Decision", Kind: selectField, Choices: []choice{{Value: "deny", Label: "deny"}, {Value: "approve", Label: "approve"}}}}, nil
+			return []field{decisionField(choice{Value: "deny", Label: "Deny"})}, nil
 		},
 		run: func(v *request, code string, f formValues) (outcome, error) {
-			_, err := v.api.DecideDevice(v.ctx, wire.DecideDeviceRequest{UserCode: code, Approve: f.text("decision") == "approve"})
+			approve, err := f.decision("deny")
+			if err == nil {
+				_, err = v.api.DecideDevice(v.ctx, wire.DecideDeviceRequest{UserCode: code, Approve: approve})
+			}
 			return outcome{}, err
 		},
 	},

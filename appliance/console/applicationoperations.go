@@ -1,6 +1,9 @@
 package console
 
 import (
+	"strings"
+
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
@@ -11,6 +14,29 @@ func applicationOperation(name string, needs rbac.Action, takes, label, title, c
 		name: name, permission: needs, planName: takes, label: label, title: title, command: command, notice: done, targetName: applicationName, returnURL: applicationURL,
 		run: func(v *request, id string, _ formValues) (outcome, error) { return outcome{}, do(v, id) },
 	}
+}
+
+// pickedApplication returns the ID of the application that a form field names. Text that is no application's name is
+// returned unchanged, because it may be an ID.
+func pickedApplication(v *request, f formValues, fieldName string) (string, error) {
+	name := f.text(fieldName)
+	if name == "" {
+		return "", nil
+	}
+	id := name
+	var matches []string
+	for a, err := range v.api.AllApplications(v.ctx, &client.Page{Prefix: name}) {
+		if err != nil {
+			return "", err
+		}
+		if a.Name == name {
+			id, matches = a.ID, append(matches, strings.TrimSpace(a.Environment+" "+a.ID))
+		}
+	}
+	if len(matches) > 1 {
+		return "", &fieldError{fieldName, "is ambiguous; enter one of these IDs: " + strings.Join(matches, ", ")}
+	}
+	return id, nil
 }
 
 // issuedTokenSections displays newly issued tokens, which cannot be retrieved later.
@@ -37,16 +63,16 @@ func issuedTokenSections(i *wire.IssuedApplication) []section {
 var applicationOperations = []*operation{
 	{
 		name: "create-application", permission: rbac.CreateApplication, label: "Create application", title: "Create application", button: "Create application",
-		command: "cryptoserve app create NAME --grant CONTEXT", returnURL: func(string) string { return pageURL("applications") }, notice: "Application created",
-		fields: func(*request, string) ([]field, error) {
+		command: "cryptoserve app create NAME --grant CONTEXT --out-dir secrets", returnURL: func(string) string { return pageURL("applications") }, notice: "Application created",
+		fields: func(v *request, _ string) ([]field, error) {
 			return []field{
 				{Name: "name", Label: "Name", Kind: textField, Required: true},
 				{Name: "team", Label: "Team", Kind: textField},
 				{Name: "environment", Label: "Environment", Kind: textField, Help: "For example, production or test."},
 				{Name: "description", Label: "Description", Kind: textField},
-				{Name: "contexts", Label: "Contexts", Kind: textField, Help: "Comma-separated. The " +
-					"application may encrypt and decrypt in these contexts."},
-				{Name: "keyless", Label: "Issue no tokens; use only workload bindings", Kind: checkboxField},
+				v.pickers(field{Name: "contexts", Label: "Contexts", Help: "The " +
+					"application may encrypt and decrypt in these contexts."}, pickContext),
+				{Name: "keyless", Label: "Create no credential file; use only workload bindings", Kind: checkboxField},
 			}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
@@ -56,6 +82,12 @@ var applicationOperations = []*operation{
 			}
 			for _, c := range f.names("contexts") {
 				in.Grants = append(in.Grants, wire.Grant{Context: c, Encrypt: true, Decrypt: true})
+			}
+			if !in.Keyless {
+				return issueCredentialFile(v, "console", func(key *wire.NewClientKey) (wire.IssuedApplication, error) {
+					in.ClientKey = key
+					return v.api.CreateApplication(v.ctx, in)
+				})
 			}
 			made, err := v.api.CreateApplication(v.ctx, in)
 			if err != nil {
@@ -76,7 +108,7 @@ var applicationOperations = []*operation{
 			return outcome{sections: issuedTokenSections(&made)}, nil
 		},
 	},
-	addClientKeyOperation, removeClientKeyOperation, issueOpaqueTokenOperation, revokeOpaqueTokenOperation,
+	createCredentialFileOperation, addClientKeyOperation, removeClientKeyOperation, issueOpaqueTokenOperation, revokeOpaqueTokenOperation,
 	applicationOperation("revoke-tokens", rbac.RevokeTokens, "token.revoke-all", "Revoke all tokens", "Revoke all tokens of {}", "cryptoserve app revoke {}",
 		"All tokens and client keys of the application were revoked.",
 		func(v *request, id string) error { return v.api.RevokeTokens(v.ctx, id) }),

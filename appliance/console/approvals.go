@@ -140,19 +140,33 @@ func reviewApproval(v *request, id string) ([]section, string, error) {
 	return append(sections, section{Text: plan.Effects}), plan.Plan, err
 }
 
+// decisionField asks the user to approve or to choose the alternative, and preselects neither.
+func decisionField(alternative choice) field {
+	return field{Name: "decision", Label: "Decision", Kind: radioField, Choices: []choice{{Value: "approve", Label: "Approve"}, alternative}}
+}
+
+// decision reads a decisionField.
+func (f formValues) decision(alternative string) (approve bool, err error) {
+	chosen := f.text("decision")
+	if chosen != "approve" && chosen != alternative {
+		return false, &fieldError{"decision", "is required; choose approve or " + alternative}
+	}
+	return chosen == "approve", nil
+}
+
 var approvalOperations = []*operation{
 	{
 		name: "decide-approval", permission: rbac.DecideApproval, label: "Submit decision", title: "Approve or reject the request", returnURL: approvalURL,
 		planName: "approval.decide", review: reviewApproval,
-		command: "cryptoserve approval approve {}", notice: "Your decision was recorded.",
+		command: "cryptoserve approval approve {}\n# or\ncryptoserve approval reject {}", notice: "Your decision was recorded.",
 		fields: func(*request, string) ([]field, error) {
-			return []field{
-				{Name: "decision", Label: "Decision", Kind: selectField, Choices: []choice{{Value: "reject", Label: "reject"}, {Value: "approve", Label: "approve"}}},
-				reasonField(false),
-			}, nil
+			return []field{decisionField(choice{Value: "reject", Label: "Reject"}), reasonField(false)}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			_, err := v.api.Decide(v.ctx, id, f.text("decision") == "approve", f.text("reason"))
+			approve, err := f.decision("reject")
+			if err == nil {
+				_, err = v.api.Decide(v.ctx, id, approve, f.text("reason"))
+			}
 			return outcome{}, err
 		},
 	},

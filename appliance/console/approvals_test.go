@@ -28,3 +28,11 @@ func TestImpactSectionWarnsAndLinks(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestDecisionMustBeExplicit(t *testing.T) {
+	for _, name := range []string{"decide-approval", decideSignIn} {
+		if _, err := operationsByName[name].run(nil, "id", formValues{}); err == nil {
+			t.Errorf("%s accepts a form without a decision", name)
+		}
+	}
+}

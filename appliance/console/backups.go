@@ -106,20 +106,28 @@ func backupReportSections(r *wire.BackupReport) []section {
 	return parts
 }
 
+// backupTargetField offers the backup targets. It keeps the current one, if any, even if this node does not have it.
+func backupTargetField(v *request, current string) (field, error) {
+	f := field{Name: "target", Label: "Target", Kind: selectField}
+	b, err := v.api.Backups(v.ctx)
+	missing := current != ""
+	for _, t := range b.Targets {
+		f.Choices = append(f.Choices, choice{Value: t.Name, Label: t.Name + ": " + t.Place, Selected: t.Name == current})
+		missing = missing && t.Name != current
+	}
+	if missing {
+		f.Choices = append(f.Choices, choice{Value: current, Label: current + ": not configured on this node", Selected: true})
+	}
+	return f, err
+}
+
 var backupOperations = []*operation{
 	{
 		name: "create-backup", permission: rbac.CreateBackup, label: "Back up now", title: "Back up now", command: "cryptoserve backup create", returnURL: backupsURL,
 		notice: "The backup was created.",
 		fields: func(v *request, _ string) ([]field, error) {
-			b, err := v.api.Backups(v.ctx)
-			if err != nil {
-				return nil, err
-			}
-			targets := make([]choice, 0, len(b.Targets))
-			for _, t := range b.Targets {
-				targets = append(targets, choice{Value: t.Name, Label: t.Name + ": " + t.Place})
-			}
-			return []field{{Name: "target", Label: "Target", Kind: selectField, Choices: targets}}, nil
+			target, err := backupTargetField(v, "")
+			return []field{target}, err
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			run, err := v.api.CreateBackup(v.ctx, wire.CreateBackupRequest{Target: f.text("target")})
@@ -171,12 +179,16 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 	if err != nil {
 		return nil, err
 	}
+	target, err := backupTargetField(v, s.Target)
+	if err != nil {
+		return nil, err
+	}
 	number := func(name, label string, value uint32, help string) field {
 		return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(int(value)), Help: help}
 	}
 	return []field{
 		number("hours", "Backup interval (hours)", s.EveryMinutes/minutesPerHour, "0 disables scheduled backups."),
-		{Name: "target", Label: "Target", Kind: textField, Value: s.Target},
+		target,
 		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "A rehearsal tests whether the "+
 			"latest backup can be restored. 0 disables rehearsals."),
 		number("keep", "Latest backups to keep", cmp.Or(s.Keep, defaultBackupsKept), "Must be at least 1."),

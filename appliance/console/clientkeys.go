@@ -7,12 +7,11 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// credentialFileSection shows how to get a credential file. The console does not offer one for download, because the
-// node would then have to generate the client's private key.
+// credentialFileSection shows how to create a credential file whose private key never reaches the node.
 func credentialFileSection(applicationID string) section {
 	return section{
 		Text: []string{"The SDKs and the CLI use a credential file with a client key, which does not expire. " +
-			"Log in with the CLI on your own computer, and create the file there."},
+			"Create one in the console, or use the CLI to generate the private key on your own computer."},
 		Code: &code{Label: "Create a credential file", Text: "cryptoserve app client-key add " + applicationID +
 			" --out-dir secrets\nexport CRYPTOSERVE_TOKEN_FILE=\"$PWD/secrets/" + applicationID + ".json\""},
 	}
@@ -31,10 +30,12 @@ func clientKeysSection(v *request, a *wire.Application, mayChange bool) section 
 	s := section{Title: "Client keys", Table: t}
 	if mayChange {
 		advice := credentialFileSection(a.ID)
-		s.Text, s.Code, s.Buttons = advice.Text, advice.Code, v.buttons(a.ID, "add-client-key")
+		s.Text, s.Code, s.Buttons = advice.Text, advice.Code, v.buttons(a.ID, "create-credential-file", "add-client-key")
 	}
 	return s
 }
+
+var clientKeyNameField = field{Name: "name", Label: "Name", Kind: textField, Help: "For example, the deployment that uses the key."}
 
 var addClientKeyOperation = &operation{
 	name: "add-client-key", permission: rbac.AddClientKey, label: "Add client key", title: "Add a client key to {}",
@@ -44,7 +45,7 @@ var addClientKeyOperation = &operation{
 		return []field{
 			{Name: "public_key", Label: "Public key", Kind: textareaField, Required: true, Help: "An Ed25519 " +
 				"public key, as PEM or as 32 bytes in base64. Do not paste the private key."},
-			{Name: "name", Label: "Name", Kind: textField, Help: "For example, the deployment that uses the key."},
+			clientKeyNameField,
 		}, nil
 	},
 	run: func(v *request, id string, f formValues) (outcome, error) {

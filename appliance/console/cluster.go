@@ -132,6 +132,19 @@ func memberRole(m *wire.ClusterMember) string {
 	}
 }
 
+// memberAlert explains why a member is unhealthy. The reason of an unreachable member is a peer RPC error, which names
+// neither the node nor a fix.
+func memberAlert(m *wire.ClusterMember) *alert {
+	if m.Now.Reachable {
+		return &alert{Level: "warn", Lines: []string{m.Name + ": " + m.Now.Reason}}
+	}
+	return &alert{
+		Level: "warn", Lines: []string{m.Name + " is unreachable at " + m.Address + "."},
+		Next: "Check its host, service and network; 'cryptoserve cluster status --output json' shows the connection error. " +
+			"If the node is permanently lost, remove it from the cluster.",
+	}
+}
+
 func nodesPage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
@@ -152,7 +165,7 @@ func nodesPage(v *request) (*page, error) {
 	p.Sections = []section{{Title: "Members", Table: membersTable(&c)}}
 	for _, m := range activeMembers(&c) {
 		if m.Now.Reason != "" {
-			p.Sections[0].Alerts = append(p.Sections[0].Alerts, alert{Level: "warn", Lines: []string{m.Name + ": " + m.Now.Reason}})
+			p.Sections[0].Alerts = append(p.Sections[0].Alerts, *memberAlert(m))
 		}
 		if m.Now.MissingKeys != "" {
 			line := "The HSM of standby " + m.Name + " lacks " + m.Now.MissingKeys + "."
@@ -239,7 +252,7 @@ func nodePage(v *request) (*page, error) {
 			p.Buttons = v.buttons(m.ID, nodeActions(&c, m)...)
 			facts = append(facts, fact{"Health", memberHealth(m.Now)}, fact{"Role", text(memberRole(m))})
 			if m.Now.Reason != "" {
-				p.Alert = &alert{Level: "warn", Lines: []string{sentence(m.Now.Reason)}}
+				p.Alert = memberAlert(m)
 			}
 		} else {
 			facts = append(facts, fact{"Removed", timeCell(m.RemovedAt)})

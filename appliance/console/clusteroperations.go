@@ -34,6 +34,22 @@ func planEffects(v *request, act, target string, more ...string) ([]string, erro
 	return append(more, plan.Effects...), err
 }
 
+// generationField offers the master keys to which an operation applies, and preselects none.
+func generationField(v *request, applies func(*wire.MasterKey) bool) (field, error) {
+	f := field{Name: "generation", Label: "Master key", Kind: radioField}
+	keys, err := v.api.MasterKeys(v.ctx)
+	for i := range keys.Generations {
+		if g := &keys.Generations[i]; applies(g) {
+			number := strconv.FormatUint(uint64(g.Generation), 10)
+			f.Choices = append(f.Choices, choice{Value: number, Label: "Generation " + number})
+		}
+	}
+	if len(f.Choices) == 0 {
+		f.Help = "This operation applies to none of the master keys."
+	}
+	return f, err
+}
+
 var clusterOperations = []*operation{
 	{
 		name: "invite-node", permission: rbac.InviteMember, label: "Invite node", title: "Invite a node", command: "cryptoserve cluster invite",
@@ -219,9 +235,9 @@ var clusterOperations = []*operation{
 			}
 			return planLines(&plan), err
 		},
-		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "who", Label: "User", Kind: textField, Required: true, Help: "The user name shown in the " +
-				"dashboard warning about the recovery, or the user ID."}}, nil
+		fields: func(v *request, _ string) ([]field, error) {
+			return []field{v.picker(field{Name: "who", Label: "User", Required: true, Help: "The user name shown in the " +
+				"dashboard warning about the recovery, or the user ID."}, pickUser)}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			plan, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: f.text("who")})
@@ -267,10 +283,10 @@ var clusterOperations = []*operation{
 		command: "cryptoserve cluster rotate-master-key", notice: "Master key rotation has started. The new key " +
 			"is being distributed to all HSMs.",
 		returnURL: func(string) string { return pageURL("master-keys") },
-		fields: func(*request, string) ([]field, error) {
+		fields: func(v *request, _ string) ([]field, error) {
 			return []field{
-				{Name: "tenant", Label: "Tenant", Kind: textField, Help: "Rotate this tenant's dedicated master " +
-					"key. Leave empty to rotate the cluster master key."},
+				v.picker(field{Name: "tenant", Label: "Tenant", Help: "Rotate this tenant's dedicated master " +
+					"key. Leave empty to rotate the cluster master key."}, pickTenant),
 				{Name: "keys", Label: "Also rotate the keys of all contexts and all named keys (if a tenant is " +
 					"set, only in that tenant)", Kind: checkboxField},
 				{
@@ -306,10 +322,9 @@ var clusterOperations = []*operation{
 		title: "Re-encrypt without waiting for the standbys", planName: "cluster.master-key-waive",
 		command: "cryptoserve cluster waive-standbys GENERATION --yes", notice: "Re-encryption starts within a minute.",
 		returnURL: func(string) string { return pageURL("master-keys") },
-		fields: func(*request, string) ([]field, error) {
-			return []field{
-				{Name: "generation", Label: "Generation (number of the master key)", Kind: numberField, Required: true},
-			}, nil
+		fields: func(v *request, _ string) ([]field, error) {
+			generation, err := generationField(v, func(g *wire.MasterKey) bool { return len(g.AwaitedStandbys) > 0 })
+			return []field{generation}, err
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			generation, err := f.number("generation")
@@ -340,14 +355,15 @@ var clusterOperations = []*operation{
 			}
 			return lines, nil
 		},
-		fields: func(*request, string) ([]field, error) {
+		fields: func(v *request, _ string) ([]field, error) {
+			generation, err := generationField(v, canRetire)
 			return []field{
-				{Name: "generation", Label: "Generation (number of the master key)", Kind: numberField, Required: true},
+				generation,
 				{Name: "lose", Label: "Retire the key even if backups may depend on it", Kind: checkboxField},
 				{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
 				{Name: "abandon", Label: "Abandon the key instead: do not delete it from any HSM, and accept that " +
 					"it may be lost", Kind: checkboxField},
-			}, nil
+			}, err
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			generation, err := f.number("generation")

@@ -89,7 +89,7 @@ func TestFormErrorsUseLabels(t *testing.T) {
 		t.Fatal(err)
 	}
 	const name = "enroll-kmip-client"
-	fields, _ := operationsByName[name].fields(nil, "")
+	fields, _ := operationsByName[name].fields(&request{api: api}, "")
 	for input, want := range map[string]string{
 		"csr=PRIVATE+KEY":     "Certificate signing request must not contain a private key.",
 		"validity_days=x":     "Validity in days must be a whole number between 1 and 36500.",

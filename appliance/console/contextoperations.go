@@ -1,6 +1,7 @@
 package console
 
 import (
+	"net/url"
 	"slices"
 	"strconv"
 
@@ -31,10 +32,14 @@ var layerFields = []field{
 }
 
 var contextOperations = []*operation{
+	applyRecommendationOperation,
 	{
 		name: "create-context", permission: rbac.CreateContext, label: "Create context", title: "Create context", button: "Create context",
 		command: "cryptoserve context create NAME", returnURL: func(string) string { return pageURL("contexts") }, notice: "The context was created.",
-		fields: func(*request, string) ([]field, error) {
+		fields: func(v *request, _ string) ([]field, error) {
+			algorithm, err := algorithmField(v, choice{Label: "Recommended for the classification"},
+				"Without a classification, the default is AES-256-GCM. A post-quantum algorithm adds over 1 KB to each ciphertext.")
+			classification := withSubmitted(layerFields, formValues{v.r.URL.Query()}) // from a recommendation
 			rotation := rotationFields(0, 0)
 			rotation[0].Help = "0 uses the period recommended for the data classification. If you do not classify the data, " +
 				"0 disables time-based rotation."
@@ -42,7 +47,9 @@ var contextOperations = []*operation{
 				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Applications pass this name in " +
 					"every request. It cannot be changed later."},
 				{Name: "description", Label: "Description", Kind: textField},
-			}, layerFields, []field{{Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField}}, rotation), nil
+			}, classification, []field{
+				algorithm, {Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField},
+			}, advanced(rotation...)), err
 		},
 		run: createContext,
 	},
@@ -63,7 +70,8 @@ var contextOperations = []*operation{
 			if err != nil {
 				return nil, err
 			}
-			return append([]field{
+			algorithm, err := changeAlgorithmFields(v, &c.Context)
+			return slices.Concat([]field{
 				{Name: "description", Label: "Description", Kind: textField, Value: c.Description},
 				{Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField, Value: checkboxValue(c.SelfService)},
 				{Name: "strict", Label: "Strict consistency: confirm authorization with a quorum on every request", Kind: checkboxField, Value: checkboxValue(c.Consistency == "strict")},
@@ -72,7 +80,7 @@ var contextOperations = []*operation{
 					Value: strconv.Itoa(c.ClientKeySeconds), Help: "Applications can use a client-side key to " +
 						"encrypt locally. Local operations are not audited. 0 disables client-side keys.",
 				},
-			}, rotationFields(c.RotationDays, c.RotateAfter)...), nil
+			}, algorithm, rotationFields(c.RotationDays, c.RotateAfter)), err
 		},
 		run: changeContext,
 	},
@@ -138,8 +146,8 @@ func createContext(v *request, _ string, f formValues) (outcome, error) {
 		return outcome{}, err
 	}
 	in := wire.CreateContextRequest{
-		Layers: layers,
-		Name:   f.text("name"), Description: f.text("description"), SelfService: f.checked("self"), RotateAfter: uint32(after), //nolint:gosec // formValues.number checks the range
+		Layers: layers, Algorithm: f.text("algorithm"),
+		Name: f.text("name"), Description: f.text("description"), SelfService: f.checked("self"), RotateAfter: uint32(after), //nolint:gosec // formValues.number checks the range
 	}
 	if days > 0 {
 		in.RotationDays = &days
@@ -195,10 +203,14 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	in := wire.ChangeContextRequest{
-		Revision: c.Revision, Description: f.text("description"), AlgorithmPolicy: &c.AlgorithmPolicy, Layers: c.Layers,
-		RotationDays: &days, RotateAfter: uint32(after), SelfService: f.checked("self"), Consistency: "lease", //nolint:gosec // formValues.number checks the range
-		ClientKeySeconds: lent,
+	in := unchangedContext(&c.Context)
+	in.Description, in.Algorithm, in.SelfService = f.text("description"), f.text("algorithm"), f.checked("self")
+	in.RotationDays, in.RotateAfter = &days, uint32(after) //nolint:gosec // formValues.number checks the range
+	in.ClientKeySeconds, in.Consistency = lent, "lease"
+	if f.checked("relax") {
+		if _, err := relaxPolicy(v, &in); err != nil {
+			return outcome{}, err
+		}
 	}
 	if f.checked("strict") {
 		in.Consistency = "strict"
@@ -224,9 +236,14 @@ var explainContextOperation = &operation{
 		if err != nil {
 			return outcome{}, err
 		}
+		var create []link
+		if v.can(rbac.CreateContext) {
+			query := url.Values{"sensitivity": {layers.DataIdentity.Sensitivity}, "kinds": f.Values["kinds"], "years": {f.text("years")}}
+			create = []link{{Text: "Create a context with this recommendation", URL: operationPath + "create-context/?" + query.Encode()}}
+		}
 		return outcome{sections: []section{
 			{Facts: []fact{{"Algorithm for a new context", text(r.Algorithm)}, {"Key rotation", text(formatRotation(int(r.Derived.RotationDays), 0))}}, Text: []string{r.Derived.Detail.Summary}},
-			{Title: "Rationale", Table: factorsTable(&r.Derived)},
+			{Title: "Rationale", Table: factorsTable(&r.Derived), Buttons: create},
 		}}, nil
 	},
 }

@@ -46,7 +46,9 @@ func contextPage(v *request) (*page, error) {
 		p.Alert = &alert{Level: "warn", Lines: c.Warnings}
 	}
 	if d := c.Derived; d != nil {
-		p.Sections = append(p.Sections, recommendationSection(c.Algorithm, d))
+		s := recommendationSection(c.Algorithm, d)
+		s.Buttons = recommendationButtons(v, &c)
+		p.Sections = append(p.Sections, s)
 	}
 	versions, err := versionsSection(v, func(ctx context.Context, p *client.Page) iter.Seq2[wire.Version, error] {
 		return v.api.AllContextVersions(ctx, c.Name, p)

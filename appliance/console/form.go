@@ -20,7 +20,7 @@ type formSpec struct {
 	Danger    bool
 	CancelURL string // target of the Cancel button
 	ResetURL  string // target of the link that clears a filter form
-	// Advanced holds the fields of the collapsible "Advanced filters" group. The group is initially expanded if
+	// Advanced holds the fields of the collapsible group. The group is initially expanded if
 	// AdvancedOpen is set.
 	Advanced     []field
 	AdvancedOpen bool
@@ -48,6 +48,7 @@ const (
 	textareaField        = "long"   // <textarea>
 	selectField          = "choice" // <select>
 	multiSelectField     = "many"   // group of checkboxes
+	radioField           = "one"    // group of radio buttons
 	checkboxField        = "check"
 	fingerprintFieldName = "fingerprint"
 )
@@ -59,6 +60,7 @@ type field struct {
 	Required          bool
 	Help              string
 	Choices           []choice
+	Advanced          bool       // in the form of an operation, shown under "More options"
 	Autocomplete      string     // HTML autocomplete attribute
 	Picker            pickerSpec // set by request.picker
 }
@@ -72,6 +74,7 @@ func (f field) Rows() int { return min(max(6, strings.Count(f.Value, "\n")+2), 3
 // choice is an option of a select field or checkbox group.
 type choice struct {
 	Value, Label string
+	Help         string // not shown in a select field
 	Selected     bool
 }
 
@@ -150,7 +153,7 @@ func withSubmitted(fields []field, f formValues) []field {
 		field := &out[i]
 		switch field.Kind {
 		case passwordField:
-		case selectField, multiSelectField:
+		case selectField, multiSelectField, radioField:
 			field.Choices = slices.Clone(field.Choices)
 			for j := range field.Choices {
 				field.Choices[j].Selected = slices.Contains(f.Values[field.Name], field.Choices[j].Value)

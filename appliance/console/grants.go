@@ -56,7 +56,7 @@ var grantOperation = &operation{
 	name: "grant", permission: rbac.ChangeApplication, label: "Add grant", title: "Grant {} access to a context", button: "Add grant", targetName: applicationName,
 	command: "cryptoserve app grant {} CONTEXT", returnURL: applicationURL, notice: "The grant was added.",
 	fields: func(v *request, _ string) ([]field, error) {
-		name := field{Name: "context", Label: "Context", Kind: textField, Required: true}
+		name := v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext)
 		may := field{Name: "may", Label: "Permissions", Kind: multiSelectField, Choices: []choice{
 			{Value: "encrypt", Label: "encrypt", Selected: true}, {Value: "decrypt", Label: "decrypt", Selected: true},
 		}}
@@ -68,7 +68,7 @@ var grantOperation = &operation{
 		may.Choices = append(may.Choices, choice{Value: "manage", Label: "manage transit keys (prefixes only)"},
 			choice{Value: "read", Label: "read secrets"}, choice{Value: "write", Label: "write secrets"})
 		return []field{name, may, {
-			Name: "max_keys", Label: "Key quota", Kind: numberField,
+			Name: "max_keys", Label: "Key quota", Kind: numberField, Advanced: true,
 			Help: "The number of keys that the manage permission lets the application create. The default is " +
 				strconv.Itoa(grantspec.DefaultMaxKeys) + ".",
 		}}, nil

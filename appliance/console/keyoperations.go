@@ -22,7 +22,7 @@ var keyOperations = []*operation{
 			}
 			return []field{
 				{Name: "name", Label: "Name", Kind: textField, Required: true},
-				{Name: "context", Label: "Context", Kind: textField, Required: true, Help: "The context's grants and policies apply to the key."},
+				v.picker(field{Name: "context", Label: "Context", Required: true, Help: "The context's grants and policies apply to the key."}, pickContext),
 				{Name: "algorithm", Label: "Algorithm", Kind: selectField, Choices: usable},
 				{Name: "protection", Label: "Protection", Kind: selectField, Choices: []choice{
 					{Value: "host", Label: formatProtection("host") + ": faster"}, {Value: "hsm", Label: formatProtection("hsm") + ": used only inside the HSM"},

@@ -88,10 +88,10 @@ var adoptKeyOperation = &operation{
 				Name: "name", Label: "Name", Kind: textField, Required: true,
 				Help: "Enter a new name, or the name of an adopted key to add this key pair as its next version.",
 			},
-			{
-				Name: "context", Label: "Context", Kind: textField, Required: true,
+			v.picker(field{
+				Name: "context", Label: "Context", Required: true,
 				Help: "The context's grants and policies apply to the key.",
-			},
+			}, pickContext),
 			{Name: "algorithm", Label: "Algorithm", Kind: selectField, Choices: usable},
 			{Name: "description", Label: "Description", Kind: textField},
 			reasonField(false),

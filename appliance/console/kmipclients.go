@@ -88,19 +88,44 @@ func kmipExpiryAlert(v *request) (*alert, error) {
 	return a, nil
 }
 
+var kmipDisabled = alert{
+	Level: "warn", Lines: []string{"KMIP is disabled on this node."},
+	Next: "An operator must set kmip.listen in the cluster settings before a client can connect.",
+}
+
+// kmipDisabledAlert returns nil unless KMIP is known to be disabled. It bypasses the session cache, because the user
+// may have just enabled KMIP.
+func kmipDisabledAlert(v *request) *alert {
+	if me, err := v.api.WhoAmI(v.ctx); err != nil || len(me.KMIPServers) > 0 {
+		return nil
+	}
+	a := kmipDisabled
+	if v.can(rbac.ChangeClusterSettings) {
+		a.Buttons = []link{{Text: "Open cluster settings", URL: pageURL("cluster-settings")}}
+	}
+	return &a
+}
+
 func kmipClientsURL(string) string { return pageURL("kmip-clients") }
 
 var kmipClientOperations = []*operation{
 	{
 		name: "enroll-kmip-client", permission: rbac.EnrollKMIPClient, label: "Enroll client", title: "Enroll a KMIP client",
 		command: "cryptoserve kmip enroll NAME", returnURL: kmipClientsURL, notice: "KMIP client enrolled",
-		fields: func(*request, string) ([]field, error) {
-			return append([]field{
-				{Name: "name", Label: "Name", Kind: textField, Required: true},
-				{Name: "store", Label: "Existing store", Kind: textField, Help: "The client gets all keys in this store. " +
-					"Leave empty to create a store for the client, which requires the owner role."},
-				{Name: "read_only", Label: "Read-only access to the existing store", Kind: checkboxField}, reasonField(false),
-			}, kmipCredentialFields("Leave empty to have a private key generated, which you can download once.")...), nil
+		warning: kmipDisabledAlert,
+		fields: func(v *request, _ string) ([]field, error) {
+			store := field{Name: "store", Label: "Existing store", Help: "The client gets all keys in this store. "}
+			if store.Required = !v.can(rbac.CreateSecretStore); store.Required {
+				store.Help += "Only an owner can enroll a client with a new store."
+			} else {
+				store.Help += "Leave empty to create a store for the client."
+			}
+			return slices.Concat([]field{
+				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "You get a private key and a certificate " +
+					"for the client. To use the client's own key, open “More options”."},
+				v.picker(store, pickKMIPStore),
+			}, advanced(field{Name: "read_only", Label: "Read-only access to the existing store", Kind: checkboxField}, reasonField(false)),
+				kmipCredentialFields("Leave empty to have a private key generated, which you can download once.")), nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			k, key, err := kmipCredential(f, f.text("csr") == "" && f.text("client_certificate") == "")
@@ -118,7 +143,7 @@ var kmipClientOperations = []*operation{
 	{
 		name: "renew-kmip-client", permission: rbac.RenewKMIPClient, label: "Renew", title: "Renew the certificate of {}",
 		button: "Renew certificate", command: "cryptoserve kmip renew {}", targetName: applicationName,
-		returnURL: kmipClientsURL, notice: "Certificate renewed",
+		returnURL: kmipClientsURL, notice: "Certificate renewed", warning: kmipDisabledAlert,
 		plan: func(v *request, id string) ([]string, error) {
 			// The key ID changes with the key, so reloading the result page does not replace the key again.
 			a, err := v.api.Application(v.ctx, id)
@@ -145,7 +170,7 @@ var kmipClientOperations = []*operation{
 }
 
 func kmipCredentialFields(withoutRequest string) []field {
-	return []field{
+	return advanced([]field{
 		{Name: "csr", Label: "Certificate signing request", Kind: textareaField, Help: withoutRequest},
 		{Name: "validity_days", Label: "Validity in days", Kind: textField, Help: "The default is 730."},
 		{Name: "key_type", Label: "Type of a generated key", Kind: selectField, Choices: choices(nil, certfile.KeyTypes()...)},
@@ -154,7 +179,7 @@ func kmipCredentialFields(withoutRequest string) []field {
 			"request, for a client that generates its own certificate. Do not paste the private key."},
 		{Name: "proof", Label: "Proof of possession", Kind: textareaField, Help: "Required for an existing certificate " +
 			"on a multi-tenant appliance: a signing request by its key with the subject O=TENANT, CN=NAME."},
-	}
+	}...)
 }
 
 // maxValidityDays is the API's limit for validity_days.
@@ -201,10 +226,7 @@ func enrollmentSections(e *wire.KMIPEnrollment, key []byte) []section {
 		{"Expires", timeCell(c.ExpiresAt)},
 	}}
 	if len(e.Servers) == 0 {
-		summary.Alerts = []alert{{
-			Level: "warn", Lines: []string{"KMIP is disabled on this node."},
-			Next: "An operator must set kmip.listen in the cluster settings before the client can connect.",
-		}}
+		summary.Alerts = []alert{kmipDisabled}
 	}
 	if e.Approval != nil {
 		summary.Facts = append(summary.Facts, fact{"Public key SHA-256", mono(c.CertificateKey)})

@@ -43,6 +43,8 @@ type operation struct {
 	defaultName string
 	// fields returns the form fields, filled in with their current values.
 	fields func(v *request, target string) ([]field, error)
+	// warning, if set, returns a condition to show above the form, or nil.
+	warning func(v *request) *alert
 	// plan returns a description of the operation's effects. Set this field if the API cannot list the effects, or if
 	// they depend on form values. If the description changes between displaying and submitting the form, the operation
 	// does not run.
@@ -153,6 +155,12 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	if submitted != nil {
 		f.Fields = withSubmitted(f.Fields, *submitted)
 	}
+	f.Advanced = slices.DeleteFunc(slices.Clone(f.Fields), func(f field) bool { return !f.Advanced })
+	f.Fields = slices.DeleteFunc(slices.Clone(f.Fields), func(f field) bool { return f.Advanced })
+	f.AdvancedOpen = submitted != nil // an error may refer to one of its fields
+	if why == nil && a.warning != nil {
+		p.Alert = a.warning(v)
+	}
 	p.Sections = append(p.Sections, section{Form: f})
 	if a.command != "" && !strings.HasPrefix(target, "-") { // the CLI would parse such a target as a flag
 		p.Sections = append(p.Sections, section{
@@ -162,6 +170,14 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 		})
 	}
 	return p, nil
+}
+
+// advanced marks fields as rarely needed.
+func advanced(fields ...field) []field {
+	for i := range fields {
+		fields[i].Advanced = true
+	}
+	return fields
 }
 
 func (a *operation) displayName(v *request, target string) (string, error) {

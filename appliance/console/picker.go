@@ -22,6 +22,7 @@ const (
 	pickUser        pickerKind = "users"
 	pickSubject     pickerKind = "subjects" // users and applications
 	pickSecretStore pickerKind = "secret-stores"
+	pickKMIPStore   pickerKind = "kmip-stores"
 	pickPolicy      pickerKind = "policies"
 	pickIssuer      pickerKind = "issuers"
 	pickTenant      pickerKind = "tenants"
@@ -86,7 +87,9 @@ func suggestFrom[T any](
 			if err != nil {
 				return nil, err
 			}
-			found = append(found, show(&item))
+			if s := show(&item); s.Value != "" {
+				found = append(found, s)
+			}
 		}
 		return found, nil
 	}}
@@ -106,6 +109,12 @@ func (v *request) pickerSources(kind pickerKind) []pickerSource {
 			func(k *wire.Key) suggestion { return suggestion{k.Name, k.Algorithm} })},
 		pickSecretStore: {suggestFrom(rbac.ListSecretStores, v.api.AllSecretStores,
 			func(s *wire.SecretStore) suggestion { return suggestion{s.Name, s.Kind} })},
+		pickKMIPStore: {suggestFrom(rbac.ListSecretStores, v.api.AllSecretStores, func(s *wire.SecretStore) suggestion {
+			if s.Kind != "kmip" {
+				return suggestion{}
+			}
+			return suggestion{s.Name, plural(s.Objects, "object")}
+		})},
 		pickPolicy: {suggestFrom(rbac.ListPolicies, v.api.AllPolicies,
 			func(p *wire.Policy) suggestion { return suggestion{Value: p.Name} })},
 		pickIssuer: {suggestFrom(rbac.ListIssuers, v.api.AllIssuers,

@@ -57,7 +57,7 @@ func savedPolicy(p *wire.Policy) outcome {
 	return out
 }
 
-func policyFields(p *wire.Policy) []field {
+func policyFields(v *request, p *wire.Policy) []field {
 	return []field{
 		{Name: "description", Label: "Description", Kind: textField, Value: p.Description},
 		{Name: "expression", Label: "CEL expression", Kind: textareaField, Required: true, Value: p.Expression, Help: "The operation complies if the " +
@@ -68,7 +68,7 @@ func policyFields(p *wire.Policy) []field {
 			{Value: "none", Label: formatEnforcement("none"), Selected: p.Enforcement == "none"},
 		}},
 		{Name: "message", Label: "Violation message for callers", Kind: textField, Value: p.Message},
-		{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "Comma-separated. Leave empty for all contexts."},
+		v.pickers(field{Name: "contexts", Label: "Contexts", Value: strings.Join(p.Contexts, ", "), Help: "Leave empty for all contexts."}, pickContext),
 		{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Comma-separated actions, such " +
 			"as crypto.encrypt. Use protect for all actions that encrypt or sign, and process for all that " +
 			"decrypt or verify. Leave empty for all operations."},
@@ -92,7 +92,7 @@ var policyOperations = []*operation{
 		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy create NAME", notice: "The policy was created.",
 		fields: func(v *request, from string) ([]field, error) {
 			begin, err := defaultPolicy(v, from)
-			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true, Value: begin.Name}}, policyFields(begin)...), err
+			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true, Value: begin.Name}}, policyFields(v, begin)...), err
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			p, err := v.api.CreatePolicy(v.ctx, wire.CreatePolicyRequest{Name: f.text("name"), PolicySpec: policySpec(f)})
@@ -104,7 +104,7 @@ var policyOperations = []*operation{
 		notice: "The policy was saved and applies on all nodes.",
 		fields: func(v *request, name string) ([]field, error) {
 			p, err := v.api.Policy(v.ctx, name)
-			return policyFields(&p), err
+			return policyFields(v, &p), err
 		},
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			p, err := v.api.ChangePolicy(v.ctx, name, policySpec(f))
@@ -121,14 +121,19 @@ var policyOperations = []*operation{
 	{
 		name: "test-policy", permission: rbac.TestPolicy, label: "Test", title: "Test an operation against the policies", button: "Run test",
 		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy test --context NAME --operation ACTION", notice: "Policy test result (dry run)",
-		fields: func(*request, string) ([]field, error) {
+		fields: func(v *request, _ string) ([]field, error) {
+			algorithms, err := v.api.Algorithms(v.ctx)
+			options := []choice{{Label: "The context's algorithm"}}
+			for _, a := range algorithms {
+				options = append(options, choice{Value: a.Name, Label: a.Name})
+			}
 			return []field{
-				{Name: "context", Label: "Context", Kind: textField, Required: true},
+				v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext),
 				{Name: "operation", Label: "Operation", Kind: textField, Required: true, Value: "crypto.encrypt"},
-				{Name: "application", Label: "Application ID", Kind: textField, Help: "If empty, grants are not checked."},
-				{Name: "algorithm", Label: "Algorithm", Kind: textField, Help: "Defaults to the context's algorithm."},
+				v.picker(field{Name: "application", Label: "Application", Help: "If empty, grants are not checked."}, pickApplication),
+				{Name: "algorithm", Label: "Algorithm", Kind: selectField, Choices: options},
 				{Name: "expression", Label: "Additional CEL expression to test (not saved)", Kind: textareaField},
-			}, nil
+			}, err
 		},
 		run: testPolicy,
 	},
@@ -143,7 +148,7 @@ var policyOperations = []*operation{
 			}
 			return []field{
 				{Name: "expression", Label: "CEL expression", Kind: textareaField, Required: true, Value: p.Expression, Help: "Changes made here are not saved."},
-				{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "Comma-separated. Leave empty for all contexts."},
+				v.pickers(field{Name: "contexts", Label: "Contexts", Value: strings.Join(p.Contexts, ", "), Help: "Leave empty for all contexts."}, pickContext),
 				{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Comma-separated. Leave empty for all operations."},
 				{Name: "days", Label: "Period to replay (days)", Kind: numberField, Value: "7"},
 			}, err
@@ -200,8 +205,12 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 }
 
 func testPolicy(v *request, _ string, f formValues) (outcome, error) {
+	application, err := pickedApplication(v, f, "application")
+	if err != nil {
+		return outcome{}, err
+	}
 	r, err := v.api.TestPolicy(v.ctx, wire.PolicyTestRequest{
-		Context: f.text("context"), Operation: f.text("operation"), Application: f.text("application"), Algorithm: f.text("algorithm"), Expression: f.text("expression"),
+		Context: f.text("context"), Operation: f.text("operation"), Application: application, Algorithm: f.text("algorithm"), Expression: f.text("expression"),
 	})
 	if err != nil {
 		return outcome{}, err

@@ -36,12 +36,11 @@ var createServiceUserOperation = &operation{
 	returnURL: func(string) string { return pageURL("users") },
 	notice:    "The service user was created. Open it to issue a credential.",
 	fields: func(v *request, _ string) ([]field, error) {
-		roles, err := roleChoices(v, nil)
 		return []field{
 			{Name: "name", Label: "Name", Required: true, Help: "A service user is an account for automation. It " +
 				"cannot sign in and is never an approver."},
-			{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roles},
-		}, err
+			{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roleChoices(v, nil)},
+		}, nil
 	},
 	run: func(v *request, _ string, f formValues) (outcome, error) {
 		_, err := v.api.CreateUser(v.ctx, wire.CreateUserRequest{

@@ -87,7 +87,7 @@ var settingsOperations = []*operation{{
 			"operation. Otherwise a user could bypass the approval rules by changing them."
 		if v.user.PasskeyAddress != "" {
 			fields = append(fields, field{
-				Name: passkeyRoles, Label: "Roles that require a passkey", Kind: multiSelectField, Choices: choices(s.PasskeyRoles, roleNames(directory.Roles)...),
+				Name: passkeyRoles, Label: "Roles that require a passkey", Kind: multiSelectField, Choices: allRoleChoices(s.PasskeyRoles),
 				Help: "Takes effect immediately: users with these roles must then verify their sessions with a " +
 					"passkey. Sign in with a passkey yourself before you select a role.",
 			})

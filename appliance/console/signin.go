@@ -83,11 +83,34 @@ func retryForm(v *request, err error, show func(*alert) (*page, error)) (*page, 
 	return nil, nil //nolint:nilnil // the response has been written
 }
 
+// invitationFragment precedes the code in an invitation link. Browsers send a fragment in neither the request nor the
+// Referer header (RFC 9110 section 10.1.3), so the code cannot reach an access log.
+const invitationFragment = "#code="
+
+// invitationSections shows a new invitation.
+func invitationSections(v *request, invitation, expiresAt string) []section {
+	return []section{{
+		Text: []string{"Send this link privately: anyone who has it can create the account. It is single-use, expires " +
+			timeCell(expiresAt).Text + " and is shown only once."},
+		Code: &code{Label: "Invitation link", Text: v.user.Server + pageURL("invitation") + invitationFragment + invitation},
+	}, {
+		Code: &code{Label: "Invitation code, for the CLI or single sign-on", Text: invitation},
+	}}
+}
+
+// invitationCode returns the code of an invitation link. It returns other text unchanged.
+func invitationCode(entered string) string {
+	if _, invitation, ok := strings.Cut(entered, invitationFragment); ok {
+		return invitation
+	}
+	return entered
+}
+
 func invitationPage(v *request) (*page, error) { return invitationForm(v.query("code"), nil, nil) }
 
 func invitationForm(invitation string, submitted *formValues, why *alert) (*page, error) {
 	fields := []field{
-		{Name: "code", Label: "Invitation code", Kind: textField, Required: true, Value: invitation},
+		{Name: "code", Label: "Invitation link or code", Kind: textField, Required: true, Value: invitation},
 		{Name: "name", Label: "Username", Kind: textField, Required: true, Autocomplete: "username"},
 		{Name: "password", Label: "Password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters."},
 		{Name: "again", Label: "Confirm password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
@@ -106,7 +129,7 @@ func acceptInvitation(v *request) (*page, error) {
 		return invitationForm("", &submitted, &alert{Level: "bad", Lines: []string{"The passwords do not match."}})
 	}
 	_, err := v.api.AcceptInvitation(v.ctx, wire.AcceptInvitationRequest{
-		Code: submitted.text("code"), Name: submitted.text("name"), Password: submitted.Get("password"),
+		Code: invitationCode(submitted.text("code")), Name: submitted.text("name"), Password: submitted.Get("password"),
 	})
 	if err != nil {
 		return retryForm(v, err, func(why *alert) (*page, error) { return invitationForm("", &submitted, why) })

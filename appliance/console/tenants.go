@@ -28,13 +28,6 @@ func tenantsPage(v *request) (*page, error) {
 
 func tenantsURL(string) string { return pageURL("tenants") }
 
-func invitationSections(t *wire.InvitedTenant) []section {
-	return []section{{
-		Text: []string{"Send this code to the tenant's first owner. It is single-use, expires " + timeCell(t.InvitationExpiresAt).Text + " and is shown only once."},
-		Code: &code{Label: "Invitation code", Text: t.InvitationCode},
-	}}
-}
-
 var ownerFields = []field{{Name: "email", Label: "Email address of the first owner", Kind: "email"}}
 
 var tenantOperations = []*operation{
@@ -49,7 +42,7 @@ var tenantOperations = []*operation{
 			if err != nil {
 				return outcome{}, err
 			}
-			return outcome{sections: invitationSections(&made)}, nil
+			return outcome{sections: invitationSections(v, made.InvitationCode, made.InvitationExpiresAt)}, nil
 		},
 	},
 	{
@@ -61,7 +54,7 @@ var tenantOperations = []*operation{
 			if err != nil {
 				return outcome{}, err
 			}
-			return outcome{sections: invitationSections(&made)}, nil
+			return outcome{sections: invitationSections(v, made.InvitationCode, made.InvitationExpiresAt)}, nil
 		},
 	},
 	{

@@ -22,8 +22,10 @@ func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	if in.Body == nil {
 		in.Body = http.NoBody
 	}
-	if forwarded := v.r.Header["X-Forwarded-For"]; forwarded != nil {
-		in.Header["X-Forwarded-For"] = forwarded
+	for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Host"} { // the API accepts them only from trusted proxies
+		if forwarded := v.r.Header[name]; forwarded != nil {
+			in.Header[name] = forwarded
+		}
 	}
 	if agent := v.r.UserAgent(); agent != "" {
 		in.Header.Set("User-Agent", agent)

@@ -19,20 +19,15 @@ var userOperations = []*operation{
 		name: "invite-user", permission: rbac.CreateInvitation, label: "Invite user", title: "Invite a user", button: "Create invitation",
 		command: "cryptoserve invitation create --role ROLE", returnURL: func(string) string { return pageURL("users") }, notice: "Invitation created",
 		fields: func(v *request, _ string) ([]field, error) {
-			roles, err := roleChoices(v, nil)
 			return []field{
 				{Name: "email", Label: "Email", Kind: "email", Help: "If set, accepting the invitation " +
 					"through single sign-on requires an account with this email address."},
-				{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roles},
-			}, err
+				{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roleChoices(v, nil)},
+			}, nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			made, err := v.api.CreateInvitation(v.ctx, wire.CreateInvitationRequest{Email: f.text("email"), Roles: f.Values["roles"]})
-			return outcome{sections: []section{{
-				Text: []string{"Send this code to the user. It is single-use, expires " + timeCell(made.ExpiresAt).Text + " and is shown only once. The user enters it at " +
-					made.Server + pageURL("invitation") + "."},
-				Code: &code{Label: "Invitation code", Text: made.Code},
-			}}}, err
+			return outcome{sections: invitationSections(v, made.Code, made.ExpiresAt)}, err
 		},
 	},
 	{
@@ -50,8 +45,7 @@ var userOperations = []*operation{
 			if err != nil {
 				return nil, err
 			}
-			roles, err := roleChoices(v, u.Roles)
-			return []field{{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roles}}, err
+			return []field{{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roleChoices(v, u.Roles)}}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			_, err := v.api.SetUserRoles(v.ctx, id, wire.RolesRequest{Roles: f.Values["roles"]})

@@ -118,9 +118,9 @@ var workloadOperations = []*operation{
 		name: "add-binding", permission: rbac.CreateBinding, label: "Add binding", title: "Bind a workload to {}",
 		button: "Add binding", targetName: applicationName, returnURL: applicationURL, notice: "The binding was added.",
 		command: "cryptoserve app bind {} --issuer NAME --subject TEXT",
-		fields: func(*request, string) ([]field, error) {
+		fields: func(v *request, _ string) ([]field, error) {
 			return []field{
-				{Name: "issuer", Label: "Issuer", Kind: textField, Required: true, Help: "The name of a trusted issuer."},
+				v.picker(field{Name: "issuer", Label: "Trusted issuer", Required: true}, pickIssuer),
 				{
 					Name: "subject", Label: "Subject", Kind: textField, Required: true,
 					Help: "The token's sub claim. End it with :* or /* to match a prefix.",

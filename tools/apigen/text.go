@@ -9,7 +9,7 @@ import (
 const commentWidth = 116
 
 // initialisms are the words that Go names spell in capitals.
-var initialisms = strings.Fields("api ca csr fips id jwk jwks jws kcv kdf mac ms oaep pci pem phi pii pin tls uri url us")
+var initialisms = strings.Fields("api ca csr fips id jwk jwks jws kcv kdf kmip mac ms oaep pci pem phi pii pin tls uri url us")
 
 // exportedName converts a snake_case or camelCase name to an exported Go name: key_id becomes KeyID.
 func exportedName(name string) string {

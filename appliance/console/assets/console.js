@@ -29,6 +29,18 @@ function copyButtons(root) {
   }
 }
 
+// An invitation link has its code in the fragment. invitationCode moves it from the address bar into the form.
+function invitationCode() {
+  const code = new URLSearchParams(location.hash.slice(1)).get("code");
+  const form = document.querySelector('form[action="/console/invitation"]');
+  if (!code || !form) return;
+  form.elements.code.value = code;
+  form.elements.name.focus();
+  history.replaceState(null, "", location.pathname);
+}
+invitationCode();
+addEventListener("hashchange", invitationCode);
+
 // A passkey form starts a WebAuthn ceremony through the API, then submits the ceremony state and the authenticator's response.
 const ceremonies = {
   show: () => ["auth/passkey/begin", {}],

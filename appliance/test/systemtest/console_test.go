@@ -272,7 +272,7 @@ func TestConsoleActs(t *testing.T) {
 	issued := b.plan("/console/do/create-application/")
 	issued.Set("name", "shop")
 	resp, text = b.open("/console/do/create-application/", issued)
-	if resp.Header.Get("Cache-Control") != "no-store" || !strings.Contains(text, "Refresh token") {
+	if resp.Header.Get("Cache-Control") != "no-store" || !strings.Contains(text, "private_key") {
 		t.Errorf("a token is kept by the browser, or not shown: %s", resp.Header)
 	}
 	appID := regexp.MustCompile(`app_shop_[0-9a-f]{16}`).FindString(text)
@@ -468,7 +468,7 @@ func (b *browser) submit(path string, changes ...string) (text, rejection string
 	text, _, _ = strings.Cut(text, "</main>")
 	form := url.Values{}
 	for _, m := range inputs.FindAllStringSubmatch(text, -1) {
-		if !strings.Contains(m[0], `type="checkbox"`) || strings.Contains(m[3], "checked") {
+		if !strings.Contains(m[0], `type="checkbox"`) && !strings.Contains(m[0], `type="radio"`) || strings.Contains(m[3], "checked") {
 			form.Add(m[1], html.UnescapeString(m[2]))
 		} else {
 			form[m[1]] = append([]string{}, form[m[1]]...) // the field exists but is not submitted

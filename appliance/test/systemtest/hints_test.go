@@ -145,9 +145,9 @@ func (h hintReader) consolePages(developer, owner *browser) {
 	}
 	created, _ := developer.submit("/console/do/create-application/", "name", "till", "contexts", "general")
 	id := h.find(`(app_till_[0-9a-f]{16})`, created)
-	for _, text := range []string{created, page(developer, "applications/"+id)} {
-		h.run(example(text) + "\necho hello | cryptoserve encrypt --context general")
-	}
+	file := html.UnescapeString(downloadLinks.FindStringSubmatch(created)[1])
+	h.run("echo " + file + " | base64 -d > till.json\necho hello | cryptoserve encrypt --context general --token-file till.json")
+	h.run(example(page(developer, "applications/"+id)) + "\necho hello | cryptoserve encrypt --context general")
 	h.run(example(page(developer, "contexts/general")))
 	h.runAsOwner(example(page(owner, "contexts/user-pii")))
 

@@ -1726,6 +1726,9 @@ class WhoAmIResponse(TypedDict):
     features: NotRequired[list[str]]
     passkey_needed: NotRequired[str]
     passkey_address: NotRequired[str]
+    server: NotRequired[str]
+    ca_certificates: NotRequired[str]
+    kmip_servers: NotRequired[list[str]]
 
 
 class CreateInvitationRequest(TypedDict):
