@@ -21,7 +21,7 @@ import (
 const (
 	recordingFile   = differentialDir + "vault.jsonl"
 	differencesFile = differentialDir + "differences.yaml"
-	differencesPage = "../../appliance/docs/develop/vault.md"
+	differencesPage = "../../appliance/docs/reference/vault-api.md"
 )
 
 var (

@@ -152,7 +152,7 @@ func (o *contextOptions) register(cmd *cobra.Command) {
 	flags.BoolVar(&o.SelfService, "self-service", false, "allow developers to grant the context to their own applications")
 	flags.StringVar(&o.Consistency, "consistency", "lease", "authorization `mode`: lease (a node uses its local "+
 		"state while it holds a lease) or strict (a node checks with the cluster on every request)")
-	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "lifetime in `seconds` of the keys that nodes issue "+
+	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "lifetime in `seconds` of the message keys that nodes issue "+
 		"to applications for client-side encryption; 0 disables")
 }
 

@@ -1,4 +1,4 @@
-# Every known difference from Vault. `make generate` turns this list into the table in appliance/docs/develop/vault.md.
+# Every known difference from Vault. `make generate` turns this list into the table in appliance/docs/reference/vault-api.md.
 #
 # requests: the requests that show the difference, each with the text that TestDifferential prints for it.
 # excluded: the requests do not count toward the share of matching responses.
@@ -189,7 +189,7 @@
     keys/nested-elsewhere: 200 instead of 404
 
 - difference: No `wrapping_key`, `restore`, `keys/K/import` or `keys/K/import_version`
-  reason: Administrators import keys with [`cryptoserve vault import`](vault-migration.md)
+  reason: Administrators import keys with [`cryptoserve vault import`](../develop/vault-migration.md)
   requests:
     keys/wrapping-key: 400 instead of 200
 
