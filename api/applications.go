@@ -39,6 +39,7 @@ func applicationRoutes(l Limits) []route {
 			withBody((*Server).addClientKey))),
 		writeRoute(l, http.MethodPost, one+"/client-keys/remove", rbac.RemoveClientKey,
 			withBody((*Server).removeClientKey)),
+		listRoute(l, "/api/v1/access", rbac.ListApplications, (*Server).reviewAccess),
 		getRoute(l, "/api/v1/auth/application", rbac.ReadOwnApplication, (*Server).getCurrentApplication),
 		writeRoute(l, http.MethodPost, "/api/v1/auth/verify", rbac.VerifyToken, withBody((*Server).verifyToken)),
 		revoke,

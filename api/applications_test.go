@@ -67,6 +67,13 @@ var applicationOperations = map[string]operation{
 	"applicationTokens": {
 		prepare: (*fixture).storeTokens, setup: []string{refresh}, request: "GET " + applicationPath + "/tokens",
 	},
+	"reviewAccess": {
+		request: "GET /api/v1/access?context=user-pii",
+		then: []string{
+			"GET /api/v1/access?application=<app>&limit=1", "GET /api/v1/access?application=<app>&after=strict",
+			"GET /api/v1/access?secret=missing/a", "GET /api/v1/access?context=user-pii&key=a",
+		},
+	},
 	"rotateTokens": {
 		prepare: func(f *fixture) { f.generateApplicationKey("shop") },
 		request: "POST " + applicationPath + "/tokens/rotate {" + ownKeys + "," + sampleClientKey +

@@ -148,6 +148,7 @@ func parseAuditSearch(raw string) (*auditquery.SearchRequest, error) {
 		texts: map[string]*string{
 			"receipt": &w.Receipt, "request_id": &w.RequestID, "subject": &w.Subject, "action": &w.Action,
 			"context": &w.Context, "key_id": &w.KeyID, "result": &w.Result, "code": &w.Code, "after": &w.After,
+			"category": &w.Category,
 		},
 		times: map[string]*time.Time{"from": &w.From, "to": &w.To},
 		flags: map[string]*bool{"changes": &w.Changes, "missed": &w.Missed, "exact_action": &w.ExactAction},

@@ -1624,6 +1624,7 @@ paths:
         - { name: code, in: query, description: An error code. Also matches the items of a batch., schema: { type: string } }
         - { name: changes, in: query, description: "Selects operations that changed state. Combined with result, selects operations that could have changed state.", schema: { type: boolean } }
         - { name: missed, in: query, description: Selects changes made by others since the start of the caller's previous session., schema: { type: boolean } }
+        - { name: category, in: query, description: "Selects related actions in every protocol: use (of any key or secret), decrypt, encrypt, sign (also MACs), reveal (a secret or KMIP object) or login. Cannot be combined with action, changes or missed.", schema: { type: string } }
         - { name: exact_action, in: query, description: Matches only the given action and none of its variants., schema: { type: boolean } }
         - { name: limit, in: query, description: The maximum number of records. The default is 50., schema: { type: integer, minimum: 1, maximum: 1000 } }
         - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }
@@ -3922,6 +3923,43 @@ paths:
         "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/access:
+    get:
+      operationId: reviewAccess
+      summary: Reports who may use a context, key or secret
+      description: >-
+        Set exactly one of context, key, secret, application and created_by. The result reflects grants, including
+        patterns. Policies, budgets, key states and the restrictions of a token can still deny a request.
+      tags: [applications]
+      x-roles: [viewer, developer, admin, owner, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - { name: context, in: query, description: Lists the applications that may use this context., schema: { type: string } }
+        - { name: key, in: query, description: Lists the applications that may use this named key., schema: { type: string } }
+        - { name: secret, in: query, description: Lists the applications that may use the secret STORE/PATH or the KMIP object STORE/ID., schema: { type: string } }
+        - { name: application, in: query, description: Lists the contexts that the application with this ID may use., schema: { type: string } }
+        - { name: created_by, in: query, description: Lists the applications that the user with this ID created., schema: { type: string } }
+        - { name: limit, in: query, description: The maximum number of entries and of keys. The default is 50., schema: { type: integer, minimum: 1, maximum: 1000 } }
+        - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }
+      responses:
+        "200":
+          description: The applications or contexts, sorted by ID.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/AccessReview" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
         "429": { $ref: "#/components/responses/TooManyRequests" }
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
@@ -11446,6 +11484,28 @@ components:
           type: array
           description: Base URLs of the service name, if any, and of the cluster's nodes and standbys, if it has several.
           items: { type: string }
+    AccessReview:
+      type: object
+      additionalProperties: false
+      required: [entries, count, enabled, key_count]
+      properties:
+        entries: { type: array, items: { $ref: "#/components/schemas/AccessEntry" } }
+        count: { type: integer, description: The number of entries on all pages. }
+        enabled: { type: integer, description: The number of active entries on all pages. }
+        keys: { type: array, items: { type: string }, description: The first named keys of a reviewed context. }
+        key_count: { type: integer, description: The number of named keys in a reviewed context. }
+        next: { type: string, description: The cursor of the next page. Absent on the last page. }
+    AccessEntry:
+      type: object
+      description: An application or a context. Its permissions take effect only while it is active.
+      additionalProperties: false
+      required: [id, name, status]
+      properties:
+        id: { type: string, description: The ID of an application or the name of a context. }
+        name: { type: string }
+        status: { type: string, x-extensible-enum: [active, disabled] }
+        permissions: { type: array, items: { type: string }, description: "The allowed operations, such as decrypt, sign or read." }
+        grants: { type: array, items: { type: string }, description: The names and patterns of the grants that cover the object. }
     TokensResponse:
       type: object
       additionalProperties: false

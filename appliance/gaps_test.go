@@ -31,7 +31,8 @@ var (
 		"verifyToken":        "a service asks it about the tokens that it is shown",
 		"beginPasskeySignIn": "browsers alone ask authenticators", "signInWithPasskey": "likewise", "beginPasskey": "likewise", "addPasskey": "likewise",
 		"messageKey": "for programs that seal by themselves; encrypt does it for people", "openMessageKey": "likewise; decrypt does it for people",
-		"macBatch": "applications use it to fill a blind index; mac does it for one message",
+		"reviewAccess": "for the console's object pages; app list shows the same grants",
+		"macBatch":     "applications use it to fill a blind index; mac does it for one message",
 	}
 	withoutPage = map[string]string{
 		"auditLines": "an export is a folder, which the command line makes", "auditLogs": "likewise", "auditAttestation": "likewise",

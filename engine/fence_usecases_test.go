@@ -372,6 +372,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 		return e.TestPolicy(ctx, call(), &engine.PolicyTrial{Context: "user-pii", Operation: string(rbac.Encrypt)})
 	})
 	record("ReadApplication", func() (any, error) { return e.ReadApplication(ctx, call(), w.app.ID) })
+	record("ReviewAccess", func() (any, error) { return e.ReviewAccess(ctx, call(), iam.AccessQuery{Application: w.app.ID}) })
 	record("ApplicationTokens", func() (any, error) { return e.ApplicationTokens(ctx, call(), w.app.ID) })
 	record("ExplainContext", func() (any, error) { return e.ExplainContext(ctx, call(), layers) })
 	begun := 0

@@ -12,7 +12,7 @@ skip: [
   auditFile, auditLogs, auditLines, publicKey, keyUsage, cancelLegacyDestruction, destroyLegacyImport,
   beginPasskeySignIn, approve, reject, readBackup, state, listKeyStores, discoverKeys, macBatch,
   readSecretMetadata, listKMIPObjects,
-  checkFIPS,
+  checkFIPS, reviewAccess,
   # For browsers and probes.
   beginSignIn, finishSignIn, live, ready, openapi, openapiJSON,
 ]

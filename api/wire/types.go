@@ -68,7 +68,8 @@ type AuditQuery struct {
 	Limit     int    // 1 to 1000; 0 means 50
 	After     string // Next from the previous response
 
-	ExactAction bool // Action matches no variants
+	ExactAction bool   // Action matches no variants
+	Category    string // use, decrypt, encrypt, sign, reveal or login; an alternative to Action
 }
 
 // AuditUsageQuery selects usage totals.

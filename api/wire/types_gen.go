@@ -2511,6 +2511,36 @@ type IssuedApplication struct {
 	Servers []string `json:"servers,omitempty"`
 }
 
+// AccessReview is the response of GET /api/v1/access.
+type AccessReview struct {
+	Entries []AccessEntry `json:"entries"`
+	// The number of entries on all pages.
+	Count int `json:"count"`
+	// The number of active entries on all pages.
+	Enabled int `json:"enabled"`
+	// The first named keys of a reviewed context.
+	Keys []string `json:"keys,omitempty"`
+	// The number of named keys in a reviewed context.
+	KeyCount int `json:"key_count"`
+	// The cursor of the next page. Absent on the last page.
+	Next string `json:"next,omitempty"`
+}
+
+// AccessEntry is used in AccessReview.Entries.
+//
+// An application or a context. Its permissions take effect only while it is active.
+type AccessEntry struct {
+	// The ID of an application or the name of a context.
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// One of: active, disabled.
+	Status string `json:"status"`
+	// The allowed operations, such as decrypt, sign or read.
+	Permissions []string `json:"permissions,omitempty"`
+	// The names and patterns of the grants that cover the object.
+	Grants []string `json:"grants,omitempty"`
+}
+
 // TokensResponse is the response of GET /api/v1/applications/{application}/tokens.
 type TokensResponse struct {
 	// The signature algorithm of the access tokens. Empty if the application has none. One of: EdDSA.

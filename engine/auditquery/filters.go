@@ -32,6 +32,10 @@ func (w *SearchRequest) checkFilters() error {
 		return fault.BadField("code", "must be an error code, such as forbidden or decrypt-failed")
 	case w.Code != "" && w.Result == audit.Started.String():
 		return fault.BadField("code", "cannot be combined with the result started, which has no error code")
+	case w.Category != "" && categories[w.Category] == nil:
+		return fault.BadField("category", "must be use, decrypt, encrypt, sign, reveal or login")
+	case w.Category != "" && (w.Action != "" || w.Changes || w.Missed):
+		return fault.BadField("category", "cannot be combined with 'action', 'changes' or 'missed'")
 	case !w.To.IsZero() && !w.From.Before(w.To):
 		return fault.BadField("to", "must be later than 'from'")
 	case known && (w.Changes || w.Missed) && !slices.Contains(rbac.MutatingNames(), w.Action):

@@ -75,6 +75,8 @@ type SearchRequest struct {
 	Changes, Missed bool
 	// ExactAction turns off the variants that Query.Action otherwise covers; see rbac.Action.Variants.
 	ExactAction bool
+	// Category selects a group of related actions; see categories.
+	Category string
 }
 
 var (
@@ -110,7 +112,7 @@ func (w *SearchRequest) resource() string {
 	for _, part := range [][2]string{
 		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action},
 		{"context", w.Context}, {"key_id", w.KeyID},
-		{"result", w.Result}, {"code", w.Code},
+		{"result", w.Result}, {"code", w.Code}, {"category", w.Category},
 	} {
 		if part[1] != "" {
 			terms = append(terms, part[0]+"="+part[1])
@@ -165,6 +167,9 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 		if q.Actions = rbac.MutatingNames(); q.Code == "" { // a successful change has no error code
 			q.Result = cmp.Or(q.Result, audit.Success.String())
 		}
+	}
+	if req.Category != "" {
+		q.Actions = categories[req.Category]
 	}
 	if !req.ExactAction {
 		coverVariants(&q)

@@ -207,6 +207,7 @@ def search_audit(
     code: Optional[str] = None,
     changes: Optional[bool] = None,
     missed: Optional[bool] = None,
+    category: Optional[str] = None,
     exact_action: Optional[bool] = None,
     limit: Optional[int] = None,
     after: Optional[str] = None,
@@ -215,7 +216,7 @@ def search_audit(
     return Request(
         "GET",
         "/api/v1/audit",
-        query={"from": from_, "to": to, "request_id": request_id, "receipt": receipt, "subject": subject, "action": action, "context": context, "key_id": key_id, "result": result, "code": code, "changes": changes, "missed": missed, "exact_action": exact_action, "limit": limit, "after": after},
+        query={"from": from_, "to": to, "request_id": request_id, "receipt": receipt, "subject": subject, "action": action, "context": context, "key_id": key_id, "result": result, "code": code, "changes": changes, "missed": missed, "category": category, "exact_action": exact_action, "limit": limit, "after": after},
         repeatable=True,
     )
 
@@ -626,6 +627,25 @@ def disable_application(application: str) -> Request[wire.Application]:
 def enable_application(application: str) -> Request[wire.Application]:
     """Enables a disabled application."""
     return Request("POST", f"/api/v1/applications/{one(application)}/enable", {})
+
+
+def review_access(
+    *,
+    context: Optional[str] = None,
+    key: Optional[str] = None,
+    secret: Optional[str] = None,
+    application: Optional[str] = None,
+    created_by: Optional[str] = None,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+) -> Request[wire.AccessReview]:
+    """Reports who may use a context, key or secret."""
+    return Request(
+        "GET",
+        "/api/v1/access",
+        query={"context": context, "key": key, "secret": secret, "application": application, "created_by": created_by, "limit": limit, "after": after},
+        repeatable=True,
+    )
 
 
 def application_tokens(application: str) -> Request[wire.TokensResponse]:

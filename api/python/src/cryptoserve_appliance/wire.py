@@ -1506,6 +1506,23 @@ class IssuedApplication(TypedDict):
     servers: NotRequired[list[str]]
 
 
+class AccessReview(TypedDict):
+    entries: list[AccessEntry]
+    count: int
+    enabled: int
+    keys: NotRequired[list[str]]
+    key_count: int
+    next: NotRequired[str]
+
+
+class AccessEntry(TypedDict):
+    id: str
+    name: str
+    status: str
+    permissions: NotRequired[list[str]]
+    grants: NotRequired[list[str]]
+
+
 class TokensResponseRefreshFamilies(TypedDict):
     created_at: str
     expires_at: str
