@@ -8,15 +8,16 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// chart is a bar chart of the last hour with one bar per minute.
+// chart is a bar chart of a period that ends now.
 type chart struct {
-	Title, Unit  string
-	Latest, Peak string   // formatted values; Latest covers the last full minute
-	Ticks        []string // y-axis labels, from top to bottom
-	Bars         []bar
+	Title, Unit        string
+	Latest, Peak       string   // formatted values; Latest, if set, covers the last full minute
+	Period, HalfPeriod string   // x-axis labels
+	Ticks              []string // y-axis labels, from top to bottom
+	Bars               []bar
 }
 
-// bar is one minute of a chart, in SVG coordinates. Title is its tooltip.
+// bar is one interval of a chart, in SVG coordinates. Title is its tooltip.
 type bar struct {
 	X, Y, Height int
 	Title        string
@@ -68,19 +69,28 @@ func (s *series) chart(minutes []wire.Minute, first time.Time) chart {
 		}
 	}
 	top := axisLimit(peak)
-	c := chart{
+	return chart{
 		Title: s.title, Unit: s.unit, Latest: s.format(values[chartMinutes-2]), Peak: s.format(peak),
-		Ticks: []string{formatMeasurement(top), formatMeasurement(top / 2), "0"},
+		Period: "60 min", HalfPeriod: "30 min", Ticks: axisTicks(top),
+		Bars: bars(values[:], top, func(slot int) string {
+			return first.Add(time.Duration(slot)*time.Minute).UTC().Format("15:04 MST") + ": " + s.format(values[slot])
+		}),
 	}
+}
+
+func axisTicks(top float64) []string {
+	return []string{formatMeasurement(top), formatMeasurement(top / 2), "0"}
+}
+
+// bars scales the non-zero values to a y-axis that ends at top.
+func bars(values []float64, top float64, title func(slot int) string) (list []bar) {
 	for slot, value := range values {
-		if value == 0 {
-			continue
+		if value != 0 {
+			height := min(chartHeight, int(math.Ceil(chartHeight*value/top)))
+			list = append(list, bar{X: 2 * slot, Y: chartHeight - height, Height: height, Title: title(slot)})
 		}
-		height := min(chartHeight, int(math.Ceil(chartHeight*value/top)))
-		at := first.Add(time.Duration(slot) * time.Minute).UTC().Format("15:04 MST")
-		c.Bars = append(c.Bars, bar{X: 2 * slot, Y: chartHeight - height, Height: height, Title: at + ": " + s.format(value)})
 	}
-	return c
+	return list
 }
 
 // format adds the unit to a value. The API reports a latency of 0 for a minute without requests.

@@ -1,6 +1,12 @@
 package console
 
 import (
+	"cmp"
+	"net"
+	"slices"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
 
@@ -23,10 +29,14 @@ func applicationPage(v *request) (*page, error) {
 	p.Sections = []section{
 		{Facts: []fact{
 			{"Status", stateCell(a.Status)}, {"ID", mono(a.ID)}, {"Team", text(a.Team)}, {"Environment", text(a.Environment)}, {"Created", timeCell(a.CreatedAt)},
-			{"Tenant ID", mono(a.TenantID)}, {"Tokens last revoked", timeCell(a.TokensRevokedAt)},
+			{"Tenant ID", mono(a.TenantID)}, {"Tokens last revoked", timeCell(a.TokensRevokedAt)}, {"Created by", creatorCell(v, a.CreatedBy)},
 		}},
 	}
-	p.Sections = append(append(p.Sections, grantSections(v, &a, mine)...), clientKeysSection(v, &a, mine))
+	answers, err := v.profileSections(applicationProfile(v, &a, mine))
+	if err != nil {
+		return nil, err
+	}
+	p.Sections = append(append(p.Sections, answers...), clientKeysSection(v, &a, mine))
 	bindings, err := bindingsSection(v, a.ID, mine)
 	if err != nil {
 		return nil, err
@@ -59,4 +69,41 @@ func applicationURL(id string) string { return pageURL("applications", id) }
 func applicationName(v *request, id string) (string, error) {
 	a, err := v.api.Application(v.ctx, id)
 	return a.Name, err
+}
+
+func applicationProfile(v *request, a *wire.Application, mine bool) *profile {
+	return &profile{
+		noun: "application", query: client.AccessQuery{Application: a.ID}, records: recordsOf("subject", a.ID),
+		access: func(p *profile, r *wire.AccessReview) []section {
+			sections := grantSections(v, a, mine)
+			sections[0].Text = []string{"A grant for a context includes its named keys. A policy or a limit can still deny a request."}
+			blocked := unlessActive("application", a.Status)
+			if blocked != "" {
+				sections[0].Alerts = []alert{{Level: "warn", Lines: []string{"No grant is in effect, because " + blocked + "."}}}
+			}
+			if len(a.PrefixGrants) > 0 || r.Enabled < r.Count { // otherwise the table would repeat the grants
+				sections = slices.Insert(sections, 1, section{Title: "Contexts that these grants cover", Table: v.accessTable(p, r, blocked != "")})
+			}
+			return sections
+		},
+		dependents: func(r *wire.AccessReview, use *recentUse) section {
+			s := section{
+				Text: []string{"Every client that uses its credentials would lose access. No key or secret would be deleted, " +
+					"and another application with the same grants could read its data."},
+				Facts: append([]fact{
+					{"Enabled contexts granted", countCell(r.Enabled)}, {"Secret grants", countCell(len(a.SecretGrants))},
+				}, use.lastSuccess()...),
+			}
+			if clients := use.groupBy(clientOf); len(clients) > 0 {
+				s.Table = groupsTable(clients, "Clients in the requests above", func(g *useGroup) cell { return mono(g.key) })
+			}
+			return s
+		},
+	}
+}
+
+// clientOf returns the workload or the host that sent a request.
+func clientOf(r *wire.AuditRecord) string {
+	host, _, _ := net.SplitHostPort(r.Source) // empty if there is no port
+	return cmp.Or(r.Workload, host, r.Source)
 }

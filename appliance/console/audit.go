@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/keys"
 )
 
 func auditPage(v *request) (*page, error) {
@@ -23,7 +25,7 @@ func auditPage(v *request) (*page, error) {
 	found, hidden, err := searchAuditPage(search, q, v.user.User.ID, f.hidesReads())
 	if err != nil {
 		if why := v.formAlert(err); why != nil && keepsForm(err) != 0 {
-			v.console.render(v, keepsForm(err), &page{Title: "Audit log", Alert: why, Sections: []section{{Form: f.form(nil, nil)}}})
+			v.console.render(v, keepsForm(err), &page{Title: "Audit log", Alert: why, Sections: []section{{Form: f.form(v)}}})
 			return nil, nil //nolint:nilnil // the response has been written
 		}
 		return nil, err
@@ -32,10 +34,11 @@ func auditPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Columns: []string{"Time", "Subject", "Action", "Resource", "Result", "Source address"}, Empty: "No matching records."}
+	t := &table{Columns: []string{"Time", "Subject", "Action", "Resource", "Result", "Source address", ""}, Empty: "No matching records."}
 	for i := range found.Records {
 		r := &found.Records[i]
-		t.Rows = append(t.Rows, append(auditRow(v, names, r), resultCell(r), text(r.Source)))
+		same := cell{Text: "Same action", URL: f.with("category", "").url("action", r.Action)}
+		t.Rows = append(t.Rows, append(auditRow(v, names, r), resultCell(r), text(r.Source), same))
 	}
 	if found.Next != "" {
 		t.NextURL, t.Empty = f.url("after", found.Next), "No matching records on this page."
@@ -43,10 +46,7 @@ func auditPage(v *request) (*page, error) {
 	if hidden > 0 {
 		t.Note = plural(hidden, "routine read") + " hidden (your own successful list and read requests)."
 	}
-	results := section{Table: t, Alerts: missingLogAlerts(found.Missing)}
-	for _, warning := range found.Warnings {
-		results.Alerts = append(results.Alerts, alert{Level: "warn", Lines: []string{"The result may be incomplete: " + warning + "."}})
-	}
+	results := section{Table: t, Alerts: incompleteAlerts(&found)}
 	if found.SearchedTo != "" {
 		results.Alerts = append(results.Alerts, alert{Level: "notice", Lines: []string{
 			"The search timed out after reaching records from " + timeCell(found.SearchedTo).Text + ". The next page continues the search.",
@@ -54,7 +54,7 @@ func auditPage(v *request) (*page, error) {
 	}
 	return &page{
 		Title: "Audit log", Lead: "Records from all nodes, newest first. Searches are also audited.",
-		Sections: []section{{Form: f.form(names, found.Records)}, results, evidenceSection(now)},
+		Sections: []section{{Form: f.form(v)}, results, evidenceSection(now)},
 	}, nil
 }
 
@@ -69,9 +69,74 @@ func keepsForm(err error) int {
 
 // auditRow returns the table row of an audit record, with a link to it.
 func auditRow(v *request, names map[string]string, r *wire.AuditRecord) []cell {
+	return []cell{recordTimeCell(r), subjectCell(v, names, r.Subject), text(r.Action), resourceCell(v, names, r)}
+}
+
+// recordTimeCell shows the time of an audit record, linked to the record.
+func recordTimeCell(r *wire.AuditRecord) cell {
 	when := preciseTimeCell(r.Time)
 	when.URL = pageURL("audit", "record") + "?receipt=" + url.QueryEscape(r.Receipt())
-	return []cell{when, subjectCell(v, names, r.Subject), text(r.Action), text(r.About())}
+	return when
+}
+
+// resourceOf names the object of an audit record.
+func resourceOf(r *wire.AuditRecord) string {
+	if rbac.Action(r.Action) == rbac.Rewrap { // its resource is the previous key version
+		return r.Context
+	}
+	return r.About()
+}
+
+// linkable reports whether a record shows that its objects existed afterward, in a tenant that the user may browse.
+func linkable(v *request, r *wire.AuditRecord) bool {
+	return r.Result == "success" && rbac.Action(r.Action).Event() != rbac.EventDelete && r.Tenant == v.user.TenantID &&
+		v.can(rbac.ListContexts)
+}
+
+// resourceCell shows the object of an audit record, linked to its page if its kind is known.
+func resourceCell(v *request, names map[string]string, r *wire.AuditRecord) cell {
+	action, c := rbac.Action(r.Action), text(resourceOf(r))
+	switch {
+	case c.Text == "" || !linkable(v, r):
+	case names[c.Text] != "":
+		return subjectCell(v, names, c.Text)
+	case action == rbac.ReadSecret || action == rbac.WriteSecret:
+		c.URL = secretURL(c.Text)
+	case action == rbac.KMIPGet || action == rbac.KMIPEncrypt || action == rbac.KMIPDecrypt:
+		c.URL = pageURL("kmip-objects", c.Text)
+	case c.Text == r.Context:
+		c.URL = contextURL(c.Text)
+	case c.Text == r.Resource && (rbac.ClassOf(action) != keys.ClassUnknown || action == rbac.CreateKey || action == rbac.RotateKey):
+		c.URL = keyURL(c.Text)
+	}
+	return c
+}
+
+// objectFacts lists the objects that an audit record names.
+func objectFacts(v *request, names map[string]string, r *wire.AuditRecord) []fact {
+	resource, context, version := text(r.Resource), text(r.Context), text(r.KeyID)
+	if r.Resource == resourceOf(r) {
+		resource = resourceCell(v, names, r)
+	}
+	if linkable(v, r) {
+		context.URL = contextURL(r.Context)
+	}
+	if linkable(v, r) && strings.HasPrefix(r.KeyID, "key_") {
+		if _, err := v.api.Version(v.ctx, r.KeyID); err == nil { // an imported upstream key has no page
+			version.URL = versionURL(r.KeyID)
+		}
+	}
+	return slices.DeleteFunc([]fact{{"Resource", resource}, {"Context", context}, {"Key version", version}},
+		func(f fact) bool { return f.Value.Text == "" })
+}
+
+// incompleteAlerts reports why a search may have missed records.
+func incompleteAlerts(found *wire.AuditResponse) []alert {
+	alerts := missingLogAlerts(found.Missing)
+	for _, warning := range found.Warnings {
+		alerts = append(alerts, alert{Level: "warn", Lines: []string{"The result may be incomplete: " + warning + "."}})
+	}
+	return alerts
 }
 
 func missingLogAlerts(missing []wire.AuditMissing) (alerts []alert) {
@@ -130,9 +195,10 @@ func recordPage(v *request) (*page, error) {
 	facts := []fact{
 		{"Time", preciseTimeCell(r.Time)}, {"Subject", subjectCell(v, names, r.Subject)}, {"Subject type", text(r.Kind)}, {"Source address", text(r.Source)}, {"Action", text(r.Action)}, {"Result", resultCell(r)},
 	}
+	facts = append(facts, objectFacts(v, names, r)...)
 	for _, f := range []struct{ name, value string }{
 		{"Credential", r.Credential},
-		{"Workload", r.Workload}, {"User agent", r.UserAgent}, {"Resource", r.Resource}, {"Context", r.Context}, {"Key version", r.KeyID}, {"Algorithm", r.Algorithm}, {"Cause", r.Cause}, {"Policy violations", r.Policies}, {"Request ID", r.RequestID},
+		{"Workload", r.Workload}, {"User agent", r.UserAgent}, {"Algorithm", r.Algorithm}, {"Cause", r.Cause}, {"Policy violations", r.Policies}, {"Request ID", r.RequestID},
 	} {
 		if f.value != "" {
 			facts = append(facts, fact{f.name, text(f.value)})

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"maps"
 	"net/url"
 	"slices"
@@ -24,18 +23,30 @@ var auditRanges = []struct {
 	{"30d", "Last 30 days", 30 * 24 * time.Hour},
 }
 
+// changesCategory stands for the API's "changes" flag.
+const changesCategory = "changes"
+
+// auditCategories are the groups of actions that the query parameter "category" selects.
+var auditCategories = []choice{
+	{Label: "All"},
+	{Value: "decrypt", Label: "Decryption"},
+	{Value: "encrypt", Label: "Encryption"},
+	{Value: "sign", Label: "Signatures and MACs"},
+	{Value: "reveal", Label: "Secret and KMIP reads"},
+	{Value: "use", Label: "Any key or secret use"},
+	{Value: changesCategory, Label: "Changes"},
+	{Value: "login", Label: "Sign-ins"},
+}
+
 // advancedAuditFields are the filters in the collapsed part of the form.
 var advancedAuditFields = []field{
 	{Name: "from", Label: "From (UTC date or RFC 3339 time)", Kind: textField},
 	{Name: "to", Label: "To (exclusive)", Kind: textField},
-	{Name: "context", Label: "Context", Kind: textField},
-	{Name: "key_id", Label: "Key name or version ID", Kind: textField},
-	{Name: "subject_id", Label: "Subject name or ID", Kind: textField},
+	{Name: "action", Label: "Action, such as key.rotate", Kind: textField},
 	{Name: "code", Label: "Error code", Kind: textField},
 	{Name: "request_id", Label: "Request ID", Kind: textField},
 	{Name: "receipt", Label: "Receipt", Kind: textField},
 	{Name: "exact_action", Label: "Exact action, without batches and streams", Kind: checkboxField},
-	{Name: "changes", Label: "Changes only", Kind: checkboxField},
 	{Name: "missed", Label: "Changes by others since my last session", Kind: checkboxField},
 }
 
@@ -43,7 +54,7 @@ var advancedAuditFields = []field{
 type auditFilter struct{ url.Values }
 
 func parseAuditFilter(query url.Values) auditFilter {
-	names := []string{"range", "subject", "action", "result", "reads"}
+	names := []string{"range", "subject", "context", "key_id", "category", "result", "reads"}
 	for _, f := range advancedAuditFields {
 		names = append(names, f.Name)
 	}
@@ -53,17 +64,29 @@ func parseAuditFilter(query url.Values) auditFilter {
 			f.Set(name, value)
 		}
 	}
+	// Links from earlier releases use these two parameters.
+	if id := strings.TrimSpace(query.Get("subject_id")); id != "" {
+		f.Set("subject", id)
+	}
+	if query.Get("changes") != "" {
+		f.Set("category", changesCategory)
+	}
 	return f
 }
 
-// query returns the API query for the filter. A time range preset overrides the "from" parameter. A subject that the
-// user typed overrides the subject selected from the list.
+// recordsOf returns a filter with one parameter.
+func recordsOf(name, value string) auditFilter { return auditFilter{url.Values{name: {value}}} }
+
+// query returns the API query for the filter. A time range preset overrides the "from" parameter.
 func (f auditFilter) query(now time.Time) wire.AuditQuery {
 	q := wire.AuditQuery{
 		From: timeParameter(f.Get("from")), To: timeParameter(f.Get("to")), RequestID: f.Get("request_id"), Receipt: f.Get("receipt"),
-		Subject: cmp.Or(f.Get("subject_id"), f.Get("subject")), Action: f.Get("action"), Context: f.Get("context"),
-		KeyID: f.Get("key_id"), Result: f.Get("result"), Code: f.Get("code"), Changes: f.Has("changes"), Missed: f.Has("missed"),
+		Subject: f.Get("subject"), Action: f.Get("action"), Context: f.Get("context"),
+		KeyID: f.Get("key_id"), Result: f.Get("result"), Code: f.Get("code"), Category: f.Get("category"), Missed: f.Has("missed"),
 		ExactAction: f.Has("exact_action"),
+	}
+	if q.Category == changesCategory {
+		q.Category, q.Changes = "", true
 	}
 	for _, r := range auditRanges {
 		if r.value == f.Get("range") {
@@ -82,37 +105,29 @@ func timeParameter(text string) string {
 }
 
 // hidesReads reports whether the page omits routine reads, which are the user's own successful read requests (see
-// isRoutineRead). A search for a specific subject, action, object or record never omits them.
+// isRoutineRead). A search for a specific subject, action or record never omits them.
 func (f auditFilter) hidesReads() bool {
 	return !slices.ContainsFunc([]string{
-		"reads", "subject", "subject_id", "action", "context", "key_id", "request_id", "receipt", "changes", "missed",
+		"reads", "subject", "action", "category", "request_id", "receipt", "missed",
 	}, f.Has)
+}
+
+// with returns a copy of the filter in which one parameter is set, or removed if the value is empty.
+func (f auditFilter) with(name, value string) auditFilter {
+	query := maps.Clone(f.Values)
+	if query.Set(name, value); value == "" {
+		query.Del(name)
+	}
+	return auditFilter{query}
 }
 
 // url returns the URL of the audit log with this filter and one more parameter.
 func (f auditFilter) url(name, value string) string {
-	query := maps.Clone(f.Values)
-	query.Set(name, value)
-	return pageURL("audit") + "?" + query.Encode()
+	return pageURL("audit") + "?" + f.with(name, value).Encode()
 }
 
-// form returns the filter form. Its drop-down lists include the actions and subjects of the displayed records, in
-// addition to the known ones. This covers users who may not list subjects, and audit actions that are not RBAC actions.
-func (f auditFilter) form(names map[string]string, records []wire.AuditRecord) *formSpec {
-	actions, subjects := map[string]string{}, map[string]string{}
-	for _, a := range rbac.All() {
-		actions[string(a)] = string(a)
-	}
-	maps.Copy(subjects, names)
-	for i := range records {
-		r := &records[i]
-		actions[r.Action], subjects[r.Subject] = r.Action, cmp.Or(names[r.Subject], r.Subject)
-	}
-	for id := range names {
-		if strings.HasPrefix(id, "app_") {
-			subjects[id] += " (application)"
-		}
-	}
+// form returns the filter form.
+func (f auditFilter) form(v *request) *formSpec {
 	ranges := []choice{{Label: "All time"}}
 	if f.Has("from") || f.Has("to") {
 		ranges[0].Label = "Custom"
@@ -120,12 +135,14 @@ func (f auditFilter) form(names map[string]string, records []wire.AuditRecord) *
 	for _, r := range auditRanges {
 		ranges = append(ranges, choice{Value: r.value, Label: r.label, Selected: r.value == f.Get("range")})
 	}
-	results := map[string]string{"success": "success", "denied": "denied", "failed": "failed", "started": "started"}
+	results := append([]choice{{Label: "All"}}, choices(nil, "success", "denied", "failed", "started")...)
 	form := &formSpec{Get: true, Button: "Apply filters", Fields: []field{
 		{Name: "range", Label: "Time range", Kind: selectField, Choices: ranges},
-		f.picker("subject", "User or application", subjects),
-		f.picker("action", "Action", actions),
-		f.picker("result", "Result", results),
+		f.selector("category", "Category", auditCategories),
+		v.picker(field{Name: "subject", Label: "User or application", Value: f.Get("subject")}, pickSubject),
+		v.picker(field{Name: "context", Label: "Context", Value: f.Get("context")}, pickContext),
+		v.picker(field{Name: "key_id", Label: "Key or other resource", Value: f.Get("key_id")}, pickKey),
+		f.selector("result", "Result", results),
 		{Name: "reads", Label: "Show my routine reads", Kind: checkboxField, Value: f.Get("reads")},
 	}}
 	for _, advanced := range advancedAuditFields {
@@ -139,44 +156,29 @@ func (f auditFilter) form(names map[string]string, records []wire.AuditRecord) *
 	return form
 }
 
-// picker returns a select field for a map of values to labels, sorted by label. It always includes the current value,
-// so that resubmitting the form preserves a filter that came from a link.
-func (f auditFilter) picker(name, label string, labels map[string]string) field {
-	current := f.Get(name)
-	labels[current] = cmp.Or(labels[current], current)
-	delete(labels, "")
-	options := make([]choice, 0, len(labels)+1)
-	for value, text := range labels {
-		options = append(options, choice{Value: value, Label: text, Selected: value == current})
+// selector returns a select field that shows the filter's value.
+func (f auditFilter) selector(name, label string, options []choice) field {
+	options = slices.Clone(options)
+	for i := range options {
+		options[i].Selected = options[i].Value == f.Get(name)
 	}
-	slices.SortFunc(options, func(a, b choice) int { return cmp.Or(cmp.Compare(a.Label, b.Label), cmp.Compare(a.Value, b.Value)) })
-	return field{Name: name, Label: label, Kind: selectField, Choices: slices.Insert(options, 0, choice{Label: "All"})}
-}
-
-// routineReads are the read-only API actions that the console performs to render its pages. By default, the audit log
-// page hides the viewer's own records of these actions.
-var routineReads = []rbac.Action{
-	rbac.WhoAmI, rbac.ListSessions, rbac.ListPasskeys, rbac.ListRoles, rbac.ListAlgorithms, rbac.ReadFIPS, rbac.ReadOverview,
-	rbac.ReadInventory, rbac.CheckFIPS,
-	rbac.PlanAction, rbac.ListContexts, rbac.ListKeys, rbac.ReadKey, rbac.ListVersions, rbac.KeyUsage, rbac.ListPolicies,
-	rbac.ReadPolicy, rbac.ReadSettings, rbac.ListApplications, rbac.ReadApplication, rbac.ReadTokens, rbac.ListApprovals,
-	rbac.ReadOwnApplication,
-	rbac.ReadApproval, rbac.ListImports, rbac.ListTenants, rbac.ListUsers, rbac.ReadUser, rbac.ListInvitations,
-	rbac.ReadCluster, rbac.ListJoins, rbac.ReadMasterKeys, rbac.ListBackups, rbac.ListAuditHolds,
+	return field{Name: name, Label: label, Kind: selectField, Choices: options}
 }
 
 // isRoutineRead reports whether an audit record describes a successful list or read request by the user who is viewing
 // the log. Reads by other users are never routine, because they may be reconnaissance. The viewer's CLI reads also
 // count, because audit records do not distinguish the console from the CLI. An audit log search is routine only if it
-// has no search terms.
+// has no search terms, or those of an object's page.
 func isRoutineRead(r *wire.AuditRecord, viewer string) bool {
 	if r.Result != "success" || r.Subject != viewer {
 		return false
 	}
-	if rbac.Action(r.Action) == rbac.SearchAudit {
-		return r.Resource == "" || r.Resource == "missed" || r.Resource == "changes"
+	action := rbac.Action(r.Action)
+	if action == rbac.SearchAudit {
+		lastTerm := r.Resource[strings.LastIndexByte(r.Resource, ' ')+1:]
+		return slices.Contains([]string{"", "missed", "changes", "category=use"}, lastTerm)
 	}
-	return slices.Contains(routineReads, rbac.Action(r.Action))
+	return action.Event() == rbac.EventRead && action != rbac.ReadBackup && action != rbac.AttestAudit // those two export data
 }
 
 // auditScanLimit is the maximum number of audit records fetched to fill one page when the viewer's own read requests

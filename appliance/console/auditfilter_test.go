@@ -70,6 +70,14 @@ func TestIsRoutineRead(t *testing.T) {
 	}
 }
 
+func TestOpeningAPageIsRoutine(t *testing.T) {
+	for _, view := range views() {
+		if view.permission != "" && !isRoutineRead(&wire.AuditRecord{Subject: "u", Action: string(view.permission), Result: "success"}, "u") {
+			t.Errorf("%s: %s is not declared as a read", view.path, view.permission)
+		}
+	}
+}
+
 func TestAuditFilter(t *testing.T) {
 	f := parseAuditFilter(url.Values{"range": {"1h"}, "subject": {"user_deleted"}, "result": {"denied"}, "code": {" "}, "after": {"old"}})
 	if got, want := f.query(testNow), (wire.AuditQuery{From: stamp(-time.Hour), Subject: "user_deleted", Result: "denied"}); got != want {
@@ -78,22 +86,25 @@ func TestAuditFilter(t *testing.T) {
 	if got, want := f.url("after", "new"), "/console/audit?after=new&range=1h&result=denied&subject=user_deleted"; got != want {
 		t.Errorf("next page: got %s, want %s", got, want)
 	}
-	form := f.form(map[string]string{"user_1": "ann"}, nil)
+	form := f.form(new(request))
 	var selected []string
 	for _, picker := range form.Fields {
+		if picker.Value != "" {
+			selected = append(selected, picker.Name+"="+picker.Value)
+		}
 		for _, c := range picker.Choices {
 			if c.Selected {
 				selected = append(selected, picker.Name+"="+c.Value)
 			}
 		}
 	}
-	if want := []string{"range=1h", "subject=user_deleted", "result=denied"}; !slices.Equal(selected, want) || form.AdvancedOpen {
+	if want := []string{"range=1h", "category=", "subject=user_deleted", "result=denied"}; !slices.Equal(selected, want) || form.AdvancedOpen {
 		t.Errorf("selected %v, want %v; advanced filters expanded: %t", selected, want, form.AdvancedOpen)
 	}
 	if q := parseAuditFilter(url.Values{"exact_action": {"on"}}).query(testNow); !q.ExactAction {
 		t.Error("the query ignores exact_action")
 	}
-	if f.Set("key_id", "key_1"); !f.form(nil, nil).AdvancedOpen {
+	if f.Set("code", "forbidden"); !f.form(new(request)).AdvancedOpen {
 		t.Error("an active advanced filter is collapsed")
 	}
 }

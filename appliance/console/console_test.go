@@ -27,12 +27,10 @@ func TestRoleHintDependsOnPermissions(t *testing.T) {
 func TestRecommendationIsNotShownAsInUse(t *testing.T) {
 	const inUse, recommended = "AES-256-GCM", "X25519MLKEM768"
 	d := &wire.Derived{Algorithm: recommended, Detail: wire.DerivedDetail{Summary: recommended + " protects the data"}}
-	s := recommendationSection(inUse, d)
-	if len(s.Text) != 0 || len(s.Alerts) != 1 || !strings.Contains(s.Alerts[0].Lines[0], recommended) || !strings.Contains(s.Alerts[0].Next, inUse) {
-		t.Errorf("different algorithms: %+v", s)
-	}
-	if s := recommendationSection(recommended, d); len(s.Alerts) != 0 {
-		t.Errorf("same algorithm: %+v", s)
+	for algorithm, want := range map[string]string{inUse: recommended + " (not in use)", recommended: "the algorithm in use"} {
+		if got := classificationFacts(algorithm, d)[0].Value.Text; got != want {
+			t.Errorf("%s: got %q, want %q", algorithm, got, want)
+		}
 	}
 }
 

@@ -35,21 +35,26 @@ func contextPage(v *request) (*page, error) {
 	if facts[3].Value.Text == "" {
 		facts[3].Value.Text = "lease (each node authorizes requests locally while it holds a lease)"
 	}
-	if c.Grants != nil {
-		facts = append(facts, fact{"Applications with a grant", countCell(*c.Grants)})
+	if c.Derived != nil {
+		facts = append(facts, classificationFacts(c.Algorithm, c.Derived)...)
 	}
 	if c.MinimumVersion > 0 {
 		facts = append(facts, fact{"Minimum key version", countCell(c.MinimumVersion)})
 	}
-	p.Sections = []section{{Facts: append(facts, transitFacts(&c.Context)...)}}
+	p.Sections = []section{{Facts: append(facts, transitFacts(&c.Context)...), Buttons: recommendationButtons(v, &c)}}
 	if len(c.Warnings) > 0 {
 		p.Alert = &alert{Level: "warn", Lines: c.Warnings}
 	}
-	if d := c.Derived; d != nil {
-		s := recommendationSection(c.Algorithm, d)
-		s.Buttons = recommendationButtons(v, &c)
-		p.Sections = append(p.Sections, s)
+	answers, err := v.profileSections(&profile{
+		noun: "context", query: client.AccessQuery{Context: c.Name}, records: recordsOf("context", c.Name),
+		access: v.contextGrantees(&c.Context, ""),
+		dependents: granteeDependents("Data and data keys that were encrypted in this context could no longer be decrypted, " +
+			"however old they are. The key versions below count the encryptions."),
+	})
+	if err != nil {
+		return nil, err
 	}
+	p.Sections = append(p.Sections, answers...)
 	versions, err := versionsSection(v, func(ctx context.Context, p *client.Page) iter.Seq2[wire.Version, error] {
 		return v.api.AllContextVersions(ctx, c.Name, p)
 	})
@@ -96,18 +101,17 @@ func transitFacts(c *wire.Context) []fact {
 	}
 }
 
-// recommendationSection compares the algorithm in use with the one that the context's data classification recommends.
-func recommendationSection(inUse string, d *wire.Derived) section {
-	s := section{Title: "Algorithm recommendation", Table: factorsTable(d)}
-	if d.Algorithm == inUse {
-		s.Text = []string{"This context uses " + inUse + ", the algorithm recommended for its data classification."}
-		return s
+// classificationFacts summarizes a context's data classification and the algorithm that it recommends.
+func classificationFacts(inUse string, d *wire.Derived) []fact {
+	var inputs []string
+	for _, f := range d.Detail.Factors {
+		inputs = append(inputs, f.Input)
 	}
-	s.Alerts = []alert{{
-		Level: "notice", Lines: []string{"Recommended: " + d.Algorithm + " (not in use)"},
-		Next: "This context encrypts with " + inUse + ". The recommendation is based on the data classification below.",
-	}}
-	return s
+	recommended := text("the algorithm in use")
+	if d.Algorithm != inUse {
+		recommended = text(d.Algorithm + " (not in use)")
+	}
+	return []fact{{"Algorithm recommendation", recommended}, {"Data classification", listCell(inputs, "none")}}
 }
 
 // factorsTable lists how each attribute of the data classification affected the recommendation.

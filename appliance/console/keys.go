@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
 )
 
 func formatProtection(p string) string {
@@ -44,6 +45,11 @@ func keyPage(v *request) (*page, error) {
 				"them, and key custodians cannot recover them."},
 		}
 	}
+	answers, err := keyProfileSections(v, &k)
+	if err != nil {
+		return nil, err
+	}
+	p.Sections = append(p.Sections, answers...)
 	versions, err := versionsSection(v, func(ctx context.Context, p *client.Page) iter.Seq2[wire.Version, error] {
 		return v.api.AllKeyVersions(ctx, k.Name, p)
 	})
@@ -78,6 +84,9 @@ func versionPage(v *request) (*page, error) {
 	if ver.Storage != "" {
 		p.Sections[0].Facts = append(p.Sections[0].Facts, fact{"Key storage", text(ver.Storage)})
 	}
+	if v.can(rbac.SearchAudit) {
+		p.Sections[0].Buttons = []link{{Text: "Find who used it", URL: recordsOf("key_id", ver.KeyID).url("category", "use")}}
+	}
 	p.Parent = &link{Text: ver.Context, URL: pageURL("contexts", ver.Context)}
 	if ver.Key != "" {
 		p.Parent = &link{Text: ver.Key, URL: pageURL("keys", ver.Key)}
@@ -102,3 +111,22 @@ func versionPage(v *request) (*page, error) {
 func keyURL(name string) string { return pageURL("keys", name) }
 
 func versionURL(id string) string { return pageURL("versions", id) }
+
+// keyProfileSections also reads the key's context, whose status and grants apply to the key.
+func keyProfileSections(v *request, k *wire.Key) ([]section, error) {
+	c, err := v.api.Context(v.ctx, k.Context)
+	if err != nil {
+		return nil, err
+	}
+	loss := "Data that was encrypted with this key, or with a secret established through it, could no longer be decrypted."
+	switch k.Purpose {
+	case "sign":
+		loss = "Applications could no longer sign or verify with it. A copy of the public key would still verify existing signatures."
+	case "mac":
+		loss = "Existing MACs could no longer be verified, and blind indexes could no longer be searched."
+	}
+	return v.profileSections(&profile{
+		noun: "key", query: client.AccessQuery{Key: k.Name}, records: recordsOf("key_id", k.Name),
+		access: v.contextGrantees(&c.Context, unlessActive("key", k.Status)), dependents: granteeDependents(loss),
+	})
+}

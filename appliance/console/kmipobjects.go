@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
@@ -68,11 +69,11 @@ func kmipObjectPage(v *request) (*page, error) {
 	facts := []fact{
 		{"Names", text(cmp.Or(clientText(o.Names...), "none"))}, {"Store", cell{Text: o.Store, URL: kmipStoreURL(o.Store)}},
 		{"Type", text(o.Type)}, {"State", kmipStateCell(&o)}, {"Algorithm", text(o.AlgorithmAndBits())},
-		{"Usage", listCell(o.Usage, "")}, {"Origin", text(o.Origin)}, {"Created", date(o.CreatedAt)}, {"Created by", mono(o.CreatedBy)},
+		{"Usage", listCell(o.Usage, "")}, {"Origin", text(o.Origin)}, {"Created", date(o.CreatedAt)}, {"Created by", subjectCell(v, nil, o.CreatedBy)},
 		{"Updated", date(o.UpdatedAt)}, {"Activation", date(o.ActivationAt)}, {"Deactivation", date(o.DeactivationAt)},
 		{"Compromised", date(o.CompromisedAt)}, {"Revocation message", text(clientText(o.RevocationMessage))},
 		{"Destroyed", date(o.DestroyedAt)}, {"Reason", text(o.DestructionReason)}, {"Recoverable until", date(o.EraseAt)},
-		{"Linked objects", mono(clientText(o.Links...))}, {"Restrictions", listCell(o.ExportRestrictions(), "")},
+		{"Restrictions", listCell(o.ExportRestrictions(), "")},
 		{"Process start", date(o.ProcessStartAt)},
 	}
 	p := &page{
@@ -86,6 +87,11 @@ func kmipObjectPage(v *request) (*page, error) {
 		p.Lead = "A client made changes that can keep clients from using this object. An owner can undo them with Unlock."
 		p.Sections = append(p.Sections, kmipLocksSection(&o))
 	}
+	answers, err := v.profileSections(kmipObjectProfile(v, &o))
+	if err != nil {
+		return nil, err
+	}
+	p.Sections = append(p.Sections, answers...)
 	if len(o.Attributes) > 0 {
 		p.Sections = append(p.Sections, kmipAttributesSection("Other attributes", o.Attributes))
 	}
@@ -100,6 +106,23 @@ func kmipObjectPage(v *request) (*page, error) {
 		p.Buttons = v.buttons(o.ID, "destroy-kmip-object")
 	}
 	return p, nil
+}
+
+func kmipObjectProfile(v *request, o *wire.KMIPObject) *profile {
+	var blocked string
+	if o.DestroyedAt != "" {
+		blocked = "the object is destroyed"
+	}
+	var linked []fact
+	for _, id := range o.Links {
+		linked = append(linked, fact{"Linked object", linkCell(clientText(id), "kmip-objects", id)})
+	}
+	return &profile{
+		noun: "object", query: client.AccessQuery{Secret: o.Store + "/" + o.ID}, records: recordsOf("key_id", o.ID),
+		access: v.grantees(blocked, rbac.MayExempt),
+		dependents: granteeDependents("Disks, backups or databases that it protects could no longer be unlocked. Many clients "+
+			"fetch a key only when they start, so an object without recent use may still be needed.", linked...),
+	}
 }
 
 // kmipRecoveryEffects describes what recovering or unlocking an object would do now.

@@ -6,7 +6,10 @@ import (
 	"strconv"
 	"strings"
 
+	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
 )
 
 const pendingDestruction = "pending-destruction"
@@ -44,13 +47,23 @@ func secretPage(v *request) (*page, error) {
 	if m.DeleteVersionAfter != "" {
 		facts = append(facts, fact{"Versions are deleted after", text(m.DeleteVersionAfter)})
 	}
+	answers, err := v.profileSections(secretProfile(v, &m))
+	if err != nil {
+		return nil, err
+	}
+	store, err := v.api.SecretStore(v.ctx, m.Store)
+	if err != nil {
+		return nil, err
+	}
 	p := &page{
 		Title: name, Parent: &link{Text: m.Store + "/" + dir, URL: secretDirectoryURL(m.Store, dir)},
-		Sections: []section{{Facts: facts}, {Title: "Versions", Table: secretVersionsTable(v, &m)}},
+		Sections: slices.Concat([]section{{Facts: facts}}, answers, []section{{Title: "Versions", Table: secretVersionsTable(v, &m)}}),
 	}
 	if all := wire.SecretTarget(m.Store, m.Path, nil, true); m.Removed {
+		p.Alert = &alert{Level: "warn", Lines: []string{"This secret is scheduled for destruction. No application can read it."}}
 		p.Buttons = v.buttons(all, "cancel-secret-destruction")
 	} else {
+		p.Sections = append(p.Sections, secretCommands(v.r.Host, &store, &m)...)
 		p.Buttons = slices.Concat(v.buttons(name, "change-secret"), v.buttons(all, "destroy-secret"))
 	}
 	return p, nil
@@ -58,7 +71,7 @@ func secretPage(v *request) (*page, error) {
 
 // secretVersionsTable lists one page of a secret's versions, newest first.
 func secretVersionsTable(v *request, m *wire.SecretMetadata) *table {
-	t := &table{Columns: []string{"Version", "State", "Size", "Created", "Erased at", ""}, Empty: "No versions."}
+	t := &table{Columns: []string{"Version", "State", "Size", "Created", "Created by", "Erased at", ""}, Empty: "No versions."}
 	first, err := strconv.ParseUint(v.query("from"), 10, 32)
 	for _, ver := range slices.Backward(m.Versions) {
 		if err == nil && uint64(ver.Version) > first {
@@ -81,10 +94,9 @@ func secretVersionsTable(v *request, m *wire.SecretMetadata) *table {
 		if ver.Pruned {
 			state.Note = "pruned"
 		}
-		created := timeCell(ver.CreatedAt)
-		created.Note = ver.CreatedBy
 		t.Rows = append(t.Rows, []cell{
-			countCell(ver.Version), state, sizeCell(int64(ver.Bytes)), created, timeCell(ver.DestroyAt),
+			countCell(ver.Version), state, sizeCell(int64(ver.Bytes)), timeCell(ver.CreatedAt), subjectCell(v, nil, ver.CreatedBy),
+			timeCell(ver.DestroyAt),
 			{Buttons: v.buttons(wire.SecretTarget(m.Store, m.Path, []uint32{ver.Version}, false), offered...)},
 		})
 	}
@@ -109,3 +121,34 @@ func secretDirectoryURL(store, dir string) string {
 
 // secretURL returns the page of the secret STORE/PATH.
 func secretURL(name string) string { return pageURL(strings.Split("secret-stores/"+name, "/")...) }
+
+func secretProfile(v *request, m *wire.SecretMetadata) *profile {
+	name := m.Store + "/" + m.Path
+	return &profile{
+		noun: "secret", query: client.AccessQuery{Secret: name}, records: recordsOf("key_id", name),
+		access:     v.grantees("", rbac.MayExempt),
+		dependents: granteeDependents("Applications could no longer read the value. Those that cache it would fail only when they read it again."),
+	}
+}
+
+// secretCommands shows how an application reads and writes a secret. Only the Vault-compatible API carries values.
+func secretCommands(host string, store *wire.SecretStore, m *wire.SecretMetadata) []section {
+	address := url.URL{Scheme: "https", Host: host, Path: "/v1/" + m.Store + "/data/" + m.Path}
+	body := `printf '{"options":{"cas":` + strconv.FormatUint(uint64(m.CurrentVersion), 10) + `},"data":%s}' "$(cat value.json)"`
+	effect := "The command adds a version, and fails if the secret was written after this page was loaded."
+	if store.KVVersion == 1 {
+		address.Path, body, effect = "/v1/"+m.Store+"/"+m.Path, "cat value.json", "The command replaces the value."
+	}
+	curl := `curl --fail-with-body --cacert "$VAULT_CACERT" --header "X-Vault-Token: $VAULT_TOKEN" \` + "\n  "
+	target := interview.ShellQuote(address.String())
+	return []section{{
+		Title: "Read the value",
+		Text: []string{"The console never shows values. Applications use the Vault-compatible API, which requires the setting " +
+			"vault.enabled. Set VAULT_CACERT to the appliance's CA file, and VAULT_TOKEN to an opaque token that you issue on the " +
+			"page of an application with a grant."},
+		Code: &code{Label: "Shell", Text: curl + target},
+	}, {
+		Title: "Write the value", Text: []string{`Put all fields in value.json, such as {"password":"example"}. ` + effect},
+		Code: &code{Label: "Shell", Text: body + " |\n" + curl + "--data-binary @- " + target},
+	}}
+}

@@ -1,9 +1,14 @@
 package console
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/directory"
 )
 
 func signInMethods(u *wire.User) (ways []string) {
@@ -34,7 +39,7 @@ func userPage(v *request) (*page, error) {
 	p := &page{
 		Title: u.Name, Parent: &link{Text: "Users", URL: pageURL("users")}, Lead: u.DisplayName,
 		Sections: []section{{Facts: []fact{
-			{"Status", stateCell(u.Standing())}, {"Roles", listCell(u.Roles, "none")}, {"Sign-in methods", listCell(signInMethods(&u), "none")}, {"Email", text(u.Email)}, {"Created", timeCell(u.CreatedAt)}, {"ID", mono(u.ID)},
+			{"Status", stateCell(u.Standing())}, {"Roles", linkCell(listCell(u.Roles, "none").Text, "roles")}, {"Sign-in methods", listCell(signInMethods(&u), "none")}, {"Email", text(u.Email)}, {"Created", timeCell(u.CreatedAt)}, {"ID", mono(u.ID)},
 		}}},
 	}
 	switch {
@@ -50,6 +55,11 @@ func userPage(v *request) (*page, error) {
 		}
 		p.Buttons = v.buttons(u.ID, acts...)
 	}
+	answers, err := v.profileSections(userProfile(v, &u))
+	if err != nil {
+		return nil, err
+	}
+	p.Sections = append(p.Sections, answers...)
 	if u.Service {
 		credentials, err := credentialsSection(v, &u)
 		if err != nil {
@@ -65,4 +75,84 @@ func userURL(id string) string { return pageURL("users", id) }
 func userName(v *request, id string) (string, error) {
 	u, err := v.api.User(v.ctx, id)
 	return u.Name, err
+}
+
+// creatorCell links to the user who created an object, unless that user was deleted or may not be viewed.
+func creatorCell(v *request, id string) cell {
+	if strings.HasPrefix(id, "user_") && v.can(rbac.ReadUser) {
+		if name, err := userName(v, id); err == nil {
+			return linkCell(name, "users", id)
+		}
+	}
+	return text(cmp.Or(id, "the appliance"))
+}
+
+// userAreas are the kinds of objects that roles give access to, each with a typical action to view and to change one.
+var userAreas = []struct {
+	name, path   string
+	view, change rbac.Action
+}{
+	{"Contexts and keys", "contexts", rbac.ListContexts, rbac.ChangeContext},
+	{"Secret metadata", "secret-stores", rbac.ListSecretStores, rbac.SetSecretMetadata},
+	{"Applications", "applications", rbac.ListApplications, rbac.ChangeApplication},
+	{"Policies", "policies", rbac.ListPolicies, rbac.ChangePolicy},
+	{"Users", "users", rbac.ListUsers, rbac.ChangeRoles},
+	{"Tenant settings", "settings", rbac.ReadSettings, rbac.ChangeSettings},
+	{"Audit log", "audit", rbac.SearchAudit, ""},
+	{"Cluster", "nodes", rbac.ReadCluster, rbac.RemoveMember},
+	{"Tenants", "tenants", rbac.ListTenants, rbac.CreateTenant},
+	{"Backups", "backups", rbac.ListBackups, rbac.RestoreBackup},
+}
+
+func userAccessSection(v *request, u *wire.User) section {
+	roles := parseRoles(u.Roles)
+	s := section{Text: []string{"Keys and secret values can be used only with an application's credentials."}}
+	if blocked := unlessActive("user", u.Standing()); blocked != "" {
+		s.Alerts = []alert{{Level: "warn", Lines: []string{"No role is in effect, because " + blocked + "."}}}
+	}
+	grantable := "nothing"
+	if rbac.MayGrant(roles, &directory.Context{}) {
+		grantable = "every context and secret"
+	} else if rbac.MayGrant(roles, &directory.Context{SelfService: true}) {
+		grantable = "self-service contexts"
+	}
+	s.Facts = []fact{{"Can grant access to", text(grantable)}}
+	for _, area := range userAreas {
+		may := text("view")
+		switch {
+		case !rbac.UserMay(roles, area.view):
+			continue
+		case rbac.OnlyOwnApplications(roles, area.change):
+			may.Text = "view all, manage their own"
+		case rbac.UserMay(roles, area.change):
+			may.Text = "view and manage"
+		}
+		if area.view == rbac.ListBackups && rbac.UserMay(roles, rbac.ReadBackup) {
+			may.Text += "; create and download"
+		}
+		if v.can(area.view) {
+			may.URL = pageURL(area.path)
+		}
+		s.Facts = append(s.Facts, fact{area.name, may})
+	}
+	return s
+}
+
+func userProfile(v *request, u *wire.User) *profile {
+	return &profile{
+		noun: "user", query: client.AccessQuery{CreatedBy: u.ID}, records: recordsOf("subject", u.ID),
+		access: func(*profile, *wire.AccessReview) []section { return []section{userAccessSection(v, u)} },
+		dependents: func(r *wire.AccessReview, _ *recentUse) section {
+			loss := "The user's sessions, pending invitations and approval requests would be revoked."
+			if u.Service {
+				loss = "Automation that uses this service user's credentials would stop working."
+			}
+			return section{
+				Text: []string{loss + " The applications that the user created would keep working, and only administrators could manage them."},
+				Table: v.reviewTable(r, "application", []string{"Application", "Status"}, func(e *wire.AccessEntry) []cell {
+					return []cell{linkCell(e.Name, "applications", e.ID), stateCell(e.Status)}
+				}),
+			}
+		},
+	}
 }
