@@ -13,7 +13,7 @@ import (
 const contextsPath = "/api/v1/contexts"
 
 func (s *Server) listContexts(x *exchange) error {
-	return respondList(x, "contexts", s.config.Engine.Contexts, wireContext, "prefix")
+	return respondList(x, "contexts", s.config.Engine.Contexts, loading[*directory.Context](wireContext), "prefix")
 }
 
 func wireContext(info engine.ContextInfo) wire.Context {

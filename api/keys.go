@@ -18,7 +18,7 @@ import (
 const keysPath = "/api/v1/keys"
 
 func (s *Server) listKeys(x *exchange) error {
-	return respondList(x, "keys", s.config.Engine.Keys, wireKey, "prefix")
+	return respondList(x, "keys", s.config.Engine.Keys, loading[*keys.Object](wireKey), "prefix")
 }
 
 func (s *Server) getKey(x *exchange) error {
@@ -74,13 +74,10 @@ func wireKey(info engine.KeyInfo) wire.Key {
 	o := info.Record
 	out := wire.Key{
 		Name: o.Name, Context: o.Context, Description: o.Description, Purpose: o.Purpose.String(),
-		Algorithm: string(o.Algorithm), Protection: o.Protection.String(), Status: "active", KeyID: o.ActiveKey,
+		Algorithm: string(o.Algorithm), Protection: o.Protection.String(), Status: keyStatus(o), KeyID: o.ActiveKey,
 		CreatedAt: formatUnixMilli(o.CreatedAt), FIPS: keyFIPS(o),
 		Versions: make([]wire.KeyVersion, 0, len(info.Versions)), Warnings: info.Warnings,
 		RotationDays: int(o.RotationDays),
-	}
-	if o.Disabled {
-		out.Status = "disabled"
 	}
 	for _, v := range info.Versions {
 		out.Versions = append(out.Versions, wire.KeyVersion{
@@ -163,4 +160,11 @@ func (x *exchange) respondPublicKey(v *keys.Version) error {
 		return err
 	}
 	return x.respond(resp)
+}
+
+func keyStatus(o *keys.Object) string {
+	if o.Disabled {
+		return "disabled"
+	}
+	return "active"
 }

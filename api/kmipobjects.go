@@ -33,10 +33,10 @@ func (s *Server) listKMIPObjects(x *exchange) error {
 		return err
 	}
 	query := x.r.URL.Query()
-	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[objects.Details], error) {
+	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[objects.Listed], error) {
 		return s.config.Engine.ListKMIPObjects(ctx, c, objects.Filter{Store: query.Get("store"), State: query.Get("state")}, r)
 	}
-	return respondPage(x, &p, "objects", list, wireKMIPObjectSummary)
+	return respondPage(x, &p, "objects", list, loading[*directory.Secret](wireKMIPObjectSummary))
 }
 
 func (s *Server) getKMIPObject(x *exchange) error {

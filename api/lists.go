@@ -2,12 +2,14 @@ package api
 
 import (
 	"context"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
 	"cryptoserve/api/internal/codec"
+	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -24,15 +26,16 @@ type page struct {
 	usecase.Range
 	limit   int // 0 means no limit
 	context string
+	query   url.Values
 }
 
-// parsePage parses the "limit" and "after" query parameters, plus those listed in extraParams ("prefix", "context").
+// parsePage parses the query parameters of every list, plus those in extraParams, such as "prefix".
 func (x *exchange) parsePage(extraParams ...string) (page, error) {
 	var p page
 	if x.r.URL.RawQuery == "" {
 		return p, nil
 	}
-	takes := append([]string{"limit", "after"}, extraParams...)
+	takes := append([]string{"limit", "after", "total", "contains", "sort"}, extraParams...)
 	values, err := url.ParseQuery(x.r.URL.RawQuery)
 	good := err == nil
 	for name, given := range values {
@@ -41,6 +44,7 @@ func (x *exchange) parsePage(extraParams ...string) (page, error) {
 	if !good {
 		return p, invalidQuery(strings.Join(takes, ", ") + " as parameters, each at most once")
 	}
+	p.query = values
 	p.After, p.Prefix, p.context = values.Get("after"), values.Get("prefix"), values.Get("context")
 	if text, ok := values["limit"]; ok {
 		if p.limit, err = strconv.Atoi(text[0]); err != nil || p.limit < 1 || p.limit > maxPageSize {
@@ -56,7 +60,7 @@ func respondList[T, W any](
 	convert func(T) W,
 	extraParams ...string,
 ) error {
-	p, err := x.parsePage(extraParams...)
+	p, err := x.parsePage(slices.Concat(extraParams, slices.Sorted(maps.Keys(fieldsOf[T]().filters)))...)
 	if err != nil {
 		return err
 	}
@@ -69,7 +73,13 @@ func respondPage[T, W any](
 	x *exchange, p *page, name string, use func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 	convert func(T) W,
 ) error {
-	if p.limit == 0 && x.call.Subject != nil {
+	scan, err := parseScan[T](p)
+	if err != nil {
+		return err
+	}
+	if scan != nil {
+		p.After = "" // a scan also counts the items before its cursor
+	} else if p.limit == 0 && x.call.Subject != nil {
 		if err := x.listPacer().MarkLong(x.r.Context()); err != nil {
 			return err
 		}
@@ -83,6 +93,14 @@ func respondPage[T, W any](
 		return err
 	}
 	last, next, n := "", "", 0
+	var position *wire.PagePosition
+	if scan != nil {
+		found, err := scan.run(list, func() error { return x.paceList(false) })
+		if err != nil {
+			return err
+		}
+		list, next, position = found.all, found.next, &found.position
+	}
 	for cursor, item := range list {
 		if n > 0 && n == p.limit {
 			next = last
@@ -100,7 +118,18 @@ func respondPage[T, W any](
 		last = cursor
 		n++
 	}
+	return x.closeList(next, position)
+}
+
+// closeList appends what follows the last item of a list response.
+func (x *exchange) closeList(next string, position *wire.PagePosition) error {
 	x.out = append(x.out, ']')
+	if position != nil {
+		x.out = append(x.out, `,"page":`...)
+		if err := x.appendJSON(position); err != nil {
+			return err
+		}
+	}
 	if next != "" {
 		x.out = append(x.out, `,"next":`...)
 		if err := x.appendJSON(next); err != nil {
@@ -109,6 +138,11 @@ func respondPage[T, W any](
 	}
 	x.out = append(x.out, '}')
 	return nil
+}
+
+// loading adapts a conversion to the items of a lazy list.
+func loading[R, T, W any](convert func(T) W) func(usecase.Lazy[R, T]) W {
+	return func(item usecase.Lazy[R, T]) W { return convert(item.Load()) }
 }
 
 // respondLarge is respondAs for a record that may have thousands of versions. It is converted in a turn of the list queue.

@@ -1326,6 +1326,13 @@ paths:
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
         - $ref: "#/components/parameters/Prefix"
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, algorithm, -algorithm, status, -status, created_at, -created_at] }
+        - { name: status, in: query, description: "Returns only items with this status, in any letter case. Implies `total`.", schema: { type: string } }
       responses:
         "200":
           description: The contexts, sorted by name.
@@ -1514,6 +1521,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The keys, by kind and name, newest version first.
@@ -1657,6 +1665,12 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name] }
       responses:
         "200":
           description: The legal holds, sorted by name.
@@ -1981,6 +1995,14 @@ paths:
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
         - $ref: "#/components/parameters/Prefix"
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, context, -context, purpose, -purpose, algorithm, -algorithm, status, -status, created_at, -created_at] }
+        - { name: context, in: query, description: "Returns only items with this context, in any letter case. Implies `total`.", schema: { type: string } }
+        - { name: status, in: query, description: "Returns only items with this status, in any letter case. Implies `total`.", schema: { type: string } }
       responses:
         "200":
           description: The named keys, sorted by name.
@@ -2329,6 +2351,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The pending imports, sorted by ID.
@@ -2660,6 +2683,12 @@ paths:
         - { $ref: "#/components/parameters/RequestID" }
         - { $ref: "#/components/parameters/Limit" }
         - { $ref: "#/components/parameters/After" }
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, created_at, -created_at] }
       responses:
         "200":
           description: The stores, sorted by name.
@@ -2785,6 +2814,12 @@ paths:
         - { $ref: "#/components/parameters/Limit" }
         - { $ref: "#/components/parameters/After" }
         - { $ref: "#/components/parameters/Prefix" }
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, updated_at, -updated_at] }
       responses:
         "200":
           description: The entries, sorted by path.
@@ -3054,6 +3089,12 @@ paths:
           in: query
           description: Returns only the objects in this state. The value destroyed includes destroyed-compromised.
           schema: { type: string, enum: [pre-active, active, deactivated, compromised, destroyed, destroyed-compromised] }
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [store, -store, type, -type, created_at, -created_at] }
       responses:
         "200":
           description: The objects without their links and attributes, sorted by store and ID.
@@ -3288,6 +3329,12 @@ paths:
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
         - $ref: "#/components/parameters/Prefix"
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, created_at, -created_at] }
       responses:
         "200":
           description: The tenants, sorted by ID.
@@ -3549,6 +3596,12 @@ paths:
         - { $ref: "#/components/parameters/Limit" }
         - { $ref: "#/components/parameters/After" }
         - { $ref: "#/components/parameters/Prefix" }
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, status, -status] }
       responses:
         "200":
           description: The clients, sorted by ID.
@@ -3658,6 +3711,15 @@ paths:
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
         - $ref: "#/components/parameters/Prefix"
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, team, -team, environment, -environment, status, -status, created_at, -created_at] }
+        - { name: team, in: query, description: "Returns only items with this team, in any letter case. Implies `total`.", schema: { type: string } }
+        - { name: environment, in: query, description: "Returns only items with this environment, in any letter case. Implies `total`.", schema: { type: string } }
+        - { name: status, in: query, description: "Returns only items with this status, in any letter case. Implies `total`.", schema: { type: string } }
       responses:
         "200":
           description: The applications, sorted by ID.
@@ -4181,6 +4243,12 @@ paths:
         - { $ref: "#/components/parameters/RequestID" }
         - { $ref: "#/components/parameters/Limit" }
         - { $ref: "#/components/parameters/After" }
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, updated_at, -updated_at] }
       responses:
         "200":
           description: The issuers, sorted by name.
@@ -4414,6 +4482,7 @@ paths:
         - { $ref: "#/components/parameters/Application" }
         - { $ref: "#/components/parameters/Limit" }
         - { $ref: "#/components/parameters/After" }
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The tokens, sorted by ID.
@@ -5286,6 +5355,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The passkeys, newest first.
@@ -5451,6 +5521,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The sessions, newest first.
@@ -5578,6 +5649,13 @@ paths:
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
         - $ref: "#/components/parameters/Prefix"
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, status, -status, created_at, -created_at] }
+        - { name: status, in: query, description: "Returns only items with this status, in any letter case. Implies `total`.", schema: { type: string } }
       responses:
         "200":
           description: The users, sorted by name.
@@ -5985,6 +6063,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The invitations, without their codes.
@@ -6281,6 +6360,12 @@ paths:
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
         - $ref: "#/components/parameters/Prefix"
+        - $ref: "#/components/parameters/Total"
+        - $ref: "#/components/parameters/Contains"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [name, -name, created_at, -created_at] }
       responses:
         "200":
           description: The policies, sorted by name.
@@ -6549,6 +6634,7 @@ paths:
         - $ref: "#/components/parameters/Context"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The versions, newest first.
@@ -6579,6 +6665,7 @@ paths:
         - $ref: "#/components/parameters/Key"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The versions, newest first.
@@ -6615,6 +6702,7 @@ paths:
           schema: { $ref: "#/components/schemas/ContextName" }
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The versions, by context and key, newest first.
@@ -7123,6 +7211,11 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
+        - name: sort
+          in: query
+          description: The field to sort by. A leading `-` reverses the order. Implies `total`.
+          schema: { type: string, enum: [created_at, -created_at, expires_at, -expires_at] }
       responses:
         "200":
           description: The approval requests, sorted by ID.
@@ -7354,6 +7447,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The invitations, sorted by ID.
@@ -7411,6 +7505,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/After"
+        - $ref: "#/components/parameters/Total"
       responses:
         "200":
           description: The open join requests, sorted by ID.
@@ -8669,6 +8764,21 @@ components:
       in: query
       description: Pagination cursor, from `next` in the previous page. It stays valid when items are added or removed.
       schema: { type: string }
+    Total:
+      name: total
+      in: query
+      description: >-
+        Adds `page` to the response, with the number of matching items. The node reads the whole list for each such
+        request, `limit` defaults to 1000, and cursors are valid only for the same query.
+      schema: { type: boolean }
+    Contains:
+      name: contains
+      in: query
+      description: >-
+        Returns only items whose names contain this text, in any letter case. It also matches a user's display name and
+        email address, a KMIP object's ID, and the complete ID of an application or user. A list of secrets then includes
+        those in subdirectories. Implies `total`.
+      schema: { type: string }
     Prefix:
       name: prefix
       in: query
@@ -9191,6 +9301,7 @@ components:
         contexts:
           type: array
           items: { $ref: "#/components/schemas/Context" }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     RotateResponse:
       type: object
@@ -9812,6 +9923,7 @@ components:
         keys:
           type: array
           items: { $ref: "#/components/schemas/Key" }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     PublicKeyResponse:
       type: object
@@ -9863,6 +9975,7 @@ components:
       required: [imports]
       properties:
         imports: { type: array, items: { $ref: "#/components/schemas/Import" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     KeyStores:
       type: object
@@ -10211,6 +10324,7 @@ components:
       required: [keys]
       properties:
         keys: { type: array, items: { $ref: "#/components/schemas/InventoryKey" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     InventoryKey:
       type: object
@@ -10367,6 +10481,7 @@ components:
         holds:
           type: array
           items: { $ref: "#/components/schemas/AuditHold" }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { type: string, description: The cursor to pass as after to continue. }
     AuditUsageResponse:
       type: object
@@ -10692,6 +10807,7 @@ components:
       required: [tenants]
       properties:
         tenants: { type: array, items: { $ref: "#/components/schemas/Tenant" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     CreateTenantRequest:
       type: object
@@ -10879,6 +10995,15 @@ components:
         records: { type: integer, minimum: 0 }
         bytes: { type: integer, minimum: 0 }
         seconds: { type: integer, minimum: 1, maximum: 31622400 }
+    PagePosition:
+      type: object
+      additionalProperties: false
+      description: The position of a page in its list. Present if the request sets or implies `total`.
+      required: [total, offset]
+      properties:
+        total: { type: integer, description: The number of matching items that the caller may see. }
+        offset: { type: integer, description: The number of matching items before this page. }
+        previous: { type: string, description: The cursor to pass as after for the preceding page. Absent on the first page and on an empty one. }
     Next:
       type: string
       minLength: 1
@@ -10907,6 +11032,7 @@ components:
       required: [stores]
       properties:
         stores: { type: array, items: { $ref: "#/components/schemas/SecretStore" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     CreateSecretStoreRequest:
       type: object
@@ -10941,6 +11067,7 @@ components:
       required: [secrets]
       properties:
         secrets: { type: array, items: { $ref: "#/components/schemas/SecretEntry" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     SecretMetadata:
       type: object
@@ -11095,6 +11222,7 @@ components:
       required: [objects]
       properties:
         objects: { type: array, items: { $ref: "#/components/schemas/KMIPObject" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     DestroyedKMIPObjects:
       type: object
@@ -11145,6 +11273,7 @@ components:
       required: [issuers]
       properties:
         issuers: { type: array, items: { $ref: "#/components/schemas/Issuer" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     CreateIssuerRequest:
       type: object
@@ -11221,6 +11350,7 @@ components:
       required: [tokens]
       properties:
         tokens: { type: array, items: { $ref: "#/components/schemas/OpaqueToken" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     IssueOpaqueTokenRequest:
       type: object
@@ -11258,6 +11388,7 @@ components:
       required: [applications]
       properties:
         applications: { type: array, items: { $ref: "#/components/schemas/Application" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     ApplicationKey:
       type: object
@@ -11343,6 +11474,7 @@ components:
       required: [clients]
       properties:
         clients: { type: array, items: { $ref: "#/components/schemas/KMIPClient" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     KMIPEnrollment:
       type: object
@@ -11696,6 +11828,7 @@ components:
       required: [users]
       properties:
         users: { type: array, items: { $ref: "#/components/schemas/User" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     CreateUserRequest:
       type: object
@@ -11811,6 +11944,7 @@ components:
       required: [passkeys]
       properties:
         passkeys: { type: array, items: { $ref: "#/components/schemas/Passkey" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     Session:
       type: object
@@ -11832,6 +11966,7 @@ components:
       required: [sessions]
       properties:
         sessions: { type: array, items: { $ref: "#/components/schemas/Session" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     WhoAmIResponse:
       type: object
@@ -11893,6 +12028,7 @@ components:
       required: [invitations]
       properties:
         invitations: { type: array, items: { $ref: "#/components/schemas/Invitation" } }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     AcceptInvitationRequest:
       type: object
@@ -12284,6 +12420,7 @@ components:
         policies:
           type: array
           items: { $ref: "#/components/schemas/Policy" }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     PolicyReplayRequest:
       type: object
@@ -12452,6 +12589,7 @@ components:
         versions:
           type: array
           items: { $ref: "#/components/schemas/VersionRecord" }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     VersionChangeRequest:
       type: object
@@ -12963,6 +13101,7 @@ components:
         invitations:
           type: array
           items: { $ref: "#/components/schemas/JoinInvitation" }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     Join:
       type: object
@@ -12997,6 +13136,7 @@ components:
         joins:
           type: array
           items: { $ref: "#/components/schemas/Join" }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     ApproveJoinRequest:
       type: object
@@ -13596,6 +13736,7 @@ components:
         approvals:
           type: array
           items: { $ref: "#/components/schemas/Approval" }
+        page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
     DecisionRequest:
       type: object

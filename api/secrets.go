@@ -85,6 +85,9 @@ func (s *Server) listSecrets(x *exchange) error {
 	dir := p.Prefix[:split]
 	p.Prefix = p.Prefix[split:]
 	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[secrets.Entry], error) {
+		if p.query.Get("contains") != "" {
+			return s.config.Engine.ListSecretTree(ctx, c, x.params.ByName("store"), dir, r)
+		}
 		return s.config.Engine.ListSecrets(ctx, c, x.params.ByName("store"), dir, r)
 	}
 	return respondPage(x, &p, "secrets", list, func(e secrets.Entry) wire.SecretEntry {

@@ -43,7 +43,7 @@ func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (Conte
 		err = errNoContext
 		for at, info := range list { // an exact match sorts first among names with this prefix
 			if at == name {
-				out, err = e.contextDetail(c.Subject, info), nil
+				out, err = e.contextDetail(c.Subject, info.Load()), nil
 			}
 			break
 		}

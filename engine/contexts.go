@@ -21,8 +21,11 @@ type ContextInfo struct {
 	Version *keys.Version
 }
 
+// ListedContext is a context in a list.
+type ListedContext = usecase.Lazy[*directory.Context, ContextInfo]
+
 // Contexts lists the contexts that the subject may use, sorted by name.
-func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ContextInfo], error) {
+func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ListedContext], error) {
 	r := c.Begin(rbac.ListContexts)
 	list, err := e.contexts(c, part)
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -31,7 +34,7 @@ func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Range
 	return list, nil
 }
 
-func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[ContextInfo], error) {
+func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[ListedContext], error) {
 	s := c.Subject
 	if s == nil {
 		return nil, usecase.ErrNotAuthenticated
@@ -54,7 +57,7 @@ func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Con
 	} else if _, err := e.base.AuthorizeUser(c, rbac.ListContexts); err != nil {
 		return nil, err
 	}
-	return usecase.MapList(usecase.ListOf(contexts, func(c *directory.Context) string {
+	return usecase.LazyList(usecase.ListOf(contexts, func(c *directory.Context) string {
 		if !visible(c) {
 			return ""
 		}

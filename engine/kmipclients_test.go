@@ -141,7 +141,7 @@ func TestEnrollKMIPClient(t *testing.T) {
 	w.Check(err)
 	var listed []string
 	for _, client := range list {
-		listed = append(listed, client.Certificate.Subject.CommonName+" "+client.Grants[0].Store)
+		listed = append(listed, client.Load().Certificate.Subject.CommonName+" "+client.Load().Grants[0].Store)
 	}
 	if !slices.Equal(listed, []string{"replica DB-1"}) || w.owner(c) != nil {
 		t.Errorf("after the deletion: %v", listed)

@@ -284,8 +284,11 @@ func (e *Engine) displayed(v *keys.Version) *keys.Version {
 	return &migrated
 }
 
+// ListedKey is a named key in a list.
+type ListedKey = usecase.Lazy[*keys.Object, KeyInfo]
+
 // Keys lists the named keys that the subject may use, sorted by name.
-func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo], error) {
+func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ListedKey], error) {
 	r := c.Begin(rbac.ListKeys)
 	list, err := e.keys(c, part)
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -294,7 +297,7 @@ func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Range) (u
 	return list, nil
 }
 
-func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo], error) {
+func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[ListedKey], error) {
 	visible, tenant, err := e.visibleKeys(c, rbac.ListKeys)
 	if err != nil {
 		return nil, err
@@ -303,7 +306,7 @@ func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo
 	if c.Subject.Kind == rbac.KindApplication { // visibleKeys has found it in this view
 		candidates = tenant.ObjectCandidates(tenant.Application(c.Subject.ID), part)
 	}
-	return usecase.MapList(usecase.ListOf(candidates, func(o *keys.Object) string {
+	return usecase.LazyList(usecase.ListOf(candidates, func(o *keys.Object) string {
 		if !visible(o) {
 			return ""
 		}

@@ -47,8 +47,12 @@ func (e *Engine) listOldVersionsInUse(
 		}
 	}
 	return func(yield func(string, VersionInfo) bool) {
+		var candidates map[usageCursor]bool
+		if name == "" {
+			candidates = keysWithOldVersions(tenant)
+		}
 		for at := range keyCursors(tenant, name) {
-			if at.before(from) {
+			if name == "" && !candidates[at] || at.before(from) {
 				continue
 			}
 			for v := range e.oldVersionsInUse(tenant, at) {
@@ -153,4 +157,16 @@ func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
 			}
 		}
 	}
+}
+
+// keysWithOldVersions returns the keys that may have a version other than the active one. One pass over all versions is
+// much cheaper than a lookup for each key.
+func keysWithOldVersions(tenant usecase.TenantView) map[usageCursor]bool {
+	found := map[usageCursor]bool{}
+	for _, v := range tenant.Versions() {
+		if v.Number != 1 || v.Shadowed || v.State != keys.Active {
+			found[usageCursor{context: v.Context, object: v.Object}] = true
+		}
+	}
+	return found
 }

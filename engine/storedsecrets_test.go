@@ -46,6 +46,10 @@ func (w *fixture) addSecretUseCases(t *testing.T, all map[string]func() (any, er
 		out, err := e.ListSecrets(ctx, call(), storedSecret.Store, "", usecase.Range{})
 		return orNil(out == nil, out), err
 	}
+	all["ListSecretTree"] = func() (any, error) {
+		out, err := e.ListSecretTree(ctx, call(), storedSecret.Store, "", usecase.Range{})
+		return orNil(out == nil, out), err
+	}
 	all["SecretStore"] = func() (any, error) {
 		out, err := e.SecretStore(ctx, call(), storedSecret.Store)
 		return orNil(out.Record == nil, out), err

@@ -45,7 +45,7 @@ func (c *Client) KeyUsage(ctx context.Context, contextName string) ([]wire.Versi
 
 // AllKeyUsage is like KeyUsage, but covers all contexts and fetches the results page by page.
 func (c *Client) AllKeyUsage(ctx context.Context, p *Page) iter.Seq2[wire.Version, error] {
-	return paginate(ctx, c, apiPath("key-usage"), p, func(r *wire.VersionsResponse) ([]wire.Version, string) {
-		return r.Versions, r.Next
+	return paginate(ctx, c, apiPath("key-usage"), p, func(r *wire.VersionsResponse) ([]wire.Version, string, *wire.PagePosition) {
+		return r.Versions, r.Next, r.Page
 	})
 }

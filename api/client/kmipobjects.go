@@ -28,5 +28,7 @@ func (c *Client) AllKMIPObjects(ctx context.Context, f KMIPObjectFilter, p *Page
 	if len(query) > 0 {
 		from.path += "?" + query.Encode()
 	}
-	return paginate(ctx, c, from, p, func(r *wire.KMIPObjectsResponse) ([]wire.KMIPObject, string) { return r.Objects, r.Next })
+	return paginate(ctx, c, from, p, func(r *wire.KMIPObjectsResponse) ([]wire.KMIPObject, string, *wire.PagePosition) {
+		return r.Objects, r.Next, r.Page
+	})
 }

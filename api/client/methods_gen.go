@@ -351,8 +351,8 @@ func (c *Client) Contexts(ctx context.Context) ([]wire.Context, error) {
 //
 // It calls GET /api/v1/contexts for each page, as the caller iterates.
 func (c *Client) AllContexts(ctx context.Context, p *Page) iter.Seq2[wire.Context, error] {
-	return paginate(ctx, c, apiPath("contexts"), p, func(r *wire.ContextsResponse) ([]wire.Context, string) {
-		return r.Contexts, r.Next
+	return paginate(ctx, c, apiPath("contexts"), p, func(r *wire.ContextsResponse) ([]wire.Context, string, *wire.PagePosition) {
+		return r.Contexts, r.Next, r.Page
 	})
 }
 
@@ -412,8 +412,8 @@ func (c *Client) FIPS(ctx context.Context) (wire.FIPSResponse, error) {
 //
 // It calls GET /api/v1/inventory for each page, as the caller iterates.
 func (c *Client) AllInventory(ctx context.Context, p *Page) iter.Seq2[wire.InventoryKey, error] {
-	return paginate(ctx, c, apiPath("inventory"), p, func(r *wire.InventoryResponse) ([]wire.InventoryKey, string) {
-		return r.Keys, r.Next
+	return paginate(ctx, c, apiPath("inventory"), p, func(r *wire.InventoryResponse) ([]wire.InventoryKey, string, *wire.PagePosition) {
+		return r.Keys, r.Next, r.Page
 	})
 }
 
@@ -436,8 +436,8 @@ func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
 //
 // It calls GET /api/v1/audit/holds for each page, as the caller iterates.
 func (c *Client) AllAuditHolds(ctx context.Context, p *Page) iter.Seq2[wire.AuditHold, error] {
-	return paginate(ctx, c, apiPath("audit/holds"), p, func(r *wire.AuditHoldsResponse) ([]wire.AuditHold, string) {
-		return r.Holds, r.Next
+	return paginate(ctx, c, apiPath("audit/holds"), p, func(r *wire.AuditHoldsResponse) ([]wire.AuditHold, string, *wire.PagePosition) {
+		return r.Holds, r.Next, r.Page
 	})
 }
 
@@ -486,8 +486,8 @@ func (c *Client) Keys(ctx context.Context) ([]wire.Key, error) {
 //
 // It calls GET /api/v1/keys for each page, as the caller iterates.
 func (c *Client) AllKeys(ctx context.Context, p *Page) iter.Seq2[wire.Key, error] {
-	return paginate(ctx, c, apiPath("keys"), p, func(r *wire.KeysResponse) ([]wire.Key, string) {
-		return r.Keys, r.Next
+	return paginate(ctx, c, apiPath("keys"), p, func(r *wire.KeysResponse) ([]wire.Key, string, *wire.PagePosition) {
+		return r.Keys, r.Next, r.Page
 	})
 }
 
@@ -572,8 +572,8 @@ func (c *Client) AdoptKey(ctx context.Context, req wire.AdoptKeyRequest) (Change
 //
 // It calls GET /api/v1/key-imports for each page, as the caller iterates.
 func (c *Client) AllImports(ctx context.Context, p *Page) iter.Seq2[wire.Import, error] {
-	return paginate(ctx, c, apiPath("key-imports"), p, func(r *wire.ImportsResponse) ([]wire.Import, string) {
-		return r.Imports, r.Next
+	return paginate(ctx, c, apiPath("key-imports"), p, func(r *wire.ImportsResponse) ([]wire.Import, string, *wire.PagePosition) {
+		return r.Imports, r.Next, r.Page
 	})
 }
 
@@ -670,8 +670,8 @@ func (c *Client) LegacyImports(ctx context.Context) ([]wire.LegacyImport, error)
 //
 // It calls GET /api/v1/secret-stores for each page, as the caller iterates.
 func (c *Client) AllSecretStores(ctx context.Context, p *Page) iter.Seq2[wire.SecretStore, error] {
-	return paginate(ctx, c, apiPath("secret-stores"), p, func(r *wire.SecretStoresResponse) ([]wire.SecretStore, string) {
-		return r.Stores, r.Next
+	return paginate(ctx, c, apiPath("secret-stores"), p, func(r *wire.SecretStoresResponse) ([]wire.SecretStore, string, *wire.PagePosition) {
+		return r.Stores, r.Next, r.Page
 	})
 }
 
@@ -718,8 +718,8 @@ func (c *Client) DeleteSecretStore(ctx context.Context, store string) error {
 //
 // It calls GET /api/v1/secret-stores/{store}/secrets for each page, as the caller iterates.
 func (c *Client) AllSecrets(ctx context.Context, store string, p *Page) iter.Seq2[wire.SecretEntry, error] {
-	return paginate(ctx, c, apiPath("secret-stores", store, "secrets"), p, func(r *wire.SecretsResponse) ([]wire.SecretEntry, string) {
-		return r.Secrets, r.Next
+	return paginate(ctx, c, apiPath("secret-stores", store, "secrets"), p, func(r *wire.SecretsResponse) ([]wire.SecretEntry, string, *wire.PagePosition) {
+		return r.Secrets, r.Next, r.Page
 	})
 }
 
@@ -889,8 +889,8 @@ func (c *Client) Tenants(ctx context.Context) ([]wire.Tenant, error) {
 //
 // It calls GET /api/v1/tenants for each page, as the caller iterates.
 func (c *Client) AllTenants(ctx context.Context, p *Page) iter.Seq2[wire.Tenant, error] {
-	return paginate(ctx, c, apiPath("tenants"), p, func(r *wire.TenantsResponse) ([]wire.Tenant, string) {
-		return r.Tenants, r.Next
+	return paginate(ctx, c, apiPath("tenants"), p, func(r *wire.TenantsResponse) ([]wire.Tenant, string, *wire.PagePosition) {
+		return r.Tenants, r.Next, r.Page
 	})
 }
 
@@ -993,8 +993,8 @@ func (c *Client) KMIPClients(ctx context.Context) ([]wire.KMIPClient, error) {
 //
 // It calls GET /api/v1/kmip/clients for each page, as the caller iterates.
 func (c *Client) AllKMIPClients(ctx context.Context, p *Page) iter.Seq2[wire.KMIPClient, error] {
-	return paginate(ctx, c, apiPath("kmip/clients"), p, func(r *wire.KMIPClientsResponse) ([]wire.KMIPClient, string) {
-		return r.Clients, r.Next
+	return paginate(ctx, c, apiPath("kmip/clients"), p, func(r *wire.KMIPClientsResponse) ([]wire.KMIPClient, string, *wire.PagePosition) {
+		return r.Clients, r.Next, r.Page
 	})
 }
 
@@ -1049,8 +1049,8 @@ func (c *Client) Applications(ctx context.Context) ([]wire.Application, error) {
 //
 // It calls GET /api/v1/applications for each page, as the caller iterates.
 func (c *Client) AllApplications(ctx context.Context, p *Page) iter.Seq2[wire.Application, error] {
-	return paginate(ctx, c, apiPath("applications"), p, func(r *wire.ApplicationsResponse) ([]wire.Application, string) {
-		return r.Applications, r.Next
+	return paginate(ctx, c, apiPath("applications"), p, func(r *wire.ApplicationsResponse) ([]wire.Application, string, *wire.PagePosition) {
+		return r.Applications, r.Next, r.Page
 	})
 }
 
@@ -1238,8 +1238,8 @@ func (c *Client) CurrentApplication(ctx context.Context) (wire.CurrentApplicatio
 //
 // It calls GET /api/v1/issuers for each page, as the caller iterates.
 func (c *Client) AllIssuers(ctx context.Context, p *Page) iter.Seq2[wire.Issuer, error] {
-	return paginate(ctx, c, apiPath("issuers"), p, func(r *wire.IssuersResponse) ([]wire.Issuer, string) {
-		return r.Issuers, r.Next
+	return paginate(ctx, c, apiPath("issuers"), p, func(r *wire.IssuersResponse) ([]wire.Issuer, string, *wire.PagePosition) {
+		return r.Issuers, r.Next, r.Page
 	})
 }
 
@@ -1331,8 +1331,8 @@ func (c *Client) DeleteBinding(ctx context.Context, id string) error {
 //
 // It calls GET /api/v1/applications/{application}/opaque-tokens for each page, as the caller iterates.
 func (c *Client) AllOpaqueTokens(ctx context.Context, id string, p *Page) iter.Seq2[wire.OpaqueToken, error] {
-	return paginate(ctx, c, apiPath("applications", id, "opaque-tokens"), p, func(r *wire.OpaqueTokensResponse) ([]wire.OpaqueToken, string) {
-		return r.Tokens, r.Next
+	return paginate(ctx, c, apiPath("applications", id, "opaque-tokens"), p, func(r *wire.OpaqueTokensResponse) ([]wire.OpaqueToken, string, *wire.PagePosition) {
+		return r.Tokens, r.Next, r.Page
 	})
 }
 
@@ -1606,8 +1606,8 @@ func (c *Client) Passkeys(ctx context.Context) ([]wire.Passkey, error) {
 //
 // It calls GET /api/v1/passkeys for each page, as the caller iterates.
 func (c *Client) AllPasskeys(ctx context.Context, p *Page) iter.Seq2[wire.Passkey, error] {
-	return paginate(ctx, c, apiPath("passkeys"), p, func(r *wire.PasskeysResponse) ([]wire.Passkey, string) {
-		return r.Passkeys, r.Next
+	return paginate(ctx, c, apiPath("passkeys"), p, func(r *wire.PasskeysResponse) ([]wire.Passkey, string, *wire.PagePosition) {
+		return r.Passkeys, r.Next, r.Page
 	})
 }
 
@@ -1683,8 +1683,8 @@ func (c *Client) Sessions(ctx context.Context) ([]wire.Session, error) {
 //
 // It calls GET /api/v1/sessions for each page, as the caller iterates.
 func (c *Client) AllSessions(ctx context.Context, p *Page) iter.Seq2[wire.Session, error] {
-	return paginate(ctx, c, apiPath("sessions"), p, func(r *wire.SessionsResponse) ([]wire.Session, string) {
-		return r.Sessions, r.Next
+	return paginate(ctx, c, apiPath("sessions"), p, func(r *wire.SessionsResponse) ([]wire.Session, string, *wire.PagePosition) {
+		return r.Sessions, r.Next, r.Page
 	})
 }
 
@@ -1743,8 +1743,8 @@ func (c *Client) Users(ctx context.Context) ([]wire.User, error) {
 //
 // It calls GET /api/v1/users for each page, as the caller iterates.
 func (c *Client) AllUsers(ctx context.Context, p *Page) iter.Seq2[wire.User, error] {
-	return paginate(ctx, c, apiPath("users"), p, func(r *wire.UsersResponse) ([]wire.User, string) {
-		return r.Users, r.Next
+	return paginate(ctx, c, apiPath("users"), p, func(r *wire.UsersResponse) ([]wire.User, string, *wire.PagePosition) {
+		return r.Users, r.Next, r.Page
 	})
 }
 
@@ -1915,8 +1915,8 @@ func (c *Client) Invitations(ctx context.Context) ([]wire.Invitation, error) {
 //
 // It calls GET /api/v1/invitations for each page, as the caller iterates.
 func (c *Client) AllInvitations(ctx context.Context, p *Page) iter.Seq2[wire.Invitation, error] {
-	return paginate(ctx, c, apiPath("invitations"), p, func(r *wire.InvitationsResponse) ([]wire.Invitation, string) {
-		return r.Invitations, r.Next
+	return paginate(ctx, c, apiPath("invitations"), p, func(r *wire.InvitationsResponse) ([]wire.Invitation, string, *wire.PagePosition) {
+		return r.Invitations, r.Next, r.Page
 	})
 }
 
@@ -2038,8 +2038,8 @@ func (c *Client) Policies(ctx context.Context) ([]wire.Policy, error) {
 //
 // It calls GET /api/v1/policies for each page, as the caller iterates.
 func (c *Client) AllPolicies(ctx context.Context, p *Page) iter.Seq2[wire.Policy, error] {
-	return paginate(ctx, c, apiPath("policies"), p, func(r *wire.PoliciesResponse) ([]wire.Policy, string) {
-		return r.Policies, r.Next
+	return paginate(ctx, c, apiPath("policies"), p, func(r *wire.PoliciesResponse) ([]wire.Policy, string, *wire.PagePosition) {
+		return r.Policies, r.Next, r.Page
 	})
 }
 
@@ -2160,8 +2160,8 @@ func (c *Client) ContextVersions(ctx context.Context, name string) ([]wire.Versi
 //
 // It calls GET /api/v1/contexts/{context}/versions for each page, as the caller iterates.
 func (c *Client) AllContextVersions(ctx context.Context, name string, p *Page) iter.Seq2[wire.Version, error] {
-	return paginate(ctx, c, apiPath("contexts", name, "versions"), p, func(r *wire.VersionsResponse) ([]wire.Version, string) {
-		return r.Versions, r.Next
+	return paginate(ctx, c, apiPath("contexts", name, "versions"), p, func(r *wire.VersionsResponse) ([]wire.Version, string, *wire.PagePosition) {
+		return r.Versions, r.Next, r.Page
 	})
 }
 
@@ -2182,8 +2182,8 @@ func (c *Client) KeyVersions(ctx context.Context, name string) ([]wire.Version, 
 //
 // It calls GET /api/v1/keys/{key}/versions for each page, as the caller iterates.
 func (c *Client) AllKeyVersions(ctx context.Context, name string, p *Page) iter.Seq2[wire.Version, error] {
-	return paginate(ctx, c, apiPath("keys", name, "versions"), p, func(r *wire.VersionsResponse) ([]wire.Version, string) {
-		return r.Versions, r.Next
+	return paginate(ctx, c, apiPath("keys", name, "versions"), p, func(r *wire.VersionsResponse) ([]wire.Version, string, *wire.PagePosition) {
+		return r.Versions, r.Next, r.Page
 	})
 }
 
@@ -2375,8 +2375,8 @@ func (c *Client) Approvals(ctx context.Context) ([]wire.Approval, error) {
 //
 // It calls GET /api/v1/approvals for each page, as the caller iterates.
 func (c *Client) AllApprovals(ctx context.Context, p *Page) iter.Seq2[wire.Approval, error] {
-	return paginate(ctx, c, apiPath("approvals"), p, func(r *wire.ApprovalsResponse) ([]wire.Approval, string) {
-		return r.Approvals, r.Next
+	return paginate(ctx, c, apiPath("approvals"), p, func(r *wire.ApprovalsResponse) ([]wire.Approval, string, *wire.PagePosition) {
+		return r.Approvals, r.Next, r.Page
 	})
 }
 
@@ -2447,8 +2447,8 @@ func (c *Client) JoinInvitations(ctx context.Context) ([]wire.JoinInvitation, er
 //
 // It calls GET /api/v1/cluster/invitations for each page, as the caller iterates.
 func (c *Client) AllJoinInvitations(ctx context.Context, p *Page) iter.Seq2[wire.JoinInvitation, error] {
-	return paginate(ctx, c, apiPath("cluster/invitations"), p, func(r *wire.JoinInvitationsResponse) ([]wire.JoinInvitation, string) {
-		return r.Invitations, r.Next
+	return paginate(ctx, c, apiPath("cluster/invitations"), p, func(r *wire.JoinInvitationsResponse) ([]wire.JoinInvitation, string, *wire.PagePosition) {
+		return r.Invitations, r.Next, r.Page
 	})
 }
 
@@ -2482,8 +2482,8 @@ func (c *Client) Joins(ctx context.Context) ([]wire.Join, error) {
 //
 // It calls GET /api/v1/cluster/joins for each page, as the caller iterates.
 func (c *Client) AllJoins(ctx context.Context, p *Page) iter.Seq2[wire.Join, error] {
-	return paginate(ctx, c, apiPath("cluster/joins"), p, func(r *wire.JoinsResponse) ([]wire.Join, string) {
-		return r.Joins, r.Next
+	return paginate(ctx, c, apiPath("cluster/joins"), p, func(r *wire.JoinsResponse) ([]wire.Join, string, *wire.PagePosition) {
+		return r.Joins, r.Next, r.Page
 	})
 }
 

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"cryptoserve/api/wire"
 )
 
 // pageSize is how many items the iterator methods, such as AllKeyUsage, request at a time.
@@ -24,16 +26,28 @@ type Page struct {
 	// Prefix filters items by name prefix. It is an error to set it for a list whose items have no names.
 	Prefix string
 
+	// The next four fields make the node read the whole list for each page. A cursor is valid only while they keep
+	// their values.
+
 	// Contains filters items by a substring of their name, in any letter case.
 	Contains string
-	// Count requests Total. Contains implies it.
+	// Filter holds the list's own filters as a URL query, such as "team=payments&status=active".
+	Filter string
+	// Sort names the field to sort by, such as "name". A leading "-" reverses the order.
+	Sort string
+	// Count makes iteration set Total, Offset and Previous. Contains, Filter and Sort imply it.
 	Count bool
-	// Total is the number of matching items on all pages. Iteration sets it if Count or Contains is set.
-	Total int
+
+	// Total is the number of matching items on all pages. Offset is the number of those before the first item read.
+	Total, Offset int
+	// Previous is the value of After that selects the preceding page. It is empty on the first page.
+	Previous string
 }
 
 // paginate returns an iterator that fetches each page of a list on demand. An error ends the iteration.
-func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, open func(*R) ([]T, string)) iter.Seq2[T, error] {
+func paginate[R, T any](
+	ctx context.Context, c *Client, from endpoint, p *Page, open func(*R) ([]T, string, *wire.PagePosition),
+) iter.Seq2[T, error] {
 	if p == nil {
 		p = new(Page)
 	}
@@ -48,7 +62,7 @@ func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, 
 				path += "&" + filters
 			}
 			answer, err := get[R](ctx, c, endpoint{path, from.err})
-			if p.After == "" && p.Prefix == "" && p.Limit == 0 && pagingUnsupported(err) {
+			if *p == (Page{}) && pagingUnsupported(err) {
 				answer, err = get[R](ctx, c, from)
 			}
 			if err != nil {
@@ -56,7 +70,10 @@ func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, 
 				yield(none, err)
 				return
 			}
-			items, next := open(&answer)
+			items, next, position := open(&answer)
+			if position != nil && left == p.Limit {
+				p.Total, p.Offset, p.Previous = position.Total, position.Offset, position.Previous
+			}
 			for _, item := range items {
 				if !yield(item, nil) {
 					return
@@ -74,11 +91,16 @@ func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, 
 // query returns the query string that requests a page with the given number of items.
 func (p *Page) query(size int) string {
 	values := url.Values{"limit": {strconv.Itoa(size)}}
-	if p.After != "" {
-		values.Set("after", p.After)
+	for name, value := range map[string]string{"after": p.After, "prefix": p.Prefix, "contains": p.Contains, "sort": p.Sort} {
+		if value != "" {
+			values.Set(name, value)
+		}
 	}
-	if p.Prefix != "" {
-		values.Set("prefix", p.Prefix)
+	if p.Count || p.Filter != "" {
+		values.Set("total", "true")
+	}
+	if p.Filter != "" {
+		return "?" + values.Encode() + "&" + strings.NewReplacer(" ", "+", "#", "%23").Replace(p.Filter)
 	}
 	return "?" + values.Encode()
 }

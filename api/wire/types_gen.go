@@ -231,8 +231,21 @@ type CreateContextRequest struct {
 
 // ContextsResponse is the response of GET /api/v1/contexts.
 type ContextsResponse struct {
-	Contexts []Context `json:"contexts"`
+	Contexts []Context     `json:"contexts"`
+	Page     *PagePosition `json:"page,omitempty"`
 	More
+}
+
+// PagePosition is used in ContextsResponse.Page.
+//
+// The position of a page in its list. Present if the request sets or implies total.
+type PagePosition struct {
+	// The number of matching items that the caller may see.
+	Total int `json:"total"`
+	// The number of matching items before this page.
+	Offset int `json:"offset"`
+	// The cursor to pass as after for the preceding page. Absent on the first page and on an empty one.
+	Previous string `json:"previous,omitempty"`
 }
 
 // RotateResponse is the response of POST /api/v1/contexts/{context}/rotate.
@@ -829,7 +842,8 @@ type AdoptedKey struct {
 
 // KeysResponse is the response of GET /api/v1/keys.
 type KeysResponse struct {
-	Keys []Key `json:"keys"`
+	Keys []Key         `json:"keys"`
+	Page *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -890,7 +904,8 @@ type Import struct {
 
 // ImportsResponse is the response of GET /api/v1/key-imports.
 type ImportsResponse struct {
-	Imports []Import `json:"imports"`
+	Imports []Import      `json:"imports"`
+	Page    *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -1211,6 +1226,7 @@ type FIPSTenant struct {
 // InventoryResponse is the response of GET /api/v1/inventory.
 type InventoryResponse struct {
 	Keys []InventoryKey `json:"keys"`
+	Page *PagePosition  `json:"page,omitempty"`
 	More
 }
 
@@ -1446,6 +1462,7 @@ type AuditHold struct {
 type AuditHoldsResponse struct {
 	Holds []AuditHold `json:"holds"`
 	More
+	Page *PagePosition `json:"page,omitempty"`
 }
 
 // AuditUsageResponse is the response of GET /api/v1/audit/usage.
@@ -1642,7 +1659,8 @@ type Tenant struct {
 
 // TenantsResponse is the response of GET /api/v1/tenants.
 type TenantsResponse struct {
-	Tenants []Tenant `json:"tenants"`
+	Tenants []Tenant      `json:"tenants"`
+	Page    *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -1858,6 +1876,7 @@ type SecretStore struct {
 // SecretStoresResponse is the response of GET /api/v1/secret-stores.
 type SecretStoresResponse struct {
 	Stores []SecretStore `json:"stores"`
+	Page   *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -1887,6 +1906,7 @@ type SecretEntry struct {
 // SecretsResponse is the response of GET /api/v1/secret-stores/{store}/secrets.
 type SecretsResponse struct {
 	Secrets []SecretEntry `json:"secrets"`
+	Page    *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2077,7 +2097,8 @@ type KMIPNameConflict struct {
 
 // KMIPObjectsResponse is the response of GET /api/v1/kmip/objects.
 type KMIPObjectsResponse struct {
-	Objects []KMIPObject `json:"objects"`
+	Objects []KMIPObject  `json:"objects"`
+	Page    *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2132,7 +2153,8 @@ type IssuerKey struct {
 
 // IssuersResponse is the response of GET /api/v1/issuers.
 type IssuersResponse struct {
-	Issuers []Issuer `json:"issuers"`
+	Issuers []Issuer      `json:"issuers"`
+	Page    *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2227,6 +2249,7 @@ type IssuedOpaqueToken struct {
 // OpaqueTokensResponse is the response of GET /api/v1/applications/{application}/opaque-tokens.
 type OpaqueTokensResponse struct {
 	Tokens []OpaqueToken `json:"tokens"`
+	Page   *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2259,6 +2282,7 @@ type CreateBindingRequest struct {
 // ApplicationsResponse is the response of GET /api/v1/applications.
 type ApplicationsResponse struct {
 	Applications []Application `json:"applications"`
+	Page         *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2356,7 +2380,8 @@ type KMIPClient struct {
 
 // KMIPClientsResponse is the response of GET /api/v1/kmip/clients.
 type KMIPClientsResponse struct {
-	Clients []KMIPClient `json:"clients"`
+	Clients []KMIPClient  `json:"clients"`
+	Page    *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2719,7 +2744,8 @@ type RevokeCredentialRequest struct {
 
 // UsersResponse is the response of GET /api/v1/users.
 type UsersResponse struct {
-	Users []User `json:"users"`
+	Users []User        `json:"users"`
+	Page  *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2824,7 +2850,8 @@ type Passkey struct {
 
 // PasskeysResponse is the response of GET /api/v1/passkeys.
 type PasskeysResponse struct {
-	Passkeys []Passkey `json:"passkeys"`
+	Passkeys []Passkey     `json:"passkeys"`
+	Page     *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2850,7 +2877,8 @@ type Session struct {
 
 // SessionsResponse is the response of GET /api/v1/sessions.
 type SessionsResponse struct {
-	Sessions []Session `json:"sessions"`
+	Sessions []Session     `json:"sessions"`
+	Page     *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -2907,7 +2935,8 @@ type InvitationResponse struct {
 
 // InvitationsResponse is the response of GET /api/v1/invitations.
 type InvitationsResponse struct {
-	Invitations []Invitation `json:"invitations"`
+	Invitations []Invitation  `json:"invitations"`
+	Page        *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -3147,7 +3176,8 @@ type Policy struct {
 
 // PoliciesResponse is the response of GET /api/v1/policies and the response of GET /api/v1/policy-defaults.
 type PoliciesResponse struct {
-	Policies []Policy `json:"policies"`
+	Policies []Policy      `json:"policies"`
+	Page     *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -3299,7 +3329,8 @@ type DestroyResponse struct {
 
 // VersionsResponse is the response of GET /api/v1/contexts/{context}/versions, and is used by other operations.
 type VersionsResponse struct {
-	Versions []Version `json:"versions"`
+	Versions []Version     `json:"versions"`
+	Page     *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -3831,6 +3862,7 @@ type JoinInvitation struct {
 // JoinInvitationsResponse is the response of GET /api/v1/cluster/invitations.
 type JoinInvitationsResponse struct {
 	Invitations []JoinInvitation `json:"invitations"`
+	Page        *PagePosition    `json:"page,omitempty"`
 	More
 }
 
@@ -3866,7 +3898,8 @@ type Join struct {
 
 // JoinsResponse is the response of GET /api/v1/cluster/joins.
 type JoinsResponse struct {
-	Joins []Join `json:"joins"`
+	Joins []Join        `json:"joins"`
+	Page  *PagePosition `json:"page,omitempty"`
 	More
 }
 
@@ -4332,7 +4365,8 @@ type ChangeSettingsRequest struct {
 
 // ApprovalsResponse is the response of GET /api/v1/approvals.
 type ApprovalsResponse struct {
-	Approvals []Approval `json:"approvals"`
+	Approvals []Approval    `json:"approvals"`
+	Page      *PagePosition `json:"page,omitempty"`
 	More
 }
 

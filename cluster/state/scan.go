@@ -13,8 +13,8 @@ import (
 // the leading strings, such as the tenant ID, and "span" selects a range for the string that follows them. The scan
 // seeks to the first match, so its cost does not depend on the preceding records.
 func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, within ...any) iter.Seq[*R] {
-	if span == (directory.Span{}) && len(within) == 1 {
-		return scanTenant[R](txn, table, index, within[0])
+	if span == (directory.Span{}) && len(within) > 0 {
+		return scanTenant[R](txn, table, index, within...)
 	}
 	return func(yield func(*R) bool) {
 		keys := indexerOf[R](table, index)
@@ -40,11 +40,11 @@ func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, withi
 	}
 }
 
-// scanTenant is like scan for all records of one tenant. It avoids building a key per record, which dominates the cost
+// scanTenant is like scan for all of a tenant or store. It avoids building a key per record, which dominates the cost
 // of a long list.
-func scanTenant[R any](txn *memdb.Txn, table, index string, tenant any) iter.Seq[*R] {
+func scanTenant[R any](txn *memdb.Txn, table, index string, within ...any) iter.Seq[*R] {
 	return func(yield func(*R) bool) {
-		found, err := txn.Get(table, index+"_prefix", tenant)
+		found, err := txn.Get(table, index+"_prefix", within...)
 		if err != nil {
 			panic(fmt.Sprintf("cluster: list %s by %s: %v", table, index, err))
 		}

@@ -76,16 +76,19 @@ func kmipApplications(tenant usecase.TenantView) []*directory.Application {
 	return slices.Compact(list)
 }
 
+// ListedKMIPClient is a KMIP client in a list.
+type ListedKMIPClient = usecase.Lazy[*directory.Application, *KMIPClient]
+
 // KMIPClients lists the KMIP clients of the caller's tenant, sorted by ID.
-func (p *Manager) KMIPClients(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*KMIPClient], error) {
-	return usecase.ListRecords(p.base, c, rbac.ListKMIPClients, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*KMIPClient] {
+func (p *Manager) KMIPClients(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ListedKMIPClient], error) {
+	return usecase.ListRecords(p.base, c, rbac.ListKMIPClients, func(_ usecase.View, tenant usecase.TenantView) usecase.List[ListedKMIPClient] {
 		list := usecase.ListOf(slices.Values(kmipApplications(tenant)), func(a *directory.Application) string {
 			if a.ID <= part.After || !isKMIPClient(tenant, a) {
 				return ""
 			}
 			return usecase.IDCursor(a.ID, a.Name, part.Prefix)
 		})
-		return usecase.MapList(list, func(a *directory.Application) *KMIPClient { return kmipClient(tenant, a) })
+		return usecase.LazyList(list, func(a *directory.Application) *KMIPClient { return kmipClient(tenant, a) })
 	})
 }
 

@@ -69,9 +69,12 @@ func (f Filter) states() ([]directory.ObjectState, error) {
 	return selected, nil
 }
 
+// Listed is a KMIP object in a list.
+type Listed = usecase.Lazy[*directory.Secret, Details]
+
 // ListKMIPObjects lists the objects that are not erased, by store and ID. The prefix applies to their names.
-func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, r usecase.Range) (usecase.List[Details], error) {
-	return usecase.Read(s.base, c, rbac.ListKMIPObjects, f.Store, func() (usecase.List[Details], error) {
+func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, r usecase.Range) (usecase.List[Listed], error) {
+	return usecase.Read(s.base, c, rbac.ListKMIPObjects, f.Store, func() (usecase.List[Listed], error) {
 		tenant, now := s.base.Store.View().Tenant(c.Tenant()), s.now()
 		states, err := f.states()
 		if err != nil {
@@ -85,7 +88,7 @@ func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, 
 			return nil, usecase.ErrCursor
 		}
 		hasPrefix := func(name directory.ObjectName) bool { return strings.HasPrefix(name.Value, r.Prefix) }
-		return func(yield func(string, Details) bool) {
+		return usecase.LazyList(func(yield func(string, *directory.Secret) bool) {
 			for store := range tenant.SecretStoresIn(directory.Span{}) {
 				if !store.KMIP || store.Name < afterStore || f.Store != "" && store.Name != f.Store {
 					continue
@@ -99,12 +102,12 @@ func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, 
 					if o.Erased || !slices.Contains(states, o.StateAt(now)) || r.Prefix != "" && !slices.ContainsFunc(o.Names, hasPrefix) {
 						continue
 					}
-					if !yield(record.Name(), detailsOf(tenant, record, now)) {
+					if !yield(record.Name(), record) {
 						return
 					}
 				}
 			}
-		}, nil
+		}, func(record *directory.Secret) Details { return detailsOf(tenant, record, now) }), nil
 	})
 }
 

@@ -24,6 +24,19 @@ type Entry struct {
 func (s *Service) ListSecrets(
 	ctx context.Context, c *usecase.Call, store, dir string, r usecase.Range,
 ) (usecase.List[Entry], error) {
+	return s.list(ctx, c, store, dir, r, false)
+}
+
+// ListSecretTree is like ListSecrets, but lists the secrets of all subdirectories in place of the subdirectories.
+func (s *Service) ListSecretTree(
+	ctx context.Context, c *usecase.Call, store, dir string, r usecase.Range,
+) (usecase.List[Entry], error) {
+	return s.list(ctx, c, store, dir, r, true)
+}
+
+func (s *Service) list(
+	ctx context.Context, c *usecase.Call, store, dir string, r usecase.Range, recursive bool,
+) (usecase.List[Entry], error) {
 	if dir = strings.TrimSuffix(dir, "/"); dir != "" {
 		dir += "/"
 	}
@@ -35,37 +48,42 @@ func (s *Service) ListSecrets(
 			return nil, err
 		}
 		caller := &usecase.Call{Subject: c.Subject} // the list may outlive c
-		return func(yield func(string, Entry) bool) {
-			for after := r.After; ; {
-				e, found := a.nextEntry(caller, Ref{store, dir}, r.Prefix, after)
-				if !found || !yield(e.Name, e) {
-					return
-				}
-				after = e.Name
-			}
-		}, nil
+		return a.entries(caller, Ref{store, dir}, r, recursive), nil
 	})
 }
 
-// nextEntry returns the first entry of a directory that has the prefix and sorts after the given name.
-func (a access) nextEntry(c *usecase.Call, dir Ref, prefix, after string) (Entry, bool) {
-	span := directory.Span{Prefix: dir.Path + prefix}
+// entries lists the visible entries of a directory. Unless recursive is set, it seeks past each subdirectory.
+func (a access) entries(c *usecase.Call, dir Ref, r usecase.Range, recursive bool) usecase.List[Entry] {
+	return func(yield func(string, Entry) bool) {
+		for after, seek := r.After, true; seek; {
+			seek = false
+			for record := range a.SecretsIn(dir.Store, spanIn(dir.Path, r.Prefix, after)) {
+				if !visible(c, a, record) || a.lacksValue(record) ||
+					a.app != nil && !rbac.ApplicationMaySecret(c.Subject, a.app, rbac.ListSecrets, dir.Store, record.Path) {
+					continue
+				}
+				name := record.Path[len(dir.Path):]
+				if end := strings.IndexByte(name, '/'); end >= 0 && !recursive {
+					after = name[:end+1]
+					seek = yield(after, Entry{Name: after})
+					break
+				}
+				if !yield(name, Entry{Name: name, Current: record.Current(), UpdatedAt: record.UpdatedAt, Removed: record.Removed}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// spanIn selects the paths in a directory that have the prefix and sort after the given entry.
+func spanIn(dir, prefix, after string) directory.Span {
+	span := directory.Span{Prefix: dir + prefix}
 	if after != "" {
-		span.After = dir.Path + after
+		span.After = dir + after
 	}
 	if strings.HasSuffix(after, "/") {
 		span.After += "\xff" // skips the subdirectory: this byte never occurs in UTF-8
 	}
-	for record := range a.SecretsIn(dir.Store, span) {
-		if !visible(c, a, record) || a.lacksValue(record) ||
-			a.app != nil && !rbac.ApplicationMaySecret(c.Subject, a.app, rbac.ListSecrets, dir.Store, record.Path) {
-			continue
-		}
-		name, _, nested := strings.Cut(record.Path[len(dir.Path):], "/")
-		if nested {
-			return Entry{Name: name + "/"}, true
-		}
-		return Entry{Name: name, Current: record.Current(), UpdatedAt: record.UpdatedAt, Removed: record.Removed}, true
-	}
-	return Entry{}, false
+	return span
 }

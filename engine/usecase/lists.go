@@ -77,6 +77,20 @@ func MapList[R, T any](list List[R], convert func(R) T) List[T] {
 	}
 }
 
+// Lazy is a list item whose details are read on demand, so that counting or sorting a list reads only its records.
+type Lazy[R, T any] struct {
+	Record R
+	load   func(R) T
+}
+
+// Load returns the item's details from the list's snapshot.
+func (l Lazy[R, T]) Load() T { return l.load(l.Record) }
+
+// LazyList is like MapList, but defers each conversion.
+func LazyList[R, T any](list List[R], load func(R) T) List[Lazy[R, T]] {
+	return MapList(list, func(r R) Lazy[R, T] { return Lazy[R, T]{r, load} })
+}
+
 // UnexpiredCursor returns id as a record's pagination cursor. If the record has expired, it returns "", which makes
 // ListOf skip the record.
 func UnexpiredCursor(id string, expiresAt, now int64) string {

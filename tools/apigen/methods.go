@@ -122,6 +122,9 @@ func isJSONObject(body *node) bool {
 	return schema.str("type") == "object"
 }
 
+// pageParameters are the query parameters that client.Page can set, the last four through its Filter field.
+var pageParameters = []string{"limit", "after", "prefix", "total", "contains", "sort", "team", "environment", "status", "context"}
+
 // paged reports whether the operation takes a page cursor. Any other query parameter is an error.
 func (op *operation) paged() (paged bool, err error) {
 	for _, parameter := range op.list("parameters") {
@@ -132,7 +135,7 @@ func (op *operation) paged() (paged bool, err error) {
 		if parameter.str("in") != "query" || op.get("requestBody", "content", "application/octet-stream") != nil {
 			continue
 		}
-		if !slices.Contains([]string{"limit", "after", "prefix"}, name) {
+		if !slices.Contains(pageParameters, name) {
 			return false, fmt.Errorf("it has the query parameter %s", name)
 		}
 		paged = paged || name == "after"
@@ -263,7 +266,7 @@ func (s *methodSet) addIterator(op *operation, items *field) {
 	name, list := "All"+op.Name, qualified(items.goType)
 	doc := comment(op.summary(name), "It calls "+op.verb+" "+op.path+" for each page, as the caller iterates.")
 	s.write(doc, name, append(op.parameters, "p *Page"), "iter.Seq2["+strings.TrimPrefix(list, "[]")+", error]", fmt.Sprintf(
-		"return paginate(ctx, c, %s, p, func(r *%s) (%s, string) {\nreturn r.%s, r.Next\n})",
+		"return paginate(ctx, c, %s, p, func(r *%s) (%s, string, *wire.PagePosition) {\nreturn r.%s, r.Next, r.Page\n})",
 		op.endpoint, qualified(op.response.name), list, items.name))
 }
 

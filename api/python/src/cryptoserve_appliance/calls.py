@@ -143,9 +143,18 @@ def list_contexts(
     limit: Optional[int] = None,
     after: Optional[str] = None,
     prefix: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
+    status: Optional[str] = None,
 ) -> Request[wire.ContextsResponse]:
     """Lists the contexts that the caller may use."""
-    return Request("GET", "/api/v1/contexts", query={"limit": limit, "after": after, "prefix": prefix}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/contexts",
+        query={"limit": limit, "after": after, "prefix": prefix, "total": total, "contains": contains, "sort": sort, "status": status},
+        repeatable=True,
+    )
 
 
 def create_context(body: wire.CreateContextRequest) -> Request[wire.Context]:
@@ -178,9 +187,14 @@ def check_fips(*, validated_only: Optional[bool] = None, since: Optional[str] = 
     )
 
 
-def list_inventory(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.InventoryResponse]:
+def list_inventory(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+) -> Request[wire.InventoryResponse]:
     """Lists keys with their algorithms, FIPS status and last use."""
-    return Request("GET", "/api/v1/inventory", query={"limit": limit, "after": after}, repeatable=True)
+    return Request("GET", "/api/v1/inventory", query={"limit": limit, "after": after, "total": total}, repeatable=True)
 
 
 def overview() -> Request[wire.Overview]:
@@ -221,9 +235,21 @@ def search_audit(
     )
 
 
-def list_audit_holds(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.AuditHoldsResponse]:
+def list_audit_holds(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
+) -> Request[wire.AuditHoldsResponse]:
     """Lists legal holds on audit records."""
-    return Request("GET", "/api/v1/audit/holds", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/audit/holds",
+        query={"limit": limit, "after": after, "total": total, "contains": contains, "sort": sort},
+        repeatable=True,
+    )
 
 
 def set_audit_hold(body: wire.SetAuditHoldRequest) -> Request[wire.AuditHold]:
@@ -298,9 +324,19 @@ def list_keys(
     limit: Optional[int] = None,
     after: Optional[str] = None,
     prefix: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
+    context: Optional[str] = None,
+    status: Optional[str] = None,
 ) -> Request[wire.KeysResponse]:
     """Lists the named keys that the caller may use."""
-    return Request("GET", "/api/v1/keys", query={"limit": limit, "after": after, "prefix": prefix}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/keys",
+        query={"limit": limit, "after": after, "prefix": prefix, "total": total, "contains": contains, "sort": sort, "context": context, "status": status},
+        repeatable=True,
+    )
 
 
 def create_key(body: wire.CreateKeyRequest) -> Request[wire.Key]:
@@ -348,9 +384,19 @@ def adopt_key(body: wire.AdoptKeyRequest) -> Request[Union[wire.Key, wire.Approv
     return Request("POST", "/api/v1/key-adoptions", body)
 
 
-def list_imports(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.ImportsResponse]:
+def list_imports(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+) -> Request[wire.ImportsResponse]:
     """Lists pending key imports."""
-    return Request("GET", "/api/v1/key-imports", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/key-imports",
+        query={"limit": limit, "after": after, "total": total},
+        repeatable=True,
+    )
 
 
 def create_import(body: wire.CreateImportRequest) -> Request[wire.ImportResponse]:
@@ -400,9 +446,17 @@ def list_secret_stores(
     *,
     limit: Optional[int] = None,
     after: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
 ) -> Request[wire.SecretStoresResponse]:
     """Lists secret stores."""
-    return Request("GET", "/api/v1/secret-stores", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/secret-stores",
+        query={"limit": limit, "after": after, "total": total, "contains": contains, "sort": sort},
+        repeatable=True,
+    )
 
 
 def create_secret_store(body: wire.CreateSecretStoreRequest) -> Request[wire.SecretStore]:
@@ -426,12 +480,15 @@ def list_secrets(
     limit: Optional[int] = None,
     after: Optional[str] = None,
     prefix: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
 ) -> Request[wire.SecretsResponse]:
     """Lists the secrets and subdirectories in one directory of a store."""
     return Request(
         "GET",
         f"/api/v1/secret-stores/{one(store)}/secrets",
-        query={"limit": limit, "after": after, "prefix": prefix},
+        query={"limit": limit, "after": after, "prefix": prefix, "total": total, "contains": contains, "sort": sort},
         repeatable=True,
     )
 
@@ -473,12 +530,15 @@ def list_kmip_objects(
     prefix: Optional[str] = None,
     store: Optional[str] = None,
     state: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
 ) -> Request[wire.KMIPObjectsResponse]:
     """Lists KMIP objects."""
     return Request(
         "GET",
         "/api/v1/kmip/objects",
-        query={"limit": limit, "after": after, "prefix": prefix, "store": store, "state": state},
+        query={"limit": limit, "after": after, "prefix": prefix, "store": store, "state": state, "total": total, "contains": contains, "sort": sort},
         repeatable=True,
     )
 
@@ -519,9 +579,17 @@ def list_tenants(
     limit: Optional[int] = None,
     after: Optional[str] = None,
     prefix: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
 ) -> Request[wire.TenantsResponse]:
     """Lists all tenants."""
-    return Request("GET", "/api/v1/tenants", query={"limit": limit, "after": after, "prefix": prefix}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/tenants",
+        query={"limit": limit, "after": after, "prefix": prefix, "total": total, "contains": contains, "sort": sort},
+        repeatable=True,
+    )
 
 
 def create_tenant(body: wire.CreateTenantRequest) -> Request[wire.InvitedTenant]:
@@ -559,12 +627,15 @@ def list_kmip_clients(
     limit: Optional[int] = None,
     after: Optional[str] = None,
     prefix: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
 ) -> Request[wire.KMIPClientsResponse]:
     """Lists KMIP clients."""
     return Request(
         "GET",
         "/api/v1/kmip/clients",
-        query={"limit": limit, "after": after, "prefix": prefix},
+        query={"limit": limit, "after": after, "prefix": prefix, "total": total, "contains": contains, "sort": sort},
         repeatable=True,
     )
 
@@ -584,12 +655,18 @@ def list_applications(
     limit: Optional[int] = None,
     after: Optional[str] = None,
     prefix: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
+    team: Optional[str] = None,
+    environment: Optional[str] = None,
+    status: Optional[str] = None,
 ) -> Request[wire.ApplicationsResponse]:
     """Lists the tenant's applications."""
     return Request(
         "GET",
         "/api/v1/applications",
-        query={"limit": limit, "after": after, "prefix": prefix},
+        query={"limit": limit, "after": after, "prefix": prefix, "total": total, "contains": contains, "sort": sort, "team": team, "environment": environment, "status": status},
         repeatable=True,
     )
 
@@ -678,9 +755,21 @@ def read_current_application() -> Request[wire.CurrentApplicationResponse]:
     return Request("GET", "/api/v1/auth/application", repeatable=True)
 
 
-def list_issuers(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.IssuersResponse]:
+def list_issuers(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
+) -> Request[wire.IssuersResponse]:
     """Lists trusted issuers of workload tokens."""
-    return Request("GET", "/api/v1/issuers", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/issuers",
+        query={"limit": limit, "after": after, "total": total, "contains": contains, "sort": sort},
+        repeatable=True,
+    )
 
 
 def create_issuer(body: wire.CreateIssuerRequest) -> Request[wire.Issuer]:
@@ -718,12 +807,13 @@ def list_opaque_tokens(
     *,
     limit: Optional[int] = None,
     after: Optional[str] = None,
+    total: Optional[bool] = None,
 ) -> Request[wire.OpaqueTokensResponse]:
     """Lists an application's opaque tokens and secret IDs."""
     return Request(
         "GET",
         f"/api/v1/applications/{one(application)}/opaque-tokens",
-        query={"limit": limit, "after": after},
+        query={"limit": limit, "after": after, "total": total},
         repeatable=True,
     )
 
@@ -823,9 +913,14 @@ def who_am_i() -> Request[wire.WhoAmIResponse]:
     return Request("GET", "/api/v1/session", repeatable=True)
 
 
-def list_passkeys(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.PasskeysResponse]:
+def list_passkeys(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+) -> Request[wire.PasskeysResponse]:
     """Lists the user's own passkeys."""
-    return Request("GET", "/api/v1/passkeys", query={"limit": limit, "after": after}, repeatable=True)
+    return Request("GET", "/api/v1/passkeys", query={"limit": limit, "after": after, "total": total}, repeatable=True)
 
 
 def add_passkey(body: wire.AddPasskeyRequest) -> Request[wire.Passkey]:
@@ -848,9 +943,14 @@ def remove_passkeys(user: str) -> Request[dict[str, object]]:
     return Request("POST", f"/api/v1/users/{one(user)}/remove-passkeys", {})
 
 
-def list_sessions(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.SessionsResponse]:
+def list_sessions(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+) -> Request[wire.SessionsResponse]:
     """Lists the user's own sessions."""
-    return Request("GET", "/api/v1/sessions", query={"limit": limit, "after": after}, repeatable=True)
+    return Request("GET", "/api/v1/sessions", query={"limit": limit, "after": after, "total": total}, repeatable=True)
 
 
 def end_session(session: str) -> Request[dict[str, object]]:
@@ -873,9 +973,18 @@ def list_users(
     limit: Optional[int] = None,
     after: Optional[str] = None,
     prefix: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
+    status: Optional[str] = None,
 ) -> Request[wire.UsersResponse]:
     """Lists the tenant's users."""
-    return Request("GET", "/api/v1/users", query={"limit": limit, "after": after, "prefix": prefix}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/users",
+        query={"limit": limit, "after": after, "prefix": prefix, "total": total, "contains": contains, "sort": sort, "status": status},
+        repeatable=True,
+    )
 
 
 def create_user(body: wire.CreateUserRequest) -> Request[wire.User]:
@@ -933,9 +1042,19 @@ def end_user_sessions(user: str) -> Request[dict[str, object]]:
     return Request("POST", f"/api/v1/users/{one(user)}/end-sessions", {})
 
 
-def list_invitations(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.InvitationsResponse]:
+def list_invitations(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+) -> Request[wire.InvitationsResponse]:
     """Lists pending user invitations."""
-    return Request("GET", "/api/v1/invitations", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/invitations",
+        query={"limit": limit, "after": after, "total": total},
+        repeatable=True,
+    )
 
 
 def create_invitation(body: wire.CreateInvitationRequest) -> Request[wire.InvitationResponse]:
@@ -983,9 +1102,17 @@ def list_policies(
     limit: Optional[int] = None,
     after: Optional[str] = None,
     prefix: Optional[str] = None,
+    total: Optional[bool] = None,
+    contains: Optional[str] = None,
+    sort: Optional[str] = None,
 ) -> Request[wire.PoliciesResponse]:
     """Lists the policies."""
-    return Request("GET", "/api/v1/policies", query={"limit": limit, "after": after, "prefix": prefix}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/policies",
+        query={"limit": limit, "after": after, "prefix": prefix, "total": total, "contains": contains, "sort": sort},
+        repeatable=True,
+    )
 
 
 def create_policy(body: wire.CreatePolicyRequest) -> Request[wire.Policy]:
@@ -1028,12 +1155,13 @@ def context_versions(
     *,
     limit: Optional[int] = None,
     after: Optional[str] = None,
+    total: Optional[bool] = None,
 ) -> Request[wire.VersionsResponse]:
     """Lists a context's key versions."""
     return Request(
         "GET",
         f"/api/v1/contexts/{one(context)}/versions",
-        query={"limit": limit, "after": after},
+        query={"limit": limit, "after": after, "total": total},
         repeatable=True,
     )
 
@@ -1043,9 +1171,15 @@ def key_versions(
     *,
     limit: Optional[int] = None,
     after: Optional[str] = None,
+    total: Optional[bool] = None,
 ) -> Request[wire.VersionsResponse]:
     """Lists a named key's versions and their usage."""
-    return Request("GET", f"/api/v1/keys/{one(key)}/versions", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        f"/api/v1/keys/{one(key)}/versions",
+        query={"limit": limit, "after": after, "total": total},
+        repeatable=True,
+    )
 
 
 def key_usage(
@@ -1053,12 +1187,13 @@ def key_usage(
     context: Optional[str] = None,
     limit: Optional[int] = None,
     after: Optional[str] = None,
+    total: Optional[bool] = None,
 ) -> Request[wire.VersionsResponse]:
     """Lists superseded key versions that are still in use."""
     return Request(
         "GET",
         "/api/v1/key-usage",
-        query={"context": context, "limit": limit, "after": after},
+        query={"context": context, "limit": limit, "after": after, "total": total},
         repeatable=True,
     )
 
@@ -1123,9 +1258,20 @@ def change_settings(body: wire.ChangeSettingsRequest) -> Request[Union[wire.Sett
     return Request("PUT", "/api/v1/settings", body)
 
 
-def list_approvals(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.ApprovalsResponse]:
+def list_approvals(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+    sort: Optional[str] = None,
+) -> Request[wire.ApprovalsResponse]:
     """Lists pending and completed approval requests."""
-    return Request("GET", "/api/v1/approvals", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/approvals",
+        query={"limit": limit, "after": after, "total": total, "sort": sort},
+        repeatable=True,
+    )
 
 
 def read_approval(approval: str) -> Request[wire.Approval]:
@@ -1162,9 +1308,15 @@ def list_join_invitations(
     *,
     limit: Optional[int] = None,
     after: Optional[str] = None,
+    total: Optional[bool] = None,
 ) -> Request[wire.JoinInvitationsResponse]:
     """Lists pending join invitations."""
-    return Request("GET", "/api/v1/cluster/invitations", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/cluster/invitations",
+        query={"limit": limit, "after": after, "total": total},
+        repeatable=True,
+    )
 
 
 def drop_join_invitation(invitation: str) -> Request[dict[str, object]]:
@@ -1172,9 +1324,19 @@ def drop_join_invitation(invitation: str) -> Request[dict[str, object]]:
     return Request("DELETE", f"/api/v1/cluster/invitations/{one(invitation)}")
 
 
-def list_joins(*, limit: Optional[int] = None, after: Optional[str] = None) -> Request[wire.JoinsResponse]:
+def list_joins(
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    total: Optional[bool] = None,
+) -> Request[wire.JoinsResponse]:
     """Lists join requests."""
-    return Request("GET", "/api/v1/cluster/joins", query={"limit": limit, "after": after}, repeatable=True)
+    return Request(
+        "GET",
+        "/api/v1/cluster/joins",
+        query={"limit": limit, "after": after, "total": total},
+        repeatable=True,
+    )
 
 
 def approve_join(join: str, body: wire.ApproveJoinRequest) -> Request[wire.Join]:

@@ -106,6 +106,7 @@ class CreateContextRequest(TypedDict):
 
 class ContextsResponse(TypedDict):
     contexts: list[Context]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -506,6 +507,7 @@ class Key(TypedDict):
 
 class KeysResponse(TypedDict):
     keys: list[Key]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -540,6 +542,7 @@ class Import(TypedDict):
 
 class ImportsResponse(TypedDict):
     imports: list[Import]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -741,6 +744,7 @@ class FIPSTenant(TypedDict):
 
 class InventoryResponse(TypedDict):
     keys: list[InventoryKey]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -846,6 +850,7 @@ AuditHold = TypedDict(
 
 class AuditHoldsResponse(TypedDict):
     holds: list[AuditHold]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -996,6 +1001,7 @@ class Tenant(TypedDict):
 
 class TenantsResponse(TypedDict):
     tenants: list[Tenant]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1116,6 +1122,12 @@ class GrantBudget(TypedDict):
     seconds: NotRequired[int]
 
 
+class PagePosition(TypedDict):
+    total: int
+    offset: int
+    previous: NotRequired[str]
+
+
 class SecretStore(TypedDict):
     name: str
     kind: str
@@ -1130,6 +1142,7 @@ class SecretStore(TypedDict):
 
 class SecretStoresResponse(TypedDict):
     stores: list[SecretStore]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1147,6 +1160,7 @@ class SecretEntry(TypedDict):
 
 class SecretsResponse(TypedDict):
     secrets: list[SecretEntry]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1253,6 +1267,7 @@ class KMIPAttribute(TypedDict):
 
 class KMIPObjectsResponse(TypedDict):
     objects: list[KMIPObject]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1287,6 +1302,7 @@ class IssuerKey(TypedDict):
 
 class IssuersResponse(TypedDict):
     issuers: list[Issuer]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1347,6 +1363,7 @@ class IssuedOpaqueToken(TypedDict):
 
 class OpaqueTokensResponse(TypedDict):
     tokens: list[OpaqueToken]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1374,6 +1391,7 @@ class CreateBindingRequest(TypedDict):
 
 class ApplicationsResponse(TypedDict):
     applications: list[Application]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1424,6 +1442,7 @@ class KMIPClient(TypedDict):
 
 class KMIPClientsResponse(TypedDict):
     clients: list[KMIPClient]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1647,6 +1666,7 @@ class RevokeCredentialRequest(TypedDict):
 
 class UsersResponse(TypedDict):
     users: list[User]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1715,6 +1735,7 @@ class Passkey(TypedDict):
 
 class PasskeysResponse(TypedDict):
     passkeys: list[Passkey]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1731,6 +1752,7 @@ class Session(TypedDict):
 
 class SessionsResponse(TypedDict):
     sessions: list[Session]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -1775,6 +1797,7 @@ class InvitationResponse(TypedDict):
 
 class InvitationsResponse(TypedDict):
     invitations: list[Invitation]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -2007,6 +2030,7 @@ class Policy(TypedDict):
 
 class PoliciesResponse(TypedDict):
     policies: list[Policy]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -2128,6 +2152,7 @@ class DestroyResponse(TypedDict):
 
 class VersionsResponse(TypedDict):
     versions: list[VersionRecord]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -2484,6 +2509,7 @@ class JoinInvitation(TypedDict):
 
 class JoinInvitationsResponse(TypedDict):
     invitations: list[JoinInvitation]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -2508,6 +2534,7 @@ class Join(TypedDict):
 
 class JoinsResponse(TypedDict):
     joins: list[Join]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
@@ -2802,6 +2829,7 @@ class ApprovalRule(TypedDict):
 
 class ApprovalsResponse(TypedDict):
     approvals: list[Approval]
+    page: NotRequired[PagePosition]
     next: NotRequired[str]
 
 
