@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -68,14 +69,17 @@ func wireMissingLogs(parts []auditquery.NodeResult) []wire.AuditMissing {
 }
 
 func (s *Server) getAuditUsage(x *exchange) error {
-	query := new(auditquery.UsageRequest)
+	query, subjects := new(auditquery.UsageRequest), ""
 	err := parseQuery(x.r.URL.RawQuery, &queryParams{
 		limit: &query.Limit,
-		texts: map[string]*string{"month": &query.Month, "after": &query.After},
-		flags: map[string]*bool{"tenants": &query.Tenants},
+		texts: map[string]*string{"month": &query.Month, "after": &query.After, "subjects": &subjects},
+		flags: map[string]*bool{"tenants": &query.Tenants, "recent": &query.Recent},
 	})
 	if err != nil {
 		return err
+	}
+	if subjects != "" {
+		query.Subjects = strings.Split(subjects, ",")
 	}
 	found, err := s.config.Engine.AuditUsage(x.r.Context(), &x.call, query)
 	if err != nil {

@@ -1767,6 +1767,8 @@ paths:
       parameters:
         - $ref: "#/components/parameters/RequestID"
         - { name: month, in: query, description: "A month, such as 2026-12. The default is all months.", schema: { type: string } }
+        - { name: subjects, in: query, description: "Up to 100 application or user IDs, separated by commas. The default is all.", schema: { type: string } }
+        - { name: recent, in: query, description: "Each node stops reading older audit segments after 50 ms. `since` reports the period covered.", schema: { type: boolean } }
         - { name: tenants, in: query, description: Returns per-tenant totals instead of per-subject rows. For operators only., schema: { type: boolean } }
         - { name: limit, in: query, description: The maximum number of rows. The default is 1000., schema: { type: integer, minimum: 1, maximum: 1000 } }
         - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }

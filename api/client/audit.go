@@ -56,6 +56,12 @@ func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.A
 		if q.Month != "" {
 			from.path += "&month=" + url.QueryEscape(q.Month)
 		}
+		if q.Subjects != "" {
+			from.path += "&subjects=" + url.QueryEscape(q.Subjects)
+		}
+		if q.Recent {
+			from.path += "&recent=true"
+		}
 		if q.Tenants {
 			from.path += "&tenants=true"
 		}

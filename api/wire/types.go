@@ -78,6 +78,9 @@ type AuditUsageQuery struct {
 	Tenants bool   // totals per tenant; operators only
 	Limit   int    // maximum rows; 0 means all
 	After   string // Next from the previous response
+
+	Subjects string // up to 100 application or user IDs, separated by commas; empty means all
+	Recent   bool   // respond quickly, and cover only the newest part of a long log
 }
 
 // AuditLinesQuery selects lines from one node's audit log.

@@ -27,7 +27,7 @@ func holdsPage(v *request) (*page, error) {
 	})
 	return &page{
 		Title: "Legal holds", Parent: &link{Text: "Audit log", URL: pageURL("audit")}, Lead: "A legal hold preserves audit records beyond the retention period.",
-		Buttons: v.buttons("", "set-hold"), Sections: []section{{Table: t}},
+		Buttons: v.buttons("", "set-hold"), Sections: []section{{Filter: v.nameFilter("holds"), Table: t}},
 	}, err
 }
 

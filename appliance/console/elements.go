@@ -35,7 +35,7 @@ func elementsPage(v *request) (*page, error) {
 			}},
 			activitySection([]wire.Minute{{At: now.Add(-20 * time.Minute).Format(time.RFC3339), Answered: 1200, Refused: 2, WithinUS: 2500, TokenWithinUS: 500}}, now),
 			{
-				Title: "Table", Filter: &filter{Label: "Filter by name prefix", Value: "inv"},
+				Title: "Table", Filter: &filter{Label: "Filter by name", Value: "inv"},
 				Table: &table{Columns: []string{"Name", "Status", ""}, Rows: [][]cell{
 					{linkCell("invoices", "elements"), stateCell("active"), {Buttons: []link{{Text: "Row action", URL: "#"}}}},
 					{linkCell("قواعد البيانات", "elements"), stateCell("suspended"), {}}, {linkCell("user-pii", "elements"), stateCell("compromised"), {}}, {linkCell("old", "elements"), stateCell("destroyed"), {}},

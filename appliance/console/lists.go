@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"iter"
-	"net/url"
 	"strconv"
 	"strings"
 
@@ -26,7 +25,7 @@ func contextsPage(v *request) (*page, error) {
 		return []cell{linkCell(c.Name, "contexts", c.Name), text(c.Algorithm), stateCell(c.Status), countCell(c.Version), text(c.Description)}
 	})
 	return &page{
-		Title: "Contexts", Buttons: v.buttons("", "create-context"), Sections: []section{{Filter: v.nameFilter("contexts"), Table: t}},
+		Title: "Contexts", Buttons: v.buttons("", "create-context"), Sections: []section{{Filter: v.nameFilter("contexts", v.statusFilter()), Table: t}},
 	}, err
 }
 
@@ -41,7 +40,8 @@ func keysPage(v *request) (*page, error) {
 			linkCell(k.Name, "keys", k.Name), linkCell(k.Context, "contexts", k.Context), text(k.Purpose), text(k.Algorithm), text(formatProtection(k.Protection)), stateCell(k.Status),
 		}
 	})
-	return &page{Title: "Named keys", Buttons: v.buttons("", "create-key"), Sections: []section{{Filter: v.nameFilter("keys"), Table: t}}}, err
+	f := v.nameFilter("keys", v.textFilter("context", "Context"), v.statusFilter())
+	return &page{Title: "Named keys", Buttons: v.buttons("", "create-key"), Sections: []section{{Filter: f, Table: t}}}, err
 }
 
 func applicationsPage(v *request) (*page, error) {
@@ -49,11 +49,18 @@ func applicationsPage(v *request) (*page, error) {
 		Columns: []string{"Application", "Team", "Environment", "Status", "Grants", "Created"},
 		Empty:   "No applications found. An application is a client identity with its own grants and access tokens.",
 	}
+	var ids []string
 	err := fillTable(v, t, v.api.AllApplications, func(a *wire.Application) []cell {
-		return []cell{linkCell(a.Name, "applications", a.ID), text(a.Team), text(a.Environment), stateCell(a.Status), countCell(len(grantspec.Of(a))), timeCell(a.CreatedAt)}
+		ids = append(ids, a.ID)
+		return []cell{
+			linkCell(a.Name, "applications", a.ID), v.filterCell("team", a.Team), text(a.Environment), stateCell(a.Status),
+			countCell(len(grantspec.Of(a))), timeCell(a.CreatedAt),
+		}
 	})
+	addLastUse(v, t, ids)
+	f := v.nameFilter("applications", v.textFilter("team", "Team"), v.textFilter("environment", "Environment"), v.statusFilter())
 	return &page{
-		Title: "Applications", Buttons: v.buttons("", "create-application"), Sections: []section{{Filter: v.nameFilter("applications"), Table: t}},
+		Title: "Applications", Buttons: v.buttons("", "create-application"), Sections: []section{{Filter: f, Table: t}},
 	}, err
 }
 
@@ -65,7 +72,7 @@ func usersPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &page{Title: "Users", Buttons: v.buttons("", "invite-user", "create-service-user"), Sections: []section{{Filter: v.nameFilter("users"), Table: t}}}
+	p := &page{Title: "Users", Buttons: v.buttons("", "invite-user", "create-service-user"), Sections: []section{{Filter: v.nameFilter("users", v.statusFilter()), Table: t}}}
 	if v.can(rbac.ListInvitations) {
 		open := &table{Columns: []string{"Email", "Roles", "Expires", ""}, Empty: "No pending invitations."}
 		invitations, err := v.api.Invitations(v.ctx)
@@ -98,13 +105,13 @@ func secretStoresPage(v *request) (*page, error) {
 		}
 	})
 	return &page{
-		Title: "Secret stores", Buttons: v.buttons("", "create-secret-store"), Sections: []section{{Table: t}},
+		Title: "Secret stores", Buttons: v.buttons("", "create-secret-store"), Sections: []section{{Filter: v.nameFilter("stores"), Table: t}},
 		Lead: "Applications use KV stores through the Vault-compatible API, and KMIP stores through KMIP. The console " +
 			"never shows a value.",
 	}, err
 }
 
-// secretStorePage lists one directory of a store. The path filter selects the directory.
+// secretStorePage lists one directory of a store. The filter also searches its subdirectories.
 func secretStorePage(v *request) (*page, error) {
 	store, err := v.api.SecretStore(v.ctx, v.pathValue("name"))
 	if err != nil {
@@ -112,6 +119,7 @@ func secretStorePage(v *request) (*page, error) {
 	}
 	t := &table{Columns: []string{"Path", "Current version", "Updated"}, Empty: "No secrets."}
 	list := func(ctx context.Context, p *client.Page) iter.Seq2[wire.SecretEntry, error] {
+		p.Prefix = v.r.URL.Query().Get("dir")
 		return v.api.AllSecrets(ctx, store.Name, p)
 	}
 	err = fillTable(v, t, list, func(e *wire.SecretEntry) []cell {
@@ -126,7 +134,7 @@ func secretStorePage(v *request) (*page, error) {
 	})
 	p := &page{
 		Title: store.Name, Parent: &link{Text: "Secret stores", URL: secretStoresURL("")},
-		Sections: []section{{Filter: &filter{Label: "Filter secrets by path prefix", Value: v.query("find")}, Table: t}},
+		Sections: []section{{Filter: v.nameFilter("secrets", v.textFilter("dir", "Directory")), Table: t}},
 	}
 	if store.Versions == 0 {
 		p.Buttons = v.buttons(store.Name, "delete-secret-store")
@@ -167,13 +175,8 @@ func kmipObjectsPage(v *request) (*page, error) {
 			{Text: o.Type, Note: o.AlgorithmAndBits()}, kmipStateCell(o), timeCell(o.CreatedAt), timeCell(o.EraseAt),
 		}
 	})
-	if t.NextURL != "" {
-		t.NextURL += "&" + url.Values{"store": {selected.Store}, "state": {selected.State}}.Encode()
-	}
-	p.Sections = []section{{Form: &formSpec{Get: true, Button: "Filter", Secondary: true, Fields: []field{
-		{Name: "store", Label: "Store", Kind: selectField, Choices: stores},
-		{Name: "state", Label: "State", Kind: selectField, Choices: states},
-		{Name: "find", Label: "Name prefix", Kind: textField, Value: v.query("find")},
-	}}}, {Table: t}}
+	f := v.nameFilter("objects")
+	f.Fields = []field{{Name: "store", Label: "Store", Choices: stores}, {Name: "state", Label: "State", Choices: states}}
+	p.Sections = []section{{Filter: f, Table: t}}
 	return p, err
 }

@@ -1,97 +1,78 @@
 package console
 
 import (
-	"context"
-	"iter"
+	"errors"
+	"net/http"
 	"net/url"
 	"strings"
 
 	"cryptoserve/api/client"
-	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
 
-// Aliases for the searchable resource types.
-type (
-	wireContext     = wire.Context
-	wireKey         = wire.Key
-	wirePolicy      = wire.Policy
-	wireApplication = wire.Application
-	wireUser        = wire.User
-)
+// maxSearchResults limits the results from one list.
+const maxSearchResults = 10
 
-// searchPage finds resources by name prefix, key ID or audit receipt.
+// searchPage finds objects of every kind by a substring of their name, and also key IDs and audit receipts.
 func searchPage(v *request) (*page, error) {
 	wanted := v.query("q")
-	p := &page{Title: "Search", Lead: "Results for names that start with “" + wanted + "”."}
+	p := &page{Title: "Search", Lead: "Results for names that contain “" + wanted + "”."}
 	if wanted == "" {
-		p.Lead = "Enter a name prefix, key ID or audit receipt in the search box."
+		p.Lead = "Enter any part of a name, a key ID or an audit receipt in the search box."
 		return p, nil
 	}
-	t := &table{Columns: []string{"Name", "Type"}, Empty: "No results."}
-	if strings.Count(wanted, "/") == 2 && strings.HasPrefix(wanted, "node_") {
-		t.Rows = append(t.Rows, []cell{{Text: wanted, URL: pageURL("audit",
-			"record") + "?receipt=" + url.QueryEscape(wanted)}, text("audit record")})
-	}
-	if strings.HasPrefix(wanted, "key_") {
-		t.Rows = append(t.Rows, []cell{linkCell(wanted, "versions", wanted), text("key version")})
-	}
-	for _, s := range searches {
-		if !v.can(s.needs) {
+	p.Sections = identifierSections(v, wanted)
+	for _, kind := range searchKinds(v.api) {
+		if only := v.query("kind"); !v.can(kind.permission) || only != "" && only != kind.view {
 			continue
 		}
-		rows, err := s.find(v, wanted)
-		if err != nil {
+		found, err := kind.find(v, &kind, wanted)
+		p.Sections = append(p.Sections, found...)
+		if e, ok := errors.AsType[*client.Error](err); ok && e.Status != http.StatusUnauthorized {
+			p.Sections = append(p.Sections, section{
+				Title: kind.title, Alerts: []alert{{Level: "warn", Lines: []string{"This search failed.", sentence(e.Detail)}}},
+			})
+		} else if err != nil {
 			return nil, err
 		}
-		for _, found := range rows {
-			t.Rows = append(t.Rows, []cell{found, text(s.what)})
-		}
 	}
-	p.Sections = []section{{Table: t}}
+	if len(p.Sections) == 0 {
+		p.Sections = []section{{Table: &table{Empty: "No results."}}}
+	}
 	return p, nil
 }
 
-// maxSearchResults limits the results per resource type.
-const maxSearchResults = 10
-
-// searches lists the resource types that can be searched by name.
-var searches = []struct {
-	what  string
-	needs rbac.Action
-	find  func(v *request, prefix string) ([]cell, error)
-}{
-	{"context", rbac.ListContexts, func(v *request, prefix string) ([]cell, error) {
-		return searchByPrefix(v, prefix, v.api.AllContexts,
-			func(c *wireContext) cell { return linkCell(c.Name, "contexts", c.Name) })
-	}},
-	{"named key", rbac.ListKeys, func(v *request, prefix string) ([]cell, error) {
-		return searchByPrefix(v, prefix, v.api.AllKeys,
-			func(k *wireKey) cell { return linkCell(k.Name, "keys", k.Name) })
-	}},
-	{"policy", rbac.ListPolicies, func(v *request, prefix string) ([]cell, error) {
-		return searchByPrefix(v, prefix, v.api.AllPolicies,
-			func(p *wirePolicy) cell { return linkCell(p.Name, "policies", p.Name) })
-	}},
-	{"application", rbac.ListApplications, func(v *request, prefix string) ([]cell, error) {
-		return searchByPrefix(v, prefix, v.api.AllApplications,
-			func(a *wireApplication) cell { return linkCell(a.Name, "applications", a.ID) })
-	}},
-	{"user", rbac.ListUsers, func(v *request, prefix string) ([]cell, error) {
-		return searchByPrefix(v, prefix, v.api.AllUsers,
-			func(u *wireUser) cell { return linkCell(u.Name, "users", u.ID) })
-	}},
+// identifierSections links to the page for a text that has the form of an audit receipt or a key ID.
+func identifierSections(v *request, wanted string) []section {
+	switch {
+	case strings.Count(wanted, "/") == 2 && strings.HasPrefix(wanted, "node_") && v.can(rbac.SearchAudit):
+		record := cell{Text: wanted, URL: pageURL("audit", "record") + "?receipt=" + url.QueryEscape(wanted)}
+		return searchResults("Look up as an audit receipt", []cell{record}, 1, "")
+	case strings.HasPrefix(wanted, "key_") && v.can(rbac.ListVersions):
+		return searchResults("Look up as a key ID", []cell{linkCell(wanted, "versions", wanted)}, 1, "")
+	default:
+		return nil
+	}
 }
 
-func searchByPrefix[T any](
-	v *request, prefix string, all func(context.Context, *client.Page) iter.Seq2[T, error], show func(*T) cell,
-) ([]cell, error) {
-	var found []cell
-	for item, err := range all(v.ctx, &client.Page{Prefix: prefix, Limit: maxSearchResults}) {
-		if err != nil {
-			return nil, err
-		}
-		found = append(found, show(&item))
+// searchResults returns a section with the matches, if there are any. If they are fewer than total, it says so and links
+// to allURL. The note of a match becomes its second column.
+func searchResults(title string, matches []cell, total int, allURL string) []section {
+	if len(matches) == 0 {
+		return nil
 	}
-	return found, nil
+	s := section{Title: title, Table: &table{Columns: []string{"Name", "Details"}, Compact: true}}
+	for _, m := range matches {
+		s.Table.Rows = append(s.Table.Rows, []cell{{Text: m.Text, URL: m.URL}, text(m.Note)})
+	}
+	if total > len(matches) {
+		s.Table.Position = formatPosition(0, len(matches), total)
+		s.Buttons = []link{{Text: "Show all " + plural(total, "result"), URL: allURL}}
+	}
+	return []section{s}
+}
+
+// filteredListURL returns the URL of a list page with its name filter set.
+func filteredListURL(wanted string, path ...string) string {
+	return pageURL(path...) + "?find=" + url.QueryEscape(wanted)
 }

@@ -116,7 +116,7 @@ func secretDirectoryURL(store, dir string) string {
 	if dir == "" {
 		return pageURL("secret-stores", store)
 	}
-	return pageURL("secret-stores", store) + "?find=" + url.QueryEscape(dir)
+	return pageURL("secret-stores", store) + "?dir=" + url.QueryEscape(dir)
 }
 
 // secretURL returns the page of the secret STORE/PATH.

@@ -20,7 +20,7 @@ func issuersPage(v *request) (*page, error) {
 		}
 	})
 	return &page{
-		Title: "Trusted issuers", Buttons: v.buttons("", "add-issuer"), Sections: []section{{Table: t}},
+		Title: "Trusted issuers", Buttons: v.buttons("", "add-issuer"), Sections: []section{{Filter: v.nameFilter("issuers"), Table: t}},
 		Lead: "A workload can authenticate with a JWT from one of these issuers once it is bound to an application.",
 	}, err
 }

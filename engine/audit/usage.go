@@ -18,6 +18,15 @@ type UsageQuery struct {
 	Month string   `json:"month,omitempty"` // such as 2026-12; empty means all months
 	After UsageKey `json:"after"`           // return only rows that sort after this UsageKey
 	Limit int      `json:"limit"`
+	// Subjects, if not empty, selects subjects by ID. Nodes of earlier versions ignore it and Budget.
+	Subjects []string `json:"subjects,omitempty"`
+	// Budget, if not 0, is the time after which no older segment is read.
+	Budget time.Duration `json:"budget,omitempty"`
+}
+
+// Selects reports whether the query covers a subject.
+func (q *UsageQuery) Selects(subject string) bool {
+	return len(q.Subjects) == 0 || slices.Contains(q.Subjects, subject)
 }
 
 // UsageRow is one row of a usage report.
@@ -44,6 +53,9 @@ func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 		return Usage{}, err
 	}
 	defer done()
+	if q.Budget > 0 && q.Budget < time.Until(end) {
+		end = time.Now().Add(q.Budget)
+	}
 	refs, err := listSegments(l.cfg.Dir)
 	if err != nil {
 		return Usage{}, err
@@ -97,6 +109,9 @@ type usagePage struct {
 
 func (w *usagePage) add(part usageTotals) {
 	for work, n := range part {
+		if !w.q.Selects(work.Subject) {
+			continue
+		}
 		if w.q.Whole {
 			work.Subject = ""
 		}

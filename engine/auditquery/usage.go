@@ -23,7 +23,18 @@ type UsageRequest struct {
 	Tenants bool
 	Limit   int    // maximum number of rows; 0 means MaxLimit
 	After   string // the Next cursor of a previous result
+	// Subjects, if not empty, selects applications and users by ID.
+	Subjects []string
+	// Recent covers only as much of each log as its node reads in recentUsageBudget, newest records first.
+	Recent bool
 }
+
+const (
+	maxUsageSubjects  = 100
+	recentUsageBudget = 50 * time.Millisecond
+)
+
+var errBadSubjects = fault.BadField("subjects", "must list at most 100 IDs, and cannot be combined with tenants")
 
 // UsageRow is one subject's usage of one operation in one month.
 type UsageRow struct {
@@ -92,8 +103,14 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	if _, err := time.Parse("2006-01", req.Month); req.Month != "" && err != nil {
 		return nil, errBadMonth
 	}
+	if len(req.Subjects) > maxUsageSubjects || req.Tenants && len(req.Subjects) > 0 {
+		return nil, errBadSubjects
+	}
 	// Request one extra row to detect whether another page follows.
-	q := audit.UsageQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1}
+	q := audit.UsageQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1, Subjects: req.Subjects}
+	if req.Recent {
+		q.Budget = recentUsageBudget
+	}
 	if req.Tenants {
 		q.Tenant, q.Whole = "", true
 	}
@@ -118,6 +135,8 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 		return nil, err
 	}
 	result := mergeUsage(parts, limit)
+	// A node of an earlier version returns all subjects.
+	result.Rows = slices.DeleteFunc(result.Rows, func(r UsageRow) bool { return !q.Selects(r.Subject) })
 	s.resolveNames(result.Rows)
 	return result, nil
 }

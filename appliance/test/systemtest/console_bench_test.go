@@ -9,129 +9,175 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"cryptoserve/appliance/console"
 	"cryptoserve/cluster"
 )
 
-// shownPage is the load time and size of one console page.
-type shownPage struct {
-	path  string
-	took  time.Duration // the minimum of several attempts, to reduce noise
-	bytes int           // compressed
+// pageBudget is the CPU time within which a node must render any page.
+const pageBudget = 200 * time.Millisecond
+
+// unrenderedPages lists the pages that the benchmark's node cannot show, with what they need.
+var unrenderedPages = map[string]string{
+	"/console/key-stores/{name}": "a second HSM partition",
 }
 
-// BenchmarkConsole opens every page and operation form on a node with 10,000 contexts and 100,000 applications. It
-// reports the slowest page, the largest page including its assets, and the CPU time to refresh the overview page.
+// shownPage is the cost of one console page.
+type shownPage struct {
+	path       string
+	first, cpu time.Duration // the node's CPU time for the first request, and the median
+	bytes      int           // compressed
+}
+
+// BenchmarkConsole opens every registered page and operation form on a node with 100,000 applications and 100,000 keys.
+// It fails if a page is missed or exceeds pageBudget. It measures CPU time, which depends little on the host's load.
 func BenchmarkConsole(b *testing.B) {
 	dir := filepath.Join(b.TempDir(), "large")
-	dev(b, dir, "--audit", "relaxed").stop()
-	withLog(b, dir, func(node *cluster.Node, tenant string) { fillState(b, node, tenant) })
-	d := dev(b, dir, "--audit", "relaxed")
+	dev(b, dir, "--audit", "relaxed", "--kmip", "127.0.0.1:0").stop()
+	var targets []string
+	withLog(b, dir, func(node *cluster.Node, tenant string) { targets = fillConsole(b, node, tenant) })
+	port := freePorts(b)
+	d := dev(b, dir, "--audit", "relaxed", "--kmip", "127.0.0.1:0",
+		"--listen", fmt.Sprint("127.0.0.1:", port), "--cluster", fmt.Sprint("127.0.0.1:", port+1))
 	transport := d.transport()
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport}
-	open := func(path string) string {
-		r, err := http.NewRequestWithContext(b.Context(), http.MethodGet, d.url+path, http.NoBody)
-		must(b, err)
-		r.AddCookie(&http.Cookie{Name: "__Host-session", Value: d.file("owner.token")})
-		answer, err := client.Do(r)
-		must(b, err)
-		defer answer.Body.Close()
-		text, err := io.ReadAll(answer.Body)
-		must(b, err)
-		if answer.StatusCode != http.StatusOK {
-			b.Errorf("%s: %s", path, answer.Status)
-		}
-		return string(text)
+	c := &consoleCrawl{b: b, d: d, client: &http.Client{Transport: transport}, routes: http.NewServeMux()}
+	for _, pattern := range console.Paths() {
+		c.routes.Handle(pattern, http.NotFoundHandler())
 	}
-	var pages []shownPage
+	nodes, _ := c.get("/console/nodes")
+	targets = append(targets, regexp.MustCompile(`node_\w+`).FindString(nodes))
 	for b.Loop() {
-		pages = openEvery(b, open)
+		c.pages, c.seen, c.assetBytes = nil, map[string]bool{}, 0
+		c.follow(consoleStarts)
+		c.openUnlinked(targets)
 	}
-	files := 0
-	for _, p := range pages {
-		if strings.Contains(p.path, "/assets/") {
-			files += p.bytes
+	slices.SortFunc(c.pages, func(x, y shownPage) int { return cmp.Compare(y.cpu, x.cpu) })
+	for i, p := range c.pages {
+		if p.cpu > pageBudget {
+			b.Errorf("%v exceeds %v: %.120s", p.cpu, pageBudget, p.path)
+		} else if i < 10 || p.first > pageBudget {
+			b.Logf("%v (first request %v): %.120s", p.cpu, p.first, p.path)
 		}
 	}
-	pages = slices.DeleteFunc(pages, func(p shownPage) bool { return strings.Contains(p.path, "/assets/") })
-	largest := slices.MaxFunc(pages, func(x, y shownPage) int { return cmp.Compare(x.bytes, y.bytes) })
-	b.Logf("%d pages; the largest is %s", len(pages), largest.path)
-	b.ReportMetric(float64(largest.bytes+files)/1000, "largest-KB")
-
-	// CPU time does not depend on other load on the host.
-	processor := func(path string, times int) float64 {
-		before := cpuTime(b, d.cmd.Process.Pid)
-		for range times {
-			open(path)
-		}
-		return (cpuTime(b, d.cmd.Process.Pid) - before).Seconds() * 1e3 / float64(times)
+	largest := slices.MaxFunc(c.pages, func(x, y shownPage) int { return cmp.Compare(x.bytes, y.bytes) })
+	b.ReportMetric(float64(len(c.pages)), "pages")
+	b.ReportMetric(float64(largest.bytes+c.assetBytes)/1000, "largest-KB")
+	b.ReportMetric(float64(c.pages[0].cpu.Milliseconds()), "slowest-processor-ms")
+	const refreshes = 100
+	before := cpuTime(b, d.cmd.Process.Pid)
+	for range refreshes {
+		c.get("/console/")
 	}
-	slices.SortFunc(pages, func(x, y shownPage) int { return cmp.Compare(y.took, x.took) })
-	slowest := 0.0
-	for _, p := range pages[:min(len(pages), 10)] {
-		took := processor(p.path, 10)
-		slowest = max(slowest, took)
-		b.Logf("%5.0f ms of a processor, %5.1f ms to the answer: %s", took, float64(p.took.Microseconds())/1000, p.path)
-	}
-	b.ReportMetric(slowest, "slowest-processor-ms")
-	b.ReportMetric(processor("/console/", 100), "refresh-processor-ms")
+	b.ReportMetric((cpuTime(b, d.cmd.Process.Pid)-before).Seconds()*1e3/refreshes, "refresh-processor-ms")
 }
 
-// openEvery follows the console's links and opens one page of each kind.
-func openEvery(b *testing.B, open func(string) string) []shownPage {
-	b.Helper()
-	const tries = 3
-	queue, seen := []string{"/console/", "/console/search?q=context-0", "/console/search?q=bench"}, map[string]bool{}
-	var pages []shownPage
-	for len(queue) > 0 {
-		path := queue[0]
-		queue = queue[1:]
-		kind := kindOf(path)
-		if seen[kind] {
+// consoleStarts holds the objects with the most relations, and the pages that only a form leads to.
+var consoleStarts = []string{
+	"contexts/user-pii", "keys/bench-000000", "applications/" + benchApplicationID(0), "",
+	"search?q=E", "search?q=99999", "search?q=no-such-name", "suggestions/subjects?text=E", "suggestions/keys?text=E",
+	"applications?find=E&team=team-1&environment=production&status=active", "keys?find=E&context=user-pii&status=active",
+}
+
+// consoleCrawl measures one page of each kind.
+type consoleCrawl struct {
+	b          *testing.B
+	d          *daemon
+	client     *http.Client
+	routes     *http.ServeMux  // matches a URL to its pattern
+	seen       map[string]bool // patterns and results of kindOf
+	pages      []shownPage
+	assetBytes int
+}
+
+// follow opens the given pages and those that their links lead to.
+func (c *consoleCrawl) follow(starts []string) {
+	queue := slices.Clone(starts)
+	for i := 0; i < len(queue); i++ {
+		path := "/console/" + queue[i]
+		pattern, kind := c.kindOf(path)
+		if c.seen[kind] && i >= len(starts) {
 			continue
 		}
-		seen[kind] = true
-		p := shownPage{path: path, took: time.Hour}
-		text := ""
-		for range tries {
-			begun := time.Now()
-			text = open(path)
-			p.took = min(p.took, time.Since(begun))
+		c.seen[pattern], c.seen[kind] = true, true
+		text, status := c.measure(path)
+		if status != http.StatusOK {
+			c.b.Errorf("%s: status %d", path, status)
 		}
-		var small bytes.Buffer
-		w := gzip.NewWriter(&small)
-		_, err := io.WriteString(w, text)
-		must(b, err)
-		must(b, w.Close())
-		p.bytes = small.Len()
-		pages = append(pages, p)
 		for _, link := range addresses.FindAllStringSubmatch(text, -1) {
-			if to := html.UnescapeString(link[1]); strings.HasPrefix(to, "/console") {
+			if to, ok := strings.CutPrefix(html.UnescapeString(link[1]), "/console/"); ok {
 				queue = append(queue, to)
 			}
 		}
 	}
-	return pages
 }
 
-// kindOf returns the same value for pages that differ only in the resource that they show.
-func kindOf(path string) string {
-	path, query, _ := strings.Cut(path, "?")
-	parts := strings.Split(path, "/")
-	if strings.Contains(path, "/assets/") || strings.HasSuffix(path, "/search") {
-		return path + query
+// openUnlinked opens the registered pages that no link led to, for each target that they accept.
+func (c *consoleCrawl) openUnlinked(targets []string) {
+	for _, pattern := range console.Paths() {
+		if c.seen[pattern] {
+			continue
+		}
+		start, _, _ := strings.Cut(pattern, "{")
+		for _, target := range targets {
+			if _, status := c.measure(start + target); status == http.StatusOK {
+				c.seen[pattern] = true
+			}
+		}
+		if !c.seen[pattern] && unrenderedPages[pattern] == "" {
+			c.b.Errorf("%s was not rendered; add its object to fillConsole", pattern)
+		}
 	}
-	thing := 3 // /console/contexts/THING, /console/do/ACT/THING
-	if len(parts) > 2 && parts[2] == "do" {
-		thing++
+}
+
+// kindOf returns a page's pattern, and a value that also distinguishes its sort order and query parameter names.
+func (c *consoleCrawl) kindOf(path string) (pattern, kind string) {
+	u, err := url.Parse(path)
+	must(c.b, err)
+	_, pattern = c.routes.Handler(&http.Request{Method: http.MethodGet, URL: u})
+	return pattern, fmt.Sprint(cmp.Or(pattern, u.Path), slices.Sorted(maps.Keys(u.Query())), u.Query().Get("sort"))
+}
+
+// measure records the cost of a page. It repeats an expensive request, which may include a garbage collection.
+func (c *consoleCrawl) measure(path string) (text string, status int) {
+	var costs []time.Duration
+	for len(costs) == 0 || costs[0] > pageBudget/2 && len(costs) < 9 {
+		before := cpuTime(c.b, c.d.cmd.Process.Pid)
+		if text, status = c.get(path); status != http.StatusOK {
+			return text, status
+		}
+		costs = append(costs, cpuTime(c.b, c.d.cmd.Process.Pid)-before)
 	}
-	name, _, _ := strings.Cut(query, "=")
-	return strings.Join(parts[:min(len(parts), thing)], "/") + fmt.Sprint(len(parts) > thing) + name
+	var small bytes.Buffer
+	w := gzip.NewWriter(&small)
+	_, err := io.WriteString(w, text)
+	must(c.b, err)
+	must(c.b, w.Close())
+	if strings.Contains(path, "/assets/") {
+		c.assetBytes += small.Len()
+	} else {
+		c.pages = append(c.pages, shownPage{path, costs[0], slices.Sorted(slices.Values(costs))[len(costs)/2], small.Len()})
+	}
+	return text, status
+}
+
+func (c *consoleCrawl) get(path string) (text string, status int) {
+	r, err := http.NewRequestWithContext(c.b.Context(), http.MethodGet, c.d.url+path, http.NoBody)
+	must(c.b, err)
+	r.AddCookie(&http.Cookie{Name: "__Host-session", Value: c.d.file("owner.token")})
+	resp, err := c.client.Do(r)
+	must(c.b, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	must(c.b, err)
+	return string(body), resp.StatusCode
 }

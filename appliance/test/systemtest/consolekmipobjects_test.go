@@ -65,7 +65,8 @@ func TestConsoleKMIPObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	for page, want := range map[string]string{
-		object: "An owner can undo", store: "locks: sensitive", "/console/do/unlock-kmip-object/" + id: "can export the key material",
+		"/console/search?q=POOL": object,
+		object:                   "An owner can undo", store: "locks: sensitive", "/console/do/unlock-kmip-object/" + id: "can export the key material",
 	} {
 		if _, text := b.open(page, nil); !strings.Contains(text, want) {
 			t.Errorf("%s does not show the lock: %s", page, text)

@@ -40,7 +40,9 @@ func TestConsoleSecrets(t *testing.T) {
 		t.Fatalf("%s has no link to %s: %s", page, part, text)
 		return ""
 	}
-	page := follow(follow(follow("/console/secret-stores", "secret-stores/secret"), "find=shop"), "secret/shop/a")
+	page := follow(follow(follow("/console/secret-stores", "secret-stores/secret"), "dir=shop"), "secret/shop/a")
+	follow("/console/search?q=OP/A", "secret/shop/a")
+	follow("/console/secret-stores/secret?find=A@1", "secret/shop/a")
 	for _, step := range []struct {
 		operation string
 		form      url.Values

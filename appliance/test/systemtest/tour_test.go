@@ -19,7 +19,7 @@ import (
 const tourTimeout = 3 * time.Minute
 
 // freePorts returns the first of six free ports in a row.
-func freePorts(t *testing.T) int {
+func freePorts(t testing.TB) int {
 	t.Helper()
 	port, err := programs.FreePorts(6)
 	if err != nil {

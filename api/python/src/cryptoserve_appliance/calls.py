@@ -265,6 +265,8 @@ def release_audit_hold(hold: str) -> Request[dict[str, object]]:
 def audit_usage(
     *,
     month: Optional[str] = None,
+    subjects: Optional[str] = None,
+    recent: Optional[bool] = None,
     tenants: Optional[bool] = None,
     limit: Optional[int] = None,
     after: Optional[str] = None,
@@ -273,7 +275,7 @@ def audit_usage(
     return Request(
         "GET",
         "/api/v1/audit/usage",
-        query={"month": month, "tenants": tenants, "limit": limit, "after": after},
+        query={"month": month, "subjects": subjects, "recent": recent, "tenants": tenants, "limit": limit, "after": after},
         repeatable=True,
     )
 
