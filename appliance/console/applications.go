@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"slices"
+	"strings"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
@@ -100,6 +101,27 @@ func applicationProfile(v *request, a *wire.Application, mine bool) *profile {
 			return s
 		},
 	}
+}
+
+// secretGrantURLs maps the name of each secret grant to the list that contains its secrets, which need not exist yet.
+// Grants whose store cannot be listed are left out.
+func secretGrantURLs(v *request, a *wire.Application) map[string]string {
+	if len(a.SecretGrants) == 0 {
+		return nil
+	}
+	urls := map[string]string{}
+	for store, err := range v.api.AllSecretStores(v.ctx, nil) {
+		for _, g := range a.SecretGrants {
+			switch name := g.Store + "/" + g.Path; {
+			case err != nil || g.Store != store.Name:
+			case store.Kind == "kmip":
+				urls[name] = kmipStoreURL(g.Store)
+			default:
+				urls[name] = secretDirectoryURL(g.Store, g.Path[:strings.LastIndexByte(g.Path, '/')+1])
+			}
+		}
+	}
+	return urls
 }
 
 // clientOf returns the workload or the host that sent a request.

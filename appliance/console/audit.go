@@ -34,11 +34,12 @@ func auditPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Columns: []string{"Time", "Subject", "Action", "Resource", "Result", "Source address", ""}, Empty: "No matching records."}
+	t := &table{Columns: []string{"Time", "Subject", "Action", "Resource", "Result", "Source address"}, Empty: "No matching records."}
 	for i := range found.Records {
 		r := &found.Records[i]
-		same := cell{Text: "Same action", URL: f.with("category", "").url("action", r.Action)}
-		t.Rows = append(t.Rows, append(auditRow(v, names, r), resultCell(r), text(r.Source), same))
+		row := auditRow(v, names, r)
+		row[slices.Index(t.Columns, "Action")].URL = f.with("category", "").url("action", r.Action)
+		t.Rows = append(t.Rows, append(row, resultCell(r), text(r.Source)))
 	}
 	if found.Next != "" {
 		t.NextURL, t.Empty = f.url("after", found.Next), "No matching records on this page."

@@ -28,7 +28,7 @@ func TestRecommendationIsNotShownAsInUse(t *testing.T) {
 	const inUse, recommended = "AES-256-GCM", "X25519MLKEM768"
 	d := &wire.Derived{Algorithm: recommended, Detail: wire.DerivedDetail{Summary: recommended + " protects the data"}}
 	for algorithm, want := range map[string]string{inUse: recommended + " (not in use)", recommended: "the algorithm in use"} {
-		if got := classificationFacts(algorithm, d)[0].Value.Text; got != want {
+		if got := classificationFacts(algorithm, new(wire.Layers), d)[0].Value.Text; got != want {
 			t.Errorf("%s: got %q, want %q", algorithm, got, want)
 		}
 	}

@@ -35,8 +35,8 @@ func contextPage(v *request) (*page, error) {
 	if facts[3].Value.Text == "" {
 		facts[3].Value.Text = "lease (each node authorizes requests locally while it holds a lease)"
 	}
-	if c.Derived != nil {
-		facts = append(facts, classificationFacts(c.Algorithm, c.Derived)...)
+	if c.Layers != nil && c.Derived != nil {
+		facts = append(facts, classificationFacts(c.Algorithm, c.Layers, c.Derived)...)
 	}
 	if c.MinimumVersion > 0 {
 		facts = append(facts, fact{"Minimum key version", countCell(c.MinimumVersion)})
@@ -102,11 +102,8 @@ func transitFacts(c *wire.Context) []fact {
 }
 
 // classificationFacts summarizes a context's data classification and the algorithm that it recommends.
-func classificationFacts(inUse string, d *wire.Derived) []fact {
-	var inputs []string
-	for _, f := range d.Detail.Factors {
-		inputs = append(inputs, f.Input)
-	}
+func classificationFacts(inUse string, l *wire.Layers, d *wire.Derived) []fact {
+	inputs := append([]string{l.DataIdentity.Sensitivity + " sensitivity"}, l.Regulatory.Frameworks...)
 	recommended := text("the algorithm in use")
 	if d.Algorithm != inUse {
 		recommended = text(d.Algorithm + " (not in use)")

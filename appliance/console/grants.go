@@ -17,6 +17,7 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 		Empty:   "This application has no grants for contexts.",
 	}
 	secrets := &table{Columns: []string{"Path", "Read", "Write", ""}}
+	secretURLs := secretGrantURLs(v, a)
 	for _, g := range grantspec.Of(a) {
 		kind, revoke := grantspec.KindOf(g.Name), cell{}
 		if mine && (kind == grantspec.Context || rbac.MayExempt(v.roles())) {
@@ -28,6 +29,7 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 		}
 		switch kind {
 		case grantspec.Secret:
+			name.URL = secretURLs[g.Name]
 			secrets.Rows = append(secrets.Rows, []cell{name, boolCell(g.Read), boolCell(g.Write), revoke})
 			continue
 		case grantspec.Context:

@@ -138,19 +138,8 @@ func (r *reviewer) addGrantees(candidates []*directory.Application, t directory.
 }
 
 func (r *reviewer) addContexts(app *directory.Application) {
-	add := func(c *directory.Context) {
+	for c := range r.tenant.ContextsGrantedTo(app, directory.Span{}) {
 		r.addIfAllowed(AccessEntry{ID: c.Name, Name: c.Name, Status: c.Status}, app, directory.Target{Context: c.Name}, contextPermissions)
-	}
-	if len(app.PrefixGrants) > 0 {
-		for c := range r.tenant.ContextsIn(directory.Span{}) {
-			add(c)
-		}
-		return
-	}
-	for _, name := range slices.Sorted(slices.Values(app.GrantedContexts(nil))) {
-		if c := r.tenant.Context(name); c != nil {
-			add(c)
-		}
 	}
 }
 

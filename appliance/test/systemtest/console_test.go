@@ -396,7 +396,7 @@ func TestConsoleAuditFilters(t *testing.T) {
 		"?from=2001-01-01":         {true, false},
 	} {
 		resp, text := b.open("/console/audit"+query, nil)
-		got := [2]bool{strings.Contains(text, `"Action">context.create<`), strings.Contains(text, `"Action">context.list<`)}
+		got := [2]bool{strings.Contains(text, `">context.create<`), strings.Contains(text, `">context.list<`)}
 		if resp.StatusCode != http.StatusOK || got != want {
 			t.Errorf("%q: %s, create and list shown = %v, want %v", query, resp.Status, got, want)
 		}

@@ -70,9 +70,9 @@ func TestConsoleObjectPages(t *testing.T) {
 			regexp.QuoteMeta(html.EscapeString(decryptions)) + `.*would break.*/console/keys/receipts`,
 		"/console/keys/receipts":                 `>reader<.*>verify<.*>sign, verify<.*Who used.*>writer<.*crypto.sign`,
 		"/console/secret-stores/secret/pay/db":   `secret/pay/\*.*Who used.*secret.read`,
-		"/console/applications/" + ids["reader"]: `grants cover.*/console/contexts/pay-cards.* did<.*secret/pay/db.*would break.*127.0.0.1`,
+		"/console/applications/" + ids["reader"]: `grants cover.*/console/contexts/pay-cards.*secret-stores/secret\?.* did<.*secret/pay/db.*would break.*127.0.0.1`,
 		"/console/users/" + me:                   `every context.* did<.*application.disable.*would break.*>reader<`,
-		decryptions:                              `"Action">crypto.decrypt<.*"Action">crypto.decrypt-batch<`,
+		decryptions:                              `">crypto.decrypt<.*">crypto.decrypt-batch<`,
 	} {
 		var text string
 		for range 10 { // on a stalled host, the page gives up on the audit search
@@ -84,10 +84,10 @@ func TestConsoleObjectPages(t *testing.T) {
 			t.Errorf("%s does not match %s: %s", path, want, text)
 		}
 	}
-	if _, text := b.open(decryptions, nil); strings.Contains(text, `"Action">crypto.encrypt`) {
+	if _, text := b.open(decryptions, nil); strings.Contains(text, `">crypto.encrypt`) {
 		t.Errorf("the decryptions include encryptions: %s", text)
 	}
-	if _, text := b.open("/console/audit?result=success", nil); regexp.MustCompile(`"Action">[\w-]+\.(list|metadata)<|category=use`).MatchString(text) {
+	if _, text := b.open("/console/audit?result=success", nil); regexp.MustCompile(`">[\w-]+\.(list|metadata)<|category=use`).MatchString(text) {
 		t.Errorf("browsing added to the audit view: %s", text)
 	}
 	for _, query := range []string{"category=typo", "category=use&action=crypto.sign"} {
