@@ -114,7 +114,7 @@ func secretGrantURLs(v *request, a *wire.Application) map[string]string {
 		for _, g := range a.SecretGrants {
 			switch name := g.Store + "/" + g.Path; {
 			case err != nil || g.Store != store.Name:
-			case store.Kind == "kmip":
+			case store.Kind == wire.StoreKindKMIP:
 				urls[name] = kmipStoreURL(g.Store)
 			default:
 				urls[name] = secretDirectoryURL(g.Store, g.Path[:strings.LastIndexByte(g.Path, '/')+1])

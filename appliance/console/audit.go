@@ -14,7 +14,6 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/keys"
 )
 
 func auditPage(v *request) (*page, error) {
@@ -107,7 +106,7 @@ func resourceCell(v *request, names map[string]string, r *wire.AuditRecord) cell
 		c.URL = pageURL("kmip-objects", c.Text)
 	case c.Text == r.Context:
 		c.URL = contextURL(c.Text)
-	case c.Text == r.Resource && (rbac.ClassOf(action) != keys.ClassUnknown || action == rbac.CreateKey || action == rbac.RotateKey):
+	case c.Text == r.Resource && (slices.Contains(rbac.KeyActions(), action) || action == rbac.CreateKey || action == rbac.RotateKey):
 		c.URL = keyURL(c.Text)
 	}
 	return c
