@@ -37,8 +37,8 @@ func TestQuickStart(t *testing.T) {
 		return code
 	}
 	sh, python := blocks("sh"), blocks("python")
-	if len(sh) != 2 || len(python) != 1 {
-		t.Fatalf("the README has %d shell and %d Python blocks, want 2 and 1", len(sh), len(python))
+	if len(sh) != 3 || len(python) != 1 {
+		t.Fatalf("the README has %d shell and %d Python blocks, want 3 and 1", len(sh), len(python))
 	}
 
 	if out := shell(t, clone, sh[0]); !strings.Contains(out, `{"plaintext":"aGVsbG8="`) {
@@ -48,6 +48,10 @@ func TestQuickStart(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(clone, ".dev/hello.py"), []byte(python[0]), 0o600))
 	if out := shell(t, clone, sh[1]); !strings.HasSuffix(out, "b'hello'\n") {
 		t.Errorf("the Python example printed:\n%s", out)
+	}
+
+	if out := shell(t, clone, sh[2]); !regexp.MustCompile(`(?s)VERIFIED.*TAMPERED.*caught`).MatchString(out) {
+		t.Errorf("the audit example must verify the export and then detect the change:\n%s", out)
 	}
 
 	checkSDKPages(t, clone, address)
