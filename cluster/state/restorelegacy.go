@@ -104,7 +104,7 @@ func legacyKeyRecovery() recovery[keys.LegacyKey] {
 		class: classKey,
 		lost:  restoreLegacyKey,
 		both: func(p *planner, current, backup *keys.LegacyKey, _ order) {
-			if p.masters[backup.Master] != current.Master || backup.Algorithm == "" && !sameLegacyKey(current, backup) {
+			if p.masters[backup.Master] != current.Master || !sameLegacyKey(current, backup) {
 				restoreLegacyKey(p, backup)
 			}
 		},
@@ -136,6 +136,9 @@ func (p *planner) mergeLegacyKey(r *keys.LegacyKey, add func(*keys.LegacyKey) bo
 		add(&next)
 	case current != nil && imported.KeyID == r.KeyID && p.importedAgain(current, &next):
 		p.moveLegacyKey(current, &next)
+	case r.Algorithm != "" && current != nil && !sameApartFromMaster(current, imported): // a key pair is bound to its ID
+		p.skipKey(t, r, "is not restored, because another imported key has its ID; keep the backup, "+
+			"and repeat the restore if the other import is destroyed")
 	case r.Algorithm != "", current != nil && sameLegacyKey(current, imported):
 	default:
 		p.keepAsReplaced(imported, add)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"cryptoserve/cluster/state/memdb"
@@ -83,6 +84,27 @@ func TestInvariant06MoveOverwritesNoImportedKey(t *testing.T) {
 		after := slices.Collect(tenantA(restoredDB(t, b, db)).LegacyKeys())
 		if !slices.ContainsFunc(after, func(k *keys.LegacyKey) bool { return sameLegacyKey(k, &current[0]) }) {
 			t.Errorf("%s: the current key is lost", name)
+		}
+	}
+}
+
+func TestRestoreReportsKeyPairWithTakenID(t *testing.T) {
+	current := upstreamVersion(statetest.Orchard, "old")
+	current.Algorithm, current.Sealed = algs.AES256GCMMLKEM768, statetest.Fill(60, 1)
+	for context, want := range map[string]int{statetest.Orchard: 0, "other": 1} {
+		pair := current
+		pair.Context, pair.Sealed = context, statetest.Fill(60, 1)
+		pair.Sealed[59]++
+		db, later := lostReimport(t, pair, current)
+		fork := db.Snapshot()
+		edit(fork, func(txn *memdb.Txn) { putLegacy(txn, &pair) })
+		for name, b := range map[string]*Backup{"later import": later, "same import": takeBackup(t, fork)} {
+			for restores, state := range []*memdb.MemDB{db, restoredDB(t, b, db)} {
+				skipped := strings.Join(mustPlan(b, NewView(state, 60)).Skipped.Lines, "; ")
+				if strings.Count(skipped, "another imported key has its ID") != want {
+					t.Errorf("%s, %s, after %d restores: the plan skips %q", context, name, restores, skipped)
+				}
+			}
 		}
 	}
 }
