@@ -96,7 +96,7 @@ document() {
 	tools/package/changelog.sh "$1" "$version" | gzip -9n >"$doc/changelog.Debian.gz"
 }
 document cryptoserve "$stage" ./appliance/cmd/cryptoserved ./tools/cryptoserve
-(cd appliance/docs && find . \( -name '*.md' -o -name '*.yaml' \) -print0 | xargs -0 -I{} install -D -m 644 {} "$share/doc/cryptoserve/manual/{}")
+(cd appliance/docs && find . \( -name '*.md' -o -name '*.yaml' -o -name '*.png' \) -print0 | xargs -0 -I{} install -D -m 644 {} "$share/doc/cryptoserve/manual/{}")
 
 # The Kubernetes KMS plugin is a package of its own, for control plane hosts.
 mkdir -p "$kms/usr/share/man/man8"
