@@ -43,7 +43,7 @@ func kindOf(path string) string {
 	path, _, _ = strings.Cut(path, "?")
 	path = ids.ReplaceAllString(path, "/ID")
 	parts := strings.Split(path, "/")
-	if len(parts) == 4 && slices.Contains([]string{"api", "contexts", "keys", "policies"}, parts[2]) && parts[3] != "" {
+	if len(parts) == 4 && slices.Contains([]string{"api", "contexts", "keys", "policies", "kmip-objects"}, parts[2]) && parts[3] != "" {
 		parts[3] = "NAME"
 	}
 	if len(parts) > 4 && parts[2] == "do" {
@@ -60,6 +60,7 @@ func TestPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	fillSite(s)
+	fillFeatures(s)
 	b := newBrowser(t, startChromium(t), s.url(2))
 	queue := []string{"/console/sign-in", "/console/invitation"}
 	capturePage(b, string(axe), "sign-in", queue[0])
@@ -116,7 +117,7 @@ func checkPicker(b *browser) {
 	b.t.Helper()
 	b.open("/console/elements")
 	b.do("type part of a name", chromedp.SendKeys(chromedp.CSS("#f-picked"), "invoices,PII"),
-		chromedp.WaitReady(chromedp.CSS(`#l-picked option[value="invoices,user-pii"]:only-child`)))
+		chromedp.WaitReady(chromedp.CSS(`#l-picked option[value="invoices,user-pii"]`)))
 	b.requireNoCSPViolation()
 }
 
