@@ -61,7 +61,7 @@ func searchResults(title string, matches []cell, total int, allURL string) []sec
 	if len(matches) == 0 {
 		return nil
 	}
-	s := section{Title: title, Table: &table{Columns: []string{"Name", "Details"}, Compact: true}}
+	s := section{Title: title, Table: &table{Columns: []string{"Name", "Details"}}}
 	for _, m := range matches {
 		s.Table.Rows = append(s.Table.Rows, []cell{{Text: m.Text, URL: m.URL}, text(m.Note)})
 	}
