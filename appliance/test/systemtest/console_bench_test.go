@@ -28,7 +28,16 @@ const pageBudget = 200 * time.Millisecond
 
 // unrenderedPages lists the pages that the benchmark's node cannot show, with what they need.
 var unrenderedPages = map[string]string{
-	"/console/key-stores/{name}": "a second HSM partition",
+	"/console/key-stores/{name}":                       "a second HSM partition",
+	"/console/do/adopt-key/{target...}":                "a second HSM partition",
+	"/console/do/approve-cluster-settings/{target...}": "a pending settings request",
+	"/console/do/reject-cluster-settings/{target...}":  "a pending settings request",
+	"/console/do/approve-join/{target...}":             "a joining node",
+	"/console/do/decide-sign-in/{target...}":           "a pending device login",
+	"/console/do/destroy-legacy/{target...}":           "an imported master key",
+	"/console/do/remove-binding/{target...}":           "a workload binding",
+	"/console/do/remove-client-key/{target...}":        "a client key",
+	"/console/do/revoke-opaque-token/{target...}":      "an opaque token",
 }
 
 // shownPage is the cost of one console page.

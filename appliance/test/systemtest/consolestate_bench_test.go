@@ -75,5 +75,5 @@ func fillOneOfEach(b *testing.B, node *cluster.Node, tenant string) []string {
 			b.Errorf("%T: %v", c, err)
 		}
 	}
-	return []string{"bench", objectID, statetest.Cellar, statetest.Shed, statetest.Cellar + "/shop/database", statetest.Cellar + "/shop/database@1"}
+	return []string{"bench", objectID, request.Approval.ID, statetest.Cellar, statetest.Shed, statetest.Cellar + "/shop/database", statetest.Cellar + "/shop/database@1"}
 }
