@@ -257,6 +257,19 @@ func TestBodyLimit(t *testing.T) {
 	}
 }
 
+func TestLargestPlaintextDecrypts(t *testing.T) {
+	t.Parallel()
+	plaintext := strings.Repeat("AAAA", 1000)
+	body := `{"context":"user-pii","plaintext":"` + plaintext + `"}`
+	f := newFixture(t, func(c *api.Config) { c.Limits.CryptoBodyBytes = int64(len(body)) })
+	type result struct{ Plaintext, Ciphertext string }
+	encrypted := decodeResponse[result](t, f.do(t, "POST", encryptPath, body), http.StatusOK)
+	body = `{"context":"user-pii","ciphertext":"` + encrypted.Ciphertext + `"}`
+	if got := decodeResponse[result](t, f.do(t, "POST", decryptPath, body), http.StatusOK); got.Plaintext != plaintext {
+		t.Error("the ciphertext decrypted to a different plaintext")
+	}
+}
+
 func TestHeaderLimit(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -63,6 +63,17 @@ func withStream(r route, action rbac.Action, handle handler) route {
 func cryptoRoute(name string, action rbac.Action, bodyBytes int64, handle handler) route {
 	return route{
 		method: http.MethodPost, path: "/api/v1/crypto/" + name, action: action, access: accessAuthenticated,
-		bodyBytes: bodyBytes, handle: handle,
+		bodyBytes: bodyBytes + overheadBytes(action), handle: handle,
+	}
+}
+
+// overheadBytes returns the additional body size for an action whose request holds the result of another request.
+// Without it, the largest plaintexts would encrypt to ciphertexts that are too large to send back.
+func overheadBytes(action rbac.Action) int64 {
+	switch action {
+	case rbac.Decrypt, rbac.DecryptBatch, rbac.Rewrap, rbac.RewrapBatch, rbac.KeyDecrypt, rbac.Verify, rbac.VerifyMAC:
+		return 16 << 10 // more than any ciphertext header or signature in base64
+	default:
+		return 0
 	}
 }

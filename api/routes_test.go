@@ -293,12 +293,12 @@ func TestEachRouteRejectsBadRequests(t *testing.T) {
 			check(mediaType, 415, "unsupported-media-type", "{}", func(q *http.Request) { q.Header.Set("Content-Type", mediaType) })
 		}
 		check("compressed", 415, "unsupported-media-type", "{}", func(q *http.Request) { q.Header.Set("Content-Encoding", "gzip") })
-		most := map[int64]int{16 << 20: 300 << 10, 1 << 20: 200 << 10, 64 << 10: 100 << 10}[r.BodyBytes]
+		most := map[int64]int{16 << 20: 300 << 10, 16<<20 + 16<<10: 316 << 10, 1 << 20: 200 << 10, 64 << 10: 100 << 10}[r.BodyBytes]
 		limits[r.BodyBytes] = true
 		check("too long", 413, "too-large", strings.Repeat(" ", most+1))
 		check("just as long", 400, "malformed-request", strings.Repeat(" ", most))
 	}
-	if len(limits) != 3 {
+	if len(limits) != 4 {
 		t.Errorf("the routes have the limits %v", limits)
 	}
 }

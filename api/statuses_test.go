@@ -49,7 +49,7 @@ var defaultTriggers = map[int]trigger{
 	404: unknownResource,
 	409: conflictingState,
 	411: requestRange("bytes=1-2", false),
-	413: func(_ *statusTest, r *http.Request) { setBody(r, strings.Repeat(" ", statusBodyLimit+1)) },
+	413: func(_ *statusTest, r *http.Request) { setBody(r, strings.Repeat(" ", 2*statusBodyLimit)) },
 	415: func(_ *statusTest, r *http.Request) { r.Header.Set("Content-Type", "text/plain") },
 	416: requestRange("bytes=6-", true),
 	429: exhaustRateLimit,

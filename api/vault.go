@@ -59,7 +59,7 @@ func newVaultRoute(l Limits, a *vaultAPI, v *vault.Route) route {
 	}
 	switch v.Class {
 	case vault.ClassData:
-		r.bodyBytes, r.timeout = l.CryptoBodyBytes, 0
+		r.bodyBytes, r.timeout = l.CryptoBodyBytes+overheadBytes(v.Action), 0
 	case vault.ClassKey:
 		r.timeout = l.KeyTimeout
 	case vault.ClassSecret:
