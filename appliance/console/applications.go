@@ -77,7 +77,7 @@ func applicationProfile(v *request, a *wire.Application, mine bool) *profile {
 		noun: "application", query: client.AccessQuery{Application: a.ID}, records: recordsOf("subject", a.ID),
 		access: func(p *profile, r *wire.AccessReview) []section {
 			sections := grantSections(v, a, mine)
-			sections[0].Text = []string{"A grant for a context includes its named keys. A policy or a limit can still deny a request."}
+			sections[0].Text = []string{"A grant for a context includes its named keys. A policy, limit or key state can still deny a request."}
 			blocked := unlessActive("application", a.Status)
 			if blocked != "" {
 				sections[0].Alerts = []alert{{Level: "warn", Lines: []string{"No grant is in effect, because " + blocked + "."}}}

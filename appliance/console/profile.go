@@ -89,7 +89,7 @@ func (v *request) accessTable(p *profile, r *wire.AccessReview, suspended bool) 
 func (v *request) grantees(blocked string, mayGrant func([]directory.Role) bool) func(*profile, *wire.AccessReview) []section {
 	return func(p *profile, r *wire.AccessReview) []section {
 		s := section{
-			Text: []string{"Only applications with a grant can use it. A policy or a limit can still deny a request."},
+			Text: []string{"Only applications with a grant can use it. A policy, limit or key state can still deny a request."},
 			Facts: []fact{
 				{"Roles that can grant access", rolesCell(mayGrant)},
 				{"Can issue an application's credentials", rolesCell(func(roles []directory.Role) bool {

@@ -54,17 +54,29 @@ type permission struct {
 }
 
 var (
-	manage             = permission{"manage", rbac.RotateTransitKey}
-	contextPermissions = []permission{{"encrypt", rbac.Encrypt}, {"decrypt", rbac.Decrypt}, manage}
+	contextPermissions = []permission{{"encrypt", rbac.Encrypt}, {"decrypt", rbac.Decrypt}}
 	secretPermissions  = []permission{{"read", rbac.ReadSecret}, {"write", rbac.WriteSecret}}
 	keyPermissions     = map[keys.Purpose][]permission{
-		keys.PurposeSign:    {{"sign", rbac.Sign}, {"verify", rbac.Verify}, manage},
-		keys.PurposeMAC:     {{"mac", rbac.MAC}, {"verify", rbac.VerifyMAC}, manage},
-		keys.PurposeKEM:     {{"encapsulate", rbac.Encapsulate}, {"decapsulate", rbac.Decapsulate}, manage},
-		keys.PurposeAgree:   {{"agree", rbac.Agree}, manage},
-		keys.PurposeEncrypt: {{"encrypt", rbac.KeyEncrypt}, {"decrypt", rbac.KeyDecrypt}, manage},
+		keys.PurposeSign:    {{"sign", rbac.Sign}, {"verify", rbac.Verify}},
+		keys.PurposeMAC:     {{"mac", rbac.MAC}, {"verify", rbac.VerifyMAC}},
+		keys.PurposeKEM:     {{"encapsulate", rbac.Encapsulate}, {"decapsulate", rbac.Decapsulate}},
+		keys.PurposeAgree:   {{"agree", rbac.Agree}},
+		keys.PurposeEncrypt: {{"encrypt", rbac.KeyEncrypt}, {"decrypt", rbac.KeyDecrypt}},
 	}
 )
+
+// permissionsOn returns the permissions that apply to a context or, if k is not nil, to one of its named keys. Only a
+// transit key can be managed, whatever the grant.
+func permissionsOn(c *directory.Context, k *keys.Object) []permission {
+	list, transit := contextPermissions, c != nil && c.Transit != nil && !c.TransitDeleted()
+	if k != nil {
+		list, transit = keyPermissions[k.Purpose], transit && k.Name == c.Name && !c.Transit.Type.Symmetric()
+	}
+	if transit {
+		return append(slices.Clip(list), permission{"manage", rbac.RotateTransitKey})
+	}
+	return list
+}
 
 // ReviewAccess reports what grants allow, using the function that authorizes requests. It does not consider policies,
 // budgets, key states or the restrictions of a single token, which can only deny more.
@@ -96,10 +108,11 @@ type reviewer struct {
 func (r *reviewer) review() bool {
 	switch q := &r.query; {
 	case q.Context != "":
-		if r.tenant.Context(q.Context) == nil {
+		c := r.tenant.Context(q.Context)
+		if c == nil {
 			return false
 		}
-		r.addGrantees(r.tenant.ContextGrantees(q.Context), directory.Target{Context: q.Context}, contextPermissions)
+		r.addGrantees(r.tenant.ContextGrantees(q.Context), directory.Target{Context: q.Context}, permissionsOn(c, nil))
 		named := r.tenant.ObjectsInContext(q.Context)
 		r.KeyCount = len(named)
 		for _, k := range named[:min(len(named), q.Limit)] {
@@ -110,7 +123,7 @@ func (r *reviewer) review() bool {
 		if k == nil {
 			return false
 		}
-		r.addGrantees(r.tenant.ContextGrantees(k.Context), directory.Target{Context: k.Context}, keyPermissions[k.Purpose])
+		r.addGrantees(r.tenant.ContextGrantees(k.Context), directory.Target{Context: k.Context}, permissionsOn(r.tenant.Context(k.Context), k))
 	case q.Secret != "":
 		store, path := directory.SplitSecretName(q.Secret, r.tenant.SecretStore)
 		if r.tenant.SecretStore(store) == nil {
@@ -139,7 +152,7 @@ func (r *reviewer) addGrantees(candidates []*directory.Application, t directory.
 
 func (r *reviewer) addContexts(app *directory.Application) {
 	for c := range r.tenant.ContextsGrantedTo(app, directory.Span{}) {
-		r.addIfAllowed(AccessEntry{ID: c.Name, Name: c.Name, Status: c.Status}, app, directory.Target{Context: c.Name}, contextPermissions)
+		r.addIfAllowed(AccessEntry{ID: c.Name, Name: c.Name, Status: c.Status}, app, directory.Target{Context: c.Name}, permissionsOn(c, nil))
 	}
 }
 

@@ -30,7 +30,11 @@ func TestConsoleListsAndSearch(t *testing.T) {
 	var page string
 	open := func(path string, wanted ...string) {
 		t.Helper()
-		_, page = b.open(path, nil)
+		for range 10 { // on a stalled host, the list gives up on the audit log
+			if _, page = b.open(path, nil); !strings.Contains(page, "Last use is not shown") {
+				break
+			}
+		}
 		if !regexp.MustCompile("(?s)" + strings.Join(wanted, ".*")).MatchString(page) {
 			t.Fatalf("%s lacks %q: %s", path, wanted, page)
 		}

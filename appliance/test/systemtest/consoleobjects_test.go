@@ -30,6 +30,7 @@ func TestConsoleObjectPages(t *testing.T) {
 		{Name: "writer", Grants: []wire.Grant{{Context: "pay-cards", Encrypt: true}}, SecretGrants: []wire.SecretGrant{{Store: "secret", Path: "pay/db", Write: true}}},
 		{Name: "reader", PrefixGrants: []wire.PrefixGrant{{Pattern: "pay-*", Decrypt: true}}, SecretGrants: []wire.SecretGrant{{Store: "secret", Path: "pay/*", Read: true}}},
 		{Name: "other", PrefixGrants: []wire.PrefixGrant{{Pattern: "pay-cards-*", Encrypt: true}}, SecretGrants: []wire.SecretGrant{{Store: "secret", Path: "pay/d", Read: true}}},
+		{Name: "manager", PrefixGrants: []wire.PrefixGrant{{Pattern: "pay-*", Manage: true, MaxKeys: 2}}},
 		{Name: "off", Grants: []wire.Grant{{Context: "pay-cards", Encrypt: true}}},
 	} {
 		a := postCreated[wire.IssuedApplication](owner, "/api/v1/applications", spec)
@@ -37,6 +38,9 @@ func TestConsoleObjectPages(t *testing.T) {
 		apps[spec.Name].http.Transport = b.client.Transport // the OpenAPI document does not describe the Vault-compatible API
 	}
 	requestOK[any](owner, http.MethodPost, "/api/v1/applications/"+ids["off"]+"/disable", "{}")
+	requestOK[any](apps["manager"], http.MethodPost, "/v1/transit/keys/pay-aes", "{}")
+	requestOK[any](apps["manager"], http.MethodPost, "/v1/transit/keys/pay-ed", `{"type":"ed25519"}`)
+	postCreated[wire.Key](owner, "/api/v1/keys", wire.CreateKeyRequest{Name: "pay-native", Context: "pay-ed", Algorithm: "Ed25519"})
 	ciphertext := apps["writer"].encrypt("pay-cards", "hello").Ciphertext
 	for _, c := range []struct {
 		query, permission, method, path string
@@ -46,6 +50,10 @@ func TestConsoleObjectPages(t *testing.T) {
 		{"context=pay-cards", "decrypt", "POST", "/api/v1/crypto/batch/decrypt", wire.BatchDecryptRequest{
 			Context: "pay-cards", Items: []wire.BatchDecryptItem{{Ciphertext: ciphertext}},
 		}},
+		{"context=pay-cards", "manage", "POST", "/v1/transit/keys/pay-cards/rotate", "{}"},
+		{"context=pay-aes", "manage", "POST", "/v1/transit/keys/pay-aes/rotate", "{}"},
+		{"key=pay-ed", "manage", "POST", "/v1/transit/keys/pay-ed/rotate", "{}"},
+		{"key=pay-native", "manage", "POST", "/v1/transit/keys/pay-native/rotate", "{}"},
 		{"key=receipts", "sign", "POST", "/v1/transit/sign/receipts", `{"input":"aGk="}`},
 		{"secret=secret/pay/db", "write", "POST", "/v1/secret/data/pay/db", `{"data":{"a":"b"}}`},
 		{"secret=secret/pay/db", "read", "GET", "/v1/secret/data/pay/db", nil},
