@@ -155,7 +155,7 @@ e2e-install: $(if $(findstring Image,$(OMIT)),deb,image) ## Install the packages
 PICTURES ?= dist/pictures
 
 e2e: deps ## Test the quick start and the console in a browser, and save screenshots in PICTURES (dist/pictures)
-	@tools/package/deps.sh chromium /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx} \
+	@tools/package/deps.sh chromium curl jq /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx} \
 		/usr/lib/python3/dist-packages/wheel:python3-wheel /usr/share/python-wheels:python3-venv
 	$(TEST) -count=1 -tags e2e ./appliance/test/doctest
 	@tools/axe.sh .cache/axe

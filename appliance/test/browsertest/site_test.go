@@ -31,7 +31,7 @@ const stepTimeout = 5 * time.Minute
 type site struct {
 	t         *testing.T
 	bin, dir  string
-	firstPort int // of eight: three APIs, three cluster ports, and both of a fourth node
+	firstPort int // of six: three API ports and three cluster ports
 }
 
 // newSite starts the nodes and ends them with the test.
@@ -62,7 +62,7 @@ func emptySite(t *testing.T) *site {
 		}
 	}
 	var err error
-	if s.firstPort, err = programs.FreePorts(8); err != nil {
+	if s.firstPort, err = programs.FreePorts(6); err != nil {
 		t.Fatal(err)
 	}
 	return s
