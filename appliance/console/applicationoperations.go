@@ -83,6 +83,7 @@ var applicationOperations = []*operation{
 			for _, c := range f.names("contexts") {
 				in.Grants = append(in.Grants, wire.Grant{Context: c, Encrypt: true, Decrypt: true})
 			}
+			defer v.console.names.Invalidate(v.user.TenantID)
 			if !in.Keyless {
 				return issueCredentialFile(v, "console", func(key *wire.NewClientKey) (wire.IssuedApplication, error) {
 					in.ClientKey = key

@@ -134,6 +134,7 @@ func acceptInvitation(v *request) (*page, error) {
 	if err != nil {
 		return retryForm(v, err, func(why *alert) (*page, error) { return invitationForm("", &submitted, why) })
 	}
+	v.console.names.InvalidateAll() // show the new user by name
 	http.Redirect(v.w, v.r, basePath+"/", http.StatusSeeOther)
 	return nil, nil //nolint:nilnil // the response has been written
 }
