@@ -81,8 +81,11 @@ func backupReportSections(r *wire.BackupReport) []section {
 		}})
 	}
 	parts := []section{{Alerts: alerts, Facts: []fact{
-		{"Backup", mono(r.Backup)}, {"Created", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)}, {"HSMs that can decrypt the backup", text(r.Tokens)},
+		{"Backup", mono(r.Backup)}, {"Created", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)},
 	}}}
+	if r.Tokens != "" {
+		parts[0].Facts = append(parts[0].Facts, fact{"HSMs that can decrypt the backup", text(r.Tokens)})
+	}
 	if r.Before != "" {
 		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed", countCell(r.Replaced)})
 	}

@@ -118,17 +118,19 @@ print(crypto.encrypt_string("hello", context="{context}"))`
 func exampleSections(issued *wire.IssuedApplication, content *credentials.App) []section {
 	var sections []section
 	a, contextName := &issued.Application, "CONTEXT"
-	if i := slices.IndexFunc(a.Grants, func(g wire.Grant) bool { return g.Encrypt }); i >= 0 {
-		contextName = a.Grants[i].Context
+	granted := slices.IndexFunc(a.Grants, func(g wire.Grant) bool { return g.Encrypt })
+	if granted >= 0 {
+		contextName = a.Grants[granted].Context
 	} else {
 		sections = append(sections, section{Alerts: []alert{{
 			Level: "notice", Lines: []string{"The examples need a context in which the application may encrypt."},
-			Next: "Download the file, add a grant on the application's page, and replace CONTEXT with the context's name.",
+			Next: "Download the file, add a grant on the application's page, and replace CONTEXT with the context's name. " +
+				"To use curl, also issue an opaque token on that page.",
 		}}})
 	}
 	fill := strings.NewReplacer("{file}", content.FileName(), "{context}", contextName, "{name}", strconv.QuoteToASCII(a.Name),
 		"{url}", interview.ShellQuote(content.Server+"/api/v1/crypto/encrypt")).Replace
-	if issued.AccessToken != "" {
+	if issued.AccessToken != "" && granted >= 0 { // the token does not cover contexts that are granted later
 		sections = append(sections, section{
 			Title: "Encrypt with curl",
 			Text: []string{"curl cannot sign with a client key, so this uses the file's access token, which expires " +

@@ -56,7 +56,8 @@ func formatBudget(b *wire.GrantBudget) string {
 
 var grantOperation = &operation{
 	name: "grant", permission: rbac.ChangeApplication, label: "Add grant", title: "Grant {} access to a context", button: "Add grant", targetName: applicationName,
-	command: "cryptoserve app grant {} CONTEXT", returnURL: applicationURL, notice: "The grant was added.",
+	command: "cryptoserve app grant {} CONTEXT", returnURL: applicationURL,
+	notice: "The grant was added. A client that is still denied needs a new access token.",
 	fields: func(v *request, _ string) ([]field, error) {
 		name := v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext)
 		may := field{Name: "may", Label: "Permissions", Kind: multiSelectField, Choices: []choice{

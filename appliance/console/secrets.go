@@ -139,8 +139,9 @@ func secretCommands(host string, store *wire.SecretStore, m *wire.SecretMetadata
 	if store.KVVersion == 1 {
 		address.Path, body, effect = "/v1/"+m.Store+"/"+m.Path, "cat value.json", "The command replaces the value."
 	}
-	curl := `curl --fail-with-body --cacert "$VAULT_CACERT" --header "X-Vault-Token: $VAULT_TOKEN" \` + "\n  "
-	target := interview.ShellQuote(address.String())
+	// A here-document keeps the token out of the process arguments and leaves standard input free for the value.
+	curl := `curl --fail-with-body --cacert "$VAULT_CACERT" --header @/dev/fd/3 \` + "\n  "
+	target := interview.ShellQuote(address.String()) + " 3<<EOF\nX-Vault-Token: $VAULT_TOKEN\nEOF"
 	return []section{{
 		Title: "Read the value",
 		Text: []string{"The console never shows values. Applications use the Vault-compatible API, which requires the setting " +

@@ -110,7 +110,10 @@ func invitationPage(v *request) (*page, error) { return invitationForm(v.query("
 
 func invitationForm(invitation string, submitted *formValues, why *alert) (*page, error) {
 	fields := []field{
-		{Name: "code", Label: "Invitation link or code", Kind: textField, Required: true, Value: invitation},
+		{
+			Name: "code", Label: "Invitation link or code", Kind: textField, Required: true, Value: invitation,
+			Help: "If this field is empty, paste the link that you received.",
+		},
 		{Name: "name", Label: "Username", Kind: textField, Required: true, Autocomplete: "username"},
 		{Name: "password", Label: "Password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters."},
 		{Name: "again", Label: "Confirm password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
@@ -132,7 +135,13 @@ func acceptInvitation(v *request) (*page, error) {
 		Code: invitationCode(submitted.text("code")), Name: submitted.text("name"), Password: submitted.Get("password"),
 	})
 	if err != nil {
-		return retryForm(v, err, func(why *alert) (*page, error) { return invitationForm("", &submitted, why) })
+		return retryForm(v, err, func(why *alert) (*page, error) {
+			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusUnauthorized {
+				why.Next = "Invitations are single-use and expire. If you already accepted this one, sign in. " +
+					"Otherwise, check that the link is complete, or ask for a new one."
+			}
+			return invitationForm("", &submitted, why)
+		})
 	}
 	v.console.names.InvalidateAll() // show the new user by name
 	http.Redirect(v.w, v.r, basePath+"/", http.StatusSeeOther)
