@@ -2,7 +2,6 @@ package console
 
 import (
 	"slices"
-	"strings"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -31,7 +30,7 @@ func accountPage(v *request) (*page, error) {
 		Sections: slices.Concat([]section{{Facts: []fact{
 			{"Name", text(v.user.User.Name)}, {"Tenant", text(v.user.Tenant)}, {"Roles", listCell(v.user.User.Roles, "none")},
 		}}}, passkeys, []section{
-			{Title: "Sessions", Table: t}, {Title: "Permissions", Text: []string{strings.Join(sorted(v.user.Actions), ", ")}},
+			{Title: "Sessions", Table: t}, {Title: "Permissions", Table: roleActionsTable(v.user.Actions)},
 		}),
 	}, nil
 }

@@ -26,7 +26,7 @@ func holdsPage(v *request) (*page, error) {
 		return []cell{text(h.Name), timeCell(h.From), end, text(h.Reason), subjectCell(v, names, h.SetBy), timeCell(h.SetAt), {Buttons: v.buttons(ref, "release-hold")}}
 	})
 	return &page{
-		Title: "Legal holds", Parent: &link{Text: "Audit log", URL: pageURL("audit")}, Lead: "A legal hold preserves audit records beyond the retention period.",
+		Title: "Legal holds", Lead: "A legal hold preserves audit records beyond the retention period.",
 		Buttons: v.buttons("", "set-hold"), Sections: []section{{Filter: v.nameFilter("holds"), Table: t}},
 	}, err
 }

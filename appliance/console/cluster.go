@@ -292,7 +292,7 @@ func certificatesTable(c *wire.Cluster, node string) *table {
 		if node != "" && cert.Node != node {
 			continue
 		}
-		row := []cell{text(names[cert.Node]), text(certificateTypes[cert.Use]), timeCell(cert.NotBefore), timeCell(cert.NotAfter), {}}
+		row := []cell{nodeCell(names[cert.Node], cert.Node), text(certificateTypes[cert.Use]), timeCell(cert.NotBefore), timeCell(cert.NotAfter), {}}
 		end, err := time.Parse(time.RFC3339, cert.NotAfter)
 		if err == nil && caExpiresSoon(cert.Use, end, time.Now()) {
 			row[4] = stateCell("expires soon")
@@ -369,4 +369,12 @@ func masterKeysPage(v *request) (*page, error) {
 		p.Alert = &alert{Level: "notice", Lines: []string{keys.NextStep}}
 	}
 	return p, nil
+}
+
+// nodeCell links a node's name to its page. A node that is not listed as a member has no page.
+func nodeCell(name, id string) cell {
+	if name == "" || id == "" {
+		return text(name)
+	}
+	return linkCell(name, "nodes", id)
 }

@@ -174,7 +174,7 @@ var clusterSettingsOperations = []*operation{
 			return []string{
 				"The settings in this node's configuration become the cluster's, with the secrets and certificates " +
 					"that they refer to. Other cluster settings keep their values.",
-				"A node's file still wins afterward. Remove the adopted keys from each node's file, and reload the node.",
+				"A node's file still takes precedence. Remove the adopted keys from each node's file, and reload the node.",
 			}, nil
 		},
 		fields: settingsOptionFields,

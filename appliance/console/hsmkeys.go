@@ -31,7 +31,7 @@ func hsmKeysPage(v *request) (*page, error) {
 		Title: "Keys in HSMs", Buttons: v.buttons("", "delete-orphan"),
 		Sections: []section{
 			{Title: "Unusable keys", Table: unusable},
-			{Title: "Orphans (HSM objects that no record names)", Text: notes, Table: orphans},
+			{Title: "Orphans (HSM objects without a key record)", Text: notes, Table: orphans},
 		},
 	}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
 )
 
 func inventoryPage(v *request) (*page, error) {
@@ -21,6 +22,11 @@ func inventoryPage(v *request) (*page, error) {
 			used = timeCell(k.LastUsedAt)
 		}
 		name := text(k.Name)
+		if k.Kind == "context" && v.can(rbac.ListContexts) {
+			name.URL = contextURL(k.Name)
+		} else if k.Kind == "key" && v.can(rbac.ReadKey) {
+			name.URL = keyURL(k.Name)
+		}
 		if k.Count > 0 {
 			name.Note = countCell(k.Count).Text + " in this group"
 		}

@@ -24,7 +24,7 @@ func monitoringPage(v *request) (*page, error) {
 		} else if m.Process.Scraped {
 			state = cell{Text: "scraped", State: "good"}
 		}
-		t.Rows = append(t.Rows, []cell{text(m.Name), state})
+		t.Rows = append(t.Rows, []cell{nodeCell(m.Name, m.ID), state})
 	}
 	edit := v.buttons("", "change-cluster-settings")
 	if len(edit) > 0 {
