@@ -106,7 +106,7 @@ func apiPath(collection string, parts ...string) endpoint {
 		if i == 0 {
 			if part == "" || part == "." || part == ".." {
 				problem := orDefault(missingNameErrors[collection], "a name or ID is required for "+collection)
-				return endpoint{err: errors.New("client: " + problem)}
+				return endpoint{err: missingNameError(problem)}
 			}
 			part = url.PathEscape(part)
 		}

@@ -24,6 +24,15 @@ const maxDetailBytes = 1024
 // ErrAnswer indicates an invalid response, such as a wrong media type, malformed JSON or an oversized body.
 var ErrAnswer = errors.New("invalid CryptoServe API response")
 
+// ErrNoName matches the error of a call that was not sent because the name or ID in its path is empty, "." or "..".
+var ErrNoName = errors.New("client: a name or ID is required")
+
+type missingNameError string
+
+func (e missingNameError) Error() string { return "client: " + string(e) }
+
+func (missingNameError) Unwrap() error { return ErrNoName }
+
 var errBatchLength = fmt.Errorf("client: %w: the number of results differs from the number of items", ErrAnswer)
 
 // Error is an error response from the server.

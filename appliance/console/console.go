@@ -225,7 +225,7 @@ func (c *Console) buildPage(v *request, h handler) (*page, error) {
 func (c *Console) renderError(v *request, err error) {
 	var apiErr *client.Error
 	switch {
-	case errors.Is(err, errNotFound):
+	case errors.Is(err, errNotFound), errors.Is(err, client.ErrNoName):
 		c.renderMessage(v, http.StatusNotFound, "This page does not exist.")
 	case errors.Is(err, errTooManyPages):
 		c.renderMessage(v, http.StatusTooManyRequests, "You have too many page requests in progress.",
