@@ -62,7 +62,7 @@ func (e *Engine) contextDetail(s *rbac.Subject, info ContextInfo) ContextDetail 
 		Warnings: ContextAdvice(info.Record),
 	}
 	if s.Kind != rbac.KindApplication {
-		out.Grants = len(tenant.ContextGrantees(info.Record.Name))
+		out.Grants = tenant.ContextGranteeCount(info.Record.Name)
 	}
 	return out
 }

@@ -58,7 +58,27 @@ func (grantIndexer) FromArgs(args ...any) ([]byte, error) {
 
 // ContextGrantees returns the applications with a grant or prefix grant that covers a context, in order of ID.
 func (t *TenantView) ContextGrantees(name string) []*directory.Application {
-	list := t.grantees(grantedContext, name)
+	list, byPrefix := t.grantees(grantedContext, name), t.prefixGrantees(name)
+	if len(byPrefix) == 0 {
+		return list
+	}
+	list = append(list, byPrefix...)
+	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.Compact(list)
+}
+
+// ContextGranteeCount returns the length of ContextGrantees. It visits only the applications with a prefix grant.
+func (t *TenantView) ContextGranteeCount(name string) int {
+	n := countKeys(t.view.txn, tableApplications, indexGrant, "", t.id, grantedContext, name)
+	for _, a := range t.prefixGrantees(name) {
+		if !slices.ContainsFunc(a.Grants, func(g directory.Grant) bool { return g.Context == name }) {
+			n++
+		}
+	}
+	return n
+}
+
+func (t *TenantView) prefixGrantees(name string) (list []*directory.Application) {
 	for n := range len(name) + 1 {
 		if (directory.PrefixGrant{Prefix: name[:n]}).Covers(name) {
 			list = append(list, t.grantees(grantedPrefix, name[:n])...)

@@ -21,6 +21,11 @@ func (v *View) Devices() []*directory.Device {
 	return all[directory.Device](v.txn, tableDevices, indexID)
 }
 
+// RefreshFamilies returns the refresh token families of all tenants in order of application ID and family ID.
+func (v *View) RefreshFamilies() []*directory.RefreshFamily {
+	return all[directory.RefreshFamily](v.txn, tableRefresh, indexOwner+"_prefix")
+}
+
 func credentialsIn(txn *memdb.Txn) credential.State { return credential.In(&View{txn: txn}) }
 
 // revocation is one run of revokeCredentials.

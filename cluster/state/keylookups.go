@@ -87,6 +87,33 @@ func (t *TenantView) ObjectsInContext(name string) []*keys.Object {
 	return list
 }
 
+// ObjectNamesInContext returns the first names of ObjectsInContext and its length, without visiting the other keys.
+func (t *TenantView) ObjectNamesInContext(name string, limit int) (names []string, total int) {
+	total = countKeys(t.view.txn, tableObjects, indexContext, "", t.id, name)
+	for o := range scanTenant[keys.Object](t.view.txn, tableObjects, indexContext, t.id, name) {
+		if names = append(names, o.Name); len(names) >= limit {
+			break
+		}
+	}
+	if o := t.Object(name); o != nil && o.Context == name {
+		names, total = append(names, name), total+1
+		slices.Sort(names)
+	}
+	return names[:min(len(names), limit)], total
+}
+
+// ProtectedCounts returns the Protected count of each of the tenant's usage records, by key ID. It scans the records of
+// all tenants, which is cheaper than calling Usage for each version of a large tenant.
+func (t *TenantView) ProtectedCounts() map[string]uint64 {
+	counts := map[string]uint64{}
+	for _, u := range all[keys.Usage](t.view.txn, tableUsage, indexID) {
+		if u.Tenant == t.id {
+			counts[u.Key] = u.Protected
+		}
+	}
+	return counts
+}
+
 // contextsWithLegacyUsage returns the tenant's contexts that have a usage record for an imported master key.
 func contextsWithLegacyUsage(txn *memdb.Txn, tenant string, master uint32) (list []*directory.Context) {
 	prefix := keys.LegacyUse(master, "")

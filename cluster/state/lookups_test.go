@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
@@ -47,7 +48,7 @@ func TestLookupsEqualScans(t *testing.T) {
 		var created uint32
 		for _, c := range v.Contexts() {
 			want := slices.DeleteFunc(v.Applications(), func(a *directory.Application) bool { return ungranted(a, c) })
-			if !slices.Equal(v.ContextGrantees(c.Name), want) {
+			if !slices.Equal(v.ContextGrantees(c.Name), want) || v.ContextGranteeCount(c.Name) != len(want) {
 				t.Errorf("wrong grantees for %s", c.Name)
 			}
 			if c.Transit.CreatedBy == "x" && strings.HasPrefix(c.Name, span.Prefix) {
@@ -62,6 +63,40 @@ func TestLookupsEqualScans(t *testing.T) {
 		}
 		if users := v.Users(); v.FirstUserID() != v.Record().FirstUserID(users) || v.UserCount() != len(users) {
 			t.Errorf("%s is the first of %d users", v.FirstUserID(), v.UserCount())
+		}
+	})
+}
+
+func TestBulkReadsEqualLookups(t *testing.T) {
+	name := rapid.StringMatching(`[ab]{1,2}`)
+	rapid.Check(t, func(t *rapid.T) {
+		txn := New().Txn(true)
+		for _, n := range rapid.SliceOfNDistinct(name, 1, 6, rapid.ID).Draw(t, "records") {
+			tenant := rapid.SampledFrom([]string{"t", "tt"}).Draw(t, "tenant")
+			insert(txn, tableApplications, &directory.Application{ID: n, Tenant: tenant, Name: n, CreatedBy: "u"})
+			insert(txn, tableRefresh, &directory.RefreshFamily{ID: n, Tenant: tenant, Application: name.Draw(t, "application")})
+			insert(txn, tableObjects, &keys.Object{Tenant: tenant, Name: n, Context: name.Draw(t, "context")})
+			insert(txn, tableUsage, &keys.Usage{Key: n, Tenant: tenant, Protected: 7})
+		}
+		v, asked := ViewInTxn(txn, 0).Tenant("t"), name.Draw(t, "asked")
+		var got, want []*directory.RefreshFamily
+		for _, a := range v.Applications() {
+			want = append(want, v.RefreshFamilies(a.ID)...)
+		}
+		response := credential.ForUser(credentialsIn(txn), &directory.User{ID: "u", Tenant: "t"}, credential.Options{Applications: true})
+		for _, c := range response.Selected(credential.RefreshToken) {
+			got = append(got, c.Record.(*directory.RefreshFamily))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("selected %v, want %v", got, want)
+		}
+		objects := v.ObjectsInContext(asked)
+		names, total := v.ObjectNamesInContext(asked, 2)
+		if total != len(objects) || !slices.EqualFunc(names, objects[:min(total, 2)], func(n string, o *keys.Object) bool { return n == o.Name }) {
+			t.Errorf("wrong keys: %v of %d", names, total)
+		}
+		if n := v.ProtectedCounts()[asked]; (n == 7) != (v.Usage(asked) != nil) {
+			t.Errorf("wrong count %d", n)
 		}
 	})
 }

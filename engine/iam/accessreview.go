@@ -113,11 +113,7 @@ func (r *reviewer) review() bool {
 			return false
 		}
 		r.addGrantees(r.tenant.ContextGrantees(q.Context), directory.Target{Context: q.Context}, permissionsOn(c, nil))
-		named := r.tenant.ObjectsInContext(q.Context)
-		r.KeyCount = len(named)
-		for _, k := range named[:min(len(named), q.Limit)] {
-			r.Keys = append(r.Keys, k.Name)
-		}
+		r.Keys, r.KeyCount = r.tenant.ObjectNamesInContext(q.Context, q.Limit)
 	case q.Key != "":
 		k := r.tenant.Object(q.Key)
 		if k == nil {

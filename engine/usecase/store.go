@@ -29,6 +29,7 @@ type View interface {
 	User(id string) *directory.User // in any tenant
 	// Sessions and Devices return the records of all tenants, unordered.
 	Sessions() []*directory.Session
+	RefreshFamilies() []*directory.RefreshFamily // sorted by application ID
 	Devices() []*directory.Device
 	// IssuerFor and IssuersOf search the trusted issuers of all tenants by the iss and aud claims of a token.
 	IssuerFor(issuer, audience string) *directory.WorkloadIssuer
@@ -173,6 +174,7 @@ type TenantView interface {
 	// VersionNumbered returns a version of a named key by number. If object is empty, it uses the context's own key.
 	VersionNumbered(context, object string, number uint32) *keys.Version
 	Usage(keyID string) *keys.Usage
+	ProtectedCounts() map[string]uint64 // by key ID
 	Policy(name string) *directory.Policy
 	Policies() []*directory.Policy // sorted by name
 	Approval(id string) *directory.Approval
@@ -200,6 +202,7 @@ type TenantLookups interface {
 	ObjectCandidates(a *directory.Application, s directory.Span) iter.Seq[*keys.Object]
 	VersionsInContext(name string) iter.Seq[*keys.Version] // including those of named keys
 	ObjectsInContext(name string) []*keys.Object           // sorted by name
+	ObjectNamesInContext(name string, limit int) (names []string, total int)
 	AdoptedVersions() []*keys.Version
 	ResidentCount() int
 	// PrivilegedUsers returns the owners, administrators and operators, and the users whose accounts derive from an
@@ -217,6 +220,7 @@ type TenantLookups interface {
 	ApplicationsCreatedBy(user string) []*directory.Application
 	EnrolledClients() iter.Seq[*directory.Application] // those with a stored KMIP certificate
 	ApplicationCount() int
+	ContextGranteeCount(name string) int
 	// BindingCandidates returns a superset of an issuer's workload bindings that match the subject, sorted by ID.
 	BindingCandidates(issuer, subject string) []*directory.WorkloadBinding
 	// SecretStoreUsage counts a store's secrets that are not removed, its versions and their bytes.

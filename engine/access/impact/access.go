@@ -73,25 +73,26 @@ var accessOperations = []Operation{
 	{Action: rbac.DisableTenant, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
 		return append([]Effect{
 			effect("All of the tenant's users and applications immediately lose access on every node until the " +
-				"tenant is enabled again. Nothing is deleted."), tenantContentsEffect(t),
+				"tenant is enabled again. Nothing is deleted."), tenantContentsEffect(t, t.Versions()),
 		}, storedEffects(t, "This includes access to %s.")...)
 	})},
 	{Action: rbac.DeleteTenant, approvalRule: directory.ActionDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
-		protected := uint64(0)
-		for _, v := range t.Versions() {
-			protected += f.usage(t, v.ID).Protected
+		versions, committed, protected := t.Versions(), t.ProtectedCounts(), uint64(0)
+		for _, v := range versions {
+			protected += committed[v.ID] + f.Unflushed(v.ID).Protected
 		}
 		wait := "30 days by default"
 		if f.request != nil {
 			wait = f.waitingPeriod()
 		}
 		return slices.Concat([]Effect{
-			effect("All of the tenant's users and applications immediately lose access on every node."), tenantContentsEffect(t),
+			effect("All of the tenant's users and applications immediately lose access on every node."),
+			tenantContentsEffect(t, versions),
 			volatileEffect("lost", "After the waiting period (%s), all of the tenant's keys are "+
 				"destroyed and the data they protect (%s) becomes unrecoverable. You can cancel the deletion "+
 				"until then.", wait, plural(protected, "message", "messages")),
 		}, storedEffects(t, "This also erases %s. Data that clients encrypted with them becomes unrecoverable."),
-			hsmOnlyEffects(t.Versions()...))
+			hsmOnlyEffects(versions...))
 	})},
 }
 
@@ -188,8 +189,13 @@ func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan
 	}
 }
 
-func tenantContentsEffect(t Tenant) Effect {
-	kept := slices.DeleteFunc(t.Versions(), func(v *keys.Version) bool { return v.State == keys.Destroyed })
+func tenantContentsEffect(t Tenant, versions []*keys.Version) Effect {
+	kept := 0
+	for _, v := range versions {
+		if v.State != keys.Destroyed {
+			kept++
+		}
+	}
 	return effect("The tenant has %s, %s and %s.", plural(t.UserCount(), "user", "users"), countApplications(t),
-		plural(len(kept), "key version", "key versions"))
+		plural(kept, "key version", "key versions"))
 }

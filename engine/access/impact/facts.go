@@ -50,6 +50,7 @@ type Tenant interface {
 	ObjectVersions(name string) []*keys.Version
 	Version(keyID string) *keys.Version
 	Usage(keyID string) *keys.Usage
+	ProtectedCounts() map[string]uint64
 	Versions() []*keys.Version
 	VersionsInContext(name string) iter.Seq[*keys.Version]
 	LegacyMaster(number uint32) *keys.LegacyMaster

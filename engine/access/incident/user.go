@@ -112,8 +112,9 @@ func approvalItems(tenants []Tenant, u *directory.User, now int64) []Item {
 // versions do not record who changed them. Only the audit log shows who was responsible.
 func adminFollowUps(tenant Tenant) []Item {
 	id := func(v *keys.Version) string { return v.ID }
-	due := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
-	imported := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
+	versions := tenant.Versions()
+	due := namesWhere(versions, func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
+	imported := namesWhere(versions, func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
 	var secrets, objects []string
 	for v := range tenant.SecretVersionsIn("") {
 		switch {

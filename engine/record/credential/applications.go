@@ -20,7 +20,7 @@ var (
 	// One that was issued with a refresh token also ends with that.
 	AccessToken = &Kind{
 		Name: "access tokens of applications", Class: OfApplication, Revoke: revokeSigned, label: applicationLabel,
-		list: perApplication(func(_ *scope, a *directory.Application, add func(Credential)) {
+		list: perApplication(func(a *directory.Application, add func(Credential)) {
 			add(of(a, a, "", until(directory.NoExpiry, len(a.PublicKey) > 0)))
 		}),
 	}
@@ -28,11 +28,7 @@ var (
 	RefreshToken = &Kind{
 		Name: "refresh tokens and their access tokens", Class: OfApplication, label: applicationLabel,
 		Revoke: revokeSigned, Replace: "cryptoserve app rotate APP-ID --out-dir DIR",
-		list: perApplication(func(s *scope, a *directory.Application, add func(Credential)) {
-			for _, f := range s.tenant.RefreshFamilies(a.ID) {
-				add(of(a, f, cmp.Or(f.IssuedBy, Unknown), until(f.ExpiresAt, !f.Revoked)))
-			}
-		}),
+		list: refreshTokens,
 		parents: func(_ *scope, c *Credential) []Credential {
 			if k := c.Application.ClientKey(c.Record.(*directory.RefreshFamily).ClientKey); k != nil {
 				return []Credential{clientKey(c.Application, k).as(ClientKey)}
@@ -43,7 +39,7 @@ var (
 	ClientKey = &Kind{
 		Name: "client keys", Class: OfApplication,
 		Revoke: "cryptoserve app client-key remove APP-ID KEY-ID", Replace: "cryptoserve app client-key add APP-ID",
-		list: perApplication(func(_ *scope, a *directory.Application, add func(Credential)) {
+		list: perApplication(func(a *directory.Application, add func(Credential)) {
 			for i := range a.ClientKeys {
 				add(clientKey(a, &a.ClientKeys[i]))
 			}
@@ -56,7 +52,7 @@ var (
 	// caller can obtain it.
 	SigningKey = &Kind{
 		Name: "self-managed signing keys", Class: OfApplication, ownKey: true, Revoke: rotateKey, Replace: rotateKey, label: applicationLabel,
-		list: perApplication(func(_ *scope, a *directory.Application, add func(Credential)) {
+		list: perApplication(func(a *directory.Application, add func(Credential)) {
 			if len(a.PublicKey) > 0 && len(a.SealedKey) == 0 {
 				add(of(a, a, cmp.Or(a.KeyIssuedBy, Unknown), directory.NoExpiry))
 			}
@@ -65,7 +61,7 @@ var (
 	// Certificate stands for every certificate for the registered key, on REST, the Vault-compatible API and KMIP.
 	Certificate = &Kind{
 		Name: "client certificates", Class: OfApplication, ownKey: true, Revoke: renewKey, Replace: renewKey, label: applicationLabel,
-		list: perApplication(func(_ *scope, a *directory.Application, add func(Credential)) {
+		list: perApplication(func(a *directory.Application, add func(Credential)) {
 			if len(a.Certificate) > 0 {
 				add(certificate(a))
 			}
@@ -181,10 +177,29 @@ func issuer(i *directory.WorkloadIssuer) Credential {
 	return Credential{Record: i, Tenant: i.Tenant, Issuer: orAppliance(i.UpdatedBy), Expires: directory.NoExpiry}
 }
 
-func perApplication(list func(*scope, *directory.Application, func(Credential))) func(*scope, func(Credential)) {
+func perApplication(list func(*directory.Application, func(Credential))) func(*scope, func(Credential)) {
 	return func(s *scope, add func(Credential)) {
 		for _, a := range s.applications() {
-			list(s, a, add)
+			list(a, add)
+		}
+	}
+}
+
+// refreshTokens merges two sorted lists, which is much cheaper than a lookup for each application.
+func refreshTokens(s *scope, add func(Credential)) {
+	var families []*directory.RefreshFamily
+	if s.application != nil {
+		families = s.tenant.RefreshFamilies(s.application.ID)
+	} else {
+		families = s.cluster.RefreshFamilies()
+	}
+	apps := s.applications()
+	for _, f := range families {
+		for len(apps) > 0 && apps[0].ID < f.Application {
+			apps = apps[1:]
+		}
+		if len(apps) > 0 && apps[0].ID == f.Application {
+			add(of(apps[0], f, cmp.Or(f.IssuedBy, Unknown), until(f.ExpiresAt, !f.Revoked)))
 		}
 	}
 }

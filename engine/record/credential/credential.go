@@ -73,7 +73,7 @@ type Tenant interface {
 	Users() []*directory.User
 	DeletedUsers() []*directory.DeletedUser
 	Invitations() []*directory.Invitation
-	Applications() []*directory.Application
+	Applications() []*directory.Application // sorted by ID
 	RefreshFamilies(application string) []*directory.RefreshFamily
 	OpaqueTokens() iter.Seq[*directory.OpaqueToken]
 	OpaqueTokensIn(application string, s directory.Span) iter.Seq[*directory.OpaqueToken]
@@ -88,6 +88,7 @@ type Cluster interface {
 	Tenants() []*directory.Tenant
 	User(id string) *directory.User
 	Sessions() []*directory.Session
+	RefreshFamilies() []*directory.RefreshFamily // sorted by application ID
 	Devices() []*directory.Device
 	JoinInvitations() []*directory.JoinInvitation
 	Joins() []*directory.Join
@@ -115,9 +116,14 @@ type scope struct {
 	State
 	tenant      Tenant                 // nil for a response to a compromised node
 	application *directory.Application // if set, the only application
+	// cached, if set, holds the result of applications. Only a report sets it, because a revocation replaces records.
+	cached []*directory.Application
 }
 
 func (s *scope) applications() []*directory.Application {
+	if s.cached != nil {
+		return s.cached
+	}
 	if s.application != nil {
 		return []*directory.Application{s.application}
 	}

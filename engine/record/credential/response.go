@@ -52,11 +52,13 @@ func (r *Response) Covers(k *Kind) bool {
 	}
 }
 
+// each visits the credentials of a kind. The pointer is valid only during the call.
 func (r *Response) each(k *Kind, visit func(*Credential)) {
 	if r.Covers(k) {
+		var current Credential
 		k.list(&r.scope, func(c Credential) {
-			c.Kind = k
-			visit(&c)
+			current = c.as(k)
+			visit(&current)
 		})
 	}
 }
@@ -158,8 +160,9 @@ func (g *Group) Description() string {
 
 // Report returns the unexpired credentials that the response concerns, in the order of Kinds.
 func (r *Response) Report(now int64) (groups []Group) {
-	j := judge{Response: r, controlled: map[string]bool{}, revokedSince: map[string]int64{}}
+	j := judge{Response: *r, controlled: map[string]bool{}, revokedSince: map[string]int64{}}
 	if r.user != nil {
+		j.cached = r.applications()
 		for _, u := range r.Controlled(now) {
 			j.controlled[u.ID] = true
 		}
@@ -171,7 +174,7 @@ func (r *Response) Report(now int64) (groups []Group) {
 	}
 	for _, k := range Kinds {
 		var labels [unrelated][]string
-		r.each(k, func(c *Credential) {
+		j.each(k, func(c *Credential) {
 			if c.Expires <= now || r.user != nil && k.Class != Admission && c.Tenant != r.user.Tenant {
 				return
 			}
@@ -204,7 +207,7 @@ func (r *Response) Controlled(now int64) []*directory.User {
 }
 
 type judge struct {
-	*Response
+	Response
 	controlled map[string]bool
 	// revokedSince maps a service user to the creation time of its oldest selected credential. Revoking that credential
 	// also revokes the invitations and join codes that the service user has issued since.
