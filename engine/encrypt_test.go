@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
 )
 
 func TestEncryptDecrypt(t *testing.T) {
@@ -45,6 +46,9 @@ func TestEncryptRefuses(t *testing.T) {
 	stranger.Credential = "appkey_0000000000000000"
 	narrowed := subject(w.app)
 	narrowed.AllowedContexts = []string{"payment-data"}
+	if err := usecase.PermissionDenied(narrowed, rbac.Encrypt, ""); !strings.Contains(err.Error(), "must be renewed; check") {
+		t.Errorf("want advice to renew the token before the command: %v", err)
+	}
 	elsewhere := subject(w.app)
 	elsewhere.Tenant = w.newTenant("second")
 	cases := []struct {

@@ -93,7 +93,7 @@ func apiOperationPage(v *request) (*page, error) {
 // curlCommand returns an example curl command for an operation.
 func curlCommand(v *request, d *openapi.Document, o *openapi.Operation) string {
 	path := strings.NewReplacer("{", "", "}", "").Replace(upperParameters(o.Path))
-	line := `curl --cacert ca.pem -H "Authorization: Bearer $TOKEN"`
+	line := "curl --cacert ca.pem --header @/dev/fd/3" // keeps the token out of the process arguments
 	body := d.Body(o)
 	if o.Method != http.MethodGet && (o.Method != http.MethodPost || body == nil) {
 		line += " -X " + o.Method
@@ -101,7 +101,7 @@ func curlCommand(v *request, d *openapi.Document, o *openapi.Operation) string {
 	if body != nil {
 		line += " \\\n  -d " + interview.ShellQuote(d.Sample(body))
 	}
-	return line + " \\\n  " + interview.ShellQuote("https://"+v.r.Host+path)
+	return line + " \\\n  " + interview.ShellQuote("https://"+v.r.Host+path) + " 3<<EOF\nAuthorization: Bearer $TOKEN\nEOF"
 }
 
 // upperParameters converts the parameter names in a path template to uppercase.

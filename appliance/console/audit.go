@@ -46,7 +46,7 @@ func auditPage(v *request) (*page, error) {
 	if hidden > 0 {
 		t.Note = plural(hidden, "routine read") + " hidden (your own successful list and read requests)."
 	}
-	results := section{Table: t, Alerts: incompleteAlerts(&found)}
+	results := section{Table: t, Alerts: incompleteAlerts(v, &found)}
 	if found.SearchedTo != "" {
 		results.Alerts = append(results.Alerts, alert{Level: "notice", Lines: []string{
 			"The search timed out after reaching records from " + timeCell(found.SearchedTo).Text + ". The next page continues the search.",
@@ -101,13 +101,13 @@ func resourceCell(v *request, names map[string]string, r *wire.AuditRecord) cell
 	case names[c.Text] != "":
 		return subjectCell(v, names, c.Text)
 	case action == rbac.ReadSecret || action == rbac.WriteSecret:
-		c.URL = secretURL(c.Text)
+		return v.secretLink(c.Text)
 	case action == rbac.KMIPGet || action == rbac.KMIPEncrypt || action == rbac.KMIPDecrypt:
-		c.URL = pageURL("kmip-objects", c.Text)
+		return v.kmipObjectLink(c.Text)
 	case c.Text == r.Context:
-		c.URL = contextURL(c.Text)
+		return v.contextLink(c.Text)
 	case c.Text == r.Resource && (slices.Contains(rbac.KeyActions(), action) || action == rbac.CreateKey || action == rbac.RotateKey):
-		c.URL = keyURL(c.Text)
+		return v.keyLink(c.Text)
 	}
 	return c
 }
@@ -119,7 +119,7 @@ func objectFacts(v *request, names map[string]string, r *wire.AuditRecord) []fac
 		resource = resourceCell(v, names, r)
 	}
 	if linkable(v, r) {
-		context.URL = contextURL(r.Context)
+		context = v.contextLink(r.Context)
 	}
 	if linkable(v, r) && strings.HasPrefix(r.KeyID, "key_") {
 		if _, err := v.api.Version(v.ctx, r.KeyID); err == nil { // an imported upstream key has no page
@@ -131,32 +131,24 @@ func objectFacts(v *request, names map[string]string, r *wire.AuditRecord) []fac
 }
 
 // incompleteAlerts reports why a search may have missed records.
-func incompleteAlerts(found *wire.AuditResponse) []alert {
-	alerts := missingLogAlerts(found.Missing)
+func incompleteAlerts(v *request, found *wire.AuditResponse) []alert {
+	alerts := missingLogAlerts(v, found.Missing)
 	for _, warning := range found.Warnings {
 		alerts = append(alerts, alert{Level: "warn", Lines: []string{"The result may be incomplete: " + warning + "."}})
 	}
 	return alerts
 }
 
-func missingLogAlerts(missing []wire.AuditMissing) (alerts []alert) {
+func missingLogAlerts(v *request, missing []wire.AuditMissing) (alerts []alert) {
 	for _, m := range missing {
-		alerts = append(alerts, alert{Level: "warn", Lines: []string{"The audit log of " + m.Node + " is not included: " + m.Reason + "."}})
+		node := v.nodeLink(m.Node, m.Node)
+		a := alert{Level: "warn", Lines: []string{"The audit log of " + node.Text + " is not included: " + m.Reason + "."}}
+		if node.URL != "" {
+			a.Buttons = []link{{Text: "View " + node.Text, URL: node.URL}}
+		}
+		alerts = append(alerts, a)
 	}
 	return alerts
-}
-
-// subjectCell shows a subject's name, linked to its page if the user may read it.
-func subjectCell(v *request, names map[string]string, id string) cell {
-	name := cmp.Or(names[id], id)
-	switch {
-	case strings.HasPrefix(id, "user_") && v.can(rbac.ReadUser):
-		return linkCell(name, "users", id)
-	case strings.HasPrefix(id, "app_") && v.can(rbac.ReadApplication):
-		return linkCell(name, "applications", id)
-	default:
-		return text(name)
-	}
 }
 
 func resultCell(r *wire.AuditRecord) cell {
@@ -204,7 +196,7 @@ func recordPage(v *request) (*page, error) {
 			facts = append(facts, fact{f.name, text(f.value)})
 		}
 	}
-	facts = append(facts, fact{"Bytes in", countCell(r.In)}, fact{"Bytes out", countCell(r.Out)}, fact{"Latency", text(groupDigits(strconv.FormatInt(r.LatencyUS, 10)) + " µs")}, fact{"Node", mono(r.Node)})
+	facts = append(facts, fact{"Bytes in", countCell(r.In)}, fact{"Bytes out", countCell(r.Out)}, fact{"Latency", text(groupDigits(strconv.FormatInt(r.LatencyUS, 10)) + " µs")}, fact{"Node", v.nodeLink(r.Node, r.Node)})
 	sections := []section{{Facts: facts}}
 	if len(r.Changes) > 0 {
 		t := &table{Columns: []string{"Object", "Field", "Old value", "New value"}}

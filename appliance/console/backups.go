@@ -39,8 +39,12 @@ func backupsPage(v *request) (*page, error) {
 		if one.Problem != "" {
 			rehearsed = cell{Text: one.Problem, State: "bad"}
 		}
+		target := text(one.Target)
+		if one.Node != "" {
+			target.Items = []cell{text(one.Target), v.nodeLink(one.Node, one.Node)}
+		}
 		stored.Rows = append(stored.Rows, []cell{
-			mono(one.ID), timeCell(one.StoredAt), text(one.Target), sizeCell(one.Bytes), rehearsed, {Buttons: append(v.buttons(one.ID, "rehearse-backup", "restore-backup"), downloadButton(v, one.ID)...)},
+			mono(one.ID), timeCell(one.StoredAt), target, sizeCell(one.Bytes), rehearsed, {Buttons: append(v.buttons(one.ID, "rehearse-backup", "restore-backup"), downloadButton(v, one.ID)...)},
 		})
 	}
 	runs := &table{Columns: []string{"Time", "Type", "Status", "Node", "Duration", "Details"}, Empty: "No backups or rehearsals have run yet."}
@@ -52,7 +56,7 @@ func backupsPage(v *request) (*page, error) {
 		if why == "" {
 			why = run.Warning
 		}
-		runs.Rows = append(runs.Rows, []cell{timeCell(run.At), text(run.Kind), stateCell(run.State), text(run.Node), text(strconv.FormatInt(run.TookMS, 10) + " ms"), text(why)})
+		runs.Rows = append(runs.Rows, []cell{timeCell(run.At), text(run.Kind), stateCell(run.State), v.nodeLink(run.Node, run.Node), text(strconv.FormatInt(run.TookMS, 10) + " ms"), text(why)})
 	}
 	p.Sections = []section{{Title: "Schedule", Facts: schedule}, {Title: "Stored backups", Table: stored}, {Title: "History", Table: runs}}
 	return p, nil
@@ -140,6 +144,7 @@ var backupOperations = []*operation{
 	{
 		name: "rehearse-backup", permission: rbac.RehearseBackup, label: "Rehearse", title: "Rehearse a restore", button: "Rehearse", returnURL: backupsURL,
 		command: "cryptoserve backup rehearse {}", notice: "Restore rehearsal report",
+		plan: explanation("A rehearsal decrypts and verifies the backup without restoring it."),
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			r, err := v.api.RehearseBackup(v.ctx, id, wire.RehearseBackupRequest{})
 			if err != nil {

@@ -74,6 +74,7 @@ var clusterOperations = []*operation{
 	{
 		name: "uninvite-node", permission: rbac.DropJoinInvitation, label: "Revoke", title: "Revoke invitation", returnURL: nodesURL,
 		command: "cryptoserve cluster uninvite {}", notice: "The invitation was revoked.",
+		plan: explanation("A node can no longer use this invitation to request to join the cluster."),
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropJoinInvitation(v.ctx, id)
 		},
@@ -431,6 +432,7 @@ func sealOutcome(nodes []wire.SealedNode) outcome {
 var compareDigestsOperation = &operation{
 	name: "compare-nodes", permission: rbac.ReadDigest, label: "Check consistency", title: "Compare state digests across nodes", button: "Compare digests",
 	returnURL: nodesURL, command: "cryptoserve cluster digest", notice: "State digests",
+	plan: explanation("The check compares a digest of each node's replicated state to detect divergence."),
 	run: func(v *request, _ string, _ formValues) (outcome, error) {
 		d, err := v.api.ClusterDigest(v.ctx)
 		if err != nil {

@@ -106,7 +106,7 @@ func settingsAlerts(s *wire.ClusterSettings) (alerts []alert) {
 func nodeSettingsTable(v *request, nodes []wire.NodeSettings) *table {
 	t := &table{Columns: []string{"Node", "Revision", "Overridden by its file", ""}}
 	for _, n := range nodes {
-		row := []cell{text(n.Name), stateCell("unreachable"), text("unknown"), {}}
+		row := []cell{v.nodeLink(n.ID, n.Name), stateCell("unreachable"), text("unknown"), {}}
 		if n.Reported {
 			row[1], row[2] = countCell(n.Revision), listCell(n.Overridden, "none")
 			row[3].Buttons = v.buttons(n.ID, "adopt-cluster-settings")

@@ -66,6 +66,7 @@ var grantOperation = &operation{
 		if !rbac.MayExempt(v.roles()) {
 			return []field{name, may}, nil
 		}
+		name = v.picker(name, pickGrant)
 		name.Help = "A context, PREFIX* for all contexts whose names start with PREFIX, or STORE/PATH for secrets. " +
 			"A path can also end in *."
 		may.Choices = append(may.Choices, choice{Value: "manage", Label: "manage transit keys (prefixes only)"},

@@ -1,6 +1,10 @@
 package console
 
 import (
+	"context"
+	"slices"
+
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
@@ -36,13 +40,24 @@ func hsmKeysPage(v *request) (*page, error) {
 	}, nil
 }
 
+func (v *request) suggestOrphans(ctx context.Context, p *client.Page) ([]suggestion, error) {
+	list, err := v.api.HSMKeys(ctx)
+	var labels []string
+	for _, n := range list.Nodes {
+		for _, o := range n.Orphans {
+			labels = append(labels, o.Label)
+		}
+	}
+	return suggestAmong(slices.Compact(sorted(labels)), p), err
+}
+
 var deleteOrphanOperation = &operation{
 	name: "delete-orphan", permission: rbac.DeleteOrphanedKey, label: "Delete orphan", title: "Delete an orphaned key",
 	button: "Delete orphan", planName: "cluster.orphan-delete", command: "cryptoserve cluster delete-orphan LABEL --yes",
 	notice: "The nodes are deleting the object from their HSMs.", returnURL: func(string) string { return pageURL("hsm-keys") },
-	fields: func(*request, string) ([]field, error) {
+	fields: func(v *request, _ string) ([]field, error) {
 		return []field{
-			{Name: "label", Label: "Label of the HSM object", Required: true},
+			v.picker(field{Name: "label", Label: "Label of the HSM object", Required: true}, pickOrphan),
 			{Name: "foreign", Label: "Delete the object even if another cluster created it", Kind: checkboxField},
 		}, nil
 	},

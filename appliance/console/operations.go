@@ -59,6 +59,11 @@ type operation struct {
 	notice string
 }
 
+// explanation returns an operation.plan that is the same for every target.
+func explanation(line string) func(*request, string) ([]string, error) {
+	return func(*request, string) ([]string, error) { return []string{line}, nil }
+}
+
 // outcome is the result of an operation. If it has no sections, approval or preview, the browser is redirected to the
 // return URL.
 type outcome struct {

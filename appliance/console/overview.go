@@ -94,7 +94,7 @@ func missedChangesSection(v *request) []section {
 	if found.Since == "" {
 		return nil // this is the user's first session
 	}
-	p.Alerts = missingLogAlerts(found.Missing)
+	p.Alerts = missingLogAlerts(v, found.Missing)
 	p.Table = &table{Columns: []string{"Time", "Subject", "Action", "Resource"}, Empty: "No changes by other users since " + timeCell(found.Since).Text + "."}
 	for i := range found.Records {
 		p.Table.Rows = append(p.Table.Rows, auditRow(v, names, &found.Records[i]))

@@ -82,6 +82,7 @@ type cell struct {
 	Seconds bool   // display Time with seconds
 	Note    string // secondary text on a line of its own
 	Mono    bool
+	Items   []cell // comma-separated values
 	Buttons []link
 }
 

@@ -26,6 +26,10 @@ const (
 	pickPolicy      pickerKind = "policies"
 	pickIssuer      pickerKind = "issuers"
 	pickTenant      pickerKind = "tenants"
+	pickGrant       pickerKind = "grants" // contexts and secret stores
+	pickOrphan      pickerKind = "orphans"
+	pickKeyAction   pickerKind = "key-actions"
+	pickPolicyScope pickerKind = "policy-operations" // key actions and their classes
 )
 
 const (
@@ -95,16 +99,47 @@ func suggestFrom[T any](
 	}}
 }
 
+// suggestAmong filters and limits names as an API list would.
+func suggestAmong(names []string, p *client.Page) (found []suggestion) {
+	for _, name := range names {
+		if strings.Contains(strings.ToLower(name), strings.ToLower(p.Contains)) {
+			found = append(found, suggestion{Value: name})
+		}
+	}
+	if len(found) > p.Limit {
+		found, p.After = found[:p.Limit], found[p.Limit-1].Value
+	}
+	return found
+}
+
+// suggestKeyActions suggests the given classes, followed by the actions that use a key.
+func suggestKeyActions(classes ...string) pickerSource {
+	return pickerSource{rbac.ListPolicies, func(_ context.Context, p *client.Page) ([]suggestion, error) {
+		names := slices.Clone(classes)
+		for _, action := range rbac.KeyActions() {
+			names = append(names, string(action))
+		}
+		return suggestAmong(names, p), nil
+	}}
+}
+
 // pickerSources returns the lists of a kind that the user may read.
 func (v *request) pickerSources(kind pickerKind) []pickerSource {
 	users := suggestFrom(rbac.ListUsers, v.api.AllUsers, func(u *wire.User) suggestion { return suggestion{u.Name, "user"} })
 	applications := suggestFrom(rbac.ListApplications, v.api.AllApplications, func(a *wire.Application) suggestion {
 		return suggestion{a.Name, strings.TrimSpace(a.Environment + " application")}
 	})
+	contexts := suggestFrom(rbac.ListContexts, v.api.AllContexts, func(c *wire.Context) suggestion { return suggestion{c.Name, c.Algorithm} })
 	sources := map[pickerKind][]pickerSource{
 		pickUser: {users}, pickApplication: {applications}, pickSubject: {users, applications},
-		pickContext: {suggestFrom(rbac.ListContexts, v.api.AllContexts,
-			func(c *wire.Context) suggestion { return suggestion{c.Name, c.Algorithm} })},
+		pickContext: {contexts}, pickOrphan: {{rbac.ListHSMKeys, v.suggestOrphans}},
+		pickKeyAction: {suggestKeyActions()}, pickPolicyScope: {suggestKeyActions("protect", "process")},
+		pickGrant: {contexts, suggestFrom(rbac.ListSecretStores, v.api.AllSecretStores, func(s *wire.SecretStore) suggestion {
+			if s.Kind == wire.StoreKindKMIP {
+				return suggestion{}
+			}
+			return suggestion{s.Name + "/*", "all secrets in the store"}
+		})},
 		pickKey: {suggestFrom(rbac.ListKeys, v.api.AllKeys,
 			func(k *wire.Key) suggestion { return suggestion{k.Name, k.Algorithm} })},
 		pickSecretStore: {suggestFrom(rbac.ListSecretStores, v.api.AllSecretStores,

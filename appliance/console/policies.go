@@ -16,7 +16,7 @@ func policiesPage(v *request) (*page, error) {
 			"strength for payment data.",
 	}
 	err := fillTable(v, t, v.api.AllPolicies, func(p *wire.Policy) []cell {
-		return []cell{linkCell(p.Name, "policies", p.Name), boolCell(p.Enabled), text(formatEnforcement(p.Enforcement)), listCell(p.Contexts, "all"), text(p.Description)}
+		return []cell{linkCell(p.Name, "policies", p.Name), boolCell(p.Enabled), text(formatEnforcement(p.Enforcement)), policyContextsCell(v, p.Contexts), text(p.Description)}
 	})
 	p := &page{Title: "Policies", Buttons: v.buttons("", "create-policy", "test-policy"), Sections: []section{{Filter: v.nameFilter("policies"), Table: t}}}
 	if err != nil || !v.can(rbac.CreatePolicy) || t.NextURL != "" || v.query("after") != "" {
@@ -25,6 +25,14 @@ func policiesPage(v *request) (*page, error) {
 	defaults, err := defaultPoliciesSection(v)
 	p.Sections = append(p.Sections, defaults)
 	return p, err
+}
+
+func policyContextsCell(v *request, names []string) cell {
+	c := listCell(names, "all")
+	for _, name := range names {
+		c.Items = append(c.Items, v.contextLink(name))
+	}
+	return c
 }
 
 func formatEnforcement(e string) string {
@@ -41,7 +49,7 @@ func policyPage(v *request) (*page, error) {
 		Sections: []section{
 			{Facts: []fact{
 				{"Enabled", boolCell(p.Enabled)}, {"On violation", text(formatEnforcement(p.Enforcement))}, {"Violation message", text(p.Message)},
-				{"Contexts", listCell(p.Contexts, "all")}, {"Operations", listCell(p.Operations, "all")}, {"Updated", timeCell(p.UpdatedAt)},
+				{"Contexts", policyContextsCell(v, p.Contexts)}, {"Operations", listCell(p.Operations, "all")}, {"Updated", timeCell(p.UpdatedAt)},
 			}},
 			{Title: "Rule", Code: &code{Label: "CEL expression; the operation complies if it evaluates to true", Text: p.Expression}},
 		},
@@ -69,9 +77,9 @@ func policyFields(v *request, p *wire.Policy) []field {
 		}},
 		{Name: "message", Label: "Violation message for callers", Kind: textField, Value: p.Message},
 		v.pickers(field{Name: "contexts", Label: "Contexts", Value: strings.Join(p.Contexts, ", "), Help: "Leave empty for all contexts."}, pickContext),
-		{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Comma-separated actions, such " +
+		v.pickers(field{Name: "operations", Label: "Operations", Value: strings.Join(p.Operations, ", "), Help: "Comma-separated actions, such " +
 			"as crypto.encrypt. Use protect for all actions that encrypt or sign, and process for all that " +
-			"decrypt or verify. Leave empty for all operations."},
+			"decrypt or verify. Leave empty for all operations."}, pickPolicyScope),
 		{Name: "enabled", Label: "Enabled", Kind: checkboxField, Value: checkboxValue(p.Enabled)},
 	}
 }
@@ -129,7 +137,7 @@ var policyOperations = []*operation{
 			}
 			return []field{
 				v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext),
-				{Name: "operation", Label: "Operation", Kind: textField, Required: true, Value: "crypto.encrypt"},
+				v.picker(field{Name: "operation", Label: "Operation", Required: true, Value: "crypto.encrypt"}, pickKeyAction),
 				v.picker(field{Name: "application", Label: "Application", Help: "If empty, grants are not checked."}, pickApplication),
 				{Name: "algorithm", Label: "Algorithm", Kind: selectField, Choices: options},
 				{Name: "expression", Label: "Additional CEL expression to test (not saved)", Kind: textareaField},
@@ -149,7 +157,7 @@ var policyOperations = []*operation{
 			return []field{
 				{Name: "expression", Label: "CEL expression", Kind: textareaField, Required: true, Value: p.Expression, Help: "Changes made here are not saved."},
 				v.pickers(field{Name: "contexts", Label: "Contexts", Value: strings.Join(p.Contexts, ", "), Help: "Leave empty for all contexts."}, pickContext),
-				{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Comma-separated. Leave empty for all operations."},
+				v.pickers(field{Name: "operations", Label: "Operations", Value: strings.Join(p.Operations, ", "), Help: "Comma-separated. Leave empty for all operations."}, pickPolicyScope),
 				{Name: "days", Label: "Period to replay (days)", Kind: numberField, Value: "7"},
 			}, err
 		},
@@ -182,7 +190,7 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 		if u.Name != "" {
 			who = linkCell(u.Name, "applications", u.Subject)
 		}
-		t.Rows = append(t.Rows, []cell{who, text(u.Action), text(u.Context), countCell(u.Calls), timeCell(u.First), timeCell(u.Last), text(u.Error)})
+		t.Rows = append(t.Rows, []cell{who, text(u.Action), v.contextLink(u.Context), countCell(u.Calls), timeCell(u.First), timeCell(u.Last), text(u.Error)})
 	}
 	verdict := alert{Level: "good", Lines: []string{"The policy would have denied none of " + plural(r.Judged, "request") + "."}}
 	if r.Judged == 0 {
@@ -197,7 +205,7 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	for _, l := range r.Lacking {
 		verdict.Lines = append(verdict.Lines, plural(l.Calls, "additional request")+" could not be evaluated because the input "+l.Input+" is no longer available.")
 	}
-	alerts := append([]alert{verdict}, missingLogAlerts(r.Missing)...)
+	alerts := append([]alert{verdict}, missingLogAlerts(v, r.Missing)...)
 	if r.Next != "" {
 		alerts = append(alerts, alert{Level: "notice", Lines: []string{"The replay timed out after reaching requests from " + timeCell(r.SearchedTo).Text + ". Use the CLI to replay older requests."}})
 	}

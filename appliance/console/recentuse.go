@@ -147,7 +147,7 @@ func (v *request) recentUseSection(p *profile, u *recentUse) (section, error) {
 		}}
 		return s, nil
 	}
-	if s.Text, s.Alerts = []string{u.coverage()}, incompleteAlerts(&u.AuditResponse); len(u.Records) == 0 {
+	if s.Text, s.Alerts = []string{u.coverage()}, incompleteAlerts(v, &u.AuditResponse); len(u.Records) == 0 {
 		return s, nil
 	}
 	names, err := v.subjectNames()

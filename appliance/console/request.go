@@ -26,6 +26,9 @@ type request struct {
 	user    *wire.WhoAmIResponse
 	// permission is the action that the requested view or operation requires, if any.
 	permission rbac.Action
+	// references and nodeNames cache the lookups in references.go.
+	references map[referenceQuery]referenceList
+	nodeNames  map[string]string
 }
 
 type requestKey struct{}

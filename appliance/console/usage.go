@@ -71,7 +71,7 @@ func usagePage(v *request) (*page, error) {
 		Buttons: []link{{Text: "Download CSV", URL: toFile, Primary: true}},
 		Sections: []section{
 			{Form: &formSpec{Get: true, Button: "Apply", Fields: fields}},
-			{Table: t, Alerts: missingLogAlerts(found.Missing)},
+			{Table: t, Alerts: missingLogAlerts(v, found.Missing)},
 		},
 	}
 	if since, err := time.Parse(time.RFC3339, found.Since); err == nil && month <= since.UTC().Format("2006-01") {

@@ -61,6 +61,9 @@ func permissionDenied(s *rbac.Subject, action rbac.Action, scope, contextName st
 	default:
 		fix = "; ask for a role that allows it"
 	}
+	if s.AllowedContexts != nil && rbac.ClassOf(action) != keys.ClassUnknown {
+		fix = "; an access token issued before the grant must be renewed" + fix
+	}
 	if scope != "" {
 		scope = " " + scope
 	}

@@ -366,6 +366,7 @@ func TestConsoleCallsToCopy(t *testing.T) {
 			t.Errorf("%s has no line to copy: %s", call, text)
 			continue
 		}
+		b.expectOnPage("/console/api/"+call, "\nAuthorization: Bearer $TOKEN\nEOF", true)
 		token := "owner.token"
 		if call == "encrypt" {
 			token = "app.token"

@@ -84,6 +84,12 @@ func TestConsolePicker(t *testing.T) {
 	b.expectOnPage(suggest+"PII", `"value":"user-pii"`, true)
 	b.expectOnPage(suggest+"archive-1,pii&several", `"value":"archive-1,user-pii"`, true)
 	b.expectOnPage(suggest+"user-pii,pii&several", "No matching names", true)
+	b.expectOnPage("/console/suggestions/grants?text=PII", `"value":"user-pii"`, true)
+	b.expectOnPage("/console/suggestions/policy-operations?several&text=protect,DECRYPT", `"value":"protect,crypto.decrypt"`, true)
+	postCreated[wire.Policy](d.as("owner.token"), "/api/v1/policies", wire.CreatePolicyRequest{
+		Name: "linked", PolicySpec: wire.PolicySpec{Expression: "true", Enforcement: "warn", Contexts: []string{"archive-1", "user-pii"}},
+	})
+	b.expectOnPage("/console/policies/linked", `</a>, <a href="/console/contexts/user-pii">`, true)
 	form.Set("name", "bills")
 	form.Set("context", "PII")
 	form.Set("suggest", "yes")
