@@ -23,6 +23,9 @@
 // user_agent identifies the client. It is omitted until cluster protocol version 3 is finalized, because earlier
 // releases cannot open a log that contains it.
 //
+// credential follows kind and holds the ID of the credential of the caller, at most 64 bytes. It requires cluster
+// protocol version 4.
+//
 // workload follows source if an application authenticated with a workload token, and holds the token's sub claim.
 //
 // policies is a comma-separated list of the policies that the operation violated, whether they denied it, warned about
