@@ -66,7 +66,7 @@ var accountOperations = map[string]operation{
 var whoIsDave = []string{
 	`{"user":{"id":"user_4","name":"dave",`, `"tenant":"default","tenant_id":"<tenant>",`, `"current":true`,
 	`"session":{"id":"` + iam.SessionID(enginetest.SessionHash(dave)), `"application.create",`,
-	`"passkey_needed":"add","passkey_address":"` + passkeyOrigin + `"}`,
+	`"passkey_needed":"add","passkey_address":"` + passkeyOrigin + `"`,
 }
 
 const (
