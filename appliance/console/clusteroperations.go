@@ -37,7 +37,7 @@ func planEffects(v *request, act, target string, more ...string) ([]string, erro
 // generationField offers the master keys to which an operation applies, and preselects none.
 func generationField(v *request, applies func(*wire.MasterKey) bool) (field, error) {
 	f := field{Name: "generation", Label: "Master key", Kind: radioField}
-	keys, err := v.api.MasterKeys(v.ctx)
+	keys, err := v.masterKeys()
 	for i := range keys.Generations {
 		if g := &keys.Generations[i]; applies(g) {
 			number := strconv.FormatUint(uint64(g.Generation), 10)
@@ -343,7 +343,7 @@ var clusterOperations = []*operation{
 		button: "Retire master key", planName: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", notice: "The nodes are deleting the master key from their HSMs.",
 		returnURL: func(string) string { return pageURL("master-keys") },
 		plan: func(v *request, _ string) ([]string, error) {
-			keys, err := v.api.MasterKeys(v.ctx)
+			keys, err := v.masterKeys()
 			if err != nil {
 				return nil, err
 			}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
@@ -29,6 +30,8 @@ type request struct {
 	// references and nodeNames cache the lookups in references.go.
 	references map[referenceQuery]referenceList
 	nodeNames  map[string]string
+	// masterKeys lists the master keys at most once per request, because the node visits every key version to do so.
+	masterKeys func() (wire.MasterKeys, error)
 }
 
 type requestKey struct{}
@@ -38,6 +41,7 @@ func requestFrom(ctx context.Context) *request { return ctx.Value(requestKey{}).
 func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
 	v := &request{w: w, r: r, console: c, api: c.api}
 	v.ctx = context.WithValue(r.Context(), requestKey{}, v)
+	v.masterKeys = sync.OnceValues(func() (wire.MasterKeys, error) { return v.api.MasterKeys(v.ctx) })
 	return v
 }
 
