@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -178,7 +177,8 @@ var backupOperations = []*operation{
 
 const (
 	minutesPerHour = 60
-	// defaultBackupsKept is the form's initial retention if no schedule exists. The API then reports 0, which is invalid.
+	// The form's initial values if no schedule exists.
+	defaultBackupHours = 24
 	defaultBackupsKept = 24
 )
 
@@ -191,6 +191,9 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.Keep == 0 { // a saved schedule keeps at least one backup
+		s.EveryMinutes, s.Keep = defaultBackupHours*minutesPerHour, defaultBackupsKept
+	}
 	number := func(name, label string, value uint32, help string) field {
 		return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(int(value)), Help: help}
 	}
@@ -199,7 +202,7 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 		target,
 		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "A rehearsal tests whether the "+
 			"latest backup can be restored. 0 disables rehearsals."),
-		number("keep", "Latest backups to keep", cmp.Or(s.Keep, defaultBackupsKept), "Must be at least 1."),
+		number("keep", "Latest backups to keep", s.Keep, "Must be at least 1."),
 		number("days", "Daily backups to keep", s.Days, ""),
 		number("weeks", "Weekly backups to keep", s.Weeks, ""), number("months", "Monthly backups to keep", s.Months, ""),
 	}, nil

@@ -505,7 +505,6 @@ func TestConsoleFormDefaults(t *testing.T) {
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed", "--listen", fmt.Sprint("127.0.0.1:", port), "--cluster", fmt.Sprint("127.0.0.1:", port+1))
 	b := browse(t, d, d.file("owner.token"))
 	for _, c := range [][]string{
-		{"backup-schedule/"},
 		{"create-backup/"},
 		{"change-settings/"},
 		{"invite-node/"},
@@ -523,6 +522,7 @@ func TestConsoleFormDefaults(t *testing.T) {
 		{"replay-policy/", "expression", "true"},
 		{"rotate-ca/"},
 		{"rotate-master-key/"},
+		{"backup-schedule/"}, // last, because it can start a backup
 	} {
 		if _, rejection := b.submit("/console/do/"+c[0], c[1:]...); rejection != "" {
 			t.Errorf("%s: %s", c[0], rejection)

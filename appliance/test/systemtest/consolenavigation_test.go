@@ -48,8 +48,8 @@ func TestConsoleChecklist(t *testing.T) {
 	if _, text := b.open("/console/", nil, "Cookie", "checklist="+hidden.Cookies()[0].Value); strings.Contains(text, checklist) {
 		t.Error("the checklist was not hidden")
 	}
-	run("backup-schedule")
 	run("create-backup")
+	run("backup-schedule")
 	run("change-cluster-settings", "accept-warnings", "yes", "settings", fmt.Sprintf(
 		"vault.enabled: true\nmetrics.listen: 127.0.0.1:%d\nmetrics.token: %s\nkmip.listen: 127.0.0.1:%d", port, token, port+1))
 	features(true)
