@@ -87,10 +87,10 @@ func resourceOf(r *wire.AuditRecord) string {
 	return r.About()
 }
 
-// linkable reports whether a record shows that its objects existed afterward, in a tenant that the user may browse.
+// linkable reports whether a record's objects may have existed afterward, in a tenant that the user may browse.
 func linkable(v *request, r *wire.AuditRecord) bool {
-	return r.Result == "success" && rbac.Action(r.Action).Event() != rbac.EventDelete && r.Tenant == v.user.TenantID &&
-		v.can(rbac.ListContexts)
+	return (r.Result == "success" || r.Result == "started") && rbac.Action(r.Action).Event() != rbac.EventDelete &&
+		r.Tenant == v.user.TenantID && v.can(rbac.ListContexts)
 }
 
 // resourceCell shows the object of an audit record, linked to its page if its kind is known.
@@ -102,9 +102,13 @@ func resourceCell(v *request, names map[string]string, r *wire.AuditRecord) cell
 		return subjectCell(v, names, c.Text)
 	case action == rbac.ReadSecret || action == rbac.WriteSecret:
 		return v.secretLink(c.Text)
-	case action == rbac.KMIPGet || action == rbac.KMIPEncrypt || action == rbac.KMIPDecrypt:
+	case slices.Contains([]rbac.Action{rbac.KMIPCreate, rbac.KMIPRegister, rbac.KMIPGet, rbac.KMIPEncrypt, rbac.KMIPDecrypt}, action):
 		return v.kmipObjectLink(c.Text)
-	case c.Text == r.Context:
+	case action == rbac.CreatePolicy:
+		return v.policyLink(c.Text)
+	case action == rbac.CreateSecretStore:
+		return v.secretStoreLink(c.Text)
+	case c.Text == r.Context || action == rbac.CreateContext:
 		return v.contextLink(c.Text)
 	case c.Text == r.Resource && (slices.Contains(rbac.KeyActions(), action) || action == rbac.CreateKey || action == rbac.RotateKey):
 		return v.keyLink(c.Text)
@@ -121,7 +125,7 @@ func objectFacts(v *request, names map[string]string, r *wire.AuditRecord) []fac
 	if linkable(v, r) {
 		context = v.contextLink(r.Context)
 	}
-	if linkable(v, r) && strings.HasPrefix(r.KeyID, "key_") {
+	if r.Result == "success" && linkable(v, r) && strings.HasPrefix(r.KeyID, "key_") { // reading a missing version logs a failure
 		if _, err := v.api.Version(v.ctx, r.KeyID); err == nil { // an imported upstream key has no page
 			version.URL = versionURL(r.KeyID)
 		}

@@ -79,6 +79,25 @@ func (v *request) kmipObjectLink(id string) cell {
 		func(o *wire.KMIPObject) (string, string) { return o.ID, o.ID }) != "", id, kmipObjectURL(id))
 }
 
+func (v *request) policyLink(name string) cell {
+	return linkIf(v.can(rbac.ReadPolicy) && lookUp(v, "policies", name, v.api.AllPolicies,
+		func(p *wire.Policy) (string, string) { return p.Name, p.Name }) != "", name, pageURL("policies", name))
+}
+
+// secretStoreLink looks up a store's URL instead of its name, because the page depends on the kind of store.
+func (v *request) secretStoreLink(name string) cell {
+	if !v.can(rbac.ListSecrets) || !v.can(rbac.ListKMIPObjects) {
+		return text(name)
+	}
+	target := lookUp(v, "secret-store-urls", name, v.api.AllSecretStores, func(s *wire.SecretStore) (string, string) {
+		if s.Kind == wire.StoreKindKMIP {
+			return s.Name, kmipStoreURL(s.Name)
+		}
+		return s.Name, pageURL("secret-stores", s.Name)
+	})
+	return linkIf(target != "", name, target)
+}
+
 // secretLink links the secret STORE/PATH. Both parts can contain slashes.
 func (v *request) secretLink(name string) cell {
 	for i, r := range name {

@@ -90,6 +90,8 @@ func TestConsolePicker(t *testing.T) {
 		Name: "linked", PolicySpec: wire.PolicySpec{Expression: "true", Enforcement: "warn", Contexts: []string{"archive-1", "user-pii"}},
 	})
 	b.expectOnPage("/console/policies/linked", `</a>, <a href="/console/contexts/user-pii">`, true)
+	b.expectOnPage("/console/audit?action=policy.create&result=started", `href="/console/policies/linked"`, true)
+	b.expectOnPage("/console/audit?action=context.create", `href="/console/contexts/archive-20"`, true)
 	form.Set("name", "bills")
 	form.Set("context", "PII")
 	form.Set("suggest", "yes")
