@@ -23,7 +23,7 @@ func TestTenantViewIsolates(t *testing.T) {
 	db := worldWithObject(t)
 	of := ownedBy(t, db)
 	given := argumentsFrom(t, of["ten-a"])
-	of["ten-a"][someObjects{}] = true
+	of["ten-a"][someObjects{}], of["ten-a"][statetest.Press] = true, true
 	edit(db, func(txn *memdb.Txn) {
 		put(txn, tableDeleted, &deletedRecord{Tenant: "ten-a", Version: deletedNameID(statetest.UserID("ten-a", 1), statetest.Orchard, "")})
 	})
@@ -31,6 +31,9 @@ func TestTenantViewIsolates(t *testing.T) {
 	for _, id := range []string{"ten-a", "ten-b"} {
 		for _, u := range v.Tenant(id).Users() {
 			of[id][u.ID] = true
+		}
+		for _, version := range v.Tenant(id).Versions() {
+			of[id][version.ID] = true
 		}
 	}
 	views := map[string]*TenantView{}
@@ -44,7 +47,9 @@ func TestTenantViewIsolates(t *testing.T) {
 	for i := range methods.NumMethod() {
 		t.Run(methods.Method(i).Name, func(t *testing.T) {
 			found := map[string]bool{}
-			countsInBoth := slices.Contains([]string{"ApplicationCount", "SecretStoreUsage", "UserCount"}, methods.Method(i).Name)
+			countsInBoth := slices.Contains([]string{
+				"ApplicationCount", "ContextGranteeCount", "ObjectNamesInContext", "SecretStoreUsage", "UserCount",
+			}, methods.Method(i).Name)
 			for id, view := range views {
 				eachCall(t, reflect.ValueOf(view).Method(i), given, func(arguments string, record any) {
 					if found[id] = true; countsInBoth && id == "ten-b" {
@@ -153,6 +158,7 @@ func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflec
 		}
 	}
 	add("")
+	add(100) // a limit
 	for record := range records {
 		if a, ok := record.(*directory.Application); ok {
 			add(a)
@@ -218,7 +224,7 @@ func recordsIn(t testing.TB, v reflect.Value) []any {
 			return nil
 		}
 		return []any{someObjects{}}
-	case reflect.Func: // an iterator
+	case reflect.Func, reflect.Map: // an iterator, or values by ID
 		var found []any
 		for record := range v.Seq() {
 			found = append(found, recordsIn(t, record)...)
