@@ -130,6 +130,7 @@ var specialTriggers = map[string]map[int]trigger{
 	"enrollKMIPClient":    {404: replaceInBody(`"team"`, `"store":"unknown","team"`)},
 	"planAct":             {404: unknownContext},
 	"keyUsage":            {404: withQuery("context=unknown")},
+	"reviewAccess":        {404: withQuery("context=unknown")},
 	"listKeyStores":       {404: withQuery("tenant=unknown")},
 	"listKMIPObjects":     {404: withQuery("store=unknown")},
 	"auditFile":           {404: withQuery("node=node_9&path=checkpoint")},
