@@ -1,6 +1,7 @@
 """Migrations give the same result online, in batch mode and as an SQL script."""
 
 import contextlib
+import decimal
 import io
 from typing import Any, Iterator
 
@@ -94,6 +95,25 @@ def test_offline_row_keys(database: Any) -> None:
         with pytest.warns(RuntimeWarning, match="row key"):
             op.execute(upsert(index_elements=["bank"], set_={"secret": insert.excluded.secret}))
     assert ibans(database, account) == ["CH", "CH"]
+
+
+@pytest.mark.parametrize(
+    "kind, changed, kept",
+    [
+        (sa.Numeric(6, 2), decimal.Decimal("7.126"), decimal.Decimal("7.5")),
+        (sa.Numeric(6, 2), "7.126", 7),
+        (sa.Numeric(6), decimal.Decimal("7.5"), 7),
+        (sa.Integer(), decimal.Decimal("7.5"), 7),
+        (sa.String(2), "a   ", "a"),
+    ],
+)
+def test_offline_key_that_the_column_changes(engine: Any, kind: Any, changed: Any, kept: Any) -> None:
+    account = model(engine, kind)
+    with migration(engine, offline=True) as op:
+        with pytest.raises(EncryptedColumnError, match="wrong row key"):
+            op.bulk_insert(account.__table__, [{"id": changed, "secret": ciphertext(account, changed)}])
+        op.bulk_insert(account.__table__, [{"id": kept, "secret": ciphertext(account, kept)}])
+    assert ibans(engine, account) == ["CH"]
 
 
 def test_correct_offline_writes_that_cannot_be_verified(database: Any) -> None:

@@ -40,14 +40,32 @@ def _is_canonical(column: Any, key: Any) -> bool:
     return isinstance(kind, {int: sqlalchemy.Integer, datetime.date: sqlalchemy.Date}.get(type(key), ()))
 
 
-def _returned(column: Any, key: Any) -> Any:
+def _fitted(kind: Any, key: Any) -> Any:
+    """Returns a key as PostgreSQL rounds or truncates it to fit a column of the declared type, or UNKNOWN."""
+    if type(kind) in (sqlalchemy.String, sqlalchemy.VARCHAR, sqlalchemy.Unicode) and type(key) is str:
+        return key[: kind.length]  # only spaces can be cut off; other text fails the statement
+    if type(key) not in (str, int, decimal.Decimal) or not re.fullmatch(r" *[+-]?[0-9]+(\.[0-9]*)? *", str(key)):
+        return UNKNOWN
+    exact = decimal.Context(prec=decimal.MAX_PREC, rounding=decimal.ROUND_HALF_UP)
+    if isinstance(kind, sqlalchemy.Integer):
+        return int(exact.to_integral_value(decimal.Decimal(key)))
+    if type(kind) in (sqlalchemy.Numeric, sqlalchemy.NUMERIC, sqlalchemy.DECIMAL) and kind.asdecimal and kind.precision:
+        if (kind.scale or 0) >= 0:
+            return exact.plus(exact.quantize(decimal.Decimal(key), decimal.Decimal(1).scaleb(-(kind.scale or 0))))
+    return UNKNOWN
+
+
+def _returned(column: Any, key: Any, dialect: str) -> Any:
     """Returns a key as its column will return it, or UNKNOWN."""
     if hasattr(column.type, "as_uuid") and not isinstance(column.type, sqlalchemy.TypeDecorator):
         canonical = next(iter(uuid_spellings(str(key))), UNKNOWN)
         return key if str(key) == canonical else canonical
     if isinstance(column.type, sqlalchemy.Integer) and isinstance(key, str) and re.fullmatch(r" *[+-]?[0-9]+ *", key):
         return int(key)
-    return key if _is_canonical(column, key) else UNKNOWN
+    if _is_canonical(column, key):
+        return key
+    has_variants = getattr(column.type, "_variant_mapping", None)
+    return _fitted(column.type, key) if dialect == "postgresql" and not has_variants else UNKNOWN
 
 
 def _pinned(conditions: Any) -> Values:
@@ -62,13 +80,13 @@ def _pinned(conditions: Any) -> Values:
     return values
 
 
-def _is_correct(write: Write, before: Values, assigned: Values) -> bool:
+def _is_correct(write: Write, before: Values, assigned: Values, dialect: str) -> bool:
     """Whether the values that are known of a row show that it is readable after an assignment. Raises if it is not."""
     bound, values = write.bound, {**before, **assigned}
     if bound.column not in assigned:  # the key must not depend on an assigned column
         kept = bound.row({column: value for column, value in before.items() if column not in assigned})
         return not write.rekeys or not write.watch.joins and all(key is not UNKNOWN for _, key in kept.keys)
-    keys = {column: key for column in bound.keys if (key := _returned(column, values.get(column))) is not UNKNOWN}
+    keys = {c: key for c in bound.keys if (key := _returned(c, values.get(c), dialect)) is not UNKNOWN}
     row = bound.row({**keys, bound.column: values[bound.column]})
     if not isinstance(row.stored, str) or any(key is UNKNOWN for _, key in row.keys):
         return row.stored is None
@@ -90,18 +108,18 @@ def _is_proposed(column: Any, value: Any) -> bool:
     return getattr(getattr(value, "table", None), "name", None) == "excluded" and bool(value.key == column.key)
 
 
-def _is_write_correct(write: Write) -> bool:
+def _is_write_correct(write: Write, dialect: str) -> bool:
     keys = [key for key in write.bound.keys if not any(getattr(key, n, None) for n in ("onupdate", "server_onupdate"))]
     if write.statement.is_update:
         pinned = _pinned(write.statement._where_criteria)
-        return _is_correct(write, {key: pinned[key] for key in keys if key in pinned}, write.updated[0])
+        return _is_correct(write, {key: pinned[key] for key in keys if key in pinned}, write.updated[0], dialect)
     correct = True
     for row in write.inserted:
-        correct &= _is_correct(write, {}, {write.bound.column: None, **row})
+        correct &= _is_correct(write, {}, {write.bound.column: None, **row}, dialect)
         for clause, values in zip(write.upserts, write.updated):
             names = [getattr(c, "name", c) for c in getattr(clause, "inferred_target_elements", None) or ()]
             assigned = {c: row.get(c, v) if _is_proposed(c, v) else v for c, v in values.items() if c is not None}
-            correct &= _is_correct(write, {key: row.get(key) for key in keys if key.name in names}, assigned)
+            correct &= _is_correct(write, {key: row.get(key) for key in keys if key.name in names}, assigned, dialect)
     return correct
 
 
@@ -114,9 +132,9 @@ def _assignments(statement: Any) -> List[Tuple[Any, Any]]:
     return [(getattr(key, "key", key), value) for group in sql_guard.assignments_of(statement) for key, value in group]
 
 
-def _check(statement: Any) -> None:
+def _check(statement: Any, dialect: str) -> None:
     for write in row_guard.writes_of(statement, [{}]):
-        if not _is_write_correct(write):
+        if not _is_write_correct(write, dialect):
             _warn(f"a statement could leave values in {write.name} bound to the wrong row key")
     for key, value in _assignments(statement):
         if isinstance(value, elements.BindParameter) and value.value and not fields.is_ciphertext(value.value):
@@ -154,7 +172,7 @@ def _compile(statement: Any, *args: Any, **kwargs: Any) -> Any:
         return render(statement)
     for write in (statement, *row_guard.nested_writes(statement)):
         if not write.is_delete:
-            _check(write)
+            _check(write, getattr(kwargs.get("dialect"), "name", ""))
     compiled = render(statement) if statement.is_delete else _compile_indexed(statement, render)
     try:
         sql_guard.check(compiled)
