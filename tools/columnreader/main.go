@@ -24,12 +24,12 @@ import (
 )
 
 type options struct {
-	column           sqlcolumn.Config
-	dsn              string
-	key, indexColumn string
-	row              string
-	find, set        *string
-	rewrap           bool
+	column         sqlcolumn.Config
+	dsn            string
+	indexColumn    string
+	row            string
+	find, set      *string
+	insert, rewrap bool
 }
 
 func main() {
@@ -38,7 +38,7 @@ func main() {
 	flag.StringVar(&o.column.Table, "table", "", "table name")
 	flag.StringVar(&o.column.Name, "column", "", "name of the encrypted column")
 	flag.StringVar(&o.column.Context, "context", "", "encryption context")
-	flag.StringVar(&o.key, "id", "id", "name of the primary key column")
+	flag.StringVar(&o.column.Key, "id", "id", "name of the primary key column")
 	flag.BoolVar(&o.column.Bind, "bound", false, "values are bound to their table and column")
 	flag.BoolVar(&o.column.BindRow, "row-bound", false, "values are bound to their row's primary key")
 	flag.BoolVar(&o.column.NormalizedKeys, "normalized-keys", false, "the primary key is a number, date or padded text")
@@ -56,6 +56,7 @@ func main() {
 	flag.Func("find", "print only the rows that hold this value", func(s string) error { o.find = &s; return nil })
 	flag.Func("set", "write this value to the row that -row selects", func(s string) error { o.set = &s; return nil })
 	flag.StringVar(&o.row, "row", "", "primary key of the row for -set")
+	flag.BoolVar(&o.insert, "insert", false, "make -set insert the row")
 	flag.BoolVar(&o.rewrap, "rewrap", false, "rewrap the column and print the totals")
 	flag.Parse()
 	if err := run(&o); err != nil {
@@ -82,29 +83,36 @@ func run(o *options) error {
 	defer func() { _ = db.Close() }() // no statement is in progress
 	switch {
 	case o.rewrap:
-		totals, err := column.Rewrap(ctx, db, sqlcolumn.RewrapOptions{Key: o.key})
+		totals, err := column.Rewrap(ctx, db, sqlcolumn.RewrapOptions{})
 		return errors.Join(err, json.NewEncoder(os.Stdout).Encode(map[string]int{
 			"rewrapped": totals.Rewrapped, "current": totals.Current,
 			"changed": totals.Changed, "failed": totals.Failed,
 		}))
 	case o.set != nil:
-		return write(ctx, db, column, o)
+		return sqlcolumn.Transact(ctx, db, nil, func(ctx context.Context, tx *sql.Tx) error {
+			return write(ctx, tx, column, o)
+		})
 	default:
 		return read(ctx, db, column, o)
 	}
 }
 
-// write updates one row's value and blind index.
-func write(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options) error {
+// write inserts a row with a value, or updates one row's value and blind index.
+func write(ctx context.Context, tx *sql.Tx, column *sqlcolumn.Column, o *options) error {
 	if o.column.BindRow {
 		column = column.ForRows(o.row)
 	}
 	set, args := pq.QuoteIdentifier(o.column.Name)+" = $2", []any{o.row, column.Value(ctx, o.set)}
+	if o.insert {
+		_, err := tx.ExecContext(ctx, fmt.Sprintf("INSERT INTO %s (%s, %s) VALUES ($1, $2)",
+			pq.QuoteIdentifier(o.column.Table), pq.QuoteIdentifier(o.column.Key), pq.QuoteIdentifier(o.column.Name)), args...)
+		return err
+	}
 	if o.indexColumn != "" {
 		set, args = set+", "+pq.QuoteIdentifier(o.indexColumn)+" = $3", append(args, column.Index(ctx, o.set))
 	}
-	_, err := db.ExecContext(ctx, fmt.Sprintf("UPDATE %s SET %s WHERE %s = $1",
-		pq.QuoteIdentifier(o.column.Table), set, pq.QuoteIdentifier(o.key)), args...)
+	_, err := tx.ExecContext(ctx, fmt.Sprintf("UPDATE %s SET %s WHERE %s = $1",
+		pq.QuoteIdentifier(o.column.Table), set, pq.QuoteIdentifier(o.column.Key)), args...)
 	return err
 }
 
@@ -116,7 +124,7 @@ func read(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options)
 		where, args = "WHERE "+pq.QuoteIdentifier(o.indexColumn)+" = $1", []any{column.Index(ctx, o.find)}
 	}
 	rows, err := db.QueryContext(ctx, fmt.Sprintf("SELECT %s, %s FROM %s %s ORDER BY 1",
-		pq.QuoteIdentifier(o.key), pq.QuoteIdentifier(o.column.Name), pq.QuoteIdentifier(o.column.Table),
+		pq.QuoteIdentifier(o.column.Key), pq.QuoteIdentifier(o.column.Name), pq.QuoteIdentifier(o.column.Table),
 		where), args...)
 	if err != nil {
 		return err

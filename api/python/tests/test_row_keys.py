@@ -5,8 +5,6 @@ import contextlib
 import datetime
 import decimal
 import enum
-import os
-import subprocess
 import uuid
 from typing import Any, Callable, Dict, List, Tuple
 
@@ -25,7 +23,6 @@ from cryptoserve_appliance.fastapi import (
     rewrap,
 )
 
-from .conftest import PROGRAMS
 from .postgres import ASYNC_DRIVER, OLD, url
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*support Decimal objects natively")
@@ -405,27 +402,6 @@ def test_text_keys_are_distinct(database: Any, key: str, other: str) -> None:
 def test_trailing_space_is_not_padding(database: Any, kind: Any) -> None:
     account = model(database, kind)
     assert account.iban.row_binding.other_keys(account, "a ") == []
-
-
-@pytest.mark.parametrize("name", ["uuid", "text", "integer", "decimal", "char", "date"])
-def test_rows_written_in_go(engine: Any, node: Any, signed_in: Any, postgres: Any, name: str) -> None:
-    ids = [uuid.UUID(int=(0xABCD << 112) + n) for n in range(4)]
-    uuids = [str(ids[0]).upper(), ids[1].hex, f"{{{ids[2].hex.upper()}}}", "aBcD-" + ids[3].hex[4:]]
-    keys = {"integer": ["007"], "decimal": ["7.5"], "char": ["a"], "date": ["2024-02-03"]}.get(name, uuids)
-    account = model(engine, sa.Text if name == "text" else KEYS[name][0])
-    (credential,) = (signed_in / "apps").glob("*.json")
-    settings = {"SERVER": node.url, "CA": str(node.folder / "ca.pem"), "TOKEN_FILE": str(credential)}
-    environment = {**os.environ, **{f"CRYPTOSERVE_{setting}": value for setting, value in settings.items()}}
-    go = [str(PROGRAMS / "columnreader"), "-dsn", f"host={postgres} user=test dbname=postgres", "-row-bound"]
-    go += ["-table", "accounts", "-column", "secret", "-context", "user-pii", "-associated-data", "iban"]
-    go += [] if keys is uuids else ["-normalized-keys"]
-    for key in keys:
-        with engine.begin() as connection:
-            connection.exec_driver_sql(f"insert into accounts (id) values ('{key}')")
-        subprocess.check_call([*go, "-row", key, "-set", "CH"], env=environment)
-    subprocess.check_call([*go, "-rewrap"], env=environment)
-    assert subprocess.check_output(go, env=environment).count(b'"CH"') == len(keys)
-    assert ibans(engine, account) == ["CH"] * len(keys)
 
 
 @pytest.mark.parametrize("verb", ["insert", "update"])

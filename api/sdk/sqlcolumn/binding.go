@@ -1,6 +1,7 @@
 package sqlcolumn
 
 import (
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
@@ -57,6 +58,17 @@ func (c *Column) forScannedKey(key any) *Column {
 		row.cfg.NormalizedKeys = true
 	}
 	return row
+}
+
+// scannedKeyBindings returns the associated data that Rewrap tries after that of forScannedKey. Scanning a time or a
+// floating-point number into a string, as a reader does, gives a different text than printing it.
+func (c *Column) scannedKeyBindings(key any) [][]byte {
+	bindings := c.forScannedKey(key).respelledBindings(0)
+	var text sql.NullString
+	if !c.cfg.BindRow || text.Scan(key) != nil || text.String == keyText(key) {
+		return bindings
+	}
+	return append([][]byte{c.rowBinding(text.String)}, bindings...)
 }
 
 // withKeyHint names Config.NormalizedKeys in the error for value i, if that option could make the value readable.

@@ -15,13 +15,17 @@ func (c *Column) EncryptAll(ctx context.Context, plaintexts []sql.NullString) ([
 	if err := c.checkRows(len(plaintexts)); err != nil {
 		return nil, err
 	}
-	return allOrNone(c.convert(plaintexts, conversion{
+	stored, err := c.convert(plaintexts, conversion{
 		input: func(i int, text string) (sdk.Item, error) {
 			return sdk.Item{Data: []byte(text), AssociatedData: c.associatedData(i)}, checkText(text)
 		},
 		send:   func(items []sdk.Item) ([]sdk.Result, error) { return c.app.EncryptBatch(ctx, c.cfg.Context, items) },
 		output: func(ciphertext []byte) (string, error) { return encode(ciphertext), nil },
-	}))
+	})
+	if err == nil {
+		err = c.track(ctx, stored...)
+	}
+	return allOrNone(stored, err)
 }
 
 // IndexAll returns the blind index values for the plaintexts, in order. NULL stays NULL. If any value fails, IndexAll

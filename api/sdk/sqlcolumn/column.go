@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"cryptoserve/api/sdk"
@@ -26,13 +27,15 @@ var (
 	ErrNull = errors.New("the stored value is NULL; scan it into a **string or a *sql.NullString")
 	// ErrNotText means that a plaintext is not valid UTF-8.
 	ErrNotText = errors.New("the plaintext is not valid UTF-8; encode binary data as text first")
+	// ErrUnreadable means that Transact did not find a value in a row from which it can be decrypted.
+	ErrUnreadable = errors.New("the value cannot be read back, so the transaction was rolled back")
 )
 
 // Error reports a value that could not be processed.
 type Error struct {
 	Column string // TABLE.COLUMN
 	Index  int    // position among the values of a bulk call, or -1
-	Key    any    // the row's key in an error from Rewrap, or nil
+	Key    any    // the row's key in an error from Rewrap or Transact, or nil
 	Err    error
 }
 
@@ -69,6 +72,13 @@ type Config struct {
 	// BindRow appends a zero byte and the row's key to the associated data, as encrypted_attribute does in Python, so
 	// that a value that is moved to another row cannot be decrypted. Pass the key to ForRows.
 	BindRow bool
+	// Key names the indexed column that holds the row key. With BindRow, it makes writes fail outside Transact, which
+	// checks them. If it is empty, row-bound writes are not checked, and the first one logs a warning.
+	Key string
+	// Schema qualifies the table name in the statements of Transact and Rewrap, if it is set.
+	Schema string
+	// Dialect selects the syntax of those statements. The default suits PostgreSQL and SQLite.
+	Dialect Dialect
 	// ExactKeys makes BindRow compare UUIDs byte for byte, like other keys. Set it before the first write, for a text
 	// column in which two spellings of a UUID are different rows.
 	ExactKeys bool
@@ -91,6 +101,8 @@ type Column struct {
 	label   string   // the original TABLE.COLUMN, for the binding and the blind index
 	binding []byte   // associated data, without the row key
 	rowKeys []string // set by ForRows
+
+	uncheckedWarning *sync.Once // shared with the copies that ForRows returns
 }
 
 // New validates the configuration and returns a Column. It makes no request.
@@ -109,7 +121,7 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 	}
 	cfg.IndexVersion = cmp.Or(cfg.IndexVersion, 1)
 	c := &Column{app: app, cfg: cfg, name: cfg.Table + "." + cfg.Name, binding: slices.Clone(cfg.AssociatedData)}
-	c.label = cmp.Or(cfg.FormerName, c.name)
+	c.label, c.uncheckedWarning = cmp.Or(cfg.FormerName, c.name), new(sync.Once)
 	if cfg.Bind {
 		c.binding = []byte(c.label)
 	}
@@ -117,9 +129,9 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 }
 
 // ForRows returns a Column for the values of specific rows, which Config.BindRow requires. Pass one key for Value and
-// Into, and one key per value for EncryptAll and DecryptAll. Pass each key as the database returns it, if you can.
+// Into, and one key per value for EncryptAll and DecryptAll. Pass each key as Scan returns it in a string.
 //
-// This package does not see the key's column, so it compares keys as text, except that a UUID in lowercase with hyphens
+// A read does not see the key's column, so it compares keys as text, except that a UUID in lowercase with hyphens
 // also matches its other spellings. For numbers, dates and padding, see Config.NormalizedKeys. To change a row's key,
 // read the value with the old key and write it with the new one.
 func (c *Column) ForRows(keys ...string) *Column {

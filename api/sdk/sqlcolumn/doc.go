@@ -12,6 +12,11 @@
 // Value, Index and Into each make one request. EncryptAll, IndexAll and DecryptAll make one request per 1,000 values.
 // NULL is stored as NULL, so the database can see which rows have a value.
 //
+// # Row binding
+//
+// With Config.BindRow, a value can be decrypted only with its row's key. A database can round or respell that key, so
+// set Config.Key and write inside Transact, which reads the rows back before it commits.
+//
 // # Errors
 //
 // No error contains a plaintext or a stored value. Test errors with errors.Is. A bound value that was moved from

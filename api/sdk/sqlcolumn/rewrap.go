@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"cryptoserve/api/sdk"
 )
@@ -24,32 +23,8 @@ type DB interface {
 	PrepareContext(ctx context.Context, query string) (*sql.Stmt, error)
 }
 
-// Dialect selects the syntax of the statements that Rewrap generates.
-type Dialect int
-
-const (
-	// PostgreSQL quotes identifiers with double quotes and numbers parameters as $1. SQLite has the same syntax.
-	PostgreSQL Dialect = iota
-	// MySQL quotes identifiers with backticks and marks its parameters with a question mark.
-	MySQL
-)
-
-func (d Dialect) quote(identifier string) string {
-	mark := `"`
-	if d == MySQL {
-		mark = "`"
-	}
-	return mark + strings.ReplaceAll(identifier, mark, mark+mark) + mark
-}
-
-func (d Dialect) parameter(n int) string {
-	if d == MySQL {
-		return "?"
-	}
-	return fmt.Sprintf("$%d", n)
-}
-
 // RewrapOptions configures Rewrap. The zero value suits a PostgreSQL table whose primary key is named "id".
+// Dialect, Schema and Key default to those of the column's Config.
 type RewrapOptions struct {
 	Dialect Dialect
 	// Schema qualifies the table name, if it is set.
@@ -137,13 +112,8 @@ func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progres
 type rewrapStatements struct{ firstPage, nextPage, update string }
 
 func (c *Column) statements(opts RewrapOptions) rewrapStatements {
-	d := opts.Dialect
-	table := d.quote(c.cfg.Table)
-	// SQLite treats an unknown quoted name as a string unless the name is qualified.
-	key, value := table+"."+d.quote(cmp.Or(opts.Key, "id")), table+"."+d.quote(c.cfg.Name)
-	if opts.Schema != "" {
-		table = d.quote(opts.Schema) + "." + table
-	}
+	d := cmp.Or(opts.Dialect, c.cfg.Dialect)
+	table, key, value := c.identifiers(d, cmp.Or(opts.Schema, c.cfg.Schema), cmp.Or(opts.Key, c.cfg.Key, "id"))
 	read := fmt.Sprintf("SELECT %s, %s FROM %s WHERE %[2]s IS NOT NULL", key, value, table)
 	order := fmt.Sprintf(" ORDER BY %s LIMIT %d", key, cmp.Or(opts.PageRows, defaultPageRows))
 	return rewrapStatements{
@@ -190,7 +160,7 @@ func (c *Column) rewrapPage(ctx context.Context, page []*storedRow) error {
 			sent = append(sent, row)
 		}
 	}
-	others := func(n int) [][]byte { return c.forScannedKey(sent[n].key).respelledBindings(0) }
+	others := func(n int) [][]byte { return c.scannedKeyBindings(sent[n].key) }
 	results, err := sendWithFallback(items, others, func(batch []sdk.Item) ([]sdk.Result, error) {
 		return c.app.RewrapBatch(ctx, c.cfg.Context, batch)
 	})

@@ -24,12 +24,22 @@ func (s scanner) Scan(src any) error { return s(src) }
 // Value returns a query argument that encrypts plaintext when the query runs. The plaintext is a string, a *string, a
 // sql.NullString, a sql.Null[string] or nil. NULL stays NULL.
 func (c *Column) Value(ctx context.Context, plaintext any) driver.Valuer {
-	return c.argument(plaintext, func(text string) (string, error) {
+	encrypted := c.argument(plaintext, func(text string) (string, error) {
 		if err := c.checkRows(1); err != nil {
 			return "", err
 		}
 		ciphertext, err := c.app.Encrypt(ctx, c.cfg.Context, []byte(text), sdk.Bind(c.associatedData(0)))
 		return encode(ciphertext), c.wrap(err)
+	})
+	// Track every use, so that an argument cannot outlive its transaction.
+	return valuer(func() (driver.Value, error) {
+		value, err := encrypted.Value()
+		if stored, ok := value.(string); ok {
+			if err := c.track(ctx, sql.NullString{String: stored, Valid: true}); err != nil {
+				return nil, err
+			}
+		}
+		return value, err
 	})
 }
 

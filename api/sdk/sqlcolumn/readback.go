@@ -1,0 +1,131 @@
+package sqlcolumn
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// keysPerQuery stays below the 999 parameters that SQLite allowed before version 3.32.
+const keysPerQuery = 500
+
+// write is a value that was encrypted for a row.
+type write struct {
+	key       string // as passed to ForRows
+	discarded bool
+	found     bool
+}
+
+// columnWrites holds the values that a transaction has encrypted for one column. Encryption is randomized, so a
+// value's digest identifies its write.
+type columnWrites struct {
+	column   *Column
+	ordered  []*write
+	byDigest map[[sha256.Size]byte]*write
+	latest   map[string]*write // by key
+}
+
+func newColumnWrites(c *Column) *columnWrites {
+	return &columnWrites{column: c, byDigest: map[[sha256.Size]byte]*write{}, latest: map[string]*write{}}
+}
+
+// add records a value. A known value is being written again, so it no longer counts as discarded.
+func (w *columnWrites) add(key, stored string) {
+	digest := sha256.Sum256([]byte(stored))
+	entry := w.byDigest[digest]
+	if entry == nil {
+		entry = &write{key: key}
+		w.ordered, w.byDigest[digest] = append(w.ordered, entry), entry
+	}
+	entry.discarded, w.latest[key] = false, entry
+}
+
+func (w *columnWrites) discard(keys []string) {
+	for _, key := range keys {
+		if entry := w.latest[key]; entry != nil {
+			entry.discarded = true
+		}
+	}
+}
+
+// verify checks that each value is stored under a key with which a read can decrypt it.
+func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
+	// The key of a discarded value may be one that the database rejects, even in a query.
+	required := slices.DeleteFunc(w.ordered, func(entry *write) bool { return entry.discarded })
+	for batch := range slices.Chunk(required, keysPerQuery) {
+		if err := w.find(ctx, tx, batch); err != nil {
+			return err
+		}
+	}
+	for _, entry := range required {
+		if !entry.found {
+			return w.unreadable(entry, "no row with this key holds the value; if the database changes the key, insert "+
+				"the row first and use the key that it returns; if the value was deliberately not stored, "+
+				"overwritten or deleted, call Discard")
+		}
+	}
+	return nil
+}
+
+// find reads the rows that have the keys of a batch, and marks the writes whose values they hold.
+func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write) error {
+	c := w.column
+	failed := func(err error) error {
+		return c.wrap(fmt.Errorf("read the written rows back: %w; check Config.Key, Schema and Dialect, "+
+			"and the SELECT privilege", err))
+	}
+	marks, keys := make([]string, len(batch)), make([]any, len(batch))
+	for i, entry := range batch {
+		marks[i], keys[i] = c.cfg.Dialect.parameter(i+1), entry.key
+	}
+	table, key, value := c.identifiers(c.cfg.Dialect, c.cfg.Schema, c.cfg.Key)
+	// #nosec G201 -- the identifiers are quoted, and the keys are parameters
+	query := fmt.Sprintf("SELECT %s, %s FROM %s WHERE %[1]s IN (%[4]s)", key, value, table, strings.Join(marks, ", "))
+	rows, err := tx.QueryContext(ctx, query, keys...)
+	if err != nil {
+		return failed(err)
+	}
+	defer func() { _ = rows.Close() }() // rows.Err reports failures
+	types, err := rows.ColumnTypes()
+	if err != nil {
+		return failed(err)
+	}
+	if c.cfg.Dialect.dependsOnTimeZone(types[0].DatabaseTypeName()) {
+		return w.unreadable(batch[0], "the key's text depends on the session's time zone; choose another Config.Key")
+	}
+	for rows.Next() {
+		var returned string
+		var stored []byte
+		if err := rows.Scan(&returned, &stored); err != nil {
+			return failed(err)
+		}
+		if entry := w.byDigest[sha256.Sum256(stored)]; entry != nil {
+			if !c.readsAs(entry.key, returned) {
+				return w.unreadable(entry, fmt.Sprintf("its row has the key %q; pass that to ForRows", returned))
+			}
+			entry.found = true
+		}
+	}
+	if err := rows.Err(); err != nil {
+		return failed(err)
+	}
+	return nil
+}
+
+func (w *columnWrites) unreadable(entry *write, reason string) error {
+	return &Error{Column: w.column.name, Index: -1, Key: entry.key, Err: fmt.Errorf("%w: %s", ErrUnreadable, reason)}
+}
+
+// readsAs reports whether a read for the key "returned" accepts a value that was encrypted for the key "written".
+func (c *Column) readsAs(written, returned string) bool {
+	if written == returned {
+		return true
+	}
+	binding, row := c.ForRows(written).associatedData(0), c.ForRows(returned)
+	tried := append(row.otherBindings(0), row.associatedData(0))
+	return slices.ContainsFunc(tried, func(other []byte) bool { return bytes.Equal(other, binding) })
+}

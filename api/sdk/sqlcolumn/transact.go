@@ -1,0 +1,127 @@
+package sqlcolumn
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"sync"
+)
+
+// Beginner is the part of *sql.DB and *sql.Conn that Transact uses.
+type Beginner interface {
+	BeginTx(ctx context.Context, opts *sql.TxOptions) (*sql.Tx, error)
+}
+
+// Transact runs fn in a transaction, and commits only if each row-bound value that fn encrypted is stored in a row from
+// which it can be decrypted. Otherwise it rolls back and returns an error that matches ErrUnreadable. It also rolls
+// back if fn fails or panics. opts may be nil.
+//
+// fn must pass its own ctx to Value and EncryptAll, must write through tx, and must not commit. Call Column.Discard for
+// a value that fn does not store, or overwrites or deletes again.
+//
+// The check takes one SELECT by key per column and 500 values, and no request to the appliance. It sees only the rows
+// that were passed to ForRows, so it cannot detect a statement that copies a value to a further row or changes a key
+// without writing the value again, nor a trigger that is deferred until the commit.
+func Transact(ctx context.Context, db Beginner, opts *sql.TxOptions, fn func(ctx context.Context, tx *sql.Tx) error) error {
+	tx, err := db.BeginTx(ctx, opts)
+	if err != nil {
+		return fmt.Errorf("sqlcolumn: begin the transaction: %w", err)
+	}
+	defer func() { _ = tx.Rollback() }() // has no effect after Commit
+	j := new(journal)
+	defer j.close()
+	if err := fn(context.WithValue(ctx, journalKey{}, j), tx); err != nil {
+		return err
+	}
+	for _, writes := range j.close() {
+		if err := writes.verify(ctx, tx); err != nil {
+			return err
+		}
+	}
+	if err := tx.Commit(); err != nil {
+		return fmt.Errorf("sqlcolumn: commit the transaction: %w", err)
+	}
+	return nil
+}
+
+// Discard tells Transact that the value most recently encrypted for each of the rows given to ForRows need not be
+// stored. Call it after a statement that affected no row or was rolled back to a savepoint, and before you overwrite or
+// delete a value that the same transaction wrote.
+func (c *Column) Discard(ctx context.Context) error {
+	if len(c.rowKeys) == 0 {
+		return c.wrap(errors.New("no rows to discard; pass their keys to ForRows"))
+	}
+	if !c.inTransaction(ctx, func(w *columnWrites) { w.discard(c.rowKeys) }) {
+		return c.wrap(errNoTransaction)
+	}
+	return nil
+}
+
+var errNoTransaction = errors.New("no transaction checks this row-bound write; " +
+	"run it inside sqlcolumn.Transact, with the context that Transact provides")
+
+// track hands newly encrypted values, one per row key, to the enclosing Transact.
+func (c *Column) track(ctx context.Context, stored ...sql.NullString) error {
+	if !c.cfg.BindRow {
+		return nil
+	}
+	tracked := c.inTransaction(ctx, func(w *columnWrites) {
+		for i, value := range stored {
+			if value.Valid && c.cfg.Key != "" {
+				w.add(c.rowKeys[i], value.String)
+			}
+		}
+	})
+	switch {
+	case tracked && c.cfg.Key == "":
+		return c.wrap(errors.New("the row cannot be checked; set Config.Key to the column that holds the row key"))
+	case !tracked && c.cfg.Key != "":
+		return c.wrap(errNoTransaction)
+	case !tracked: // programs written for earlier releases must keep working
+		c.uncheckedWarning.Do(func() {
+			slog.WarnContext(ctx, "CryptoServe row-bound writes are unchecked, and become unreadable if the database "+
+				"changes the key; set Config.Key and use sqlcolumn.Transact", "column", c.name)
+		})
+	}
+	return nil
+}
+
+type journalKey struct{}
+
+// journal holds the row-bound values that one transaction has encrypted.
+type journal struct {
+	mu      sync.Mutex
+	columns []*columnWrites
+	closed  bool
+}
+
+// close rejects further values and returns the recorded ones.
+func (j *journal) close() []*columnWrites {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.closed = true
+	return j.columns
+}
+
+// inTransaction calls update with the column's writes, and reports whether ctx belongs to a running Transact.
+func (c *Column) inTransaction(ctx context.Context, update func(*columnWrites)) bool {
+	j, _ := ctx.Value(journalKey{}).(*journal)
+	if j == nil {
+		return false
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.closed {
+		return false
+	}
+	i := slices.IndexFunc(j.columns, func(w *columnWrites) bool { return reflect.DeepEqual(w.column.cfg, c.cfg) })
+	if i < 0 {
+		i, j.columns = len(j.columns), append(j.columns, newColumnWrites(c))
+	}
+	update(j.columns[i])
+	return true
+}
