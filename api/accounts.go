@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -50,7 +50,7 @@ func accountRoutes(l Limits) []route {
 	)
 }
 
-func wireUser(u *directory.User) wire.User {
+func wireUser(u *entity.User) wire.User {
 	out := wire.User{
 		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: toStrings(u.Roles),
 		Status: u.Status.String(), HasPassword: u.Password != "", Passkeys: len(u.Passkeys), Issuer: u.Issuer,
@@ -60,15 +60,15 @@ func wireUser(u *directory.User) wire.User {
 }
 
 // parseRoles converts role names without checking them. The engine validates them.
-func parseRoles(names []string) []directory.Role {
-	roles := make([]directory.Role, 0, len(names))
+func parseRoles(names []string) []entity.Role {
+	roles := make([]entity.Role, 0, len(names))
 	for _, name := range names {
-		roles = append(roles, directory.Role(name))
+		roles = append(roles, entity.Role(name))
 	}
 	return roles
 }
 
-func wireSession(s *directory.Session, current [32]byte) wire.Session {
+func wireSession(s *entity.Session, current [32]byte) wire.Session {
 	return wire.Session{
 		ID: iam.SessionID(s.Hash), Provider: s.Provider, Source: s.Source, CreatedAt: formatUnixMilli(s.CreatedAt),
 		LastSeenAt: formatUnixMilli(s.LastSeen()), ExpiresAt: formatUnixMilli(s.ExpiresAt), Current: s.Hash == current,
@@ -100,7 +100,7 @@ func (s *Server) whoAmI(x *exchange) error {
 }
 
 // features returns the optional features that are enabled on this node, or for which the tenant has a store.
-func (s *Server) features(t *directory.Tenant) (list []string) {
+func (s *Server) features(t *entity.Tenant) (list []string) {
 	has := s.config.Engine.StoreKinds(t)
 	if has.HSM {
 		list = append(list, wire.FeatureKeyStores)
@@ -115,7 +115,7 @@ func (s *Server) features(t *directory.Tenant) (list []string) {
 }
 
 func (s *Server) listSessions(x *exchange) error {
-	return respondList(x, "sessions", s.config.Engine.Sessions, func(session *directory.Session) wire.Session {
+	return respondList(x, "sessions", s.config.Engine.Sessions, func(session *entity.Session) wire.Session {
 		return wireSession(session, x.call.Subject.Session)
 	})
 }
@@ -158,7 +158,7 @@ func (s *Server) getUser(x *exchange) error {
 	return x.respondUser(s.config.Engine.User(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 
-func (x *exchange) respondUser(u *directory.User, err error) error {
+func (x *exchange) respondUser(u *entity.User, err error) error {
 	switch {
 	case err != nil:
 		return err
@@ -208,7 +208,7 @@ func (s *Server) endUserSessions(x *exchange) error {
 	return x.respondEmpty(s.config.Engine.EndUserSessions(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 
-func wireInvitation(i *directory.Invitation) wire.Invitation {
+func wireInvitation(i *entity.Invitation) wire.Invitation {
 	return wire.Invitation{
 		ID: i.ID, Email: i.Email, Roles: toStrings(i.Roles), CreatedBy: i.CreatedBy,
 		CreatedAt: formatUnixMilli(i.CreatedAt), ExpiresAt: formatUnixMilli(i.ExpiresAt),

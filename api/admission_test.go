@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 )
 
@@ -29,8 +29,8 @@ func refusals(s *site) []refusal {
 		s.tb.Fatal(err)
 	}
 	limited := s.newCaller(enginetest.TenantID, iam.ApplicationSpec{
-		Name: "limited", PrefixGrants: []directory.PrefixGrant{{Prefix: "own-", Encrypt: true, Manage: true, MaxKeys: 1}},
-		SecretGrants: []directory.SecretGrant{{Store: "kv", Path: "own", Write: true}, {Store: "team/old", Path: "own", Write: true}},
+		Name: "limited", PrefixGrants: []entity.PrefixGrant{{Prefix: "own-", Encrypt: true, Manage: true, MaxKeys: 1}},
+		SecretGrants: []entity.SecretGrant{{Store: "kv", Path: "own", Write: true}, {Store: "team/old", Path: "own", Write: true}},
 	}, iam.KMIPEnrollment{})
 	rest, vault, kmip := protocols["REST"], protocols["Vault"], protocols["KMIP"]
 	s.allows(vault.create(s, limited, "own-first", false))

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const applicationsPath = "/api/v1/applications"
@@ -27,9 +27,9 @@ func applicationRoutes(l Limits) []route {
 		getRoute(l, one, rbac.ReadApplication, (*Server).getApplication),
 		writeRoute(l, http.MethodPut, one, rbac.ChangeApplication, withBody((*Server).updateApplication)),
 		writeRoute(l, http.MethodPost, one+"/disable", rbac.DisableApplication,
-			setApplicationStatus(directory.Disabled)),
+			setApplicationStatus(entity.Disabled)),
 		writeRoute(l, http.MethodPost, one+"/enable", rbac.EnableApplication,
-			setApplicationStatus(directory.Enabled)),
+			setApplicationStatus(entity.Enabled)),
 		writeRoute(l, http.MethodDelete, one, rbac.DeleteApplication, withoutBody((*Server).deleteApplication)),
 		getRoute(l, one+"/tokens", rbac.ReadTokens, (*Server).getApplicationTokens),
 		withSecretResponse(writeRoute(l, http.MethodPost, one+"/tokens/rotate", rbac.RotateTokens,
@@ -55,7 +55,7 @@ func (s *Server) getApplication(x *exchange) error {
 		x.params.ByName("application")))
 }
 
-func wireApplication(a *directory.Application) wire.Application {
+func wireApplication(a *entity.Application) wire.Application {
 	out := wire.Application{
 		ID: a.ID, Name: a.Name, Team: a.Team, Environment: a.Environment, Description: a.Description,
 		Status: a.Status.String(), Grants: make([]wire.Grant, 0, len(a.Grants)), KeyID: a.KeyID, PublicKey: a.PublicKey,
@@ -98,12 +98,12 @@ func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationReques
 // respondApplicationWithTokens responds with an application and its initial tokens, if it has any. clientKey is the
 // client key in the request, or nil.
 func (x *exchange) respondApplicationWithTokens(
-	app *directory.Application, clientKey *iam.ClientKeySpec, status int,
+	app *entity.Application, clientKey *iam.ClientKeySpec, status int,
 ) error {
 	resp := wire.IssuedApplication{
 		Application: wireApplication(app), ClientKeyID: clientKey.IDIn(app), Servers: x.server.serverURLs(),
 	}
-	if len(app.SealedKey) > 0 && app.Status == directory.Enabled {
+	if len(app.SealedKey) > 0 && app.Status == entity.Enabled {
 		t, err := x.server.config.Tokens.Issue(x.r.Context(), &x.call, app, resp.ClientKeyID)
 		if err != nil {
 			return err
@@ -132,7 +132,7 @@ func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationReques
 		x.params.ByName("application"), change))
 }
 
-func setApplicationStatus(status directory.Status) handler {
+func setApplicationStatus(status entity.Status) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
 		return respondAs(x, wireApplication)(s.config.Engine.SetApplicationStatus(x.r.Context(), &x.call,
 			x.params.ByName("application"), status))

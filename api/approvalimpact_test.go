@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -47,9 +47,9 @@ var impactCases = map[string]struct {
 	}, []string{"after 40 days", "1 context (user-pii)"}},
 	"DeleteTransitKey": {func(f *fixture) {
 		id := statetest.KeyID("K", 1)
-		f.Apply(command.CreateTransitKey{Context: directory.Context{
-			Tenant: enginetest.TenantID, Name: "K", Algorithm: algs.AES256GCM, Format: directory.FormatTransit, Derivation: directory.Salted,
-			Status: directory.Enabled, ActiveKey: id, Versions: 1, Transit: &directory.TransitKey{Type: directory.TransitAES256, DeletionAllowed: true},
+		f.Apply(command.CreateTransitKey{Context: entity.Context{
+			Tenant: enginetest.TenantID, Name: "K", Algorithm: algs.AES256GCM, Format: entity.FormatTransit, Derivation: entity.Salted,
+			Status: entity.Enabled, ActiveKey: id, Versions: 1, Transit: &entity.TransitKey{Type: entity.TransitAES256, DeletionAllowed: true},
 		}, Versions: []keys.Version{{
 			ID: id, Tenant: enginetest.TenantID, Context: "K", Number: 1, State: keys.Active, Algorithm: algs.AES256GCM, Bits: 256,
 			CreatedAt: 1, Sealed: statetest.Fill(125, 1), Imported: true, TransitFormat: true, WithHMACKey: true,
@@ -57,7 +57,7 @@ var impactCases = map[string]struct {
 		f.storeRequest(command.DeleteTransitKey{Tenant: enginetest.TenantID, Name: "K", At: 1, Wait: fortyDays})
 	}, []string{"after 40 days", "up to 5 messages"}},
 	"ScheduleTenantDeletion": {func(f *fixture) {
-		f.requireApproval(directory.ActionDeleteTenant)
+		f.requireApproval(entity.ActionDeleteTenant)
 		f.storeRequest(command.ScheduleTenantDeletion{Tenant: enginetest.TenantID, At: 1, Wait: fortyDays})
 	}, []string{"(40 days)", "4 users"}},
 	"CreateKey": {func(f *fixture) { f.mustRun(adoptKey) }, []string{"fingerprint", "version 1 of key ca", "(shop)"}},
@@ -67,7 +67,7 @@ var impactCases = map[string]struct {
 		f.mustRun(strings.Replace(adoptKey, `"label":"ca"`, `"label":"next"`, 1))
 	}, []string{"object=next", "version 2 of key ca"}},
 	"ChangeSettings": {func(f *fixture) {
-		f.requireApproval(directory.ActionChangeSettings)
+		f.requireApproval(entity.ActionChangeSettings)
 		next := *f.tenant().Record().EffectiveSettings()
 		next.Revision, next.Approvals = next.Revision+1, nil
 		f.storeRequest(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: next})
@@ -105,7 +105,7 @@ func TestApproverSeesTheImpactOfEveryCommand(t *testing.T) {
 				t.Fatal("add the command to impactCases")
 			}
 			f := newFixture(t)
-			f.requireApproval(directory.ActionDestroyKey)
+			f.requireApproval(entity.ActionDestroyKey)
 			c.request(f)
 			if cmd, err := command.Decode(f.tenant().Approval(f.vars[".id"]).Command); reflect.TypeOf(cmd) != kind {
 				t.Fatalf("the request holds %T: %v", cmd, err)
@@ -134,7 +134,7 @@ func TestApproverSeesTheImpactOfEveryCommand(t *testing.T) {
 func TestApproverSeesWhatTheRequesterSaw(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.requireApproval(directory.ActionDestroyKey)
+	f.requireApproval(entity.ActionDestroyKey)
 	f.mustRun(`POST /api/v1/crypto/encrypt {"context":"user-pii","plaintext":"AA=="}`, "POST "+piiPath+"/rotate {}")
 	asked := decodeResponse[wire.ActPlan](t, f.run(`POST /api/v1/plan {"act":"key.destroy","target":"<user-pii-1>"}`), http.StatusOK).Effects
 	f.mustRun(`POST /api/v1/key-versions/<user-pii-1>/destroy {"reason":"old"}`)
@@ -168,18 +168,18 @@ func TestImpactReportsARequestThatNoLongerApplies(t *testing.T) {
 		change  func(*fixture)
 	}{
 		"already scheduled": {"ScheduleDestruction", func(f *fixture) {
-			f.changeSettings(func(s *directory.Settings) { s.Approvals = nil })
+			f.changeSettings(func(s *entity.Settings) { s.Approvals = nil })
 			f.Apply(statetest.Destruction(enginetest.TenantID, f.ids["invoices-1"]))
 		}},
 		"settings changed": {"ChangeSettings", func(f *fixture) {
 			first := *f.tenant().Approval(f.vars[".id"])
 			first.ID = "approval_1123456789abcdef"
 			f.Apply(command.RequestApproval{Approval: first}, command.DecideApproval{
-				Tenant: first.Tenant, ID: first.ID, Decision: directory.Decision{User: bob, At: enginetest.Start, Approve: true},
+				Tenant: first.Tenant, ID: first.ID, Decision: entity.Decision{User: bob, At: enginetest.Start, Approve: true},
 			})
 		}},
 		"target deleted": {"DestroyKMIPObject", func(f *fixture) {
-			f.changeSettings(func(s *directory.Settings) { s.Approvals = nil })
+			f.changeSettings(func(s *entity.Settings) { s.Approvals = nil })
 			f.Apply(command.DestroyKMIPObjects{Tenant: enginetest.TenantID, Store: "array", CreatedThrough: 2 * enginetest.Start, At: 1})
 			f.eraseKMIPObjects()
 			f.Apply(command.DeleteSecretStore{Tenant: enginetest.TenantID, Name: "array", At: 2})
@@ -188,7 +188,7 @@ func TestImpactReportsARequestThatNoLongerApplies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t)
-			f.requireApproval(directory.ActionDestroyKey)
+			f.requireApproval(entity.ActionDestroyKey)
 			impactCases[c.request].request(f)
 			c.change(f)
 			if got := f.impactFor(t, bob); got == nil || got.Applies || !strings.Contains(got.Effects[0], "no longer applies") {

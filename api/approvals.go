@@ -7,19 +7,19 @@ import (
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // wireApproval converts an approval request to its wire type. An expired request is still stored as pending, so
 // wireApproval detects expiry by comparing the request's expiry time with now.
-func wireApproval(a *directory.Approval, now time.Time) wire.Approval {
+func wireApproval(a *entity.Approval, now time.Time) wire.Approval {
 	out := wire.Approval{
 		ID: a.ID, Act: string(a.Act), Resource: a.Resource, State: a.State.String(), Required: int(a.Required),
 		Details: []string{}, Decisions: make([]wire.ApprovalDecision, 0, len(a.Decisions)), Requester: a.Requester,
 		Reason: a.Reason, CreatedAt: formatUnixMilli(a.CreatedAt), ExpiresAt: formatUnixMilli(a.ExpiresAt),
 		DecidedAt: formatOptionalTime(a.DecidedAt),
 	}
-	if a.State == directory.ApprovalPending && a.ExpiresAt <= now.UnixMilli() {
+	if a.State == entity.ApprovalPending && a.ExpiresAt <= now.UnixMilli() {
 		out.State = "expired"
 	}
 	out.Details = append(out.Details, iam.ApprovalDetails(a)...)
@@ -31,7 +31,7 @@ func wireApproval(a *directory.Approval, now time.Time) wire.Approval {
 	return out
 }
 
-func (x *exchange) respondApproval(a *directory.Approval, err error) error {
+func (x *exchange) respondApproval(a *entity.Approval, err error) error {
 	if err != nil {
 		return err
 	}
@@ -39,14 +39,14 @@ func (x *exchange) respondApproval(a *directory.Approval, err error) error {
 }
 
 // respondPendingApproval responds with 202 Accepted for an operation that awaits approval.
-func (x *exchange) respondPendingApproval(a *directory.Approval) error {
+func (x *exchange) respondPendingApproval(a *entity.Approval) error {
 	x.setCreated(approvalsPath + "/" + a.ID)
 	x.status = http.StatusAccepted
 	return x.respond(wireApproval(a, x.server.config.Now()))
 }
 
 func (s *Server) listApprovals(x *exchange) error {
-	return respondList(x, "approvals", s.config.Engine.Approvals, func(a *directory.Approval) wire.Approval {
+	return respondList(x, "approvals", s.config.Engine.Approvals, func(a *entity.Approval) wire.Approval {
 		return wireApproval(a, s.config.Now())
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -76,7 +76,7 @@ var auditOperations = map[string]operation{
 // signAuditLogs records a signed checkpoint for each member.
 func (f *fixture) signAuditLogs() {
 	for _, m := range f.State.View().Members() {
-		log := directory.AuditLog{
+		log := entity.AuditLog{
 			Node: m.ID, Origin: checkpoint.Origin(enginetest.ClusterID, m.ID), Size: 1, Root: [32]byte{1},
 			At: enginetest.Start,
 		}

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const auditHoldsPath = "/api/v1/audit/holds"
@@ -46,7 +46,7 @@ func (s *Server) releaseAuditHold(x *exchange) error {
 	return x.respondEmpty(s.config.Engine.ReleaseAuditHold(x.r.Context(), &x.call, x.params.ByName("hold")))
 }
 
-func wireAuditHold(h *directory.AuditHold) wire.AuditHold {
+func wireAuditHold(h *entity.AuditHold) wire.AuditHold {
 	return wire.AuditHold{
 		ID: h.ID, Tenant: h.Tenant, Name: h.Name, Reason: h.Reason, From: formatUnixMilli(h.From),
 		To: formatOptionalTime(h.To), SetBy: h.By, SetAt: formatUnixMilli(h.At),

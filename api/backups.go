@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -105,7 +105,7 @@ func wireManifest(m *backup.Manifest) wire.BackupManifest {
 	}
 }
 
-func wireBackupRun(r *directory.BackupRun) wire.BackupRun {
+func wireBackupRun(r *entity.BackupRun) wire.BackupRun {
 	out := wire.BackupRun{
 		ID: r.ID, Kind: "backup", State: "done", Backup: r.Backup, Target: r.Target, Node: r.Node,
 		At: formatUnixMilli(r.At), TookMS: r.Took, Bytes: r.Bytes, Index: r.Index, Scheduled: r.Scheduled,
@@ -219,7 +219,7 @@ func (s *Server) restoreBackup(x *exchange, in *wire.RestoreBackupRequest) error
 	return x.respond(resp)
 }
 
-func wireSchedule(s *directory.BackupSchedule) wire.BackupSchedule {
+func wireSchedule(s *entity.BackupSchedule) wire.BackupSchedule {
 	return wire.BackupSchedule{
 		EveryMinutes: s.EveryMinutes, Target: s.Target, Keep: s.Keep, Days: s.Days, Weeks: s.Weeks, Months: s.Months,
 		RehearseMinutes: s.RehearseMinutes, Revision: s.Revision,
@@ -233,13 +233,13 @@ func (s *Server) getBackupSchedule(x *exchange) error {
 		return err
 	}
 	if schedule == nil {
-		schedule = &directory.BackupSchedule{}
+		schedule = &entity.BackupSchedule{}
 	}
 	return x.respond(wireSchedule(schedule))
 }
 
 func (s *Server) setBackupSchedule(x *exchange, in *wire.BackupSchedule) error {
-	return respondAs(x, wireSchedule)(s.config.Engine.SetBackupSchedule(x.r.Context(), &x.call, directory.BackupSchedule{
+	return respondAs(x, wireSchedule)(s.config.Engine.SetBackupSchedule(x.r.Context(), &x.call, entity.BackupSchedule{
 		EveryMinutes: in.EveryMinutes, Target: in.Target, Keep: in.Keep, Days: in.Days, Weeks: in.Weeks,
 		Months: in.Months, RehearseMinutes: in.RehearseMinutes, Revision: in.Revision,
 	}))

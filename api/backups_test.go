@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -35,7 +35,7 @@ var backupOperations = map[string]operation{
 	"listBackups": {
 		prepare: func(f *fixture) {
 			f.mustRun(setSchedule, createBackup)
-			run := directory.BackupRun{Backup: f.vars[".backup"], Target: "local", Node: enginetest.NodeID}
+			run := entity.BackupRun{Backup: f.vars[".backup"], Target: "local", Node: enginetest.NodeID}
 			failed, running := run, run
 			failed.ID, failed.At, failed.Rehearse, failed.Failed = "run_2", enginetest.Start+1000, true, "it is damaged"
 			running.ID, running.At, running.Restore = "run_3", enginetest.Start+2000, true

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // parseClientKey parses the client key of a request. It returns nil if the request has none.
@@ -25,7 +25,7 @@ func parseClientKey(in *wire.NewClientKey) (*iam.ClientKeySpec, error) {
 	return &iam.ClientKeySpec{PublicKey: public, Name: in.Name}, nil
 }
 
-func wireClientKeys(a *directory.Application) (list []wire.ClientKey) {
+func wireClientKeys(a *entity.Application) (list []wire.ClientKey) {
 	for _, k := range a.ClientKeys {
 		list = append(list, wire.ClientKey{
 			ID: k.ID, Name: k.Name, PublicKey: k.PublicKey, CreatedAt: formatUnixMilli(k.CreatedAt),

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -49,10 +49,10 @@ func (f *fixture) sdkClient(token string) *client.Client {
 func (f *fixture) newAdministrator(name string) *client.Client {
 	f.tb.Helper()
 	id, now := "user_"+name, f.Clock.Now()
-	f.Apply(command.CreateUser{User: directory.User{
-		ID: id, Tenant: enginetest.TenantID, Name: name, Status: directory.Enabled,
-		Roles: []directory.Role{directory.Admin},
-	}}, command.CreateSession{Session: directory.Session{
+	f.Apply(command.CreateUser{User: entity.User{
+		ID: id, Tenant: enginetest.TenantID, Name: name, Status: entity.Enabled,
+		Roles: []entity.Role{entity.Admin},
+	}}, command.CreateSession{Session: entity.Session{
 		Hash: enginetest.SessionHash(id), User: id, Tenant: enginetest.TenantID, CreatedAt: now.UnixMilli(),
 		ExpiresAt: now.Add(24 * time.Hour).UnixMilli(),
 	}})

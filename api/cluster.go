@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -160,14 +160,14 @@ const removedNodeWarning = "the node's HSM still holds the cluster keys, so anyo
 	"decrypt all tenants' data and the backups. Erase or destroy the HSM and the disk, or replace the keys with " +
 	"'cryptoserve cluster rotate-master-key --rotate-keys'"
 
-func wireMember(m *directory.Member) wire.ClusterMember {
+func wireMember(m *entity.Member) wire.ClusterMember {
 	out := wire.ClusterMember{
 		ID: m.ID, Name: m.Name, Status: m.Status.String(), Address: m.ClusterAddress(), API: m.APIAddress(),
 		KeyFingerprint: hex.EncodeToString(m.Key[:]), JoinedAt: formatUnixMilli(m.JoinedAt),
 		RemovedAt: formatOptionalTime(m.RemovedAt), CommandVersion: m.CommandVersion, Program: m.Program,
 		Standby: m.Standby,
 	}
-	if m.Status == directory.MemberRemoved {
+	if m.Status == entity.MemberRemoved {
 		out.StillKnows = removedNodeWarning
 	}
 	return out
@@ -190,7 +190,7 @@ func (s *Server) inviteMember(x *exchange, in *wire.InviteMemberRequest) error {
 	})
 }
 
-func wireJoinInvitation(i *directory.JoinInvitation) wire.JoinInvitation {
+func wireJoinInvitation(i *entity.JoinInvitation) wire.JoinInvitation {
 	return wire.JoinInvitation{
 		ID: i.ID, CreatedBy: i.CreatedBy, CreatedAt: formatUnixMilli(i.CreatedAt),
 		ExpiresAt: formatUnixMilli(i.ExpiresAt),
@@ -222,15 +222,15 @@ func wireJoin(info fleet.JoinInfo) wire.Join {
 	j := info.Record
 	out := wire.Join{
 		ID: j.ID, State: j.State.String(), Fingerprint: info.Fingerprint, Node: j.Node, Name: j.Name,
-		Address: j.Address, API: directory.DialableAPI(j.API, j.Address),
+		Address: j.Address, API: entity.DialableAPI(j.API, j.Address),
 		Method: string(j.Method), CommandVersion: j.CommandVersion, Program: j.Program,
 		CreatedAt: formatUnixMilli(j.CreatedAt), ExpiresAt: formatUnixMilli(j.ExpiresAt), DecidedBy: j.DecidedBy,
 		DecidedAt: formatOptionalTime(j.DecidedAt), Warnings: []string{}, Standby: j.Standby,
 	}
-	if j.State == directory.JoinWaiting {
+	if j.State == entity.JoinWaiting {
 		out.Warnings = append(out.Warnings, joinAccessWarning)
 	}
-	if j.Method == directory.JoinWrap && (j.State == directory.JoinWaiting || j.State == directory.JoinApproved) {
+	if j.Method == entity.JoinWrap && (j.State == entity.JoinWaiting || j.State == entity.JoinApproved) {
 		out.Warnings = append(out.Warnings, joinKeyWarning)
 	}
 	return out

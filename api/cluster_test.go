@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/format/joincode"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -76,8 +76,8 @@ var clusterOperations = map[string]operation{
 
 // requestJoin makes node_4 ask to join.
 func (f *fixture) requestJoin() {
-	join := f.RequestJoin(4, [32]byte{4}, directory.JoinWrap)
-	f.vars["fingerprint"] = directory.FormatFingerprint(join.Fingerprint())
+	join := f.RequestJoin(4, [32]byte{4}, entity.JoinWrap)
+	f.vars["fingerprint"] = entity.FormatFingerprint(join.Fingerprint())
 }
 
 // startUpgrade replaces the state with that of a cluster whose newest protocol version is not finalized.
@@ -85,8 +85,8 @@ func (f *fixture) startUpgrade() {
 	cluster := *f.State.View().Cluster()
 	cluster.CommandVersion--
 	f.State.Rollback(enginetest.Snapshot{})
-	f.Apply(command.CreateCluster{Cluster: cluster}, command.CreateTenant{Tenant: directory.Tenant{
-		ID: enginetest.TenantID, Name: "default", Status: directory.Enabled, CreatedAt: enginetest.Start,
+	f.Apply(command.CreateCluster{Cluster: cluster}, command.CreateTenant{Tenant: entity.Tenant{
+		ID: enginetest.TenantID, Name: "default", Status: entity.Enabled, CreatedAt: enginetest.Start,
 	}})
 	f.AddMember(1)
 	f.seedUsers()

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -49,12 +49,12 @@ func (f *fixture) requireTwoOperators() {
 	cluster := *f.State.View().Cluster()
 	cluster.TwoPeople = true
 	f.State.Rollback(enginetest.Snapshot{})
-	f.Apply(command.CreateCluster{Cluster: cluster}, command.CreateTenant{Tenant: directory.Tenant{
-		ID: enginetest.TenantID, Name: "default", Status: directory.Enabled, CreatedAt: enginetest.Start,
+	f.Apply(command.CreateCluster{Cluster: cluster}, command.CreateTenant{Tenant: entity.Tenant{
+		ID: enginetest.TenantID, Name: "default", Status: entity.Enabled, CreatedAt: enginetest.Start,
 	}})
 	f.AddMember(1)
 	f.seedUsers()
-	f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: bob, Roles: []directory.Role{directory.Operator}})
+	f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: bob, Roles: []entity.Role{entity.Operator}})
 }
 
 // expectSettings sends a user's request, and checks the response and the revision that it leaves.
@@ -136,8 +136,8 @@ func TestClusterSettingsLockOutNoOperator(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	const erin, frank = "user_5", "user_6"
-	roles := []directory.Role{directory.Owner, directory.Operator}
-	f.AddUser(directory.User{ID: erin, Name: "erin", Roles: roles, Issuer: "ldap:corp", Subject: "1"})
+	roles := []entity.Role{entity.Owner, entity.Operator}
+	f.AddUser(entity.User{ID: erin, Name: "erin", Roles: roles, Issuer: "ldap:corp", Subject: "1"})
 	provider := func(name, url string) string {
 		return changeClusterSettings + fmt.Sprintf(
 			`{"set":{"sign_in.providers":[{"name":%q,"preset":"ldap","tenant":"default","urls":[%q]}]}}`, name, url)
@@ -151,20 +151,20 @@ func TestClusterSettingsLockOutNoOperator(t *testing.T) {
 
 	const argon2 = "$argon2id$v=19$m=65536,t=3,p=4$c29tZXNhbHRzb21lc2FsdA$c29tZWhhc2hzb21laGFzaHNvbWVoYXNoc29tZWhhc2g"
 	const enable = changeClusterSettings + `{"set":{"fips.mode":"enabled"}}`
-	f.AddUser(directory.User{ID: frank, Name: "frank", Roles: roles, Password: argon2})
+	f.AddUser(entity.User{ID: frank, Name: "frank", Roles: roles, Password: argon2})
 	f.expectSettings(frank, enable, http.StatusBadRequest, 1, "would lock out frank")
 	f.expectSettings(alice, enable, http.StatusConflict, 1, "cryptoserve fips check")
 
 	f.registerPasskey(bob)
-	f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: bob, Roles: []directory.Role{directory.Operator, directory.Admin}},
-		command.SetUserStatus{Tenant: enginetest.TenantID, User: frank, Status: directory.Disabled})
-	f.changeSettings(func(s *directory.Settings) { s.PasskeyRoles = []directory.Role{directory.Admin} })
+	f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: bob, Roles: []entity.Role{entity.Operator, entity.Admin}},
+		command.SetUserStatus{Tenant: enginetest.TenantID, User: frank, Status: entity.Disabled})
+	f.changeSettings(func(s *entity.Settings) { s.PasskeyRoles = []entity.Role{entity.Admin} })
 	f.expectSettings(alice, changeClusterSettings+`{"set":{"sign_in.base_url":"https://other.example.org"}}`,
 		http.StatusBadRequest, 1, "required passkeys of bob")
 	f.expectSettings(alice, changeClusterSettings+`{"set":{"sign_in.base_url":"`+passkeyOrigin+`:8443"}}`, http.StatusOK, 2)
 
 	for _, user := range []string{alice, bob} {
-		f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: user, Roles: []directory.Role{directory.Owner, directory.Admin}})
+		f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: user, Roles: []entity.Role{entity.Owner, entity.Admin}})
 	}
 	f.expectSettings(erin, provider("corp", "ldaps://b"), http.StatusConflict, 2, "every operator logs in changes")
 	f.expectSettings(erin, changeClusterSettings+`{"set":{"sign_in.base_url":"https://other.example.org"}}`,

@@ -7,13 +7,13 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const contextsPath = "/api/v1/contexts"
 
 func (s *Server) listContexts(x *exchange) error {
-	return respondList(x, "contexts", s.config.Engine.Contexts, loading[*directory.Context](wireContext), "prefix")
+	return respondList(x, "contexts", s.config.Engine.Contexts, loading[*entity.Context](wireContext), "prefix")
 }
 
 func wireContext(info engine.ContextInfo) wire.Context {
@@ -70,10 +70,10 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 		return spec, err
 	}
 	switch in.Derivation {
-	case "", directory.Salted.String():
-		spec.Derivation = directory.Salted
-	case directory.Deterministic.String():
-		spec.Derivation = directory.Deterministic
+	case "", entity.Salted.String():
+		spec.Derivation = entity.Salted
+	case entity.Deterministic.String():
+		spec.Derivation = entity.Deterministic
 	default:
 		return spec, codec.InvalidField("derivation", "must be 'salted' or 'deterministic'")
 	}
@@ -88,14 +88,14 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 
 func parseConsistency(spec *engine.ContextSpec, name string) error {
 	var known bool
-	if spec.Consistency, known = directory.ParseConsistency(name); !known {
+	if spec.Consistency, known = entity.ParseConsistency(name); !known {
 		return codec.InvalidField("consistency", "must be 'lease' or 'strict'")
 	}
 	return nil
 }
 
 func parseClientKeySeconds(spec *engine.ContextSpec, seconds int) error {
-	if seconds < 0 || seconds > directory.ClientKeySecondsMax {
+	if seconds < 0 || seconds > entity.ClientKeySecondsMax {
 		return codec.InvalidField("client_key_seconds", "must be between 0 and 3600")
 	}
 	spec.ClientKeySeconds = uint16(seconds)
@@ -184,7 +184,7 @@ func (x *exchange) respondContext(detail *engine.ContextDetail, err error) error
 // parseFormatAndRotation validates and sets a context's ciphertext format and rotation period.
 func parseFormatAndRotation(spec *engine.ContextSpec, format int, days *int) error {
 	switch format {
-	case 0, 3, 4, directory.FormatTransit: // the engine accepts the transit format only if the context has it
+	case 0, 3, 4, entity.FormatTransit: // the engine accepts the transit format only if the context has it
 		spec.Format = uint8(format)
 	default:
 		return codec.InvalidField("format", "must be 3 or 4")
@@ -220,8 +220,8 @@ func parseAlgorithmPolicy(spec *engine.ContextSpec, p *wire.AlgorithmPolicy) err
 	return nil
 }
 
-func parseEnforcement(field, name string) (directory.Enforcement, error) {
-	e, known := directory.ParseEnforcement(name)
+func parseEnforcement(field, name string) (entity.Enforcement, error) {
+	e, known := entity.ParseEnforcement(name)
 	if !known {
 		return e, codec.InvalidField(field, "must be 'none', 'warn' or 'enforce'")
 	}

@@ -28,7 +28,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -97,19 +97,19 @@ func newCredentialWorld(t *testing.T, recovered, federated bool) *credentialWorl
 // admit adds a user with a session through an invitation. It supplies the password hash, to save the time of hashing.
 func (w *credentialWorld) admit(id, inviter string, federated bool) {
 	now, hash := enginetest.Start, sha256.Sum256([]byte(id))
-	u := directory.User{ID: id, Name: id[len("user_"):], CreatedAt: int64(now), Password: w.tenant().User(alice).Password}
+	u := entity.User{ID: id, Name: id[len("user_"):], CreatedAt: int64(now), Password: w.tenant().User(alice).Password}
 	if federated {
 		u.Password, u.Issuer, u.Subject = "", "https://id.example.org", id
 	}
-	w.Apply(command.CreateInvitation{Invitation: directory.Invitation{
-		ID: "invitation_" + u.Name, Tenant: enginetest.TenantID, Hash: hash, Roles: []directory.Role{directory.Owner, directory.Operator},
+	w.Apply(command.CreateInvitation{Invitation: entity.Invitation{
+		ID: "invitation_" + u.Name, Tenant: enginetest.TenantID, Hash: hash, Roles: []entity.Role{entity.Owner, entity.Operator},
 		CreatedBy: inviter, CreatedAt: u.CreatedAt, ExpiresAt: u.CreatedAt + 1,
 	}}, command.AcceptInvitation{Hash: hash, User: u, At: u.CreatedAt})
 	w.addSession(id, id)
 }
 
 func (w *credentialWorld) addSession(user, name string) {
-	w.Apply(command.CreateSession{Session: directory.Session{
+	w.Apply(command.CreateSession{Session: entity.Session{
 		Hash: enginetest.SessionHash(name), User: user, Tenant: enginetest.TenantID, CreatedAt: enginetest.Start,
 		ExpiresAt: enginetest.Start + time.Hour.Milliseconds(),
 	}})
@@ -188,10 +188,10 @@ func (w *credentialWorld) next() int {
 }
 
 func (w *credentialWorld) disableTenant() {
-	w.Apply(command.CreateTenant{Tenant: directory.Tenant{ID: "tenant_other", Name: "other", Status: directory.Enabled}},
-		command.CreateUser{User: directory.User{
-			ID: "user_other", Tenant: "tenant_other", Name: "other", Status: directory.Enabled, Roles: []directory.Role{directory.Operator},
-		}}, command.SetTenantStatus{Tenant: enginetest.TenantID, Status: directory.Disabled})
+	w.Apply(command.CreateTenant{Tenant: entity.Tenant{ID: "tenant_other", Name: "other", Status: entity.Enabled}},
+		command.CreateUser{User: entity.User{
+			ID: "user_other", Tenant: "tenant_other", Name: "other", Status: entity.Enabled, Roles: []entity.Role{entity.Operator},
+		}}, command.SetTenantStatus{Tenant: enginetest.TenantID, Status: entity.Disabled})
 }
 
 func (w *credentialWorld) password(by, _ string) held {
@@ -255,7 +255,7 @@ func (w *credentialWorld) serviceCredential(by, _ string) held {
 
 func (w *credentialWorld) invitation(by, _ string) held {
 	w.as(by, createInvitation)
-	accept := command.AcceptInvitation{User: directory.User{ID: "user_guest", Name: "guest"}, At: enginetest.Start}
+	accept := command.AcceptInvitation{User: entity.User{ID: "user_guest", Name: "guest"}, At: enginetest.Start}
 	for _, i := range w.tenant().Invitations() {
 		if i.ID == w.vars[".id"] {
 			accept.Hash = i.Hash
@@ -269,7 +269,7 @@ func (w *credentialWorld) invitation(by, _ string) held {
 
 func (w *credentialWorld) joinCode(by, _ string) held {
 	before := w.State.Snapshot()
-	join := w.RequestJoin(w.next(), [32]byte{1}, directory.JoinShared)
+	join := w.RequestJoin(w.next(), [32]byte{1}, entity.JoinShared)
 	w.State.Rollback(before)
 	w.as(by, inviteMember)
 	for _, i := range w.State.View().JoinInvitations() {
@@ -285,7 +285,7 @@ func (w *credentialWorld) joinCode(by, _ string) held {
 
 func (w *credentialWorld) approvedJoin(by, _ string) held {
 	n := w.next()
-	join := w.RequestJoin(n, sha256.Sum256(fmt.Append(nil, n)), directory.JoinShared)
+	join := w.RequestJoin(n, sha256.Sum256(fmt.Append(nil, n)), entity.JoinShared)
 	w.Apply(command.DecideJoin{ID: join.ID, Approve: true, Fingerprint: join.Fingerprint(), By: by, At: enginetest.Start})
 	return held{
 		works: func() bool { return w.accepts(command.CompleteJoin{ID: join.ID, At: enginetest.Start}) }, singleUse: true,

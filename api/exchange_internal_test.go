@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -86,7 +86,7 @@ func (s *testServer) ciphertext(plaintext []byte) string {
 // hsmCiphertext creates the HSM-protected key k, and returns an encryption of a plaintext with it in base64.
 func (s *testServer) hsmCiphertext(plaintext []byte) string {
 	ctx, owner := context.Background(),
-		directory.User{ID: "user_1", Name: "alice", Roles: []directory.Role{directory.Owner}}
+		entity.User{ID: "user_1", Name: "alice", Roles: []entity.Role{entity.Owner}}
 	spec := engine.KeySpec{Name: "k", Context: "user-pii", Algorithm: "AES-256-GCM", Protection: keys.HSM}
 	s.node.AddUser(owner)
 	_, err := s.node.Engine.CreateKey(ctx, enginetest.UserCall(owner.ID), spec)

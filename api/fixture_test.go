@@ -32,7 +32,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -115,7 +115,7 @@ func newUnstartedFixture(tb testing.TB, options ...func(*engine.Config)) *fixtur
 	f.Check(err)
 	f.issuer, err = auth.NewIssuer(f.Engine, f.Clock.Now)
 	f.Check(err)
-	passkeys, err := passkey.New(passkeyOrigin, secret.New(make([]byte, 32)), f.Clock.Now)
+	passkeys, err := passkey.New(passkeyOrigin, sensitive.New(make([]byte, 32)), f.Clock.Now)
 	f.Check(err)
 	f.config = api.Config{
 		Engine: f.Engine, Auth: verifier, Tokens: f.issuer, Now: f.Clock.Now,

@@ -26,7 +26,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -70,7 +70,7 @@ func after(change func(cell), pattern string) func(cell) {
 }
 
 // once returns a check that a setting lets the owner reveal data only once. The engine's clock does not advance.
-func once(edit func(*directory.Settings), pattern string) func(cell) {
+func once(edit func(*entity.Settings), pattern string) func(cell) {
 	return func(c cell) {
 		c.changeSettings(edit)
 		after(func(cell) {}, pattern)(c)
@@ -92,7 +92,7 @@ const (
 
 var (
 	errDiverged = fault.New(fault.Unavailable, "test", "the state has diverged")
-	oneRequest  = directory.Rate{PerSecond: 1, Burst: 1}
+	oneRequest  = entity.Rate{PerSecond: 1, Burst: 1}
 )
 
 var guards = map[string]guard{
@@ -102,7 +102,7 @@ var guards = map[string]guard{
 		c.rejects(c.reveal(c.site, stranger), errCredential)
 	}},
 	"revocation": {check: after(func(c cell) {
-		_, err := c.Engine.SetApplicationStatus(c.t.Context(), enginetest.UserCall(alice), c.application(c.owner).ID, directory.Disabled)
+		_, err := c.Engine.SetApplicationStatus(c.t.Context(), enginetest.UserCall(alice), c.application(c.owner).ID, entity.Disabled)
 		c.Check(err)
 	}, errCredential)},
 	"revoked parent token": {
@@ -120,7 +120,7 @@ var guards = map[string]guard{
 	"disabled tenant": {check: func(c cell) {
 		neighbor := c.newNeighbor()
 		c.allows(c.unapproved(c.site, neighbor))
-		c.Apply(command.SetTenantStatus{Tenant: neighbor.app.Tenant, Status: directory.Disabled})
+		c.Apply(command.SetTenantStatus{Tenant: neighbor.app.Tenant, Status: entity.Disabled})
 		c.rejects(c.unapproved(c.site, neighbor), errCredential)
 	}},
 	"tenant isolation": {check: func(c cell) {
@@ -142,11 +142,11 @@ var guards = map[string]guard{
 			c.Check(err)
 		}, "policy never"),
 	},
-	"address rate limit": {check: once(func(s *directory.Settings) { s.AddressRate = oneRequest }, "requests from this address")},
-	"subject rate limit": {check: once(func(s *directory.Settings) { s.SubjectRate = oneRequest }, "requests from this subject")},
-	"context rate limit": {check: once(func(s *directory.Settings) { s.ContextRate = oneRequest }, "requests in this context")},
-	"decryption budget": {check: once(func(s *directory.Settings) {
-		s.Budget = &directory.Budget{Records: 1, Seconds: 60}
+	"address rate limit": {check: once(func(s *entity.Settings) { s.AddressRate = oneRequest }, "requests from this address")},
+	"subject rate limit": {check: once(func(s *entity.Settings) { s.SubjectRate = oneRequest }, "requests from this subject")},
+	"context rate limit": {check: once(func(s *entity.Settings) { s.ContextRate = oneRequest }, "requests in this context")},
+	"decryption budget": {check: once(func(s *entity.Settings) {
+		s.Budget = &entity.Budget{Records: 1, Seconds: 60}
 	}, "decryption budget")},
 	"memory for a request": {resource: "RequestMemory", check: after(func(c cell) { c.leaveMemory(c.t, 0) }, errMemory)},
 	"memory for a list": {resource: "RequestMemory", check: func(c cell) {

@@ -3,7 +3,7 @@ package api_test
 import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const postIncident = "POST /api/v1/incidents/"
@@ -33,7 +33,7 @@ var incidentOperations = map[string]operation{
 	"containNode": {request: postIncident + `node {"node":"node_2","force":true,"plan":"any"}`},
 	"containRecovered": {
 		prepare: func(f *fixture) {
-			roles := []directory.Role{directory.Owner}
+			roles := []entity.Role{entity.Owner}
 			invitation, err := f.Engine.RecoverAccess(f.tb.Context(), f.Call(), "default", roles, [32]byte{1})
 			f.Check(err)
 			f.vars["invitation"] = invitation.ID

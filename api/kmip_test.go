@@ -21,14 +21,14 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
 
 // kmipFixture is a server with a KMIP port and an enrolled client.
 type kmipFixture struct {
 	*fixture
-	app      *directory.Application
+	app      *entity.Application
 	settings *tls.Config
 	port     string
 	standby  atomic.Bool
@@ -107,7 +107,7 @@ func TestKMIPAuthentication(t *testing.T) {
 			f.settings.Certificates = []tls.Certificate{*stranger}
 		}, false, "not enrolled", "application", `"test"`},
 		"disabled": {func(f *kmipFixture) {
-			_, err := f.Engine.SetApplicationStatus(f.tb.Context(), enginetest.UserCall(alice), f.app.ID, directory.Disabled)
+			_, err := f.Engine.SetApplicationStatus(f.tb.Context(), enginetest.UserCall(alice), f.app.ID, entity.Disabled)
 			f.Check(err)
 		}, true, "application is disabled", "application", "app_array"},
 		"expired": {func(f *kmipFixture) { f.Clock.Advance(25 * time.Hour) }, true, "expired at", "expired", "app_array"},
@@ -142,7 +142,7 @@ func TestKMIPAdmission(t *testing.T) {
 	}
 
 	c := f.dial()
-	f.changeSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 1, Burst: 1} })
+	f.changeSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 1, Burst: 1} })
 	f.locate(c, "<nil>")
 	f.locate(c, "too many requests from this subject; retry later") // the engine's clock does not advance
 	traffic := f.server.KMIPTraffic()

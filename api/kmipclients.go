@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -29,7 +29,7 @@ func kmipClientRoutes(l Limits) []route {
 }
 
 func (s *Server) listKMIPClients(x *exchange) error {
-	return respondList(x, "clients", s.config.Engine.KMIPClients, loading[*directory.Application](s.wireKMIPClient), "prefix")
+	return respondList(x, "clients", s.config.Engine.KMIPClients, loading[*entity.Application](s.wireKMIPClient), "prefix")
 }
 
 func (s *Server) wireKMIPClient(c *iam.KMIPClient) wire.KMIPClient {

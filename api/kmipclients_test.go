@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -45,7 +45,7 @@ const joinArray = `POST /api/v1/kmip/clients {"name":"db","store":"array","reaso
 func requestEnrollment(f *fixture) wire.KMIPEnrollment {
 	withKMIPObjects(f)
 	withSigningRequest(f)
-	f.requireApproval(directory.ActionEnrollKMIPClient)
+	f.requireApproval(entity.ActionEnrollKMIPClient)
 	e := decodeResponse[wire.KMIPEnrollment](f.tb.(*testing.T), f.run(joinArray), http.StatusCreated)
 	if e.Approval == nil {
 		f.tb.Fatal("the enrollment needed no approval")
@@ -60,7 +60,7 @@ func TestEnrollmentUnderDualControl(t *testing.T) {
 	e := requestEnrollment(f)
 	certificates, err := certfile.PublicCertificates([]byte(e.Client.Certificate))
 	f.Check(err)
-	holder := func() *directory.Application {
+	holder := func() *entity.Application {
 		return f.Engine.ApplicationByCertificate(sha256.Sum256(certificates[0].RawSubjectPublicKeyInfo))
 	}
 	if holder() != nil || e.Approval.Reason != "replica" {

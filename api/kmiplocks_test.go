@@ -7,13 +7,13 @@ import (
 
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const showKMIPKey = "GET " + kmipObjects + "/id-1"
 
 // changeKMIPKey changes the object id-1 as a client would.
-func (f *fixture) changeKMIPKey(change func(*directory.Object)) {
+func (f *fixture) changeKMIPKey(change func(*entity.Object)) {
 	record := f.tenant().KMIPObject("id-1")
 	o := record.Object.Clone()
 	change(o)
@@ -31,7 +31,7 @@ func (f *fixture) expectWithout(request, text string) {
 func TestRecoveringADestroyedObjectKeepsItsLocks(t *testing.T) {
 	t.Parallel()
 	f := newKMIPObjectFixture(t)
-	f.changeKMIPKey(func(o *directory.Object) { o.Sensitive, o.Attributes = true, nil })
+	f.changeKMIPKey(func(o *entity.Object) { o.Sensitive, o.Attributes = true, nil })
 	f.mustRun(destroyKMIPKey)
 	f.expectResponse(recoverKMIPKey, 200, `"state":"active"`, `"sensitive":true`, `"cause":"sensitive"`, `"cause":"attributes"`)
 	f.expectResponse(recoverKMIPKey, 409, "already recovered", "kmip object unlock")
@@ -43,13 +43,13 @@ func TestRecoveringADestroyedObjectKeepsItsLocks(t *testing.T) {
 func TestUndoShowsTheValuesThatItReplaces(t *testing.T) {
 	t.Parallel()
 	f := newKMIPObjectFixture(t)
-	attribute := func(name, kind, value string) directory.ObjectAttribute {
-		return directory.ObjectAttribute{Name: name, Value: []byte("\x42\x00\x0b" + kind + "\x00\x00\x00\x04" + value + "\x00\x00\x00\x00")}
+	attribute := func(name, kind, value string) entity.ObjectAttribute {
+		return entity.ObjectAttribute{Name: name, Value: []byte("\x42\x00\x0b" + kind + "\x00\x00\x00\x04" + value + "\x00\x00\x00\x00")}
 	}
-	f.changeKMIPKey(func(o *directory.Object) { o.Attributes = append(o.Attributes, attribute("x-salt", "\x08", "aaaa")) })
-	f.changeKMIPKey(func(o *directory.Object) {
+	f.changeKMIPKey(func(o *entity.Object) { o.Attributes = append(o.Attributes, attribute("x-salt", "\x08", "aaaa")) })
+	f.changeKMIPKey(func(o *entity.Object) {
 		o.Names[0].Value, o.Links = "renamed", nil
-		o.Attributes = []directory.ObjectAttribute{attribute("x-host", "\x07", "esx2"), attribute("x-salt", "\x08", "bbbb")}
+		o.Attributes = []entity.ObjectAttribute{attribute("x-host", "\x07", "esx2"), attribute("x-salt", "\x08", "bbbb")}
 	})
 	f.expectResponse(showKMIPKey, 200,
 		`"restores":[{"name":"Name","value":"pool-a"},{"name":"Link","value":"id-2"},{"name":"x-host","value":"esx1"},{"name":"x-salt","value":"4 bytes"}]`,
@@ -65,7 +65,7 @@ func TestRecoveryNamesTheObjectThatTookAName(t *testing.T) {
 	t.Parallel()
 	const conflict = `"name_conflicts":[{"name":"pool-a","object":"id-3"}]`
 	for name, free := range map[string]func(*fixture){
-		"renamed":   func(f *fixture) { f.changeKMIPKey(func(o *directory.Object) { o.Names[0].Value = "renamed" }) },
+		"renamed":   func(f *fixture) { f.changeKMIPKey(func(o *entity.Object) { o.Names[0].Value = "renamed" }) },
 		"destroyed": func(f *fixture) { f.mustRun(destroyKMIPKey) },
 	} {
 		t.Run(name, func(t *testing.T) {

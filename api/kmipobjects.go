@@ -7,8 +7,8 @@ import (
 	"cryptoserve/api/kmip"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -33,10 +33,10 @@ func (s *Server) listKMIPObjects(x *exchange) error {
 		return err
 	}
 	query := x.r.URL.Query()
-	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[objects.Listed], error) {
-		return s.config.Engine.ListKMIPObjects(ctx, c, objects.Filter{Store: query.Get("store"), State: query.Get("state")}, r)
+	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[kmipobjects.Listed], error) {
+		return s.config.Engine.ListKMIPObjects(ctx, c, kmipobjects.Filter{Store: query.Get("store"), State: query.Get("state")}, r)
 	}
-	return respondPage(x, &p, "objects", list, loading[*directory.Secret](wireKMIPObjectSummary))
+	return respondPage(x, &p, "objects", list, loading[*entity.Secret](wireKMIPObjectSummary))
 }
 
 func (s *Server) getKMIPObject(x *exchange) error {
@@ -44,7 +44,7 @@ func (s *Server) getKMIPObject(x *exchange) error {
 }
 
 func (s *Server) destroyKMIPObject(x *exchange, in *wire.DestroyKMIPObjectRequest) error {
-	d, approval, err := s.config.Engine.DestroyKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), objects.Destruction(*in))
+	d, approval, err := s.config.Engine.DestroyKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmipobjects.Destruction(*in))
 	if err == nil && approval != nil {
 		return x.respondPendingApproval(approval)
 	}
@@ -52,7 +52,7 @@ func (s *Server) destroyKMIPObject(x *exchange, in *wire.DestroyKMIPObjectReques
 }
 
 func (s *Server) destroyKMIPObjects(x *exchange, in *wire.DestroyKMIPObjectRequest) error {
-	p, approval, err := s.config.Engine.DestroyKMIPObjects(x.r.Context(), &x.call, x.params.ByName("store"), objects.Destruction(*in))
+	p, approval, err := s.config.Engine.DestroyKMIPObjects(x.r.Context(), &x.call, x.params.ByName("store"), kmipobjects.Destruction(*in))
 	if err == nil && approval != nil {
 		return x.respondPendingApproval(approval)
 	}
@@ -74,7 +74,7 @@ var kmipUsages = []string{
 	"translate-encrypt", "translate-decrypt", "translate-wrap", "translate-unwrap",
 }
 
-func wireKMIPObjectSummary(d objects.Details) wire.KMIPObject {
+func wireKMIPObjectSummary(d kmipobjects.Details) wire.KMIPObject {
 	out := wire.KMIPObject{
 		ID: d.ID, Store: d.Store, Type: d.Type.String(), State: d.State.String(), Algorithm: d.Algorithm.String(), Bits: d.Length,
 		CreatedBy: d.CreatedBy, CreatedAt: formatOptionalTime(d.CreatedAt), UpdatedAt: formatOptionalTime(d.UpdatedAt),
@@ -104,7 +104,7 @@ func wireKMIPObjectSummary(d objects.Details) wire.KMIPObject {
 	return out
 }
 
-func wireKMIPObject(d objects.Details) wire.KMIPObject {
+func wireKMIPObject(d kmipobjects.Details) wire.KMIPObject {
 	out := wireKMIPObjectSummary(d)
 	for _, link := range d.Links {
 		out.Links = append(out.Links, link.ID)
@@ -113,7 +113,7 @@ func wireKMIPObject(d objects.Details) wire.KMIPObject {
 		out.Attributes = append(out.Attributes, wire.KMIPAttribute{Name: a.Name, Value: kmip.AttributeText(a)})
 	}
 	for i, l := range d.Locks {
-		if l.Cause == directory.LockAttributes {
+		if l.Cause == entity.LockAttributes {
 			out.Locks[i].Restores, out.Locks[i].Replaces = wireKMIPLists(d.Restores, kmip.AttributeText), wireKMIPLists(d.Replaces, kmip.AttributeText)
 		}
 	}
@@ -125,7 +125,7 @@ func wireKMIPObject(d objects.Details) wire.KMIPObject {
 }
 
 // wireKMIPLists returns the names, links and other attributes of an object, which may be nil.
-func wireKMIPLists(o *directory.Object, text func(directory.ObjectAttribute) string) (list []wire.KMIPAttribute) {
+func wireKMIPLists(o *entity.Object, text func(entity.ObjectAttribute) string) (list []wire.KMIPAttribute) {
 	if o == nil {
 		return nil
 	}

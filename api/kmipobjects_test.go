@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -29,7 +29,7 @@ var kmipObjectOperations = map[string]operation{
 	"recoverKMIPObject": {prepare: withKMIPObjects, setup: []string{destroyKMIPKey}, request: recoverKMIPKey},
 	"unlockKMIPObject": {prepare: func(f *fixture) {
 		withKMIPObjects(f)
-		f.changeKMIPKey(func(o *directory.Object) { o.Sensitive = true })
+		f.changeKMIPKey(func(o *entity.Object) { o.Sensitive = true })
 	}, request: unlockKMIPKey},
 	"destroyKMIPObjects": {prepare: withKMIPObjects, request: destroyArray, then: []string{"GET " + kmipObjects + "?state=destroyed"}},
 }
@@ -38,14 +38,14 @@ var kmipObjectOperations = map[string]operation{
 func withKMIPObjects(f *fixture) {
 	f.tb.Helper()
 	first, old := enginetest.KMIPKey("pool-a", "main"), enginetest.KMIPKey("pool-b")
-	first.Links = []directory.ObjectLink{{ID: "id-2"}}
-	first.Attributes = []directory.ObjectAttribute{{Name: "x-host", Value: []byte("\x42\x00\x0b\x07\x00\x00\x00\x04esx1\x00\x00\x00\x00")}}
-	old.State, old.Algorithm, old.Length, old.Generated = directory.ObjectCompromised, directory.Object3DES, 168, false
+	first.Links = []entity.ObjectLink{{ID: "id-2"}}
+	first.Attributes = []entity.ObjectAttribute{{Name: "x-host", Value: []byte("\x42\x00\x0b\x07\x00\x00\x00\x04esx1\x00\x00\x00\x00")}}
+	old.State, old.Algorithm, old.Length, old.Generated = entity.ObjectCompromised, entity.Object3DES, 168, false
 	f.AddKMIPObject("array", "id-1", first)
 	f.AddKMIPObject("array", "id-2", old)
 	f.AddKMIPObject("array-2", "id-0", enginetest.KMIPKey("other"))
 	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(), iam.ApplicationSpec{
-		Name: "array", SecretGrants: []directory.SecretGrant{{Store: "array", Path: "*", Read: true, Write: true}},
+		Name: "array", SecretGrants: []entity.SecretGrant{{Store: "array", Path: "*", Read: true, Write: true}},
 	})
 	f.Check(err)
 	f.vars["client"] = app.ID
@@ -141,8 +141,8 @@ func TestRetiringAKMIPStore(t *testing.T) {
 func TestKMIPDestructionUnderDualControl(t *testing.T) {
 	t.Parallel()
 	f := newKMIPObjectFixture(t)
-	f.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: directory.Settings{
-		Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}},
+	f.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: entity.Settings{
+		Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}},
 		Revision:  f.State.View().Tenant(enginetest.TenantID).Record().EffectiveSettings().Revision + 1,
 	}})
 	f.expectResponse(destroyKMIPKey, 202, "KMIP object array/id-1")
@@ -150,7 +150,7 @@ func TestKMIPDestructionUnderDualControl(t *testing.T) {
 	f.expectResponse("GET "+kmipObjects+"/id-1", 200, `"state":"active"`)
 	f.Clock.Advance(time.Second)
 	f.AddKMIPObject("array", "id-3", enginetest.KMIPKey())
-	f.Apply(command.DecideApproval{Tenant: enginetest.TenantID, ID: request.ID, Decision: directory.Decision{
+	f.Apply(command.DecideApproval{Tenant: enginetest.TenantID, ID: request.ID, Decision: entity.Decision{
 		User: bob, At: f.Clock.Now().UnixMilli(), Approve: true,
 	}})
 	f.expectResponse("GET "+kmipObjects+"/id-1", 200, `"state":"destroyed"`)
@@ -221,7 +221,7 @@ func TestInventoryCountsKMIPKeys(t *testing.T) {
 		t.Errorf("keys that are approved or out of service block FIPS mode: %s", a.body)
 	}
 	weak := enginetest.KMIPKey()
-	weak.Algorithm, weak.Length = directory.Object3DES, 168
+	weak.Algorithm, weak.Length = entity.Object3DES, 168
 	f.AddKMIPObject("array", "id-4", weak)
 	f.expectResponse("GET /api/v1/system/fips/check", 200, "3DES-168 keys fails; the store has 1 in state active")
 }

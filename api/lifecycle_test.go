@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -69,7 +69,7 @@ func TestKeyRotationIsStored(t *testing.T) {
 func TestDestroyThatNeedsApproval(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.requireApproval(directory.ActionDestroyKey)
+	f.requireApproval(entity.ActionDestroyKey)
 	const destroy = "POST " + oldVersionPath + "/destroy "
 	if p := f.run(destroy + `{"reason":"r","wait_days":0}`).problem(t); len(p.Errors) != 1 ||
 		p.Errors[0].Field != "wait_days" {

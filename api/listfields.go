@@ -7,8 +7,8 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 )
 
@@ -32,12 +32,12 @@ func fieldsOf[T any]() *listFields[T] {
 }
 
 var listDeclarations = []any{
-	namedList(func(a *directory.Application) string { return a.Name }).
-		searching(func(a *directory.Application, s substring) bool { return s.in(a.Name) || a.ID == string(s) }).
-		withFilter("team", func(a *directory.Application) string { return a.Team }).
-		withFilter("environment", func(a *directory.Application) string { return a.Environment }).
-		withFilter("status", func(a *directory.Application) string { return a.Status.String() }).
-		withTime("created_at", func(a *directory.Application) int64 { return a.CreatedAt }),
+	namedList(func(a *entity.Application) string { return a.Name }).
+		searching(func(a *entity.Application, s substring) bool { return s.in(a.Name) || a.ID == string(s) }).
+		withFilter("team", func(a *entity.Application) string { return a.Team }).
+		withFilter("environment", func(a *entity.Application) string { return a.Environment }).
+		withFilter("status", func(a *entity.Application) string { return a.Status.String() }).
+		withTime("created_at", func(a *entity.Application) int64 { return a.CreatedAt }),
 	namedList(func(c engine.ListedContext) string { return c.Record.Name }).
 		withText("algorithm", func(c engine.ListedContext) string { return string(c.Record.Algorithm) }).
 		withFilter("status", func(c engine.ListedContext) string { return c.Record.Status.String() }).
@@ -48,35 +48,35 @@ var listDeclarations = []any{
 		withText("algorithm", func(k engine.ListedKey) string { return string(k.Record.Algorithm) }).
 		withFilter("status", func(k engine.ListedKey) string { return keyStatus(k.Record) }).
 		withTime("created_at", func(k engine.ListedKey) int64 { return k.Record.CreatedAt }),
-	namedList(func(u *directory.User) string { return u.Name }).
-		searching(func(u *directory.User, s substring) bool {
+	namedList(func(u *entity.User) string { return u.Name }).
+		searching(func(u *entity.User, s substring) bool {
 			return s.in(u.Name) || s.in(u.DisplayName) || s.in(u.Email) || u.ID == string(s)
 		}).
-		withFilter("status", func(u *directory.User) string { return u.Status.String() }).
-		withTime("created_at", func(u *directory.User) int64 { return u.CreatedAt }),
-	namedList(func(p *directory.Policy) string { return p.Name }).
-		withTime("created_at", func(p *directory.Policy) int64 { return p.CreatedAt }),
-	namedList(func(t *directory.Tenant) string { return t.Name }).
-		withTime("created_at", func(t *directory.Tenant) int64 { return t.CreatedAt }),
-	namedList(func(i *directory.WorkloadIssuer) string { return i.Name }).
-		withTime("updated_at", func(i *directory.WorkloadIssuer) int64 { return i.UpdatedAt }),
-	namedList(func(h *directory.AuditHold) string { return h.Name }),
+		withFilter("status", func(u *entity.User) string { return u.Status.String() }).
+		withTime("created_at", func(u *entity.User) int64 { return u.CreatedAt }),
+	namedList(func(p *entity.Policy) string { return p.Name }).
+		withTime("created_at", func(p *entity.Policy) int64 { return p.CreatedAt }),
+	namedList(func(t *entity.Tenant) string { return t.Name }).
+		withTime("created_at", func(t *entity.Tenant) int64 { return t.CreatedAt }),
+	namedList(func(i *entity.WorkloadIssuer) string { return i.Name }).
+		withTime("updated_at", func(i *entity.WorkloadIssuer) int64 { return i.UpdatedAt }),
+	namedList(func(h *entity.AuditHold) string { return h.Name }),
 	namedList(func(c iam.ListedKMIPClient) string { return c.Record.Name }).
 		withText("status", func(c iam.ListedKMIPClient) string { return c.Record.Status.String() }),
 	namedList(func(s secrets.Store) string { return s.Record.Name }).
 		withTime("created_at", func(s secrets.Store) int64 { return s.Record.CreatedAt }),
 	namedList(func(e secrets.Entry) string { return e.Name }).
 		withTime("updated_at", func(e secrets.Entry) int64 { return e.UpdatedAt }),
-	newList[objects.Listed]().
-		searching(func(o objects.Listed, s substring) bool {
-			return s.in(o.Record.Path) || slices.ContainsFunc(o.Record.Object.Names, func(n directory.ObjectName) bool { return s.in(n.Value) })
+	newList[kmipobjects.Listed]().
+		searching(func(o kmipobjects.Listed, s substring) bool {
+			return s.in(o.Record.Path) || slices.ContainsFunc(o.Record.Object.Names, func(n entity.ObjectName) bool { return s.in(n.Value) })
 		}).
-		withText("store", func(o objects.Listed) string { return o.Record.Store }).
-		withText("type", func(o objects.Listed) string { return o.Record.Object.Type.String() }).
-		withTime("created_at", func(o objects.Listed) int64 { return o.Record.CreatedAt }),
-	newList[*directory.Approval]().
-		withTime("created_at", func(a *directory.Approval) int64 { return a.CreatedAt }).
-		withTime("expires_at", func(a *directory.Approval) int64 { return a.ExpiresAt }),
+		withText("store", func(o kmipobjects.Listed) string { return o.Record.Store }).
+		withText("type", func(o kmipobjects.Listed) string { return o.Record.Object.Type.String() }).
+		withTime("created_at", func(o kmipobjects.Listed) int64 { return o.Record.CreatedAt }),
+	newList[*entity.Approval]().
+		withTime("created_at", func(a *entity.Approval) int64 { return a.CreatedAt }).
+		withTime("expires_at", func(a *entity.Approval) int64 { return a.ExpiresAt }),
 	&listFields[engine.VersionInfo]{order: func(v engine.VersionInfo) sortKey {
 		return sortKey{Text: v.Record.Object + " " + v.Record.Context, Number: -int64(v.Record.Number)}
 	}},

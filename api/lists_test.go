@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // listRoutes maps the path of each list route to the response field that holds its items.
@@ -103,9 +103,9 @@ func TestLongList(t *testing.T) {
 	want := decodeResponse[wire.UsersResponse](t, f.do(t, "GET", "/api/v1/users", ""), http.StatusOK)
 	for i := range more {
 		id := fmt.Sprintf("user_9%04d", i)
-		f.Apply(command.CreateUser{User: directory.User{
-			ID: id, Tenant: enginetest.TenantID, Name: id, Roles: []directory.Role{directory.Viewer},
-			Status:    directory.Enabled,
+		f.Apply(command.CreateUser{User: entity.User{
+			ID: id, Tenant: enginetest.TenantID, Name: id, Roles: []entity.Role{entity.Viewer},
+			Status:    entity.Enabled,
 			CreatedAt: enginetest.Start,
 		}})
 		want.Users = append(want.Users, wire.User{

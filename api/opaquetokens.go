@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -22,7 +22,7 @@ func opaqueTokenRoutes(l Limits) []route {
 	}
 }
 
-func wireOpaqueToken(t *directory.OpaqueToken) wire.OpaqueToken {
+func wireOpaqueToken(t *entity.OpaqueToken) wire.OpaqueToken {
 	out := wire.OpaqueToken{
 		ID: t.ID, Kind: string(t.Kind), Name: t.Name, Parent: t.Parent, CreatedBy: t.CreatedBy,
 		CreatedAt: formatUnixMilli(t.CreatedAt), TTLSeconds: int(t.TTL / 1000),
@@ -30,14 +30,14 @@ func wireOpaqueToken(t *directory.OpaqueToken) wire.OpaqueToken {
 	if t.Expires() {
 		out.ExpiresAt = formatUnixMilli(t.ExpiresAt)
 	}
-	if t.NotAfter != directory.NoExpiry {
+	if t.NotAfter != entity.NoExpiry {
 		out.NotAfter = formatUnixMilli(t.NotAfter)
 	}
 	return out
 }
 
 func (s *Server) listOpaqueTokens(x *exchange) error {
-	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[*directory.OpaqueToken], error) {
+	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[*entity.OpaqueToken], error) {
 		return s.config.Engine.OpaqueTokens(ctx, c, x.params.ByName("application"), r)
 	}
 	return respondList(x, "tokens", list, wireOpaqueToken)

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/apitest"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -80,14 +80,14 @@ func rolesOf(r api.RouteInfo) []string {
 		return []string{"anybody"}
 	}
 	var list []string
-	app := &directory.Application{Grants: []directory.Grant{{Context: "c", Encrypt: true, Decrypt: true}}}
-	app.SecretGrants = []directory.SecretGrant{{Store: "s", Path: "p", Read: true, Write: true}}
+	app := &entity.Application{Grants: []entity.Grant{{Context: "c", Encrypt: true, Decrypt: true}}}
+	app.SecretGrants = []entity.SecretGrant{{Store: "s", Path: "p", Read: true, Write: true}}
 	if s := (&rbac.Subject{Kind: rbac.KindApplication}); rbac.ApplicationMay(s, app, r.Action, "c") ||
 		rbac.ApplicationMaySecret(s, app, r.Action, "s", "p") {
 		list = append(list, "application")
 	}
-	for _, role := range directory.Roles {
-		if rbac.UserMay([]directory.Role{role}, r.Action) {
+	for _, role := range entity.Roles {
+		if rbac.UserMay([]entity.Role{role}, r.Action) {
 			list = append(list, string(role))
 		}
 	}

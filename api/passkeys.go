@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -123,7 +123,7 @@ func (s *Server) listPasskeys(x *exchange) error {
 	return respondList(x, "passkeys", s.config.Engine.Passkeys, wirePasskey)
 }
 
-func wirePasskey(k *directory.Passkey) wire.Passkey {
+func wirePasskey(k *entity.Passkey) wire.Passkey {
 	out := wire.Passkey{
 		ID: k.ID, Name: k.Name, Site: k.RelyingParty, Synced: k.Synced, CreatedAt: formatUnixMilli(k.CreatedAt),
 	}
@@ -146,7 +146,7 @@ func (s *Server) beginPasskey(x *exchange) error {
 }
 
 var addPasskeyFields = append([]codec.Field{
-	{Name: "name", Kind: codec.Text, Required: true, Max: directory.PasskeyNameMax},
+	{Name: "name", Kind: codec.Text, Required: true, Max: entity.PasskeyNameMax},
 }, passkeyResponseFields...)
 
 func (s *Server) addPasskey(x *exchange) error {
@@ -154,10 +154,10 @@ func (s *Server) addPasskey(x *exchange) error {
 		return err
 	}
 	v, caller := &x.decoder.Values, x.call.Subject
-	k, err := s.config.Engine.AddPasskey(x.r.Context(), &x.call, v[0].Text, func() (directory.Passkey, error) {
+	k, err := s.config.Engine.AddPasskey(x.r.Context(), &x.call, v[0].Text, func() (entity.Passkey, error) {
 		party, err := s.relyingParty()
 		if err != nil {
-			return directory.Passkey{}, err
+			return entity.Passkey{}, err
 		}
 		return party.FinishRegistration(v[1].Text, []byte(v[2].Text), caller.ID, caller.Session)
 	})

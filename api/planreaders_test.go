@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func (f *fixture) planOf(t *testing.T, act, target string) (effects, digest string) {
@@ -33,8 +33,8 @@ func TestPlansListRecentReaders(t *testing.T) {
 			t.Parallel()
 			f := newKMIPObjectFixture(t)
 			f.mustRun(`POST /api/v1/secret-stores {"name":"vault"}`)
-			f.Apply(command.PutSecret{Version: directory.SecretVersion{
-				SecretRef: directory.SecretRef{Tenant: enginetest.TenantID, Store: "vault", Path: "db"}, Number: 1,
+			f.Apply(command.PutSecret{Version: entity.SecretVersion{
+				SecretRef: entity.SecretRef{Tenant: enginetest.TenantID, Store: "vault", Path: "db"}, Number: 1,
 				Sealed: make([]byte, 64), Size: 32, CreatedAt: enginetest.Start, CreatedBy: "app_client",
 			}})
 			_, unused := f.planOf(t, c.act, c.target)
@@ -66,7 +66,7 @@ func TestPlansCountOnlyApplicationsThatCanRead(t *testing.T) {
 	f := newKMIPObjectFixture(t) // "array" has no certificate
 	for i, name := range []string{"enrolled", "retired"} {
 		app, err := f.Engine.CreateApplication(t.Context(), f.Call(), iam.ApplicationSpec{
-			Name: name, SecretGrants: []directory.SecretGrant{{Store: "array", Path: "*", Read: true}},
+			Name: name, SecretGrants: []entity.SecretGrant{{Store: "array", Path: "*", Read: true}},
 		})
 		f.Check(err)
 		f.Apply(command.SetApplicationKey{

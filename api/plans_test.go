@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/impact"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -34,7 +34,7 @@ func TestPlanHeader(t *testing.T) {
 		p.ActPlan.Plan != plan("user-pii") {
 		t.Errorf("after a change: %+v", p)
 	}
-	if f.tenant().Context("user-pii").Status != directory.Enabled {
+	if f.tenant().Context("user-pii").Status != entity.Enabled {
 		t.Error("a rejected request disabled the context")
 	}
 	if a := disable(plan("user-pii")); a.StatusCode != http.StatusOK {

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -126,11 +126,11 @@ func (x *exchange) respondPolicy(info *engine.PolicyInfo) error {
 	return x.respond(p)
 }
 
-func wirePolicy(p *directory.Policy) wire.Policy {
+func wirePolicy(p *entity.Policy) wire.Policy {
 	return wire.Policy{
 		Name: p.Name, Description: p.Description, Expression: p.Expression, Message: p.Message,
 		Enforcement: p.Enforcement.String(), Contexts: nonNil(p.Contexts), Operations: nonNil(p.Operations),
-		Enabled: p.Status == directory.Enabled, CreatedAt: formatUnixMilli(p.CreatedAt),
+		Enabled: p.Status == entity.Enabled, CreatedAt: formatUnixMilli(p.CreatedAt),
 		UpdatedAt: formatUnixMilli(p.UpdatedAt),
 	}
 }

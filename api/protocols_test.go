@@ -27,7 +27,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
@@ -36,7 +36,7 @@ import (
 // protocol sends equivalent requests over one protocol. A function returns the server's error text if the request fails.
 type protocol struct {
 	// application returns the caller's application for this protocol.
-	application func(*caller) *directory.Application
+	application func(*caller) *entity.Application
 	// reveal returns plaintext or key material of the site's owner.
 	reveal func(*site, *caller) error
 	// large is a request with more than 8 KiB of malformed input for the owner's key or store.
@@ -53,7 +53,7 @@ type protocol struct {
 // protocols has the REST API, and an entry for each protocol that api.Config can enable.
 var protocols = map[string]protocol{
 	"REST": {
-		application: func(c *caller) *directory.Application { return c.app },
+		application: func(c *caller) *entity.Application { return c.app },
 		reveal: func(s *site, c *caller) error {
 			return s.send(c.token, "POST /api/v1/crypto/decrypt", `{"context":"shared","ciphertext":"`+s.ciphertext+`"}`)
 		},
@@ -69,7 +69,7 @@ var protocols = map[string]protocol{
 		},
 	},
 	"Vault": {
-		application: func(c *caller) *directory.Application { return c.app },
+		application: func(c *caller) *entity.Application { return c.app },
 		reveal: func(s *site, c *caller) error {
 			return s.send(c.token, "POST /v1/transit/decrypt/transit", `{"ciphertext":"`+s.transitCiphertext+`"}`)
 		},
@@ -87,7 +87,7 @@ var protocols = map[string]protocol{
 		},
 	},
 	"KMIP": {
-		application: func(c *caller) *directory.Application { return c.kmipApp },
+		application: func(c *caller) *entity.Application { return c.kmipApp },
 		reveal: func(s *site, c *caller) error {
 			return s.sendKMIP(c, &payloads.GetRequestPayload{UniqueIdentifier: s.object})
 		},
@@ -115,7 +115,7 @@ var protocols = map[string]protocol{
 		},
 		unapproved: func(s *site, c *caller) error {
 			return s.sendKMIP(c, &payloads.CreateRequestPayload{
-				ObjectType: kmip.ObjectTypeSymmetricKey, TemplateAttribute: kmipAttributes(kmip.CryptographicAlgorithm(directory.Object3DES), 168),
+				ObjectType: kmip.ObjectTypeSymmetricKey, TemplateAttribute: kmipAttributes(kmip.CryptographicAlgorithm(entity.Object3DES), 168),
 			})
 		},
 	},
@@ -140,7 +140,7 @@ var variants = map[string]variant{
 			_, err := s.Engine.CreateUnversionedStore(s.tb.Context(), s.Call(), "team/old")
 			s.Check(err)
 			s.owner = s.newCaller(enginetest.TenantID, iam.ApplicationSpec{
-				Name: "legacy", SecretGrants: []directory.SecretGrant{{Store: "team/old", Path: "*", Read: true, Write: true}},
+				Name: "legacy", SecretGrants: []entity.SecretGrant{{Store: "team/old", Path: "*", Read: true, Write: true}},
 			}, iam.KMIPEnrollment{})
 			_, err = s.Engine.WriteSecret(s.tb.Context(), callOf(s.owner.app), secrets.Ref{Store: "team/old", Path: "a"}, []byte(`{"n":1}`), nil)
 			s.Check(err)
@@ -195,7 +195,7 @@ type site struct {
 
 // caller holds one party's credentials for every protocol.
 type caller struct {
-	app, kmipApp   *directory.Application
+	app, kmipApp   *entity.Application
 	token, session string
 	certificate    tls.Certificate
 	idle           chan net.Conn // KMIP connections for reuse
@@ -268,7 +268,7 @@ func newSiteWith(tb testing.TB, keyTimeout time.Duration, options ...func(*engin
 	return s
 }
 
-func callOf(app *directory.Application) *usecase.Call {
+func callOf(app *entity.Application) *usecase.Call {
 	call := (&fixture{seed: &seed{app: app}}).appCall()
 	call.Subject.Creator, call.Subject.ByCertificate = app.CreatedBy, app.CertificateOnly()
 	return call
@@ -283,8 +283,8 @@ func (s *site) newTenantCaller(tenant, name string) *caller {
 	s.Check(err)
 	return s.newCaller(tenant, iam.ApplicationSpec{
 		Name:         name,
-		PrefixGrants: []directory.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 10_000}},
-		SecretGrants: []directory.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
+		PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 10_000}},
+		SecretGrants: []entity.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
 	}, iam.KMIPEnrollment{})
 }
 
@@ -323,7 +323,7 @@ func (s *site) newCaller(tenant string, spec iam.ApplicationSpec, enrollment iam
 // addSecrets stores n secrets with long paths.
 func (s *site) addSecrets(n int) {
 	for i := range n {
-		ref := directory.SecretRef{Tenant: enginetest.TenantID, Store: "kv", Path: fmt.Sprintf("%0230d", i)}
+		ref := entity.SecretRef{Tenant: enginetest.TenantID, Store: "kv", Path: fmt.Sprintf("%0230d", i)}
 		s.Apply(command.SetSecretMetadata{Secret: ref, By: s.owner.app.ID, At: enginetest.Start})
 	}
 }

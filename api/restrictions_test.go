@@ -22,9 +22,9 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/objects"
+	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
@@ -43,7 +43,7 @@ type restrictionFixture struct {
 }
 
 type restrictionData struct {
-	web, array               *directory.Application // web uses REST and Vault with a client key, and array uses KMIP
+	web, array               *entity.Application // web uses REST and Vault with a client key, and array uses KMIP
 	clientToken              string
 	certificate              tls.Certificate
 	version                  string // the context's key version
@@ -75,7 +75,7 @@ func (f *restrictionFixture) populate() {
 	f.Check(err)
 	_, err = f.Engine.AddClientKey(ctx, f.Call(), f.web.ID, iam.ClientKeySpec{PublicKey: public})
 	f.Check(err)
-	key.ID, key.Application, key.Tenant = directory.ClientKeyID(public), f.web.ID, enginetest.TenantID
+	key.ID, key.Application, key.Tenant = entity.ClientKeyID(public), f.web.ID, enginetest.TenantID
 	f.clientToken, err = key.Sign(f.Clock.Now())
 	f.Check(err)
 	var out struct {
@@ -100,8 +100,8 @@ func (f *restrictionFixture) populate() {
 	f.array = client.Application
 	f.certificate, err = tls.X509KeyPair(certfile.EncodePEM(client.Certificate), private)
 	f.Check(err)
-	draft := directory.Object{ObjectMaterial: directory.ObjectMaterial{
-		Type: directory.ObjectSymmetricKey, Algorithm: directory.ObjectAES, Length: 256,
+	draft := entity.Object{ObjectMaterial: entity.ObjectMaterial{
+		Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 256,
 	}}
 	draft.ActivationAt, draft.ProtectStopAt = enginetest.Start, enginetest.Start+time.Minute.Milliseconds()
 	o, err := f.Engine.CreateObject(ctx, f.arrayCall(), draft)
@@ -238,20 +238,20 @@ func restrictions() []restriction {
 	setState := func(f *restrictionFixture, state keys.State) {
 		f.Apply(command.SetVersionState{Tenant: tenant, Key: f.version, State: state, At: enginetest.Start, Reason: "test"})
 	}
-	revokeObject := func(f *restrictionFixture, why objects.Revocation) {
+	revokeObject := func(f *restrictionFixture, why kmipobjects.Revocation) {
 		f.Check(f.Engine.RevokeObject(f.tb.Context(), f.arrayCall(), f.object.UniqueIdentifier, why))
 	}
 	return []restriction{
 		{name: "none", impose: func(*restrictionFixture) {}},
 		{name: "tenant disabled", blocks: anyContextUse | anyObjectUse, impose: func(f *restrictionFixture) {
-			f.Apply(command.CreateTenant{Tenant: directory.Tenant{ID: "tenant_2", Name: "other", Status: directory.Enabled}},
-				command.CreateUser{User: directory.User{
-					ID: "user_other", Tenant: "tenant_2", Name: "other", Status: directory.Enabled, Roles: []directory.Role{directory.Operator},
-				}}, command.SetTenantStatus{Tenant: tenant, Status: directory.Disabled})
+			f.Apply(command.CreateTenant{Tenant: entity.Tenant{ID: "tenant_2", Name: "other", Status: entity.Enabled}},
+				command.CreateUser{User: entity.User{
+					ID: "user_other", Tenant: "tenant_2", Name: "other", Status: entity.Enabled, Roles: []entity.Role{entity.Operator},
+				}}, command.SetTenantStatus{Tenant: tenant, Status: entity.Disabled})
 		}},
 		{name: "application disabled", blocks: anyContextUse | anyObjectUse, impose: func(f *restrictionFixture) {
-			for _, app := range []*directory.Application{f.web, f.array} {
-				f.Apply(command.SetApplicationStatus{Tenant: tenant, Application: app.ID, Status: directory.Disabled})
+			for _, app := range []*entity.Application{f.web, f.array} {
+				f.Apply(command.SetApplicationStatus{Tenant: tenant, Application: app.ID, Status: entity.Disabled})
 			}
 		}},
 		{name: "credential expired", blocks: anyContextUse | anyObjectUse, impose: func(f *restrictionFixture) {
@@ -263,16 +263,16 @@ func restrictions() []restriction {
 			})
 		}},
 		{name: "context disabled", blocks: anyContextUse, impose: func(f *restrictionFixture) {
-			f.Apply(command.SetContextStatus{Tenant: tenant, Name: restrictedContext, Status: directory.Disabled})
+			f.Apply(command.SetContextStatus{Tenant: tenant, Name: restrictedContext, Status: entity.Disabled})
 		}},
 		{name: "key suspended", blocks: anyContextUse, impose: func(f *restrictionFixture) { setState(f, keys.Suspended) }},
 		{name: "key deactivated", blocks: contextProtect | objectProtect, impose: func(f *restrictionFixture) {
 			setState(f, keys.Deactivated)
-			revokeObject(f, objects.Revocation{Code: 1})
+			revokeObject(f, kmipobjects.Revocation{Code: 1})
 		}},
 		{name: "key compromised", blocks: anyContextUse | objectProtect, impose: func(f *restrictionFixture) {
 			setState(f, keys.Compromised)
-			revokeObject(f, objects.Revocation{Code: 2, Compromised: true})
+			revokeObject(f, kmipobjects.Revocation{Code: 2, Compromised: true})
 		}},
 		{name: "key expired", blocks: objectProtect, impose: func(f *restrictionFixture) { f.Clock.Advance(time.Minute) }},
 		{name: "minimum version", blocks: contextProcess, impose: func(f *restrictionFixture) {

@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -50,14 +50,14 @@ func pad(tb testing.TB, n *enginetest.Node, records int, application string) {
 	tb.Helper()
 	p := statetest.Padding{Tenant: enginetest.TenantID, Records: records, Application: application, Store: "none", KMIPStore: "no-kmip"}
 	tenant := n.State.View().Tenant(p.Tenant)
-	for store := range tenant.SecretStoresIn(directory.Span{}) {
+	for store := range tenant.SecretStoresIn(entity.Span{}) {
 		if store.KMIP {
 			p.KMIPStore = store.Name
 		} else {
 			p.Store = store.Name
 		}
 	}
-	for issuer := range tenant.IssuersIn(directory.Span{}) {
+	for issuer := range tenant.IssuersIn(entity.Span{}) {
 		p.Issuer = issuer.ID
 	}
 	n.Edit(func(txn *memdb.Txn) { p.Insert(tb, txn) })
@@ -137,9 +137,9 @@ func protocolOperations(tb testing.TB, records int) (*enginetest.Node, []protoco
 	n.Apply(statetest.NewSecretStore(enginetest.TenantID, "store_1"), statetest.NewKMIPStore(enginetest.TenantID, "store_2"))
 	app := statetest.NewApplication(enginetest.TenantID, "app_1")
 	app.Application.SealedKey = statetest.Fill(60, 1)
-	app.Application.PrefixGrants = []directory.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1_000_000}}
+	app.Application.PrefixGrants = []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1_000_000}}
 	for _, store := range []string{statetest.Cellar, statetest.Shed} {
-		grant := directory.SecretGrant{Store: store, Path: "*", Read: true, Write: true}
+		grant := entity.SecretGrant{Store: store, Path: "*", Read: true, Write: true}
 		app.Application.SecretGrants = append(app.Application.SecretGrants, grant)
 	}
 	n.Apply(app)
@@ -169,14 +169,14 @@ func protocolOperations(tb testing.TB, records int) (*enginetest.Node, []protoco
 		}},
 		{"read-key", func(name string) error { return failureOf(e.ReadTransitKey(ctx, call(), name)) }},
 		{"create-key-pair", func(name string) error {
-			return failureOf(e.CreateTransitKey(ctx, call(), engine.TransitKeySpec{Name: name + "-pair", Type: directory.TransitEd25519}))
+			return failureOf(e.CreateTransitKey(ctx, call(), engine.TransitKeySpec{Name: name + "-pair", Type: entity.TransitEd25519}))
 		}},
 		{"sign", func(name string) error {
 			return failureOf(e.TransitSign(ctx, call(), &engine.TransitSignRequest{Key: name + "-pair"}))
 		}},
 		{"login", func(name string) error {
 			return failureOf(e.LoginForToken(ctx, &usecase.Call{Source: "192.0.2.1:1"}, iam.TokenLogin{
-				Kind: directory.TokenAppRole, Hash: sha256.Sum256([]byte(name)),
+				Kind: entity.TokenAppRole, Hash: sha256.Sum256([]byte(name)),
 				Verify: func() (*rbac.Subject, error) { return e.SecretIDSubject(secretID) },
 			}))
 		}},
@@ -187,13 +187,13 @@ func protocolOperations(tb testing.TB, records int) (*enginetest.Node, []protoco
 			return failureOf(e.ReadSecret(ctx, call(), secrets.Ref{Store: statetest.Cellar, Path: name}, 0))
 		}},
 		{"kmip-create", func(name string) error {
-			return failureOf(e.CreateObject(ctx, call(), directory.Object{
-				ObjectMaterial: directory.ObjectMaterial{Algorithm: directory.ObjectAES, Length: 256},
-				Names:          []directory.ObjectName{{Value: name}},
+			return failureOf(e.CreateObject(ctx, call(), entity.Object{
+				ObjectMaterial: entity.ObjectMaterial{Algorithm: entity.ObjectAES, Length: 256},
+				Names:          []entity.ObjectName{{Value: name}},
 			}))
 		}},
 		{"kmip-locate", func(name string) (err error) {
-			located, _, err = e.LocateObjects(ctx, call(), objects.Query{Name: name})
+			located, _, err = e.LocateObjects(ctx, call(), kmipobjects.Query{Name: name})
 			return err
 		}},
 		{"kmip-get", func(string) error {
@@ -218,7 +218,7 @@ func TestKeyListsVisitOnlyGrantedKeys(t *testing.T) {
 	n := enginetest.New(t)
 	app := statetest.NewApplication(enginetest.TenantID, "app_1")
 	app.Application.SealedKey = statetest.Fill(60, 1)
-	app.Application.PrefixGrants = []directory.PrefixGrant{{Prefix: statetest.PaddingPrefix + "00001", Encrypt: true}}
+	app.Application.PrefixGrants = []entity.PrefixGrant{{Prefix: statetest.PaddingPrefix + "00001", Encrypt: true}}
 	n.Apply(app)
 	pad(t, n, paddingRecords, "")
 	subject := &rbac.Subject{Kind: rbac.KindApplication, ID: "app_1", Tenant: enginetest.TenantID, Credential: app.Application.KeyID}

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/sdk"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // openSDK returns the Go SDK, authenticated as the fixture's application.
@@ -105,7 +105,7 @@ func TestSDKBatchWithinDecryptionBudget(t *testing.T) {
 	app := f.openSDK()
 	ciphertext, err := app.Encrypt(t.Context(), "user-pii", []byte("a"))
 	f.Check(err)
-	f.changeSettings(func(s *directory.Settings) { s.Budget = &directory.Budget{Records: 3, Seconds: 3600} })
+	f.changeSettings(func(s *entity.Settings) { s.Budget = &entity.Budget{Records: 3, Seconds: 3600} })
 	items := []sdk.Item{{Data: ciphertext}, {Data: ciphertext}, {Data: ciphertext}, {Data: ciphertext}}
 	results, err := app.DecryptBatch(t.Context(), "user-pii", items)
 	if !errors.Is(err, sdk.ErrRateLimited) || string(results[2].Data) != "a" ||

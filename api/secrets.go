@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -46,7 +46,7 @@ func (s *Server) listSecretStores(x *exchange) error {
 }
 
 func (s *Server) createSecretStore(x *exchange, in *wire.CreateSecretStoreRequest) error {
-	create, want := s.config.Engine.CreateSecretStore, directory.SecretStore{Name: in.Name}
+	create, want := s.config.Engine.CreateSecretStore, entity.SecretStore{Name: in.Name}
 	switch {
 	case in.KVVersion == nil || *in.KVVersion == 2:
 	case *in.KVVersion == 1:
@@ -55,7 +55,7 @@ func (s *Server) createSecretStore(x *exchange, in *wire.CreateSecretStoreReques
 		return codec.InvalidField("kv_version", "must be 1 or 2")
 	}
 	hides := func(mount string) bool { // released versions accept the store "team" beside the mount "team/transit"
-		return mount == want.Name || want.NeedsVersion5() && directory.MountsOverlap(mount, want.Name)
+		return mount == want.Name || want.NeedsVersion5() && entity.MountsOverlap(mount, want.Name)
 	}
 	if v := s.vault.Load(); v != nil && slices.ContainsFunc(v.TransitMounts, hides) {
 		return codec.InvalidField("name", "is reserved for a transit mount, which would hide the store; choose another name")

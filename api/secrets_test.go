@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -65,7 +65,7 @@ func withSecrets(f *fixture) {
 	f.mustRun(createStore)
 	ctx := f.tb.Context()
 	app, err := f.Engine.CreateApplication(ctx, f.Call(), iam.ApplicationSpec{
-		Name: "writer", SecretGrants: []directory.SecretGrant{{Store: "shop", Path: "*", Read: true, Write: true}},
+		Name: "writer", SecretGrants: []entity.SecretGrant{{Store: "shop", Path: "*", Read: true, Write: true}},
 	})
 	f.Check(err)
 	token, _, err := f.issuer.IssueAccess(ctx, app)

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -37,10 +37,10 @@ const (
 // seed is the state that every fixture starts with. It is created once, and tests must not modify it.
 type seed struct {
 	snapshot enginetest.Snapshot
-	app      *directory.Application // may use the contexts user-pii and strict
-	token    string                 // an access token of app
-	keyID    string                 // the active version of user-pii
-	ids      map[string]string      // the random IDs, by name
+	app      *entity.Application // may use the contexts user-pii and strict
+	token    string              // an access token of app
+	keyID    string              // the active version of user-pii
+	ids      map[string]string   // the random IDs, by name
 }
 
 var seedCache struct {
@@ -66,7 +66,7 @@ func newSeed(tb testing.TB) *seed {
 	f.seedUsers()
 	f.app = f.CreateApplication(enginetest.TenantID, "shop",
 		engine.ContextSpec{Name: "user-pii", Description: "people", ClientKeySeconds: 60},
-		engine.ContextSpec{Name: "strict", Consistency: directory.Strict})
+		engine.ContextSpec{Name: "strict", Consistency: entity.Strict})
 	f.keyID = f.tenant().Context("user-pii").ActiveKey
 	f.ids["tenant"], f.ids["app"], f.ids["user-pii-1"] = enginetest.TenantID, f.app.ID, f.keyID
 	f.seedKeys()
@@ -82,18 +82,18 @@ func (f *fixture) seedUsers() {
 	cheap := &kdf.Cost{Iterations: kdf.MinIterations}
 	hash, err := password.Hash(f.tb.Context(), algs.PBKDF2SHA256, []byte(userPassword), cheap)
 	f.Check(err)
-	for _, u := range []directory.User{
-		{ID: alice, Name: "alice", Email: "alice@example.org", DisplayName: "Alice", Roles: []directory.Role{
-			directory.Owner, directory.Operator, directory.Backup,
+	for _, u := range []entity.User{
+		{ID: alice, Name: "alice", Email: "alice@example.org", DisplayName: "Alice", Roles: []entity.Role{
+			entity.Owner, entity.Operator, entity.Backup,
 		}},
-		{ID: bob, Name: "bob", Roles: []directory.Role{directory.Owner}},
-		{ID: carol, Name: "carol", Roles: []directory.Role{directory.Viewer}},
-		{ID: dave, Name: "dave", Roles: []directory.Role{directory.Developer}},
+		{ID: bob, Name: "bob", Roles: []entity.Role{entity.Owner}},
+		{ID: carol, Name: "carol", Roles: []entity.Role{entity.Viewer}},
+		{ID: dave, Name: "dave", Roles: []entity.Role{entity.Developer}},
 	} {
 		u.Password = hash
 		f.AddUser(u)
 	}
-	f.changeSettings(func(s *directory.Settings) { s.PasskeyRoles = []directory.Role{directory.Developer} })
+	f.changeSettings(func(s *entity.Settings) { s.PasskeyRoles = []entity.Role{entity.Developer} })
 }
 
 // seedAlgorithms names a key for each purpose.
@@ -116,7 +116,7 @@ func (f *fixture) seedKeys() {
 }
 
 // changeSettings changes the tenant's settings directly in the replicated state.
-func (f *fixture) changeSettings(edit func(*directory.Settings)) {
+func (f *fixture) changeSettings(edit func(*entity.Settings)) {
 	f.tb.Helper()
 	settings := *f.tenant().Record().EffectiveSettings()
 	settings.Revision++
@@ -125,8 +125,8 @@ func (f *fixture) changeSettings(edit func(*directory.Settings)) {
 }
 
 // requireApproval turns on dual control for an operation.
-func (f *fixture) requireApproval(act directory.ApprovalAction) {
-	f.changeSettings(func(s *directory.Settings) { s.Approvals = []directory.ApprovalRule{{Act: act, Approvers: 1}} })
+func (f *fixture) requireApproval(act entity.ApprovalAction) {
+	f.changeSettings(func(s *entity.Settings) { s.Approvals = []entity.ApprovalRule{{Act: act, Approvers: 1}} })
 }
 
 var sessionToken = enginetest.SessionToken

@@ -29,7 +29,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -53,7 +53,7 @@ type TokenIssuer interface {
 	Refresh(ctx context.Context, call *usecase.Call, presented string) (auth.Tokens, error)
 	// Issue issues an application's initial access and refresh tokens. If clientKey is not empty, removing the client
 	// key with that ID revokes them.
-	Issue(ctx context.Context, call *usecase.Call, app *directory.Application, clientKey string) (auth.Tokens, error)
+	Issue(ctx context.Context, call *usecase.Call, app *entity.Application, clientKey string) (auth.Tokens, error)
 	// Revoke revokes a refresh token or session token.
 	Revoke(ctx context.Context, call *usecase.Call, token string) error
 }

@@ -4,14 +4,14 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func wireCredential(s *directory.Session) wire.ServiceCredential {
+func wireCredential(s *entity.Session) wire.ServiceCredential {
 	out := wire.ServiceCredential{
 		ID: iam.SessionID(s.Hash), Label: s.Label, IssuedBy: s.IssuedBy, CreatedAt: formatUnixMilli(s.CreatedAt),
 	}
-	if s.ExpiresAt != directory.NoExpiry {
+	if s.ExpiresAt != entity.NoExpiry {
 		out.ExpiresAt = formatUnixMilli(s.ExpiresAt)
 	}
 	if s.SeenAt != 0 {

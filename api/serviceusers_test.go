@@ -11,15 +11,15 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // addServiceUser adds a service user with the admin role, and stores its ID in the variable "service".
 func (f *fixture) addServiceUser() {
 	f.vars["service"] = "user_deploy"
-	f.Apply(command.CreateServiceUser{By: alice, User: directory.User{
-		ID: "user_deploy", Tenant: enginetest.TenantID, Name: "deploy", Status: directory.Enabled,
-		Roles: []directory.Role{directory.Admin},
+	f.Apply(command.CreateServiceUser{By: alice, User: entity.User{
+		ID: "user_deploy", Tenant: enginetest.TenantID, Name: "deploy", Status: entity.Enabled,
+		Roles: []entity.Role{entity.Admin},
 	}})
 }
 

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -37,7 +37,7 @@ func (s *Server) getSettings(x *exchange) error {
 	return respondAs(x, wireSettings)(s.config.Engine.Settings(x.r.Context(), &x.call))
 }
 
-func wireSettings(s *directory.Settings) wire.Settings {
+func wireSettings(s *entity.Settings) wire.Settings {
 	out := wire.Settings{
 		AddressRate: wire.Rate(s.AddressRate), SubjectRate: wire.Rate(s.SubjectRate),
 		ContextRate: wire.Rate(s.ContextRate), DecryptBudget: wireBudget(s.Budget),
@@ -52,7 +52,7 @@ func wireSettings(s *directory.Settings) wire.Settings {
 	return out
 }
 
-func wireBudget(b *directory.Budget) *wire.Budget {
+func wireBudget(b *entity.Budget) *wire.Budget {
 	if b == nil {
 		return nil
 	}
@@ -60,29 +60,29 @@ func wireBudget(b *directory.Budget) *wire.Budget {
 	return &wire.Budget{Records: clamp(b.Records), Bytes: clamp(b.Bytes), Seconds: b.Seconds}
 }
 
-func parseBudget(b *wire.Budget) *directory.Budget {
+func parseBudget(b *wire.Budget) *entity.Budget {
 	if b == nil {
 		return nil
 	}
-	return &directory.Budget{Records: uint64(b.Records), Bytes: uint64(b.Bytes), Seconds: b.Seconds}
+	return &entity.Budget{Records: uint64(b.Records), Bytes: uint64(b.Bytes), Seconds: b.Seconds}
 }
 
 func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) error {
-	next := directory.Settings{
-		AddressRate: directory.Rate(in.AddressRate), SubjectRate: directory.Rate(in.SubjectRate),
-		ContextRate: directory.Rate(in.ContextRate), Budget: parseBudget(in.DecryptBudget),
+	next := entity.Settings{
+		AddressRate: entity.Rate(in.AddressRate), SubjectRate: entity.Rate(in.SubjectRate),
+		ContextRate: entity.Rate(in.ContextRate), Budget: parseBudget(in.DecryptBudget),
 		DestroyWait: int64(in.DestroyWaitDays) * day.Milliseconds(), Revision: in.Revision,
-		ResidentKeyLimit: in.ResidentKeyLimit, OperatorAuditScope: directory.AuditScope(in.OperatorAuditScope),
+		ResidentKeyLimit: in.ResidentKeyLimit, OperatorAuditScope: entity.AuditScope(in.OperatorAuditScope),
 	}
 	if in.PasskeyRoles != nil {
 		next.PasskeyRoles = parseRoles(in.PasskeyRoles)
 	}
 	for _, r := range in.Approvals {
-		if r.Approvers < 1 || r.Approvers > directory.MaxApprovers {
+		if r.Approvers < 1 || r.Approvers > entity.MaxApprovers {
 			return codec.InvalidField("approvals.approvers", "must be between 1 and 10")
 		}
-		next.Approvals = append(next.Approvals, directory.ApprovalRule{
-			Act: directory.ApprovalAction(r.Act), Approvers: uint8(r.Approvers),
+		next.Approvals = append(next.Approvals, entity.ApprovalRule{
+			Act: entity.ApprovalAction(r.Act), Approvers: uint8(r.Approvers),
 		})
 	}
 	var omitted []iam.OmittedSetting

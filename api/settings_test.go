@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -33,7 +33,7 @@ var settingsOperations = map[string]operation{
 
 // requestApproval makes alice ask for the destruction of a key version.
 func (f *fixture) requestApproval() {
-	f.requireApproval(directory.ActionDestroyKey)
+	f.requireApproval(entity.ActionDestroyKey)
 	f.mustRun(destroyVersion)
 }
 

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // SignIn authenticates users through external identity providers. signin.SignIn implements it.
@@ -86,7 +86,7 @@ func (x *exchange) respondSessionWithCookie(token string, info iam.SessionInfo) 
 
 var loginFields = []codec.Field{
 	{Name: "tenant", Kind: codec.Text, Max: codec.MaxNameLength},
-	{Name: "username", Kind: codec.Text, Required: true, Max: directory.UserNameMax},
+	{Name: "username", Kind: codec.Text, Required: true, Max: entity.UserNameMax},
 	{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
 }
 
@@ -116,7 +116,7 @@ const maxCodeLength = 64
 
 var acceptFields = []codec.Field{
 	{Name: "code", Kind: codec.Text, Required: true, Max: maxCodeLength},
-	{Name: "name", Kind: codec.Text, Required: true, Max: directory.UserNameMax},
+	{Name: "name", Kind: codec.Text, Required: true, Max: entity.UserNameMax},
 	{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
 }
 
@@ -276,7 +276,7 @@ func (s *Server) redeemDevice(x *exchange) error {
 	return x.respondSession(token, info)
 }
 
-func wireDevice(d *directory.Device, state string) wire.Device {
+func wireDevice(d *entity.Device, state string) wire.Device {
 	return wire.Device{
 		UserCode: d.UserCode, Client: d.Client, Source: d.Source, State: state, CreatedAt: formatUnixMilli(d.CreatedAt),
 		ExpiresAt: formatUnixMilli(d.ExpiresAt),

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -276,9 +276,9 @@ func newGitHubFixture(t *testing.T) (*fixture, *signintest.GitHub, *http.Client)
 	g.AddUser(signintest.GitHubUser{ID: 7, Login: "alice", Password: "x", Name: "Alice", Emails: []signintest.GitHubEmail{{Email: "a@example.org", Primary: true, Verified: true}}})
 	f := newFixture(t, func(c *api.Config) {
 		s, err := signin.New(signin.Config{
-			Key: secret.New(make([]byte, signin.KeyBytes)), Loopback: true, Callback: func(p string) string { return "https://node.example.org" + api.CallbackPath + p },
+			Key: sensitive.New(make([]byte, signin.KeyBytes)), Loopback: true, Callback: func(p string) string { return "https://node.example.org" + api.CallbackPath + p },
 			Providers: []signin.ProviderConfig{{
-				Name: "hub", Preset: signin.GitHub, ClientID: g.ClientID, ClientSecret: secret.New([]byte(g.ClientSecret)), Tenant: "default",
+				Name: "hub", Preset: signin.GitHub, ClientID: g.ClientID, ClientSecret: sensitive.New([]byte(g.ClientSecret)), Tenant: "default",
 				DefaultRoles: []string{"viewer"}, RootCAs: g.CA,
 				GitHubEndpoints: signin.GitHubEndpoints{
 					Authorize: g.URL + "/login/oauth/authorize", Token: g.URL + "/login/oauth/access_token", API: g.API,
@@ -342,7 +342,7 @@ func TestSignInAtAProvider(t *testing.T) {
 	}
 	// The role is that of the invitation.
 	if u := f.tenant().User(session.User); u.Subject != "7" || u.Email != "a@example.org" ||
-		!u.Has(directory.Developer) {
+		!u.Has(entity.Developer) {
 		t.Errorf("the user is %+v", u)
 	}
 	gone := false

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -41,7 +41,7 @@ const statusBodyLimit = 64 << 10
 
 // defaultTriggers work for most operations.
 var defaultTriggers = map[int]trigger{
-	202: func(s *statusTest, _ *http.Request) { s.requireApproval(directory.ActionDestroyKey) },
+	202: func(s *statusTest, _ *http.Request) { s.requireApproval(entity.ActionDestroyKey) },
 	206: requestRange("bytes=1-2", true),
 	400: withQuery("a=%zz"),
 	401: func(_ *statusTest, r *http.Request) { anonymously(r) },
@@ -87,7 +87,7 @@ var specialTriggers = map[string]map[int]trigger{
 		401: func(s *statusTest, _ *http.Request) { // the user changes while the session is created
 			s.State.OnPropose(func(context.Context) error {
 				s.State.OnPropose(nil)
-				roles := []directory.Role{directory.Owner, directory.Operator}
+				roles := []entity.Role{entity.Owner, entity.Operator}
 				s.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: alice, Roles: roles})
 				return nil
 			})
@@ -108,7 +108,7 @@ var specialTriggers = map[string]map[int]trigger{
 	"listPasskeys": {403: asApplication},
 	"addPasskey":   {403: asApplication},
 	"beginPasskey": {403: asApplication, 409: func(s *statusTest, _ *http.Request) {
-		for range directory.PasskeysMax {
+		for range entity.PasskeysMax {
 			s.Clock.Advance(2 * time.Second)
 			s.registerPasskey(alice)
 		}
@@ -119,7 +119,7 @@ var specialTriggers = map[string]map[int]trigger{
 	"adoptKey": {404: unknownContext, 201: func(s *statusTest, _ *http.Request) { // no other user can approve
 		for _, u := range s.tenant().Users() {
 			if u.ID != alice {
-				roles := []directory.Role{directory.Developer}
+				roles := []entity.Role{entity.Developer}
 				s.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: u.ID, Roles: roles})
 			}
 		}
@@ -140,7 +140,7 @@ var specialTriggers = map[string]map[int]trigger{
 	"containApplication":  {409: replaceInBody("}", `,"plan":"outdated"}`)},
 	"deleteTenant":        {202: func(s *statusTest, _ *http.Request) { s.requireTenantApproval() }},
 	"changeSettings": {202: func(s *statusTest, r *http.Request) {
-		s.requireApproval(directory.ActionChangeSettings)
+		s.requireApproval(entity.ActionChangeSettings)
 		replaceInBody(`"revision":1`, `"revision":2`)(s, r)
 	}},
 
@@ -274,8 +274,8 @@ func exhaustRateLimit(s *statusTest, r *http.Request) {
 		}
 		return
 	}
-	if s.tenant().Record().EffectiveSettings().Approvers(directory.ActionChangeSettings) == 0 {
-		s.changeSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 1, Burst: 1} })
+	if s.tenant().Record().EffectiveSettings().Approvers(entity.ActionChangeSettings) == 0 {
+		s.changeSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 1, Burst: 1} })
 	}
 	var err error
 	call.Subject, err = s.config.Auth.Authenticate(r.Header.Get("Authorization"))

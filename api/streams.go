@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/stream"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -142,8 +142,8 @@ func parseStreamQuery(query string) (string, error) {
 	if err != nil || len(values) != 1 || len(given) != 1 {
 		return "", invalidQuery("a single context=NAME parameter")
 	}
-	if len(given[0]) > directory.ContextNameMax {
-		return "", codec.TooLong("context", directory.ContextNameMax)
+	if len(given[0]) > entity.ContextNameMax {
+		return "", codec.TooLong("context", entity.ContextNameMax)
 	}
 	return given[0], nil
 }

@@ -1,6 +1,6 @@
 package api_test
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 var systemOperations = map[string]operation{
 	"live":        {request: "GET /health/live"},
@@ -22,7 +22,7 @@ var systemOperations = map[string]operation{
 	"listInventory": {request: "GET /api/v1/inventory?limit=2", contains: []string{`"kind":"context"`, `"quantum_safe":"yes"`}},
 	"overview": {
 		prepare: func(f *fixture) {
-			f.requireApproval(directory.ActionDestroyKey)
+			f.requireApproval(entity.ActionDestroyKey)
 			f.run(destroyVersion, withToken(sessionToken(bob)))
 			f.requestJoin()
 		},

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const tenantsPath = "/api/v1/tenants"
@@ -20,8 +20,8 @@ func tenantRoutes(l Limits) []route {
 			withBody((*Server).createTenant))),
 		withSecretResponse(writeRoute(l, http.MethodPost, one+"/invite", rbac.CreateTenant,
 			withOptionalBody((*Server).inviteOwner))),
-		writeRoute(l, http.MethodPost, one+"/disable", rbac.DisableTenant, setTenantStatus(directory.Disabled)),
-		writeRoute(l, http.MethodPost, one+"/enable", rbac.EnableTenant, setTenantStatus(directory.Enabled)),
+		writeRoute(l, http.MethodPost, one+"/disable", rbac.DisableTenant, setTenantStatus(entity.Disabled)),
+		writeRoute(l, http.MethodPost, one+"/enable", rbac.EnableTenant, setTenantStatus(entity.Enabled)),
 		writeRoute(l, http.MethodDelete, one, rbac.DeleteTenant, withOptionalBody((*Server).deleteTenant)),
 		writeRoute(l, http.MethodPost, one+"/restore", rbac.RestoreTenant, withoutBody((*Server).restoreTenant)),
 	}
@@ -31,7 +31,7 @@ func (s *Server) listTenants(x *exchange) error {
 	return respondList(x, "tenants", s.config.Engine.Tenants, wireTenant, "prefix")
 }
 
-func wireTenant(t *directory.Tenant) wire.Tenant {
+func wireTenant(t *entity.Tenant) wire.Tenant {
 	return wire.Tenant{
 		ID: t.ID, Name: t.Name, Status: t.Status.String(), CreatedAt: formatUnixMilli(t.CreatedAt),
 		DeleteAt: formatOptionalTime(t.DeleteAt),
@@ -61,14 +61,14 @@ func (s *Server) inviteOwner(x *exchange, in *wire.InviteOwnerRequest) error {
 	return x.respond(wireInvitedTenant(tenant, invitation, code))
 }
 
-func wireInvitedTenant(t *directory.Tenant, i *directory.Invitation, code string) wire.InvitedTenant {
+func wireInvitedTenant(t *entity.Tenant, i *entity.Invitation, code string) wire.InvitedTenant {
 	return wire.InvitedTenant{
 		Tenant: wireTenant(t), InvitationID: i.ID, InvitationCode: code,
 		InvitationExpiresAt: formatUnixMilli(i.ExpiresAt),
 	}
 }
 
-func setTenantStatus(status directory.Status) handler {
+func setTenantStatus(status entity.Status) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
 		return respondAs(x, wireTenant)(s.config.Engine.SetTenantStatus(x.r.Context(), &x.call,
 			x.params.ByName("tenant"), status))

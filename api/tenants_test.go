@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -73,7 +73,7 @@ func TestTenantDeletionNeedsApproval(t *testing.T) {
 
 // requireTenantApproval makes the deletion of the new tenant need the approval of one of its users.
 func (f *fixture) requireTenantApproval() {
-	f.Apply(command.ChangeSettings{Tenant: f.vars[".tenant.id"], Settings: directory.Settings{
-		Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActionDeleteTenant, Approvers: 1}},
+	f.Apply(command.ChangeSettings{Tenant: f.vars[".tenant.id"], Settings: entity.Settings{
+		Revision: 1, Approvals: []entity.ApprovalRule{{Act: entity.ActionDeleteTenant, Approvers: 1}},
 	}})
 }

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -21,18 +21,18 @@ import (
 func TestTransitKeyInTheNativeAPI(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	name := "_" + strings.Repeat("K", directory.ContextNameMax-1)
+	name := "_" + strings.Repeat("K", entity.ContextNameMax-1)
 	v := keys.Version{
 		ID: keys.NewID(name, [8]byte{1}), Tenant: enginetest.TenantID, Context: name, Number: 1, State: keys.Active,
 		Algorithm: algs.AES256GCM, Bits: 256, Salt: make([]byte, keys.SaltBytes), CreatedAt: enginetest.Start, TransitFormat: true,
 	}
-	f.Apply(command.CreateTransitKey{Versions: []keys.Version{v}, Context: directory.Context{
-		Tenant: v.Tenant, Name: name, Algorithm: v.Algorithm, Format: directory.FormatTransit, Derivation: directory.Salted,
-		Status: directory.Enabled, ActiveKey: v.ID, Versions: 1, CreatedAt: v.CreatedAt,
-		Transit: &directory.TransitKey{Type: directory.TransitAES256, Derived: true},
+	f.Apply(command.CreateTransitKey{Versions: []keys.Version{v}, Context: entity.Context{
+		Tenant: v.Tenant, Name: name, Algorithm: v.Algorithm, Format: entity.FormatTransit, Derivation: entity.Salted,
+		Status: entity.Enabled, ActiveKey: v.ID, Versions: 1, CreatedAt: v.CreatedAt,
+		Transit: &entity.TransitKey{Type: entity.TransitAES256, Derived: true},
 	}})
 	c := decodeResponse[wire.ContextDetail](t, f.do(t, "PUT", "/api/v1/contexts/"+name, `{"revision":0,"format":5}`), 200)
-	if c.Format != directory.FormatTransit || c.Transit == nil || *c.Transit != (wire.TransitProperties{Type: "aes256-gcm96", Derived: true}) {
+	if c.Format != entity.FormatTransit || c.Transit == nil || *c.Transit != (wire.TransitProperties{Type: "aes256-gcm96", Derived: true}) {
 		t.Errorf("context %+v", c)
 	}
 	decodeResponse[wire.Key](t, f.do(t, "POST", "/api/v1/keys", `{"name":"`+name+`","context":"`+name+`","algorithm":"Ed25519"}`), 201)

@@ -3,12 +3,12 @@ package api
 import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func (s *Server) importTransitKey(x *exchange, in *wire.TransitImportRequest) error {
 	request := engine.TransitImport{
-		Import: x.params.ByName("import"), Name: in.Name, Type: directory.TransitType(in.Type), Derived: in.Derived,
+		Import: x.params.ByName("import"), Name: in.Name, Type: entity.TransitType(in.Type), Derived: in.Derived,
 		Convergent: in.ConvergentEncryption, DeletionAllowed: in.DeletionAllowed, Minimum: in.MinDecryptionVersion,
 		DryRun: in.DryRun,
 	}

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -78,13 +78,13 @@ func (s *Server) deleteIssuer(x *exchange) error {
 	return x.respondEmpty(s.config.Engine.DeleteIssuer(x.r.Context(), &x.call, x.params.ByName("issuer")))
 }
 
-func wireChangedIssuer(i *directory.WorkloadIssuer, warnings []string) wire.Issuer {
+func wireChangedIssuer(i *entity.WorkloadIssuer, warnings []string) wire.Issuer {
 	out := wireIssuer(i)
 	out.Warnings = warnings
 	return out
 }
 
-func wireIssuer(i *directory.WorkloadIssuer) wire.Issuer {
+func wireIssuer(i *entity.WorkloadIssuer) wire.Issuer {
 	out := wire.Issuer{
 		Name: i.Name, Issuer: i.Issuer, Audience: i.Audience, Discovery: i.UsesDiscovery(),
 		Keys: make([]wire.IssuerKey, 0, len(i.Keys)), CreatedAt: formatUnixMilli(i.CreatedAt), UpdatedBy: i.UpdatedBy,

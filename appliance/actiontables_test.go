@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // The tests in this file generate tables of the manual from the action table of package rbac. They fail if a table
@@ -54,36 +54,36 @@ func codeList[S ~string](names []S) string {
 // TestRoleRightsAreDocumented generates the role table of docs/reference/roles.md. Each row lists what a role adds to another.
 func TestRoleRightsAreDocumented(t *testing.T) {
 	const everyUser = "every user"
-	extends := map[directory.Role]directory.Role{
-		directory.Developer: directory.Viewer, directory.Admin: directory.Developer,
-		directory.Owner: directory.Admin, directory.Auditor: directory.Viewer,
+	extends := map[entity.Role]entity.Role{
+		entity.Developer: entity.Viewer, entity.Admin: entity.Developer,
+		entity.Owner: entity.Admin, entity.Auditor: entity.Viewer,
 	}
 	common := slices.DeleteFunc(rbac.All(), func(a rbac.Action) bool {
-		return slices.ContainsFunc(directory.Roles, func(r directory.Role) bool {
-			return !rbac.UserMay([]directory.Role{r}, a)
+		return slices.ContainsFunc(entity.Roles, func(r entity.Role) bool {
+			return !rbac.UserMay([]entity.Role{r}, a)
 		})
 	})
 	rows := [][]string{
 		{"Role", "Includes", "Adds", "Adds, for their own applications"},
 		{everyUser, "", codeList(common), ""},
 	}
-	for _, role := range directory.Roles {
+	for _, role := range entity.Roles {
 		base, inherited := everyUser, common
 		if r, ok := extends[role]; ok {
 			base, inherited = string(r), rbac.Actions(r)
 		}
-		if extends[role] == directory.Developer {
+		if extends[role] == entity.Developer {
 			base += ", for all applications"
 		}
 		for _, a := range inherited {
-			if roles := []directory.Role{role}; !rbac.UserMay(roles, a) || rbac.OnlyOwnApplications(roles, a) {
+			if roles := []entity.Role{role}; !rbac.UserMay(roles, a) || rbac.OnlyOwnApplications(roles, a) {
 				t.Errorf("%s is documented to have all rights of %s, but lacks %s", role, base, a)
 			}
 		}
 		var added, own []rbac.Action
 		for _, a := range rbac.Actions(role) {
 			switch {
-			case rbac.OnlyOwnApplications([]directory.Role{role}, a):
+			case rbac.OnlyOwnApplications([]entity.Role{role}, a):
 				own = append(own, a)
 			case !slices.Contains(inherited, a):
 				added = append(added, a)

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
@@ -86,7 +86,7 @@ func (a backupAdapter) Read(r io.Reader) (fleet.LoadedState, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.SetCheckValues(func(m *directory.MasterKey) directory.KeyCheckValues { return localCheckValues(a.hsm, m) })
+	s.SetCheckValues(func(m *entity.MasterKey) entity.KeyCheckValues { return localCheckValues(a.hsm, m) })
 	return backupState{a.cluster, s}, nil
 }
 
@@ -109,19 +109,19 @@ func (b backupState) Report() fleet.StateReport {
 
 func (b backupState) LimitNames(visible func(tenant string) bool) { b.state.LimitNames(visible) }
 
-func (b backupState) Plan(o directory.RestoreOptions) (directory.RestorePlan, error) {
+func (b backupState) Plan(o entity.RestoreOptions) (entity.RestorePlan, error) {
 	return b.state.Plan(b.cluster.View(), o)
 }
 
-func (b backupState) Cluster() *directory.Cluster { return b.state.View().Cluster() }
+func (b backupState) Cluster() *entity.Cluster { return b.state.View().Cluster() }
 
-func (b backupState) MasterKeys() []*directory.MasterKey { return b.state.MasterKeys() }
+func (b backupState) MasterKeys() []*entity.MasterKey { return b.state.MasterKeys() }
 
 func (b backupState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
 
 func (b backupState) HSMOnlyVersions() []keys.TenantVersion { return b.state.View().HSMOnlyVersions() }
 
-func (b backupState) Dependents(m *directory.MasterKey) (tenant string, names []string) {
+func (b backupState) Dependents(m *entity.MasterKey) (tenant string, names []string) {
 	tenant = m.Tenant
 	if t := b.state.View().Tenant(m.Tenant).Record(); t != nil {
 		tenant = t.Name
@@ -133,7 +133,7 @@ func (b backupState) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
 	return b.state.View().MasterNeeds(at)
 }
 
-func (b backupState) Restore(o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
+func (b backupState) Restore(o entity.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
 	return b.state.Restore(b.cluster.View, o, propose)
 }
 

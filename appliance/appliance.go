@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/release"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
 )
 
@@ -24,7 +24,7 @@ var Version = release.Version
 
 // init truncates Version to the maximum length in a cluster member record. The cluster would reject a longer version
 // string, which would lock the node out.
-func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
+func init() { Version = Version[:min(len(Version), entity.NodeNameMax)] }
 
 // Serve runs a node until ctx is canceled. An unprovisioned node first waits for initial setup or a join. Serve writes
 // "ready https://ADDR" to out once the node accepts requests. SIGHUP reloads the configuration.

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -27,7 +27,7 @@ func TestLegalHoldOutlastsRetention(t *testing.T) {
 	})
 	view := n.cluster.View()
 	user := view.Tenant(view.Tenants()[0].ID).Users()[0]
-	session := directory.Session{Hash: [32]byte{1}, User: user.ID, Tenant: user.Tenant, CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli()}
+	session := entity.Session{Hash: [32]byte{1}, User: user.ID, Tenant: user.Tenant, CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli()}
 	if err := n.engine.StartSession(t.Context(), n.engine.ApplianceCall("test", user.Tenant), session); err != nil {
 		t.Fatal(err)
 	}

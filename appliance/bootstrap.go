@@ -22,7 +22,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // setupCodeLifetime is how long a setup code is valid. The code authenticates requests to set up, join or unseal a node.
@@ -163,7 +163,7 @@ func (s *bootstrapState) pages(
 		if s.setup == nil {
 			return console.NewSealed(api, s.state.Reasons[0], log.With("part", "console"))
 		}
-		return console.NewSetup(api, directory.FormatFingerprint(sha256.Sum256(certificate.Raw)),
+		return console.NewSetup(api, entity.FormatFingerprint(sha256.Sum256(certificate.Raw)),
 			log.With("part", "console"))
 	}
 }
@@ -174,7 +174,7 @@ func (n *node) publishSetupCodes(
 	ctx context.Context, codes *api.SetupCode, access wire.SetupAccess, certificates *pki.BootstrapCertificates,
 	reloaded <-chan struct{}, out io.Writer, mode bootstrapState,
 ) error {
-	access.Fingerprint = directory.FormatFingerprint(sha256.Sum256(certificates.Temporary.Leaf.Raw))
+	access.Fingerprint = entity.FormatFingerprint(sha256.Sum256(certificates.Temporary.Leaf.Raw))
 	access.State, access.PIN = mode.state.State, mode.unseal != nil && !n.cfg.HSM.PromptsForPIN()
 	publish := func() error {
 		access.Certificate = certificates.TrustPEM()

@@ -20,7 +20,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
@@ -271,9 +271,9 @@ func (n *node) populateDev(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var grants []directory.Grant
+	var grants []entity.Grant
 	for _, spec := range engine.DefaultContexts() {
-		grants = append(grants, directory.Grant{Context: spec.Name, Encrypt: true, Decrypt: true})
+		grants = append(grants, entity.Grant{Context: spec.Name, Encrypt: true, Decrypt: true})
 	}
 	app := iam.ApplicationSpec{Name: devApplication, Team: "default", Environment: "development", Grants: grants}
 	if _, err := n.engine.CreateApplication(ctx, call(), app); err != nil {
@@ -289,14 +289,14 @@ func (n *node) populateDev(ctx context.Context) error {
 func (n *node) writeDevCredentials(ctx context.Context, address string) error {
 	view := n.cluster.View()
 	tenants := view.Tenants()
-	i := slices.IndexFunc(tenants, func(t *directory.Tenant) bool { return t.Name == initialTenant })
+	i := slices.IndexFunc(tenants, func(t *entity.Tenant) bool { return t.Name == initialTenant })
 	if i < 0 {
 		return errors.New("development tenant not found: " + initialTenant)
 	}
 	tenant := view.Tenant(tenants[i].ID)
 	a := slices.IndexFunc(tenant.Applications(),
-		func(a *directory.Application) bool { return a.Name == devApplication })
-	u := slices.IndexFunc(tenant.Users(), func(u *directory.User) bool { return u.Name == devUser })
+		func(a *entity.Application) bool { return a.Name == devApplication })
+	u := slices.IndexFunc(tenant.Users(), func(u *entity.User) bool { return u.Name == devUser })
 	if a < 0 || u < 0 {
 		return errors.New("development application " + devApplication + " or user " + devUser + " not found; use 'cryptoserved serve' for this data directory")
 	}
@@ -324,7 +324,7 @@ func (n *node) writeDevCredentials(ctx context.Context, address string) error {
 	}
 	session, hash := auth.NewSessionToken()
 	now := time.Now()
-	err := n.engine.StartSession(ctx, call, directory.Session{
+	err := n.engine.StartSession(ctx, call, entity.Session{
 		Hash: hash, User: owner.ID, Tenant: owner.Tenant, CreatedAt: now.UnixMilli(),
 		ExpiresAt: now.Add(devSession).UnixMilli(),
 	})

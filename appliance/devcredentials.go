@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/credentials"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -18,7 +18,7 @@ const devCredentialFile = "app.json"
 // devCredentials returns the content of the demo application's credential file, for a node that serves the API at the
 // given address.
 func (n *node) devCredentials(
-	ctx context.Context, call *usecase.Call, app *directory.Application, address string,
+	ctx context.Context, call *usecase.Call, app *entity.Application, address string,
 ) ([]byte, error) {
 	file := credentials.App{
 		AppID: app.ID, AppName: app.Name, Environment: app.Environment, Server: "https://" + address,
@@ -45,7 +45,7 @@ func (n *node) devCredentials(
 
 // devClientKey returns the client key of the previous start if it is still registered. Otherwise it registers a new one.
 func (n *node) devClientKey(
-	ctx context.Context, call *usecase.Call, app *directory.Application,
+	ctx context.Context, call *usecase.Call, app *entity.Application,
 ) (*credentials.ClientKey, error) {
 	if old, err := credentials.LoadApp(n.cfg.Dir().Path(devCredentialFile)); err == nil && old.ClientKey != nil &&
 		len(old.ClientKey.PrivateKey) == ed25519.SeedSize && app.ClientKey(old.ClientKey.ID) != nil {
@@ -55,7 +55,7 @@ func (n *node) devClientKey(
 	if err != nil {
 		return nil, err
 	}
-	key.ID, key.Application, key.Tenant = directory.ClientKeyID(public), app.ID, app.Tenant
+	key.ID, key.Application, key.Tenant = entity.ClientKeyID(public), app.ID, app.Tenant
 	_, err = n.engine.AddClientKey(ctx, call, app.ID, iam.ClientKeySpec{PublicKey: public, Name: "cryptoserved dev"})
 	return key, err
 }

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -28,7 +28,7 @@ const (
 //
 // It does not create a separate user for the password, because a second operator would make joins and restores require
 // two approvers.
-func (n *node) ensureDevPassword(ctx context.Context, owner *directory.User) error {
+func (n *node) ensureDevPassword(ctx context.Context, owner *entity.User) error {
 	if !n.dev || n.identity.Joined || owner.HasCredential() {
 		return nil
 	}

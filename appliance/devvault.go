@@ -11,7 +11,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
@@ -44,7 +44,7 @@ func (n *node) writeDevVaultToken(ctx context.Context) error {
 			return err
 		}
 	}
-	var app *directory.Application
+	var app *entity.Application
 	for _, a := range records.Applications() {
 		if a.Name == devVaultApplication {
 			app = a
@@ -54,8 +54,8 @@ func (n *node) writeDevVaultToken(ctx context.Context) error {
 		var err error
 		app, err = n.engine.CreateApplication(ctx, call(), iam.ApplicationSpec{
 			Name: devVaultApplication, Team: "default", Environment: "development",
-			PrefixGrants: []directory.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: devVaultKeys}},
-			SecretGrants: []directory.SecretGrant{{Store: devVaultStore, Path: "*", Read: true, Write: true}},
+			PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: devVaultKeys}},
+			SecretGrants: []entity.SecretGrant{{Store: devVaultStore, Path: "*", Read: true, Write: true}},
 		})
 		if err != nil {
 			return err

@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 )
 
 // ForceNew turns a stopped node into a single-node cluster after a permanent quorum loss. It requires the credential
@@ -36,7 +36,7 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 
 // recoveryEffects returns the lines that describe what a site restore, a promotion or force-new has changed in the state
 // of the given cluster, which is the record from before the recovery.
-func recoveryEffects(before *directory.Cluster) string {
+func recoveryEffects(before *entity.Cluster) string {
 	text := "reserved version numbers in every key and secret, so the next version number jumps\n" +
 		"charged message budgets for encryptions that may not have been counted; no key was rotated\n"
 	if !before.Since5() {
@@ -76,7 +76,7 @@ func forceNew(
 	if err := n.openAudit(); err != nil {
 		return nil, "", err
 	}
-	if err := n.openKeys(ctx, secret.Bytes{}); err != nil {
+	if err := n.openKeys(ctx, sensitive.Bytes{}); err != nil {
 		return nil, "", err
 	}
 	if err := n.openAuthority(); err != nil {
@@ -151,7 +151,7 @@ func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered,
 	}
 }
 
-func checkForceNewCredential(view *cluster.View, credential secret.Bytes) error {
+func checkForceNewCredential(view *cluster.View, credential sensitive.Bytes) error {
 	record := view.Cluster()
 	sum := sha256.Sum256(credential.Reveal())
 	if record == nil || len(record.Credential) == 0 || subtle.ConstantTimeCompare(sum[:], record.Credential) != 1 {

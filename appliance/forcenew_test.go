@@ -11,7 +11,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -90,7 +90,7 @@ func TestRecoveryEffects(t *testing.T) {
 		4: {"reserved version numbers", "charged message budgets", "finalized cluster protocol version 5"},
 		5: {"reserved version numbers", "charged message budgets"},
 	} {
-		lines := slices.Collect(strings.Lines(recoveryEffects(&directory.Cluster{CommandVersion: version})))
+		lines := slices.Collect(strings.Lines(recoveryEffects(&entity.Cluster{CommandVersion: version})))
 		if !slices.EqualFunc(lines, want, strings.HasPrefix) {
 			t.Errorf("at version %d, the lines are %q", version, lines)
 		}

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/joiner"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Join adds a node with an empty data directory to the cluster that issued the invitation code. It prints the
@@ -63,7 +63,7 @@ func joinWith(
 		return err
 	}
 	return joiner.Run(ctx, joiner.Config{
-		Node: n.cfg, Settings: settings, Method: directory.JoinMethod(method), Code: code, Program: Version, Out: out,
+		Node: n.cfg, Settings: settings, Method: entity.JoinMethod(method), Code: code, Program: Version, Out: out,
 		Log: log, Standby: standby,
 	})
 }
@@ -71,7 +71,7 @@ func joinWith(
 // joinDev joins a cluster and then opens the node.
 func (n *node) joinDev(ctx context.Context, code string, out io.Writer) error {
 	err := joiner.Run(ctx, joiner.Config{
-		Node: n.cfg, Method: directory.JoinWrap, Code: code, Program: Version, Out: out, Log: n.log,
+		Node: n.cfg, Method: entity.JoinWrap, Code: code, Program: Version, Out: out, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 		}
 		err := joiner.RunOnce(s.ctx, joiner.Config{
 			Node: checked.Config, Settings: checked.Settings, Code: in.Code, Program: Version,
-			Method: directory.JoinMethod(cmp.Or(in.Method, string(directory.JoinWrap))),
+			Method: entity.JoinMethod(cmp.Or(in.Method, string(entity.JoinWrap))),
 			Out:    io.Discard, OnRequest: onRequest, Log: s.node.log, Standby: in.Standby,
 			Running: s.cfg.File() != "",
 		})

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/api"
 	"cryptoserve/appliance/internal/tlscheck"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // prepareKMIP opens, moves or closes the KMIP port. A move keeps the open connections, because many clients never
@@ -84,7 +84,7 @@ func (n *node) allowsLegacyTLS(ctx context.Context) bool {
 }
 
 // currentMembers implements pki.Config.Members.
-func (n *node) currentMembers() (list []*directory.Member, current bool) {
+func (n *node) currentMembers() (list []*entity.Member, current bool) {
 	if !n.engine.HasLease() && !n.cluster.Replicating() {
 		return nil, false
 	}

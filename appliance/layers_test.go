@@ -31,7 +31,7 @@ type layer struct {
 var (
 	device  = []string{"hsm/...", "softhsm/..."}
 	network = []string{"cluster/..."}
-	values  = []string{"engine/fault", "engine/secret", "engine/format/lp", "engine/crypto/algs", "engine/record/keys", "engine/record/classify", "engine/record/directory", "engine/record/stamp", "engine/format/seal"}
+	values  = []string{"engine/fault", "engine/sensitive", "engine/format/lp", "engine/crypto/algs", "engine/record/keys", "engine/record/classify", "engine/record/entity", "engine/record/stamp", "engine/format/seal"}
 )
 
 // layers lists every package of the module in dependency order. Add each new package here; its position determines
@@ -39,7 +39,7 @@ var (
 var layers = []layer{
 	// Basic types and utilities.
 	{path: "engine/fault", alone: true, std: true},
-	{path: "engine/secret", alone: true, std: true},
+	{path: "engine/sensitive", alone: true, std: true},
 	{path: "engine/format/lp", alone: true, std: true},
 	{path: "engine/redact", alone: true, std: true},
 	{path: "engine/latency", alone: true, std: true},
@@ -60,9 +60,9 @@ var layers = []layer{
 	{path: "engine/record/stamp", only: []string{}},
 	{path: "engine/record/keys", never: []string{"api/wire"}},
 	{path: "engine/record/classify", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
-	{path: "engine/record/directory", never: []string{"api/wire"}},
-	{path: "engine/record/clustersettings", std: true, only: []string{"engine/fault", "engine/record/directory"}},
-	{path: "engine/record/credential", only: []string{"engine/record/directory"}},
+	{path: "engine/record/entity", never: []string{"api/wire"}},
+	{path: "engine/record/clustersettings", std: true, only: []string{"engine/fault", "engine/record/entity"}},
+	{path: "engine/record/credential", only: []string{"engine/record/entity"}},
 	{path: "engine/access/rules", only: []string{"engine/crypto/algs", "engine/fault"}},
 	{path: "engine/access/rbac", never: []string{"api/wire"}},
 	{path: "engine/access/limit", only: []string{"engine/fault"}},
@@ -82,24 +82,24 @@ var layers = []layer{
 	{path: "engine/format/stream", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/format/transit", only: []string{"engine/crypto/aead", "engine/crypto/algs", "engine/fault"}},
 	{path: "engine/format/seal", never: []string{"api/wire"}},
-	{path: "engine/backup", only: []string{"engine/sys/atomicfile", "engine/fault", "engine/secret", "engine/format/lp", "engine/format/seal"}},
+	{path: "engine/backup", only: []string{"engine/sys/atomicfile", "engine/fault", "engine/sensitive", "engine/format/lp", "engine/format/seal"}},
 	{path: "engine/audit/checkpoint", alone: true},
 	{path: "engine/audit/witness", only: []string{"engine/sys/atomicfile", "engine/sys/filelock", "engine/audit/checkpoint"}},
 	{path: "engine/audit", never: []string{"api/wire"}},
 	{path: "engine/audit/sink", only: []string{
-		"engine/sys/atomicfile", "engine/access/rbac", "engine/audit", "engine/record/directory", "engine/redact",
-		"engine/secret",
+		"engine/sys/atomicfile", "engine/access/rbac", "engine/audit", "engine/record/entity", "engine/redact",
+		"engine/sensitive",
 	}},
 	{path: "engine/audit/tree", only: []string{"engine/sys/atomicfile", "engine/audit", "engine/audit/checkpoint"}},
 	{path: "engine/audit/notary", only: []string{"engine/fault", "engine/audit", "engine/audit/..."}},
 	{path: "engine/audit/archive", only: []string{"engine/audit", "engine/audit/checkpoint", "engine/audit/notary"}},
-	{path: "engine/format/joincode", only: []string{"engine/record/directory", "engine/format/lp"}},
-	{path: "engine/access/incident", only: []string{"engine/record/credential", "engine/record/directory", "engine/record/keys", "engine/format/lp"}},
+	{path: "engine/format/joincode", only: []string{"engine/record/entity", "engine/format/lp"}},
+	{path: "engine/access/incident", only: []string{"engine/record/credential", "engine/record/entity", "engine/record/keys", "engine/format/lp"}},
 	{path: "engine/record/command", never: []string{"api/wire"}},
 	{path: "engine/record/diff", only: append([]string{"engine/audit", "engine/record/clustersettings", "engine/record/command", "engine/redact"}, values...)},
 	{path: "engine/access/impact", only: []string{
 		"engine/access/rbac", "engine/crypto/keyenc", "engine/fault", "engine/record/command", "engine/record/diff",
-		"engine/record/credential", "engine/record/directory", "engine/record/keys", "engine/format/lp",
+		"engine/record/credential", "engine/record/entity", "engine/record/keys", "engine/format/lp",
 	}},
 	{path: "engine/derive", only: values},
 	{path: "engine/custodian", only: append([]string{"engine/derive", "engine/record/command"}, values...)},
@@ -108,12 +108,12 @@ var layers = []layer{
 	{path: "softhsm", only: []string{"engine/sys/atomicfile"}},
 	{path: "softhsm/cmd/softhsm-install", only: []string{"softhsm"}},
 	{path: "hsm/internal/hkdf", alone: true},
-	{path: "hsm/internal/p11", only: []string{"engine/fault", "engine/secret"}},
+	{path: "hsm/internal/p11", only: []string{"engine/fault", "engine/sensitive"}},
 	{path: "hsm/p11uri", alone: true, std: true},
 	{path: "hsm/internal/keystore", only: []string{"hsm/internal/p11"}},
-	{path: "hsm/internal/subprocess", only: []string{"engine/secret", "hsm/internal/keystore", "hsm/internal/p11"}},
+	{path: "hsm/internal/subprocess", only: []string{"engine/sensitive", "hsm/internal/keystore", "hsm/internal/p11"}},
 	{path: "hsm/profile", only: []string{"engine/crypto/algs", "engine/fault", "engine/sys/yamlfile", "hsm/internal/p11"}},
-	{path: "hsm", only: []string{"hsm/p11uri", "hsm/profile", "engine/crypto/keywrap", "engine/crypto/mac", "engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
+	{path: "hsm", only: []string{"hsm/p11uri", "hsm/profile", "engine/crypto/keywrap", "engine/crypto/mac", "engine/crypto/algs", "engine/fault", "engine/sensitive", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
 
 	// Replicated state.
 	{path: "cluster/fence", alone: true},
@@ -121,7 +121,7 @@ var layers = []layer{
 	{path: "cluster/state/memdb", alone: true},
 	{path: "cluster/state", only: append([]string{"cluster/state/memdb", "engine/record/command", "engine/record/credential", "engine/audit/checkpoint"}, values...)},
 	{path: "cluster/rollback", alone: true, std: true},
-	{path: "cluster/storage", only: []string{"engine/sys/atomicfile", "engine/sys/filelock", "cluster/rollback", "engine/record/command", "engine/secret", "engine/format/lp", "engine/format/seal"}},
+	{path: "cluster/storage", only: []string{"engine/sys/atomicfile", "engine/sys/filelock", "cluster/rollback", "engine/record/command", "engine/sensitive", "engine/format/lp", "engine/format/seal"}},
 	{path: "cluster", only: append([]string{"engine/record/command", "cluster/state", "cluster/state/memdb", "cluster/storage", "cluster/rollback", "cluster/fence", "cluster/transport"}, values...)},
 
 	// The core service, independent of the transport and the HSM.
@@ -130,12 +130,12 @@ var layers = []layer{
 	{path: "engine/inventory", only: append([]string{"engine/access/rbac", "engine/audit", "engine/crypto/password", "engine/usecase"}, values...)},
 	{path: "engine/auditquery", only: []string{
 		"engine/access/rbac", "engine/audit", "engine/audit/checkpoint", "engine/fault", "engine/record/command",
-		"engine/record/directory", "engine/usecase",
+		"engine/record/entity", "engine/usecase",
 	}},
 	{path: "engine/secrets", only: append([]string{
 		"engine/access/rbac", "engine/audit", "engine/derive", "engine/record/command", "engine/usecase",
 	}, values...)},
-	{path: "engine/objects", only: append([]string{
+	{path: "engine/kmipobjects", only: append([]string{
 		"engine/access/quota", "engine/access/rbac", "engine/audit", "engine/crypto/aead", "engine/crypto/signature",
 		"engine/record/command", "engine/secrets", "engine/usecase",
 	}, values...)},
@@ -146,9 +146,9 @@ var layers = []layer{
 	// The REST API and its clients.
 	{path: "api/spool", alone: true, std: true},
 	{path: "api/auth", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
-	{path: "api/ticket", only: []string{"engine/secret"}},
+	{path: "api/ticket", only: []string{"engine/sensitive"}},
 	{path: "api/signin", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
-	{path: "api/signin/ldap", only: []string{"engine/fault", "engine/iam", "engine/record/directory", "engine/secret"}},
+	{path: "api/signin/ldap", only: []string{"engine/fault", "engine/iam", "engine/record/entity", "engine/sensitive"}},
 	{path: "api/passkey", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/internal/problem", only: []string{
 		"api/auth", "api/wire", "engine/fault", "engine/redact", "engine/usecase", "engine/iam", "engine/access/impact",
@@ -156,7 +156,7 @@ var layers = []layer{
 	}},
 	{path: "api/internal/codec", only: []string{
 		"api/auth", "api/internal/problem", "engine", "engine/fault", "engine/iam", "engine/record/classify",
-		"engine/record/directory", "engine/record/keys",
+		"engine/record/entity", "engine/record/keys",
 	}},
 	{path: "api/internal/conn", only: []string{"api/spool", "engine/access/quota", "engine/fault", "engine/redact"}},
 	{path: "api/vault", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
@@ -180,13 +180,13 @@ var layers = []layer{
 	{path: "appliance/metrics", never: []string{"api/client", "engine/record/command"}},
 	{path: "appliance/console/openapi", alone: true},
 	{path: "appliance/console", only: []string{
-		"appliance/console/openapi", "api/client", "api/credentials", "api/grantspec", "api/interview", "api/wire", "engine/access/impact", "engine/access/rbac", "engine/record/directory", "engine/record/classify",
+		"appliance/console/openapi", "api/client", "api/credentials", "api/grantspec", "api/interview", "api/wire", "engine/access/impact", "engine/access/rbac", "engine/record/entity", "engine/record/classify",
 		"engine/fault", "engine/record/clustersettings", "engine/sys/certfile", "engine/sys/yamlfile",
 	}},
 	{path: "appliance/internal/tlscheck", alone: true},
 	{path: "appliance/internal/host", only: []string{
 		"engine/sys/certfile",
-		"engine/crypto/algs", "engine/redact", "engine/secret", "engine/sys/atomicfile", "engine/sys/userfile",
+		"engine/crypto/algs", "engine/redact", "engine/sensitive", "engine/sys/atomicfile", "engine/sys/userfile",
 	}},
 	{path: "appliance/internal/datadir", only: []string{
 		"api/wire", "appliance/internal/host", "engine/sys/atomicfile", "engine/sys/filelock",
@@ -195,7 +195,7 @@ var layers = []layer{
 		"engine/sys/userfile",
 		"api/wire", "engine/sys/certfile",
 		"appliance/internal/datadir", "appliance/internal/host", "cluster/transport", "engine/derive",
-		"engine/fault", "engine/fleet", "engine/format/seal", "engine/record/directory", "engine/record/keys",
+		"engine/fault", "engine/fleet", "engine/format/seal", "engine/record/entity", "engine/record/keys",
 		"engine/sys/atomicfile", "hsm",
 	}},
 	{path: "appliance/config", only: []string{
@@ -204,39 +204,39 @@ var layers = []layer{
 		"api", "api/auth", "api/passkey", "api/signin", "api/signin/ldap", "appliance/internal/datadir", "appliance/internal/host",
 		"appliance/internal/pki", "engine/audit", "engine/audit/checkpoint", "engine/audit/notary",
 		"engine/audit/sink", "engine/audit/witness", "engine/backup", "engine/crypto/algs", "engine/fault",
-		"engine/fleet", "engine/iam", "engine/record/directory", "engine/secret", "engine/sys/atomicfile",
+		"engine/fleet", "engine/iam", "engine/record/entity", "engine/sensitive", "engine/sys/atomicfile",
 		"engine/record/clustersettings",
 		"engine/sys/userfile", "engine/sys/yamlfile", "api/interview", "hsm", "hsm/p11uri", "softhsm",
 	}},
 	{path: "appliance/internal/ceremony", only: []string{
 		"api/wire", "appliance/internal/host", "engine/backup", "engine/custodian", "engine/fleet",
-		"engine/record/directory", "engine/sys/userfile",
+		"engine/record/entity", "engine/sys/userfile",
 	}},
 	{path: "appliance/internal/peers", only: []string{
 		"api/join", "appliance/internal/datadir", "appliance/internal/pki", "cluster", "cluster/transport", "engine",
 		"engine/audit", "engine/auditquery", "engine/backup", "engine/clock", "engine/fault", "engine/fleet",
-		"engine/record/clustersettings", "engine/record/directory", "engine/sys/atomicfile", "engine/usecase",
+		"engine/record/clustersettings", "engine/record/entity", "engine/sys/atomicfile", "engine/usecase",
 	}},
 	{path: "appliance/internal/hsmops", only: []string{
 		"cluster/state", "cluster/storage", "engine/backup", "engine/crypto/keyenc",
 		"appliance/config", "appliance/internal/datadir", "appliance/internal/host", "cluster", "engine/crypto/algs",
-		"engine/derive", "engine/fault", "engine/record/directory", "engine/record/keys", "engine/secret",
+		"engine/derive", "engine/fault", "engine/record/entity", "engine/record/keys", "engine/sensitive",
 		"engine/sys/atomicfile", "hsm", "softhsm",
 	}},
 	{path: "appliance/internal/auditing", only: []string{
 		"appliance/config", "appliance/internal/datadir", "appliance/internal/host", "appliance/internal/peers",
 		"cluster", "cluster/transport", "engine", "engine/audit", "engine/audit/checkpoint", "engine/audit/notary",
 		"engine/audit/sink", "engine/auditquery", "engine/clock", "engine/derive", "engine/fault", "engine/fleet",
-		"engine/record/command", "engine/record/directory", "engine/sys/atomicfile", "hsm", "engine/audit/archive", "engine/backup",
+		"engine/record/command", "engine/record/entity", "engine/sys/atomicfile", "hsm", "engine/audit/archive", "engine/backup",
 	}},
 	{path: "appliance/internal/health", only: []string{
 		"api", "api/wire", "appliance/finding", "cluster", "engine/audit", "engine/audit/sink", "engine/clock",
-		"engine/fault", "engine/fleet", "engine/record/directory", "hsm",
+		"engine/fault", "engine/fleet", "engine/record/entity", "hsm",
 	}},
 	{path: "appliance/internal/joiner", only: []string{
 		"api/join", "appliance/config", "appliance/internal/datadir", "appliance/internal/host",
 		"appliance/internal/hsmops", "appliance/internal/peers", "cluster/transport", "engine/fault",
-		"engine/record/command", "engine/record/directory", "engine/sys/atomicfile", "hsm",
+		"engine/record/command", "engine/record/entity", "engine/sys/atomicfile", "hsm",
 	}},
 	{path: "appliance/internal/setup", only: []string{
 		"api/wire", "appliance/config", "appliance/internal/ceremony", "appliance/internal/host", "engine/backup",
@@ -247,7 +247,7 @@ var layers = []layer{
 		"engine/record/command",
 		"api/localnode", "api/wire", "appliance/config", "appliance/finding", "appliance/internal/ceremony",
 		"appliance/internal/datadir", "appliance/internal/host", "appliance/internal/hsmops",
-		"appliance/internal/pki", "engine/audit", "engine/custodian", "engine/record/directory", "engine/secret",
+		"appliance/internal/pki", "engine/audit", "engine/custodian", "engine/record/entity", "engine/sensitive",
 		"engine/sys/atomicfile", "engine/sys/yamlfile", "hsm",
 	}},
 	{path: "appliance/internal/service", only: []string{
@@ -446,8 +446,8 @@ func TestLayerRules(t *testing.T) {
 		{"api/client", "cryptoserve/engine/fault", true},
 		{"api/client", "github.com/spf13/cobra", true},
 		{"api/client", "net/http", false},
-		{"hsm", "cryptoserve/engine/record/directory", true},
-		{"hsm", "cryptoserve/engine/secret", false},
+		{"hsm", "cryptoserve/engine/record/entity", true},
+		{"hsm", "cryptoserve/engine/sensitive", false},
 		{"hsm", "github.com/miekg/pkcs11", false},
 		{"hsm/internal/p11", "github.com/miekg/pkcs11", false},
 		{"engine", "github.com/miekg/pkcs11", true},
@@ -459,7 +459,7 @@ func TestLayerRules(t *testing.T) {
 		{"cluster/storage", "cryptoserve/cluster/state", true},
 		{"cluster", "go.etcd.io/bbolt", true},
 		{"cluster", "cryptoserve/engine/audit", true},
-		{"engine/fault", "cryptoserve/engine/secret", true},
+		{"engine/fault", "cryptoserve/engine/sensitive", true},
 		{"engine/crypto/algs", "cryptoserve/engine/record/keys", true},
 		{"appliance", "cryptoserve/cluster", false},
 		{"appliance", "github.com/hashicorp/raft", true},

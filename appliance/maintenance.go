@@ -17,7 +17,7 @@ import (
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // ChangePIN changes the HSM PIN of a stopped node and updates the PIN file. The "next" argument is the path of a file
@@ -122,7 +122,7 @@ func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, 
 
 // setCustodians commits the result of a key ceremony to the replicated state. SetCustodians and initial setup both use
 // it.
-func (n *node) setCustodians(ctx context.Context, c *directory.Custodians) (*directory.Custodians, error) {
+func (n *node) setCustodians(ctx context.Context, c *entity.Custodians) (*entity.Custodians, error) {
 	call := n.engine.ApplianceCall("custodians", "")
 	call.Source = "local"
 	return n.engine.SetCustodians(ctx, call, c)
@@ -137,9 +137,9 @@ const recoverTimeout = 30 * time.Second
 func RecoverAccess(
 	ctx context.Context, cfg Config, tenant string, roles []string, out, notes io.Writer, log *slog.Logger,
 ) (err error) {
-	given := make([]directory.Role, len(roles))
+	given := make([]entity.Role, len(roles))
 	for i, role := range roles {
-		if given[i] = directory.Role(role); !slices.Contains(iam.RecoveryRoles, given[i]) {
+		if given[i] = entity.Role(role); !slices.Contains(iam.RecoveryRoles, given[i]) {
 			return fmt.Errorf("--role %s: only the operator and owner roles can be recovered; use them to invite "+
 				"other users", role)
 		}

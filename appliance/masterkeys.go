@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // rotationStepTimeout limits one step of a master key rotation. The slowest step generates an RSA-4096 key pair in the
@@ -103,13 +103,13 @@ func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 
 // storageKey derives the storage key from the given master key generation. The storage key encrypts the node's state on
 // disk.
-func (n *node) storageKey(ctx context.Context, generation uint32) (secret.Bytes, error) {
+func (n *node) storageKey(ctx context.Context, generation uint32) (sensitive.Bytes, error) {
 	return derive.Key(ctx, n.hsm, generation, derive.Storage, n.identity.ClusterID)
 }
 
 // deriveStorageKeys derives a storage key from each master key generation in the HSM, except the first generation.
 func (n *node) deriveStorageKeys(ctx context.Context) (err error) {
-	n.storageKeys = map[uint32]secret.Bytes{}
+	n.storageKeys = map[uint32]sensitive.Bytes{}
 	for _, generation := range n.hsm.Held() {
 		if generation > 1 && err == nil {
 			n.storageKeys[generation], err = n.storageKey(ctx, generation)

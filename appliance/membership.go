@@ -11,23 +11,23 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // announceRetry is the interval between attempts to update this node's member record.
 const announceRetry = time.Second
 
 // memberRecord builds this node's member record from its current configuration.
-func (n *node) memberRecord() directory.Member {
-	m := directory.Member{
+func (n *node) memberRecord() entity.Member {
+	m := entity.Member{
 		ID: n.identity.NodeID, Name: n.cfg.Cluster.NodeName(n.identity.NodeID),
 		CommandVersion: command.LatestVersion(), Program: Version,
 	}
 	if !n.peers.Standalone() {
 		m.Address = n.cfg.Cluster.AdvertisedAddress(n.peers.Addr())
-		m.API = directory.DialableAPI(n.cfg.Listen, m.Address)
+		m.API = entity.DialableAPI(n.cfg.Listen, m.Address)
 	} else {
-		m.Address = directory.StandaloneAddress // no API address: clients have no other node to fail over to
+		m.Address = entity.StandaloneAddress // no API address: clients have no other node to fail over to
 	}
 	if der, err := x509.MarshalPKIXPublicKey(n.hsm.NodeSigner().Public()); err == nil {
 		m.Key = sha256.Sum256(der)
@@ -37,7 +37,7 @@ func (n *node) memberRecord() directory.Member {
 
 // standalone returns the callback for engine.Config.Standalone. The callback supplies the member record of a node that
 // has no cluster port.
-func (n *node) standalone() func() directory.Member {
+func (n *node) standalone() func() entity.Member {
 	if !n.peers.Standalone() {
 		return nil
 	}
@@ -111,7 +111,7 @@ func (n *node) servePeers() {
 }
 
 // clusterRecord returns the cluster record, or nil until the replicated state has one.
-func (n *node) clusterRecord() *directory.Cluster {
+func (n *node) clusterRecord() *entity.Cluster {
 	if c := n.openedCluster.Load(); c != nil {
 		return c.View().Cluster()
 	}

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // metricsConnections limits connections to the metrics port. At the limit, the longest-idle connection is evicted.
@@ -124,7 +124,7 @@ func (n *node) readMetrics(server *api.Server) *metrics.Snapshot {
 	})
 	r.Backups.LastSuccess, r.Backups.LastRehearsal = health.BackupTimes(n.engine.BackupStatus(), view.BackupRuns())
 	for _, j := range view.Joins() {
-		if j.State == directory.JoinWaiting && j.ExpiresAt > now.UnixMilli() {
+		if j.State == entity.JoinWaiting && j.ExpiresAt > now.UnixMilli() {
 			r.JoinsWaiting++
 		}
 	}

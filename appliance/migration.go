@@ -10,19 +10,19 @@ import (
 
 	"cryptoserve/appliance/internal/hsmops"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm"
 )
 
 // migrated reports whether a cluster's keys were wrapped by an HSM with a full profile while this node's HSM cannot
 // wrap keys. Only 'cryptoserved recover' makes such keys usable.
-func (n *node) migrated(c *directory.Cluster) bool {
+func (n *node) migrated(c *entity.Cluster) bool {
 	return !n.hsm.Profile().Wraps() && keys.AuthorityWrapped(c.CAKey)
 }
 
 // checkMigration fails if the cluster in a backup needs a migration that has not been run on this node's HSM.
-func (n *node) checkMigration(ctx context.Context, c *directory.Cluster) error {
+func (n *node) checkMigration(ctx context.Context, c *entity.Cluster) error {
 	if !n.migrated(c) {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (n *node) checkMigration(ctx context.Context, c *directory.Cluster) error {
 // reportMigration lists the wrapped keys of a restored cluster that this node's HSM lacks, because 'cryptoserved
 // recover' failed to import them or was run with another backup. After the first migration, it also tells the operator
 // to replace the master keys. The restore is complete at this point, so a failed test is only a warning.
-func (n *node) reportMigration(ctx context.Context, out io.Writer, source *directory.Cluster) error {
+func (n *node) reportMigration(ctx context.Context, out io.Writer, source *entity.Cluster) error {
 	if !n.migrated(source) {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (n *node) reportMigration(ctx context.Context, out io.Writer, source *direc
 
 // localCheckValues returns the check values that this node's HSM reports for a master key generation from a backup.
 // They differ from the recorded ones if only one of the two HSMs has wrapping keys.
-func localCheckValues(t *hsm.Token, m *directory.MasterKey) directory.KeyCheckValues {
+func localCheckValues(t *hsm.Token, m *entity.MasterKey) entity.KeyCheckValues {
 	held, ok := t.Generations()[m.Generation]
 	if ok && m.Check.MasterOnly() && bytes.Equal(held.Master, m.Check.Master) {
 		return hsmops.CheckValues(held)

@@ -28,8 +28,8 @@ import (
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 )
 
@@ -44,8 +44,8 @@ type node struct {
 	dev      bool // a development node
 	adoptHSM bool // initial setup uses the keys that the HSM already has
 
-	setupCustodians *directory.Custodians // the key ceremony chosen for initial setup, or nil
-	invitedSince4   bool                  // the cluster that this node has just joined has finalized protocol version 4
+	setupCustodians *entity.Custodians // the key ceremony chosen for initial setup, or nil
+	invitedSince4   bool               // the cluster that this node has just joined has finalized protocol version 4
 
 	audit         *audit.Log
 	clock         *clock.Guard
@@ -62,7 +62,7 @@ type node struct {
 	allFacts      func(context.Context) []fleet.NodeInfo
 	tlsClients    inventory.Recent[tlscheck.Client] // those that would fail in FIPS mode
 	signer        *auditing.Signer
-	storageKeys   map[uint32]secret.Bytes // by master key generation, except the first
+	storageKeys   map[uint32]sensitive.Bytes // by master key generation, except the first
 	cluster       *cluster.Node
 	openedCluster atomic.Pointer[cluster.Node] // same as cluster, but safe to read before it is open
 	engine        *engine.Engine

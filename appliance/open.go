@@ -15,7 +15,7 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/selftest"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // prepare validates the configuration, hardens the process, locks the data directory, runs the self-tests and reads the
@@ -91,14 +91,14 @@ func (n *node) open(ctx context.Context) error {
 	if err := n.openAudit(); err != nil {
 		return err
 	}
-	if err := n.openKeys(ctx, secret.Bytes{}); err != nil {
+	if err := n.openKeys(ctx, sensitive.Bytes{}); err != nil {
 		return err
 	}
 	return n.openServices(ctx)
 }
 
 // openKeys opens the HSM and loads the keys of this node. If pin is empty, it uses the configured PIN.
-func (n *node) openKeys(ctx context.Context, pin secret.Bytes) error {
+func (n *node) openKeys(ctx context.Context, pin sensitive.Bytes) error {
 	if err := n.openHSM(ctx, pin); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (n *node) newHSMManager() *hsmops.Manager {
 }
 
 // openHSM opens the HSM with pin, or with the configured PIN if that is empty.
-func (n *node) openHSM(ctx context.Context, pin secret.Bytes) error {
+func (n *node) openHSM(ctx context.Context, pin sensitive.Bytes) error {
 	return n.attachHSM(func(m *hsmops.Manager) error { return m.Open(ctx, pin) })
 }
 

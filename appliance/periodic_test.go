@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -35,7 +35,7 @@ func TestPeriodicTasks(t *testing.T) {
 		t.Fatal(err)
 	}
 	owner := tenant.Users()[0]
-	session := directory.Session{
+	session := entity.Session{
 		Hash: [32]byte{1}, User: owner.ID, Tenant: owner.Tenant, CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli(),
 	}
 	if err := n.engine.StartSession(t.Context(), n.engine.ApplianceCall("test", owner.Tenant), session); err != nil {

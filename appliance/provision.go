@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
 )
@@ -59,7 +59,7 @@ func (n *node) createCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cluster := directory.Cluster{
+	cluster := entity.Cluster{
 		ID: n.identity.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: n.identity.CACertificate,
 		CAKey: n.identity.CAKey, CommandVersion: command.LatestVersion(), Credential: credential, TwoPeople: true,
 		InheritedKeys: n.identity.TokenAdopted,
@@ -126,8 +126,8 @@ func (n *node) checkEmpty(more ...string) error {
 const initialTenant = "default"
 
 // initialRoles returns the roles of the first users, who administer the appliance.
-func initialRoles() []directory.Role {
-	return []directory.Role{directory.Owner, directory.Operator, directory.Auditor}
+func initialRoles() []entity.Role {
+	return []entity.Role{entity.Owner, entity.Operator, entity.Auditor}
 }
 
 // createInitialTenant creates the first tenant and its contexts. The returned function creates a usecase.Call in that

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
 	"cryptoserve/tools/testenv"
@@ -24,7 +24,7 @@ func TestSetupRetryUsesOnlyItsOwnKeys(t *testing.T) {
 	module, store := softhsmtest.New(t)
 	softhsmtest.Setenv(t, store.Env()) // the operator's own SOFTHSM2_CONF
 	cfg := Config{HSM: HSMConfig{Module: module, TokenLabel: "t", PINFile: filepath.Join(t.TempDir(), "pin")}}
-	err := errors.Join(hsm.InitToken(module, "t", secret.New([]byte("87654321")), secret.New([]byte(pin))),
+	err := errors.Join(hsm.InitToken(module, "t", sensitive.New([]byte("87654321")), sensitive.New([]byte(pin))),
 		os.WriteFile(cfg.HSM.PINFile, []byte(pin), 0o600))
 	if err != nil {
 		t.Fatal(err)

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
@@ -52,10 +52,10 @@ func TestReferenceDerivations(t *testing.T) {
 	appliance.Subject.Tenant = tenant
 	must(e.CreateContext(ctx, appliance, engine.ContextSpec{Name: "user-pii"}))
 	app := must(e.CreateApplication(ctx, appliance, iam.ApplicationSpec{
-		Name: "demo", Grants: []directory.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
+		Name: "demo", Grants: []entity.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
 	}))
-	owner := must(e.CreateUser(ctx, appliance, iam.UserSpec{Name: "owner", Roles: []directory.Role{directory.Owner}}))
-	session := directory.Session{Hash: [32]byte{1}, User: owner.ID, Tenant: tenant, ExpiresAt: 1 << 50, CreatedAt: time.Now().UnixMilli()}
+	owner := must(e.CreateUser(ctx, appliance, iam.UserSpec{Name: "owner", Roles: []entity.Role{entity.Owner}}))
+	session := entity.Session{Hash: [32]byte{1}, User: owner.ID, Tenant: tenant, ExpiresAt: 1 << 50, CreatedAt: time.Now().UnixMilli()}
 	must(0, e.StartSession(ctx, appliance, session))
 	user := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindUser, ID: owner.ID, Tenant: tenant, Session: session.Hash}}
 	call := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: tenant, Credential: app.KeyID}}
@@ -101,8 +101,8 @@ func referenceEngine(t *testing.T) (*hsm.Token, *engine.Engine, *cluster.Node) {
 	t.Helper()
 	ctx := t.Context()
 	library, store := softhsmtest.New(t)
-	cfg := hsm.Config{Module: library, Env: store.Env(), TokenLabel: "reference", PIN: secret.Copy([]byte("123456"))}
-	must(0, hsm.InitTokenWith(cfg, secret.Copy([]byte("12345678"))))
+	cfg := hsm.Config{Module: library, Env: store.Env(), TokenLabel: "reference", PIN: sensitive.Copy([]byte("123456"))}
+	must(0, hsm.InitTokenWith(cfg, sensitive.Copy([]byte("12345678"))))
 	token := must(hsm.Open(ctx, cfg))
 	closing := func(close func() error) {
 		t.Cleanup(func() {
@@ -121,6 +121,6 @@ func referenceEngine(t *testing.T) (*hsm.Token, *engine.Engine, *cluster.Node) {
 	closing(log.Close)
 	e := must(engine.New(engine.Config{Vault: token, Ledger: clusterAdapter{node}, Audit: log}))
 	t.Cleanup(e.Close)
-	must(0, e.CreateCluster(ctx, e.ApplianceCall("r", ""), directory.Cluster{ID: "cluster_1", MasterKCV: token.MasterKCV()}))
+	must(0, e.CreateCluster(ctx, e.ApplianceCall("r", ""), entity.Cluster{ID: "cluster_1", MasterKCV: token.MasterKCV()}))
 	return token, e, node
 }

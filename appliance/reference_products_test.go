@@ -21,7 +21,7 @@ import (
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/format/stream"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 var background = context.Background()
@@ -38,7 +38,7 @@ var products = map[string]func(*example){
 		e.want("info", derive.Info(e.text("purpose"), parts...))
 	},
 	"sealed-key": func(e *example) {
-		key := must(seal.New(secret.Copy(e.bytes("key-seal"))))
+		key := must(seal.New(sensitive.Copy(e.bytes("key-seal"))))
 		e.want("private", must(key.Open(nil, e.bytes("aad"), e.bytes("blob"))))
 	},
 	"format-4": func(e *example) {

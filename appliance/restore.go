@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 )
 
@@ -178,7 +178,7 @@ func (n *node) openForRestore(ctx context.Context) error {
 	if err := n.openAudit(); err != nil {
 		return err
 	}
-	if err := n.openHSM(ctx, secret.Bytes{}); err != nil {
+	if err := n.openHSM(ctx, sensitive.Bytes{}); err != nil {
 		return err
 	}
 	err := n.hsm.Load(ctx)
@@ -236,7 +236,7 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	if err != nil {
 		return err
 	}
-	cluster := directory.Cluster{
+	cluster := entity.Cluster{
 		ID: id.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: id.CACertificate, CAKey: id.CAKey,
 		Credential: credential, Backups: old.Backups, TwoPeople: old.TwoPeople, LegacyUsesSince: old.LegacyUsesSince,
 		APIAuthority: old.APIAuthority, NextAuthority: old.NextAuthority, InheritedKeys: true,

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 )
 
@@ -86,7 +86,7 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 		defer n.systemd().ExtendStartup()()
 		opening, cancel := context.WithTimeout(ctx, openTimeout)
 		defer cancel()
-		if err := n.openKeys(opening, secret.Bytes{}); err != nil {
+		if err := n.openKeys(opening, sensitive.Bytes{}); err != nil {
 			return false, err
 		}
 		return true, n.openServices(opening)
@@ -127,9 +127,9 @@ func (u *unsealing) unseal(ctx context.Context, in *wire.UnsealRequest) error {
 		return nil // retry after a lost response
 	}
 	n := u.node
-	var pin secret.Bytes
+	var pin sensitive.Bytes
 	if in.PIN != "" {
-		pin = secret.New([]byte(in.PIN))
+		pin = sensitive.New([]byte(in.PIN))
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), openTimeout)
 	defer cancel()

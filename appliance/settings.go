@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -33,9 +33,9 @@ const allSections = "all"
 type settingsState struct {
 	mu          sync.Mutex // held while settings are applied
 	applied     atomic.Pointer[appliedSettings]
-	saved       *directory.ClusterSettings // guarded by mu; the node's copy in the data directory
-	synced      atomic.Bool                // the node has processed the replicated settings since it started
-	metFIPS     atomic.Bool                // at some time since then, it ran in the FIPS mode that they required
+	saved       *entity.ClusterSettings // guarded by mu; the node's copy in the data directory
+	synced      atomic.Bool             // the node has processed the replicated settings since it started
+	metFIPS     atomic.Bool             // at some time since then, it ran in the FIPS mode that they required
 	replicated  atomic.Pointer[settingsAt]
 	wake        chan struct{} // tells watchSettings that a request is waiting
 	differences atomic.Pointer[[]clustersettings.Difference]
@@ -43,13 +43,13 @@ type settingsState struct {
 
 // appliedSettings is the immutable result of applying a configuration file and the cluster settings.
 type appliedSettings struct {
-	file      *Config                    // without cluster settings
-	wanted    *Config                    // with them, as after a restart
-	record    *directory.ClusterSettings // nil if the cluster has none
-	inEffect  *directory.ClusterSettings // record, or an earlier one if the node could apply nothing of it
-	belowFIPS bool                       // the process runs with fewer FIPS restrictions than record requires
-	values    clustersettings.Values     // the latest that the node could decrypt
-	rejected  map[string]error           // by section
+	file      *Config                 // without cluster settings
+	wanted    *Config                 // with them, as after a restart
+	record    *entity.ClusterSettings // nil if the cluster has none
+	inEffect  *entity.ClusterSettings // record, or an earlier one if the node could apply nothing of it
+	belowFIPS bool                    // the process runs with fewer FIPS restrictions than record requires
+	values    clustersettings.Values  // the latest that the node could decrypt
+	rejected  map[string]error        // by section
 	report    clustersettings.Report
 	at        time.Time
 }
@@ -62,7 +62,7 @@ func (n *node) appliedSettings() *appliedSettings {
 	return &appliedSettings{file: n.cfg.Own()}
 }
 
-func sameSettings(a, b *directory.ClusterSettings) bool {
+func sameSettings(a, b *entity.ClusterSettings) bool {
 	return a == b || a != nil && b != nil && a.Revision == b.Revision && bytes.Equal(a.Secrets, b.Secrets)
 }
 
@@ -86,7 +86,7 @@ func (n *node) startSettings(ctx context.Context) {
 		n.publishSettings(*n.appliedSettings(), n.config())
 		return
 	}
-	n.settings.saved = &directory.ClusterSettings{
+	n.settings.saved = &entity.ClusterSettings{
 		Revision: saved.Revision, Values: []byte(saved.Values), Secrets: saved.Secrets,
 	}
 	n.applyRecord(ctx, n.settings.saved)
@@ -145,7 +145,7 @@ func (n *node) syncSettings(ctx context.Context) {
 func (n *node) canRestart() bool { return !n.dev && n.cfg.File() != "" && !isPipe(n.cfg.File()) }
 
 // saveSettings updates the node's copy of the cluster settings, and reports whether it has written a new one.
-func (n *node) saveSettings(record *directory.ClusterSettings) bool {
+func (n *node) saveSettings(record *entity.ClusterSettings) bool {
 	if sameSettings(record, n.settings.saved) {
 		return false
 	}
@@ -164,7 +164,7 @@ func (n *node) saveSettings(record *directory.ClusterSettings) bool {
 }
 
 // applyRecord applies one revision of the cluster settings as far as it can. The caller holds n.settings.mu.
-func (n *node) applyRecord(ctx context.Context, record *directory.ClusterSettings) {
+func (n *node) applyRecord(ctx context.Context, record *entity.ClusterSettings) {
 	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
 	defer cancel()
 	next := *n.appliedSettings()

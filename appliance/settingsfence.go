@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // A change of the cluster settings is a revocation: it returns once every node has it in its replica or has lost its
@@ -31,11 +31,11 @@ var (
 // settingsAt holds the replica's settings, which stay the same until its epoch changes.
 type settingsAt struct {
 	epoch  uint64
-	record *directory.ClusterSettings
+	record *entity.ClusterSettings
 }
 
 // replicatedSettings returns the settings in the node's replica, usually without a lookup.
-func (n *node) replicatedSettings() *directory.ClusterSettings {
+func (n *node) replicatedSettings() *entity.ClusterSettings {
 	epoch, cached := n.cluster.Epoch(), n.settings.replicated.Load()
 	if cached == nil || cached.epoch != epoch {
 		cached = &settingsAt{epoch, n.cluster.View().ClusterSettings()}
@@ -64,7 +64,7 @@ func (n *node) awaitSettings(ctx context.Context) (recheck func(caughtUp bool) e
 }
 
 // recheckSettings returns the check for a request that started with the given settings while the node had no lease.
-func (n *node) recheckSettings(used *directory.ClusterSettings) func(caughtUp bool) error {
+func (n *node) recheckSettings(used *entity.ClusterSettings) func(caughtUp bool) error {
 	return func(caughtUp bool) error {
 		if (caughtUp || n.engine.HasLease()) && !sameSettings(used, n.replicatedSettings()) {
 			return errOldSettings
@@ -88,7 +88,7 @@ func (n *node) stoppedBySettings() bool {
 
 // refusal implements api.Config.Refuses. Operators keep their access, so that they can correct the setting.
 func (n *node) refusal(action rbac.Action) error {
-	if n.lacksFIPS() && !rbac.UserMay([]directory.Role{directory.Operator}, action) {
+	if n.lacksFIPS() && !rbac.UserMay([]entity.Role{entity.Operator}, action) {
 		return errLacksFIPS
 	}
 	return nil

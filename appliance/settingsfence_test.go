@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -49,10 +49,10 @@ func TestRequestsUseTheCurrentSettings(t *testing.T) {
 
 	// A request that a node without a lease has routed with older settings writes nothing once the node catches up.
 	tenant := l.cluster.View().Tenants()[0].ID
-	for used, want := range map[*directory.ClusterSettings]error{&good: errOldSettings, l.replicatedSettings(): nil} {
+	for used, want := range map[*entity.ClusterSettings]error{&good: errOldSettings, l.replicatedSettings(): nil} {
 		call, before := l.engine.ApplianceCall("test", tenant), len(l.cluster.View().Tenant(tenant).Users())
 		call.Recheck = l.recheckSettings(used)
-		_, err := l.engine.CreateUser(t.Context(), call, iam.UserSpec{Name: fmt.Sprint("user-", used.Revision), Roles: []directory.Role{directory.Auditor}})
+		_, err := l.engine.CreateUser(t.Context(), call, iam.UserSpec{Name: fmt.Sprint("user-", used.Revision), Roles: []entity.Role{entity.Auditor}})
 		if written := len(l.cluster.View().Tenant(tenant).Users()) > before; !errors.Is(err, want) || written != (want == nil) {
 			t.Errorf("with revision %d: written %t, error %v, want %v", used.Revision, written, err, want)
 		}

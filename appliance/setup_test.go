@@ -14,7 +14,7 @@ import (
 	"cryptoserve/appliance/internal/joiner"
 	"cryptoserve/appliance/internal/setup"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestSetupAndJoinRejectImpossibleClock checks that initial setup and join both fail when the clock reads 1970.
@@ -24,7 +24,7 @@ func TestSetupAndJoinRejectImpossibleClock(t *testing.T) {
 	t.Cleanup(func() { host.Now = before })
 	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	n.cfg.Cluster.Listen = "127.0.0.1:0"
-	request := joiner.Config{Node: n.cfg, Method: directory.JoinWrap, Out: io.Discard, Log: n.log}
+	request := joiner.Config{Node: n.cfg, Method: entity.JoinWrap, Out: io.Discard, Log: n.log}
 	if err := joiner.Run(t.Context(), request); err == nil || !strings.Contains(err.Error(), "1970-01-01T00:00:00Z") {
 		t.Errorf("a join: %v", err)
 	}

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // signInKeyTimeout limits how long a change of sign_in waits for the HSM.
@@ -22,7 +22,7 @@ const signInKeyTimeout = 5 * time.Second
 type signInState struct {
 	// key encrypts the login state that is stored in the browser. It is derived when it is first needed, and is the same
 	// on every node.
-	key       secret.Bytes
+	key       sensitive.Bytes
 	settings  api.SignInConfig
 	providers *signin.SignIn // the latest that were in effect, which know the used states; may be nil
 	changed   chan struct{}  // tells watchDirectories to reread the list; does not change once the node is open

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -156,7 +156,7 @@ func TestSealedBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		var file bytes.Buffer
-		key := secret.New(statetest.Fill(32, 9))
+		key := sensitive.New(statetest.Fill(32, 9))
 		_, err = backup.Write(&file, key, manifestOf(b), b.Write)
 		if err != nil {
 			t.Fatal(err)

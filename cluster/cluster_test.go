@@ -12,7 +12,7 @@ import (
 	"cryptoserve/cluster/clustertest"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // testCluster is a cluster of nodes in this process.
@@ -26,7 +26,7 @@ type testCluster struct {
 
 func nodeID(i int) string { return fmt.Sprintf("node-%d", i) }
 
-func member(id string) directory.Member {
+func member(id string) entity.Member {
 	m := statetest.NewMember(id).Member
 	m.CommandVersion = command.LatestVersion()
 	return m
@@ -193,12 +193,12 @@ func TestThreeNodes(t *testing.T) {
 				t.Fatalf("the lease is %d", lease)
 			}
 		}
-		out, err = follower.Propose(testContext(t), command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: directory.Disabled})
+		out, err = follower.Propose(testContext(t), command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled})
 		if err != nil || out.Fenced == 0 || out.Fenced > fenceLease/2 {
 			t.Fatalf("%+v, %v", out, err)
 		}
 		for _, n := range g.nodes {
-			if n.View().Application("app-1").Status != directory.Disabled {
+			if n.View().Application("app-1").Status != entity.Disabled {
 				t.Fatal("a node honours a right that was taken away")
 			}
 		}
@@ -209,14 +209,14 @@ func TestThreeNodes(t *testing.T) {
 // TestInvariant04CutOffNode revokes access while a follower is partitioned. The revocation must not return until the
 // follower's lease has expired.
 func TestInvariant04CutOffNode(t *testing.T) {
-	key := directory.ClientKey{PublicKey: statetest.Fill(32, 1)}
-	key.ID = directory.ClientKeyID(key.PublicKey)
+	key := entity.ClientKey{PublicKey: statetest.Fill(32, 1)}
+	key.ID = entity.ClientKeyID(key.PublicKey)
 	usable := func(n *Node) bool {
 		app := n.View().Application("app-1")
-		return app.Status == directory.Enabled && app.ClientKey(key.ID) != nil
+		return app.Status == entity.Enabled && app.ClientKey(key.ID) != nil
 	}
 	for _, revocation := range []command.Command{
-		command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: directory.Disabled},
+		command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled},
 		command.RemoveClientKey{Tenant: "ten-a", Application: "app-1", Key: key.ID},
 	} {
 		synctest.Test(t, func(t *testing.T) {

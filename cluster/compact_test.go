@@ -18,7 +18,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -307,7 +307,7 @@ func TestCompactDuringWrites(t *testing.T) {
 		n = mustOpen(t, cfg)
 		for w := range writers {
 			for i := range each {
-				if r := n.View().Tenant(fmt.Sprintf("w%d-%d", w, i)).Record(); r == nil || r.Status != directory.Enabled {
+				if r := n.View().Tenant(fmt.Sprintf("w%d-%d", w, i)).Record(); r == nil || r.Status != entity.Enabled {
 					t.Errorf("tenant %d of writer %d is gone", i, w)
 				}
 			}

@@ -10,8 +10,8 @@ import (
 
 	"cryptoserve/cluster/fence"
 	"cryptoserve/engine/format/seal"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 )
 
 // Raft timing. With these values, writes resume 0.7 s after a leader failure, and a cluster under full load holds no
@@ -42,11 +42,11 @@ type Config struct {
 	Log       *slog.Logger // nil discards
 	// StorageKey is 32 uniformly random bytes, stable across restarts. Everything in Dir is encrypted or authenticated
 	// under keys derived from it. The node keeps a reference, so zeroize it only after Close.
-	StorageKey secret.Bytes
+	StorageKey sensitive.Bytes
 	// Covers holds the storage key derived from each master key generation except the first, indexed by generation.
 	// After a master key rotation, Node.Cover uses the new storage key to add an outer layer of encryption to the disk.
 	// The node keeps references to these storage keys.
-	Covers map[uint32]secret.Bytes
+	Covers map[uint32]sensitive.Bytes
 	// MemoryFull reports whether Propose must reject new records. It may be nil.
 	MemoryFull func() bool
 	// SnapshotThreshold is the number of log entries between snapshots (default 8192, or fewer; see replayCost).
@@ -68,13 +68,13 @@ type Config struct {
 	// Seeds are the members that the node knew in its previous run or learned while joining. The local state may be
 	// stale until there is a leader, so the node looks up in Seeds any member that is missing from that state.
 	Join  bool
-	Seeds []directory.Member
+	Seeds []entity.Member
 	// Standby is whether the node was a standby in its previous run, or is joining as one; see Node.Standby.
 	Standby bool
 	// Learn is called during startup with the active members that a peer reported. The Network can then accept
 	// connections from members that this node's stale state does not list. Learn may be nil if the Network uses
 	// Node.Member.
-	Learn func([]directory.Member)
+	Learn func([]entity.Member)
 	// Clock measures leases. The default is fence.BootClock.
 	Clock fence.Clock
 	// Program is the software version, for display.

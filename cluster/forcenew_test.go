@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -64,7 +64,7 @@ func TestRecover(t *testing.T) {
 		}
 		mustPropose(t, n, statetest.LeaseOne)
 		for _, m := range n.View().Members() {
-			if (m.ID == n.cfg.NodeID) != (m.Status == directory.MemberActive) {
+			if (m.ID == n.cfg.NodeID) != (m.Status == entity.MemberActive) {
 				t.Fatalf("%+v", m)
 			}
 		}
@@ -75,7 +75,7 @@ func TestRecover(t *testing.T) {
 			t.Fatal("a node of the cluster that was is back")
 		}
 		g.stop(back)
-		mustPropose(t, n, statetest.User("ten-b", 1, directory.Operator)) // from version 3 on, only an operator can invite
+		mustPropose(t, n, statetest.User("ten-b", 1, entity.Operator)) // from version 3 on, only an operator can invite
 		g.join(4)
 		g.awaitVoters(2)
 		g.assertEqualDigests()

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -272,12 +272,12 @@ func TestFenceInterrupted(t *testing.T) {
 		g.net.Isolate(cut.cfg.NodeID)
 		ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 		defer cancel()
-		disable := command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: directory.Disabled}
+		disable := command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled}
 		_, err := g.leader().Propose(ctx, disable)
 		if fault.Of(err) != fault.LedgerUnavailable || !strings.Contains(detailOf(err), "the write was committed") {
 			t.Fatal(err)
 		}
-		if g.leader().View().Application("app-1").Status != directory.Disabled {
+		if g.leader().View().Application("app-1").Status != entity.Disabled {
 			t.Fatal("the change was not made")
 		}
 	})

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // fsm is the Raft state machine. Raft calls it from one goroutine. The view and epoch fields and the failure method are
@@ -38,7 +38,7 @@ type fsm struct {
 	// nodeRemoved is set once this node has applied its own removal.
 	nodeRemoved atomic.Bool
 	// self is this node's member record, or nil if the state has none.
-	self atomic.Pointer[directory.Member]
+	self atomic.Pointer[entity.Member]
 	// membersChanged is signaled when the cluster record or a member record changes.
 	membersChanged chan struct{}
 	markedViews    markedViews
@@ -206,7 +206,7 @@ func (f *fsm) clusterChanged(v *state.View) {
 	}
 	m := v.Member(f.node)
 	f.self.Store(m)
-	if m != nil && m.Status == directory.MemberRemoved && !f.nodeRemoved.Swap(true) {
+	if m != nil && m.Status == entity.MemberRemoved && !f.nodeRemoved.Swap(true) {
 		f.fence.Revoke()
 	}
 	if m != nil && m.Standby { // a remaining single voter stops waiting for this node once it has applied this change

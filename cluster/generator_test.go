@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -107,7 +107,7 @@ func (d *commandGenerator) ofJoins() command.Command {
 // guarded draws a Guarded command, often with a valid session and the user's current revision.
 func (d *commandGenerator) guarded() command.Command {
 	g := command.Guarded{Tenant: d.tenant, User: d.user, Revision: d.revision(), Session: [32]byte(statetest.Fill(32, d.hash)), At: d.from}
-	if s := drawRecord(d, "session", allOf[directory.Session](d.v)); s != nil {
+	if s := drawRecord(d, "session", allOf[entity.Session](d.v)); s != nil {
 		d.tenant, d.user = s.Tenant, s.User
 		g.Tenant, g.User, g.Session, g.Revision = s.Tenant, s.User, s.Hash, d.v.Tenant(s.Tenant).User(s.User).Revision
 	}
@@ -220,11 +220,11 @@ func (d *commandGenerator) until() int64           { return d.from + d.number("l
 func (d *commandGenerator) h(label string) [32]byte {
 	return [32]byte(statetest.Fill(32, byte(choose(d.t, label, 9))))
 }
-func (d *commandGenerator) status() directory.Status {
-	return []directory.Status{directory.Enabled, directory.Enabled, directory.Disabled, 0}[choose(d.t, "status", 4)]
+func (d *commandGenerator) status() entity.Status {
+	return []entity.Status{entity.Enabled, entity.Enabled, entity.Disabled, 0}[choose(d.t, "status", 4)]
 }
-func (d *commandGenerator) roles() []directory.Role {
-	return [][]directory.Role{{directory.Owner}, {directory.Viewer}, {directory.Admin, directory.Operator}, nil}[choose(d.t, "roles", 4)]
+func (d *commandGenerator) roles() []entity.Role {
+	return [][]entity.Role{{entity.Owner}, {entity.Viewer}, {entity.Admin, entity.Operator}, nil}[choose(d.t, "roles", 4)]
 }
 
 func (d *commandGenerator) creation() command.Command {
@@ -349,7 +349,7 @@ func (d *commandGenerator) ofTenants() command.Command {
 func (d *commandGenerator) ofUsers() command.Command {
 	hash := [32]byte(statetest.Fill(32, d.hash))
 	code := fmt.Sprintf("CODE-%d", d.hash)
-	waiting := drawRecord(d, "device", allOf[directory.Device](d.v))
+	waiting := drawRecord(d, "device", allOf[entity.Device](d.v))
 	if waiting != nil {
 		code = waiting.UserCode
 	}
@@ -402,7 +402,7 @@ func (d *commandGenerator) act() command.Command {
 	default:
 		c := command.ChangeSettings{Tenant: d.tenant}
 		c.Settings.Revision = d.next(d.v.Tenant(d.tenant).Record().EffectiveSettings().Revision)
-		for _, act := range directory.ApprovalActions {
+		for _, act := range entity.ApprovalActions {
 			if n := choose(d.t, "approvers", 4); n > 0 {
 				c.Settings.Approvals = append(c.Settings.Approvals, statetest.Rule(act, uint8(n/2+1)))
 			}
@@ -424,7 +424,7 @@ func (d *commandGenerator) ofApprovals() command.Command {
 	case 2, 3:
 		return d.request(d.act())
 	default:
-		return command.DecideApproval{Tenant: d.tenant, ID: d.approval, Decision: directory.Decision{
+		return command.DecideApproval{Tenant: d.tenant, ID: d.approval, Decision: entity.Decision{
 			User: d.user, At: d.from + 1, Approve: choose(d.t, "against", 6) > 0,
 		}}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestEveryCreationIsLimitedByMemoryOrListed(t *testing.T) {
@@ -42,7 +42,7 @@ func TestFullMemoryRejectsOnlyNewRecords(t *testing.T) {
 			t.Errorf("got %v, want a rejection for a quota", err)
 		}
 		mustPropose(t, n, statetest.LeaseOne)
-		mustPropose(t, n, command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: directory.Disabled})
+		mustPropose(t, n, command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled})
 		full.Store(false)
 		mustPropose(t, n, statetest.NewTenant("ten-new"))
 	})

@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // File names in a node's directory, as defined by package storage.
@@ -31,7 +31,7 @@ func testClock() int64 { return time.Now().UnixNano() }
 func testConfig(t testing.TB, dir string) Config {
 	t.Helper()
 	return Config{
-		Dir: dir, NodeID: "node-1", ClusterID: "cls_0123456789abcdef", StorageKey: secret.New(bytes.Repeat([]byte{7}, 32)),
+		Dir: dir, NodeID: "node-1", ClusterID: "cls_0123456789abcdef", StorageKey: sensitive.New(bytes.Repeat([]byte{7}, 32)),
 		Clock: testClock, Log: slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxLagSamples limits the samples in a lagTracker. When the limit is reached, the older half loses every other sample.
@@ -27,7 +27,7 @@ type appliedSample struct {
 
 // standbyObservation is the result of the latest poll of a standby.
 type standbyObservation struct {
-	status directory.NodeStatus
+	status entity.NodeStatus
 	at     time.Time
 }
 
@@ -53,7 +53,7 @@ func (t *lagTracker) sample(applied uint64, now time.Time) {
 // observe adds the lag to a status that was requested at time "asked", when this node had applied the entries up to
 // "applied". An unreachable standby is assumed to be where it last reported. If it has never reported to this node, its
 // lag is unknown.
-func (t *lagTracker) observe(s directory.NodeStatus, applied uint64, asked time.Time) directory.NodeStatus {
+func (t *lagTracker) observe(s entity.NodeStatus, applied uint64, asked time.Time) entity.NodeStatus {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before := t.standbys[s.ID].status
@@ -74,7 +74,7 @@ func (t *lagTracker) observe(s directory.NodeStatus, applied uint64, asked time.
 }
 
 // recent returns the latest status of a standby, if it was requested after the given time.
-func (t *lagTracker) recent(id string, after time.Time) (directory.NodeStatus, bool) {
+func (t *lagTracker) recent(id string, after time.Time) (entity.NodeStatus, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o := t.standbys[id]

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -38,7 +38,7 @@ var ErrRemoved = errors.New("this node was removed from the cluster; to reuse th
 func (n *Node) reconcileLoop() {
 	t := time.NewTicker(reconcileInterval)
 	defer t.Stop()
-	r := reconcileState{known: map[string]directory.Member{}, removed: map[string]time.Time{}, caughtUpSince: map[string]time.Time{}}
+	r := reconcileState{known: map[string]entity.Member{}, removed: map[string]time.Time{}, caughtUpSince: map[string]time.Time{}}
 	for {
 		before := r.hadLease
 		if r.hadLease = n.KnowsMembers(); r.hadLease {
@@ -64,10 +64,10 @@ func (n *Node) reconcileLoop() {
 
 // reconcileState is the state that reconcileLoop keeps between iterations.
 type reconcileState struct {
-	known         map[string]directory.Member // member records seen so far
-	removed       map[string]time.Time        // when each node's removal was seen; zero once it is disconnected
-	caughtUpSince map[string]time.Time        // when each non-voter caught up with the leader
-	hadLease      bool                        // KnowsMembers was true in the last iteration
+	known         map[string]entity.Member // member records seen so far
+	removed       map[string]time.Time     // when each node's removal was seen; zero once it is disconnected
+	caughtUpSince map[string]time.Time     // when each non-voter caught up with the leader
+	hadLease      bool                     // KnowsMembers was true in the last iteration
 }
 
 // gracePeriodOver reports whether removalGracePeriod has passed for a removed node.
@@ -94,7 +94,7 @@ func (n *Node) updateConnections(r *reconcileState, changed bool) {
 			continue
 		}
 		r.known[m.ID] = *m
-		if m.Status != directory.MemberRemoved {
+		if m.Status != entity.MemberRemoved {
 			changed = true
 			continue
 		}
@@ -133,7 +133,7 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 		in[string(s.ID)] = s.Suffrage
 	}
 	for id := range in {
-		if m := v.Member(id); id != n.cfg.NodeID && m != nil && m.Status == directory.MemberRemoved {
+		if m := v.Member(id); id != n.cfg.NodeID && m != nil && m.Status == entity.MemberRemoved {
 			if !r.gracePeriodOver(id) {
 				continue
 			}

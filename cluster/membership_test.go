@@ -14,7 +14,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -114,7 +114,7 @@ func TestRemoveFollower(t *testing.T) {
 		if !back.Expired(back.Lease()) || back.isLeader() {
 			t.Fatal("a removed node serves again")
 		}
-		if len(leader.servers()) != 2 || leader.View().Member(back.cfg.NodeID).Status != directory.MemberRemoved {
+		if len(leader.servers()) != 2 || leader.View().Member(back.cfg.NodeID).Status != entity.MemberRemoved {
 			t.Fatal("a removed node is back")
 		}
 		delete(g.nodes, back.cfg.NodeID)
@@ -236,7 +236,7 @@ func TestColdStart(t *testing.T) {
 			g.kill(n)
 			mustClose(t, n)
 		}
-		known := []directory.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
+		known := []entity.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
 		g.adapt = func(c *Config) { c.Seeds = known }
 		for i := 1; i <= 3; i++ {
 			if n := g.start(i, false); !n.Expired(n.Lease()) {

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cryptoserve/cluster/transport"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Network connects a node to its peers. It must authenticate the remote member of every stream and call.
@@ -56,7 +56,7 @@ func (a nodeAddr) String() string { return string(a) }
 // nodes. A Network uses it to authenticate peers.
 func (n *Node) Member(id string) (key [32]byte, ok bool) {
 	m := n.member(id)
-	if m == nil || m.Status != directory.MemberActive {
+	if m == nil || m.Status != entity.MemberActive {
 		return key, false
 	}
 	return m.Key, true
@@ -65,7 +65,7 @@ func (n *Node) Member(id string) (key [32]byte, ok bool) {
 // Address returns the cluster address of an active member.
 func (n *Node) Address(id string) (address string, ok bool) {
 	m := n.member(id)
-	if m == nil || m.Status != directory.MemberActive {
+	if m == nil || m.Status != entity.MemberActive {
 		return "", false
 	}
 	if v, ok := n.addressChanges.Load(id); ok {
@@ -86,7 +86,7 @@ type addressChange struct{ from, to string }
 
 // recordAddressChange stores the address that a member announced.
 func (n *Node) recordAddressChange(id, address string) {
-	if m := n.member(id); m != nil && directory.ValidNodeAddress(address) {
+	if m := n.member(id); m != nil && entity.ValidNodeAddress(address) {
 		n.addressChanges.Store(id, addressChange{m.Address, address})
 	}
 }
@@ -94,7 +94,7 @@ func (n *Node) recordAddressChange(id, address string) {
 // member returns a member record, or nil. A node that has just started has a stale or empty state, so it falls back to
 // Config.Seeds and to the members that peers reported. Once the node holds a lease, it uses only the replicated state.
 // Otherwise a compromised peer could report fake members, and they would still be accepted after that peer was removed.
-func (n *Node) member(id string) *directory.Member {
+func (n *Node) member(id string) *entity.Member {
 	if m := n.View().Member(id); m != nil {
 		return m
 	}
@@ -111,7 +111,7 @@ func (n *Node) member(id string) *directory.Member {
 
 // learnedMember returns a member record that a peer reported at startup. It returns nil once this node has held a
 // lease, because the node's own state is then up to date.
-func (n *Node) learnedMember(id string) *directory.Member {
+func (n *Node) learnedMember(id string) *entity.Member {
 	learned := n.learnedMembers.Load()
 	if learned == nil || n.KnowsMembers() {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestInvariant04StrangersOfABadMember seeds nodes with a member that the cluster never admitted. A seed is trusted
@@ -54,12 +54,12 @@ func TestInvariant04NoLongerAlone(t *testing.T) {
 		g.net.Isolate(cut.cfg.NodeID)
 		n.solo.Store(true)
 		leader.Store(n)
-		out, err := n.Propose(testContext(t), command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: directory.Disabled})
+		out, err := n.Propose(testContext(t), command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled})
 		leader.Store(nil)
 		if err != nil || out.Fenced == 0 {
 			t.Fatalf("%+v, %v", out, err)
 		}
-		if cut.View().Application("app-1").Status != directory.Enabled || !cut.Expired(cut.Lease()) {
+		if cut.View().Application("app-1").Status != entity.Enabled || !cut.Expired(cut.Lease()) {
 			t.Fatal("the node that is cut off has a lease, or was not cut off")
 		}
 		g.net.Heal()

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/cluster/rollback"
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // ErrClosed is returned by operations on a closed Node.
@@ -57,10 +57,10 @@ type Node struct {
 	watchdog *watchdog
 
 	guard            rollback.Guard
-	checkingRollback atomic.Bool                        // the startup rollback check is running
-	rolledBack       atomic.Bool                        // the startup check found this node was rolled back
-	learnedMembers   atomic.Pointer[[]directory.Member] // reported by a peer; cleared once this node has a lease
-	addressChanges   sync.Map                           // member ID -> addressChange
+	checkingRollback atomic.Bool                     // the startup rollback check is running
+	rolledBack       atomic.Bool                     // the startup check found this node was rolled back
+	learnedMembers   atomic.Pointer[[]entity.Member] // reported by a peer; cleared once this node has a lease
+	addressChanges   sync.Map                        // member ID -> addressChange
 
 	rollbackCheckVoters atomic.Pointer[[]string] // voters in the latest round of the rollback check
 	blockage            atomic.Pointer[Blockage] // non-nil if the rollback check blocks any voter

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -217,9 +217,9 @@ func TestOpenRefuses(t *testing.T) {
 		want   error
 		text   string
 	}{
-		"another storage key": {func(c *Config) { c.StorageKey = secret.New(statetest.Fill(32, 8)) }, storage.ErrWrongKey, "HSM"},
+		"another storage key": {func(c *Config) { c.StorageKey = sensitive.New(statetest.Fill(32, 8)) }, storage.ErrWrongKey, "HSM"},
 		"another cluster":     {func(c *Config) { c.ClusterID = "cls_fedcba9876543210" }, storage.ErrWrongKey, ""},
-		"a short key":         {func(c *Config) { c.StorageKey = secret.New(statetest.Fill(16, 7)) }, nil, "16 bytes"},
+		"a short key":         {func(c *Config) { c.StorageKey = sensitive.New(statetest.Fill(16, 7)) }, nil, "16 bytes"},
 		"no directory":        {func(c *Config) { c.Dir = "" }, nil, "are required"},
 		"another node":        {func(c *Config) { c.NodeID = "node-2" }, nil, "not a member"},
 	} {

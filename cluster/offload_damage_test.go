@@ -13,7 +13,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -86,7 +86,7 @@ func TestIndexChoosesNoMasterKey(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(diskKeySnapshotDir(t, cfg), "shelf"), append(head, make([]byte, 200)...), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cfg.Covers = map[uint32]secret.Bytes{2: secondStorageKey()}
+		cfg.Covers = map[uint32]sensitive.Bytes{2: secondStorageKey()}
 		n = mustOpen(t, cfg)
 		mustPropose(t, n, command.LeaseUsage{Key: statetest.OrchardKey(3, 2), Count: 1})
 		if err := n.Snapshot(); err != nil {

@@ -16,9 +16,9 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -233,7 +233,7 @@ func TestBackupOfImportedKeys(t *testing.T) {
 		if r := read.Report(); r.Digest != digest || r.Found != 0 || len(read.View().LegacyKeysInMemory()) != 0 {
 			t.Fatalf("%+v", r)
 		}
-		if plan, err := read.Plan(n.View(), directory.RestoreOptions{At: 99}); err != nil || plan.Added.Count+plan.Changed.Count != 0 {
+		if plan, err := read.Plan(n.View(), entity.RestoreOptions{At: 99}); err != nil || plan.Added.Count+plan.Changed.Count != 0 {
 			t.Errorf("restoring the current state: %+v, %v", plan, err)
 		}
 		rebuilt := newSite(t, testConfig(t, t.TempDir()))
@@ -307,7 +307,7 @@ func TestImportedKeysUnderANewMasterKey(t *testing.T) {
 		if index, err := os.ReadFile(filepath.Join(diskKeySnapshotDir(t, cfg), "shelf")); err != nil || !bytes.HasPrefix(index, []byte("cscover")) {
 			t.Errorf("the index has no cover: %v", err)
 		}
-		cfg.Covers = map[uint32]secret.Bytes{2: secondStorageKey()}
+		cfg.Covers = map[uint32]sensitive.Bytes{2: secondStorageKey()}
 		n = mustOpen(t, cfg)
 		awaitOffload(t, n)
 		if n.View().Digest() != digest {

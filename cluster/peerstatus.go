@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 )
 
 // nodeStatus returns this node's own status.
-func (n *Node) nodeStatus() directory.NodeStatus {
+func (n *Node) nodeStatus() entity.NodeStatus {
 	s := n.Status()
 	lease := int64(-1)
 	if !n.solo.Load() {
@@ -36,7 +36,7 @@ func (n *Node) nodeStatus() directory.NodeStatus {
 	if s.Standby && n.cfg.UnusableKeys != nil {
 		unusable = n.cfg.UnusableKeys()
 	}
-	return directory.NodeStatus{
+	return entity.NodeStatus{
 		ID: n.cfg.NodeID, Reachable: true, Reason: s.Reason, Leader: s.Leader, Voter: s.Voter, Healthy: s.Reason == "",
 		Applied: s.Applied, LastIndex: s.LastIndex, Term: s.Term, Lease: lease, Program: n.cfg.Program,
 		CommandVersion: command.LatestVersion(), LogWrite: s.LogWrite.Microseconds(), Standby: s.Standby,
@@ -48,7 +48,7 @@ func (n *Node) nodeStatus() directory.NodeStatus {
 // Nodes returns the live status of each active member, in order of ID. The leader collects the statuses, so that all
 // nodes report the same result. If there is no leader, or the leader's version lacks this RPC, this node collects them
 // instead. A member that does not respond within a second is reported as unreachable.
-func (n *Node) Nodes(ctx context.Context) []directory.NodeStatus {
+func (n *Node) Nodes(ctx context.Context) []entity.NodeStatus {
 	if leader := n.leader(); leader != "" && leader != n.cfg.NodeID {
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout+rpcTimeout/2)
 		defer cancel()
@@ -60,9 +60,9 @@ func (n *Node) Nodes(ctx context.Context) []directory.NodeStatus {
 	return n.collectNodeStatus(ctx)
 }
 
-func (n *Node) collectNodeStatus(ctx context.Context) []directory.NodeStatus {
+func (n *Node) collectNodeStatus(ctx context.Context) []entity.NodeStatus {
 	ids := n.activeIDs()
-	found := make([]directory.NodeStatus, len(ids))
+	found := make([]entity.NodeStatus, len(ids))
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
@@ -89,7 +89,7 @@ func (n *Node) activeIDs() []string {
 	return ids
 }
 
-func (n *Node) statusOf(ctx context.Context, id string) directory.NodeStatus {
+func (n *Node) statusOf(ctx context.Context, id string) entity.NodeStatus {
 	if id == n.cfg.NodeID {
 		return n.nodeStatus()
 	}
@@ -100,7 +100,7 @@ func (n *Node) statusOf(ctx context.Context, id string) directory.NodeStatus {
 		if err == nil {
 			err = fmt.Errorf("the node identified itself as %q", r.Status.ID)
 		}
-		return directory.NodeStatus{ID: id, Reason: err.Error(), Voter: n.isVoter(id), Standby: n.isStandby(id)}
+		return entity.NodeStatus{ID: id, Reason: err.Error(), Voter: n.isVoter(id), Standby: n.isStandby(id)}
 	}
 	took := time.Since(asked)
 	r.Status.Skew = r.Now - asked.Add(took/2).UnixMilli()
@@ -115,15 +115,15 @@ func (n *Node) isVoter(id string) bool {
 // it appends a log entry that makes every node retain its state. A node has no digest if it does not reach the entry in
 // time or skips the entry by installing a snapshot. A node that has stopped with ErrDiverged has a reason together with
 // the index at which it differed.
-func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
+func (n *Node) Digests(ctx context.Context) []entity.NodeDigest {
 	ids := n.activeIDs()
-	found := make([]directory.NodeDigest, len(ids))
+	found := make([]entity.NodeDigest, len(ids))
 	ctx, cancel := context.WithTimeout(ctx, digestTimeout+3*time.Duration(n.fsm.digestTime.Load()))
 	defer cancel()
 	index, err := n.appendMark(ctx)
 	if err != nil {
 		for i, id := range ids {
-			found[i] = directory.NodeDigest{ID: id, Reason: err.Error()}
+			found[i] = entity.NodeDigest{ID: id, Reason: err.Error()}
 		}
 		return found
 	}
@@ -131,16 +131,16 @@ func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	for i, id := range ids {
 		wait.Go(func() {
 			r, err := n.digestOf(ctx, id, index)
-			found[i] = directory.NodeDigest{ID: id, Applied: index, Digest: r.Digest}
+			found[i] = entity.NodeDigest{ID: id, Applied: index, Digest: r.Digest}
 			if err != nil {
-				found[i] = directory.NodeDigest{ID: id, Reason: err.Error()}
+				found[i] = entity.NodeDigest{ID: id, Reason: err.Error()}
 			} else if r.DivergedAt != 0 {
-				found[i] = directory.NodeDigest{ID: id, Applied: r.DivergedAt, Reason: "stopped: " + ErrDiverged.Error()}
+				found[i] = entity.NodeDigest{ID: id, Applied: r.DivergedAt, Reason: "stopped: " + ErrDiverged.Error()}
 			}
 		})
 	}
 	wait.Wait()
-	slices.SortFunc(found, func(a, b directory.NodeDigest) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(found, func(a, b entity.NodeDigest) int { return cmp.Compare(a.ID, b.ID) })
 	return found
 }
 

@@ -15,14 +15,14 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
 func testFSM(t interface{ Fatal(...any) }) *fsm {
-	keys, err := storage.NewKeys(secret.New(statetest.Fill(32, 7)), "cls")
+	keys, err := storage.NewKeys(sensitive.New(statetest.Fill(32, 7)), "cls")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func initialCommands() []command.Command {
 		statetest.NewCluster(), statetest.NewTenant("ten-a"), statetest.NewContext("ten-a", "apple", statetest.KeyID("apple", 0)), statetest.Rotation(2, 1),
 		statetest.NewApplication("ten-a", "app-1", "apple"), statetest.NewUser("ten-a", "usr-1"), statetest.NewUser("ten-a", "usr-2"), statetest.NewUser("ten-a", "usr-3"),
 		statetest.NewSession("ten-a", "usr-1", 1, 0, 60), statetest.NewSession("ten-a", "usr-2", 2, 0, 60), statetest.NewSession("ten-a", "usr-3", 3, 0, 60),
-		statetest.Settings(1, statetest.Rule(directory.ActionDestroyKey, 1), statetest.Rule(directory.ActionDeleteTenant, 2)),
+		statetest.Settings(1, statetest.Rule(entity.ActionDestroyKey, 1), statetest.Rule(entity.ActionDeleteTenant, 2)),
 	}
 }
 
@@ -135,8 +135,8 @@ func (nopCloser) Close() error { return nil }
 func checkOwners(t *rapid.T, v *state.View, owned map[string]bool) {
 	for _, id := range []string{"ten-a", "ten-b", "ten-c"} {
 		tenant := v.Tenant(id)
-		has := slices.ContainsFunc(tenant.Users(), func(u *directory.User) bool {
-			return u.Status == directory.Enabled && u.Has(directory.Owner)
+		has := slices.ContainsFunc(tenant.Users(), func(u *entity.User) bool {
+			return u.Status == entity.Enabled && u.Has(entity.Owner)
 		})
 		if owned[id] && !has && tenant.Record() != nil {
 			t.Fatalf("%s has no owner any more", id)
@@ -149,7 +149,7 @@ func checkOwners(t *rapid.T, v *state.View, owned map[string]bool) {
 func checkRules(t *rapid.T, v *state.View) {
 	for _, id := range []string{"ten-a", "ten-b", "ten-c"} {
 		tenant := v.Tenant(id)
-		if r := tenant.Record(); r != nil && r.DeleteAt != 0 && r.Status != directory.Disabled {
+		if r := tenant.Record(); r != nil && r.DeleteAt != 0 && r.Status != entity.Disabled {
 			t.Fatalf("%s waits for its deletion and is %s", id, r.Status)
 		}
 		for _, k := range tenant.Versions() {
@@ -169,13 +169,13 @@ func checkRules(t *rapid.T, v *state.View) {
 		}
 	}
 	checkMembers(t, v)
-	for _, s := range allOf[directory.Session](v) {
-		if u := v.Tenant(s.Tenant).User(s.User); u == nil || u.Status != directory.Enabled {
+	for _, s := range allOf[entity.Session](v) {
+		if u := v.Tenant(s.Tenant).User(s.User); u == nil || u.Status != entity.Enabled {
 			t.Fatalf("a session of %s, who is %+v", s.User, u)
 		}
 	}
-	for _, d := range allOf[directory.Device](v) {
-		if d.State == directory.DeviceApproved && (v.Tenant(d.Tenant).User(d.User) == nil || v.Tenant(d.Tenant).User(d.User).Status != directory.Enabled) {
+	for _, d := range allOf[entity.Device](v) {
+		if d.State == entity.DeviceApproved && (v.Tenant(d.Tenant).User(d.User) == nil || v.Tenant(d.Tenant).User(d.User).Status != entity.Enabled) {
 			t.Fatalf("a sign-in approved by %s, who is not there", d.User)
 		}
 	}
@@ -200,10 +200,10 @@ func allOf[R any](v *state.View) []*R {
 func checkMembers(t *rapid.T, v *state.View) {
 	active, addresses := 0, map[string]bool{}
 	for _, m := range v.Members() {
-		if (m.Status == directory.MemberRemoved) != (m.RemovedAt != 0) {
+		if (m.Status == entity.MemberRemoved) != (m.RemovedAt != 0) {
 			t.Fatalf("%+v", m)
 		}
-		if m.Status != directory.MemberActive {
+		if m.Status != entity.MemberActive {
 			continue
 		}
 		if active++; addresses[m.Address] || m.CommandVersion < v.Cluster().ProtocolVersion() {
@@ -254,18 +254,18 @@ func checkVersion(t *rapid.T, tenant *state.TenantView, k *keys.Version) {
 	}
 }
 
-func checkApproval(t *rapid.T, tenant *state.TenantView, a *directory.Approval) {
+func checkApproval(t *rapid.T, tenant *state.TenantView, a *entity.Approval) {
 	users := map[string]bool{a.Requester: true}
 	for _, d := range a.Decisions {
 		if users[d.User] {
 			t.Fatalf("%s has decided twice, or about his own request: %+v", d.User, a)
 		}
 		users[d.User] = true
-		if u := tenant.User(d.User); a.State == directory.ApprovalPending && (u == nil || u.Status != directory.Enabled || !d.Approve) {
+		if u := tenant.User(d.User); a.State == entity.ApprovalPending && (u == nil || u.Status != entity.Enabled || !d.Approve) {
 			t.Fatalf("a decision that does not count: %+v", a)
 		}
 	}
-	if a.State == directory.ApprovalExecuted && len(a.Decisions) < int(a.Required) {
+	if a.State == entity.ApprovalExecuted && len(a.Decisions) < int(a.Required) {
 		t.Fatalf("done with too few approvals: %+v", a)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 var errReencryptIncomplete = errors.New("data encrypted under an older master key remains on disk")
@@ -14,7 +14,7 @@ var errReencryptIncomplete = errors.New("data encrypted under an older master ke
 // the new master key's generation number and the storage key derived from that master key. On every later start,
 // Config.Covers must include that storage key. Cover returns once all data on disk has the outer layer. It is
 // idempotent, and the node keeps serving while it runs.
-func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.Bytes) error {
+func (n *Node) Cover(ctx context.Context, generation uint32, storageKey sensitive.Bytes) error {
 	release, err := n.lockSnapshots(ctx)
 	if err == nil {
 		defer release()
@@ -26,7 +26,7 @@ func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.B
 	return nil
 }
 
-func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey secret.Bytes) error {
+func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey sensitive.Bytes) error {
 	keys := n.fsm.keys
 	if err := errors.Join(keys.AddOuterKey(generation, storageKey), keys.UseOuterKey(generation)); err != nil {
 		return err

@@ -8,10 +8,10 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
-func secondStorageKey() secret.Bytes { return secret.New(bytes.Repeat([]byte{8}, 32)) }
+func secondStorageKey() sensitive.Bytes { return sensitive.New(bytes.Repeat([]byte{8}, 32)) }
 
 // Once a node's disk is re-encrypted under a newer master key, only that key may open it.
 func TestReencryptedDiskNeedsItsKey(t *testing.T) {
@@ -31,7 +31,7 @@ func TestReencryptedDiskNeedsItsKey(t *testing.T) {
 		}
 		t.Fatalf("without the key: %v", err)
 	}
-	cfg.Covers = map[uint32]secret.Bytes{2: secondStorageKey()}
+	cfg.Covers = map[uint32]sensitive.Bytes{2: secondStorageKey()}
 	n = mustOpen(t, cfg)
 	if n.View().Digest() != digest {
 		t.Error("the state is another one")
@@ -40,7 +40,7 @@ func TestReencryptedDiskNeedsItsKey(t *testing.T) {
 	if reencrypted, err := n.storage.EncryptedUnder(2); err != nil || !reencrypted {
 		t.Errorf("it writes without the cover after a start: %v", err)
 	}
-	if err := n.Cover(testContext(t), 3, secret.New(bytes.Repeat([]byte{9}, 32))); err != nil {
+	if err := n.Cover(testContext(t), 3, sensitive.New(bytes.Repeat([]byte{9}, 32))); err != nil {
 		t.Fatal(err)
 	}
 }

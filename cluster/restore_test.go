@@ -13,7 +13,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -48,7 +48,7 @@ func newSite(t testing.TB, cfg Config) *Node {
 
 // restore forces an in-place restore through a node. If "before" is not nil, it is called before each proposal.
 func restore(t testing.TB, n *Node, b *state.Backup, before func()) error {
-	return b.Restore(n.View, directory.RestoreOptions{At: 99, RollBack: true}, func(c command.Command) (command.Outcome, error) {
+	return b.Restore(n.View, entity.RestoreOptions{At: 99, RollBack: true}, func(c command.Command) (command.Outcome, error) {
 		if before != nil {
 			before()
 		}
@@ -87,7 +87,7 @@ func TestRestoreSurvivesRestart(t *testing.T) {
 		if err := n.Rebuild(ctx, b, 99); err != nil {
 			t.Fatal(err)
 		}
-		isTenant := func(w command.Write) bool { _, ok := w.New.(*directory.Tenant); return ok }
+		isTenant := func(w command.Write) bool { _, ok := w.New.(*entity.Tenant); return ok }
 		if trace.Index == 0 || !slices.ContainsFunc(trace.Writes, isTenant) {
 			t.Errorf("the trace lacks the restored tenant: %+v", trace)
 		}
@@ -216,7 +216,7 @@ func TestRestoreKeepsRemovedMember(t *testing.T) {
 		if err := restore(t, leader, b, nil); err != nil {
 			t.Fatal(err)
 		}
-		if m := leader.View().Member(gone); m == nil || m.Status != directory.MemberRemoved {
+		if m := leader.View().Member(gone); m == nil || m.Status != entity.MemberRemoved {
 			t.Fatalf("%+v", m)
 		}
 	})

@@ -11,14 +11,14 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
 // seededCluster returns a cluster whose nodes are seeded with all members at every start, as in the appliance.
 func seededCluster(t *testing.T, size int) *testCluster {
 	g := newTestCluster(t, size)
-	var seeds []directory.Member
+	var seeds []entity.Member
 	for i := 1; i <= size; i++ {
 		seeds = append(seeds, member(nodeID(i)))
 	}

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/cluster/rollback"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -43,7 +43,7 @@ type compareLogsResponse struct {
 	Voters []string `cbor:"5,keyasint"` // voters known to the responder
 	Gap    int      `cbor:"7,keyasint"` // compacted entries after the caller's last entry
 	// Members lists the active members, which may have joined or moved while the caller was down.
-	Members []directory.Member `cbor:"8,keyasint,omitempty"`
+	Members []entity.Member `cbor:"8,keyasint,omitempty"`
 }
 
 // end returns the position of the responder's last log entry.
@@ -95,7 +95,7 @@ func (n *Node) runRollbackCheck() {
 }
 
 // learnMembers stores the members that a peer reported.
-func (n *Node) learnMembers(members []directory.Member) {
+func (n *Node) learnMembers(members []entity.Member) {
 	n.learnedMembers.Store(&members)
 	if n.cfg.Learn != nil {
 		n.cfg.Learn(members)
@@ -160,7 +160,7 @@ func voterIDs(servers []raft.Server) []string {
 func (n *Node) seedIDs() []string {
 	ids, view := []string{n.cfg.NodeID}, n.View()
 	for _, m := range n.cfg.Seeds {
-		if r := view.Member(m.ID); m.ID != n.cfg.NodeID && (r == nil || r.Status != directory.MemberRemoved) {
+		if r := view.Member(m.ID); m.ID != n.cfg.NodeID && (r == nil || r.Status != entity.MemberRemoved) {
 			ids = append(ids, m.ID)
 		}
 	}

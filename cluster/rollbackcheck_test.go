@@ -15,7 +15,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -39,7 +39,7 @@ func (g *testCluster) rollBack(n *Node, copied string) {
 func rollbackScenario(t *testing.T, forgetful bool) (g *testCluster, remembers, forgot, away *Node) {
 	g = newTestClusterWith(t, 3, func(c *Config) {
 		c.disableRollbackGuard = forgetful
-		c.Seeds = []directory.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
+		c.Seeds = []entity.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
 	})
 	remembers = g.leader()
 	for _, n := range g.nodes {
@@ -168,7 +168,7 @@ func TestRecoverAfterRollback(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				outside := t.TempDir()
 				g := newTestClusterWith(t, 3, func(c *Config) {
-					c.Seeds = []directory.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
+					c.Seeds = []entity.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
 					if c.NodeID == nodeID(2) {
 						c.Outside = outside
 					}
@@ -277,16 +277,16 @@ func TestStartAfterReplacement(t *testing.T) {
 			g.crash(n)
 			g.awaitReady(g.start(nodeNumber(n), false))
 		}
-		known := []directory.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
-		var learned atomic.Pointer[[]directory.Member]
-		g.adapt = func(c *Config) { c.Seeds, c.Learn = known, func(m []directory.Member) { learned.Store(&m) } }
+		known := []entity.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
+		var learned atomic.Pointer[[]entity.Member]
+		g.adapt = func(c *Config) { c.Seeds, c.Learn = known, func(m []entity.Member) { learned.Store(&m) } }
 		back := g.start(nodeNumber(away), false)
 		g.awaitReady(back)
 		eventually(t, "it votes again", func() bool { return back.Status().Healthy })
 		if back.Status().PutBack {
 			t.Error("a node that was only away says that it was put back")
 		}
-		if learned := learned.Load(); learned == nil || !slices.ContainsFunc(*learned, func(m directory.Member) bool { return m.ID == nodeID(4) }) {
+		if learned := learned.Load(); learned == nil || !slices.ContainsFunc(*learned, func(m entity.Member) bool { return m.ID == nodeID(4) }) {
 			t.Errorf("the network is told of %+v", learned)
 		}
 		g.assertEqualDigests()
@@ -359,10 +359,10 @@ func TestLearnedMembers(t *testing.T) {
 		g.net.Isolate(n.cfg.NodeID)
 		eventually(t, "its lease is over", func() bool { return !n.Current() })
 		for _, c := range []struct {
-			learned directory.Member
+			learned entity.Member
 			want    string
 		}{{moved, moved.Address}, {other, before}} {
-			n.learnMembers([]directory.Member{c.learned, member("node-8")})
+			n.learnMembers([]entity.Member{c.learned, member("node-8")})
 			if address, ok := n.Address(moved.ID); !ok || address != c.want {
 				t.Errorf("the address is %q, not %q", address, c.want)
 			}

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // rpcTimeout bounds a peer RPC that should return immediately.
@@ -83,12 +83,12 @@ type transferRequest struct {
 }
 
 type nodesResponse struct {
-	Nodes []directory.NodeStatus `cbor:"1,keyasint"`
+	Nodes []entity.NodeStatus `cbor:"1,keyasint"`
 }
 
 type statusResponse struct {
-	Status directory.NodeStatus `cbor:"1,keyasint"`
-	Now    int64                `cbor:"2,keyasint"` // wall clock in Unix milliseconds
+	Status entity.NodeStatus `cbor:"1,keyasint"`
+	Now    int64             `cbor:"2,keyasint"` // wall clock in Unix milliseconds
 }
 
 // call sends a peer RPC. The response argument may be nil.

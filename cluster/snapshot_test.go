@@ -14,7 +14,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // manyTenants returns a state machine whose snapshot spans several frames.
@@ -142,7 +142,7 @@ func TestSnapshotOfEveryTable(t *testing.T) {
 		command.DeleteOrphanedKey{Label: "cs-key-0123456789abcdef01234567"},
 		command.ResetMembers{Survivor: statetest.JoinNodeID(4), At: 90, History: 7, Index: 2})
 	statetest.MustApply(t, f.db, state.Apply, command.SetUserRoles{
-		Tenant: "ten-a", User: statetest.UserID("ten-a", 2), Roles: []directory.Role{directory.Owner, directory.Operator},
+		Tenant: "ten-a", User: statetest.UserID("ten-a", 2), Roles: []entity.Role{entity.Owner, entity.Operator},
 	})
 	f.publish(effects{applied: 3})
 	operator := f.view.Load().User(statetest.UserID("ten-a", 2))

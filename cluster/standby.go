@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -67,7 +67,7 @@ func (n *Node) isStandby(id string) bool {
 // standbys. No other node can then commit an entry or obtain a lease.
 func (n *Node) alone() bool {
 	return slices.Equal(voterIDs(n.servers()), []string{n.cfg.NodeID}) &&
-		!slices.ContainsFunc(n.View().ActiveMembers(), func(m *directory.Member) bool {
+		!slices.ContainsFunc(n.View().ActiveMembers(), func(m *entity.Member) bool {
 			return m.ID != n.cfg.NodeID && !m.Standby
 		})
 }
@@ -134,14 +134,14 @@ func (n *Node) pollStandbys(ctx context.Context) {
 }
 
 // pollStandby asks a standby for its status, adds its lag and caches the result.
-func (n *Node) pollStandby(ctx context.Context, id string) directory.NodeStatus {
+func (n *Node) pollStandby(ctx context.Context, id string) entity.NodeStatus {
 	applied, asked := n.View().Applied(), time.Now()
 	return n.lag.observe(n.statusOf(ctx, id), applied, asked)
 }
 
 // standbyStatus returns the status of a standby. It prefers the result of the latest poll, so that an unreachable
 // standby does not delay the operations that check the state of the cluster.
-func (n *Node) standbyStatus(ctx context.Context, id string) directory.NodeStatus {
+func (n *Node) standbyStatus(ctx context.Context, id string) entity.NodeStatus {
 	status, ok := n.lag.recent(id, time.Now().Add(-standbyStatusLifetime))
 	if !ok {
 		status = n.pollStandby(ctx, id)

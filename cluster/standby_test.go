@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -37,7 +37,7 @@ func newStandbyCluster(t *testing.T, voters int) (*testCluster, *Node) {
 }
 
 // standbyStatus returns the leader's view of the standby.
-func (g *testCluster) standbyStatus() directory.NodeStatus {
+func (g *testCluster) standbyStatus() entity.NodeStatus {
 	nodes := g.leader().Nodes(testContext(g.t))
 	return nodes[len(nodes)-1]
 }
@@ -67,7 +67,7 @@ func TestStandbyDelaysNothing(t *testing.T) {
 			g.net.Isolate(standby.cfg.NodeID)
 			leader.fence.Restored() // as after a restart: every peer may have just renewed its lease
 			leader.renewSoloLease()
-			revoke := command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: directory.Disabled}
+			revoke := command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled}
 			if out, err := leader.Propose(testContext(t), revoke); err != nil || out.Fenced > fenceLease/4 {
 				t.Fatalf("revocation: %+v, %v", out, err)
 			}
@@ -104,7 +104,7 @@ func TestStandbyRestart(t *testing.T) {
 
 		g.adapt = func(c *Config) {
 			c.Standby = c.NodeID == nodeID(standbyNode)
-			c.Seeds = []directory.Member{member(nodeID(1))}
+			c.Seeds = []entity.Member{member(nodeID(1))}
 		}
 		standby = g.start(standbyNode, false)
 		time.Sleep(2 * fenceLease)
@@ -218,7 +218,7 @@ func TestLagTracker(t *testing.T) {
 		{"unreachable after a report", false, 0, true, 25, 2000},
 		{"empty", true, 0, true, 10 * last, (last - 1) * 1000},
 	} {
-		s := tracker.observe(directory.NodeStatus{Reachable: step.reachable, Applied: step.applied}, 10*last, at(last))
+		s := tracker.observe(entity.NodeStatus{Reachable: step.reachable, Applied: step.applied}, 10*last, at(last))
 		if s.LagKnown != step.known || s.LagEntries != step.entries || s.LagMillis != step.millis {
 			t.Errorf("%s: %+v", step.name, s)
 		}

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -26,7 +26,7 @@ func TestInvariant04DemotedNode(t *testing.T) {
 			t.Fatal("the lease expired before the revocation")
 		}
 		mustPropose(t, leader,
-			command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: directory.Disabled})
+			command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled})
 		if !demoted.Expired(demoted.Lease()) {
 			t.Fatal("the revocation returned while the demoted node still had a lease")
 		}

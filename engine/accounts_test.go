@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -21,17 +21,17 @@ import (
 func TestUserManagementPermissions(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	callers := map[directory.Role]*usecase.Call{}
-	for _, role := range directory.Roles {
+	callers := map[entity.Role]*usecase.Call{}
+	for _, role := range entity.Roles {
 		callers[role] = w.callAs(role)
 	}
-	allowed := map[directory.Role][]directory.Role{
-		directory.Admin: {directory.Viewer, directory.Developer},
-		directory.Owner: {directory.Viewer, directory.Developer, directory.Admin, directory.Owner},
+	allowed := map[entity.Role][]entity.Role{
+		entity.Admin: {entity.Viewer, entity.Developer},
+		entity.Owner: {entity.Viewer, entity.Developer, entity.Admin, entity.Owner},
 	}
 	n := 0
 	for by, c := range callers {
-		for _, role := range directory.Roles {
+		for _, role := range entity.Roles {
 			n++
 			target := w.account(w.tenant, "target "+string(by)+" "+string(role), role)
 			want := fault.Forbidden
@@ -47,13 +47,13 @@ func TestUserManagementPermissions(t *testing.T) {
 				},
 				"end sessions": func() error { return w.engine.EndUserSessions(t.Context(), callOf(c.Subject), target.ID) },
 				"roles": func() error {
-					return errorOf(w.engine.SetUserRoles(t.Context(), callOf(c.Subject), target.ID, []directory.Role{role}))
+					return errorOf(w.engine.SetUserRoles(t.Context(), callOf(c.Subject), target.ID, []entity.Role{role}))
 				},
 				"create": func() error {
-					return errorOf(w.engine.CreateUser(t.Context(), callOf(c.Subject), iam.UserSpec{Name: "new " + target.Name, Roles: []directory.Role{role}}))
+					return errorOf(w.engine.CreateUser(t.Context(), callOf(c.Subject), iam.UserSpec{Name: "new " + target.Name, Roles: []entity.Role{role}}))
 				},
 				"invite": func() error {
-					return errorOf(w.engine.CreateInvitation(t.Context(), callOf(c.Subject), iam.InvitationSpec{Roles: []directory.Role{role}, Hash: randomHash()}))
+					return errorOf(w.engine.CreateInvitation(t.Context(), callOf(c.Subject), iam.InvitationSpec{Roles: []entity.Role{role}, Hash: randomHash()}))
 				},
 				"delete": func() error { return w.engine.DeleteUser(t.Context(), callOf(c.Subject), target.ID) },
 			}
@@ -80,35 +80,35 @@ func TestUserManagementPermissions(t *testing.T) {
 func TestNoPrivilegeEscalation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	boss := w.account(w.tenant, "boss", directory.Owner)
+	boss := w.account(w.tenant, "boss", entity.Owner)
 	owner := w.signedIn(boss)
-	adminUser := w.account(w.tenant, "admin", directory.Admin)
+	adminUser := w.account(w.tenant, "admin", entity.Admin)
 	admin := w.signedIn(adminUser)
-	roles := func(list ...directory.Role) []directory.Role { return list }
+	roles := func(list ...entity.Role) []entity.Role { return list }
 	own := func(c *usecase.Call) *usecase.Call { return callOf(c.Subject) }
-	other := w.account(w.newTenant("second"), "stranger", directory.Viewer)
+	other := w.account(w.newTenant("second"), "stranger", entity.Viewer)
 	for name, tt := range map[string]struct {
 		act  func() error
 		want fault.Kind
 	}{
 		"admin makes himself an owner": {func() error {
-			return errorOf(w.engine.SetUserRoles(t.Context(), own(admin), adminUser.ID, roles(directory.Owner)))
+			return errorOf(w.engine.SetUserRoles(t.Context(), own(admin), adminUser.ID, roles(entity.Owner)))
 		}, fault.Forbidden},
 		"admin makes himself less": {func() error {
-			return errorOf(w.engine.SetUserRoles(t.Context(), own(admin), adminUser.ID, roles(directory.Viewer)))
+			return errorOf(w.engine.SetUserRoles(t.Context(), own(admin), adminUser.ID, roles(entity.Viewer)))
 		}, fault.Forbidden},
 		"owner makes himself operator": {func() error {
-			return errorOf(w.engine.SetUserRoles(t.Context(), own(owner), boss.ID, roles(directory.Owner, directory.Operator)))
+			return errorOf(w.engine.SetUserRoles(t.Context(), own(owner), boss.ID, roles(entity.Owner, entity.Operator)))
 		}, fault.Forbidden},
 		"last owner steps down": {func() error {
-			return errorOf(w.engine.SetUserRoles(t.Context(), own(owner), boss.ID, roles(directory.Viewer)))
+			return errorOf(w.engine.SetUserRoles(t.Context(), own(owner), boss.ID, roles(entity.Viewer)))
 		}, fault.Conflict},
 		"owner disables himself":        {func() error { return errorOf(w.engine.SetUserDisabled(t.Context(), own(owner), boss.ID, true)) }, fault.Forbidden},
 		"owner deletes himself":         {func() error { return w.engine.DeleteUser(t.Context(), own(owner), boss.ID) }, fault.Forbidden},
 		"owner resets his own password": {func() error { return w.engine.ResetPassword(t.Context(), own(owner), boss.ID, []byte(goodPassword)) }, fault.Forbidden},
 		"no roles":                      {func() error { return errorOf(w.engine.SetUserRoles(t.Context(), own(owner), adminUser.ID, nil)) }, fault.Malformed},
 		"a role twice": {func() error {
-			return errorOf(w.engine.SetUserRoles(t.Context(), own(owner), adminUser.ID, roles(directory.Viewer, directory.Viewer)))
+			return errorOf(w.engine.SetUserRoles(t.Context(), own(owner), adminUser.ID, roles(entity.Viewer, entity.Viewer)))
 		}, fault.Malformed},
 		"a role that is none": {func() error {
 			return errorOf(w.engine.SetUserRoles(t.Context(), own(owner), adminUser.ID, roles("root")))
@@ -123,23 +123,23 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 			return w.engine.EndSession(t.Context(), own(admin), iam.SessionID(owner.Subject.Session))
 		}, fault.NotFound},
 		"a user with the name of another": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin", Roles: roles(entity.Viewer)}))
 		}, fault.Conflict},
 		"a user with an invisible name": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin\u200b", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin\u200b", Roles: roles(entity.Viewer)}))
 		}, fault.Malformed},
 		"a user with blanks at the end": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin ", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin ", Roles: roles(entity.Viewer)}))
 		}, fault.Malformed},
 		"a user with a strange address": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "x", Email: "a@b@c", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "x", Email: "a@b@c", Roles: roles(entity.Viewer)}))
 		}, fault.Malformed},
 		"a user with a short password": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "x", Password: []byte("short"), Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "x", Password: []byte("short"), Roles: roles(entity.Viewer)}))
 		}, fault.Malformed},
 		"an invitation of another tenant": {func() error { return w.engine.DropInvitation(t.Context(), own(owner), "invitation_0") }, fault.NotFound},
 		"an invitation with a bad address": {func() error {
-			return errorOf(w.engine.CreateInvitation(t.Context(), own(owner), iam.InvitationSpec{Email: "x", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateInvitation(t.Context(), own(owner), iam.InvitationSpec{Email: "x", Roles: roles(entity.Viewer)}))
 		}, fault.Malformed},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -153,7 +153,7 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 			}
 		})
 	}
-	if u := w.currentUser(boss.ID); u == nil || !u.Has(directory.Owner) || u.Status != directory.Enabled {
+	if u := w.currentUser(boss.ID); u == nil || !u.Has(entity.Owner) || u.Status != entity.Enabled {
 		t.Errorf("the owner is %+v", u)
 	}
 }
@@ -161,9 +161,9 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 func TestUsersAreListed(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	owner := w.callAs(directory.Owner)
-	w.account(w.newTenant("second"), "stranger", directory.Viewer)
-	u, err := w.engine.CreateUser(t.Context(), owner, iam.UserSpec{Name: "zoë", Email: "z@example.org", Roles: []directory.Role{directory.Viewer}})
+	owner := w.callAs(entity.Owner)
+	w.account(w.newTenant("second"), "stranger", entity.Viewer)
+	u, err := w.engine.CreateUser(t.Context(), owner, iam.UserSpec{Name: "zoë", Email: "z@example.org", Roles: []entity.Role{entity.Viewer}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +180,7 @@ func TestUsersAreListed(t *testing.T) {
 		t.Errorf("the owner is %+v, %v", me, err)
 	}
 	all, err := w.engine.Roles(t.Context(), callOf(owner.Subject))
-	if err != nil || len(all) != len(directory.Roles) || all[3].Role != directory.Owner || !slices.Equal(all[3].Actions, rbac.Actions(directory.Owner)) {
+	if err != nil || len(all) != len(entity.Roles) || all[3].Role != entity.Owner || !slices.Equal(all[3].Actions, rbac.Actions(entity.Owner)) {
 		t.Errorf("the roles are %+v, %v", all, err)
 	}
 	w.skipAhead(time.Hour)
@@ -208,10 +208,10 @@ func TestInvitation(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	w := newFixture(t)
-	owner := w.callAs(directory.Owner)
+	owner := w.callAs(entity.Owner)
 	hash := randomHash()
 	i, err := w.engine.CreateInvitation(t.Context(), owner, iam.InvitationSpec{
-		Email: "bob@example.org", Roles: []directory.Role{directory.Developer}, Hash: hash,
+		Email: "bob@example.org", Roles: []entity.Role{entity.Developer}, Hash: hash,
 	})
 	if err != nil || i.ExpiresAt-i.CreatedAt != iam.InvitationLifetime.Milliseconds() || i.CreatedBy != owner.Subject.ID {
 		t.Fatalf("made %+v, %v", i, err)
@@ -251,30 +251,30 @@ func TestInvitation(t *testing.T) {
 func TestInvitationEnds(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	boss := w.callAs(directory.Owner)
-	for name, end := range map[string]func(i *directory.Invitation, by *directory.User) error{
-		"late": func(*directory.Invitation, *directory.User) error {
+	boss := w.callAs(entity.Owner)
+	for name, end := range map[string]func(i *entity.Invitation, by *entity.User) error{
+		"late": func(*entity.Invitation, *entity.User) error {
 			w.skipAhead(7*24*time.Hour + time.Second)
 			return nil
 		},
-		"withdrawn": func(i *directory.Invitation, _ *directory.User) error {
+		"withdrawn": func(i *entity.Invitation, _ *entity.User) error {
 			return w.engine.DropInvitation(t.Context(), boss, i.ID)
 		},
-		"inviter lowered": func(_ *directory.Invitation, by *directory.User) error {
-			return errorOf(w.engine.SetUserRoles(t.Context(), boss, by.ID, []directory.Role{directory.Admin}))
+		"inviter lowered": func(_ *entity.Invitation, by *entity.User) error {
+			return errorOf(w.engine.SetUserRoles(t.Context(), boss, by.ID, []entity.Role{entity.Admin}))
 		},
-		"inviter disabled": func(_ *directory.Invitation, by *directory.User) error {
+		"inviter disabled": func(_ *entity.Invitation, by *entity.User) error {
 			return errorOf(w.engine.SetUserDisabled(t.Context(), boss, by.ID, true))
 		},
-		"inviter gone": func(_ *directory.Invitation, by *directory.User) error {
+		"inviter gone": func(_ *entity.Invitation, by *entity.User) error {
 			return w.engine.DeleteUser(t.Context(), boss, by.ID)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer w.clock.Store(w.clock.Load())
-			by := w.account(w.tenant, "inviter "+name, directory.Owner)
+			by := w.account(w.tenant, "inviter "+name, entity.Owner)
 			hash := randomHash()
-			i, err := w.engine.CreateInvitation(t.Context(), w.signedIn(by), iam.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: hash})
+			i, err := w.engine.CreateInvitation(t.Context(), w.signedIn(by), iam.InvitationSpec{Roles: []entity.Role{entity.Owner}, Hash: hash})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -295,11 +295,11 @@ func TestInvitationEnds(t *testing.T) {
 func TestAdminCannotDropOwnersInvitation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	i, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), iam.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: randomHash()})
+	i, err := w.engine.CreateInvitation(t.Context(), w.callAs(entity.Owner), iam.InvitationSpec{Roles: []entity.Role{entity.Owner}, Hash: randomHash()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.engine.DropInvitation(t.Context(), w.callAs(directory.Admin), i.ID); fault.Of(err) != fault.Forbidden {
+	if err := w.engine.DropInvitation(t.Context(), w.callAs(entity.Admin), i.ID); fault.Of(err) != fault.Forbidden {
 		t.Errorf("got %v", err)
 	}
 }
@@ -310,7 +310,7 @@ func (w *fixture) redeem(hash [32]byte) (iam.SessionInfo, error) {
 	return w.engine.RedeemDevice(w.t.Context(), callFrom("192.0.2.9"), hash, randomHash())
 }
 
-func (w *fixture) newDevice() (*directory.Device, [32]byte) {
+func (w *fixture) newDevice() (*entity.Device, [32]byte) {
 	w.t.Helper()
 	hash := randomHash()
 	d, err := w.engine.CreateDevice(w.t.Context(), callFrom("192.0.2.9"), hash, "cryptoserve on laptop")
@@ -323,7 +323,7 @@ func (w *fixture) newDevice() (*directory.Device, [32]byte) {
 func TestDevice(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	u := w.account(w.tenant, "alice", directory.Viewer)
+	u := w.account(w.tenant, "alice", entity.Viewer)
 	c := w.signedIn(u)
 	d, hash := w.newDevice()
 	if len(d.UserCode) != 9 || strings.ContainsAny(d.UserCode, "AEIOU0123456789") {
@@ -361,25 +361,25 @@ func TestDeviceRefused(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	w := newFixture(t)
-	boss := w.callAs(directory.Owner)
-	u := w.account(w.tenant, "alice", directory.Viewer)
-	approve := func(d *directory.Device, yes bool) error {
+	boss := w.callAs(entity.Owner)
+	u := w.account(w.tenant, "alice", entity.Viewer)
+	approve := func(d *entity.Device, yes bool) error {
 		w.skipAhead(2 * time.Second)
 		return errorOf(w.engine.DecideDevice(t.Context(), w.signedIn(w.currentUser(u.ID)), d.UserCode, yes))
 	}
 	for name, tt := range map[string]struct {
-		act  func(d *directory.Device) error
+		act  func(d *entity.Device) error
 		want error
 	}{
-		"denied": {func(d *directory.Device) error { return approve(d, false) }, iam.ErrDeviceDenied},
-		"late":   {func(*directory.Device) error { w.skipAhead(10 * time.Minute); return nil }, iam.ErrDeviceExpired},
-		"password reset meanwhile": {func(d *directory.Device) error {
+		"denied": {func(d *entity.Device) error { return approve(d, false) }, iam.ErrDeviceDenied},
+		"late":   {func(*entity.Device) error { w.skipAhead(10 * time.Minute); return nil }, iam.ErrDeviceExpired},
+		"password reset meanwhile": {func(d *entity.Device) error {
 			if err := approve(d, true); err != nil {
 				return err
 			}
 			return w.engine.ResetPassword(t.Context(), callOf(boss.Subject), u.ID, []byte(goodPassword))
 		}, iam.ErrDeviceExpired},
-		"asked too often": {func(d *directory.Device) error {
+		"asked too often": {func(d *entity.Device) error {
 			for range 2 {
 				_, _ = w.engine.RedeemDevice(t.Context(), callFrom("192.0.2.9"), d.Hash, randomHash())
 			}
@@ -408,7 +408,7 @@ func TestDeviceRefused(t *testing.T) {
 // TestUserCodesCannotBeGuessed checks that a user cannot brute-force user codes, even from multiple addresses.
 func TestUserCodesCannotBeGuessed(t *testing.T) {
 	w := newFixture(t)
-	c := w.callAs(directory.Viewer)
+	c := w.callAs(entity.Viewer)
 	tried := 0
 	for i := range 200 {
 		call := callOf(c.Subject)
@@ -427,7 +427,7 @@ func TestUserCodesCannotBeGuessed(t *testing.T) {
 func TestAccountsNeedTheSession(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	c := w.callAs(directory.Owner)
+	c := w.callAs(entity.Owner)
 	id := c.Subject.ID
 	if _, err := w.store.Propose(t.Context(), command.EndSession{Hash: c.Subject.Session}); err != nil {
 		t.Fatal(err)
@@ -444,10 +444,10 @@ func TestAccountsNeedTheSession(t *testing.T) {
 		"users": func(c *usecase.Call) error { return errorOf(listAll(w.engine.Users)(t.Context(), c)) },
 		"user":  func(c *usecase.Call) error { return errorOf(w.engine.User(t.Context(), c, id)) },
 		"add": func(c *usecase.Call) error {
-			return errorOf(w.engine.CreateUser(t.Context(), c, iam.UserSpec{Name: "x", Roles: []directory.Role{"viewer"}}))
+			return errorOf(w.engine.CreateUser(t.Context(), c, iam.UserSpec{Name: "x", Roles: []entity.Role{"viewer"}}))
 		},
 		"set roles": func(c *usecase.Call) error {
-			return errorOf(w.engine.SetUserRoles(t.Context(), c, id, []directory.Role{"viewer"}))
+			return errorOf(w.engine.SetUserRoles(t.Context(), c, id, []entity.Role{"viewer"}))
 		},
 		"disable":      func(c *usecase.Call) error { return errorOf(w.engine.SetUserDisabled(t.Context(), c, id, true)) },
 		"delete":       func(c *usecase.Call) error { return w.engine.DeleteUser(t.Context(), c, id) },
@@ -455,7 +455,7 @@ func TestAccountsNeedTheSession(t *testing.T) {
 		"end sessions": func(c *usecase.Call) error { return w.engine.EndUserSessions(t.Context(), c, id) },
 		"invitations":  func(c *usecase.Call) error { return errorOf(listAll(w.engine.Invitations)(t.Context(), c)) },
 		"invite": func(c *usecase.Call) error {
-			return errorOf(w.engine.CreateInvitation(t.Context(), c, iam.InvitationSpec{Roles: []directory.Role{"viewer"}}))
+			return errorOf(w.engine.CreateInvitation(t.Context(), c, iam.InvitationSpec{Roles: []entity.Role{"viewer"}}))
 		},
 		"withdraw":      func(c *usecase.Call) error { return w.engine.DropInvitation(t.Context(), c, "x") },
 		"read device":   func(c *usecase.Call) error { return errorOf(w.engine.Device(t.Context(), c, "BCDF-GHJK")) },

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -64,7 +64,7 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Act
 // Approval returns an approval request of the subject's tenant. If the request is open and the subject may decide
 // requests, it also returns the current effects of approving it. Other readers get no plan, because a plan quotes the
 // audit log.
-func (e *Engine) Approval(ctx context.Context, c *usecase.Call, id string) (*directory.Approval, *impact.Plan, error) {
+func (e *Engine) Approval(ctx context.Context, c *usecase.Call, id string) (*entity.Approval, *impact.Plan, error) {
 	r := c.Begin(rbac.ReadApproval)
 	r.Resource = id
 	user, err := e.base.AuthorizeUser(c, rbac.ReadApproval)
@@ -92,7 +92,7 @@ func (e *Engine) Approval(ctx context.Context, c *usecase.Call, id string) (*dir
 // some operations only on applications that they created. It returns the caller's user record.
 func (e *Engine) authorizePlan(
 	c *usecase.Call, action rbac.Action, act *impact.Operation, target string,
-) (*directory.User, error) {
+) (*entity.User, error) {
 	user, err := e.base.ReauthorizeUser(c, action)
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (e *Engine) computePlan(
 			}
 			return nil
 		},
-		Nodes: func() []directory.NodeStatus { return e.NodeStates(ctx) }, Unflushed: e.counters.unflushed,
+		Nodes: func() []entity.NodeStatus { return e.NodeStates(ctx) }, Unflushed: e.counters.unflushed,
 		FindAdoption: func(tenant, store, uri string) (*impact.Adoption, error) {
 			return e.findAdoption(ctx, c, user, tenant, store, uri)
 		},
@@ -159,7 +159,7 @@ const (
 
 // recentCallers implements impact.Facts.Callers.
 func (e *Engine) recentCallers(
-	ctx context.Context, user *directory.User, tenant usecase.TenantView, use impact.Use,
+	ctx context.Context, user *entity.User, tenant usecase.TenantView, use impact.Use,
 ) (list []impact.Caller, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, callerSearchTimeout)
 	defer cancel()

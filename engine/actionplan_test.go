@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func effects(p *impact.Plan) string {
@@ -40,9 +40,9 @@ func TestActionPlans(t *testing.T) {
 		}
 	})
 	ctx := t.Context()
-	owner := w.userNamed("ann", directory.Owner, directory.Operator)
-	w.userNamed("olga", directory.Operator)
-	bob := w.userNamed("bob", directory.Developer)
+	owner := w.userNamed("ann", entity.Owner, entity.Operator)
+	w.userNamed("olga", entity.Operator)
+	bob := w.userNamed("bob", entity.Developer)
 	w.newTenant("acme")
 	for range 3 {
 		w.mustEncrypt("user-pii", "secret", "")
@@ -86,7 +86,7 @@ func TestActionPlans(t *testing.T) {
 		"application.revoke-grant": {w.app.ID + "/user-pii", "No other application"}, "token.rotate": {w.app.ID, "refresh token"}, "token.revoke-all": {w.app.ID, "refresh token"},
 		"user.disable": {bob.Subject.ID, "1 session is revoked"}, "user.delete": {bob.Subject.ID, "no application"}, "user.sessions-end": {bob.Subject.ID, "1 session"},
 		"user.password-reset": {bob.Subject.ID, "1 session"}, "user.passkeys-remove": {bob.Subject.ID, "0 passkeys"}, "passkey.remove": {"", "created with it are revoked"},
-		"client-key.remove": {w.app.ID + "/" + directory.ClientKeyID(clientKey.PublicKey), "other credentials"},
+		"client-key.remove": {w.app.ID + "/" + entity.ClientKeyID(clientKey.PublicKey), "other credentials"},
 		"tenant.disable":    {"acme", "0 users"}, "tenant.delete": {"acme", "0 messages"},
 		"cluster.remove": {member(1), "No other node"}, "node.seal": {"", "No other node"}, "cluster.seal": {"", "(currently 1)"}, "node.upgrade": {"", "transfers leadership"},
 		"cluster.shutdown": {"", "(currently 1)"}, "cluster.confirm-clock": {"", "retention period"},
@@ -126,7 +126,7 @@ func TestActionPlans(t *testing.T) {
 		if err := w.engine.CheckPlan(ctx, callOf(owner.Subject), a.Action, p.Digest()); err != nil {
 			t.Errorf("%s is another a second later: %v", a.Name, err)
 		}
-		if _, err := w.engine.PlanAct(ctx, callOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rbac.UserMay([]directory.Role{directory.Developer}, a.Action) {
+		if _, err := w.engine.PlanAct(ctx, callOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rbac.UserMay([]entity.Role{entity.Developer}, a.Action) {
 			t.Errorf("%s is told to who may not do it: %v", a.Name, err)
 		}
 	}
@@ -202,7 +202,7 @@ func TestPlanReportsAnIncompleteListOfCallers(t *testing.T) {
 			return []auditquery.NodeResult{{}, found}
 		}
 	})
-	owner := w.userNamed("ann", directory.Owner)
+	owner := w.userNamed("ann", entity.Owner)
 	w.mustEncrypt("user-pii", "secret", "")
 	version := w.store.View().Tenant(owner.Subject.Tenant).Context("user-pii").ActiveKey
 	digests := map[string]bool{}

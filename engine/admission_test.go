@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -46,7 +46,7 @@ func TestLimitsOfAddressesAndSubjects(t *testing.T) {
 	w := newFixture(t)
 	other := w.newApplication(w.tenant, "other", "user-pii")
 	w.freezeClock()
-	from := func(app *directory.Application, source string) func(int) *usecase.Call {
+	from := func(app *entity.Application, source string) func(int) *usecase.Call {
 		return func(int) *usecase.Call {
 			c := callOf(subject(app))
 			c.Source = source
@@ -57,7 +57,7 @@ func TestLimitsOfAddressesAndSubjects(t *testing.T) {
 	if n := w.admitted(1000, mine); n != 1000 {
 		t.Fatalf("%d of 1000 without limits", n)
 	}
-	w.setSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 2, Burst: 10} })
+	w.setSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 2, Burst: 10} })
 	if n := w.admitted(50, mine); n != 10 {
 		t.Errorf("%d of 50, want a burst of 10", n)
 	}
@@ -72,8 +72,8 @@ func TestLimitsOfAddressesAndSubjects(t *testing.T) {
 		t.Errorf("the record is %+v", got)
 	}
 
-	w.setSettings(func(s *directory.Settings) {
-		s.SubjectRate, s.AddressRate = directory.Rate{}, directory.Rate{PerSecond: 1, Burst: 5}
+	w.setSettings(func(s *entity.Settings) {
+		s.SubjectRate, s.AddressRate = entity.Rate{}, entity.Rate{PerSecond: 1, Burst: 5}
 	})
 	port := func(i int) *usecase.Call { return from(w.app, "192.0.2.1:"+strconv.Itoa(1000+i))(i) }
 	if n := w.admitted(50, port); n != 5 {
@@ -91,7 +91,7 @@ func TestLimitsOfAddressesAndSubjects(t *testing.T) {
 // Rejections by a rate limit are audited once per second, with a count of the suppressed records.
 func TestLimitedCallsDoNotFillTheAuditLog(t *testing.T) {
 	w := newFixture(t)
-	w.setSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 1, Burst: 1} })
+	w.setSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 1, Burst: 1} })
 	w.freezeClock()
 	before := w.audit.all.Load()
 	w.admitted(1000, func(int) *usecase.Call { return w.call() })
@@ -133,7 +133,7 @@ func TestLimitOfAContext(t *testing.T) {
 	testenv.Sequential(t)
 	w := newFixture(t)
 	useCases := w.useCases(t, subject(w.app))
-	w.setSettings(func(s *directory.Settings) { s.ContextRate = directory.Rate{PerSecond: 1, Burst: 10} })
+	w.setSettings(func(s *entity.Settings) { s.ContextRate = entity.Rate{PerSecond: 1, Burst: 10} })
 	w.freezeClock()
 	for range 10 {
 		if _, err := w.encrypt("user-pii", "p", ""); err != nil {
@@ -166,7 +166,7 @@ func TestDecryptBudget(t *testing.T) {
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", strings.Repeat("p", 100), "").Ciphertext
 	useCases := w.useCases(t, subject(w.app))
-	w.setSettings(func(s *directory.Settings) { s.Budget = &directory.Budget{Records: 3, Seconds: 3600} })
+	w.setSettings(func(s *entity.Settings) { s.Budget = &entity.Budget{Records: 3, Seconds: 3600} })
 	w.freezeClock()
 	for i := range 5 {
 		_, err := w.decrypt("user-pii", frame, "")
@@ -188,7 +188,7 @@ func TestDecryptBudget(t *testing.T) {
 	}
 
 	// A grant has a budget of its own, in bytes of ciphertext.
-	grants := []directory.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true, Budget: &directory.Budget{Bytes: uint64(len(frame)) * 2, Seconds: 60}}}
+	grants := []entity.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true, Budget: &entity.Budget{Bytes: uint64(len(frame)) * 2, Seconds: 60}}}
 	w.propose(command.ChangeApplication{Tenant: w.tenant, Application: w.app.ID, Grants: grants, Before: w.app.Grants})
 	w.advance(2 * time.Minute)
 	for i := range 3 {
@@ -211,8 +211,8 @@ func TestDecryptBudget(t *testing.T) {
 // blocks all requests once the burst is spent.
 func TestRateLimitsDoNotBlockSettingsRepair(t *testing.T) {
 	w := newFixture(t)
-	none := directory.Rate{Burst: 1}
-	stored := w.settings(func(s *directory.Settings) { s.AddressRate, s.SubjectRate, s.ContextRate = none, none, none })
+	none := entity.Rate{Burst: 1}
+	stored := w.settings(func(s *entity.Settings) { s.AddressRate, s.SubjectRate, s.ContextRate = none, none, none })
 	stored.Revision++
 	if _, err := w.store.Node.Propose(t.Context(), command.ChangeSettings{Tenant: w.tenant, Settings: stored}); err != nil {
 		t.Fatal(err)
@@ -220,13 +220,13 @@ func TestRateLimitsDoNotBlockSettingsRepair(t *testing.T) {
 	if n := w.admitted(50, func(int) *usecase.Call { return w.call() }); n != 50 {
 		t.Errorf("%d of 50 with a burst and no rate", n)
 	}
-	_, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(func(*directory.Settings) {}), "")
+	_, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(func(*entity.Settings) {}), "")
 	if !errors.Is(err, fault.Malformed) {
 		t.Errorf("a burst without a rate: %v", err)
 	}
 
-	w.setSettings(func(s *directory.Settings) {
-		s.AddressRate, s.SubjectRate, s.ContextRate = directory.Rate{PerSecond: 1, Burst: 1}, directory.Rate{PerSecond: 1, Burst: 1}, directory.Rate{}
+	w.setSettings(func(s *entity.Settings) {
+		s.AddressRate, s.SubjectRate, s.ContextRate = entity.Rate{PerSecond: 1, Burst: 1}, entity.Rate{PerSecond: 1, Burst: 1}, entity.Rate{}
 	})
 	w.freezeClock()
 	owner := w.owner()

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -39,7 +39,7 @@ type AdoptSpec struct {
 // Adoption is the result of AdoptKey: either the named key or a pending approval request.
 type Adoption struct {
 	Key      KeyInfo
-	Approval *directory.Approval
+	Approval *entity.Approval
 }
 
 // errAdoptedRotation is returned for operations that would put generated or imported key material into an adopted key.
@@ -56,7 +56,7 @@ func (e *Engine) AdoptKey(ctx context.Context, c *usecase.Call, spec AdoptSpec) 
 	r.Context, r.Resource, r.Algorithm = spec.Context, spec.Name+" store="+spec.Store, spec.Algorithm
 	var out Adoption
 	var v *keys.Version
-	err := e.base.ChangeAs(ctx, c, &r, rbac.AdoptKey, func(user *directory.User) (command.Command, error) {
+	err := e.base.ChangeAs(ctx, c, &r, rbac.AdoptKey, func(user *entity.User) (command.Command, error) {
 		if (spec.URI == "") == (spec.Label == "") {
 			return nil, fault.BadField("uri", "or label must be set, but not both")
 		}
@@ -85,9 +85,9 @@ func (e *Engine) AdoptKey(ctx context.Context, c *usecase.Call, spec AdoptSpec) 
 		}
 		r.Cause = usecase.CauseApprovalAsked
 		about := usecase.Approvable{
-			Action: directory.ActionAdoptKey, Tenant: v.Tenant, Resource: spec.Name, Reason: spec.Reason,
+			Action: entity.ActionAdoptKey, Tenant: v.Tenant, Resource: spec.Name, Reason: spec.Reason,
 		}
-		if out.Approval, err = e.base.NewApproval(user, about, cmd, directory.AdoptionApprovers); err != nil {
+		if out.Approval, err = e.base.NewApproval(user, about, cmd, entity.AdoptionApprovers); err != nil {
 			return nil, err
 		}
 		return command.RequestApproval{Approval: *out.Approval}, nil
@@ -103,7 +103,7 @@ func (e *Engine) AdoptKey(ctx context.Context, c *usecase.Call, spec AdoptSpec) 
 
 // findAdoption looks up the key pair that a user wants to adopt for a tenant.
 func (e *Engine) findAdoption(
-	ctx context.Context, c *usecase.Call, user *directory.User, tenant, store, uri string,
+	ctx context.Context, c *usecase.Call, user *entity.User, tenant, store, uri string,
 ) (*impact.Adoption, error) {
 	t, err := e.storeTenant(c, user, tenant)
 	switch {

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -28,7 +28,7 @@ const (
 func newAdoptionNode(t *testing.T, options ...func(*engine.Config)) (*enginetest.Node, func() *usecase.Call) {
 	t.Helper()
 	n := enginetest.New(t, options...)
-	n.AddUser(directory.User{ID: adopter, Name: "olga", Roles: []directory.Role{directory.Operator, directory.Owner}})
+	n.AddUser(entity.User{ID: adopter, Name: "olga", Roles: []entity.Role{entity.Operator, entity.Owner}})
 	app := n.CreateApplication(enginetest.TenantID, "signer", engine.ContextSpec{Name: "signing"})
 	return n, func() *usecase.Call {
 		return callOf(subject(app))
@@ -83,7 +83,7 @@ func TestAdoptionPlanDoesNotAuditAPIN(t *testing.T) {
 
 func TestAdoptionNeedsAnOperatorAndAnApproval(t *testing.T) {
 	n, _ := newAdoptionNode(t)
-	n.AddUser(directory.User{ID: adoptApprover, Name: "adam", Roles: []directory.Role{directory.Admin}})
+	n.AddUser(entity.User{ID: adoptApprover, Name: "adam", Roles: []entity.Role{entity.Admin}})
 	_, err := n.Engine.AdoptKey(t.Context(), enginetest.UserCall(adoptApprover), adoptSpec("ca"))
 	if !errors.Is(err, fault.Forbidden) {
 		t.Errorf("an administrator adopts: %v", err)
@@ -102,9 +102,9 @@ func TestAdoptionNeedsAnOperatorAndAnApproval(t *testing.T) {
 
 func TestStoreIsHiddenFromOtherTenants(t *testing.T) {
 	n, _ := newAdoptionNode(t, func(c *engine.Config) { c.Stores = &enginetest.Stores{Tenant: "acme"} })
-	n.AddUser(directory.User{ID: adoptApprover, Name: "adam", Roles: []directory.Role{directory.Admin}})
-	n.Apply(command.CreateTenant{Tenant: directory.Tenant{
-		ID: "tenant_0000000000000002", Name: "acme", Status: directory.Enabled, CreatedAt: enginetest.Start,
+	n.AddUser(entity.User{ID: adoptApprover, Name: "adam", Roles: []entity.Role{entity.Admin}})
+	n.Apply(command.CreateTenant{Tenant: entity.Tenant{
+		ID: "tenant_0000000000000002", Name: "acme", Status: entity.Enabled, CreatedAt: enginetest.Start,
 	}})
 	n.CreateApplication("tenant_0000000000000002", "signer", engine.ContextSpec{Name: "signing"})
 	ctx, admin := t.Context(), func() *usecase.Call { return enginetest.UserCall(adoptApprover) }

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -18,7 +18,7 @@ var errNoStore = fault.New(fault.NotFound, opAdopt, "key store not found; run 'c
 
 // storeTenant returns the tenant on whose behalf a user accesses key stores. ref is a tenant's name or ID, or empty for
 // the user's own tenant. Only users who may adopt keys can name another tenant.
-func (e *Engine) storeTenant(c *usecase.Call, user *directory.User, ref string) (*directory.Tenant, error) {
+func (e *Engine) storeTenant(c *usecase.Call, user *entity.User, ref string) (*entity.Tenant, error) {
 	view := e.store.View()
 	t := view.Tenant(c.Tenant()).Record()
 	if t != nil && ref != "" && ref != t.ID && ref != t.Name {
@@ -35,11 +35,11 @@ func (e *Engine) storeTenant(c *usecase.Call, user *directory.User, ref string) 
 
 // readStores authorizes and audits a read of a tenant's key stores.
 func readStores[T any](
-	e *Engine, c *usecase.Call, action rbac.Action, resource, tenant string, read func(*directory.Tenant) (T, error),
+	e *Engine, c *usecase.Call, action rbac.Action, resource, tenant string, read func(*entity.Tenant) (T, error),
 ) (out T, err error) {
 	r := c.Begin(action)
 	r.Resource = resource
-	var t *directory.Tenant
+	var t *entity.Tenant
 	user, err := e.base.AuthorizeUser(c, action)
 	if err == nil {
 		t, err = e.storeTenant(c, user, tenant)
@@ -62,7 +62,7 @@ func readStores[T any](
 // Stores lists the key stores that a tenant may use, with their state on this node. An empty tenant selects the
 // caller's.
 func (e *Engine) Stores(_ context.Context, c *usecase.Call, tenant string) ([]StoreStatus, error) {
-	return readStores(e, c, rbac.ListStores, "", tenant, func(t *directory.Tenant) (list []StoreStatus, _ error) {
+	return readStores(e, c, rbac.ListStores, "", tenant, func(t *entity.Tenant) (list []StoreStatus, _ error) {
 		for _, s := range e.stores.status() {
 			if slices.Contains(s.Tenants, t.Name) {
 				list = append(list, StoreStatus{Name: s.Name, Err: s.Err}) // does not reveal the other tenants
@@ -81,7 +81,7 @@ type DiscoveredKey struct {
 
 // DiscoverKeys lists the key pairs in a key store that a tenant may use. An empty tenant selects the caller's.
 func (e *Engine) DiscoverKeys(ctx context.Context, c *usecase.Call, tenant, store string) ([]DiscoveredKey, error) {
-	return readStores(e, c, rbac.DiscoverKeys, store, tenant, func(t *directory.Tenant) ([]DiscoveredKey, error) {
+	return readStores(e, c, rbac.DiscoverKeys, store, tenant, func(t *entity.Tenant) ([]DiscoveredKey, error) {
 		if !e.stores.allows(store, t.Name) {
 			return nil, errNoStore
 		}
@@ -95,7 +95,7 @@ func (e *Engine) DiscoverKeys(ctx context.Context, c *usecase.Call, tenant, stor
 		visible := e.base.NameFilter(c)(t.ID)
 		for _, v := range e.store.View().Tenant(t.ID).AdoptedVersions() {
 			k, spki, err := e.locateAdopted(t.Name, v)
-			name := directory.Withheld
+			name := entity.Withheld
 			if visible {
 				name = v.Object
 			}

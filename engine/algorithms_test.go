@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -98,8 +98,8 @@ func TestEveryContextAlgorithm(t *testing.T) {
 func TestAlgorithmOfARequest(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.newContext(w.tenant, engine.ContextSpec{Name: "free", Enforcement: directory.EnforceNone})
-	w.newContext(w.tenant, engine.ContextSpec{Name: "warned", Enforcement: directory.EnforceWarn, Allowed: []algs.Name{algs.AES256CCM}})
+	w.newContext(w.tenant, engine.ContextSpec{Name: "free", Enforcement: entity.EnforceNone})
+	w.newContext(w.tenant, engine.ContextSpec{Name: "warned", Enforcement: entity.EnforceWarn, Allowed: []algs.Name{algs.AES256CCM}})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "strict", Allowed: []algs.Name{algs.AES256CCM, algs.AES256GCMSIV}})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", QuantumSafe: true})
 	w.app = w.newApplication(w.tenant, "all", "free", "warned", "strict", "quantum", "legacy")
@@ -198,12 +198,12 @@ func TestInvalidContextsAreRejected(t *testing.T) {
 }
 
 // owner returns a call by an owner of the fixture's tenant.
-func (w *fixture) owner() *usecase.Call { return w.userCall(w.tenant, directory.Owner) }
+func (w *fixture) owner() *usecase.Call { return w.userCall(w.tenant, entity.Owner) }
 
-func (w *fixture) userCall(tenant string, role directory.Role) *usecase.Call {
+func (w *fixture) userCall(tenant string, role entity.Role) *usecase.Call {
 	w.t.Helper()
 	name := string(role) + "-" + tenant
-	var user *directory.User
+	var user *entity.User
 	for _, u := range w.store.Node.View().Tenant(tenant).Users() {
 		if u.Name == name {
 			user = u
@@ -212,11 +212,11 @@ func (w *fixture) userCall(tenant string, role directory.Role) *usecase.Call {
 	hash := [32]byte([]byte((name + strings.Repeat("x", 32))[:32]))
 	if user == nil {
 		var err error
-		if user, err = w.engine.CreateUser(w.t.Context(), w.appliance(tenant), iam.UserSpec{Name: name, Roles: []directory.Role{role}}); err != nil {
+		if user, err = w.engine.CreateUser(w.t.Context(), w.appliance(tenant), iam.UserSpec{Name: name, Roles: []entity.Role{role}}); err != nil {
 			w.t.Fatal(err)
 		}
 		// SeenAt is far in the future so that the session never hits the idle timeout.
-		session := directory.Session{Hash: hash, User: user.ID, Tenant: tenant, CreatedAt: 1, SeenAt: 1 << 59, ExpiresAt: 1 << 60}
+		session := entity.Session{Hash: hash, User: user.ID, Tenant: tenant, CreatedAt: 1, SeenAt: 1 << 59, ExpiresAt: 1 << 60}
 		if err := w.engine.StartSession(w.t.Context(), w.appliance(tenant), session); err != nil {
 			w.t.Fatal(err)
 		}

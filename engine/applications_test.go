@@ -19,20 +19,20 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
 
 // newUserSubject creates a user with the given roles and returns the subject of a new session for that user.
-func (w *fixture) newUserSubject(tenant, name string, roles ...directory.Role) *rbac.Subject {
+func (w *fixture) newUserSubject(tenant, name string, roles ...entity.Role) *rbac.Subject {
 	w.t.Helper()
 	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(tenant), iam.UserSpec{Name: name, Roles: roles})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	now := w.now()
-	session := directory.Session{User: u.ID, Tenant: tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(7 * 24 * time.Hour).UnixMilli()}
+	session := entity.Session{User: u.ID, Tenant: tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(7 * 24 * time.Hour).UnixMilli()}
 	rand.Read(session.Hash[:])
 	if err := w.engine.StartSession(w.t.Context(), w.appliance(tenant), session); err != nil {
 		w.t.Fatal(err)
@@ -63,15 +63,15 @@ type appFixture struct {
 	*fixture
 	owner, admin, developer, other, viewer *rbac.Subject
 	foreign                                *rbac.Subject // the owner of another tenant
-	mine                                   *directory.Application
+	mine                                   *entity.Application
 }
 
 func newAppFixture(t *testing.T) *appFixture {
 	w := newFixture(t)
 	a := &appFixture{
-		fixture: w, owner: w.newUserSubject(w.tenant, "ow", directory.Owner), admin: w.newUserSubject(w.tenant, "ad", directory.Admin),
-		developer: w.newUserSubject(w.tenant, "de", directory.Developer), other: w.newUserSubject(w.tenant, "ot", directory.Developer),
-		viewer: w.newUserSubject(w.tenant, "vi", directory.Viewer), foreign: w.newUserSubject(w.newTenant("second"), "fo", directory.Owner),
+		fixture: w, owner: w.newUserSubject(w.tenant, "ow", entity.Owner), admin: w.newUserSubject(w.tenant, "ad", entity.Admin),
+		developer: w.newUserSubject(w.tenant, "de", entity.Developer), other: w.newUserSubject(w.tenant, "ot", entity.Developer),
+		viewer: w.newUserSubject(w.tenant, "vi", entity.Viewer), foreign: w.newUserSubject(w.newTenant("second"), "fo", entity.Owner),
 	}
 	w.selfService("open")
 	w.selfService("default")
@@ -90,15 +90,15 @@ func (w *fixture) selfService(name string) {
 	}
 }
 
-func fullGrants(contexts ...string) []directory.Grant {
-	var list []directory.Grant
+func fullGrants(contexts ...string) []entity.Grant {
+	var list []entity.Grant
 	for _, c := range contexts {
-		list = append(list, directory.Grant{Context: c, Encrypt: true, Decrypt: true})
+		list = append(list, entity.Grant{Context: c, Encrypt: true, Decrypt: true})
 	}
 	return list
 }
 
-func (a *appFixture) create(s *rbac.Subject, spec iam.ApplicationSpec) *directory.Application {
+func (a *appFixture) create(s *rbac.Subject, spec iam.ApplicationSpec) *entity.Application {
 	a.t.Helper()
 	app, err := a.engine.CreateApplication(a.t.Context(), callOf(s), spec)
 	if err != nil {
@@ -129,18 +129,18 @@ func TestApplicationPermissions(t *testing.T) {
 			return err
 		}, ok, forbidden, forbidden, missing},
 		{rbac.DisableApplication, true, func(c *usecase.Call) error {
-			_, err := a.engine.SetApplicationStatus(ctx, c, id, directory.Disabled)
+			_, err := a.engine.SetApplicationStatus(ctx, c, id, entity.Disabled)
 			return err
 		}, ok, forbidden, forbidden, missing},
 		{rbac.EnableApplication, true, func(c *usecase.Call) error {
-			_, err := a.engine.SetApplicationStatus(ctx, c, id, directory.Enabled)
+			_, err := a.engine.SetApplicationStatus(ctx, c, id, entity.Enabled)
 			return err
 		}, ok, forbidden, forbidden, missing},
 		{rbac.AddClientKey, true, func(c *usecase.Call) error {
 			return errorOf(a.engine.AddClientKey(ctx, c, id, *newClientKeySpec(1)))
 		}, ok, forbidden, forbidden, missing},
 		{rbac.RemoveClientKey, true, func(c *usecase.Call) error {
-			return a.engine.RemoveClientKey(ctx, c, id, directory.ClientKeyID(newClientKeySpec(1).PublicKey))
+			return a.engine.RemoveClientKey(ctx, c, id, entity.ClientKeyID(newClientKeySpec(1).PublicKey))
 		}, ok, forbidden, forbidden, missing},
 		{rbac.RotateTokens, true, func(c *usecase.Call) error {
 			_, err := a.engine.RotateTokens(ctx, c, id, iam.Rotation{})
@@ -202,25 +202,25 @@ func TestApplicationPermissions(t *testing.T) {
 func TestGrantPermissions(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	budget := &directory.Budget{Records: 1, Seconds: 60}
-	grant := func(edit func(*directory.Grant)) []directory.Grant {
+	budget := &entity.Budget{Records: 1, Seconds: 60}
+	grant := func(edit func(*entity.Grant)) []entity.Grant {
 		g := fullGrants("open")
 		edit(&g[0])
 		return g
 	}
 	for _, c := range []struct {
 		name             string
-		grants           []directory.Grant
+		grants           []entity.Grant
 		developer, admin fault.Kind
 	}{
 		{"open to developers", fullGrants("open"), fault.Unknown, fault.Unknown},
 		{"not open", fullGrants("user-pii"), fault.Forbidden, fault.Unknown},
 		{"one of two not open", fullGrants("open", "user-pii"), fault.Forbidden, fault.Unknown},
-		{"compromised", grant(func(g *directory.Grant) { g.Compromised = true }), fault.Forbidden, fault.Unknown},
-		{"a budget", grant(func(g *directory.Grant) { g.Budget = budget }), fault.Forbidden, fault.Unknown},
-		{"a budget without a window", grant(func(g *directory.Grant) { g.Budget = &directory.Budget{Records: 1} }), fault.Malformed, fault.Malformed},
-		{"nothing", []directory.Grant{{Context: "open"}}, fault.Malformed, fault.Malformed},
-		{"compromised to encrypt", []directory.Grant{{Context: "open", Encrypt: true, Compromised: true}}, fault.Malformed, fault.Malformed},
+		{"compromised", grant(func(g *entity.Grant) { g.Compromised = true }), fault.Forbidden, fault.Unknown},
+		{"a budget", grant(func(g *entity.Grant) { g.Budget = budget }), fault.Forbidden, fault.Unknown},
+		{"a budget without a window", grant(func(g *entity.Grant) { g.Budget = &entity.Budget{Records: 1} }), fault.Malformed, fault.Malformed},
+		{"nothing", []entity.Grant{{Context: "open"}}, fault.Malformed, fault.Malformed},
+		{"compromised to encrypt", []entity.Grant{{Context: "open", Encrypt: true, Compromised: true}}, fault.Malformed, fault.Malformed},
 		{"what does not exist", fullGrants("nowhere"), fault.NotFound, fault.NotFound},
 		{"not a name", fullGrants("No Name"), fault.Malformed, fault.Malformed},
 		{"twice", fullGrants("open", "open"), fault.Malformed, fault.Malformed},
@@ -241,27 +241,27 @@ func TestGrantPermissions(t *testing.T) {
 		}
 	}
 	// A developer can keep or narrow a grant from an administrator, but cannot widen it.
-	given := []directory.Grant{{Context: "user-pii", Decrypt: true, Compromised: true, Budget: budget}}
-	change := func(s *rbac.Subject, grants, before []directory.Grant) error {
+	given := []entity.Grant{{Context: "user-pii", Decrypt: true, Compromised: true, Budget: budget}}
+	change := func(s *rbac.Subject, grants, before []entity.Grant) error {
 		_, err := a.engine.ChangeApplication(t.Context(), callOf(s), a.mine.ID, iam.ApplicationChange{Grants: grants, Before: before})
 		return err
 	}
 	if err := change(a.admin, given, nil); err != nil {
 		t.Fatal(err)
 	}
-	edited := func(edit func(*directory.Grant)) []directory.Grant {
+	edited := func(edit func(*entity.Grant)) []entity.Grant {
 		g := slices.Clone(given)
 		edit(&g[0])
 		return g
 	}
 	for name, c := range map[string]struct {
-		grants []directory.Grant
+		grants []entity.Grant
 		want   fault.Kind
 	}{
 		"kept":           {given, fault.Unknown},
-		"to encrypt too": {edited(func(g *directory.Grant) { g.Encrypt = true }), fault.Forbidden},
-		"another budget": {edited(func(g *directory.Grant) { g.Budget = &directory.Budget{Records: 2, Seconds: 60} }), fault.Forbidden},
-		"no budget":      {edited(func(g *directory.Grant) { g.Budget = nil }), fault.Forbidden},
+		"to encrypt too": {edited(func(g *entity.Grant) { g.Encrypt = true }), fault.Forbidden},
+		"another budget": {edited(func(g *entity.Grant) { g.Budget = &entity.Budget{Records: 2, Seconds: 60} }), fault.Forbidden},
+		"no budget":      {edited(func(g *entity.Grant) { g.Budget = nil }), fault.Forbidden},
 	} {
 		if err := change(a.developer, c.grants, nil); fault.Of(err) != c.want {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -270,7 +270,7 @@ func TestGrantPermissions(t *testing.T) {
 	if err := change(a.developer, given, fullGrants("open")); !errors.Is(err, fault.Conflict) {
 		t.Errorf("a change of grants that were others: %v", err)
 	}
-	if err := change(a.developer, edited(func(g *directory.Grant) { g.Compromised = false }), given); err != nil {
+	if err := change(a.developer, edited(func(g *entity.Grant) { g.Compromised = false }), given); err != nil {
 		t.Errorf("less: %v", err)
 	}
 }
@@ -280,14 +280,14 @@ func TestBadApplications(t *testing.T) {
 	a := newAppFixture(t)
 	for name, spec := range map[string]iam.ApplicationSpec{
 		"no name":                {},
-		"long name":              {Name: strings.Repeat("a", directory.ApplicationNameMax+1)},
+		"long name":              {Name: strings.Repeat("a", entity.ApplicationNameMax+1)},
 		"name of two lines":      {Name: "a\nb"},
 		"name with a zero":       {Name: "a\x00b"},
 		"name with bad UTF-8":    {Name: "a\xff"},
 		"name of blanks":         {Name: " "},
-		"long team":              {Name: "a", Team: strings.Repeat("a", directory.TeamMax+1)},
+		"long team":              {Name: "a", Team: strings.Repeat("a", entity.TeamMax+1)},
 		"environment with zero":  {Name: "a", Environment: "a\x00b"},
-		"long environment":       {Name: "a", Environment: strings.Repeat("a", directory.EnvironmentMax+1)},
+		"long environment":       {Name: "a", Environment: strings.Repeat("a", entity.EnvironmentMax+1)},
 		"long description":       {Name: "a", Description: strings.Repeat("a", iam.ApplicationDescriptionMax+1)},
 		"short key":              {Name: "a", Key: iam.ApplicationKey{PublicKey: make([]byte, 31)}},
 		"short certificate hash": {Name: "a", Key: iam.ApplicationKey{Certificate: make([]byte, 31)}},
@@ -335,7 +335,7 @@ func TestInvariant04TokensEnd(t *testing.T) {
 		},
 		"revoke": func(a *appFixture) error { return a.engine.RevokeTokens(a.t.Context(), callOf(a.developer), a.mine.ID) },
 		"disable": func(a *appFixture) error {
-			_, err := a.engine.SetApplicationStatus(a.t.Context(), callOf(a.developer), a.mine.ID, directory.Disabled)
+			_, err := a.engine.SetApplicationStatus(a.t.Context(), callOf(a.developer), a.mine.ID, entity.Disabled)
 			return err
 		},
 		"delete": func(a *appFixture) error {

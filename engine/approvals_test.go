@@ -10,20 +10,20 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
 
 // settings returns a copy of the tenant's current settings with change applied.
-func (w *fixture) settings(change func(*directory.Settings)) directory.Settings {
+func (w *fixture) settings(change func(*entity.Settings)) entity.Settings {
 	s := *w.store.Node.View().Tenant(w.tenant).Record().EffectiveSettings()
 	change(&s)
 	return s
 }
 
 // setSettings updates the tenant's settings. The update must not require approval.
-func (w *fixture) setSettings(change func(*directory.Settings)) {
+func (w *fixture) setSettings(change func(*entity.Settings)) {
 	w.t.Helper()
 	waiting, err := w.engine.ChangeSettings(w.t.Context(), w.owner(), w.settings(change), "")
 	if err != nil || waiting != nil {
@@ -31,11 +31,11 @@ func (w *fixture) setSettings(change func(*directory.Settings)) {
 	}
 }
 
-func requireApprovers(act directory.ApprovalAction, approvers uint8) func(*directory.Settings) {
-	return func(s *directory.Settings) {
-		s.Approvals = append(s.Approvals, directory.ApprovalRule{Act: act, Approvers: approvers})
-		if act != directory.ActionChangeSettings && s.Approvers(directory.ActionChangeSettings) == 0 {
-			s.Approvals = append(s.Approvals, directory.ApprovalRule{Act: directory.ActionChangeSettings, Approvers: max(1, approvers)})
+func requireApprovers(act entity.ApprovalAction, approvers uint8) func(*entity.Settings) {
+	return func(s *entity.Settings) {
+		s.Approvals = append(s.Approvals, entity.ApprovalRule{Act: act, Approvers: approvers})
+		if act != entity.ActionChangeSettings && s.Approvers(entity.ActionChangeSettings) == 0 {
+			s.Approvals = append(s.Approvals, entity.ApprovalRule{Act: entity.ActionChangeSettings, Approvers: max(1, approvers)})
 		}
 	}
 }
@@ -45,54 +45,54 @@ func TestApprovals(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
-	first, second := w.userNamed("ann", directory.Admin), w.userNamed("bob", directory.Owner)
+	first, second := w.userNamed("ann", entity.Admin), w.userNamed("bob", entity.Owner)
 	w.owner()
-	w.setSettings(requireApprovers(directory.ActionChangeSettings, 2))
+	w.setSettings(requireApprovers(entity.ActionChangeSettings, 2))
 
-	want := w.settings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 9, Burst: 9} })
+	want := w.settings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 9, Burst: 9} })
 	asked, err := w.engine.ChangeSettings(ctx, w.owner(), want, "slow them down")
-	if err != nil || asked == nil || asked.Required != 2 || asked.State != directory.ApprovalPending {
+	if err != nil || asked == nil || asked.Required != 2 || asked.State != entity.ApprovalPending {
 		t.Fatalf("%+v, %v", asked, err)
 	}
 	if last := w.audit.last.Load(); last.Cause != "approval-asked" || last.Action != string(rbac.ChangeSettings) {
 		t.Errorf("the record is %+v", last)
 	}
-	if now := w.settings(func(*directory.Settings) {}); now.SubjectRate.PerSecond != 0 {
+	if now := w.settings(func(*entity.Settings) {}); now.SubjectRate.PerSecond != 0 {
 		t.Error("the change was made before its approval")
 	}
 
-	decide := func(c *usecase.Call, approve bool) (*directory.Approval, error) {
+	decide := func(c *usecase.Call, approve bool) (*entity.Approval, error) {
 		return w.engine.DecideApproval(ctx, c, asked.ID, approve, "because")
 	}
 	if _, err := decide(w.owner(), true); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("the requester's own approval: %v", err)
 	}
-	if _, err := decide(w.userCall(w.tenant, directory.Developer), true); !errors.Is(err, fault.Forbidden) {
+	if _, err := decide(w.userCall(w.tenant, entity.Developer), true); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a developer's approval: %v", err)
 	}
-	if _, err := decide(w.userCall(w.newTenant("other"), directory.Owner), true); !errors.Is(err, fault.NotFound) {
+	if _, err := decide(w.userCall(w.newTenant("other"), entity.Owner), true); !errors.Is(err, fault.NotFound) {
 		t.Errorf("another tenant's approval: %v", err)
 	}
-	stranger := w.userCall(w.newTenant("third"), directory.Owner)
+	stranger := w.userCall(w.newTenant("third"), entity.Owner)
 	if _, p, err := w.engine.Approval(ctx, stranger, asked.ID); !errors.Is(err, fault.NotFound) {
 		t.Errorf("another tenant reads the impact: %+v, %v", p, err)
 	}
 	if p, err := w.engine.PlanAct(ctx, stranger, "approval.decide", asked.ID); !errors.Is(err, fault.NotFound) {
 		t.Errorf("another tenant reads the plan: %+v, %v", p, err)
 	}
-	if got, err := decide(first, true); err != nil || got.State != directory.ApprovalPending {
+	if got, err := decide(first, true); err != nil || got.State != entity.ApprovalPending {
 		t.Fatalf("the first: %+v, %v", got, err)
 	}
 	if _, err := decide(first, true); !errors.Is(err, fault.Conflict) {
 		t.Errorf("the first again: %v", err)
 	}
-	if got, err := decide(second, true); err != nil || got.State != directory.ApprovalExecuted || len(got.Decisions) != 2 {
+	if got, err := decide(second, true); err != nil || got.State != entity.ApprovalExecuted || len(got.Decisions) != 2 {
 		t.Fatalf("the second: %+v, %v", got, err)
 	}
-	if now := w.settings(func(*directory.Settings) {}); now.SubjectRate.PerSecond != 9 {
+	if now := w.settings(func(*entity.Settings) {}); now.SubjectRate.PerSecond != 9 {
 		t.Error("the act was not carried out")
 	}
-	if _, err := decide(w.userNamed("cyd", directory.Admin), false); !errors.Is(err, fault.Conflict) {
+	if _, err := decide(w.userNamed("cyd", entity.Admin), false); !errors.Is(err, fault.Conflict) {
 		t.Errorf("after the end: %v", err)
 	}
 }
@@ -102,13 +102,13 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
-	admin := w.userNamed("ann", directory.Admin)
-	asker := w.userNamed("bob", directory.Owner)
+	admin := w.userNamed("ann", entity.Admin)
+	asker := w.userNamed("bob", entity.Owner)
 	w.owner()
-	w.setSettings(requireApprovers(directory.ActionChangeSettings, 1))
-	ask := func() *directory.Approval {
+	w.setSettings(requireApprovers(entity.ActionChangeSettings, 1))
+	ask := func() *entity.Approval {
 		t.Helper()
-		a, err := w.engine.ChangeSettings(ctx, asker, w.settings(func(s *directory.Settings) { s.AddressRate = directory.Rate{PerSecond: 1, Burst: 1} }), "")
+		a, err := w.engine.ChangeSettings(ctx, asker, w.settings(func(s *entity.Settings) { s.AddressRate = entity.Rate{PerSecond: 1, Burst: 1} }), "")
 		if err != nil || a == nil {
 			t.Fatalf("%v, %v", a, err)
 		}
@@ -116,13 +116,13 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 	}
 	unchanged := func(cause string) {
 		t.Helper()
-		if w.settings(func(*directory.Settings) {}).AddressRate.PerSecond != 0 {
+		if w.settings(func(*entity.Settings) {}).AddressRate.PerSecond != 0 {
 			t.Errorf("%s, and it was carried out", cause)
 		}
 	}
 
 	a := ask()
-	if got, err := w.engine.DecideApproval(ctx, admin, a.ID, false, "no"); err != nil || got.State != directory.ApprovalRejected {
+	if got, err := w.engine.DecideApproval(ctx, admin, a.ID, false, "no"); err != nil || got.State != entity.ApprovalRejected {
 		t.Errorf("rejected: %+v, %v", got, err)
 	}
 	if last := w.audit.last.Load(); last.Cause != "settings.change, rejected" {
@@ -134,7 +134,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 	if _, err := w.engine.CancelApproval(ctx, admin, a.ID); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("withdrawn by another: %v", err)
 	}
-	if got, err := w.engine.CancelApproval(ctx, asker, a.ID); err != nil || got.State != directory.ApprovalCanceled {
+	if got, err := w.engine.CancelApproval(ctx, asker, a.ID); err != nil || got.State != entity.ApprovalCanceled {
 		t.Errorf("withdrawn: %+v, %v", got, err)
 	}
 	if _, err := w.engine.DecideApproval(ctx, admin, a.ID, true, ""); !errors.Is(err, fault.Conflict) {
@@ -144,7 +144,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 
 	a = ask()
 	w.clock.Store(int64(8 * 24 * time.Hour))
-	late := w.userNamed("late", directory.Admin)
+	late := w.userNamed("late", entity.Admin)
 	if _, err := w.engine.DecideApproval(ctx, late, a.ID, true, ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("approved a day too late: %v", err)
 	}
@@ -152,7 +152,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 	unchanged("expired")
 
 	a = ask()
-	w.propose(setRoles(asker, directory.Owner, directory.Viewer))
+	w.propose(setRoles(asker, entity.Owner, entity.Viewer))
 	if _, err := w.engine.DecideApproval(ctx, admin, a.ID, true, ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("the requester's roles have changed: %v", err)
 	}
@@ -164,17 +164,17 @@ func TestApprovalsMustBePossible(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.owner()
-	w.userNamed("ann", directory.Admin)
-	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(requireApprovers(directory.ActionDestroyKey, 2)), ""); !errors.Is(err, fault.Conflict) {
+	w.userNamed("ann", entity.Admin)
+	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(requireApprovers(entity.ActionDestroyKey, 2)), ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("two approvers of two users: %v", err)
 	}
-	alone := func(s *directory.Settings) {
-		s.Approvals = []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}}
+	alone := func(s *entity.Settings) {
+		s.Approvals = []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}
 	}
 	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(alone), ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("rules that one user can take away: %v", err)
 	}
-	w.setSettings(requireApprovers(directory.ActionDestroyKey, 1))
+	w.setSettings(requireApprovers(entity.ActionDestroyKey, 1))
 }
 
 // Users that the requester created or can impersonate cannot approve the request.
@@ -183,15 +183,15 @@ func TestApproversAreOthers(t *testing.T) {
 	w := newFixture(t)
 	ctx := t.Context()
 	w.owner()
-	w.userNamed("ann", directory.Admin)
-	reset := w.userNamed("bob", directory.Admin)
-	w.setSettings(requireApprovers(directory.ActionChangeSettings, 1))
-	a, err := w.engine.ChangeSettings(ctx, w.owner(), w.settings(func(s *directory.Settings) { s.DestroyWait = 1 }), "")
+	w.userNamed("ann", entity.Admin)
+	reset := w.userNamed("bob", entity.Admin)
+	w.setSettings(requireApprovers(entity.ActionChangeSettings, 1))
+	a, err := w.engine.ChangeSettings(ctx, w.owner(), w.settings(func(s *entity.Settings) { s.DestroyWait = 1 }), "")
 	if err != nil || a == nil {
 		t.Fatalf("%v, %v", a, err)
 	}
 	w.skipAhead(time.Minute)
-	late := w.userNamed("late", directory.Admin)
+	late := w.userNamed("late", entity.Admin)
 	w.propose(command.SetPassword{Tenant: w.tenant, User: reset.Subject.ID, Password: "$x", By: a.Requester, Keep: reset.Subject.Session})
 	for name, c := range map[string]*usecase.Call{"made after the request": late, "whose password the requester chose": reset} {
 		if _, err := w.engine.DecideApproval(ctx, c, a.ID, true, ""); !errors.Is(err, fault.Forbidden) {
@@ -207,24 +207,24 @@ func TestApproversAreOthers(t *testing.T) {
 func TestSettingsOfAnotherRevision(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	stale := w.settings(func(s *directory.Settings) { s.DestroyWait = 1 })
-	w.setSettings(func(s *directory.Settings) { s.DestroyWait = 2 })
+	stale := w.settings(func(s *entity.Settings) { s.DestroyWait = 1 })
+	w.setSettings(func(s *entity.Settings) { s.DestroyWait = 2 })
 	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), stale, ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("settings of an older revision: %v", err)
 	}
-	if got, err := w.engine.Settings(t.Context(), w.userCall(w.tenant, directory.Viewer)); err != nil || got.DestroyWait != 2 || got.Revision != 1 {
+	if got, err := w.engine.Settings(t.Context(), w.userCall(w.tenant, entity.Viewer)); err != nil || got.DestroyWait != 2 || got.Revision != 1 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	for name, change := range map[string]func(*directory.Settings){
-		"burst of nothing": func(s *directory.Settings) { s.AddressRate.PerSecond = 1 },
+	for name, change := range map[string]func(*entity.Settings){
+		"burst of nothing": func(s *entity.Settings) { s.AddressRate.PerSecond = 1 },
 		"unknown act":      requireApprovers("key.eat", 1),
-		"no approvers":     requireApprovers(directory.ActionDestroyKey, 0),
-		"act twice": func(s *directory.Settings) {
-			requireApprovers(directory.ActionDestroyKey, 1)(s)
-			requireApprovers(directory.ActionDestroyKey, 1)(s)
+		"no approvers":     requireApprovers(entity.ActionDestroyKey, 0),
+		"act twice": func(s *entity.Settings) {
+			requireApprovers(entity.ActionDestroyKey, 1)(s)
+			requireApprovers(entity.ActionDestroyKey, 1)(s)
 		},
-		"no window":     func(s *directory.Settings) { s.Budget = &directory.Budget{Records: 1} },
-		"negative wait": func(s *directory.Settings) { s.DestroyWait = -1 },
+		"no window":     func(s *entity.Settings) { s.Budget = &entity.Budget{Records: 1} },
+		"negative wait": func(s *entity.Settings) { s.DestroyWait = -1 },
 	} {
 		if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(change), ""); !errors.Is(err, fault.Malformed) {
 			t.Errorf("%s: %v", name, err)
@@ -238,7 +238,7 @@ func TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for name, lose := range map[string]func(*fixture, *usecase.Call){
-		"role":    func(w *fixture, c *usecase.Call) { w.propose(setRoles(c, directory.Viewer)) },
+		"role":    func(w *fixture, c *usecase.Call) { w.propose(setRoles(c, entity.Viewer)) },
 		"user":    func(w *fixture, c *usecase.Call) { w.propose(disableUser(c)) },
 		"deleted": func(w *fixture, c *usecase.Call) { w.propose(deleteUser(c)) },
 		"session": func(w *fixture, c *usecase.Call) { w.propose(endSession(c)) },
@@ -247,7 +247,7 @@ func TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t)
 			w.owner()
-			admin := w.userNamed("ann", directory.Admin)
+			admin := w.userNamed("ann", entity.Admin)
 			before := w.rotations("user-pii")
 			w.beforeNext(func() { lose(w, admin) })
 			if _, err := w.engine.RotateContext(t.Context(), admin, "user-pii"); !errors.Is(err, fault.Unauthenticated) {

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -53,12 +53,12 @@ func TestSearchResolvesNames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	owner, first := w.userNamed("olga", directory.Owner), w.userNamed("ann", directory.Admin)
+	owner, first := w.userNamed("olga", entity.Owner), w.userNamed("ann", entity.Admin)
 	ok(w.engine.CreateContext(ctx, first, engine.ContextSpec{Name: "cards"}))
 	ok(nil, w.engine.DeleteUser(ctx, owner, first.Subject.ID))
-	idle := w.userNamed("ida", directory.Viewer).Subject.ID
+	idle := w.userNamed("ida", entity.Viewer).Subject.ID
 	ok(nil, w.engine.DeleteUser(ctx, owner, idle))
-	second := w.userNamed("ann", directory.Admin)
+	second := w.userNamed("ann", entity.Admin)
 	key, err := w.engine.CreateKey(ctx, second, engine.KeySpec{Name: "signer", Context: "cards", Algorithm: "Ed25519"})
 	ok(nil, err)
 	ok(w.engine.SuspendVersion(ctx, owner, key.Versions[0].ID, "test"))
@@ -83,10 +83,10 @@ func TestSearchResolvesNames(t *testing.T) {
 func TestSearchRejectsFiltersThatCannotMatch(t *testing.T) {
 	t.Parallel()
 	w := searchableFixture(t)
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	w.tenant = w.newTenant("other")
 	w.newContext(w.tenant, engine.ContextSpec{Name: "theirs"})
-	them := w.userNamed("ben", directory.Owner)
+	them := w.userNamed("ben", entity.Owner)
 	for _, c := range []struct {
 		field string
 		req   auditquery.SearchRequest
@@ -118,24 +118,24 @@ func TestTenantSeesOperationsFromOutside(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	outsider := w.userNamed("ann", directory.Operator, directory.Auditor)
+	outsider := w.userNamed("ann", entity.Operator, entity.Auditor)
 	tenant, _, err := w.engine.CreateTenant(ctx, outsider, "other", iam.OwnerInvitation{Hash: randomHash()})
 	ok(err)
 	w.tenant = tenant.ID
-	owner := w.userNamed("ben", directory.Owner)
+	owner := w.userNamed("ben", entity.Owner)
 	hold, err := w.engine.SetAuditHold(ctx, owner, &auditquery.HoldSpec{Name: "case-1", Reason: "r", From: november(1)})
 	ok(err)
 	ok(w.engine.ReleaseAuditHold(ctx, outsider, hold.ID))
 	if r := w.audit.last.Load(); r.Resource != hold.ID {
 		t.Errorf("the auditor's tenant learns the hold's name: %q", r.Resource)
 	}
-	_, err = w.engine.SetTenantStatus(ctx, outsider, "other", directory.Disabled)
+	_, err = w.engine.SetTenantStatus(ctx, outsider, "other", entity.Disabled)
 	ok(err)
 	_, _, err = w.engine.DeleteTenant(ctx, outsider, "other", iam.TenantDeletion{})
 	ok(err)
 	_, err = w.engine.RestoreTenant(ctx, outsider, "other")
 	ok(err)
-	_, err = w.engine.SetTenantStatus(ctx, outsider, "other", directory.Enabled)
+	_, err = w.engine.SetTenantStatus(ctx, outsider, "other", entity.Enabled)
 	ok(err)
 	want := []string{"tenant.create", "audit.hold-release", "tenant.disable", "tenant.delete", "tenant.delete-cancel", "tenant.enable"}
 	for _, reader := range []*usecase.Call{owner, outsider} {

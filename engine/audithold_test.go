@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -32,7 +32,7 @@ func (w *fixture) holdOn(from, to int) string {
 func TestHoldCoversOnlyItsPeriod(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	auditor, ctx := w.userNamed("ann", directory.Auditor), t.Context()
+	auditor, ctx := w.userNamed("ann", entity.Auditor), t.Context()
 	for _, spec := range []auditquery.HoldSpec{
 		{Name: "case-1", Reason: "a court asked", From: november(5), To: november(10)},
 		{Name: "case-2", Reason: "it goes on", From: november(20)},
@@ -87,10 +87,10 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
-	auditor, operator, owner := w.userNamed("ann", directory.Auditor), w.userNamed("ben", directory.Operator), w.userNamed("cat", directory.Owner)
+	auditor, operator, owner := w.userNamed("ann", entity.Auditor), w.userNamed("ben", entity.Operator), w.userNamed("cat", entity.Owner)
 	home := w.tenant
 	w.tenant = w.newTenant("other")
-	theirs := w.userNamed("dan", directory.Owner)
+	theirs := w.userNamed("dan", entity.Owner)
 	w.tenant = home
 	held, err := w.engine.SetAuditHold(ctx, theirs, &auditquery.HoldSpec{Name: "case-1", Reason: "theirs", From: november(1)})
 	if err != nil {
@@ -125,7 +125,7 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 func TestHoldsRefuse(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	for says, spec := range map[string]auditquery.HoldSpec{
 		"from":                {Name: "a", Reason: "r"},
 		"reason":              {Name: "a", From: november(1)},
@@ -137,6 +137,6 @@ func TestHoldsRefuse(t *testing.T) {
 		wantError(t, err, fault.Malformed, says)
 	}
 	before := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
-	_, err := before.engine.SetAuditHold(t.Context(), before.userNamed("ann", directory.Owner), &auditquery.HoldSpec{Name: "a", Reason: "r", From: november(1)})
+	_, err := before.engine.SetAuditHold(t.Context(), before.userNamed("ann", entity.Owner), &auditquery.HoldSpec{Name: "a", Reason: "r", From: november(1)})
 	wantError(t, err, fault.Conflict, "finalise")
 }

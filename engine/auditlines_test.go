@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -26,7 +26,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 			return lines, node == "node_1", err
 		}
 	})
-	auditor, other := w.userNamed("ann", directory.Auditor), w.userNamed("ben", directory.Auditor)
+	auditor, other := w.userNamed("ann", entity.Auditor), w.userNamed("ben", entity.Auditor)
 	w.frozen.Store(time.Now().UnixNano())
 	read := func(c *usecase.Call, wish auditquery.LinesRequest, records int) {
 		t.Helper()
@@ -77,7 +77,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 			t.Errorf("%+v: %v", wrong, err)
 		}
 	}
-	developer := w.userNamed("eve", directory.Developer)
+	developer := w.userNamed("eve", entity.Developer)
 	if _, err := w.engine.AuditLines(t.Context(), callOf(developer.Subject), all); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a developer: %v", err)
 	}
@@ -93,17 +93,17 @@ func TestInvariant04LinesLongerThanALease(t *testing.T) {
 			return []byte("secret"), true, nil
 		}
 	})
-	auditor, owner := w.userNamed("ann", directory.Auditor), w.userNamed("ben", directory.Owner, directory.Operator)
-	become := func(role directory.Role) {
-		if _, err := w.engine.SetUserRoles(t.Context(), callOf(owner.Subject), auditor.Subject.ID, []directory.Role{role}); err != nil {
+	auditor, owner := w.userNamed("ann", entity.Auditor), w.userNamed("ben", entity.Owner, entity.Operator)
+	become := func(role entity.Role) {
+		if _, err := w.engine.SetUserRoles(t.Context(), callOf(owner.Subject), auditor.Subject.ID, []entity.Role{role}); err != nil {
 			t.Error(err)
 		}
 	}
-	for _, role := range []directory.Role{directory.Admin, directory.Developer} {
+	for _, role := range []entity.Role{entity.Admin, entity.Developer} {
 		during = func() { become(role) }
 		if lines, err := w.engine.AuditLines(t.Context(), callOf(auditor.Subject), auditquery.LinesRequest{Node: "node_1"}); !errors.Is(err, fault.Forbidden) || lines != nil {
 			t.Errorf("%v: %q, %v", role, lines, err)
 		}
-		become(directory.Auditor)
+		become(entity.Auditor)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -41,10 +41,10 @@ func TestAuditProofPermissions(t *testing.T) {
 	w := newFixture(t)
 	receipt := "node_1/1/" + strings.Repeat("0", 64)
 	callers := map[string]*usecase.Call{"application": w.call()}
-	for _, role := range directory.Roles {
+	for _, role := range entity.Roles {
 		callers[string(role)] = w.callAs(role)
 	}
-	searchers := []string{string(directory.Admin), string(directory.Owner), string(directory.Operator), string(directory.Auditor)}
+	searchers := []string{string(entity.Admin), string(entity.Owner), string(entity.Operator), string(entity.Auditor)}
 	for name, c := range callers {
 		if proof, err := w.engine.ProveRecord(t.Context(), c, receipt); err != nil || string(proof) != receipt {
 			t.Errorf("%s: %q, %v", name, proof, err)
@@ -75,9 +75,9 @@ func nodeKey(id string) *ecdsa.PrivateKey {
 }
 
 // registerAuditLog registers a node's audit log with the cluster, as the notary does, and returns it.
-func (w *fixture) registerAuditLog(node, origin string, at int64) directory.AuditLog {
+func (w *fixture) registerAuditLog(node, origin string, at int64) entity.AuditLog {
 	w.t.Helper()
-	l := directory.AuditLog{Node: node, Origin: checkpoint.Origin(w.store.View().Cluster().ID, node) + origin, Size: 1, Root: [32]byte{1}, At: at}
+	l := entity.AuditLog{Node: node, Origin: checkpoint.Origin(w.store.View().Cluster().ID, node) + origin, Size: 1, Root: [32]byte{1}, At: at}
 	_, memory, err := ed25519.GenerateKey(nil)
 	w.check(err)
 	signer, err := checkpoint.NewSigner(l.Origin, memory, nodeKey(node))
@@ -111,7 +111,7 @@ func TestAuditPolicy(t *testing.T) {
 	previousKeyID := c.registerAuditLog(member(1), "", 1)
 	now := c.registerAuditLog(member(1), "/100", 2)
 	// A policy that required only the nodes that have already signed would stay too weak permanently.
-	logs := []directory.AuditLog{now, c.registerAuditLog(member(2), "", 1)}
+	logs := []entity.AuditLog{now, c.registerAuditLog(member(2), "", 1)}
 	if file, err := c.engine.AuditPolicy(t.Context(), c.call()); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("while a node has signed nothing: %v\n%s", err, file)
 	}

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -35,7 +35,7 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
 	w := newFixture(t, s.use, func(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l })
-	auditor := w.userNamed("ann", directory.Auditor, directory.Admin)
+	auditor := w.userNamed("ann", entity.Auditor, entity.Admin)
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -50,7 +50,7 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 		if !q.Appliance {
 			t.Error("an auditor does not see the appliance")
 		}
-		if _, err := w.engine.SetUserRoles(t.Context(), w.userNamed("ben", directory.Owner, directory.Operator), auditor.Subject.ID, []directory.Role{directory.Admin}); err != nil {
+		if _, err := w.engine.SetUserRoles(t.Context(), w.userNamed("ben", entity.Owner, entity.Operator), auditor.Subject.ID, []entity.Role{entity.Admin}); err != nil {
 			t.Error(err)
 		}
 		return nil
@@ -66,7 +66,7 @@ func TestInvariant04PlanLongerThanALease(t *testing.T) {
 	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
 	w := newFixture(t, s.use, func(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l })
-	admin := w.userNamed("ann", directory.Admin)
+	admin := w.userNamed("ann", entity.Admin)
 	version := w.mustEncrypt("user-pii", "secret", "").KeyID
 	plan := func() error {
 		_, err := w.engine.PlanAct(t.Context(), callOf(admin.Subject), "key.suspend", version)
@@ -83,7 +83,7 @@ func TestInvariant04PlanLongerThanALease(t *testing.T) {
 	}
 	l.reset()
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
-		if _, err := w.engine.SetUserRoles(t.Context(), w.userNamed("ben", directory.Owner), admin.Subject.ID, []directory.Role{directory.Viewer}); err != nil {
+		if _, err := w.engine.SetUserRoles(t.Context(), w.userNamed("ben", entity.Owner), admin.Subject.ID, []entity.Role{entity.Viewer}); err != nil {
 			t.Error(err)
 		}
 		return nil
@@ -110,7 +110,7 @@ func TestSearchesAreBounded(t *testing.T) {
 		return nil
 	}
 	used := w.mustEncrypt("user-pii", "secret", "").KeyID
-	ann, ben, eve := w.userNamed("ann", directory.Admin), w.userNamed("ben", directory.Admin), w.userNamed("eve", directory.Admin)
+	ann, ben, eve := w.userNamed("ann", entity.Admin), w.userNamed("ben", entity.Admin), w.userNamed("eve", entity.Admin)
 	search := func(ctx context.Context, c *usecase.Call) error {
 		_, err := w.engine.SearchAudit(ctx, callOf(c.Subject), &auditquery.SearchRequest{})
 		return err
@@ -169,7 +169,7 @@ func TestReceiptOfAnotherRecord(t *testing.T) {
 		}
 		return []auditquery.NodeResult{{Node: "node_1", SearchResult: found}}
 	}
-	admin := w.userNamed("ann", directory.Admin)
+	admin := w.userNamed("ann", entity.Admin)
 	if _, err := w.engine.SearchAudit(t.Context(), admin, &auditquery.SearchRequest{}); err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +209,7 @@ func TestChangesSinceLastSession(t *testing.T) {
 		}
 		return []auditquery.NodeResult{{Node: "node_1", SearchResult: found}}
 	}
-	ann, ben := w.account(w.tenant, "ann", directory.Admin), w.userNamed("ben", directory.Admin)
+	ann, ben := w.account(w.tenant, "ann", entity.Admin), w.userNamed("ben", entity.Admin)
 	signIn := func(address string) *usecase.Call {
 		t.Helper()
 		hash := randomHash()

@@ -6,9 +6,9 @@ import (
 	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -22,7 +22,7 @@ type plan struct {
 	key     planKey
 	epoch   uint64
 	tenant  usecase.TenantView
-	context *directory.Context
+	context *entity.Context
 	active  *keys.Version // active version of the named key or context key
 	counter *usageCounter // counts uses of active
 	// defaultSuite is the context's default algorithm. defaultSuiteErr is set if the FIPS mode does not allow
@@ -41,12 +41,12 @@ type plan struct {
 	// dek points to the cached data key of the active version, to save a cache lookup. The pointer does not pin the
 	// key: the cache can still evict and zeroize it, after which acquiring the key fails. If dek is nil, the key is
 	// looked up in the cache.
-	dek atomic.Pointer[cachedKey[secret.Bytes]]
+	dek atomic.Pointer[cachedKey[sensitive.Bytes]]
 }
 
 // strict reports whether the context has strict consistency. Each use of such a context waits for a Raft log barrier
 // instead of relying on the node's read lease.
-func (p *plan) strict() bool { return p != nil && p.context.Consistency == directory.Strict }
+func (p *plan) strict() bool { return p != nil && p.context.Consistency == entity.Strict }
 
 // planKey is the cache key of an authorization decision (plan). Exactly one of context and keyName is set.
 type planKey struct {
@@ -58,7 +58,7 @@ type planKey struct {
 
 var errContextName = &fault.Error{
 	Kind: fault.Malformed, Op: "engine.authorize", Detail: "invalid context name",
-	Fields: []fault.Field{{Name: "context", Detail: directory.NameRule}},
+	Fields: []fault.Field{{Name: "context", Detail: entity.NameRule}},
 }
 
 // authorize checks that an application may use a context's key for an action. Unless the context has strict
@@ -93,7 +93,7 @@ func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 	if p := e.hotPlans.get(k, epoch); p != nil {
 		return p
 	}
-	if len(k.context) > directory.ContextNameMax || len(k.keyName) > keys.NameMax {
+	if len(k.context) > entity.ContextNameMax || len(k.keyName) > keys.NameMax {
 		return nil
 	}
 	if p, ok := e.plans.GetIfPresent(k); ok && p.epoch == epoch {
@@ -106,7 +106,7 @@ func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 // compilePlan authorizes an action from the replicated state and returns the decision as a plan. The caller must read
 // the store's epoch before the call. Otherwise a decision based on old state could be cached as current.
 func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, epoch uint64) (*plan, error) {
-	if !directory.ValidContextName(name) {
+	if !entity.ValidContextName(name) {
 		return nil, errContextName
 	}
 	if s.Kind != rbac.KindApplication {
@@ -125,7 +125,7 @@ func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, e
 	if context == nil || !rbac.ApplicationMay(s, app, action, name) {
 		return nil, deniedInContext(s, action, name)
 	}
-	if context.Status != directory.Enabled {
+	if context.Status != entity.Enabled {
 		return nil, fault.New(fault.Forbidden, "engine.authorize", "the context is disabled; ask an administrator to enable it")
 	}
 	active := tenant.Version(context.ActiveKey)
@@ -145,7 +145,7 @@ func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, e
 
 var errKeyName = &fault.Error{
 	Kind: fault.Malformed, Op: "engine.authorize", Detail: "invalid key name",
-	Fields: []fault.Field{{Name: "key", Detail: directory.NameRule}},
+	Fields: []fault.Field{{Name: "key", Detail: entity.NameRule}},
 }
 
 // authorizeKey is like authorize for a named key. The application needs a grant for the key's context.
@@ -197,7 +197,7 @@ func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string
 	}
 	context := tenant.Context(object.Context)
 	switch {
-	case context == nil || context.Status != directory.Enabled:
+	case context == nil || context.Status != entity.Enabled:
 		return nil, fault.New(fault.Forbidden, "engine.authorize", "the key's context is disabled; ask an administrator to enable it")
 	case object.Disabled:
 		return nil, fault.New(fault.KeyState, "engine.authorize", "the key is disabled; ask an administrator to enable it")

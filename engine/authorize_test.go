@@ -10,18 +10,18 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // user creates a user in the fixture's tenant and returns the subject of a new session for that user.
-func (w *fixture) user(role directory.Role) *rbac.Subject {
+func (w *fixture) user(role entity.Role) *rbac.Subject {
 	w.t.Helper()
-	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: string(role), Roles: []directory.Role{role}})
+	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: string(role), Roles: []entity.Role{role}})
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	session := directory.Session{
+	session := entity.Session{
 		User: u.ID, Tenant: w.tenant, CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli(),
 	}
 	rand.Read(session.Hash[:])
@@ -36,8 +36,8 @@ func (w *fixture) user(role directory.Role) *rbac.Subject {
 }
 
 // family returns a refresh token family for app whose first token has the given hash.
-func (w *fixture) family(app *directory.Application, id string, hash [32]byte) directory.RefreshFamily {
-	return directory.RefreshFamily{
+func (w *fixture) family(app *entity.Application, id string, hash [32]byte) entity.RefreshFamily {
+	return entity.RefreshFamily{
 		ID: id, Tenant: app.Tenant, Application: app.ID, Hash: hash,
 		CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli(),
 	}
@@ -55,7 +55,7 @@ type operations struct {
 }
 
 func newOperations(w *fixture) *operations {
-	o := &operations{fixture: w, application: subject(w.app), owner: w.user(directory.Owner), dst: make([]byte, 0, 64)}
+	o := &operations{fixture: w, application: subject(w.app), owner: w.user(entity.Owner), dst: make([]byte, 0, 64)}
 	o.frame = w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	if err := w.engine.StartRefresh(w.t.Context(), w.appliance(w.tenant), w.family(w.app, "fam_1", [32]byte{1})); err != nil {
 		w.t.Fatal(err)
@@ -149,7 +149,7 @@ func TestInvariant04EveryRightLost(t *testing.T) {
 	}{
 		{
 			"tenant disabled",
-			edits{tenant: func(r *directory.Tenant) { r.Status = directory.Disabled }},
+			edits{tenant: func(r *entity.Tenant) { r.Status = entity.Disabled }},
 			map[string]fault.Kind{
 				"encrypt": gone, "decrypt": gone, "contexts of an application": gone, "contexts of a user": gone, "rotate": gone,
 				"refresh": gone, "session": gone,
@@ -157,64 +157,64 @@ func TestInvariant04EveryRightLost(t *testing.T) {
 		},
 		{
 			"context disabled",
-			edits{context: func(r *directory.Context) { r.Status = directory.Disabled }},
+			edits{context: func(r *entity.Context) { r.Status = entity.Disabled }},
 			map[string]fault.Kind{"encrypt": forbidden, "decrypt": forbidden},
 		},
 		{
 			"application disabled",
-			edits{application: func(r *directory.Application) { r.Status = directory.Disabled }},
+			edits{application: func(r *entity.Application) { r.Status = entity.Disabled }},
 			map[string]fault.Kind{
 				"encrypt": gone, "decrypt": gone, "contexts of an application": gone, "refresh": gone, "signer": gone,
 			},
 		},
 		{
 			"application moved to another tenant",
-			edits{application: func(r *directory.Application) { r.Tenant = "tenant_2" }},
+			edits{application: func(r *entity.Application) { r.Tenant = "tenant_2" }},
 			map[string]fault.Kind{"encrypt": gone, "decrypt": gone, "contexts of an application": gone, "signer": fault.Internal},
 		},
 		{
 			"application's key replaced",
-			edits{application: func(r *directory.Application) { r.KeyID = "appkey_2" }},
+			edits{application: func(r *entity.Application) { r.KeyID = "appkey_2" }},
 			map[string]fault.Kind{"encrypt": gone, "decrypt": gone, "contexts of an application": gone, "signer": fault.Internal},
 		},
 		{
 			"grant to encrypt taken",
-			edits{application: func(r *directory.Application) { r.Grants = []directory.Grant{{Context: "user-pii", Decrypt: true}} }},
+			edits{application: func(r *entity.Application) { r.Grants = []entity.Grant{{Context: "user-pii", Decrypt: true}} }},
 			map[string]fault.Kind{"encrypt": forbidden},
 		},
 		{
 			"grant to decrypt taken",
-			edits{application: func(r *directory.Application) { r.Grants = []directory.Grant{{Context: "user-pii", Encrypt: true}} }},
+			edits{application: func(r *entity.Application) { r.Grants = []entity.Grant{{Context: "user-pii", Encrypt: true}} }},
 			map[string]fault.Kind{"decrypt": forbidden},
 		},
 		{
 			"user disabled",
-			edits{user: func(r *directory.User) { r.Status = directory.Disabled }},
+			edits{user: func(r *entity.User) { r.Status = entity.Disabled }},
 			map[string]fault.Kind{"contexts of a user": gone, "rotate": gone, "session": gone},
 		},
 		{
 			"user's role taken",
-			edits{user: func(r *directory.User) { r.Roles = nil }},
+			edits{user: func(r *entity.User) { r.Roles = nil }},
 			map[string]fault.Kind{"contexts of a user": forbidden, "rotate": forbidden},
 		},
 		{
 			"session over",
-			edits{session: func(r *directory.Session) { r.ExpiresAt = time.Now().UnixMilli() }},
+			edits{session: func(r *entity.Session) { r.ExpiresAt = time.Now().UnixMilli() }},
 			map[string]fault.Kind{"contexts of a user": gone, "rotate": gone, "session": gone},
 		},
 		{
 			"session of another user",
-			edits{session: func(r *directory.Session) { r.User = "user_2" }},
+			edits{session: func(r *entity.Session) { r.User = "user_2" }},
 			map[string]fault.Kind{"contexts of a user": gone, "rotate": gone, "session": gone},
 		},
 		{
 			"session of another tenant",
-			edits{session: func(r *directory.Session) { r.Tenant = "tenant_2" }},
+			edits{session: func(r *entity.Session) { r.Tenant = "tenant_2" }},
 			map[string]fault.Kind{"contexts of a user": gone, "rotate": gone, "session": gone},
 		},
 		{
 			"refresh family of another application",
-			edits{family: func(r *directory.RefreshFamily) { r.Application = "app_2" }},
+			edits{family: func(r *entity.RefreshFamily) { r.Application = "app_2" }},
 			map[string]fault.Kind{"refresh": gone},
 		},
 	}

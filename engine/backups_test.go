@@ -26,9 +26,9 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -40,7 +40,7 @@ type archive struct {
 	// problems are reported for every backup that is read.
 	problems []string
 	// otherKeys, if set, changes the master keys of the backups that are read.
-	otherKeys func(*directory.MasterKey)
+	otherKeys func(*entity.MasterKey)
 }
 
 func (a *archive) Take() (*fleet.StateBackup, error) {
@@ -69,7 +69,7 @@ type backupState struct {
 	state  *state.Backup
 	// problems are reported in addition to those found in the state.
 	problems  []string
-	otherKeys func(*directory.MasterKey)
+	otherKeys func(*entity.MasterKey)
 }
 
 func (b *backupState) Report() fleet.StateReport {
@@ -80,16 +80,16 @@ func (b *backupState) Report() fleet.StateReport {
 	}
 }
 
-func (b *backupState) Plan(o directory.RestoreOptions) (directory.RestorePlan, error) {
+func (b *backupState) Plan(o entity.RestoreOptions) (entity.RestorePlan, error) {
 	return b.state.Plan(b.ledger.Node.View(), o)
 }
-func (b *backupState) Cluster() *directory.Cluster           { return b.state.View().Cluster() }
+func (b *backupState) Cluster() *entity.Cluster              { return b.state.View().Cluster() }
 func (b *backupState) HSMOnlyVersions() []keys.TenantVersion { return b.state.View().HSMOnlyVersions() }
 
 func (b *backupState) LimitNames(visible func(string) bool) { b.state.LimitNames(visible) }
 
 func (b *backupState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
-func (b *backupState) MasterKeys() []*directory.MasterKey {
+func (b *backupState) MasterKeys() []*entity.MasterKey {
 	list := b.state.View().MasterKeys()
 	for i, m := range list {
 		if other := *m; b.otherKeys != nil {
@@ -99,7 +99,7 @@ func (b *backupState) MasterKeys() []*directory.MasterKey {
 	}
 	return list
 }
-func (b *backupState) Dependents(m *directory.MasterKey) (string, []string) {
+func (b *backupState) Dependents(m *entity.MasterKey) (string, []string) {
 	return m.Tenant, b.state.KeysUnder(m.Generation)
 }
 
@@ -107,7 +107,7 @@ func (b *backupState) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
 	return b.state.View().MasterNeeds(at)
 }
 
-func (b *backupState) Restore(o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
+func (b *backupState) Restore(o entity.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
 	return b.state.Restore(b.ledger.Node.View, o, propose)
 }
 
@@ -137,7 +137,7 @@ func newTargets(t *testing.T) ([]fleet.BackupTarget, string) {
 	server := httptest.NewServer(gofakes3.New(backend, gofakes3.WithLogger(gofakes3.DiscardLog())).Server())
 	t.Cleanup(server.Close)
 	s3, err := backup.NewS3(backup.S3Config{
-		Endpoint: server.URL, Bucket: "backups", AccessKey: "AKIDTEST", SecretKey: secret.New([]byte("walrus-secret-key")), PathStyle: true,
+		Endpoint: server.URL, Bucket: "backups", AccessKey: "AKIDTEST", SecretKey: sensitive.New([]byte("walrus-secret-key")), PathStyle: true,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -158,10 +158,10 @@ func newBackupFixture(t *testing.T, targets []fleet.BackupTarget, path string, o
 }
 
 func (k *backupFixture) operatorCall() *usecase.Call {
-	return k.userNamed("operator-"+time.Now().Format("150405.000000000"), directory.Operator)
+	return k.userNamed("operator-"+time.Now().Format("150405.000000000"), entity.Operator)
 }
 
-func (k *backupFixture) create(target string) *directory.BackupRun {
+func (k *backupFixture) create(target string) *entity.BackupRun {
 	k.t.Helper()
 	run, err := k.engine.CreateBackup(k.t.Context(), k.operatorCall(), target)
 	if err != nil {
@@ -207,7 +207,7 @@ func TestBackupCreateListRehearse(t *testing.T) {
 			t.Fatalf("%+v, %v", found, err)
 		}
 		var copied bytes.Buffer
-		err = k.engine.ReadBackup(t.Context(), k.userNamed("b-"+name, directory.Backup), run.Backup, "", func(n int64) (io.Writer, error) {
+		err = k.engine.ReadBackup(t.Context(), k.userNamed("b-"+name, entity.Backup), run.Backup, "", func(n int64) (io.Writer, error) {
 			if r := k.audit.last.Load(); r.Result != audit.Started || r.Resource != run.Backup {
 				t.Errorf("the record before the first byte is %+v", r)
 			}
@@ -225,7 +225,7 @@ func TestBackupCreateListRehearse(t *testing.T) {
 			t.Error("the copy does not match the checksum in its trailer")
 		}
 	}
-	list, err := k.engine.ListBackups(t.Context(), k.userNamed("auditor", directory.Auditor))
+	list, err := k.engine.ListBackups(t.Context(), k.userNamed("auditor", entity.Auditor))
 	if err != nil || len(list.Backups) != 2 || len(list.Targets) != 2 || len(list.Runs) != 4 {
 		t.Fatalf("%+v, %v", list, err)
 	}
@@ -236,7 +236,7 @@ func TestBackupCreateListRehearse(t *testing.T) {
 	}
 	_, err = k.engine.CreateBackup(t.Context(), k.operatorCall(), "elsewhere")
 	k.wantRejected(err, fault.Malformed, "")
-	_, err = k.engine.CreateBackup(t.Context(), k.userNamed("owner", directory.Owner), "local")
+	_, err = k.engine.CreateBackup(t.Context(), k.userNamed("owner", entity.Owner), "local")
 	k.wantRejected(err, fault.Forbidden, "")
 	err = k.engine.ReadBackup(t.Context(), k.operatorCall(), list.Backups[0].ID, "", nil)
 	k.wantRejected(err, fault.Forbidden, "")
@@ -274,7 +274,7 @@ func TestRestoreSameCluster(t *testing.T) {
 	run := k.create("bucket")
 	k.newTenant("late")
 	late := k.newApplication(k.tenant, "late", "user-pii")
-	enabled := func() bool { return k.store.View().Application(late.ID).Status == directory.Enabled }
+	enabled := func() bool { return k.store.View().Application(late.ID).Status == entity.Enabled }
 	k.rejectsRestore(run.Backup, fleet.RestoreSpec{}, fault.Conflict, "would change")
 	k.rejectsRestore(run.Backup, fleet.RestoreSpec{NewCluster: true, Force: true}, fault.Conflict, "omit new_cluster")
 	done, err := restore(run.Backup, fleet.RestoreSpec{Force: true, Reason: "test"})
@@ -324,16 +324,16 @@ func TestRestoreNewCluster(t *testing.T) {
 }
 
 // newEmptyCluster returns a new cluster with no tenants of its own.
-func newEmptyCluster(t *testing.T, id string, key secret.Bytes, targets []fleet.BackupTarget) *backupFixture {
+func newEmptyCluster(t *testing.T, id string, key sensitive.Bytes, targets []fleet.BackupTarget) *backupFixture {
 	t.Helper()
 	k := newEmptyNode(t, id, key, targets)
-	k.check(k.engine.CreateCluster(t.Context(), k.appliance(""), directory.Cluster{ID: id, MasterKCV: sharedHSM.MasterKCV()}))
+	k.check(k.engine.CreateCluster(t.Context(), k.appliance(""), entity.Cluster{ID: id, MasterKCV: sharedHSM.MasterKCV()}))
 	k.tenant = k.newTenant("operators")
 	return k
 }
 
 // newEmptyNode returns a node that has no cluster record yet.
-func newEmptyNode(t testing.TB, id string, key secret.Bytes, targets []fleet.BackupTarget, options ...option) *backupFixture {
+func newEmptyNode(t testing.TB, id string, key sensitive.Bytes, targets []fleet.BackupTarget, options ...option) *backupFixture {
 	t.Helper()
 	w := &fixture{t: t, dir: t.TempDir(), hsm: &spyHSM{Token: sharedHSM}, store: &spyStore{}, audit: &spyAuditLog{}}
 	var err error
@@ -405,7 +405,7 @@ func TestRestoreRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rewrite := func(key secret.Bytes, change func(*backup.Manifest)) {
+	rewrite := func(key sensitive.Bytes, change func(*backup.Manifest)) {
 		m := backup.Manifest{
 			ID: run.Backup, Cluster: state.Cluster, Node: "node_1", CreatedAt: time.Now().UTC().Truncate(time.Millisecond), Index: state.Index,
 			Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: sharedHSM.MasterKCV(), Program: "9.0.0", Commands: 1,
@@ -417,7 +417,7 @@ func TestRestoreRefusals(t *testing.T) {
 		}
 		replace(out.Bytes())
 	}
-	rewrite(secret.New(bytes.Repeat([]byte{7}, 32)), func(m *backup.Manifest) { m.MasterKCV = backup.Hex{1, 2, 3, 4, 5, 6, 7, 8} })
+	rewrite(sensitive.New(bytes.Repeat([]byte{7}, 32)), func(m *backup.Manifest) { m.MasterKCV = backup.Hex{1, 2, 3, 4, 5, 6, 7, 8} })
 	k.rejectsRestore(run.Backup, force, fault.Conflict, "0102030405060708")
 	key, err := derive.Key(t.Context(), sharedHSM, 1, derive.Backup)
 	if err != nil {
@@ -436,7 +436,7 @@ func TestRestoreRefusals(t *testing.T) {
 			t.Errorf("a restore took place: %+v", r)
 		}
 	}
-	_, err = k.engine.RestoreBackup(t.Context(), k.userNamed("b", directory.Backup), run.Backup, force)
+	_, err = k.engine.RestoreBackup(t.Context(), k.userNamed("b", entity.Backup), run.Backup, force)
 	k.wantRejected(err, fault.Forbidden, "")
 }
 
@@ -481,13 +481,13 @@ func TestScheduledBackups(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
-	_, err := k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{
+	_, err := k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), entity.BackupSchedule{
 		EveryMinutes: 60, RehearseMinutes: 120, Target: "local", Keep: 2,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 2})
+	_, err = k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), entity.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 2})
 	k.wantRejected(err, fault.Conflict, "modified concurrently")
 	var fails atomic.Bool
 	k.archive.onTake = func() error {
@@ -547,7 +547,7 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	k := newBackupFixture(t, targets, path)
 	schedule := func(target string, revision uint32) {
 		t.Helper()
-		_, err := k.store.Node.Propose(t.Context(), command.SetBackupSchedule{Schedule: directory.BackupSchedule{
+		_, err := k.store.Node.Propose(t.Context(), command.SetBackupSchedule{Schedule: entity.BackupSchedule{
 			EveryMinutes: 60, Target: target, Keep: 2, Revision: revision,
 		}})
 		if err != nil {
@@ -556,8 +556,8 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	}
 	member := func(id string) {
 		t.Helper()
-		cmd := command.AddMember{Member: directory.Member{
-			ID: id, Name: "other", Address: "192.0.2.9:8444", Key: [32]byte{1}, Status: directory.MemberActive, CommandVersion: command.LatestVersion(),
+		cmd := command.AddMember{Member: entity.Member{
+			ID: id, Name: "other", Address: "192.0.2.9:8444", Key: [32]byte{1}, Status: entity.MemberActive, CommandVersion: command.LatestVersion(),
 		}}
 		if _, err := k.store.Node.Propose(t.Context(), cmd); err != nil {
 			t.Fatal(err)
@@ -611,7 +611,7 @@ func TestFailedBackupsBackOff(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
-	if _, err := k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{EveryMinutes: 120, Target: "local", Keep: 2}); err != nil {
+	if _, err := k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), entity.BackupSchedule{EveryMinutes: 120, Target: "local", Keep: 2}); err != nil {
 		t.Fatal(err)
 	}
 	k.archive.onTake = func() error { return errors.New("no") }

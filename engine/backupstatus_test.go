@@ -18,8 +18,8 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -46,7 +46,7 @@ func (k *backupFixture) wantFindings(want ...string) {
 
 func (k *backupFixture) scheduleEvery(minutes uint32) {
 	k.t.Helper()
-	s := directory.BackupSchedule{EveryMinutes: minutes, Target: "local", Keep: 2}
+	s := entity.BackupSchedule{EveryMinutes: minutes, Target: "local", Keep: 2}
 	if _, err := k.engine.SetBackupSchedule(k.t.Context(), k.operatorCall(), s); err != nil {
 		k.t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func TestHiddenBackupIsNotTheLatest(t *testing.T) {
 	server := httptest.NewServer(gofakes3.New(store, gofakes3.WithLogger(gofakes3.DiscardLog())).Server())
 	t.Cleanup(server.Close)
 	bucket, err := backup.NewS3(backup.S3Config{
-		Endpoint: server.URL, Bucket: "backups", AccessKey: "AKIDTEST", SecretKey: secret.New([]byte("test")), PathStyle: true,
+		Endpoint: server.URL, Bucket: "backups", AccessKey: "AKIDTEST", SecretKey: sensitive.New([]byte("test")), PathStyle: true,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -237,7 +237,7 @@ func (l version3Store) View() usecase.View { return version3View{l.spyStore.View
 
 type version3View struct{ usecase.View }
 
-func (v version3View) Cluster() *directory.Cluster {
+func (v version3View) Cluster() *entity.Cluster {
 	c := *v.View.Cluster()
 	c.CommandVersion = 3
 	return &c
@@ -275,7 +275,7 @@ func TestInterruptedBackupDoesNotBlockItsNode(t *testing.T) {
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(60)
-	run := directory.BackupRun{ID: "run_1", Target: "local", Node: "node_1", At: k.now().UnixMilli(), Pending: true, Scheduled: true}
+	run := entity.BackupRun{ID: "run_1", Target: "local", Node: "node_1", At: k.now().UnixMilli(), Pending: true, Scheduled: true}
 	if _, err := k.store.Propose(t.Context(), command.RecordBackup{Run: run}); err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -114,7 +114,7 @@ func TestBatchBounds(t *testing.T) {
 	w := newFixture(t)
 	limited := w.newApplication(w.tenant, "limited", "payment-data")
 	for name, c := range map[string]struct {
-		app   *directory.Application
+		app   *entity.Application
 		items []engine.BatchItem
 		want  fault.Kind
 	}{
@@ -193,7 +193,7 @@ func TestRewrap(t *testing.T) {
 		t.Fatalf("other associated data: %v", err)
 	}
 	app, err := w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
-		Name: "reader", Grants: []directory.Grant{{Context: "user-pii", Decrypt: true}},
+		Name: "reader", Grants: []entity.Grant{{Context: "user-pii", Decrypt: true}},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -21,7 +21,7 @@ func newClientKeySpec(n byte) *iam.ClientKeySpec {
 }
 
 // addClientKey adds a client key to an application and returns the subject of a token that the key signed.
-func (a *appFixture) addClientKey(by *rbac.Subject, app *directory.Application, n byte) *rbac.Subject {
+func (a *appFixture) addClientKey(by *rbac.Subject, app *entity.Application, n byte) *rbac.Subject {
 	a.t.Helper()
 	spec := newClientKeySpec(n)
 	app, err := a.engine.AddClientKey(a.t.Context(), callOf(by), app.ID, *spec)
@@ -74,13 +74,13 @@ func TestInvariant04ClientKeysEnd(t *testing.T) {
 		creatorKept, adminKept bool
 	}{
 		{"remove", func(id string, _ *rbac.Subject) error {
-			return a.engine.RemoveClientKey(ctx, callOf(a.owner), id, directory.ClientKeyID(newClientKeySpec(1).PublicKey))
+			return a.engine.RemoveClientKey(ctx, callOf(a.owner), id, entity.ClientKeyID(newClientKeySpec(1).PublicKey))
 		}, false, true},
 		{"rotate", rotate(iam.Rotation{ClientKey: newClientKeySpec(3)}), false, false},
 		{"overlap", rotate(iam.Rotation{ClientKey: newClientKeySpec(3), KeepClientKeys: true}), true, true},
 		{"revoke", func(id string, _ *rbac.Subject) error { return a.engine.RevokeTokens(ctx, callOf(a.owner), id) }, false, false},
 		{"disable", func(id string, _ *rbac.Subject) error {
-			return errorOf(a.engine.SetApplicationStatus(ctx, callOf(a.owner), id, directory.Disabled))
+			return errorOf(a.engine.SetApplicationStatus(ctx, callOf(a.owner), id, entity.Disabled))
 		}, false, false},
 		{"delete", func(id string, _ *rbac.Subject) error { return a.engine.DeleteApplication(ctx, callOf(a.owner), id) }, false, false},
 		{"incident", func(id string, _ *rbac.Subject) error {
@@ -101,7 +101,7 @@ func TestInvariant04ClientKeysEnd(t *testing.T) {
 			return a.containUser(a.admin, iam.UserIncident{Offboard: true, Revoke: true})
 		}, true, false},
 	} {
-		creator := a.newUserSubject(a.tenant, c.name, directory.Developer)
+		creator := a.newUserSubject(a.tenant, c.name, entity.Developer)
 		app := a.create(creator, iam.ApplicationSpec{Name: c.name, Grants: fullGrants("open")})
 		streaming := a.addClientKey(creator, app, 1)
 		kept := map[*rbac.Subject]bool{streaming: c.creatorKept, a.addClientKey(a.admin, app, 2): c.adminKept}
@@ -144,7 +144,7 @@ func TestClientKeyIgnoresRevocationTime(t *testing.T) {
 func TestClientKeyLimit(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	register := func(n byte) (*directory.Application, string) {
+	register := func(n byte) (*entity.Application, string) {
 		t.Helper()
 		spec := newClientKeySpec(n)
 		out, err := a.engine.RegisterApplication(t.Context(), callOf(a.developer), iam.RegisterSpec{Name: "job", ClientKey: spec})
@@ -157,7 +157,7 @@ func TestClientKeyLimit(t *testing.T) {
 	if _, second := register(1); first == "" || second == "" || first == second {
 		t.Fatalf("registered keys %q and %q", first, second)
 	}
-	for n := range byte(directory.MaxClientKeys) { // adding the first two again changes nothing
+	for n := range byte(entity.MaxClientKeys) { // adding the first two again changes nothing
 		a.addClientKey(a.developer, app, n)
 	}
 	_, err := a.engine.AddClientKey(t.Context(), callOf(a.admin), app.ID, *newClientKeySpec(0))

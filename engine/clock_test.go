@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -58,7 +58,7 @@ func (g *clockFixture) pass(d time.Duration) {
 	g.passed.Add(int64(d))
 }
 
-func (g *clockFixture) operator() *usecase.Call { return g.userCall(g.tenant, directory.Operator) }
+func (g *clockFixture) operator() *usecase.Call { return g.userCall(g.tenant, entity.Operator) }
 
 func (g *clockFixture) confirm() error { return g.engine.ConfirmClock(g.t.Context(), g.operator()) }
 
@@ -183,7 +183,7 @@ func TestClockGuardBeforeFinalization(t *testing.T) {
 func TestFutureVersionDoesNotStopRotation(t *testing.T) {
 	t.Parallel()
 	g := newClockFixture(t)
-	g.editContext("user-pii", func(c *directory.Context) { c.RotationDays = 30 })
+	g.editContext("user-pii", func(c *entity.Context) { c.RotationDays = 30 })
 	for i, step := range []struct {
 		jump     time.Duration
 		versions uint32
@@ -202,7 +202,7 @@ func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 	g := newClockFixture(t, func(c *engine.Config) {
 		c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, targets, "1.0"
 	})
-	schedule := directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 1}
+	schedule := entity.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 1}
 	if _, err := g.engine.SetBackupSchedule(t.Context(), g.operator(), schedule); err != nil {
 		t.Fatal(err)
 	}
@@ -228,7 +228,7 @@ func TestTenantDeletionHonorsTheTenantsWaitingPeriod(t *testing.T) {
 	t.Parallel()
 	g := newClockFixture(t)
 	other := g.newTenant("other")
-	settings := directory.Settings{DestroyWait: (90 * day).Milliseconds(), Revision: 1}
+	settings := entity.Settings{DestroyWait: (90 * day).Milliseconds(), Revision: 1}
 	g.propose(command.ChangeSettings{Tenant: other, Settings: settings})
 	for _, days := range []uint32{89, 213_600} { // the second overflows to 96 days
 		_, _, err := g.engine.DeleteTenant(t.Context(), g.operator(), other, iam.TenantDeletion{WaitDays: &days})

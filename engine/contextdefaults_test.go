@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // enterNewTenant creates a tenant as an operator does, and makes it the fixture's tenant.
@@ -23,7 +23,7 @@ func (w *fixture) enterNewTenant(name string) {
 
 func (w *fixture) wantRegistrationError(want fault.Kind, contexts ...string) {
 	w.t.Helper()
-	_, err := w.engine.RegisterApplication(w.t.Context(), w.userCall(w.tenant, directory.Developer),
+	_, err := w.engine.RegisterApplication(w.t.Context(), w.userCall(w.tenant, entity.Developer),
 		iam.RegisterSpec{Name: "app", Contexts: contexts})
 	if fault.Of(err) != want {
 		w.t.Errorf("got %v, want %v", err, want)
@@ -33,16 +33,16 @@ func (w *fixture) wantRegistrationError(want fault.Kind, contexts ...string) {
 func TestFirstGrantCreatesDefaultContext(t *testing.T) {
 	t.Parallel()
 	w, ctx := newFixture(t), t.Context()
-	grants := []directory.Grant{{Context: "default", Encrypt: true}}
-	for name, grant := range map[string]func() (*directory.Application, error){
-		"register": func() (*directory.Application, error) {
-			out, err := w.engine.RegisterApplication(ctx, w.userCall(w.tenant, directory.Developer), iam.RegisterSpec{Name: "app"})
+	grants := []entity.Grant{{Context: "default", Encrypt: true}}
+	for name, grant := range map[string]func() (*entity.Application, error){
+		"register": func() (*entity.Application, error) {
+			out, err := w.engine.RegisterApplication(ctx, w.userCall(w.tenant, entity.Developer), iam.RegisterSpec{Name: "app"})
 			return out.Application, err
 		},
-		"create": func() (*directory.Application, error) {
+		"create": func() (*entity.Application, error) {
 			return w.engine.CreateApplication(ctx, w.owner(), iam.ApplicationSpec{Name: "app", Grants: grants})
 		},
-		"change": func() (*directory.Application, error) {
+		"change": func() (*entity.Application, error) {
 			return w.engine.ChangeApplication(ctx, w.owner(), w.newApplication(w.tenant, "app").ID, iam.ApplicationChange{Grants: grants})
 		},
 	} {
@@ -66,7 +66,7 @@ func TestConcurrentRegistrationsShareDefaultContext(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.enterNewTenant("fresh")
-	developer := w.userCall(w.tenant, directory.Developer).Subject
+	developer := w.userCall(w.tenant, entity.Developer).Subject
 	var calls sync.WaitGroup
 	for _, name := range []string{"a", "b", "c"} {
 		calls.Go(func() {
@@ -94,7 +94,7 @@ func TestNewTenantKeepsItsOwnDefault(t *testing.T) {
 		"import": func() {
 			pending, wrap := enginetest.HostImport(t, sharedHSM, w.tenant, w.now())
 			w.propose(pending)
-			_, err := w.engine.ImportTransitKey(t.Context(), w.owner(), importFixture{w, wrap}.request("default", directory.TransitAES256, 1, 1))
+			_, err := w.engine.ImportTransitKey(t.Context(), w.owner(), importFixture{w, wrap}.request("default", entity.TransitAES256, 1, 1))
 			w.check(err)
 		},
 	} {
@@ -123,7 +123,7 @@ func TestDefaultContextIsNotCreated(t *testing.T) {
 func TestNoDefaultPendingBeforeVersion5(t *testing.T) {
 	t.Parallel()
 	n := enginetest.Open(t, enginetest.Snapshot{})
-	n.Apply(command.CreateCluster{Cluster: directory.Cluster{
+	n.Apply(command.CreateCluster{Cluster: entity.Cluster{
 		ID: enginetest.ClusterID, MasterKCV: n.Peers.KeyCheckValues().Master, CACertificate: []byte("CA"),
 		CAKey: []byte("CA key"), CommandVersion: 4,
 	}})

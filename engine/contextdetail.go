@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -37,7 +37,7 @@ func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (Conte
 	list, err := e.contexts(c, usecase.Range{Prefix: name})
 	switch {
 	case err != nil:
-	case !directory.ValidContextName(name):
+	case !entity.ValidContextName(name):
 		err = errContextName
 	default:
 		err = errNoContext
@@ -67,7 +67,7 @@ func (e *Engine) contextDetail(s *rbac.Subject, info ContextInfo) ContextDetail 
 	return out
 }
 
-func resolveLayers(c *directory.Context) *classify.Derived {
+func resolveLayers(c *entity.Context) *classify.Derived {
 	if c.Layers == nil {
 		return nil
 	}
@@ -77,7 +77,7 @@ func resolveLayers(c *directory.Context) *classify.Derived {
 
 // ContextAdvice compares a context's algorithm with the requirements of its data classification. It returns a warning
 // for each unmet requirement.
-func ContextAdvice(c *directory.Context) []string {
+func ContextAdvice(c *entity.Context) []string {
 	d := resolveLayers(c)
 	row, ok := algs.Lookup(c.Algorithm)
 	if d == nil || !ok {
@@ -147,8 +147,8 @@ func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string
 	return out, err
 }
 
-func (e *Engine) contextRecord(tenant, name string) (*directory.Context, error) {
-	if !directory.ValidContextName(name) {
+func (e *Engine) contextRecord(tenant, name string) (*entity.Context, error) {
+	if !entity.ValidContextName(name) {
 		return nil, errContextName
 	}
 	record := e.store.View().Tenant(tenant).Context(name)
@@ -170,9 +170,9 @@ func (e *Engine) reloadContext(c *usecase.Call, name string) (ContextDetail, err
 
 // SetContextDisabled disables or enables a context. A disabled context allows neither encryption nor decryption.
 func (e *Engine) SetContextDisabled(ctx context.Context, c *usecase.Call, name string, disabled bool) (ContextDetail, error) {
-	action, status := rbac.EnableContext, directory.Enabled
+	action, status := rbac.EnableContext, entity.Enabled
 	if disabled {
-		action, status = rbac.DisableContext, directory.Disabled
+		action, status = rbac.DisableContext, entity.Disabled
 	}
 	r := c.Begin(action)
 	r.Context = name

@@ -10,19 +10,19 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
 // ContextInfo is a context with its active key version.
 type ContextInfo struct {
-	Record  *directory.Context
+	Record  *entity.Context
 	Version *keys.Version
 }
 
 // ListedContext is a context in a list.
-type ListedContext = usecase.Lazy[*directory.Context, ContextInfo]
+type ListedContext = usecase.Lazy[*entity.Context, ContextInfo]
 
 // Contexts lists the contexts that the subject may use, sorted by name.
 func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ListedContext], error) {
@@ -44,25 +44,25 @@ func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Lis
 	}
 	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
-	contexts, visible := tenant.ContextsIn(part), func(*directory.Context) bool { return true }
+	contexts, visible := tenant.ContextsIn(part), func(*entity.Context) bool { return true }
 	if s.Kind == rbac.KindApplication {
 		app, err := usecase.CurrentApplication(view, tenant, s)
 		if err != nil {
 			return nil, err
 		}
 		contexts = tenant.ContextsGrantedTo(app, part)
-		visible = func(c *directory.Context) bool {
+		visible = func(c *entity.Context) bool {
 			return rbac.ApplicationMay(s, app, rbac.ReadKey, c.Name)
 		}
 	} else if _, err := e.base.AuthorizeUser(c, rbac.ListContexts); err != nil {
 		return nil, err
 	}
-	return usecase.LazyList(usecase.ListOf(contexts, func(c *directory.Context) string {
+	return usecase.LazyList(usecase.ListOf(contexts, func(c *entity.Context) string {
 		if !visible(c) {
 			return ""
 		}
 		return c.Name
-	}), func(c *directory.Context) ContextInfo {
+	}), func(c *entity.Context) ContextInfo {
 		return ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey)}
 	}), nil
 }
@@ -88,7 +88,7 @@ func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from 
 	r.Context = name
 	var out RotateResult
 	err := e.base.Change(ctx, c, &r, rbac.RotateContext, func() (command.Command, error) {
-		if !directory.ValidContextName(name) {
+		if !entity.ValidContextName(name) {
 			return nil, errContextName
 		}
 		record := e.store.View().Tenant(c.Subject.Tenant).Context(name)
@@ -113,7 +113,7 @@ func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from 
 }
 
 // nextVersion builds the version that a rotation adds to a context.
-func (e *Engine) nextVersion(ctx context.Context, c *directory.Context) (*keys.Version, error) {
+func (e *Engine) nextVersion(ctx context.Context, c *entity.Context) (*keys.Version, error) {
 	next := *c
 	if c.LeavesTransitFormat(e.store.View().Tenant(c.Tenant).Record()) {
 		next.Format = 4
@@ -123,7 +123,7 @@ func (e *Engine) nextVersion(ctx context.Context, c *directory.Context) (*keys.V
 
 // newVersion builds the record of a new key version for a context. It derives or generates the key first, so that an
 // unusable version never becomes active.
-func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number uint32) (*keys.Version, error) {
+func (e *Engine) newVersion(ctx context.Context, c *entity.Context, number uint32) (*keys.Version, error) {
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
 		return nil, fault.New(fault.AlgorithmDisallowed, "engine.version", "this node does not support the context's algorithm")
@@ -146,8 +146,8 @@ func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number ui
 	if c.CountsMessages() {
 		v.Bits = row.KeyBits // these formats use the derived key directly
 	}
-	v.TransitFormat = c.Format == directory.FormatTransit
-	if c.Derivation == directory.Salted {
+	v.TransitFormat = c.Format == entity.FormatTransit
+	if c.Derivation == entity.Salted {
 		salt, err := e.hsm.Random(ctx, keys.SaltBytes)
 		if err != nil {
 			return nil, err

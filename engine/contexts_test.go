@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -54,7 +54,7 @@ func TestLayersSelectAlgorithm(t *testing.T) {
 			t.Run(mode.String()+"/"+name, func(t *testing.T) {
 				spec := c.spec
 				spec.Name = strings.NewReplacer(" ", "-", ",", "").Replace(name)
-				record, err := w.engine.CreateContext(t.Context(), w.userCall(w.tenant, directory.Admin), spec)
+				record, err := w.engine.CreateContext(t.Context(), w.userCall(w.tenant, entity.Admin), spec)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -62,7 +62,7 @@ func TestLayersSelectAlgorithm(t *testing.T) {
 					record.QuantumSafe != c.safe || len(engine.ContextAdvice(record)) != c.advice {
 					t.Errorf("got %+v, %v", record, engine.ContextAdvice(record))
 				}
-				detail, err := w.engine.Context(t.Context(), w.userCall(w.tenant, directory.Viewer), spec.Name)
+				detail, err := w.engine.Context(t.Context(), w.userCall(w.tenant, entity.Viewer), spec.Name)
 				if err != nil || (detail.Derived == nil) != (spec.Layers == nil) || len(detail.Versions) != 1 || detail.Grants != 0 {
 					t.Errorf("shown: %+v, %v", detail, err)
 				}
@@ -109,7 +109,7 @@ func TestDefaultAlgorithms(t *testing.T) {
 		for name, want := range map[string]algs.Name{
 			"default": algs.AES256GCM, "general": algs.AES256GCM, "user-pii": algs.AES256GCM, "quantum-ready": hybrid,
 		} {
-			if c := records.Context(name); c.Algorithm != want || c.Enforcement != directory.EnforceAll || engine.ContextAdvice(c) != nil {
+			if c := records.Context(name); c.Algorithm != want || c.Enforcement != entity.EnforceAll || engine.ContextAdvice(c) != nil {
 				t.Errorf("FIPS mode %s: %+v", mode, c)
 			}
 		}
@@ -117,7 +117,7 @@ func TestDefaultAlgorithms(t *testing.T) {
 		for _, algorithm := range []algs.Name{hybrid, ""} {
 			c := w.store.View().Tenant(tenant).Context("user-pii")
 			spec := engine.ContextSpec{Algorithm: algorithm, Layers: c.Layers, MinimumBits: c.MinimumBits, QuantumSafe: c.QuantumSafe}
-			got, err := w.engine.ChangeContext(t.Context(), w.userCall(tenant, directory.Admin), c.Name,
+			got, err := w.engine.ChangeContext(t.Context(), w.userCall(tenant, entity.Admin), c.Name,
 				engine.ContextChange{ContextSpec: spec, Revision: c.Revision})
 			if err != nil || got.Record.Algorithm != hybrid {
 				t.Errorf("FIPS mode %s, algorithm %q: %+v, %v", mode, algorithm, got.Record, err)
@@ -144,12 +144,12 @@ func TestContextsAreChecked(t *testing.T) {
 		"itself":   {engine.ContextSpec{Ciphers: []string{"chacha20"}}, fault.AlgorithmDisallowed, ""},
 	} {
 		c.spec.Name = "new"
-		_, err := w.engine.CreateContext(t.Context(), w.userCall(w.tenant, directory.Admin), c.spec)
+		_, err := w.engine.CreateContext(t.Context(), w.userCall(w.tenant, entity.Admin), c.spec)
 		f, ok := errors.AsType[*fault.Error](err)
 		if !ok || f.Kind != c.want || c.field != "" && (len(f.Fields) != 1 || f.Fields[0].Name != c.field) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if _, err := w.engine.ExplainContext(t.Context(), w.userCall(w.tenant, directory.Viewer), &bad); !errors.Is(err, fault.Malformed) {
+		if _, err := w.engine.ExplainContext(t.Context(), w.userCall(w.tenant, entity.Viewer), &bad); !errors.Is(err, fault.Malformed) {
 			t.Errorf("explained: %v", err)
 		}
 	}
@@ -159,10 +159,10 @@ func TestChangeContext(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
-	admin := func() *usecase.Call { return w.userCall(w.tenant, directory.Admin) }
+	admin := func() *usecase.Call { return w.userCall(w.tenant, entity.Admin) }
 	old := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	detail, err := w.engine.ChangeContext(ctx, admin(), "user-pii", engine.ContextChange{ContextSpec: engine.ContextSpec{
-		Description: "new", Enforcement: directory.EnforceWarn, Ciphers: []string{"aes", "AES"}, RotateAfter: 9, SelfService: true,
+		Description: "new", Enforcement: entity.EnforceWarn, Ciphers: []string{"aes", "AES"}, RotateAfter: 9, SelfService: true,
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -197,8 +197,8 @@ func TestChangeContext(t *testing.T) {
 	}{
 		"unknown":        {admin(), "nowhere", engine.ContextChange{}, fault.NotFound},
 		"name":           {admin(), "No Name", engine.ContextChange{}, fault.Malformed},
-		"another tenant": {w.userCall(w.newTenant("second"), directory.Owner), "user-pii", engine.ContextChange{Revision: 2}, fault.NotFound},
-		"a developer":    {w.userCall(w.tenant, directory.Developer), "user-pii", engine.ContextChange{Revision: 2}, fault.Forbidden},
+		"another tenant": {w.userCall(w.newTenant("second"), entity.Owner), "user-pii", engine.ContextChange{Revision: 2}, fault.NotFound},
+		"a developer":    {w.userCall(w.tenant, entity.Developer), "user-pii", engine.ContextChange{Revision: 2}, fault.Forbidden},
 		"an application": {w.call(), "user-pii", engine.ContextChange{Revision: 2}, fault.Forbidden},
 		"format":         {admin(), "user-pii", engine.ContextChange{Revision: 2, ContextSpec: engine.ContextSpec{Format: 3}}, fault.Malformed},
 		"algorithm":      {admin(), "user-pii", engine.ContextChange{Revision: 2, ContextSpec: engine.ContextSpec{Algorithm: "DES"}}, fault.Malformed},
@@ -213,9 +213,9 @@ func TestDisableAndDeleteContext(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
-	admin := func() *usecase.Call { return w.userCall(w.tenant, directory.Admin) }
+	admin := func() *usecase.Call { return w.userCall(w.tenant, entity.Admin) }
 	w.mustEncrypt("user-pii", "p", "")
-	if detail, err := w.engine.SetContextDisabled(ctx, admin(), "user-pii", true); err != nil || detail.Record.Status != directory.Disabled {
+	if detail, err := w.engine.SetContextDisabled(ctx, admin(), "user-pii", true); err != nil || detail.Record.Status != entity.Disabled {
 		t.Fatalf("%+v, %v", detail, err)
 	}
 	if _, err := w.encrypt("user-pii", "p", ""); !errors.Is(err, fault.Forbidden) {
@@ -230,7 +230,7 @@ func TestDisableAndDeleteContext(t *testing.T) {
 			t.Errorf("delete %s: %v", name, err)
 		}
 	}
-	if err := w.engine.DeleteContext(ctx, w.userCall(w.tenant, directory.Developer), "closed"); !errors.Is(err, fault.Forbidden) {
+	if err := w.engine.DeleteContext(ctx, w.userCall(w.tenant, entity.Developer), "closed"); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a developer: %v", err)
 	}
 	v := w.store.Node.View().Tenant(w.tenant).Context("closed").ActiveKey
@@ -256,12 +256,12 @@ func TestContextIsShown(t *testing.T) {
 		want    fault.Kind
 		grants  int
 	}{
-		"a viewer":       {w.userCall(w.tenant, directory.Viewer), "user-pii", fault.Unknown, 1},
+		"a viewer":       {w.userCall(w.tenant, entity.Viewer), "user-pii", fault.Unknown, 1},
 		"an application": {w.call(), "user-pii", fault.Unknown, -1},
 		"not granted":    {w.call(), "closed", fault.NotFound, 0},
 		"unknown":        {w.call(), "nowhere", fault.NotFound, 0},
 		"no name":        {w.call(), "..", fault.Malformed, 0},
-		"another tenant": {w.userCall(w.newTenant("second"), directory.Owner), "user-pii", fault.NotFound, 0},
+		"another tenant": {w.userCall(w.newTenant("second"), entity.Owner), "user-pii", fault.NotFound, 0},
 		"nobody":         {&usecase.Call{}, "user-pii", fault.Unauthenticated, 0},
 	} {
 		got, err := w.engine.Context(t.Context(), c.call, c.context)

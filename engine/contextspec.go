@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -21,11 +21,11 @@ type ContextSpec struct {
 	// Algorithm defaults to the algorithm selected by the classification layers. Without layers it defaults to
 	// AES-256-GCM, or to a hybrid algorithm if QuantumSafe is set.
 	Algorithm  algs.Name
-	Format     uint8                // ciphertext format; 0 means format 4
-	Derivation directory.Derivation // defaults to salted
+	Format     uint8             // ciphertext format; 0 means format 4
+	Derivation entity.Derivation // defaults to salted
 	// The following fields form the algorithm policy. If MinimumBits or QuantumSafe is unset, it is taken from the
 	// classification layers, provided that the context's algorithm meets that requirement.
-	Enforcement    directory.Enforcement
+	Enforcement    entity.Enforcement
 	Allowed        []algs.Name
 	Ciphers, Modes []string // case-insensitive
 	MinimumBits    uint16
@@ -36,7 +36,7 @@ type ContextSpec struct {
 	RotateAfter  uint64
 	SelfService  bool
 	Layers       *classify.Layers
-	Consistency  directory.Consistency
+	Consistency  entity.Consistency
 	// ClientKeySeconds is how long an application may use a message key, which the node issues for client-side
 	// encryption. If it is 0, the node issues no message keys for this context.
 	ClientKeySeconds uint16
@@ -46,22 +46,22 @@ type ContextSpec struct {
 const MaxRotationDays = 3650
 
 // CreateContext creates a context and its first key version in the caller's tenant.
-func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec ContextSpec) (*directory.Context, error) {
-	record := &directory.Context{
-		Tenant: c.Tenant(), Name: spec.Name, Derivation: spec.Derivation, Status: directory.Enabled, Versions: 1,
+func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec ContextSpec) (*entity.Context, error) {
+	record := &entity.Context{
+		Tenant: c.Tenant(), Name: spec.Name, Derivation: spec.Derivation, Status: entity.Enabled, Versions: 1,
 		CreatedAt: e.now().UnixMilli(),
 	}
-	if record.Derivation == directory.DerivationUnknown {
-		record.Derivation = directory.Salted
+	if record.Derivation == entity.DerivationUnknown {
+		record.Derivation = entity.Salted
 	}
 	return record, e.base.ChangeResource(ctx, c, rbac.CreateContext, spec.Name, func() (command.Command, error) {
-		if directory.ValidContextName(spec.Name) && !directory.ValidPlainName(spec.Name) &&
+		if entity.ValidContextName(spec.Name) && !entity.ValidPlainName(spec.Name) &&
 			!e.store.View().Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, "engine.context", "context names that start with a digit or "+
 				"contain uppercase letters, dots or underscores require cluster protocol version 3; upgrade all "+
 				"nodes and run 'cryptoserve cluster finalise 3', or choose another name")
 		}
-		if directory.ValidContextName(spec.Name) && !directory.ValidContextNameBefore4(spec.Name) && !e.store.View().Cluster().Since4() {
+		if entity.ValidContextName(spec.Name) && !entity.ValidContextNameBefore4(spec.Name) && !e.store.View().Cluster().Since4() {
 			return nil, needsVersion4("context names that are longer than 64 characters or start with an underscore require")
 		}
 		if err := e.applyContextSpec(record, &spec); err != nil {
@@ -87,8 +87,8 @@ func needsVersion4(what string) error {
 
 // applyContextSpec copies spec into record and fills in defaults from the classification layers. If spec omits the
 // algorithm or format, record keeps its current value.
-func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) error {
-	if err := e.base.CheckDescription("description", spec.Description, record.Description, directory.ContextDescriptionMax); err != nil {
+func (e *Engine) applyContextSpec(record *entity.Context, spec *ContextSpec) error {
+	if err := e.base.CheckDescription("description", spec.Description, record.Description, entity.ContextDescriptionMax); err != nil {
 		return err
 	}
 	record.Description, record.Enforcement, record.Allowed = spec.Description, spec.Enforcement, spec.Allowed
@@ -120,7 +120,7 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 		record.Algorithm = algs.AES256GCM
 	}
 	switch {
-	case spec.Format == directory.FormatTransit && record.Format != spec.Format:
+	case spec.Format == entity.FormatTransit && record.Format != spec.Format:
 		return fault.BadField("format", "must be 3 or 4; only the Vault-compatible API creates keys in the transit format")
 	case spec.Format != 0:
 		record.Format = spec.Format
@@ -148,7 +148,7 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 //
 // It skips a requirement that the context's own algorithm would violate. This can happen with a hybrid algorithm, whose
 // cipher may have the required strength while its KEM does not.
-func applyLayerMinimums(record *directory.Context, spec *ContextSpec, resolved *classify.Derived) {
+func applyLayerMinimums(record *entity.Context, spec *ContextSpec, resolved *classify.Derived) {
 	own, _ := algs.Lookup(record.Algorithm)
 	if spec.MinimumBits == 0 && own.SecurityBits >= resolved.MinimumSecurityBits {
 		record.MinimumBits = resolved.MinimumSecurityBits
@@ -191,7 +191,7 @@ func checkLayers(l *classify.Layers) error {
 
 // checkContext validates a context record. It also checks that the default algorithm satisfies the context's algorithm
 // policy, and that the FIPS mode permits the default algorithm and every allowed algorithm.
-func (e *Engine) checkContext(record *directory.Context) error {
+func (e *Engine) checkContext(record *entity.Context) error {
 	if err := record.Validate(); err != nil {
 		return fault.New(fault.Malformed, "engine.context", err.Error())
 	}

@@ -11,15 +11,15 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
 // deriveOnly simulates an HSM that cannot wrap keys.
 type deriveOnly struct{ fleet.KeyExporter }
 
-func (deriveOnly) TransferKeys(context.Context, []byte, algs.Name) (directory.KeyTransfer, error) {
-	return directory.KeyTransfer{}, fault.New(fault.AlgorithmDisallowed, "hsm.TransferKeys", "keys cannot go from token to token")
+func (deriveOnly) TransferKeys(context.Context, []byte, algs.Name) (entity.KeyTransfer, error) {
+	return entity.KeyTransfer{}, fault.New(fault.AlgorithmDisallowed, "hsm.TransferKeys", "keys cannot go from token to token")
 }
 
 // Keys are wrapped for the latest ceremony, and only the appliance can request this. If the HSM cannot wrap keys, the
@@ -34,7 +34,7 @@ func TestSetCustodians(t *testing.T) {
 	first, _ := enginetest.Ceremony(t)
 	second := *first
 	second.ID = "00000002"
-	for _, in := range []*directory.Custodians{first, &second} {
+	for _, in := range []*entity.Custodians{first, &second} {
 		if _, err := c.engine.SetCustodians(t.Context(), c.appliance(""), in); err != nil {
 			t.Fatal(err)
 		}
@@ -45,7 +45,7 @@ func TestSetCustodians(t *testing.T) {
 	if _, err := c.engine.SetCustodians(t.Context(), c.operator, first); fault.Of(err) != fault.Forbidden {
 		t.Errorf("by an operator: %v", err)
 	}
-	if _, err := c.engine.SetCustodians(t.Context(), c.appliance(""), &directory.Custodians{ID: "1"}); fault.Of(err) != fault.Malformed {
+	if _, err := c.engine.SetCustodians(t.Context(), c.appliance(""), &entity.Custodians{ID: "1"}); fault.Of(err) != fault.Malformed {
 		t.Errorf("half a ceremony: %v", err)
 	}
 	c.giver.down = true

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -214,8 +214,8 @@ func contextMismatch(got, want string) error {
 
 // frameKey is the key that decrypts one ciphertext. Exactly one field is set.
 type frameKey struct {
-	cached *cachedKey[secret.Bytes] // a cached data key
-	shared []byte                   // the KEM shared secret of this message
+	cached *cachedKey[sensitive.Bytes] // a cached data key
+	shared []byte                      // the KEM shared secret of this message
 }
 
 func (k *frameKey) bytes() []byte {

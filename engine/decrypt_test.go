@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -45,7 +45,7 @@ func TestInvariant08KeyComesFromTheRecord(t *testing.T) {
 	legacy := w.mustEncrypt("legacy", "secret", "").Ciphertext
 	cases := []struct {
 		name    string
-		app     *directory.Application
+		app     *entity.Application
 		context string
 		frame   []byte
 		want    fault.Kind

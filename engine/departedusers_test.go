@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -24,11 +24,11 @@ const directoryUserID = "user_bob"
 
 func newDepartureFixture(t *testing.T, options ...option) *departureFixture {
 	w := &departureFixture{fixture: newFixture(t, options...), directory: newFakeDirectory()}
-	w.provider, w.local = w.useDirectory(w.directory), w.userNamed("ada", directory.Owner, directory.Operator)
-	w.directory.user.Roles = []directory.Role{directory.Owner}
-	w.propose(command.CreateUser{User: directory.User{
-		ID: directoryUserID, Tenant: w.tenant, Name: "bob", Status: directory.Enabled, Issuer: "ldap:corp", Subject: "id-1",
-		Roles: []directory.Role{directory.Owner, directory.Operator}, CreatedAt: w.now().UnixMilli(),
+	w.provider, w.local = w.useDirectory(w.directory), w.userNamed("ada", entity.Owner, entity.Operator)
+	w.directory.user.Roles = []entity.Role{entity.Owner}
+	w.propose(command.CreateUser{User: entity.User{
+		ID: directoryUserID, Tenant: w.tenant, Name: "bob", Status: entity.Enabled, Issuer: "ldap:corp", Subject: "id-1",
+		Roles: []entity.Role{entity.Owner, entity.Operator}, CreatedAt: w.now().UnixMilli(),
 	}})
 	return w
 }
@@ -68,13 +68,13 @@ func TestDirectoryVerdictIsStored(t *testing.T) {
 	// A login does not wait for the next check.
 	f.user.Roles = nil
 	w.checkDirectory(true)
-	f.user.Roles = []directory.Role{directory.Owner}
+	f.user.Roles = []entity.Role{entity.Owner}
 	if info, err := w.login(callFrom("192.0.2.1"), "first", "bob", directoryPassword); err != nil || info.User.Departed {
 		t.Fatalf("login: %+v, %v", info.User, err)
 	}
 
 	// The verdict on a disabled user is current when an administrator enables the user.
-	w.propose(command.SetUserStatus{Tenant: w.tenant, User: directoryUserID, Status: directory.Disabled})
+	w.propose(command.SetUserStatus{Tenant: w.tenant, User: directoryUserID, Status: entity.Disabled})
 	f.user.Denied = "account-disabled"
 	w.checkDirectory(true)
 	f.user.Denied = ""
@@ -111,19 +111,19 @@ func TestDepartedUserDoesNotCount(t *testing.T) {
 	if w.noticeOf("one-owner") == nil || w.noticeOf("one-operator") == nil {
 		t.Error("the findings count the departed user")
 	}
-	for _, kept := range []directory.Role{directory.Owner, directory.Operator} {
+	for _, kept := range []entity.Role{entity.Owner, entity.Operator} {
 		wantError(t, second(w.store.Propose(t.Context(), setRoles(w.local, kept))), fault.Conflict, "")
 	}
-	settings := w.settings(requireApprovers(directory.ActionDestroyKey, 1))
+	settings := w.settings(requireApprovers(entity.ActionDestroyKey, 1))
 	wantError(t, second(w.engine.ChangeSettings(t.Context(), callOf(w.local.Subject), settings, "")), fault.Conflict, "more approvers")
 
 	w.directory.user.Denied = ""
 	w.checkDirectory(false)
-	w.propose(setRoles(w.local, directory.Viewer))
+	w.propose(setRoles(w.local, entity.Viewer))
 	// The directory's verdict applies to the last owner too, who keeps the roles for a return.
 	w.directory.user.Denied = "user"
 	w.checkDirectory(true)
-	if !slices.Contains(w.currentUser(directoryUserID).Roles, directory.Owner) {
+	if !slices.Contains(w.currentUser(directoryUserID).Roles, entity.Owner) {
 		t.Error("the departed user lost the owner role")
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // approveDevice starts a device login and approves it in a session.
-func (w *fixture) approveDevice(s *directory.Session) [32]byte {
+func (w *fixture) approveDevice(s *entity.Session) [32]byte {
 	w.t.Helper()
 	d, hash := w.newDevice()
 	if _, err := w.engine.DecideDevice(w.t.Context(), callOf(w.engine.SessionSubject(s.Hash)), d.UserCode, true); err != nil {
@@ -25,7 +25,7 @@ func TestDeviceLoginExpiresWithItsApprover(t *testing.T) {
 	for name, options := range map[string][]option{"finalized": nil, "not finalized": {unfinalized}} {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t, options...)
-			info, err := w.signIn(withRoles(directory.Admin))
+			info, err := w.signIn(withRoles(entity.Admin))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -53,7 +53,7 @@ func TestDeviceLoginExpiresWithItsApprover(t *testing.T) {
 func TestDeviceLoginIgnoresNewerSessions(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	first, err := w.signIn(withRoles(directory.Admin))
+	first, err := w.signIn(withRoles(entity.Admin))
 	if err != nil {
 		t.Fatal(err)
 	}

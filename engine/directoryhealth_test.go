@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -41,8 +41,8 @@ func newTwoUserFixture(t *testing.T) (*selectiveDirectory, *iam.DirectoryProvide
 	for _, subject := range []string{"id-1", "id-2"} {
 		f.user.Subject = subject
 		id := "user_" + subject
-		w.propose(command.CreateUser{User: directory.User{
-			ID: id, Tenant: w.tenant, Name: subject, Status: directory.Enabled, Issuer: "ldap:corp", Subject: subject,
+		w.propose(command.CreateUser{User: entity.User{
+			ID: id, Tenant: w.tenant, Name: subject, Status: entity.Enabled, Issuer: "ldap:corp", Subject: subject,
 			Roles: f.user.Roles, CreatedAt: w.now().UnixMilli(),
 		}})
 		w.skipAhead(time.Second) // past the minimum interval between attempts

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -57,7 +57,7 @@ func (w *fixture) useDirectory(f *fakeDirectory) *iam.DirectoryProvider {
 }
 
 func newFakeDirectory() *fakeDirectory {
-	return &fakeDirectory{user: iam.DirectoryUser{Subject: "id-1", Name: "bob", Roles: []directory.Role{directory.Admin}}}
+	return &fakeDirectory{user: iam.DirectoryUser{Subject: "id-1", Name: "bob", Roles: []entity.Role{entity.Admin}}}
 }
 
 func TestDirectoryLogin(t *testing.T) {
@@ -66,7 +66,7 @@ func TestDirectoryLogin(t *testing.T) {
 	t.Parallel()
 	w, f := newFixture(t), newFakeDirectory()
 	d := w.useDirectory(f)
-	local := w.account(w.tenant, "Bob", directory.Developer)
+	local := w.account(w.tenant, "Bob", entity.Developer)
 	records := w.watchAudit()
 	try := func(name, password string, kind fault.Kind, cause string) iam.SessionInfo {
 		t.Helper()
@@ -97,7 +97,7 @@ func TestDirectoryLogin(t *testing.T) {
 	if again := try("bob@corp", directoryPassword, fault.Unknown, ""); again.User.ID != info.User.ID {
 		t.Error("the second login created another user")
 	}
-	f.user.Roles = []directory.Role{directory.Operator} // not allowed without ApplianceRoles
+	f.user.Roles = []entity.Role{entity.Operator} // not allowed without ApplianceRoles
 	try("bob@corp", directoryPassword, fault.Unauthenticated, "roles")
 
 	f.outage, f.received = errors.New("connection refused"), nil
@@ -165,7 +165,7 @@ func TestDirectoryCheck(t *testing.T) {
 
 	deviceLogin(login())
 	check(0, 2, "")
-	f.user.Roles = []directory.Role{directory.Viewer}
+	f.user.Roles = []entity.Role{entity.Viewer}
 	check(0, 2, "role-mapping")
 	if roles := fmt.Sprint(w.currentUser(id).Roles); roles != "[viewer]" {
 		t.Errorf("roles: %s", roles)
@@ -178,8 +178,8 @@ func TestDirectoryCheck(t *testing.T) {
 	check(0, 0, "")
 
 	// An invitation is revoked even if its creator has no session left.
-	if _, err := w.store.Node.Propose(t.Context(), command.CreateInvitation{Invitation: directory.Invitation{
-		ID: "invitation_1", Tenant: w.tenant, Hash: randomHash(), Roles: []directory.Role{directory.Admin}, CreatedBy: id,
+	if _, err := w.store.Node.Propose(t.Context(), command.CreateInvitation{Invitation: entity.Invitation{
+		ID: "invitation_1", Tenant: w.tenant, Hash: randomHash(), Roles: []entity.Role{entity.Admin}, CreatedBy: id,
 		CreatedAt: 1, ExpiresAt: 2,
 	}}); err != nil {
 		t.Fatal(err)

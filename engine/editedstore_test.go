@@ -5,23 +5,23 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
 // edits overrides the records that the engine reads from the store. A nil field leaves that record unchanged.
 type edits struct {
-	tenant      func(*directory.Tenant)
-	context     func(*directory.Context)
-	application func(*directory.Application)
-	user        func(*directory.User)
-	session     func(*directory.Session)
-	family      func(*directory.RefreshFamily)
+	tenant      func(*entity.Tenant)
+	context     func(*entity.Context)
+	application func(*entity.Application)
+	user        func(*entity.User)
+	session     func(*entity.Session)
+	family      func(*entity.RefreshFamily)
 	version     func(*keys.Version)
 	object      func(*keys.Object)
-	policies    func([]*directory.Policy) []*directory.Policy
-	joins       func([]*directory.Join) []*directory.Join
+	policies    func([]*entity.Policy) []*entity.Policy
+	joins       func([]*entity.Join) []*entity.Join
 }
 
 // editTrigger selects when the edits take effect.
@@ -88,19 +88,19 @@ type editedView struct {
 	edits *edits
 }
 
-func (v editedView) Application(id string) *directory.Application {
+func (v editedView) Application(id string) *entity.Application {
 	return edited(v.View.Application(id), v.edits.application)
 }
 
-func (v editedView) RefreshFamily(id string) *directory.RefreshFamily {
+func (v editedView) RefreshFamily(id string) *entity.RefreshFamily {
 	return edited(v.View.RefreshFamily(id), v.edits.family)
 }
 
-func (v editedView) Session(hash [32]byte) *directory.Session {
+func (v editedView) Session(hash [32]byte) *entity.Session {
 	return edited(v.View.Session(hash), v.edits.session)
 }
 
-func (v editedView) Joins() []*directory.Join {
+func (v editedView) Joins() []*entity.Join {
 	if v.edits.joins == nil {
 		return v.View.Joins()
 	}
@@ -116,15 +116,15 @@ type editedTenant struct {
 	edits *edits
 }
 
-func (v editedTenant) Record() *directory.Tenant {
+func (v editedTenant) Record() *entity.Tenant {
 	return edited(v.TenantView.Record(), v.edits.tenant)
 }
 
-func (v editedTenant) Context(name string) *directory.Context {
+func (v editedTenant) Context(name string) *entity.Context {
 	return edited(v.TenantView.Context(name), v.edits.context)
 }
 
-func (v editedTenant) User(id string) *directory.User {
+func (v editedTenant) User(id string) *entity.User {
 	return edited(v.TenantView.User(id), v.edits.user)
 }
 
@@ -144,7 +144,7 @@ func (v editedTenant) ObjectVersions(name string) []*keys.Version {
 	return list
 }
 
-func (v editedTenant) Policies() []*directory.Policy {
+func (v editedTenant) Policies() []*entity.Policy {
 	list := v.TenantView.Policies()
 	if v.edits.policies != nil {
 		list = v.edits.policies(list)

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -219,9 +219,9 @@ type encrypter struct {
 	v      *keys.Version
 	params envelope.Params
 	row    algs.Row
-	dek    *cachedKey[secret.Bytes] // nil for a key pair or a named key
-	shared *envelope.Messages       // set by shareMessageKey for format 4
-	gcm    cipher.AEAD              // set by shareMessageKey for the transit format
+	dek    *cachedKey[sensitive.Bytes] // nil for a key pair or a named key
+	shared *envelope.Messages          // set by shareMessageKey for format 4
+	gcm    cipher.AEAD                 // set by shareMessageKey for the transit format
 }
 
 // newEncrypter returns an encrypter for the active key version, or for the version that a transit request selects.

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -389,7 +389,7 @@ func TestFormat3BudgetIsNeverPassed(t *testing.T) {
 func TestDeterministicContextHasNoSalt(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.newContext(w.tenant, engine.ContextSpec{Name: "same-again", Derivation: directory.Deterministic})
+	w.newContext(w.tenant, engine.ContextSpec{Name: "same-again", Derivation: entity.Deterministic})
 	tenant := w.store.View().Tenant(w.tenant)
 	if v := tenant.Version(tenant.Context("same-again").ActiveKey); len(v.Salt) != 0 {
 		t.Error("a deterministic version has a salt")

@@ -21,10 +21,10 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -36,7 +36,7 @@ type Vault interface {
 	// Generation returns the generation number of the master key that protects a tenant's new keys. If tenant is empty,
 	// it returns the number of the cluster's master key. Methods that take a tenant wrap their results under that
 	// master key.
-	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
+	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (sensitive.Bytes, error)
 	Generation(tenant string) uint32
 	Held() []uint32 // master key generations in the HSM, newest first
 	// Random returns n bytes from the HSM's random number generator.
@@ -49,7 +49,7 @@ type Vault interface {
 	// SignDigest signs a digest. It returns r || s for ECDSA and the raw signature for RSA.
 	SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, digest []byte) ([]byte, error)
 	// Agree returns the raw shared secret for a peer's public key, given as an uncompressed point.
-	Agree(ctx context.Context, name algs.Name, blob, peer []byte) (secret.Bytes, error)
+	Agree(ctx context.Context, name algs.Name, blob, peer []byte) (sensitive.Bytes, error)
 	DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertext, label []byte) ([]byte, error)
 	// EncryptGCM returns nonce (12 bytes) || ciphertext || tag (16 bytes).
 	EncryptGCM(ctx context.Context, blob, plaintext, associated []byte) ([]byte, error)
@@ -66,7 +66,7 @@ type Vault interface {
 	// object or from the blob.
 	UnwrapLegacy(ctx context.Context, tenant string, pair, wrapped []byte) (blob, kcv []byte, err error)
 	KeepLegacy(ctx context.Context, number uint32, kcv, pair, wrapped []byte) error
-	LegacyExpand(ctx context.Context, number uint32, blob, kcv, info []byte, n int) (secret.Bytes, error)
+	LegacyExpand(ctx context.Context, number uint32, blob, kcv, info []byte, n int) (sensitive.Bytes, error)
 	// DropLegacy deletes the object that KeepLegacy created. A missing object is not an error.
 	DropLegacy(ctx context.Context, number uint32, kcv []byte) error
 	// DownSince reports whether the HSM is unresponsive, and since when. It does not call the HSM.
@@ -85,7 +85,7 @@ type Config struct {
 	Keys   fleet.KeyExporter
 	// Standalone returns this node's member record if the node runs without a cluster port. On any other node, the
 	// field is nil.
-	Standalone func() directory.Member
+	Standalone func() entity.Member
 	// Masters is required for master key rotation.
 	Masters fleet.MasterKeyStore
 	// Resident manages the keys that the HSM stores as persistent objects. KeepsKeys reports that the HSM cannot wrap
@@ -120,7 +120,7 @@ type Config struct {
 	// Settings is required for changes to the cluster settings.
 	Settings fleet.SettingsNodes
 	// NewAuthority is passed to fleet.Config.
-	NewAuthority func(ctx context.Context) (directory.Authority, error)
+	NewAuthority func(ctx context.Context) (entity.Authority, error)
 	// ClientCA is required to issue certificates to KMIP clients.
 	ClientCA iam.ClientCA
 	// FIPS controls the use of non-approved algorithms. The zero value allows all of them.
@@ -156,7 +156,7 @@ type Config struct {
 const defaultHSMCalls = 6
 
 // objectService lets Engine embed a second type that is named Service.
-type objectService = objects.Service
+type objectService = kmipobjects.Service
 
 // Engine implements the use cases. It is safe for concurrent use.
 type Engine struct {
@@ -190,7 +190,7 @@ type Engine struct {
 	// policyCache holds each tenant's compiled policies.
 	policyCache *policyCache
 	// Key caches, indexed by key version ID.
-	deks           *keyCache[secret.Bytes]
+	deks           *keyCache[sensitive.Bytes]
 	signingKeys    *keyCache[*signature.PrivateKey]
 	decryptionKeys *keyCache[*kem.PrivateKey]
 	decoys         map[algs.Name]decapsulator
@@ -211,7 +211,7 @@ func New(c Config) (*Engine, error) {
 		c.Now = time.Now
 	}
 	if c.DestroyMinimum == 0 {
-		c.DestroyMinimum = directory.DefaultDestroyWait * time.Millisecond
+		c.DestroyMinimum = entity.DefaultDestroyWait * time.Millisecond
 	}
 	plans, err := otter.New(&otter.Options[planKey, *plan]{
 		MaximumSize: maxPlans,
@@ -252,7 +252,7 @@ func New(c Config) (*Engine, error) {
 	})
 	storage := secrets.Config{HSM: e.secretsHSM, DestroyWait: e.destroyWait}
 	e.Service = secrets.New(base, storage)
-	e.objectService = objects.New(base, objects.Config{
+	e.objectService = kmipobjects.New(base, kmipobjects.Config{
 		Config: storage, Random: hsm.Random, CheckFIPS: e.checkFIPS,
 		SlowWork: e.SlowWork,
 	})
@@ -260,7 +260,7 @@ func New(c Config) (*Engine, error) {
 	e.tasks.retryAt, e.tasks.droppedLegacy = map[string]time.Time{}, map[uint32]bool{}
 	e.updateCoarseNow()
 	var errs [4]error
-	e.deks, errs[0] = newKeyCache[secret.Bytes](c)
+	e.deks, errs[0] = newKeyCache[sensitive.Bytes](c)
 	e.signingKeys, errs[1] = newKeyCache[*signature.PrivateKey](c)
 	e.decryptionKeys, errs[2] = newKeyCache[*kem.PrivateKey](c)
 	e.decoys, errs[3] = newDecoys(fips)

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -34,23 +34,23 @@ func (h *escrowHSM) TryEscrow(context.Context) error {
 	return h.trialErr
 }
 
-func (h *escrowHSM) RequestEscrow(ctx context.Context, generation uint32) (directory.MasterRequest, error) {
+func (h *escrowHSM) RequestEscrow(ctx context.Context, generation uint32) (entity.MasterRequest, error) {
 	return h.RequestMasterKey(ctx, generation)
 }
 
-func (h *escrowHSM) newCopy() directory.KeyTransfer {
+func (h *escrowHSM) newCopy() entity.KeyTransfer {
 	h.made++
 	absent := make([]byte, 8)
-	check := directory.KeyCheckValues{Master: fmt.Appendf(nil, "%8d", h.made), WrapPrivate: absent, WrapSecret: absent}
-	return directory.KeyTransfer{Master: check.Master, Check: check}
+	check := entity.KeyCheckValues{Master: fmt.Appendf(nil, "%8d", h.made), WrapPrivate: absent, WrapSecret: absent}
+	return entity.KeyTransfer{Master: check.Master, Check: check}
 }
 
 func (h *escrowHSM) EscrowMasterKey(
-	_ context.Context, generation uint32, to []directory.MasterRequest, save func([]directory.KeyTransfer) error,
+	_ context.Context, generation uint32, to []entity.MasterRequest, save func([]entity.KeyTransfer) error,
 ) error {
 	made, crash := h.newCopy(), h.crash
 	h.crash = ""
-	var copies []directory.KeyTransfer
+	var copies []entity.KeyTransfer
 	for range to {
 		copies = append(copies, made)
 	}
@@ -71,26 +71,26 @@ type escrowFixture struct {
 	*clusterFixture
 
 	device *escrowHSM
-	first  directory.KeyTransfer
+	first  entity.KeyTransfer
 	facts  []fleet.NodeInfo
 }
 
 func newEscrowFixture(t *testing.T) *escrowFixture {
 	f := &escrowFixture{device: &escrowHSM{}}
 	f.first = f.device.newCopy()
-	f.device.held, f.device.creators = map[uint32]directory.KeyCheckValues{1: f.first.Check}, map[uint32]keys.Creator{}
+	f.device.held, f.device.creators = map[uint32]entity.KeyCheckValues{1: f.first.Check}, map[uint32]keys.Creator{}
 	f.clusterFixture = newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Masters, cfg.Facts = f.device, func(context.Context) []fleet.NodeInfo { return f.facts }
 	})
-	if err := f.set(f.ceremony("00000001", directory.CustodianKeys{Generation: 1, Transfer: f.first})); err != nil {
+	if err := f.set(f.ceremony("00000001", entity.CustodianKeys{Generation: 1, Transfer: f.first})); err != nil {
 		t.Fatal(err)
 	}
 	return f
 }
 
 // ceremony returns a ceremony description with authentic copies of the given keys.
-func (f *escrowFixture) ceremony(id string, copies ...directory.CustodianKeys) *directory.Custodians {
-	c := &directory.Custodians{
+func (f *escrowFixture) ceremony(id string, copies ...entity.CustodianKeys) *entity.Custodians {
+	c := &entity.Custodians{
 		ID: id, MadeAt: 1, Needed: 2, Shares: 2, PublicKey: []byte(id), PrivateKey: []byte{1}, Commitments: [][]byte{{1}, {2}},
 	}
 	c.Keys = append(c.Keys, copies...)
@@ -104,7 +104,7 @@ func (f *escrowFixture) ceremony(id string, copies ...directory.CustodianKeys) *
 	return c
 }
 
-func (f *escrowFixture) set(c *directory.Custodians) error {
+func (f *escrowFixture) set(c *entity.Custodians) error {
 	_, err := f.engine.SetCustodians(f.t.Context(), f.appliance(""), c)
 	return err
 }
@@ -115,7 +115,7 @@ func (f *escrowFixture) rotate() error {
 }
 
 // reconcile runs enough steps to finish a rotation, and returns the newest generation.
-func (f *escrowFixture) reconcile() *directory.MasterKey {
+func (f *escrowFixture) reconcile() *entity.MasterKey {
 	for range 4 {
 		f.clock.Add(int64(time.Minute)) // wait out the retry backoff
 		f.engine.ReconcileMasterKeys(f.t.Context())
@@ -168,7 +168,7 @@ func TestEscrowNeverActivatesAKeyWithoutACopy(t *testing.T) {
 	if _, safe := f.engine.HSMRedundancy(t.Context()); !safe {
 		t.Error("the custodians are not reported although they have every generation")
 	}
-	partial := f.ceremony("00000001", directory.CustodianKeys{Generation: 1, Transfer: f.first})
+	partial := f.ceremony("00000001", entity.CustodianKeys{Generation: 1, Transfer: f.first})
 	f.propose(command.SetCustodians{Custodians: *partial, Replaces: partial.ID})
 	if summary, safe := f.engine.HSMRedundancy(t.Context()); safe {
 		t.Errorf("without generation 2: %s", summary)
@@ -192,7 +192,7 @@ func TestEscrowAcceptsOnlyCompleteAuthenticCeremonies(t *testing.T) {
 	spliced := f.ceremony("00000002", all[0], rewrapped)
 	spliced.Keys[1] = all[1] // authentic, but wrapped under the previous recovery key
 	for name, c := range map[string]struct {
-		in   *directory.Custodians
+		in   *entity.Custodians
 		want fault.Kind
 	}{
 		"no copies":            {f.ceremony("00000002"), fault.AlgorithmDisallowed},

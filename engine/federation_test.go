@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -21,12 +21,12 @@ func (w *fixture) signIn(edit func(*iam.Identity)) (iam.SessionInfo, error) {
 	return w.engine.SignIn(w.t.Context(), callFrom("192.0.2.5"), who, randomHash())
 }
 
-func withRoles(roles ...directory.Role) func(*iam.Identity) {
+func withRoles(roles ...entity.Role) func(*iam.Identity) {
 	return func(i *iam.Identity) { i.Roles = roles }
 }
 
 // managed simulates an identity provider whose role mapping assigns the given roles.
-func managed(roles ...directory.Role) func(*iam.Identity) {
+func managed(roles ...entity.Role) func(*iam.Identity) {
 	return func(i *iam.Identity) { i.Roles, i.Rules.ManagesRoles = roles, true }
 }
 
@@ -34,12 +34,12 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	w := newFixture(t)
-	local := w.account(w.tenant, "alice@example.org", directory.Owner)
+	local := w.account(w.tenant, "alice@example.org", entity.Owner)
 	if _, err := w.signIn(nil); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "unknown-user" {
 		t.Errorf("without role and invitation: %v", err)
 	}
-	info, err := w.signIn(withRoles(directory.Viewer))
-	if err != nil || info.User.ID == local.ID || info.User.Name != "Alice" || info.User.Has(directory.Owner) || info.Record.Provider != "corp" {
+	info, err := w.signIn(withRoles(entity.Viewer))
+	if err != nil || info.User.ID == local.ID || info.User.Name != "Alice" || info.User.Has(entity.Owner) || info.Record.Provider != "corp" {
 		t.Fatalf("signed in as %+v, %v", info.User, err)
 	}
 	again, err := w.signIn(func(i *iam.Identity) { i.Email, i.Name, i.Roles = "other@example.org", "Other", nil })
@@ -49,8 +49,8 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 	for name, edit := range map[string]func(*iam.Identity){
 		"another subject": func(i *iam.Identity) { i.Subject = "s-2" },
 		"another issuer":  func(i *iam.Identity) { i.Issuer = "https://evil.example.org" },
-		"no issuer":       func(i *iam.Identity) { i.Issuer, i.Roles = "", []directory.Role{directory.Viewer} },
-		"another tenant":  func(i *iam.Identity) { i.Tenant, i.Roles = "nowhere", []directory.Role{directory.Viewer} },
+		"no issuer":       func(i *iam.Identity) { i.Issuer, i.Roles = "", []entity.Role{entity.Viewer} },
+		"another tenant":  func(i *iam.Identity) { i.Tenant, i.Roles = "nowhere", []entity.Role{entity.Viewer} },
 	} {
 		if _, err := w.signIn(edit); fault.Of(err) != fault.Unauthenticated {
 			t.Errorf("%s: %v", name, err)
@@ -66,7 +66,7 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 	if _, err := w.engine.SetUserDisabled(t.Context(), callOf(boss.Subject), info.User.ID, true); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.signIn(withRoles(directory.Viewer)); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "disabled" {
+	if _, err := w.signIn(withRoles(entity.Viewer)); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "disabled" {
 		t.Errorf("disabled: %v", err)
 	}
 }
@@ -75,7 +75,7 @@ func TestSignInWithInvitation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	hash := randomHash()
-	_, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), iam.InvitationSpec{Roles: []directory.Role{directory.Admin}, Hash: hash})
+	_, err := w.engine.CreateInvitation(t.Context(), w.callAs(entity.Owner), iam.InvitationSpec{Roles: []entity.Role{entity.Admin}, Hash: hash})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestSignInWithInvitation(t *testing.T) {
 		t.Error("a sign-in that was refused used the invitation")
 	}
 	info, err := w.signIn(invited)
-	if err != nil || !slices.Equal(info.User.Roles, []directory.Role{directory.Admin}) || info.User.Tenant != w.tenant || info.User.Subject != "s-1" {
+	if err != nil || !slices.Equal(info.User.Roles, []entity.Role{entity.Admin}) || info.User.Tenant != w.tenant || info.User.Subject != "s-1" {
 		t.Fatalf("signed in as %+v, %v", info.User, err)
 	}
 	if _, err := w.signIn(func(i *iam.Identity) { invited(i); i.Subject = "s-2" }); fault.Of(err) != fault.Unauthenticated {
@@ -102,18 +102,18 @@ func TestSignInWithInvitation(t *testing.T) {
 func TestMappedRoles(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.account(w.tenant, "boss", directory.Owner)
-	info, err := w.signIn(managed(directory.Admin, directory.Developer, directory.Operator))
-	if err != nil || !slices.Equal(info.User.Roles, []directory.Role{directory.Developer, directory.Admin}) {
+	w.account(w.tenant, "boss", entity.Owner)
+	info, err := w.signIn(managed(entity.Admin, entity.Developer, entity.Operator))
+	if err != nil || !slices.Equal(info.User.Roles, []entity.Role{entity.Developer, entity.Admin}) {
 		t.Fatalf("first: %+v, %v", info.User, err)
 	}
 	before := info
-	records := w.records(func() { info, err = w.signIn(managed(directory.Viewer)) })
+	records := w.records(func() { info, err = w.signIn(managed(entity.Viewer)) })
 	lowered := audit.Change{Object: "user", ID: before.User.ID, Name: before.User.Name, Field: "roles", Old: "admin,developer", New: "viewer"}
 	if len(records) != 4 || !slices.Equal(records[2].Changes, []audit.Change{lowered}) || records[3].CommitIndex != 0 {
 		t.Errorf("recorded %+v", records)
 	}
-	if err != nil || !slices.Equal(info.User.Roles, []directory.Role{directory.Viewer}) || info.User.ID != before.User.ID {
+	if err != nil || !slices.Equal(info.User.Roles, []entity.Role{entity.Viewer}) || info.User.ID != before.User.ID {
 		t.Fatalf("lowered: %+v, %v", info.User, err)
 	}
 	if w.engine.SessionSubject(before.Record.Hash) == nil {
@@ -126,14 +126,14 @@ func TestMappedRoles(t *testing.T) {
 		t.Error("without a group, an old session goes on")
 	}
 	info, err = w.signIn(func(i *iam.Identity) {
-		managed(directory.Viewer, directory.Auditor)(i)
+		managed(entity.Viewer, entity.Auditor)(i)
 		i.Rules.ApplianceRoles = true
 	})
-	if err != nil || !info.User.Has(directory.Auditor) {
+	if err != nil || !info.User.Has(entity.Auditor) {
 		t.Errorf("with roles of the appliance: %+v, %v", info.User, err)
 	}
-	info, err = w.signIn(managed(directory.Developer))
-	if err != nil || !slices.Equal(info.User.Roles, []directory.Role{directory.Developer, directory.Auditor}) {
+	info, err = w.signIn(managed(entity.Developer))
+	if err != nil || !slices.Equal(info.User.Roles, []entity.Role{entity.Developer, entity.Auditor}) {
 		t.Errorf("a role that the provider may not take: %+v, %v", info.User, err)
 	}
 }
@@ -142,20 +142,20 @@ func TestMappedRoles(t *testing.T) {
 // no role at all is always denied.
 func TestRoleMappingKeepsLastOwner(t *testing.T) {
 	t.Parallel()
-	for _, role := range []directory.Role{directory.Owner, directory.Operator} {
+	for _, role := range []entity.Role{entity.Owner, entity.Operator} {
 		t.Run(string(role), func(t *testing.T) {
 			w := newFixture(t)
-			mapped := func(roles ...directory.Role) func(*iam.Identity) {
+			mapped := func(roles ...entity.Role) func(*iam.Identity) {
 				return func(i *iam.Identity) {
 					managed(roles...)(i)
 					i.Rules.ApplianceRoles = true
 				}
 			}
-			if _, err := w.signIn(mapped(role, directory.Admin)); err != nil {
+			if _, err := w.signIn(mapped(role, entity.Admin)); err != nil {
 				t.Fatal(err)
 			}
-			info, err := w.signIn(mapped(directory.Viewer))
-			if err != nil || !slices.Equal(info.User.Roles, []directory.Role{directory.Viewer, role}) {
+			info, err := w.signIn(mapped(entity.Viewer))
+			if err != nil || !slices.Equal(info.User.Roles, []entity.Role{entity.Viewer, role}) {
 				t.Fatalf("signed in as %+v, %v", info.User, err)
 			}
 			if _, err := w.signIn(mapped()); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "roles" {
@@ -165,7 +165,7 @@ func TestRoleMappingKeepsLastOwner(t *testing.T) {
 				t.Error("without a role, an old session goes on")
 			}
 			w.account(w.tenant, "another", role)
-			if info, err = w.signIn(mapped(directory.Viewer)); err != nil || info.User.Has(role) {
+			if info, err = w.signIn(mapped(entity.Viewer)); err != nil || info.User.Has(role) {
 				t.Errorf("beside another one who has the role: %+v, %v", info.User, err)
 			}
 		})

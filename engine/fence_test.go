@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -197,8 +197,8 @@ func TestInvariant04LeaseComesBeforeTheRecords(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
 	gone := &edits{
-		tenant: func(r *directory.Tenant) { r.Status = directory.Disabled },
-		joins:  func([]*directory.Join) []*directory.Join { return nil },
+		tenant: func(r *entity.Tenant) { r.Status = entity.Disabled },
+		joins:  func([]*entity.Join) []*entity.Join { return nil },
 	}
 	answers := w.localUseCases(t)
 	delete(answers, "HashPassword") // slow, and shares Engine.compute with Hash
@@ -260,19 +260,19 @@ var applianceOnly = []string{"ApplianceCall", "CreateCluster", "CreateTenant", "
 func TestInvariant05NothingWithoutALease(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
-	owner := w.userNamed("ann", directory.Owner, directory.Operator)
+	owner := w.userNamed("ann", entity.Owner, entity.Operator)
 	special := map[string][]any{
 		"EncryptBatch": {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
 		"DecryptBatch": {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
 		"RewrapBatch":  {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
 		"MACBatch":     {&engine.MACBatchRequest{Key: "tags", Items: items("a")}},
-		"RestoreSite":  {&fleet.SiteBackup{Cluster: &directory.Cluster{}}},
+		"RestoreSite":  {&fleet.SiteBackup{Cluster: &entity.Cluster{}}},
 		"Login":        {&iam.LoginRequest{Name: "ann", Password: []byte("correct horse")}},
 	}
 	for _, method := range []string{"TransitEncryptBatch", "TransitDecryptBatch", "TransitRewrapBatch"} {
 		special[method] = []any{&engine.TransitBatchRequest{Key: "user-pii", Items: make([]engine.TransitItem, 1)}}
 	}
-	special["PreauthorizeTarget"] = []any{rbac.Encrypt, func() directory.Target { return directory.Target{Context: "user-pii"} }}
+	special["PreauthorizeTarget"] = []any{rbac.Encrypt, func() entity.Target { return entity.Target{Context: "user-pii"} }}
 	special["TransitHMACBatch"] = []any{&engine.TransitHMACRequest{Key: "user-pii"}, [][]byte{nil}}
 	of := reflect.TypeFor[*engine.Engine]()
 	walked := 0
@@ -363,7 +363,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"EnrollKMIPClient", "RenewKMIPClient", "DestroyKMIPObject", "DestroyKMIPObjects", "RecoverKMIPObject", "UnlockKMIPObject",
 		"CreateObject", "CreateObjectPair", "RegisterObject", "UpdateObject", "ActivateObject", "RevokeObject", "DestroyObject",
 		"RekeyObject",
-		// These replace an expired lease with a barrier; package objects has their tests for invariant 4.
+		// These replace an expired lease with a barrier; package kmipobjects has their tests for invariant 4.
 		"GetObject", "DescribeObject", "CheckObject", "LocateObjects", "EncryptWithObject", "DecryptWithObject",
 		"ConfirmClock", "CancelLegacyDestruction", "DeleteOrphanedKey",
 		"SyncClock", // reads no records
@@ -384,7 +384,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
-	owner := w.userNamed("ann", directory.Owner)
+	owner := w.userNamed("ann", entity.Owner)
 	w.store.afterPropose = func(context.Context, command.Command) {
 		l.mu.Lock()
 		l.down = true
@@ -398,7 +398,7 @@ func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 	w.store.afterPropose = nil
 	l.reset()
 	l.fenced = time.Millisecond
-	operator := callOf(w.userNamed("olga", directory.Operator).Subject)
+	operator := callOf(w.userNamed("olga", entity.Operator).Subject)
 	if _, _, err := w.engine.CreateTenant(t.Context(), operator, "second", iam.OwnerInvitation{Hash: [32]byte{1}}); err != nil ||
 		operator.FenceWait != 2*time.Millisecond {
 		t.Errorf("two commands: %v, fenced for %v", err, operator.FenceWait)
@@ -427,7 +427,7 @@ func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
 func TestRevokingASessionOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
-	session := w.userNamed("ann", directory.Owner).Subject.Session
+	session := w.userNamed("ann", entity.Owner).Subject.Session
 	lagging := &laggingStore{fencedStore: l}
 	lagging.behind = true
 	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: lagging, Audit: w.audit})
@@ -456,7 +456,7 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 func TestRevokingAFamilyAgain(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
-	family := command.CreateRefresh{Family: directory.RefreshFamily{
+	family := command.CreateRefresh{Family: entity.RefreshFamily{
 		ID: "fam_1", Tenant: w.app.Tenant, Application: w.app.ID, Hash: [32]byte{1}, ExpiresAt: math.MaxInt64,
 	}}
 	if _, err := w.store.Propose(t.Context(), family); err != nil {
@@ -498,7 +498,7 @@ func (l *laggingStore) Barrier(ctx context.Context) error {
 
 type withoutSessions struct{ usecase.View }
 
-func (withoutSessions) Session([32]byte) *directory.Session { return nil }
+func (withoutSessions) Session([32]byte) *entity.Session { return nil }
 
 // A single-node cluster has a lease that never expires, so it never checks the clock.
 func TestOneNodeReadsNoClock(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -95,7 +95,7 @@ func (w *fixture) localUseCases(t *testing.T) map[string]func() (any, error) {
 // withCluster configures peers, key wrapping, and a backup target, as on a node with a cluster port.
 func withCluster(t *testing.T, c *engine.Config) {
 	t.Helper()
-	known := &fakeNodes{digests: []directory.NodeDigest{{ID: member(1), Applied: 1, Digest: [32]byte{1}}}}
+	known := &fakeNodes{digests: []entity.NodeDigest{{ID: member(1), Applied: 1, Digest: [32]byte{1}}}}
 	known.set(member(1))
 	c.NodeID, c.Nodes, c.Keys, c.RelyingParty = member(1), known, &fakeKeyTransfer{}, relyingParty
 	legacyContextKey, err := backup.NewDirectory(t.TempDir())
@@ -109,7 +109,7 @@ func withCluster(t *testing.T, c *engine.Config) {
 func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (any, error)) {
 	t.Helper()
 	ctx, e := t.Context(), w.engine
-	c := &clusterFixture{fixture: w, fleet: &fakeNodes{}, giver: &fakeKeyTransfer{}, operator: w.userNamed("olaf", directory.Operator)}
+	c := &clusterFixture{fixture: w, fleet: &fakeNodes{}, giver: &fakeKeyTransfer{}, operator: w.userNamed("olaf", entity.Operator)}
 	c.addMember(1)
 	read := func(method string, run func() (any, error)) {
 		all[method] = func() (any, error) {
@@ -135,12 +135,12 @@ func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (an
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.SetBackupSchedule(ctx, call(), directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 3}); err != nil {
+	if _, err := e.SetBackupSchedule(ctx, call(), entity.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 3}); err != nil {
 		t.Fatal(err)
 	}
 	read("BackupSchedule", func() (any, error) { return e.BackupSchedule(ctx, call()) })
 	read("ListBackups", func() (any, error) { return e.ListBackups(ctx, call()) })
-	keeper := w.userNamed("karl", directory.Backup)
+	keeper := w.userNamed("karl", entity.Backup)
 	read("ReadBackup", func() (any, error) {
 		err := e.ReadBackup(ctx, callOf(keeper.Subject), run.Backup, "", func(int64) (io.Writer, error) { return io.Discard, nil })
 		return orNil(err != nil, "a backup"), err
@@ -173,7 +173,7 @@ func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (an
 	read("RequestJoin/again", func() (any, error) { return e.RequestJoin(ctx, guest(), request) })
 	check := c.giver.KeyCheckValues()
 	proof := &fleet.JoinProof{
-		ID: ended.ID, Hash: joined.secret.Hash(), Check: check, Signature: joined.sign(directory.JoinCompleteDigest(ended.ID, &check)),
+		ID: ended.ID, Hash: joined.secret.Hash(), Check: check, Signature: joined.sign(entity.JoinCompleteDigest(ended.ID, &check)),
 	}
 	read("CompleteJoin/again", func() (any, error) {
 		if err := e.CompleteJoin(ctx, guest(), proof); err != nil {
@@ -188,8 +188,8 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	t.Helper()
 	ctx, e := t.Context(), w.engine
 	fresh := w.now()
-	owner := w.userNamed("ann", directory.Owner, directory.Operator)
-	other := w.userNamed("ben", directory.Owner)
+	owner := w.userNamed("ann", entity.Owner, entity.Operator)
+	other := w.userNamed("ben", entity.Owner)
 	call := func() *usecase.Call { return callOf(owner.Subject) }
 	must := func(err error) {
 		t.Helper()
@@ -200,7 +200,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	layers := engine.DefaultContexts()[0].Layers
 	const key = "host-ed25519" // created by useCases
 	_, err := e.CreateInvitation(ctx, call(), iam.InvitationSpec{
-		Email: "x@example.org", Roles: []directory.Role{directory.Developer}, Hash: [32]byte{9},
+		Email: "x@example.org", Roles: []entity.Role{entity.Developer}, Hash: [32]byte{9},
 	})
 	must(err)
 	_, err = e.CreatePolicy(ctx, call(), engine.PolicySpec{Name: "small", Expression: "data.size < 1000000", Contexts: []string{"closed"}})
@@ -380,8 +380,8 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 		begun++
 		w.clock.Add(int64(2 * time.Second)) // avoid the per-user rate limit
 		// Create the device as another node would, so that these store calls are not counted.
-		device := directory.Device{
-			Hash: [32]byte{7, byte(begun), byte(begun >> 8)}, UserCode: "DVCS-" + consonants(begun), State: directory.DevicePending,
+		device := entity.Device{
+			Hash: [32]byte{7, byte(begun), byte(begun >> 8)}, UserCode: "DVCS-" + consonants(begun), State: entity.DevicePending,
 			CreatedAt: w.now().UnixMilli(), ExpiresAt: w.now().Add(time.Minute).UnixMilli(),
 		}
 		if _, err := w.store.Propose(ctx, command.CreateDevice{Device: device}); err != nil {

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -94,7 +94,7 @@ func (e *Engine) CheckFIPS(ctx context.Context, c *usecase.Call, q FIPSQuery) (*
 const fipsObservationPeriod = 7 * 24 * time.Hour
 
 // countFIPSIssues implements fleet.Config.CheckFIPS.
-func (e *Engine) countFIPSIssues(ctx context.Context, operator *directory.User, validatedOnly bool) (int, []string) {
+func (e *Engine) countFIPSIssues(ctx context.Context, operator *entity.User, validatedOnly bool) (int, []string) {
 	q := FIPSQuery{ValidatedOnly: validatedOnly, Host: true, Since: e.now().Add(-fipsObservationPeriod).UnixMilli()}
 	report := &FIPSReport{}
 	e.checkTenantsForFIPS(operator, q, e.askNodesForFIPS(ctx, q, report), report)
@@ -170,17 +170,17 @@ func (e *Engine) askNodesForFIPS(ctx context.Context, q FIPSQuery, to *FIPSRepor
 }
 
 func (e *Engine) checkTenantsForFIPS(
-	user *directory.User, q FIPSQuery, requests []inventory.Seen[inventory.Request], to *FIPSReport,
+	user *entity.User, q FIPSQuery, requests []inventory.Seen[inventory.Request], to *FIPSReport,
 ) {
 	epoch, view := e.store.Epoch(), e.store.View()
 	for _, t := range view.Tenants() {
 		own := t.ID == user.Tenant
-		if t.Status != directory.Enabled || !own && !rbac.UserMay(user.Roles, rbac.ListTenants) {
+		if t.Status != entity.Enabled || !own && !rbac.UserMay(user.Roles, rbac.ListTenants) {
 			continue
 		}
 		checker := inventory.Checker{
 			Tenant: e.tenantInventory(view, t.ID), Policy: algs.Policy{Mode: algs.Enabled, ValidatedOnly: q.ValidatedOnly},
-			Objecting: func(c *directory.Context, other algs.Row) []string {
+			Objecting: func(c *entity.Context, other algs.Row) []string {
 				return e.objectingPolicies(e.policyCache.forTenant(t.ID, view.Tenant(t.ID), epoch), c, other)
 			},
 		}
@@ -197,14 +197,14 @@ func (e *Engine) checkTenantsForFIPS(
 }
 
 // objectingPolicies returns the enforced policies that allow encryption with a context's algorithm but not with another.
-func (e *Engine) objectingPolicies(policies []*compiledPolicy, c *directory.Context, other algs.Row) (names []string) {
+func (e *Engine) objectingPolicies(policies []*compiledPolicy, c *entity.Context, other algs.Row) (names []string) {
 	var before, after PolicyVerdict
 	own, _ := algs.Lookup(c.Algorithm)
 	e.evaluateEach(&before, policies, c, nil, rbac.Encrypt, keys.Protect, own, 0)
 	e.evaluateEach(&after, policies, c, nil, rbac.Encrypt, keys.Protect, other, 0)
 	for _, d := range after.Decisions {
 		metBefore := slices.ContainsFunc(before.Decisions, func(b PolicyDecision) bool { return b.Policy == d.Policy && b.Met })
-		if !d.Met && metBefore && d.Enforcement == directory.EnforceAll {
+		if !d.Met && metBefore && d.Enforcement == entity.EnforceAll {
 			names = append(names, d.Policy)
 		}
 	}
@@ -267,7 +267,7 @@ func (e *Engine) BlockedByFIPS() map[string]int {
 	if view := e.store.View(); s.outdated(view, epoch, now) {
 		s.blocked, s.epoch, s.at, s.revision = map[string]int{}, epoch, now, usecase.KeyRevision(view)
 		for _, t := range view.Tenants() {
-			if t.Status == directory.Enabled {
+			if t.Status == entity.Enabled {
 				checker := inventory.Checker{Tenant: inventory.Tenant{TenantView: view.Tenant(t.ID), Now: now.UnixMilli()}, Policy: e.fips}
 				countByKind(checker.Stored(), s.blocked)
 			}

@@ -25,7 +25,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm"
 	"cryptoserve/tools/testenv"
@@ -244,14 +244,14 @@ func TestAdoptedKeyDecrypts(t *testing.T) {
 func TestAdoptionRequiresProtocolVersion4(t *testing.T) {
 	t.Parallel()
 	n := enginetest.Open(t, enginetest.Snapshot{})
-	n.Apply(command.CreateCluster{Cluster: directory.Cluster{
+	n.Apply(command.CreateCluster{Cluster: entity.Cluster{
 		ID: enginetest.ClusterID, MasterKCV: n.Peers.KeyCheckValues().Master, CACertificate: []byte("CA"),
 		CAKey: []byte("CA key"), CreatedAt: enginetest.Start, CommandVersion: 3,
-	}}, command.CreateTenant{Tenant: directory.Tenant{
-		ID: enginetest.TenantID, Name: iam.DefaultTenant, Status: directory.Enabled, CreatedAt: enginetest.Start,
+	}}, command.CreateTenant{Tenant: entity.Tenant{
+		ID: enginetest.TenantID, Name: iam.DefaultTenant, Status: entity.Enabled, CreatedAt: enginetest.Start,
 	}})
 	n.AddMember(1)
-	n.AddUser(directory.User{ID: adopter, Name: "olga", Roles: []directory.Role{directory.Operator, directory.Owner}})
+	n.AddUser(entity.User{ID: adopter, Name: "olga", Roles: []entity.Role{entity.Operator, entity.Owner}})
 	n.CreateApplication(enginetest.TenantID, "signer", engine.ContextSpec{Name: "signing"})
 	applied := n.State.Applied()
 	_, planned := n.Engine.PlanAct(t.Context(), enginetest.UserCall(adopter), "key.adopt", "pki/pkcs11:object=ca")

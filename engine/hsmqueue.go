@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -51,8 +51,8 @@ func (v queuedHSM) SignDigest(
 	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.SignDigest(ctx, name, blob, public, hash, digest) })
 }
 
-func (v queuedHSM) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (secret.Bytes, error) {
-	return withSlot(ctx, v, func() (secret.Bytes, error) { return v.Vault.Agree(ctx, name, blob, peer) })
+func (v queuedHSM) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (sensitive.Bytes, error) {
+	return withSlot(ctx, v, func() (sensitive.Bytes, error) { return v.Vault.Agree(ctx, name, blob, peer) })
 }
 
 func (v queuedHSM) DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertext, label []byte) ([]byte, error) {

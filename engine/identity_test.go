@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -22,14 +22,14 @@ import (
 func TestCredentialsStayInTheTenant(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	owner := w.user(directory.Owner)
+	owner := w.user(entity.Owner)
 	second := w.newTenant("second")
 	writes := w.store.writes.Load()
 	err := w.engine.StartRefresh(t.Context(), w.appliance(second), w.family(w.app, "fam_1", [32]byte{1}))
 	if !errors.Is(err, fault.Forbidden) {
 		t.Errorf("refresh family: %v", err)
 	}
-	err = w.engine.StartSession(t.Context(), w.appliance(second), directory.Session{
+	err = w.engine.StartSession(t.Context(), w.appliance(second), entity.Session{
 		Hash: [32]byte{1}, User: owner.ID, Tenant: w.tenant,
 		CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli(),
 	})
@@ -49,7 +49,7 @@ func TestContextListIsFiltered(t *testing.T) {
 	narrowed.AllowedContexts = []string{"payment-data", "closed"}
 	bare := subject(w.newApplication(w.tenant, "bare"))
 	halves, err := w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
-		Name: "halves", Grants: []directory.Grant{{Context: "closed", Encrypt: true}, {Context: "legacy", Decrypt: true}, {Context: "user-pii"}},
+		Name: "halves", Grants: []entity.Grant{{Context: "closed", Encrypt: true}, {Context: "legacy", Decrypt: true}, {Context: "user-pii"}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestContextListIsFiltered(t *testing.T) {
 		{"narrowed", callOf(narrowed), []string{"payment-data"}},
 		{"one way only", callOf(subject(halves)), []string{"closed", "legacy"}},
 		{"nothing granted", callOf(bare), nil},
-		{"a viewer", callOf(w.user(directory.Viewer)), []string{"closed", "legacy", "payment-data", "user-pii"}},
+		{"a viewer", callOf(w.user(entity.Viewer)), []string{"closed", "legacy", "payment-data", "user-pii"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestContextListIsFiltered(t *testing.T) {
 func TestReserveIsForAdministrators(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	owner, viewer := w.user(directory.Owner), w.user(directory.Viewer)
+	owner, viewer := w.user(entity.Owner), w.user(entity.Viewer)
 	if err := w.engine.StartRefresh(t.Context(), w.appliance(w.tenant), w.family(w.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)
 	}
@@ -150,9 +150,9 @@ func TestKeySealIsDestroyed(t *testing.T) {
 	w := newFixture(t)
 	var (
 		mu   sync.Mutex
-		kept []secret.Bytes
+		kept []sensitive.Bytes
 	)
-	w.hsm.onExpand = func(info []byte, key secret.Bytes) {
+	w.hsm.onExpand = func(info []byte, key sensitive.Bytes) {
 		if bytes.Contains(info, []byte("key-seal")) {
 			mu.Lock()
 			defer mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -55,7 +55,7 @@ func TestPersonIncident(t *testing.T) {
 	}
 	u := a.store.View().Tenant(a.tenant).User(a.developer.ID)
 	app := a.engine.Application(a.mine.ID)
-	if u.Status != directory.Disabled || a.engine.SessionSubject(a.developer.Session) != nil || app.CreatedBy != a.other.ID || app.NotBefore == 0 {
+	if u.Status != entity.Disabled || a.engine.SessionSubject(a.developer.Session) != nil || app.CreatedBy != a.other.ID || app.NotBefore == 0 {
 		t.Errorf("%+v, %+v", u, app)
 	}
 	for name, c := range map[string]struct {
@@ -111,7 +111,7 @@ func TestApplicationIncident(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, by := range []*rbac.Subject{a.developer, a.admin} {
-		_, err := a.engine.SetApplicationStatus(t.Context(), callOf(by), a.mine.ID, directory.Enabled)
+		_, err := a.engine.SetApplicationStatus(t.Context(), callOf(by), a.mine.ID, entity.Enabled)
 		if (err == nil) != (by == a.admin) {
 			t.Errorf("enabling: %v", err)
 		}
@@ -141,7 +141,7 @@ func TestInvariant04RevokedAccessToken(t *testing.T) {
 		}
 	}
 	for _, what := range []iam.Revocation{
-		{Access: &directory.RevokedToken{
+		{Access: &entity.RevokedToken{
 			Token: alone.Token, Tenant: a.tenant, Application: a.mine.ID, ExpiresAt: a.now().UnixMilli() + 60_000,
 		}},
 		{Tenant: a.tenant, Family: "fam_1"},
@@ -160,19 +160,19 @@ func TestInvariant04RevokedAccessToken(t *testing.T) {
 func TestIncidentForDeletedUser(t *testing.T) {
 	t.Parallel()
 	n, ctx := enginetest.New(t), t.Context()
-	add := func(id, name, by string, role directory.Role) {
-		n.AddUser(directory.User{ID: id, Name: name, PasswordBy: by, Roles: []directory.Role{role}})
+	add := func(id, name, by string, role entity.Role) {
+		n.AddUser(entity.User{ID: id, Name: name, PasswordBy: by, Roles: []entity.Role{role}})
 	}
-	add("user_owner", "owner", "", directory.Owner)
-	add("user_admin", "admin", "", directory.Admin)
-	add("user_eve", "eve", "", directory.Owner)
-	add("user_ivy", "ivy", "user_eve", directory.Admin)
+	add("user_owner", "owner", "", entity.Owner)
+	add("user_admin", "admin", "", entity.Admin)
+	add("user_eve", "eve", "", entity.Owner)
+	add("user_ivy", "ivy", "user_eve", entity.Admin)
 	app, err := n.Engine.CreateApplication(ctx, enginetest.UserCall("user_ivy"), iam.ApplicationSpec{Name: "shop"})
 	n.Check(err)
 	n.Apply(command.DeleteUser{Tenant: enginetest.TenantID, User: "user_eve"}, command.DeleteUser{Tenant: enginetest.TenantID, User: "user_ivy"})
-	add("user_ivy3", "ivy", "", directory.Admin)
-	n.Apply(command.DeleteUser{Tenant: enginetest.TenantID, User: "user_ivy3"}, command.CreateApplication{Application: directory.Application{
-		ID: "app_old", Tenant: enginetest.TenantID, Name: "old", Status: directory.Enabled, CreatedBy: "user_forgotten",
+	add("user_ivy3", "ivy", "", entity.Admin)
+	n.Apply(command.DeleteUser{Tenant: enginetest.TenantID, User: "user_ivy3"}, command.CreateApplication{Application: entity.Application{
+		ID: "app_old", Tenant: enginetest.TenantID, Name: "old", Status: entity.Enabled, CreatedBy: "user_forgotten",
 	}})
 	plan, err := n.Engine.ContainPerson(ctx, enginetest.UserCall("user_owner"), "eve", iam.UserIncident{Revoke: true}, usecase.AnyPlan)
 	n.Check(err)
@@ -202,9 +202,9 @@ func TestIncidentForDeletedUser(t *testing.T) {
 func TestIncidentPlanIgnoresActivityOfOtherUsers(t *testing.T) {
 	t.Parallel()
 	n, ctx, owner := enginetest.New(t), t.Context(), enginetest.UserCall("user_owner")
-	n.AddUser(directory.User{ID: "user_owner", Name: "owner", Roles: []directory.Role{directory.Owner}})
-	n.AddUser(directory.User{ID: "user_eve", Name: "eve", Roles: []directory.Role{directory.Admin}})
-	n.AddUser(directory.User{ID: "user_ivy", Name: "ivy", PasswordBy: "user_eve", Roles: []directory.Role{directory.Admin}})
+	n.AddUser(entity.User{ID: "user_owner", Name: "owner", Roles: []entity.Role{entity.Owner}})
+	n.AddUser(entity.User{ID: "user_eve", Name: "eve", Roles: []entity.Role{entity.Admin}})
+	n.AddUser(entity.User{ID: "user_ivy", Name: "ivy", PasswordBy: "user_eve", Roles: []entity.Role{entity.Admin}})
 	plan, err := n.Engine.ContainPerson(ctx, owner, "user_eve", iam.UserIncident{}, "")
 	n.Check(err)
 	n.Check(second(n.Engine.CreateApplication(ctx, enginetest.UserCall("user_ivy"), iam.ApplicationSpec{Name: "shop"})))
@@ -217,14 +217,14 @@ func TestIncidentPlanIgnoresActivityOfOtherUsers(t *testing.T) {
 func TestIncidentPlanFollowsTheEnrollmentRule(t *testing.T) {
 	t.Parallel()
 	n := enginetest.New(t)
-	n.AddUser(directory.User{ID: "user_owner", Name: "owner", Roles: []directory.Role{directory.Owner}})
-	n.Apply(command.CreateApplication{Application: directory.Application{
-		ID: "app_array", Tenant: enginetest.TenantID, Name: "array", Status: directory.Enabled, Certificate: pinnedCertificate.Certificate,
+	n.AddUser(entity.User{ID: "user_owner", Name: "owner", Roles: []entity.Role{entity.Owner}})
+	n.Apply(command.CreateApplication{Application: entity.Application{
+		ID: "app_array", Tenant: enginetest.TenantID, Name: "array", Status: entity.Enabled, Certificate: pinnedCertificate.Certificate,
 	}})
 	for _, required := range []bool{false, true} {
 		if required {
-			n.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: directory.Settings{
-				Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActionEnrollKMIPClient, Approvers: 1}},
+			n.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: entity.Settings{
+				Revision: 1, Approvals: []entity.ApprovalRule{{Act: entity.ActionEnrollKMIPClient, Approvers: 1}},
 			}})
 		}
 		plan, err := n.Engine.ContainApplication(t.Context(), enginetest.UserCall("user_owner"), "app_array", false, "")

@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -36,7 +36,7 @@ func (e *Engine) Inventory(_ context.Context, c *usecase.Call, part usecase.Rang
 	}, nil
 }
 
-func (e *Engine) inventoryFor(user *directory.User, after string) (lists []usecase.List[inventory.Key]) {
+func (e *Engine) inventoryFor(user *entity.User, after string) (lists []usecase.List[inventory.Key]) {
 	view := e.store.View()
 	if rbac.UserMay(user.Roles, rbac.ListVersions) {
 		lists = append(lists, e.tenantInventory(view, user.Tenant).Keys(after))

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -42,7 +42,7 @@ func TestInventory(t *testing.T) {
 	unused, named := w.rotate("general").Version.ID, w.newKey(algs.ECDSAP256, keys.HSM)
 	w.check(errorOf(w.engine.SetKeyDisabled(t.Context(), w.owner(), named, true)))
 
-	auditor := w.callAs(directory.Auditor)
+	auditor := w.callAs(entity.Auditor)
 	cursors, list := w.inventory(auditor, "")
 	kinds := map[string]int{}
 	for i, k := range list {
@@ -65,7 +65,7 @@ func TestInventory(t *testing.T) {
 		t.Error("a standalone node's own key is missing")
 	}
 	own := kinds[inventory.KindAppliance]
-	for role, want := range map[directory.Role]int{directory.Operator: own, directory.Viewer: len(list) - own} {
+	for role, want := range map[entity.Role]int{entity.Operator: own, entity.Viewer: len(list) - own} {
 		if _, got := w.inventory(w.callAs(role), ""); len(got) != want {
 			t.Errorf("a %s sees %d keys, want %d", role, len(got), want)
 		}
@@ -137,7 +137,7 @@ func TestFIPSCheck(t *testing.T) {
 		}
 	}
 	expect(engine.FIPSQuery{})
-	carol := w.account(w.tenant, "carol", directory.Operator)
+	carol := w.account(w.tenant, "carol", entity.Operator)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "choice", Allowed: []algs.Name{algs.AES256GCMSIV}})
 	w.newContext(w.newTenant("other"), engine.ContextSpec{Name: "foreign", Algorithm: algs.ChaCha20Poly1305})

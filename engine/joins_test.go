@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/format/joincode"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testkeys"
 )
@@ -32,20 +32,20 @@ type fakeKeyTransfer struct {
 	asked int
 }
 
-func (g *fakeKeyTransfer) KeyCheckValues() directory.KeyCheckValues {
-	return directory.KeyCheckValues{Master: sharedHSM.MasterKCV(), WrapPrivate: []byte("private!"), WrapSecret: []byte("secret!!")}
+func (g *fakeKeyTransfer) KeyCheckValues() entity.KeyCheckValues {
+	return entity.KeyCheckValues{Master: sharedHSM.MasterKCV(), WrapPrivate: []byte("private!"), WrapSecret: []byte("secret!!")}
 }
 
-func (g *fakeKeyTransfer) TransferKeys(_ context.Context, joinKey []byte, hash algs.Name) (directory.KeyTransfer, error) {
+func (g *fakeKeyTransfer) TransferKeys(_ context.Context, joinKey []byte, hash algs.Name) (entity.KeyTransfer, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.asked++
 	if g.down || hash != algs.SHA256 {
-		return directory.KeyTransfer{}, errHSMDown
+		return entity.KeyTransfer{}, errHSMDown
 	}
 	public, err := x509.ParsePKIXPublicKey(joinKey)
 	if err != nil {
-		return directory.KeyTransfer{}, err
+		return entity.KeyTransfer{}, err
 	}
 	wrap := func(key string) []byte {
 		wrapped, err := rsa.EncryptOAEP(sha256.New(), rand.Reader, public.(*rsa.PublicKey), []byte(key), nil)
@@ -54,7 +54,7 @@ func (g *fakeKeyTransfer) TransferKeys(_ context.Context, joinKey []byte, hash a
 		}
 		return wrapped
 	}
-	return directory.KeyTransfer{
+	return entity.KeyTransfer{
 		Master: wrap("master"), WrapPrivate: wrap("private"), WrapSecret: wrap("secret"), Check: g.KeyCheckValues(),
 	}, nil
 }
@@ -76,7 +76,7 @@ type joiner struct {
 	*clusterFixture
 	secret joincode.Secret
 	key    *ecdsa.PrivateKey
-	says   directory.Join
+	says   entity.Join
 }
 
 // newJoiner invites a node and generates its keys.
@@ -87,8 +87,8 @@ func (c *clusterFixture) newJoiner(n int) *joiner {
 		c.t.Fatal(err)
 	}
 	key := nodeKey(member(n))
-	return &joiner{c, code.Secret, key, directory.Join{
-		Hash: code.Secret.Hash(), Node: member(n), Name: "new-" + member(n), Address: member(n) + ".example.com:8444", Method: directory.JoinWrap,
+	return &joiner{c, code.Secret, key, entity.Join{
+		Hash: code.Secret.Hash(), Node: member(n), Name: "new-" + member(n), Address: member(n) + ".example.com:8444", Method: entity.JoinWrap,
 		NodeKey: spki(c.t, &key.PublicKey), JoinKey: spki(c.t, &joinRSA().PublicKey), OAEP: "SHA-256", CommandVersion: command.LatestVersion(), Program: "1.0",
 	}}
 }
@@ -106,11 +106,11 @@ func (j *joiner) sign(digest [32]byte) []byte {
 	return signature
 }
 
-func (j *joiner) request() (*directory.Join, error) {
+func (j *joiner) request() (*entity.Join, error) {
 	return j.engine.RequestJoin(j.t.Context(), j.call(), &fleet.JoinRequest{Join: j.says, Signature: j.sign(j.says.RequestDigest())})
 }
 
-func (j *joiner) mustRequest() *directory.Join {
+func (j *joiner) mustRequest() *entity.Join {
 	j.t.Helper()
 	made, err := j.request()
 	if err != nil {
@@ -125,7 +125,7 @@ func (j *joiner) status(id string) (*fleet.JoinResponse, error) {
 
 func (j *joiner) complete(id string, change func(*fleet.JoinProof)) error {
 	check := j.giver.KeyCheckValues()
-	proof := &fleet.JoinProof{ID: id, Hash: j.secret.Hash(), Check: check, Signature: j.sign(directory.JoinCompleteDigest(id, &check))}
+	proof := &fleet.JoinProof{ID: id, Hash: j.secret.Hash(), Check: check, Signature: j.sign(entity.JoinCompleteDigest(id, &check))}
 	if change != nil {
 		change(proof)
 	}
@@ -134,7 +134,7 @@ func (j *joiner) complete(id string, change func(*fleet.JoinProof)) error {
 
 func (j *joiner) approve(id string) {
 	j.t.Helper()
-	if _, err := j.engine.ApproveJoin(j.t.Context(), j.operator, id, directory.FormatFingerprint(j.says.Fingerprint())); err != nil {
+	if _, err := j.engine.ApproveJoin(j.t.Context(), j.operator, id, entity.FormatFingerprint(j.says.Fingerprint())); err != nil {
 		j.t.Fatal(err)
 	}
 }
@@ -147,7 +147,7 @@ func TestJoin(t *testing.T) {
 	c := newClusterFixture(t)
 	j := c.newJoiner(7)
 	made := j.mustRequest()
-	if made.State != directory.JoinWaiting || made.ExpiresAt-made.CreatedAt != fleet.JoinLifetime.Milliseconds() {
+	if made.State != entity.JoinWaiting || made.ExpiresAt-made.CreatedAt != fleet.JoinLifetime.Milliseconds() {
 		t.Fatalf("%+v", made)
 	}
 	again, err := j.request() // retry after a lost response
@@ -156,14 +156,14 @@ func TestJoin(t *testing.T) {
 	}
 	records := c.audit.all.Load()
 	answer, err := j.status(made.ID)
-	if err != nil || answer.Join.State != directory.JoinWaiting || answer.Cluster != nil || answer.Members != nil || answer.Check.Master != nil {
+	if err != nil || answer.Join.State != entity.JoinWaiting || answer.Cluster != nil || answer.Members != nil || answer.Check.Master != nil {
 		t.Fatalf("%+v, %v", answer, err)
 	}
 	if c.audit.all.Load() != records {
 		t.Error("a node that waits fills the audit log")
 	}
 	list, err := listAll(c.engine.Joins)(t.Context(), c.operator)
-	if err != nil || len(list) != 1 || list[0].Fingerprint != directory.FormatFingerprint(j.says.Fingerprint()) {
+	if err != nil || len(list) != 1 || list[0].Fingerprint != entity.FormatFingerprint(j.says.Fingerprint()) {
 		t.Fatalf("%+v, %v", list, err)
 	}
 	wantError(t, j.complete(made.ID, nil), fault.Conflict, "not approved; its state is waiting")
@@ -172,7 +172,7 @@ func TestJoin(t *testing.T) {
 		t.Errorf("recorded %+v", r)
 	}
 	answer, err = j.status(made.ID)
-	if err != nil || answer.Join.State != directory.JoinApproved || answer.Cluster.ID != "cluster_1" || len(answer.Members) != 1 {
+	if err != nil || answer.Join.State != entity.JoinApproved || answer.Cluster.ID != "cluster_1" || len(answer.Members) != 1 {
 		t.Fatalf("%+v, %v", answer, err)
 	}
 	master, err := rsa.DecryptOAEP(sha256.New(), nil, joinRSA(), answer.Join.Transfer.Master, nil)
@@ -183,11 +183,11 @@ func TestJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := c.store.Node.View().Member(member(7))
-	if m == nil || m.Status != directory.MemberActive || m.Key != sha256.Sum256(j.says.NodeKey) {
+	if m == nil || m.Status != entity.MemberActive || m.Key != sha256.Sum256(j.says.NodeKey) {
 		t.Fatalf("%+v", m)
 	}
 	answer, err = j.status(made.ID)
-	if err != nil || answer.Join.State != directory.JoinDone || answer.Join.Transfer != nil || len(answer.Members) != 2 {
+	if err != nil || answer.Join.State != entity.JoinDone || answer.Join.Transfer != nil || len(answer.Members) != 2 {
 		t.Fatalf("%+v, %v", answer, err)
 	}
 	// Resubmitting the same proof is a no-op.
@@ -282,13 +282,13 @@ func TestRequestJoinRefuses(t *testing.T) {
 	// The signature covers every field of the request.
 	j := c.newJoiner(9)
 	signature := j.sign(j.says.RequestDigest())
-	for name, change := range map[string]func(*directory.Join){
-		"node": func(j *directory.Join) { j.Node += "x" }, "name": func(j *directory.Join) { j.Name += "x" },
-		"address": func(j *directory.Join) { j.Address = "x" + j.Address }, "API": func(j *directory.Join) { j.API = "a:1" },
-		"version": func(j *directory.Join) { j.CommandVersion++ }, "program": func(j *directory.Join) { j.Program += "x" },
-		"hash":        func(j *directory.Join) { j.OAEP = "SHA-1" },
-		"check value": func(j *directory.Join) { j.Check.Master = []byte("x") },
-		"method":      func(j *directory.Join) { j.Method = directory.JoinShared },
+	for name, change := range map[string]func(*entity.Join){
+		"node": func(j *entity.Join) { j.Node += "x" }, "name": func(j *entity.Join) { j.Name += "x" },
+		"address": func(j *entity.Join) { j.Address = "x" + j.Address }, "API": func(j *entity.Join) { j.API = "a:1" },
+		"version": func(j *entity.Join) { j.CommandVersion++ }, "program": func(j *entity.Join) { j.Program += "x" },
+		"hash":        func(j *entity.Join) { j.OAEP = "SHA-1" },
+		"check value": func(j *entity.Join) { j.Check.Master = []byte("x") },
+		"method":      func(j *entity.Join) { j.Method = entity.JoinShared },
 	} {
 		c.clock.Add(int64(time.Minute))
 		said := j.says
@@ -306,7 +306,7 @@ func TestApproveJoinRefuses(t *testing.T) {
 	c := newClusterFixture(t)
 	j := c.newJoiner(2)
 	id := j.mustRequest().ID
-	whole := directory.FormatFingerprint(j.says.Fingerprint())
+	whole := entity.FormatFingerprint(j.says.Fingerprint())
 	approve := func(fingerprint string) error {
 		_, err := c.engine.ApproveJoin(t.Context(), c.operator, id, fingerprint)
 		return err
@@ -315,7 +315,7 @@ func TestApproveJoinRefuses(t *testing.T) {
 	other[0] ^= 1
 	last := j.says.Fingerprint()
 	last[31] ^= 1
-	for name, given := range map[string]string{"first": directory.FormatFingerprint(other), "last": hex.EncodeToString(last[:])} {
+	for name, given := range map[string]string{"first": entity.FormatFingerprint(other), "last": hex.EncodeToString(last[:])} {
 		if err := approve(given); fault.Of(err) != fault.Forbidden || !strings.Contains(err.Error(), "deny the request") {
 			t.Errorf("%s digit: %v", name, err)
 		}
@@ -330,14 +330,14 @@ func TestApproveJoinRefuses(t *testing.T) {
 	if err := approve(whole); fault.Of(err) != fault.HSMUnavailable {
 		t.Fatalf("%v", err)
 	}
-	if got := c.store.Node.View().Join(id); got.State != directory.JoinWaiting {
+	if got := c.store.Node.View().Join(id); got.State != entity.JoinWaiting {
 		t.Fatalf("%+v", got)
 	}
 	c.giver.down = false
 	_, err := c.engine.ApproveJoin(t.Context(), c.operator, "join_0", whole)
 	wantError(t, err, fault.NotFound, "join request not found")
 	info, err := c.engine.ApproveJoin(t.Context(), c.operator, id, strings.ToUpper(whole[:19]))
-	if err != nil || info.Record.State != directory.JoinApproved || info.Fingerprint != whole {
+	if err != nil || info.Record.State != entity.JoinApproved || info.Fingerprint != whole {
 		t.Fatalf("%+v, %v", info, err)
 	}
 	wantError(t, approve(whole), fault.Conflict, "already decided; its state is approved")
@@ -346,7 +346,7 @@ func TestApproveJoinRefuses(t *testing.T) {
 	late := c.newJoiner(3)
 	lateID := late.mustRequest().ID
 	c.clock.Add(int64(fleet.JoinLifetime))
-	_, err = c.engine.DenyJoin(t.Context(), c.userNamed("o2", directory.Operator), lateID)
+	_, err = c.engine.DenyJoin(t.Context(), c.userNamed("o2", entity.Operator), lateID)
 	wantError(t, err, fault.NotFound, "expired")
 }
 
@@ -356,11 +356,11 @@ func TestDenyJoin(t *testing.T) {
 	c := newClusterFixture(t)
 	j := c.newJoiner(2)
 	id := j.mustRequest().ID
-	if info, err := c.engine.DenyJoin(t.Context(), c.operator, id); err != nil || info.Record.State != directory.JoinDenied {
+	if info, err := c.engine.DenyJoin(t.Context(), c.operator, id); err != nil || info.Record.State != entity.JoinDenied {
 		t.Fatalf("%+v, %v", info, err)
 	}
 	answer, err := j.status(id)
-	if err != nil || answer.Join.State != directory.JoinDenied || answer.Cluster != nil || answer.Join.Transfer != nil {
+	if err != nil || answer.Join.State != entity.JoinDenied || answer.Cluster != nil || answer.Join.Transfer != nil {
 		t.Fatalf("%+v, %v", answer, err)
 	}
 	wantError(t, j.complete(id, nil), fault.Conflict, "state is denied")
@@ -370,14 +370,14 @@ func TestDenyJoin(t *testing.T) {
 func TestJoinWithTheSameKeys(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
-	for n, method := range []directory.JoinMethod{directory.JoinShared, directory.JoinPreloaded} {
+	for n, method := range []entity.JoinMethod{entity.JoinShared, entity.JoinPreloaded} {
 		j := c.newJoiner(n + 2)
 		j.says.Method, j.says.JoinKey, j.says.OAEP, j.says.Check = method, nil, "", c.giver.KeyCheckValues()
 		wrong := c.newJoiner(n + 4)
 		wrong.says.Method, wrong.says.JoinKey, wrong.says.OAEP, wrong.says.Check = method, nil, "", c.giver.KeyCheckValues()
 		wrong.says.Check.WrapSecret = []byte("another!")
 		bad := wrong.mustRequest().ID
-		_, err := c.engine.ApproveJoin(t.Context(), c.operator, bad, directory.FormatFingerprint(wrong.says.Fingerprint()))
+		_, err := c.engine.ApproveJoin(t.Context(), c.operator, bad, entity.FormatFingerprint(wrong.says.Fingerprint()))
 		wantError(t, err, fault.Conflict, "do not match the cluster's")
 		id := j.mustRequest().ID
 		j.approve(id)
@@ -411,11 +411,11 @@ func TestCompleteJoinRefuses(t *testing.T) {
 		"another request":  {func(p *fleet.JoinProof) { p.ID = otherID }, fault.Unauthenticated, "already used or expired"},
 		"another's code":   {func(p *fleet.JoinProof) { p.Hash = other.secret.Hash() }, fault.Unauthenticated, "already used or expired"},
 		"other keys":       {func(p *fleet.JoinProof) { p.Check.Master = []byte("12345678") }, fault.Conflict, "check values differ"},
-		"no keys":          {func(p *fleet.JoinProof) { p.Check = directory.KeyCheckValues{} }, fault.Conflict, "check values differ"},
+		"no keys":          {func(p *fleet.JoinProof) { p.Check = entity.KeyCheckValues{} }, fault.Conflict, "check values differ"},
 		"no signature":     {func(p *fleet.JoinProof) { p.Signature = nil }, fault.Forbidden, "not signed by the approved node key"},
-		"another's proof":  {func(p *fleet.JoinProof) { p.Signature = other.sign(directory.JoinCompleteDigest(id, &p.Check)) }, fault.Forbidden, "not signed"},
+		"another's proof":  {func(p *fleet.JoinProof) { p.Signature = other.sign(entity.JoinCompleteDigest(id, &p.Check)) }, fault.Forbidden, "not signed"},
 		"another purpose":  {func(p *fleet.JoinProof) { p.Signature = j.sign(j.says.RequestDigest()) }, fault.Forbidden, "not signed"},
-		"another's number": {func(p *fleet.JoinProof) { p.Signature = j.sign(directory.JoinCompleteDigest(otherID, &p.Check)) }, fault.Forbidden, "not signed"},
+		"another's number": {func(p *fleet.JoinProof) { p.Signature = j.sign(entity.JoinCompleteDigest(otherID, &p.Check)) }, fault.Forbidden, "not signed"},
 	} {
 		c.clock.Add(int64(time.Minute))
 		err := j.complete(id, test.change)

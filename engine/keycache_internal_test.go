@@ -6,16 +6,16 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 type availableHSM struct{ Vault }
 
 func (availableHSM) DownSince() (time.Time, bool) { return time.Time{}, false }
 
-func emptyKeyCache(t *testing.T, size int) *keyCache[secret.Bytes] {
+func emptyKeyCache(t *testing.T, size int) *keyCache[sensitive.Bytes] {
 	t.Helper()
-	c, err := newKeyCache[secret.Bytes](Config{Vault: availableHSM{}, CachedKeys: size, Now: time.Now})
+	c, err := newKeyCache[sensitive.Bytes](Config{Vault: availableHSM{}, CachedKeys: size, Now: time.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,9 +23,9 @@ func emptyKeyCache(t *testing.T, size int) *keyCache[secret.Bytes] {
 }
 
 // useNumberedKeys uses each of the keys 0 to n-1 once.
-func useNumberedKeys(t *testing.T, c *keyCache[secret.Bytes], n int) {
+func useNumberedKeys(t *testing.T, c *keyCache[sensitive.Bytes], n int) {
 	t.Helper()
-	load := func(context.Context) (secret.Bytes, error) { return secret.New([]byte{1}), nil }
+	load := func(context.Context) (sensitive.Bytes, error) { return sensitive.New([]byte{1}), nil }
 	for i := range n {
 		id := strconv.Itoa(i)
 		h, err := c.get(t.Context(), id, keyOwner{keyID: id}, load)

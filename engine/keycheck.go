@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -160,8 +160,8 @@ func askMembers[R any](
 	e *Engine, standbys bool, local func() R, remote func(node string) (R, error),
 ) []memberResponse[R] {
 	view := e.store.View()
-	others := slices.DeleteFunc(view.Members(), func(m *directory.Member) bool {
-		return m.Status != directory.MemberActive || m.ID == e.NodeID() || m.Standby && !standbys
+	others := slices.DeleteFunc(view.Members(), func(m *entity.Member) bool {
+		return m.Status != entity.MemberActive || m.ID == e.NodeID() || m.Standby && !standbys
 	})
 	list := make([]memberResponse[R], 1+len(others))
 	var calls sync.WaitGroup

@@ -9,18 +9,17 @@ import (
 	"fmt"
 	"time"
 
-	"cryptoserve/engine/crypto/keywrap"
-	"cryptoserve/engine/derive"
-
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
+	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/crypto/mac"
 	"cryptoserve/engine/crypto/signature"
+	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -176,7 +175,7 @@ func (e *Engine) checkHashRestriction(v *keys.Version) error {
 
 // importOnHost parses an unwrapped key and stores it, encrypted, in v. key is PKCS#8 for a private key and raw bytes
 // for a secret key.
-func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version, key secret.Bytes) error {
+func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version, key sensitive.Bytes) error {
 	var public, private []byte
 	var err error
 	switch row.Class {
@@ -254,16 +253,16 @@ func (e *Engine) importPrivateKey(ctx context.Context, pair *keys.Import) (*rsa.
 }
 
 // unwrapImported unwraps an imported host-protected key in memory, outside the HSM.
-func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped []byte) (secret.Bytes, error) {
+func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped []byte) (sensitive.Bytes, error) {
 	private, err := e.importPrivateKey(ctx, pair)
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
 	key, err := keywrap.Unwrap(private, pair.Hash, wrapped, maxWrappedKeyBytes)
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
-	return secret.New(key), nil
+	return sensitive.New(key), nil
 }
 
 // importIntoHSM unwraps an imported key inside the HSM, and stores it in v as a key blob that only this cluster's HSMs

@@ -10,13 +10,13 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // dek returns a version's data key. If the key is not cached, dek derives it or decrypts the stored copy. The caller
 // must release the key.
-func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[secret.Bytes], error) {
-	return loadKey(ctx, e.deks, v.ID, v, func(ctx context.Context) (secret.Bytes, error) {
+func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[sensitive.Bytes], error) {
+	return loadKey(ctx, e.deks, v.ID, v, func(ctx context.Context) (sensitive.Bytes, error) {
 		return derive.Material(ctx, e.hsm, v)
 	})
 }
@@ -25,15 +25,15 @@ func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[secret.By
 const hmacKeySuffix = "/hmac"
 
 // hmacKey returns a version's second key, with which transit requests compute HMACs. The caller must release it.
-func (e *Engine) hmacKey(ctx context.Context, v *keys.Version) (*cachedKey[secret.Bytes], error) {
-	return loadKey(ctx, e.deks, v.ID+hmacKeySuffix, v, func(ctx context.Context) (secret.Bytes, error) {
+func (e *Engine) hmacKey(ctx context.Context, v *keys.Version) (*cachedKey[sensitive.Bytes], error) {
+	return loadKey(ctx, e.deks, v.ID+hmacKeySuffix, v, func(ctx context.Context) (sensitive.Bytes, error) {
 		return derive.HMACKey(ctx, e.hsm, v)
 	})
 }
 
 // dekFor is like dek, but if v is the active version it also remembers the key in the cached authorization decision p.
 // Later calls that use p then skip the key cache lookup.
-func (e *Engine) dekFor(ctx context.Context, p *plan, v *keys.Version) (*cachedKey[secret.Bytes], error) {
+func (e *Engine) dekFor(ctx context.Context, p *plan, v *keys.Version) (*cachedKey[sensitive.Bytes], error) {
 	if v != p.active {
 		return e.dek(ctx, v)
 	}

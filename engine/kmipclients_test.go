@@ -26,7 +26,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -38,10 +38,10 @@ type enrollFixture struct {
 
 func newEnrollFixture(t *testing.T, options ...func(*engine.Config)) *enrollFixture {
 	w := &enrollFixture{enginetest.New(t, options...), t}
-	for name, role := range map[string]directory.Role{
-		"owner": directory.Owner, "admin": directory.Admin, "developer": directory.Developer,
+	for name, role := range map[string]entity.Role{
+		"owner": entity.Owner, "admin": entity.Admin, "developer": entity.Developer,
 	} {
-		w.AddUser(directory.User{ID: name, Name: name, Roles: []directory.Role{role}})
+		w.AddUser(entity.User{ID: name, Name: name, Roles: []entity.Role{role}})
 	}
 	return w
 }
@@ -90,7 +90,7 @@ func (w *enrollFixture) renew(id string, in iam.KMIPCredential) *iam.KMIPClient 
 }
 
 // owner returns the application that a certificate authenticates.
-func (w *enrollFixture) owner(c *x509.Certificate) *directory.Application {
+func (w *enrollFixture) owner(c *x509.Certificate) *entity.Application {
 	return w.Engine.ApplicationByCertificate(sha256.Sum256(c.RawSubjectPublicKeyInfo))
 }
 
@@ -111,7 +111,7 @@ func TestEnrollKMIPClient(t *testing.T) {
 	})})
 	c, app := first.Certificate, w.owner(first.Certificate)
 	if app == nil || app.ID != first.Application.ID || len(app.SealedKey)+len(app.PublicKey) > 0 ||
-		!slices.Equal(app.SecretGrants, []directory.SecretGrant{{Store: "DB-1", Path: "*", Read: true, Write: true}}) {
+		!slices.Equal(app.SecretGrants, []entity.SecretGrant{{Store: "DB-1", Path: "*", Read: true, Write: true}}) {
 		t.Fatalf("application: %+v", app)
 	}
 	if store := w.State.View().Tenant(app.Tenant).SecretStore("DB-1"); store == nil || !store.KMIP {
@@ -131,7 +131,7 @@ func TestEnrollKMIPClient(t *testing.T) {
 	ca, err := enginetest.SharedCA()
 	w.Check(err)
 	if c := second.Certificate; c.Subject.CommonName != "replica" || !c.NotAfter.Equal(ca.Certificate.NotAfter) ||
-		!slices.Equal(w.owner(c).SecretGrants, []directory.SecretGrant{{Store: "DB-1", Path: "*", Read: true}}) {
+		!slices.Equal(w.owner(c).SecretGrants, []entity.SecretGrant{{Store: "DB-1", Path: "*", Read: true}}) {
 		t.Errorf("replica: %s until %v with %v", c.Subject, c.NotAfter, second.Grants)
 	}
 
@@ -200,7 +200,7 @@ func TestRejectedEnrollmentLeavesNothing(t *testing.T) {
 		w.wantFault(errorOf(w.Engine.EnrollKMIPClient(t.Context(), enginetest.UserCall(c.user), c.in)), c.kind, c.says)
 	}
 	tenant := w.State.View().Tenant(enginetest.TenantID)
-	if stores := slices.Collect(tenant.SecretStoresIn(directory.Span{})); len(stores) != 2 || len(tenant.Applications()) != 1 {
+	if stores := slices.Collect(tenant.SecretStoresIn(entity.Span{})); len(stores) != 2 || len(tenant.Applications()) != 1 {
 		t.Errorf("%d stores and %d applications", len(stores), len(tenant.Applications()))
 	}
 }
@@ -224,9 +224,9 @@ func TestRenewKMIPClient(t *testing.T) {
 	wantNotice(false)
 	w.Clock.Advance(time.Minute)
 	wantNotice(true)
-	w.Check(errorOf(w.Engine.SetApplicationStatus(ctx, enginetest.UserCall("admin"), id, directory.Disabled)))
+	w.Check(errorOf(w.Engine.SetApplicationStatus(ctx, enginetest.UserCall("admin"), id, entity.Disabled)))
 	wantNotice(false)
-	w.Check(errorOf(w.Engine.SetApplicationStatus(ctx, enginetest.UserCall("admin"), id, directory.Enabled)))
+	w.Check(errorOf(w.Engine.SetApplicationStatus(ctx, enginetest.UserCall("admin"), id, entity.Enabled)))
 
 	plan, err := w.Engine.ContainApplication(ctx, enginetest.UserCall("admin"), id, false, "")
 	w.Check(err)
@@ -274,11 +274,11 @@ func TestEnrollmentWithSeveralTenants(t *testing.T) {
 	early, late := w.newKey(elliptic.P256()), w.newKey(elliptic.P256())
 	victim := w.enroll(iam.KMIPEnrollment{Name: "early", KMIPCredential: iam.KMIPCredential{Own: w.selfSigned(early)}})
 	w.Apply(
-		command.CreateTenant{Tenant: directory.Tenant{ID: "tenant_2", Name: "second", Status: directory.Enabled}},
-		command.CreateUser{User: directory.User{
-			ID: "rival", Tenant: "tenant_2", Name: "rival", Status: directory.Enabled, Roles: []directory.Role{directory.Owner},
+		command.CreateTenant{Tenant: entity.Tenant{ID: "tenant_2", Name: "second", Status: entity.Enabled}},
+		command.CreateUser{User: entity.User{
+			ID: "rival", Tenant: "tenant_2", Name: "rival", Status: entity.Enabled, Roles: []entity.Role{entity.Owner},
 		}},
-		command.CreateSession{Session: directory.Session{
+		command.CreateSession{Session: entity.Session{
 			Hash: enginetest.SessionHash("rival"), User: "rival", Tenant: "tenant_2", Provider: "password",
 			CreatedAt: enginetest.Start, ExpiresAt: enginetest.Start + usecase.SessionLifetime.Milliseconds(),
 		}},

@@ -5,9 +5,9 @@ import (
 
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/objects"
+	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -15,17 +15,17 @@ import (
 func (w *fixture) addKMIPUserUseCases(t *testing.T, all map[string]func() (any, error), call func() *usecase.Call) {
 	t.Helper()
 	for _, c := range []command.Command{
-		command.CreateSecretStore{Store: directory.SecretStore{
+		command.CreateSecretStore{Store: entity.SecretStore{
 			Tenant: w.tenant, Name: "tapes", ID: "store_tapes", CreatedAt: 1, CreatedBy: "setup", KMIP: true,
 		}},
-		command.CreateKMIPObjects{Objects: []command.NewKMIPObject{{Object: enginetest.KMIPKey(), Version: directory.SecretVersion{
-			SecretRef: directory.SecretRef{Tenant: w.tenant, Store: "tapes", Path: "id"}, Number: 1, Sealed: []byte{0}, CreatedAt: 1, CreatedBy: "app",
+		command.CreateKMIPObjects{Objects: []command.NewKMIPObject{{Object: enginetest.KMIPKey(), Version: entity.SecretVersion{
+			SecretRef: entity.SecretRef{Tenant: w.tenant, Store: "tapes", Path: "id"}, Number: 1, Sealed: []byte{0}, CreatedAt: 1, CreatedBy: "app",
 		}}}},
 	} {
 		w.check(errorOf(w.store.Propose(t.Context(), c)))
 	}
 	w.check(errorOf(w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
-		Name: "tapes", SecretGrants: []directory.SecretGrant{{Store: "tapes", Path: "*", Read: true}},
+		Name: "tapes", SecretGrants: []entity.SecretGrant{{Store: "tapes", Path: "*", Read: true}},
 	})))
 	all["KMIPObject"] = func() (any, error) {
 		out, err := w.engine.KMIPObject(t.Context(), call(), "id")
@@ -35,7 +35,7 @@ func (w *fixture) addKMIPUserUseCases(t *testing.T, all map[string]func() (any, 
 		return orNil(out.ID == "", out), err
 	}
 	all["ListKMIPObjects"] = func() (any, error) {
-		out, err := w.engine.ListKMIPObjects(t.Context(), call(), objects.Filter{}, usecase.Range{})
+		out, err := w.engine.ListKMIPObjects(t.Context(), call(), kmipobjects.Filter{}, usecase.Range{})
 		return orNil(out == nil, out), err
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -138,7 +138,7 @@ func (w *fixture) staleDataCases(t *testing.T) map[string]staleCase {
 	}
 	grant := func(context string) error {
 		w.newContext(w.tenant, engine.ContextSpec{Name: context})
-		spec := iam.ApplicationChange{Before: w.app.Grants, Grants: append(slices.Clip(w.app.Grants), directory.Grant{Context: context, Encrypt: true, Decrypt: true})}
+		spec := iam.ApplicationChange{Before: w.app.Grants, Grants: append(slices.Clip(w.app.Grants), entity.Grant{Context: context, Encrypt: true, Decrypt: true})}
 		app, err := w.engine.ChangeApplication(ctx, w.owner(), w.app.ID, spec)
 		if err == nil {
 			w.app = app
@@ -214,7 +214,7 @@ func (w *fixture) staleDataCases(t *testing.T) map[string]staleCase {
 func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 	t.Helper()
 	ctx, number := t.Context(), 0
-	owner := w.userNamed("anna", directory.Owner).Subject
+	owner := w.userNamed("anna", entity.Owner).Subject
 	name := ""
 	create := func() error {
 		number++
@@ -255,14 +255,14 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 			return err
 		})},
 		"read settings": {func() error {
-			w.setSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 7, Burst: 7} })
+			w.setSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 7, Burst: 7} })
 			return nil
 		}, asks(rbac.ReadSettings, func(e *engine.Engine, c *usecase.Call) error {
 			s, err := e.Settings(ctx, c)
 			return requireTrue(err == nil && s.SubjectRate.Burst == 7, err)
 		})},
 		"use a new session": {func() error {
-			session = w.signedIn(w.account(w.tenant, "ben", directory.Viewer)).Subject.Session
+			session = w.signedIn(w.account(w.tenant, "ben", entity.Viewer)).Subject.Session
 			return nil
 		},
 			func(e *engine.Engine) error {
@@ -274,13 +274,13 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 				}
 				return requireTrue(e.SessionSubject(session) != nil, nil)
 			}},
-		"sign in as a new user": {func() error { w.account(w.tenant, "carl", directory.Viewer); return nil }, func(e *engine.Engine) error {
+		"sign in as a new user": {func() error { w.account(w.tenant, "carl", entity.Viewer); return nil }, func(e *engine.Engine) error {
 			_, err := e.Login(ctx, callFrom("192.0.2.2"), &iam.LoginRequest{Tenant: "first", Name: "carl", Password: []byte(goodPassword), Session: randomHash()})
 			return err
 		}},
 		"take a new invitation": {func() error {
 			code = randomHash()
-			_, err := w.engine.CreateInvitation(ctx, callOf(owner), iam.InvitationSpec{Hash: code, Roles: []directory.Role{directory.Viewer}})
+			_, err := w.engine.CreateInvitation(ctx, callOf(owner), iam.InvitationSpec{Hash: code, Roles: []entity.Role{entity.Viewer}})
 			return err
 		}, func(e *engine.Engine) error {
 			_, err := e.AcceptInvitation(ctx, callFrom("192.0.2.3"), &iam.AcceptRequest{
@@ -289,7 +289,7 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 			return err
 		}},
 		"redeem a code that was approved": {func() error {
-			var d *directory.Device
+			var d *entity.Device
 			d, device = w.newDevice()
 			_, err := w.engine.DecideDevice(ctx, callOf(owner), d.UserCode, true)
 			return err
@@ -389,9 +389,9 @@ func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 func TestASecondAttemptIsNotCountedTwice(t *testing.T) {
 	w, e, l := newLaggingNode(t)
 	w.freezeClock()
-	w.setSettings(func(s *directory.Settings) {
-		s.ContextRate = directory.Rate{PerSecond: 1, Burst: 2}
-		s.Budget = &directory.Budget{Records: 2, Seconds: 3600}
+	w.setSettings(func(s *entity.Settings) {
+		s.ContextRate = entity.Rate{PerSecond: 1, Burst: 2}
+		s.Budget = &entity.Budget{Records: 2, Seconds: 3600}
 	})
 	for i := range 3 {
 		l.freeze()

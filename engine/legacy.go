@@ -13,9 +13,9 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -56,7 +56,7 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 	r := c.Begin(rbac.ImportLegacy)
 	var out LegacyResult
 	keep := func() {}
-	err := e.base.ChangeAll(ctx, c, &r, rbac.ImportLegacy, func(*directory.User) ([]command.Command, error) {
+	err := e.base.ChangeAll(ctx, c, &r, rbac.ImportLegacy, func(*entity.User) ([]command.Command, error) {
 		if n := len(in.Versions) + len(in.Pairs); n > MaxLegacyKeys {
 			return nil, fault.BadField("keys", fmt.Sprintf("has %d entries; at most %d can be imported per request", n, MaxLegacyKeys))
 		}
@@ -155,7 +155,7 @@ func (e *Engine) storeLegacyInHSM(ctx context.Context, m *keys.LegacyMaster, pai
 func (e *Engine) legacyPairs(
 	ctx context.Context, tenant usecase.TenantView, tenantID string, m *keys.LegacyMaster, list []LegacyPair,
 ) (added []keys.LegacyKey, known int, err error) {
-	wrapping := map[string]secret.Bytes{} // wrapping keys by HKDF info, one per context
+	wrapping := map[string]sensitive.Bytes{} // wrapping keys by HKDF info, one per context
 	defer func() {
 		for _, key := range wrapping {
 			key.Destroy()
@@ -258,7 +258,7 @@ func checkLegacyKeys(tenant usecase.TenantView, list []keys.LegacyKey) error {
 		if err := k.Validate(); err != nil {
 			return fault.BadField("keys", err.Error())
 		}
-		if c := tenant.Context(k.Context); c == nil || c.Status != directory.Enabled {
+		if c := tenant.Context(k.Context); c == nil || c.Status != entity.Enabled {
 			return fault.BadField("keys", "context "+k.Context+" of key "+k.KeyID+" does not exist or is disabled; create or enable it first")
 		}
 	}

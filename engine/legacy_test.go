@@ -22,7 +22,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -260,7 +260,7 @@ func TestLegacyImportRefuses(t *testing.T) {
 			}
 		})
 	}
-	if _, err := w.engine.ImportLegacy(ctx, w.userCall(w.tenant, directory.Viewer), good()); !errors.Is(err, fault.Forbidden) {
+	if _, err := w.engine.ImportLegacy(ctx, w.userCall(w.tenant, entity.Viewer), good()); !errors.Is(err, fault.Forbidden) {
 		t.Fatalf("a viewer: %v", err)
 	}
 	if _, err := w.engine.ImportLegacy(ctx, w.call(), good()); !errors.Is(err, fault.Forbidden) {

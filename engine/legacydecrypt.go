@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // unusableLegacyCause returns the reason why a key imported from upstream CryptoServe cannot decrypt in p's context, or
@@ -55,10 +55,10 @@ func (e *Engine) legacyKey(
 	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
 	info := derived.Info(size)
 	d, err := e.deks.get(ctx, fmt.Sprintf("legacy/%d/%s/%s", k.Master, k.Tenant, info), of,
-		func(ctx context.Context) (secret.Bytes, error) {
+		func(ctx context.Context) (sensitive.Bytes, error) {
 			master := p.tenant.LegacyMaster(k.Master)
 			if master == nil {
-				return secret.Bytes{}, fault.New(fault.Internal, "engine.legacy", "the imported master key is missing")
+				return sensitive.Bytes{}, fault.New(fault.Internal, "engine.legacy", "the imported master key is missing")
 			}
 			return e.hsm.LegacyExpand(ctx, master.Number, master.Wrapped, master.KCV, info, size)
 		})

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -76,11 +76,11 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 //
 // A reason is required. DestroyLegacy fails if the time since any of the keys was last used is shorter than the waiting
 // period. If the operation needs approval, DestroyLegacy returns the approval request.
-func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
+func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*entity.Approval, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = legacyLabel(number)
-	about := usecase.Approvable{Action: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
-	return e.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*directory.User) (command.Command, error) {
+	about := usecase.Approvable{Action: entity.ActionDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
+	return e.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*entity.User) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason
 		}

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -37,7 +37,7 @@ func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) Version
 	if c := tenant.Context(v.Context); c != nil {
 		// A restore can add a deterministic version to a salted context.
 		unsalted := v.Derived() && len(v.Salt) == 0 && v.State != keys.Destroyed
-		info.Active, info.Shreddable = c.ActiveKey == v.ID, c.Derivation != directory.Deterministic && !unsalted
+		info.Active, info.Shreddable = c.ActiveKey == v.ID, c.Derivation != entity.Deterministic && !unsalted
 	}
 	return info
 }
@@ -147,7 +147,7 @@ func (e *Engine) CompromiseVersion(ctx context.Context, c *usecase.Call, keyID, 
 type Destruction struct {
 	Version  VersionInfo
 	Warnings []string
-	Approval *directory.Approval // set if approval is pending and nothing has changed yet
+	Approval *entity.Approval // set if approval is pending and nothing has changed yet
 }
 
 // maxWaitDays is the maximum waiting period before a key version is destroyed. Tenant settings have the same limit.
@@ -169,8 +169,8 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 	r.Resource = keyID
 	var out Destruction
 	var err error
-	about := usecase.Approvable{Action: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: keyID, Reason: reason}
-	out.Approval, err = e.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*directory.User) (command.Command, error) {
+	about := usecase.Approvable{Action: entity.ActionDestroyKey, Tenant: c.Tenant(), Resource: keyID, Reason: reason}
+	out.Approval, err = e.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*entity.User) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason
 		}
@@ -227,7 +227,7 @@ func (e *Engine) waitStart(wait int64) int64 {
 
 // destroyWait returns the waiting period before a key is destroyed, in milliseconds. The "days" argument is the period
 // that the caller requested, or nil for the default.
-func (e *Engine) destroyWait(s *directory.Settings, days *int) (int64, error) {
+func (e *Engine) destroyWait(s *entity.Settings, days *int) (int64, error) {
 	if days == nil {
 		return max(s.DestructionDelay(), e.minDestroyWait), nil
 	}

@@ -12,9 +12,9 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -35,7 +35,7 @@ func TestInvariant06WhatWasEncryptedStaysReadable(t *testing.T) {
 		w.newContext(w.tenant, engine.ContextSpec{Name: m.context, Format: format})
 		app := w.newApplication(w.tenant, m.context, m.context)
 		if m.permitted = rapid.Bool().Draw(t, "permitted"); m.permitted {
-			w.propose(command.ChangeApplication{Tenant: w.tenant, Application: app.ID, Before: app.Grants, Grants: []directory.Grant{
+			w.propose(command.ChangeApplication{Tenant: w.tenant, Application: app.ID, Before: app.Grants, Grants: []entity.Grant{
 				{Context: m.context, Encrypt: true, Decrypt: true, Compromised: true},
 			}})
 		}
@@ -132,7 +132,7 @@ func (m *lifecycleModel) check(t *rapid.T) {
 		processes := v.DestroyAt == 0 && v.Number >= m.minimum &&
 			(v.State == keys.Active || v.State == keys.Deactivated || v.State == keys.Compromised && m.permitted)
 		derived := 0
-		m.w.hsm.onExpand = func([]byte, secret.Bytes) { derived++ }
+		m.w.hsm.onExpand = func([]byte, sensitive.Bytes) { derived++ }
 		out, err := m.w.engine.Decrypt(m.w.t.Context(), m.call(), &engine.DecryptRequest{Context: m.context, Ciphertext: f.ciphertext})
 		m.w.hsm.onExpand = nil
 		switch {

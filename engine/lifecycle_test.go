@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -155,8 +155,8 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 		acts["rotation"] = func(string) error { return w.engine.SetKeyRotation(ctx, c(), key, 30) }
 		return acts
 	}
-	for _, role := range directory.Roles {
-		allowed := role == directory.Admin || role == directory.Owner
+	for _, role := range entity.Roles {
+		allowed := role == entity.Admin || role == entity.Owner
 		for name, act := range calls(func() *usecase.Call { return w.userCall(w.tenant, role) }) {
 			if name == "suspend" && allowed {
 				continue // covered by TestVersionStateTransitions
@@ -177,7 +177,7 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 			t.Errorf("%s as nobody: %v", name, err)
 		}
 	}
-	for name, act := range calls(func() *usecase.Call { return w.userCall(other, directory.Owner) }) {
+	for name, act := range calls(func() *usecase.Call { return w.userCall(other, entity.Owner) }) {
 		theirs, none := act(id), act("key_user-pii_0000000000000000")
 		if !errors.Is(theirs, fault.NotFound) || theirs.Error() != none.Error() {
 			t.Errorf("%s from another tenant: %v, and of nothing: %v", name, theirs, none)
@@ -195,9 +195,9 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 		},
 	}
 	for name, list := range lists {
-		for _, role := range directory.Roles {
+		for _, role := range entity.Roles {
 			want := fault.Unknown
-			if role == directory.Operator || role == directory.Backup {
+			if role == entity.Operator || role == entity.Backup {
 				want = fault.Forbidden
 			}
 			got, err := list(w.userCall(w.tenant, role))
@@ -205,7 +205,7 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 				t.Errorf("versions of the %s as %s: %v", name, role, err)
 			}
 		}
-		if _, err := list(w.userCall(other, directory.Owner)); !errors.Is(err, fault.NotFound) {
+		if _, err := list(w.userCall(other, entity.Owner)); !errors.Is(err, fault.NotFound) {
 			t.Errorf("versions of the %s from another tenant: %v", name, err)
 		}
 		if _, err := list(w.call()); !errors.Is(err, fault.Forbidden) {
@@ -224,11 +224,11 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 func TestVersionLifecycleValidation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.newContext(w.tenant, engine.ContextSpec{Name: "fixed", Derivation: directory.Deterministic})
+	w.newContext(w.tenant, engine.ContextSpec{Name: "fixed", Derivation: entity.Deterministic})
 	key := w.newKey(algs.Ed25519, keys.Host)
 	old := w.activeKey("user-pii")
 	w.rotate("user-pii")
-	ctx, long := t.Context(), strings.Repeat("x", directory.ReasonMax+1)
+	ctx, long := t.Context(), strings.Repeat("x", entity.ReasonMax+1)
 	destroy := func(id, reason string, days ...int) error {
 		var wait *int
 		if len(days) > 0 {
@@ -327,7 +327,7 @@ func TestWaitingPeriod(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t, func(e *engine.Config) { e.DestroyMinimum = c.minimum })
 			if c.settings != 0 {
-				w.propose(command.ChangeSettings{Tenant: w.tenant, Settings: directory.Settings{DestroyWait: c.settings, Revision: 1}})
+				w.propose(command.ChangeSettings{Tenant: w.tenant, Settings: entity.Settings{DestroyWait: c.settings, Revision: 1}})
 			}
 			id := w.activeKey("user-pii")
 			w.rotate("user-pii")
@@ -355,7 +355,7 @@ func TestWaitingPeriod(t *testing.T) {
 func TestDestroySaysWhetherItShreds(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
-	w.newContext(w.tenant, engine.ContextSpec{Name: "fixed", Derivation: directory.Deterministic})
+	w.newContext(w.tenant, engine.ContextSpec{Name: "fixed", Derivation: entity.Deterministic})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "hybrid", QuantumSafe: true})
 	now := 0
 	ids := map[string]string{"user-pii": "", "fixed": "", "hybrid": ""}
@@ -399,10 +399,10 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 func TestDestroyAsksForApproval(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
-	rule := []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}}
-	w.propose(command.ChangeSettings{Tenant: w.tenant, Settings: directory.Settings{Approvals: rule, Revision: 1}})
+	rule := []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}
+	w.propose(command.ChangeSettings{Tenant: w.tenant, Settings: entity.Settings{Approvals: rule, Revision: 1}})
 	id := w.activeKey("user-pii")
-	approver := w.userCall(w.tenant, directory.Admin).Subject.ID
+	approver := w.userCall(w.tenant, entity.Admin).Subject.ID
 	two := 2
 	if _, err := w.engine.DestroyVersion(t.Context(), w.owner(), id, "r", &two); !errors.Is(err, fault.KeyState) {
 		t.Errorf("of what cannot be destroyed: %v", err)
@@ -413,14 +413,14 @@ func TestDestroyAsksForApproval(t *testing.T) {
 		t.Fatalf("got %+v, %v", out, err)
 	}
 	a := out.Approval
-	if a.Act != directory.ActionDestroyKey || a.Resource != id || a.Reason != "leaked" || a.Required != 1 || a.State != directory.ApprovalPending {
+	if a.Act != entity.ActionDestroyKey || a.Resource != id || a.Reason != "leaked" || a.Required != 1 || a.State != entity.ApprovalPending {
 		t.Errorf("asked for %+v", a)
 	}
 	if w.version(id).DestroyAt != 0 || w.audit.last.Load().Cause != "approval-asked" {
 		t.Errorf("the version is %+v, recorded %+v", w.version(id), w.audit.last.Load())
 	}
 	at := time.Now().Add(48 * time.Hour).UnixMilli()
-	w.propose(command.DecideApproval{Tenant: w.tenant, ID: a.ID, Decision: directory.Decision{User: approver, At: at, Approve: true}})
+	w.propose(command.DecideApproval{Tenant: w.tenant, ID: a.ID, Decision: entity.Decision{User: approver, At: at, Approve: true}})
 	if v := w.version(id); v.DestroyAt != at+2*24*time.Hour.Milliseconds() || v.Reason != "leaked" {
 		t.Errorf("the version is %+v", v)
 	}
@@ -561,7 +561,7 @@ func TestCompromisedKeyIsNotKept(t *testing.T) {
 	if _, err := w.decrypt("user-pii", frame, ""); !errors.Is(err, fault.DecryptFailed) {
 		t.Errorf("without the permission: %v", err)
 	}
-	w.propose(command.ChangeApplication{Tenant: w.tenant, Application: w.app.ID, Before: w.app.Grants, Grants: []directory.Grant{
+	w.propose(command.ChangeApplication{Tenant: w.tenant, Application: w.app.ID, Before: w.app.Grants, Grants: []entity.Grant{
 		{Context: "user-pii", Encrypt: true, Decrypt: true, Compromised: true},
 	}})
 	out, err := w.decrypt("user-pii", frame, "")

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -86,7 +86,7 @@ func TestPublicRoutesDoNotFillTheAuditLog(t *testing.T) {
 func TestBudgetOfShortStreams(t *testing.T) {
 	w := newFixture(t)
 	streamed := w.encryptStream("user-pii", pattern(60_000), "")
-	w.setSettings(func(s *directory.Settings) { s.Budget = &directory.Budget{Bytes: 100_000, Seconds: 3600} })
+	w.setSettings(func(s *entity.Settings) { s.Budget = &entity.Budget{Bytes: 100_000, Seconds: 3600} })
 	w.freezeClock()
 	passed := 0
 	for range 5 {
@@ -110,13 +110,13 @@ func TestBudgetOfShortStreams(t *testing.T) {
 func TestBudgetsAreKept(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	developer := w.userNamed("dev", directory.Developer)
+	developer := w.userNamed("dev", entity.Developer)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "open", SelfService: true})
-	app, err := w.engine.CreateApplication(t.Context(), developer, iam.ApplicationSpec{Name: "mine", Grants: []directory.Grant{{Context: "open", Decrypt: true}}})
+	app, err := w.engine.CreateApplication(t.Context(), developer, iam.ApplicationSpec{Name: "mine", Grants: []entity.Grant{{Context: "open", Decrypt: true}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	bounded := []directory.Grant{{Context: "open", Decrypt: true, Budget: &directory.Budget{Records: 1, Seconds: 60}}}
+	bounded := []entity.Grant{{Context: "open", Decrypt: true, Budget: &entity.Budget{Records: 1, Seconds: 60}}}
 	if _, err := w.engine.ChangeApplication(t.Context(), w.owner(), app.ID, iam.ApplicationChange{Grants: bounded}); err != nil {
 		t.Fatal(err)
 	}

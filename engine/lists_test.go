@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -63,8 +63,8 @@ func TestCursorsOfLists(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
-	owner := w.userNamed("ann", directory.Owner)
-	w.userNamed("ben", directory.Viewer)
+	owner := w.userNamed("ann", entity.Owner)
+	w.userNamed("ben", entity.Viewer)
 	for range 2 {
 		if _, err := w.engine.RotateContext(ctx, owner, "user-pii"); err != nil {
 			t.Fatal(err)
@@ -82,12 +82,12 @@ func TestCursorsOfLists(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare("users", 2, users, followCursors(t, func(p usecase.Range) (usecase.List[*directory.User], error) { return w.engine.Users(ctx, call(), p) }))
+	compare("users", 2, users, followCursors(t, func(p usecase.Range) (usecase.List[*entity.User], error) { return w.engine.Users(ctx, call(), p) }))
 	sessions, err := listAll(w.engine.Sessions)(ctx, call())
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare("sessions", 3, sessions, followCursors(t, func(p usecase.Range) (usecase.List[*directory.Session], error) {
+	compare("sessions", 3, sessions, followCursors(t, func(p usecase.Range) (usecase.List[*entity.Session], error) {
 		return w.engine.Sessions(ctx, call(), p)
 	}))
 	versions, err := listAllOf(w.engine.ContextVersions)(ctx, call(), "user-pii")

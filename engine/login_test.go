@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -36,12 +36,12 @@ var goodPasswordHash = func() string {
 }()
 
 // account creates a user with goodPassword, reusing the precomputed hash.
-func (w *fixture) account(tenant, name string, roles ...directory.Role) *directory.User {
+func (w *fixture) account(tenant, name string, roles ...entity.Role) *entity.User {
 	w.t.Helper()
 	var id [8]byte
 	rand.Read(id[:])
-	u := directory.User{
-		ID: fmt.Sprintf("user_%x", id), Tenant: tenant, Name: name, Roles: roles, Status: directory.Enabled,
+	u := entity.User{
+		ID: fmt.Sprintf("user_%x", id), Tenant: tenant, Name: name, Roles: roles, Status: entity.Enabled,
 		CreatedAt: time.Now().UnixMilli(), Password: goodPasswordHash,
 	}
 	if _, err := w.store.Node.Propose(w.t.Context(), command.CreateUser{User: u}); err != nil {
@@ -51,10 +51,10 @@ func (w *fixture) account(tenant, name string, roles ...directory.Role) *directo
 }
 
 // signedIn returns a call of a user with a new session.
-func (w *fixture) signedIn(u *directory.User) *usecase.Call {
+func (w *fixture) signedIn(u *entity.User) *usecase.Call {
 	w.t.Helper()
 	now := time.Now().Add(time.Duration(w.clock.Load()))
-	s := directory.Session{
+	s := entity.Session{
 		Hash: randomHash(), User: u.ID, Tenant: u.Tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(usecase.SessionLifetime).UnixMilli(),
 	}
 	if _, err := w.store.Node.Propose(w.t.Context(), command.CreateSession{Session: s}); err != nil {
@@ -68,7 +68,7 @@ func (w *fixture) signedIn(u *directory.User) *usecase.Call {
 }
 
 // callAs returns a call of a new user with one role.
-func (w *fixture) callAs(role directory.Role) *usecase.Call {
+func (w *fixture) callAs(role entity.Role) *usecase.Call {
 	return w.signedIn(w.account(w.tenant, "a "+string(role), role))
 }
 
@@ -96,14 +96,14 @@ func (w *fixture) watchAudit() *[]audit.Record {
 	return &list
 }
 
-func (w *fixture) currentUser(id string) *directory.User {
+func (w *fixture) currentUser(id string) *entity.User {
 	return w.store.View().Tenant(w.tenant).User(id)
 }
 
 func TestLogin(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	u := w.account(w.tenant, "alice", directory.Developer)
+	u := w.account(w.tenant, "alice", entity.Developer)
 	records := w.watchAudit()
 	info, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword)
 	if err != nil {
@@ -140,7 +140,7 @@ func TestPasswordTypedOnAnotherSystem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := w.account(w.tenant, "alice", directory.Developer)
+	old := w.account(w.tenant, "alice", entity.Developer)
 	if _, err := w.store.Node.Propose(t.Context(), command.SetPassword{Tenant: w.tenant, User: old.ID, Password: encoded}); err != nil {
 		t.Fatal(err)
 	}
@@ -159,18 +159,18 @@ func TestLoginFailuresAreIndistinguishable(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	w := newFixture(t)
-	w.account(w.tenant, "alice", directory.Owner)
-	disabled := w.account(w.tenant, "disabled", directory.Viewer)
-	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: "bare", Roles: []directory.Role{directory.Viewer}})
+	w.account(w.tenant, "alice", entity.Owner)
+	disabled := w.account(w.tenant, "disabled", entity.Viewer)
+	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: "bare", Roles: []entity.Role{entity.Viewer}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.engine.SetUserDisabled(t.Context(), w.signedIn(w.account(w.tenant, "boss", directory.Owner)), disabled.ID, true); err != nil {
+	if _, err := w.engine.SetUserDisabled(t.Context(), w.signedIn(w.account(w.tenant, "boss", entity.Owner)), disabled.ID, true); err != nil {
 		t.Fatal(err)
 	}
 	closed := w.newTenant("closed")
-	w.account(closed, "alice", directory.Owner)
-	if _, err := w.store.Propose(t.Context(), command.SetTenantStatus{Tenant: closed, Status: directory.Disabled}); err != nil {
+	w.account(closed, "alice", entity.Owner)
+	if _, err := w.store.Propose(t.Context(), command.SetTenantStatus{Tenant: closed, Status: entity.Disabled}); err != nil {
 		t.Fatal(err)
 	}
 	n := w.countPasswords()
@@ -243,7 +243,7 @@ func TestDecoyCostsTheSame(t *testing.T) {
 func TestLoginFlood(t *testing.T) {
 	testenv.Slow(t)
 	w := newFixture(t)
-	w.account(w.tenant, "alice", directory.Owner)
+	w.account(w.tenant, "alice", entity.Owner)
 	n := w.countPasswords()
 	records := w.watchAudit()
 	limited, began := 0, time.Now()
@@ -302,7 +302,7 @@ func TestLoginBehindOneAddress(t *testing.T) {
 			return password.Result{Valid: encoded == goodPasswordHash && string(pass) == goodPassword}, nil
 		}
 	})
-	w.account(w.tenant, "alice", directory.Owner)
+	w.account(w.tenant, "alice", entity.Owner)
 	for i := range 12 { // those who are there keep trying
 		_, _ = w.login(callFrom("192.0.2.1"), "first", "bob", "wrong horse battery")
 		if i%4 == 3 {
@@ -312,7 +312,7 @@ func TestLoginBehindOneAddress(t *testing.T) {
 	w.freezeClock() // all at once
 	for i := range 120 {
 		name := fmt.Sprintf("user %d", i)
-		w.account(w.tenant, name, directory.Viewer)
+		w.account(w.tenant, name, entity.Viewer)
 		if _, err := w.login(callFrom("192.0.2.1"), "first", name, goodPassword); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -334,8 +334,8 @@ func TestLoginBehindOneAddress(t *testing.T) {
 // Failed attempts from many addresses neither lock a user out nor affect other users.
 func TestLoginLimits(t *testing.T) {
 	w := newFixture(t)
-	w.account(w.tenant, "alice", directory.Owner)
-	w.account(w.tenant, "bob", directory.Viewer)
+	w.account(w.tenant, "alice", entity.Owner)
+	w.account(w.tenant, "bob", entity.Viewer)
 	for i := range 12 {
 		w.skipAhead(time.Second)
 		_, _ = w.login(callFrom(fmt.Sprintf("2001:db8:%x::1", i)), "first", "alice", "wrong horse battery")
@@ -365,7 +365,7 @@ func TestLoginRehashes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	w := newFixture(t)
-	u := w.account(w.tenant, "alice", directory.Owner)
+	u := w.account(w.tenant, "alice", entity.Owner)
 	cheap, err := password.Hash(t.Context(), algs.Argon2id, []byte(goodPassword), &kdf.Cost{MemoryKiB: 32 << 10, Time: 3, Parallelism: 4})
 	if err != nil {
 		t.Fatal(err)
@@ -399,13 +399,13 @@ func TestLoginInFIPSMode(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Enabled })
-	w.account(w.tenant, "alice", directory.Owner)
+	w.account(w.tenant, "alice", entity.Owner)
 	if _, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "algorithm" {
 		t.Errorf("with Argon2id: %v, %s", err, w.audit.last.Load().Cause)
 	}
-	boss := w.callAs(directory.Owner)
+	boss := w.callAs(entity.Owner)
 	u, err := w.engine.CreateUser(t.Context(), boss, iam.UserSpec{
-		Name: "bob", Roles: []directory.Role{directory.Viewer}, Password: []byte(goodPassword),
+		Name: "bob", Roles: []entity.Role{entity.Viewer}, Password: []byte(goodPassword),
 	})
 	if err != nil || !strings.HasPrefix(w.currentUser(u.ID).Password, "$pbkdf2-") {
 		t.Fatalf("made %+v, %v", u, err)
@@ -418,24 +418,24 @@ func TestLoginInFIPSMode(t *testing.T) {
 // TestLoginRechecksUser modifies the user while the session is being created.
 func TestLoginRechecksUser(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]func(u *directory.User) command.Command{
-		"password changed": func(u *directory.User) command.Command {
+	for name, c := range map[string]func(u *entity.User) command.Command{
+		"password changed": func(u *entity.User) command.Command {
 			return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: password.Decoy(algs.Argon2id)}
 		},
-		"disabled": func(u *directory.User) command.Command {
-			return command.SetUserStatus{Tenant: u.Tenant, User: u.ID, Status: directory.Disabled}
+		"disabled": func(u *entity.User) command.Command {
+			return command.SetUserStatus{Tenant: u.Tenant, User: u.ID, Status: entity.Disabled}
 		},
-		"roles changed": func(u *directory.User) command.Command {
-			return command.SetUserRoles{Tenant: u.Tenant, User: u.ID, Roles: []directory.Role{directory.Viewer}}
+		"roles changed": func(u *entity.User) command.Command {
+			return command.SetUserRoles{Tenant: u.Tenant, User: u.ID, Roles: []entity.Role{entity.Viewer}}
 		},
-		"tenant disabled": func(u *directory.User) command.Command {
-			return command.SetTenantStatus{Tenant: u.Tenant, Status: directory.Disabled}
+		"tenant disabled": func(u *entity.User) command.Command {
+			return command.SetTenantStatus{Tenant: u.Tenant, Status: entity.Disabled}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t)
-			w.account(w.tenant, "boss", directory.Owner)
-			u := w.account(w.tenant, "alice", directory.Developer)
+			w.account(w.tenant, "boss", entity.Owner)
+			u := w.account(w.tenant, "alice", entity.Developer)
 			w.onPassword = func() {
 				if _, err := w.store.Node.Propose(t.Context(), c(u)); err != nil {
 					t.Error(err)
@@ -458,7 +458,7 @@ func TestLoginRechecksUser(t *testing.T) {
 // The least recently used session is evicted at the limit.
 func TestSessionsAreBounded(t *testing.T) {
 	w := newFixture(t)
-	u := w.account(w.tenant, "alice", directory.Viewer)
+	u := w.account(w.tenant, "alice", entity.Viewer)
 	first := w.signedIn(u)
 	time.Sleep(2 * time.Millisecond) // so that the first is the oldest
 	for range 99 {
@@ -476,31 +476,31 @@ func TestStolenSession(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	w := newFixture(t)
-	boss := w.callAs(directory.Owner)
-	for name, end := range map[string]func(u *directory.User, c *usecase.Call) error{
-		"logout": func(_ *directory.User, c *usecase.Call) error { return w.engine.Logout(t.Context(), c) },
-		"disabled": func(u *directory.User, _ *usecase.Call) error {
+	boss := w.callAs(entity.Owner)
+	for name, end := range map[string]func(u *entity.User, c *usecase.Call) error{
+		"logout": func(_ *entity.User, c *usecase.Call) error { return w.engine.Logout(t.Context(), c) },
+		"disabled": func(u *entity.User, _ *usecase.Call) error {
 			return errorOf(w.engine.SetUserDisabled(t.Context(), boss, u.ID, true))
 		},
-		"deleted": func(u *directory.User, _ *usecase.Call) error { return w.engine.DeleteUser(t.Context(), boss, u.ID) },
-		"reset": func(u *directory.User, _ *usecase.Call) error {
+		"deleted": func(u *entity.User, _ *usecase.Call) error { return w.engine.DeleteUser(t.Context(), boss, u.ID) },
+		"reset": func(u *entity.User, _ *usecase.Call) error {
 			return w.engine.ResetPassword(t.Context(), boss, u.ID, []byte(goodPassword))
 		},
-		"ended by another": func(u *directory.User, _ *usecase.Call) error {
+		"ended by another": func(u *entity.User, _ *usecase.Call) error {
 			return w.engine.EndUserSessions(t.Context(), boss, u.ID)
 		},
-		"ended by himself": func(u *directory.User, c *usecase.Call) error {
+		"ended by himself": func(u *entity.User, c *usecase.Call) error {
 			return w.engine.EndSession(t.Context(), w.signedIn(u), iam.SessionID(c.Subject.Session))
 		},
-		"password changed": func(u *directory.User, _ *usecase.Call) error {
+		"password changed": func(u *entity.User, _ *usecase.Call) error {
 			return w.engine.ChangePassword(t.Context(), w.signedIn(u), []byte(goodPassword), []byte("another horse battery"))
 		},
-		"idle": func(*directory.User, *usecase.Call) error { w.skipAhead(12*time.Hour + time.Second); return nil },
+		"idle": func(*entity.User, *usecase.Call) error { w.skipAhead(12*time.Hour + time.Second); return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer w.clock.Store(0)
 			w.skipAhead(2 * time.Second)
-			u := w.account(w.tenant, "user of "+name, directory.Viewer)
+			u := w.account(w.tenant, "user of "+name, entity.Viewer)
 			c := w.signedIn(u)
 			if _, err := w.engine.WhoAmI(t.Context(), c); err != nil {
 				t.Fatal(err)
@@ -526,16 +526,16 @@ func errorOf[T any](_ T, err error) error { return err }
 func TestRoleChangeAppliesImmediately(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	boss := w.callAs(directory.Owner)
-	admin := w.account(w.tenant, "admin", directory.Admin)
-	target := w.account(w.tenant, "target", directory.Viewer)
+	boss := w.callAs(entity.Owner)
+	admin := w.account(w.tenant, "admin", entity.Admin)
+	target := w.account(w.tenant, "target", entity.Viewer)
 	c := w.signedIn(admin)
 	if _, err := listAll(w.engine.Users)(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	w.store.onPropose = func(command.Command) error {
 		w.store.onPropose = nil
-		return errorOf(w.engine.SetUserRoles(t.Context(), boss, admin.ID, []directory.Role{directory.Viewer}))
+		return errorOf(w.engine.SetUserRoles(t.Context(), boss, admin.ID, []entity.Role{entity.Viewer}))
 	}
 	if err := w.engine.DeleteUser(t.Context(), c, target.ID); fault.Of(err) != fault.Unauthenticated || w.currentUser(target.ID) == nil {
 		t.Errorf("a right that was lost between decision and change: %v", err)
@@ -548,7 +548,7 @@ func TestRoleChangeAppliesImmediately(t *testing.T) {
 func TestTouch(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	u := w.account(w.tenant, "alice", directory.Viewer)
+	u := w.account(w.tenant, "alice", entity.Viewer)
 	c := w.signedIn(u)
 	hash := c.Subject.Session
 	var touches atomic.Int64
@@ -604,7 +604,7 @@ func TestChangePassword(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	w := newFixture(t)
-	u := w.account(w.tenant, "alice", directory.Viewer)
+	u := w.account(w.tenant, "alice", entity.Viewer)
 	c, other := w.signedIn(u), w.signedIn(u)
 	change := func(current, next string) error {
 		w.skipAhead(2 * time.Second)
@@ -639,7 +639,7 @@ func TestChangePassword(t *testing.T) {
 	if !limited {
 		t.Error("ten guesses in a row")
 	}
-	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: "bare", Roles: []directory.Role{directory.Viewer}})
+	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: "bare", Roles: []entity.Role{entity.Viewer}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,8 +23,8 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
@@ -61,8 +61,8 @@ func runWithHSM(m *testing.M) (code int, err error) {
 	if err := errors.Join(store.Use(), softhsmtest.PreloadRSAKeys(dir)); err != nil {
 		return 0, err
 	}
-	pin := secret.Copy([]byte("123456"))
-	if err := hsm.InitToken(library, "engine", secret.Copy([]byte("12345678")), pin); err != nil {
+	pin := sensitive.Copy([]byte("123456"))
+	if err := hsm.InitToken(library, "engine", sensitive.Copy([]byte("12345678")), pin); err != nil {
 		return 0, err
 	}
 	ctx := context.Background()
@@ -96,7 +96,7 @@ type spyHSM struct {
 	// legacyStored counts the HSM objects of imported deployments.
 	legacyStored, legacyDropped atomic.Int64
 	// onExpand, if set, sees each derived key.
-	onExpand func(info []byte, key secret.Bytes)
+	onExpand func(info []byte, key sensitive.Bytes)
 	// importPairs counts the key pairs requested for imports into the HSM.
 	importPairs atomic.Int64
 }
@@ -106,10 +106,10 @@ func (v *spyHSM) ImportPair(ctx context.Context, _ string) (public, blob []byte,
 	return v.Token.ImportPair(ctx, "")
 }
 
-func (v *spyHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
+func (v *spyHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (sensitive.Bytes, error) {
 	v.calls.Add(1)
 	if v.down.Load() != nil {
-		return secret.Bytes{}, errHSMDown
+		return sensitive.Bytes{}, errHSMDown
 	}
 	key, err := v.Token.ExpandWith(ctx, generation, info, n)
 	if err == nil && v.onExpand != nil {
@@ -207,7 +207,7 @@ type fixture struct {
 	audit  *spyAuditLog
 	dir    string
 	tenant string
-	app    *directory.Application
+	app    *entity.Application
 	clock  atomic.Int64 // offset in nanoseconds
 	frozen atomic.Int64 // frozen time in Unix nanoseconds; 0 if the clock is running
 	// passwords counts password comparisons. onPassword, if set, runs before each one.
@@ -304,7 +304,7 @@ func newFixture(t testing.TB, options ...option) *fixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.engine.Close)
-	if err := w.engine.CreateCluster(ctx, w.appliance(""), directory.Cluster{ID: "cluster_1", MasterKCV: sharedHSM.MasterKCV()}); err != nil {
+	if err := w.engine.CreateCluster(ctx, w.appliance(""), entity.Cluster{ID: "cluster_1", MasterKCV: sharedHSM.MasterKCV()}); err != nil {
 		t.Fatal(err)
 	}
 	w.tenant = w.newTenant("first")
@@ -340,11 +340,11 @@ func (w *fixture) newContext(tenant string, spec engine.ContextSpec) {
 	}
 }
 
-func (w *fixture) newApplication(tenant, name string, contexts ...string) *directory.Application {
+func (w *fixture) newApplication(tenant, name string, contexts ...string) *entity.Application {
 	w.t.Helper()
-	var grants []directory.Grant
+	var grants []entity.Grant
 	for _, c := range contexts {
-		grants = append(grants, directory.Grant{Context: c, Encrypt: true, Decrypt: true})
+		grants = append(grants, entity.Grant{Context: c, Encrypt: true, Decrypt: true})
 	}
 	app, err := w.engine.CreateApplication(w.t.Context(), w.appliance(tenant), iam.ApplicationSpec{Name: name, Grants: grants})
 	if err != nil {
@@ -353,14 +353,14 @@ func (w *fixture) newApplication(tenant, name string, contexts ...string) *direc
 	return app
 }
 
-func subject(app *directory.Application) *rbac.Subject {
+func subject(app *entity.Application) *rbac.Subject {
 	return &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}
 }
 
 // call returns a call by the fixture's application.
 func (w *fixture) call() *usecase.Call { return w.applicationCall(w.app) }
 
-func (w *fixture) applicationCall(app *directory.Application) *usecase.Call {
+func (w *fixture) applicationCall(app *entity.Application) *usecase.Call {
 	s := subject(app)
 	s.IssuedAt = w.issuedAt
 	return callOf(s)

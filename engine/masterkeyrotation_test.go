@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -23,7 +23,7 @@ import (
 type fakeHSM struct {
 	hsmMasterKeys
 
-	held      map[uint32]directory.KeyCheckValues
+	held      map[uint32]entity.KeyCheckValues
 	creators  map[uint32]keys.Creator
 	inherited bool
 	makeErr   error
@@ -36,7 +36,7 @@ type fakeHSM struct {
 func (h *fakeHSM) put(generation uint32, creator keys.Creator) {
 	h.made++
 	kcv := fmt.Appendf(nil, "%8d", h.made)
-	h.held[generation] = directory.KeyCheckValues{Master: kcv, WrapPrivate: kcv, WrapSecret: kcv}
+	h.held[generation] = entity.KeyCheckValues{Master: kcv, WrapPrivate: kcv, WrapSecret: kcv}
 	h.creators[generation] = creator
 }
 
@@ -45,7 +45,7 @@ func (h *fakeHSM) remove(generation uint32) {
 	delete(h.creators, generation)
 }
 
-func (h *fakeHSM) MasterKeys() map[uint32]directory.KeyCheckValues    { return maps.Clone(h.held) }
+func (h *fakeHSM) MasterKeys() map[uint32]entity.KeyCheckValues       { return maps.Clone(h.held) }
 func (h *fakeHSM) FindMasterKeys(context.Context, uint32) error       { return nil }
 func (h *fakeHSM) CanGenerateMasterKey(context.Context, uint32) error { return nil }
 func (h *fakeHSM) CanWrapMasterKey() error                            { return h.pinErr }
@@ -62,13 +62,13 @@ func (h *fakeHSM) GenerateMasterKey(_ context.Context, generation uint32) error 
 	return h.makeErr
 }
 
-func (h *fakeHSM) RequestMasterKey(_ context.Context, generation uint32) (directory.MasterRequest, error) {
+func (h *fakeHSM) RequestMasterKey(_ context.Context, generation uint32) (entity.MasterRequest, error) {
 	h.asked = append(h.asked, generation)
-	return directory.MasterRequest{NodeKey: []byte{1}, JoinKey: []byte{2}, OAEP: "SHA-256", Signature: []byte{3}}, nil
+	return entity.MasterRequest{NodeKey: []byte{1}, JoinKey: []byte{2}, OAEP: "SHA-256", Signature: []byte{3}}, nil
 }
 
-func (h *fakeHSM) WrapMasterKey(context.Context, uint32, *directory.MasterRequest) (directory.KeyTransfer, error) {
-	return directory.KeyTransfer{}, h.wrapErr
+func (h *fakeHSM) WrapMasterKey(context.Context, uint32, *entity.MasterRequest) (entity.KeyTransfer, error) {
+	return entity.KeyTransfer{}, h.wrapErr
 }
 
 func (h *fakeHSM) DropMasterKey(_ context.Context, generation uint32) error {
@@ -92,7 +92,7 @@ type rotationFixture struct {
 }
 
 func newRotationFixture(t *testing.T) *rotationFixture {
-	r := &rotationFixture{hsm: &fakeHSM{held: map[uint32]directory.KeyCheckValues{}, creators: map[uint32]keys.Creator{}}}
+	r := &rotationFixture{hsm: &fakeHSM{held: map[uint32]entity.KeyCheckValues{}, creators: map[uint32]keys.Creator{}}}
 	r.hsm.put(1, keys.ThisCluster)
 	r.clusterFixture = newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Masters, cfg.Facts = r.hsm, func(context.Context) []fleet.NodeInfo { return r.facts }

@@ -24,19 +24,19 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
 
 // hsmMasterKeys implements fleet.MasterKeyStore on the real HSM. Key transfer between HSMs is faked.
-type hsmMasterKeys struct{ wrapped []directory.MasterRequest }
+type hsmMasterKeys struct{ wrapped []entity.MasterRequest }
 
-func (k *hsmMasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
-	list := map[uint32]directory.KeyCheckValues{}
+func (k *hsmMasterKeys) MasterKeys() map[uint32]entity.KeyCheckValues {
+	list := map[uint32]entity.KeyCheckValues{}
 	for generation, kcvs := range sharedHSM.Generations() {
-		list[generation] = directory.KeyCheckValues(kcvs)
+		list[generation] = entity.KeyCheckValues(kcvs)
 	}
 	return list
 }
@@ -50,16 +50,16 @@ func (k *hsmMasterKeys) GenerateMasterKey(ctx context.Context, generation uint32
 	return err
 }
 
-func (k *hsmMasterKeys) RequestMasterKey(context.Context, uint32) (directory.MasterRequest, error) {
-	return directory.MasterRequest{}, fault.New(fault.Internal, "test", "this node has the key")
+func (k *hsmMasterKeys) RequestMasterKey(context.Context, uint32) (entity.MasterRequest, error) {
+	return entity.MasterRequest{}, fault.New(fault.Internal, "test", "this node has the key")
 }
 
-func (k *hsmMasterKeys) WrapMasterKey(_ context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error) {
+func (k *hsmMasterKeys) WrapMasterKey(_ context.Context, generation uint32, in *entity.MasterRequest) (entity.KeyTransfer, error) {
 	k.wrapped = append(k.wrapped, *in)
-	return directory.KeyTransfer{Master: []byte{1}, WrapPrivate: []byte{2}, WrapSecret: []byte{3}, Check: k.MasterKeys()[generation]}, nil
+	return entity.KeyTransfer{Master: []byte{1}, WrapPrivate: []byte{2}, WrapSecret: []byte{3}, Check: k.MasterKeys()[generation]}, nil
 }
 
-func (k *hsmMasterKeys) ReceiveMasterKey(context.Context, uint32, *directory.KeyTransfer) error {
+func (k *hsmMasterKeys) ReceiveMasterKey(context.Context, uint32, *entity.KeyTransfer) error {
 	return fault.New(fault.Internal, "test", "this node has the key")
 }
 
@@ -153,7 +153,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 			t.Fatal(out, err)
 		}
 	}
-	ask := command.AskMasterKey{Generation: 2, Node: "node_2", Request: directory.MasterRequest{NodeKey: spki, JoinKey: []byte("join"), OAEP: "SHA-256"}}
+	ask := command.AskMasterKey{Generation: 2, Node: "node_2", Request: entity.MasterRequest{NodeKey: spki, JoinKey: []byte("join"), OAEP: "SHA-256"}}
 	digest := ask.Request.Digest("cluster_1", "node_1", 2) // digest for another node
 	if ask.Request.Signature, err = ecdsa.SignASN1(rand.Reader, nodeKey, digest[:]); err != nil {
 		t.Fatal(err)
@@ -290,7 +290,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	makeKey := func(name string, p keys.Protection) {
 		t.Helper()
 		spec := engine.KeySpec{Name: name, Context: "user-pii", Algorithm: string(algs.HMACSHA256), Protection: p}
-		if _, err := c.engine.CreateKey(t.Context(), c.userCall(acme, directory.Owner), spec); err != nil {
+		if _, err := c.engine.CreateKey(t.Context(), c.userCall(acme, entity.Owner), spec); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -391,7 +391,7 @@ func (r *retiredKeyStore) View() usecase.View {
 	return r.Store.View()
 }
 
-func (v retiredView) MasterKeys() []*directory.MasterKey {
+func (v retiredView) MasterKeys() []*entity.MasterKey {
 	list := slices.Clone(v.View.MasterKeys())
 	second := *list[0]
 	second.RetiredAt = 1
@@ -485,7 +485,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 	rotate()
 	c.mustRunTasks()
 	spec := engine.KeySpec{Name: "stored", Context: "user-pii", Algorithm: string(algs.HMACSHA256), Protection: keys.Host}
-	if _, err := c.engine.CreateKey(t.Context(), c.userCall(acme, directory.Owner), spec); err != nil {
+	if _, err := c.engine.CreateKey(t.Context(), c.userCall(acme, entity.Owner), spec); err != nil {
 		t.Fatal(err)
 	}
 	rotate()
@@ -546,7 +546,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 		a.ledger = cfg.Ledger.(*spyStore)
 		cfg.Archive, cfg.Targets, cfg.Program = a, targets, "1.0.0"
 	})
-	check := directory.KeyCheckValues{Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret..")}
+	check := entity.KeyCheckValues{Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret..")}
 	c.propose(command.BeginMasterKey{Generation: 2, Maker: "node_1", At: 1})
 	c.propose(command.HoldMasterKey{Generation: 2, Node: "node_1", Check: check, At: 2})
 	c.propose(command.ActivateMasterKey{Generation: 2, At: 3})
@@ -554,9 +554,9 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, change := range map[string]func(*directory.MasterKey){
-		"another key":    func(m *directory.MasterKey) { m.Check.Master = []byte("another.") },
-		"another tenant": func(m *directory.MasterKey) { m.Tenant = c.tenant },
+	for name, change := range map[string]func(*entity.MasterKey){
+		"another key":    func(m *entity.MasterKey) { m.Check.Master = []byte("another.") },
+		"another tenant": func(m *entity.MasterKey) { m.Tenant = c.tenant },
 	} {
 		a.otherKeys = change
 		if _, err := c.engine.RestoreBackup(t.Context(), c.operator, run.Backup, fleet.RestoreSpec{Force: true}); fault.Of(err) != fault.Conflict ||
@@ -575,9 +575,9 @@ func TestCAIsReplacedInTwoSteps(t *testing.T) {
 	t.Parallel()
 	made := 0
 	c := newClusterFixture(t, func(cfg *engine.Config) {
-		cfg.NewAuthority = func(context.Context) (directory.Authority, error) {
+		cfg.NewAuthority = func(context.Context) (entity.Authority, error) {
 			made++
-			return directory.Authority{Certificate: []byte{1, byte(made)}, Key: []byte{2}}, nil
+			return entity.Authority{Certificate: []byte{1, byte(made)}, Key: []byte{2}}, nil
 		}
 	})
 	_, err := c.engine.ReplaceAuthority(t.Context(), c.operator, true)
@@ -618,7 +618,7 @@ func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
 	rotate()
 	c.clock.Add(-int64(2 * time.Hour))
 	spec := engine.KeySpec{Name: "stored", Context: "user-pii", Algorithm: string(algs.HMACSHA256), Protection: keys.Host}
-	if _, err := c.engine.CreateKey(t.Context(), c.userCall(acme, directory.Owner), spec); err != nil {
+	if _, err := c.engine.CreateKey(t.Context(), c.userCall(acme, entity.Owner), spec); err != nil {
 		t.Fatal(err)
 	}
 	run, err := c.engine.CreateBackup(t.Context(), c.operator, "local")

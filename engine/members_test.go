@@ -15,34 +15,34 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/format/joincode"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // fakeNodes reports the node statuses that the test sets.
 type fakeNodes struct {
 	mu      sync.Mutex
-	nodes   []directory.NodeStatus
-	digests []directory.NodeDigest
+	nodes   []entity.NodeStatus
+	digests []entity.NodeDigest
 	led     []string // targets of leadership transfers
 	err     error
 }
 
-func (f *fakeNodes) Nodes(context.Context) []directory.NodeStatus {
+func (f *fakeNodes) Nodes(context.Context) []entity.NodeStatus {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.nodes)
 }
 
-func (f *fakeNodes) Digests(context.Context) []directory.NodeDigest { return f.digests }
+func (f *fakeNodes) Digests(context.Context) []entity.NodeDigest { return f.digests }
 
 func (f *fakeNodes) TransferLeadership(_ context.Context, to string) error {
 	f.led = append(f.led, to)
 	return f.err
 }
 
-func healthyNode(id string) directory.NodeStatus {
-	return directory.NodeStatus{ID: id, Reachable: true, Voter: true, Healthy: true, Term: 1, Lease: 1500, CommandVersion: command.LatestVersion()}
+func healthyNode(id string) entity.NodeStatus {
+	return entity.NodeStatus{ID: id, Reachable: true, Voter: true, Healthy: true, Term: 1, Lease: 1500, CommandVersion: command.LatestVersion()}
 }
 
 // set defines the nodes. The first is the leader. The prefix "-" marks a node as unreachable, "+" as a non-voter, and
@@ -56,7 +56,7 @@ func (f *fakeNodes) set(ids ...string) {
 		n.Leader = i == 0
 		switch id[0] {
 		case '-':
-			n = directory.NodeStatus{ID: n.ID, Voter: true, Reason: "connection refused"}
+			n = entity.NodeStatus{ID: n.ID, Voter: true, Reason: "connection refused"}
 		case '+':
 			n.Voter = false
 		case '!':
@@ -79,7 +79,7 @@ func newClusterFixture(t *testing.T, options ...option) *clusterFixture {
 	c := &clusterFixture{fleet: &fakeNodes{}, giver: &fakeKeyTransfer{}}
 	c.fleet.set("node_1")
 	c.fixture = newFixture(t, append(options, func(cfg *engine.Config) { cfg.NodeID, cfg.Nodes, cfg.Keys = "node_1", c.fleet, c.giver })...)
-	c.operator = c.userNamed("operator", directory.Operator)
+	c.operator = c.userNamed("operator", entity.Operator)
 	c.addMember(1)
 	return c
 }
@@ -90,19 +90,19 @@ func member(n int) string { return fmt.Sprintf("node_%d", n) }
 func (c *clusterFixture) addMember(n int) { c.addMemberWith(n, spki(c.t, nodeKey(member(n)).Public())) }
 
 // addMemberWith is addMember for a node with this key.
-func (c *clusterFixture) addMemberWith(n int, nodeKey []byte, edits ...func(*directory.Join)) {
+func (c *clusterFixture) addMemberWith(n int, nodeKey []byte, edits ...func(*entity.Join)) {
 	c.t.Helper()
-	j := directory.Join{
+	j := entity.Join{
 		ID: "join_" + member(n), Invitation: "joincode_" + member(n), Hash: joincode.Secret{byte(n)}.Hash(), Node: member(n),
-		Name: fmt.Sprintf("host-%d", n), Address: fmt.Sprintf("192.0.2.%d:8444", n), Method: directory.JoinShared,
+		Name: fmt.Sprintf("host-%d", n), Address: fmt.Sprintf("192.0.2.%d:8444", n), Method: entity.JoinShared,
 		NodeKey: nodeKey, Check: c.giver.KeyCheckValues(), CommandVersion: command.LatestVersion(),
-		State: directory.JoinWaiting, CreatedAt: 10, ExpiresAt: 20,
+		State: entity.JoinWaiting, CreatedAt: 10, ExpiresAt: 20,
 	}
 	for _, edit := range edits {
 		edit(&j)
 	}
 	for _, cmd := range []command.Command{
-		command.CreateJoinInvitation{Invitation: directory.JoinInvitation{ID: j.Invitation, Hash: j.Hash, CreatedAt: 1, ExpiresAt: 15}},
+		command.CreateJoinInvitation{Invitation: entity.JoinInvitation{ID: j.Invitation, Hash: j.Hash, CreatedAt: 1, ExpiresAt: 15}},
 		command.RequestJoin{Join: j},
 		command.DecideJoin{ID: j.ID, Approve: true, Fingerprint: j.Fingerprint(), By: "appliance", At: 11},
 		command.CompleteJoin{ID: j.ID, At: 12},
@@ -169,7 +169,7 @@ func TestFaultToleranceInWords(t *testing.T) {
 func TestClusterWithoutAPort(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	operator := w.userNamed("operator", directory.Operator)
+	operator := w.userNamed("operator", entity.Operator)
 	_, err := w.engine.ClusterStatus(t.Context(), operator)
 	wantError(t, err, fault.Unavailable, "cluster operations are unavailable")
 	_, _, err = w.engine.InviteMember(t.Context(), operator, 0)
@@ -301,7 +301,7 @@ func TestRemoveMember(t *testing.T) {
 			t.Errorf("%s: recorded %+v", name, r)
 		}
 	}
-	_, err := c.engine.RemoveMember(t.Context(), c.operator, "node_3", fleet.RemovalSpec{Reason: strings.Repeat("r", directory.ReasonMax+1)})
+	_, err := c.engine.RemoveMember(t.Context(), c.operator, "node_3", fleet.RemovalSpec{Reason: strings.Repeat("r", entity.ReasonMax+1)})
 	wantError(t, err, fault.Malformed, "must be at most")
 }
 
@@ -337,21 +337,21 @@ func TestTransferLeadership(t *testing.T) {
 func TestDigests(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
-	at := func(id string, index uint64, digest byte) directory.NodeDigest {
-		return directory.NodeDigest{ID: id, Applied: index, Digest: [32]byte{digest}}
+	at := func(id string, index uint64, digest byte) entity.NodeDigest {
+		return entity.NodeDigest{ID: id, Applied: index, Digest: [32]byte{digest}}
 	}
-	silent := directory.NodeDigest{ID: "node_3", Reason: "it did not answer"}
+	silent := entity.NodeDigest{ID: "node_3", Reason: "it did not answer"}
 	for name, test := range map[string]struct {
-		list []directory.NodeDigest
+		list []entity.NodeDigest
 		want fleet.Agreement
 	}{
-		"all equal":          {[]directory.NodeDigest{at("1", 5, 1), at("2", 5, 1), at("3", 5, 1)}, fleet.Agree},
-		"one":                {[]directory.NodeDigest{at("1", 5, 1)}, fleet.Agree},
-		"one differs":        {[]directory.NodeDigest{at("1", 5, 1), at("2", 5, 2), at("3", 5, 1)}, fleet.Differ},
-		"at other places":    {[]directory.NodeDigest{at("1", 5, 1), at("2", 6, 2)}, fleet.Unknown},
-		"one is silent":      {[]directory.NodeDigest{at("1", 5, 1), at("2", 5, 1), silent}, fleet.Unknown},
-		"silent and differs": {[]directory.NodeDigest{silent, at("1", 5, 1), at("2", 5, 2)}, fleet.Differ},
-		"one has stopped":    {[]directory.NodeDigest{at("1", 5, 1), {ID: "2", Applied: 3, Reason: "diverged"}}, fleet.Differ},
+		"all equal":          {[]entity.NodeDigest{at("1", 5, 1), at("2", 5, 1), at("3", 5, 1)}, fleet.Agree},
+		"one":                {[]entity.NodeDigest{at("1", 5, 1)}, fleet.Agree},
+		"one differs":        {[]entity.NodeDigest{at("1", 5, 1), at("2", 5, 2), at("3", 5, 1)}, fleet.Differ},
+		"at other places":    {[]entity.NodeDigest{at("1", 5, 1), at("2", 6, 2)}, fleet.Unknown},
+		"one is silent":      {[]entity.NodeDigest{at("1", 5, 1), at("2", 5, 1), silent}, fleet.Unknown},
+		"silent and differs": {[]entity.NodeDigest{silent, at("1", 5, 1), at("2", 5, 2)}, fleet.Differ},
+		"one has stopped":    {[]entity.NodeDigest{at("1", 5, 1), {ID: "2", Applied: 3, Reason: "diverged"}}, fleet.Differ},
 		"none":               {nil, fleet.Unknown},
 	} {
 		c.fleet.digests = test.list
@@ -405,8 +405,8 @@ func TestClusterPermissions(t *testing.T) {
 		"finalise": func(call *usecase.Call) error { _, err := c.engine.FinaliseVersion(ctx, call, 9); return err },
 	}
 	callers := map[string]*usecase.Call{
-		"nobody": {}, "application": c.call(), "owner": c.userNamed("o", directory.Owner), "backup": c.userNamed("b", directory.Backup),
-		"auditor": c.userNamed("a", directory.Auditor), "operator": c.operator,
+		"nobody": {}, "application": c.call(), "owner": c.userNamed("o", entity.Owner), "backup": c.userNamed("b", entity.Backup),
+		"auditor": c.userNamed("a", entity.Auditor), "operator": c.operator,
 	}
 	for who, call := range callers {
 		for name, act := range reads {
@@ -423,9 +423,9 @@ func TestClusterPermissions(t *testing.T) {
 		}
 	}
 	// The state machine rejects the write of an operator who loses the role concurrently.
-	another := c.userNamed("p", directory.Operator)
+	another := c.userNamed("p", entity.Operator)
 	c.beforeNext(func() {
-		if _, err := c.store.Node.Propose(ctx, setRoles(another, directory.Viewer)); err != nil {
+		if _, err := c.store.Node.Propose(ctx, setRoles(another, entity.Viewer)); err != nil {
 			t.Error(err)
 		}
 	})

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -285,7 +285,7 @@ func (e *Engine) recoverMessageKey(
 }
 
 // checkClientKeys rejects client_key_seconds on a context that cannot support message keys.
-func (e *Engine) checkClientKeys(record *directory.Context) error {
+func (e *Engine) checkClientKeys(record *entity.Context) error {
 	const field = "client_key_seconds"
 	switch {
 	case record.ClientKeySeconds == 0:
@@ -295,7 +295,7 @@ func (e *Engine) checkClientKeys(record *directory.Context) error {
 			"every node, then run 'cryptoserve cluster finalise 3'")
 	case record.Format != 4:
 		return fault.BadField(field, "requires format 4")
-	case record.Consistency == directory.Strict:
+	case record.Consistency == entity.Strict:
 		return fault.BadField(field, "cannot be combined with strict consistency, which authorizes every message")
 	}
 	return nil

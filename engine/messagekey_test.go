@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -115,12 +115,12 @@ func TestMessageKeysRefused(t *testing.T) {
 	w.newContext(w.tenant, engine.ContextSpec{Name: "off"})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305, ClientKeySeconds: 60})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "watched", ClientKeySeconds: 60})
-	grants := []directory.Grant{
+	grants := []entity.Grant{
 		{Context: "off", Encrypt: true, Decrypt: true}, {Context: "chacha", Encrypt: true, Decrypt: true},
 		{Context: "watched", Encrypt: true, Decrypt: true},
-		{Context: "user-pii", Encrypt: true, Decrypt: true, Budget: &directory.Budget{Records: 10, Seconds: 60}},
+		{Context: "user-pii", Encrypt: true, Decrypt: true, Budget: &entity.Budget{Records: 10, Seconds: 60}},
 	}
-	granted := func(name string, grants ...directory.Grant) *rbac.Subject {
+	granted := func(name string, grants ...entity.Grant) *rbac.Subject {
 		app, err := e.CreateApplication(ctx, w.appliance(w.tenant), iam.ApplicationSpec{Name: name, Grants: grants})
 		if err != nil {
 			t.Fatal(err)
@@ -128,8 +128,8 @@ func TestMessageKeysRefused(t *testing.T) {
 		return subject(app)
 	}
 	bounded := granted("bounded", grants...)
-	reader := granted("reader", directory.Grant{Context: "user-pii", Decrypt: true})
-	writer := granted("writer", directory.Grant{Context: "user-pii", Encrypt: true})
+	reader := granted("reader", entity.Grant{Context: "user-pii", Decrypt: true})
+	writer := granted("writer", entity.Grant{Context: "user-pii", Encrypt: true})
 	_, err := e.CreatePolicy(ctx, w.owner(), engine.PolicySpec{
 		Name: "watch", Expression: "data.size < 100", Operations: []string{"crypto.encrypt"}, Contexts: []string{"watched"},
 	})

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 
-	"cryptoserve/engine/crypto/keyenc"
-
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
+	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -78,7 +77,7 @@ func (e *Engine) addKey(
 
 // newNamedKey creates the record of a named key, without a version.
 func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error) {
-	if !directory.ValidContextName(spec.Context) {
+	if !entity.ValidContextName(spec.Context) {
 		return nil, errContextName
 	}
 	row, err := findAlgorithm(spec.Algorithm, algs.ClassSignature, algs.ClassMAC, algs.ClassKEM, algs.ClassAgreement,
@@ -106,7 +105,7 @@ func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error
 		return nil, fault.New(fault.Malformed, "engine.key", err.Error())
 	}
 	if !e.store.View().Cluster().Since4() {
-		if !directory.ValidPlainName(o.Name) {
+		if !entity.ValidPlainName(o.Name) {
 			return nil, needsVersion4("key names other than 1 to 64 lowercase letters, digits and hyphens that start with a letter require")
 		}
 		if keys.AlgorithmNeedsVersion4(row.Name) {

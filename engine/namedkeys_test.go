@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -209,7 +209,7 @@ func TestNamedKeyPermissions(t *testing.T) {
 	neighbour := w.newApplication(other, "neighbour", "user-pii")
 	limited := w.newApplication(w.tenant, "limited", "payment-data")
 	sign := &engine.SignRequest{Key: name, Message: []byte("m")}
-	for who, app := range map[string]*directory.Application{"another tenant": neighbour, "another context": limited} {
+	for who, app := range map[string]*entity.Application{"another tenant": neighbour, "another context": limited} {
 		call := callOf(subject(app))
 		if _, err := w.engine.Sign(t.Context(), call, sign); !errors.Is(err, fault.Forbidden) {
 			t.Errorf("%s signs: %v", who, err)
@@ -234,10 +234,10 @@ func TestNamedKeyPermissions(t *testing.T) {
 	if _, err := w.engine.Sign(t.Context(), &usecase.Call{}, sign); !errors.Is(err, fault.Unauthenticated) {
 		t.Errorf("nobody signs: %v", err)
 	}
-	if _, err := w.engine.RotateKey(t.Context(), w.userCall(other, directory.Owner), name); !errors.Is(err, fault.NotFound) {
+	if _, err := w.engine.RotateKey(t.Context(), w.userCall(other, entity.Owner), name); !errors.Is(err, fault.NotFound) {
 		t.Errorf("the neighbour's owner rotates: %v", err)
 	}
-	if _, err := w.engine.RotateKey(t.Context(), w.userCall(w.tenant, directory.Viewer), name); !errors.Is(err, fault.Forbidden) {
+	if _, err := w.engine.RotateKey(t.Context(), w.userCall(w.tenant, entity.Viewer), name); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a viewer rotates: %v", err)
 	}
 	if _, err := w.engine.Sign(t.Context(), w.owner(), sign); !errors.Is(err, fault.Forbidden) {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // No new record can be named like an ID, which a command would resolve to a different record.
@@ -15,7 +15,7 @@ func TestNamesCannotLookLikeIDs(t *testing.T) {
 	t.Parallel()
 	w, ctx := newFixture(t), t.Context()
 	owner := w.owner().Subject.ID
-	user := iam.UserSpec{Name: owner, Roles: []directory.Role{directory.Viewer}}
+	user := iam.UserSpec{Name: owner, Roles: []entity.Role{entity.Viewer}}
 	hold := &auditquery.HoldSpec{Name: "hold_0123456789abcdef", Reason: "test", From: w.now()}
 	for what, err := range map[string]error{
 		"application":  errorOf(w.engine.CreateApplication(ctx, w.owner(), iam.ApplicationSpec{Name: w.app.ID})),

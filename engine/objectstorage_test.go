@@ -8,30 +8,30 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/objects"
+	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
 // destroyedObject registers and destroys a KMIP object. It also returns a source of calls by the object's client.
-func (w *fixture) destroyedObject(material string) (directory.SecretRef, func() *usecase.Call) {
+func (w *fixture) destroyedObject(material string) (entity.SecretRef, func() *usecase.Call) {
 	w.t.Helper()
 	ctx := w.t.Context()
 	w.check(errorOf(w.store.Propose(ctx, command.CreateSecretStore{
-		Store: directory.SecretStore{Tenant: w.tenant, Name: "array", ID: "store_array", KMIP: true},
+		Store: entity.SecretStore{Tenant: w.tenant, Name: "array", ID: "store_array", KMIP: true},
 	})))
 	app, err := w.engine.CreateApplication(ctx, w.appliance(w.tenant), iam.ApplicationSpec{
-		Name: "array", SecretGrants: []directory.SecretGrant{{Store: "array", Path: "*", Read: true, Write: true}},
+		Name: "array", SecretGrants: []entity.SecretGrant{{Store: "array", Path: "*", Read: true, Write: true}},
 	})
 	w.check(err)
 	call := func() *usecase.Call { return callOf(subject(app)) }
-	draft := directory.Object{ObjectMaterial: directory.ObjectMaterial{Type: directory.ObjectOpaque}}
+	draft := entity.Object{ObjectMaterial: entity.ObjectMaterial{Type: entity.ObjectOpaque}}
 	o, err := w.engine.RegisterObject(ctx, call(), draft, []byte(material))
 	w.check(err)
 	w.check(w.engine.DestroyObject(ctx, call(), o.ID))
-	return directory.SecretRef{Tenant: w.tenant, Store: o.Store, Path: o.ID}, call
+	return entity.SecretRef{Tenant: w.tenant, Store: o.Store, Path: o.ID}, call
 }
 
 func TestKMIPObjectIsRecoverableAfterMasterKeyRotation(t *testing.T) {
@@ -64,10 +64,10 @@ func TestKMIPObjectIsErasedAfterTheWaitingPeriod(t *testing.T) {
 		o, err := w.engine.DescribeObject(t.Context(), call(), ref.Path)
 		w.check(err)
 		erased, stored := elapsed > 7*day, w.store.View().Tenant(w.tenant).SecretVersion(ref.Store, ref.Path, 1)
-		if o.State != directory.ObjectDestroyed || o.Erased != erased || (stored == nil) != erased || (o.Digest == nil) != erased {
+		if o.State != entity.ObjectDestroyed || o.Erased != erased || (stored == nil) != erased || (o.Digest == nil) != erased {
 			t.Errorf("after %v: %+v", elapsed, o.Object)
 		}
-		if _, _, err := w.engine.GetObject(t.Context(), call(), ref.Path); !errors.Is(err, objects.ErrDestroyed) {
+		if _, _, err := w.engine.GetObject(t.Context(), call(), ref.Path); !errors.Is(err, kmipobjects.ErrDestroyed) {
 			t.Errorf("after %v, reading it returns %v", elapsed, err)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -39,7 +39,7 @@ func (e *Engine) listOldVersionsInUse(
 	}
 	tenant := e.store.View().Tenant(c.Subject.Tenant)
 	if name != "" {
-		if !directory.ValidContextName(name) {
+		if !entity.ValidContextName(name) {
 			return nil, errContextName
 		}
 		if tenant.Context(name) == nil {
@@ -142,7 +142,7 @@ func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
 	return func(yield func(usageCursor) bool) {
 		contexts, objects := tenant.ContextsIn(usecase.Range{}), tenant.ObjectsIn(usecase.Range{})
 		if c := tenant.Context(name); c != nil {
-			contexts, objects = slices.Values([]*directory.Context{c}), slices.Values(tenant.ObjectsInContext(name))
+			contexts, objects = slices.Values([]*entity.Context{c}), slices.Values(tenant.ObjectsInContext(name))
 		} else if name != "" {
 			return
 		}

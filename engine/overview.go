@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -45,16 +45,16 @@ func pendingDecisions(s *rbac.Subject, view usecase.View, now int64) (list []Wai
 		return nil
 	}
 	if rbac.UserMay(user.Roles, rbac.DecideApproval) {
-		for a := range tenant.ApprovalsIn(directory.Span{}) {
-			decided := slices.ContainsFunc(a.Decisions, func(d directory.Decision) bool { return d.User == user.ID })
-			if a.State == directory.ApprovalPending && a.ExpiresAt > now && a.Requester != user.ID && !decided {
+		for a := range tenant.ApprovalsIn(entity.Span{}) {
+			decided := slices.ContainsFunc(a.Decisions, func(d entity.Decision) bool { return d.User == user.ID })
+			if a.State == entity.ApprovalPending && a.ExpiresAt > now && a.Requester != user.ID && !decided {
 				list = append(list, Waiting{WaitingApproval, a.ID, string(a.Act) + " " + a.Resource, time.UnixMilli(a.ExpiresAt)})
 			}
 		}
 	}
 	if rbac.UserMay(user.Roles, rbac.DecideJoin) {
 		for _, j := range view.Joins() {
-			if j.State == directory.JoinWaiting && j.ExpiresAt > now {
+			if j.State == entity.JoinWaiting && j.ExpiresAt > now {
 				list = append(list, Waiting{WaitingJoin, j.ID, j.Name, time.UnixMilli(j.ExpiresAt)})
 			}
 		}

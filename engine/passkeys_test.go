@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -24,16 +24,16 @@ const relyingParty = "keys.example.org"
 func withPasskeys(c *engine.Config) { c.RelyingParty = relyingParty }
 
 // passkeyOf is a passkey that an authenticator would have made.
-func passkeyOf(credential string) directory.Passkey {
-	return directory.Passkey{Name: "phone", Credential: []byte(credential), PublicKey: []byte("key of " + credential), Algorithm: algs.ECDSAP256}
+func passkeyOf(credential string) entity.Passkey {
+	return entity.Passkey{Name: "phone", Credential: []byte(credential), PublicKey: []byte("key of " + credential), Algorithm: algs.ECDSAP256}
 }
 
-func addPasskey(w *fixture, c *usecase.Call, k directory.Passkey) (*directory.Passkey, error) {
-	return w.engine.AddPasskey(w.t.Context(), c, k.Name, func() (directory.Passkey, error) { return k, nil })
+func addPasskey(w *fixture, c *usecase.Call, k entity.Passkey) (*entity.Passkey, error) {
+	return w.engine.AddPasskey(w.t.Context(), c, k.Name, func() (entity.Passkey, error) { return k, nil })
 }
 
 // addPasskey adds a passkey in the call's session.
-func (w *fixture) addPasskey(c *usecase.Call, credential string) *directory.Passkey {
+func (w *fixture) addPasskey(c *usecase.Call, credential string) *entity.Passkey {
 	w.t.Helper()
 	k, err := addPasskey(w, callOf(c.Subject), passkeyOf(credential))
 	if err != nil {
@@ -43,10 +43,10 @@ func (w *fixture) addPasskey(c *usecase.Call, credential string) *directory.Pass
 }
 
 // proofOf returns a valid authenticator response to a new challenge.
-func proofOf(user *directory.User, credential string, counter uint32) *iam.PasskeyProof {
+func proofOf(user *entity.User, credential string, counter uint32) *iam.PasskeyProof {
 	return &iam.PasskeyProof{
 		User: user.ID, Credential: []byte(credential), Challenge: randomHash(),
-		Verify: func(k *directory.Passkey) (uint32, error) {
+		Verify: func(k *entity.Passkey) (uint32, error) {
 			if string(k.PublicKey) != "key of "+credential {
 				return 0, fault.New(fault.Unauthenticated, "test", "the signature is wrong")
 			}
@@ -61,7 +61,7 @@ func (w *fixture) presentPasskey(in *iam.PasskeyProof) (iam.SessionInfo, error) 
 }
 
 // passkeyCall returns a call in a session authenticated with a passkey.
-func (w *fixture) passkeyCall(u *directory.User, credential string) *usecase.Call {
+func (w *fixture) passkeyCall(u *entity.User, credential string) *usecase.Call {
 	w.t.Helper()
 	info, err := w.presentPasskey(proofOf(u, credential, 0))
 	if err != nil {
@@ -88,7 +88,7 @@ func (w *fixture) deviceLoginCall(by *usecase.Call) *usecase.Call {
 func TestBeginPasskey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
-	u := w.account(w.tenant, "alice", directory.Developer)
+	u := w.account(w.tenant, "alice", entity.Developer)
 	c := w.signedIn(u)
 	begin := func(c *usecase.Call, pass string) error {
 		w.skipAhead(5 * time.Second)
@@ -109,7 +109,7 @@ func TestBeginPasskey(t *testing.T) {
 	if err := begin(strong, ""); err != nil {
 		t.Errorf("a moment after signing in with a passkey: %v", err)
 	}
-	bare := w.userNamed("bare", directory.Viewer) // like a user authenticated by an identity provider
+	bare := w.userNamed("bare", entity.Viewer) // like a user authenticated by an identity provider
 	if err := begin(bare, ""); err != nil {
 		t.Errorf("a moment after signing in at a provider: %v", err)
 	}
@@ -130,20 +130,20 @@ func TestBeginPasskey(t *testing.T) {
 func TestAddPasskeyRefuses(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys, func(c *engine.Config) { c.FIPS = algs.Enabled })
-	c := w.callAs(directory.Developer)
+	c := w.callAs(entity.Developer)
 	w.addPasskey(c, "first")
 	for name, tt := range map[string]struct {
-		edit func(*directory.Passkey)
+		edit func(*entity.Passkey)
 		kind fault.Kind
 	}{
-		"no name":                              {func(k *directory.Passkey) { k.Name = "" }, fault.Malformed},
-		"a long name":                          {func(k *directory.Passkey) { k.Name = strings.Repeat("n", 65) }, fault.Malformed},
-		"a name in two lines":                  {func(k *directory.Passkey) { k.Name = "a\nb" }, fault.Malformed},
-		"a name from the right":                {func(k *directory.Passkey) { k.Name = "a\u202eb" }, fault.Malformed},
-		"an algorithm that FIPS does not know": {func(k *directory.Passkey) { k.Algorithm = "secp256k1" }, fault.AlgorithmDisallowed},
-		"an algorithm for something else":      {func(k *directory.Passkey) { k.Algorithm = algs.AES256GCM }, fault.AlgorithmDisallowed},
-		"a credential without an end":          {func(k *directory.Passkey) { k.Credential = make([]byte, 1024) }, fault.Malformed},
-		"one that is there":                    {func(k *directory.Passkey) { k.Credential = []byte("first") }, fault.Conflict},
+		"no name":                              {func(k *entity.Passkey) { k.Name = "" }, fault.Malformed},
+		"a long name":                          {func(k *entity.Passkey) { k.Name = strings.Repeat("n", 65) }, fault.Malformed},
+		"a name in two lines":                  {func(k *entity.Passkey) { k.Name = "a\nb" }, fault.Malformed},
+		"a name from the right":                {func(k *entity.Passkey) { k.Name = "a\u202eb" }, fault.Malformed},
+		"an algorithm that FIPS does not know": {func(k *entity.Passkey) { k.Algorithm = "secp256k1" }, fault.AlgorithmDisallowed},
+		"an algorithm for something else":      {func(k *entity.Passkey) { k.Algorithm = algs.AES256GCM }, fault.AlgorithmDisallowed},
+		"a credential without an end":          {func(k *entity.Passkey) { k.Credential = make([]byte, 1024) }, fault.Malformed},
+		"one that is there":                    {func(k *entity.Passkey) { k.Credential = []byte("first") }, fault.Conflict},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := passkeyOf("new")
@@ -162,7 +162,7 @@ func TestAddPasskeyRefuses(t *testing.T) {
 			t.Errorf("%s is asked for in FIPS mode", name)
 		}
 	}
-	for n := 1; n < directory.PasskeysMax; n++ {
+	for n := 1; n < entity.PasskeysMax; n++ {
 		w.addPasskey(c, fmt.Sprint(n))
 	}
 	if _, err := addPasskey(w, callOf(c.Subject), passkeyOf("too many")); !errors.Is(err, fault.Conflict) {
@@ -177,7 +177,7 @@ func TestAddPasskeyRefuses(t *testing.T) {
 func TestShowPasskey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
-	alice, bob := w.account(w.tenant, "alice", directory.Developer), w.account(w.tenant, "bob", directory.Developer)
+	alice, bob := w.account(w.tenant, "alice", entity.Developer), w.account(w.tenant, "bob", entity.Developer)
 	w.addPasskey(w.signedIn(alice), "hers")
 	w.addPasskey(w.signedIn(bob), "his")
 	used := proofOf(alice, "hers", 5)
@@ -206,7 +206,7 @@ func TestShowPasskey(t *testing.T) {
 	refused("a counter that goes back", "counter", proofOf(alice, "hers", 4))
 	refused("a counter that is gone", "counter", proofOf(alice, "hers", 0))
 	refused("the passkey of somebody else", "passkey", proofOf(alice, "his", 1))
-	refused("nobody", "passkey", proofOf(&directory.User{ID: "user_0"}, "hers", 9))
+	refused("nobody", "passkey", proofOf(&entity.User{ID: "user_0"}, "hers", 9))
 	other := proofOf(bob, "his", 1)
 	other.RequiredUser = alice.ID
 	refused("somebody else than was asked", "passkey", other)
@@ -215,7 +215,7 @@ func TestShowPasskey(t *testing.T) {
 	}
 	refused("a disabled user", "disabled", proofOf(alice, "hers", 9))
 	wrong := proofOf(bob, "his", 1)
-	wrong.Verify = func(*directory.Passkey) (uint32, error) {
+	wrong.Verify = func(*entity.Passkey) (uint32, error) {
 		return 0, fault.Wrap(fault.Unauthenticated, "test", "the signature is wrong", fault.Cause("proof"))
 	}
 	refused("a wrong signature", "proof", wrong)
@@ -229,13 +229,13 @@ func TestPasskeyIsRequired(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
 	ctx := t.Context()
-	boss, alice := w.account(w.tenant, "boss", directory.Owner), w.account(w.tenant, "alice", directory.Admin)
+	boss, alice := w.account(w.tenant, "boss", entity.Owner), w.account(w.tenant, "alice", entity.Admin)
 	weak := w.signedIn(boss)
-	require := func(c *usecase.Call, roles ...directory.Role) error {
-		_, err := w.engine.ChangeSettings(ctx, callOf(c.Subject), w.settings(func(s *directory.Settings) { s.PasskeyRoles = roles }), "")
+	require := func(c *usecase.Call, roles ...entity.Role) error {
+		_, err := w.engine.ChangeSettings(ctx, callOf(c.Subject), w.settings(func(s *entity.Settings) { s.PasskeyRoles = roles }), "")
 		return err
 	}
-	if err := require(weak, directory.Owner); !errors.Is(err, fault.Conflict) {
+	if err := require(weak, entity.Owner); !errors.Is(err, fault.Conflict) {
 		t.Errorf("somebody requires what they have not tried: %v", err)
 	}
 	w.addPasskey(weak, "boss's")
@@ -247,7 +247,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	}
 	// An operation authorized just before the requirement must not commit after it.
 	w.beforeNext(func() {
-		if err := require(strong, directory.Owner); err != nil {
+		if err := require(strong, entity.Owner); err != nil {
 			t.Error(err)
 		}
 	})
@@ -255,11 +255,11 @@ func TestPasskeyIsRequired(t *testing.T) {
 		t.Errorf("a second passkey overtook the rule: %v", err)
 	}
 	w.beforeNext(func() {
-		if err := require(strong, directory.Owner, directory.Admin); err != nil {
+		if err := require(strong, entity.Owner, entity.Admin); err != nil {
 			t.Error(err)
 		}
 	})
-	if _, err := w.engine.CreateUser(ctx, callOf(hers.Subject), iam.UserSpec{Name: "late", Roles: []directory.Role{directory.Viewer}}); !errors.Is(err, fault.Forbidden) {
+	if _, err := w.engine.CreateUser(ctx, callOf(hers.Subject), iam.UserSpec{Name: "late", Roles: []entity.Role{entity.Viewer}}); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("an act overtook the rule: %v", err)
 	}
 	if err := users(strong); err != nil {
@@ -309,7 +309,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	if err := require(strong); err != nil {
 		t.Fatal(err)
 	}
-	if got := w.settings(func(*directory.Settings) {}).PasskeyRoles; len(got) != 2 {
+	if got := w.settings(func(*entity.Settings) {}).PasskeyRoles; len(got) != 2 {
 		t.Errorf("the rule is %v", got)
 	}
 
@@ -325,7 +325,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	if _, err := e.FinishPasskeyLogin(ctx, callFrom("192.0.2.1"), proofOf(alice, "alice's next", 0), randomHash()); !errors.Is(err, iam.ErrNoPasskeys) {
 		t.Errorf("a sign-in there: %v", err)
 	}
-	none := w.settings(func(s *directory.Settings) { s.PasskeyRoles = []directory.Role{} })
+	none := w.settings(func(s *entity.Settings) { s.PasskeyRoles = []entity.Role{} })
 	if _, err := e.ChangeSettings(ctx, callOf(old.Subject), none, ""); err != nil {
 		t.Errorf("the rule cannot be taken back there: %v", err)
 	}
@@ -337,7 +337,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 // TestConfirmPasskey checks that confirming a passkey replaces the session with a stronger one.
 func TestConfirmPasskey(t *testing.T) {
 	w := newFixture(t, withPasskeys)
-	u := w.account(w.tenant, "alice", directory.Owner)
+	u := w.account(w.tenant, "alice", entity.Owner)
 	c := w.signedIn(u)
 	if _, err := w.engine.BeginPasskeyLogin(t.Context(), callOf(c.Subject)); !errors.Is(err, fault.Conflict) {
 		t.Errorf("without a passkey: %v", err)
@@ -381,8 +381,8 @@ func TestConfirmPasskey(t *testing.T) {
 func TestPasskeyAfterAProvider(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
-	u := directory.User{
-		ID: "user_00000000000000aa", Tenant: w.tenant, Name: "alice", Roles: []directory.Role{directory.Admin}, Status: directory.Enabled, CreatedAt: 1,
+	u := entity.User{
+		ID: "user_00000000000000aa", Tenant: w.tenant, Name: "alice", Roles: []entity.Role{entity.Admin}, Status: entity.Enabled, CreatedAt: 1,
 		Issuer: "https://login.example.org", Subject: "s-1",
 	}
 	if _, err := w.store.Node.Propose(t.Context(), command.CreateUser{User: u}); err != nil {
@@ -408,16 +408,16 @@ func TestPasskeyAfterAProvider(t *testing.T) {
 func TestSessionsWithoutAPasskey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withPasskeys)
-	boss := w.account(w.tenant, "boss", directory.Owner)
+	boss := w.account(w.tenant, "boss", entity.Owner)
 	first := w.signedIn(boss)
 	w.addPasskey(first, "boss's")
-	_, err := w.engine.ChangeSettings(t.Context(), first, w.settings(func(s *directory.Settings) { s.PasskeyRoles = []directory.Role{directory.Owner} }), "")
+	_, err := w.engine.ChangeSettings(t.Context(), first, w.settings(func(s *entity.Settings) { s.PasskeyRoles = []entity.Role{entity.Owner} }), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	weak := w.signedIn(boss)
 	var may []rbac.Action
-	for _, a := range rbac.Actions(directory.Owner) {
+	for _, a := range rbac.Actions(entity.Owner) {
 		if err := engine.MayDo(w.engine, callOf(weak.Subject), a); err == nil {
 			may = append(may, a)
 		}

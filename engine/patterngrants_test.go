@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -25,7 +25,7 @@ type grantFixture struct {
 
 func newGrantFixture(t *testing.T) *grantFixture {
 	w := &grantFixture{fixture: newFixture(t)}
-	w.owner = w.user(directory.Owner)
+	w.owner = w.user(entity.Owner)
 	w.must(errorOf(w.engine.CreateSecretStore(t.Context(), callOf(w.owner), "kv")))
 	w.newPayApplication("pay")
 	return w
@@ -43,8 +43,8 @@ func (w *grantFixture) newPayApplication(name string) {
 	w.t.Helper()
 	app, err := w.engine.CreateApplication(w.t.Context(), callOf(w.owner), iam.ApplicationSpec{
 		Name: name, ClientKey: newClientKeySpec(1),
-		PrefixGrants: []directory.PrefixGrant{{Prefix: "pay", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 2}},
-		SecretGrants: []directory.SecretGrant{{Store: "kv", Path: "pay/*", Write: true}},
+		PrefixGrants: []entity.PrefixGrant{{Prefix: "pay", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 2}},
+		SecretGrants: []entity.SecretGrant{{Store: "kv", Path: "pay/*", Write: true}},
 	})
 	w.must(err)
 	w.app = app
@@ -99,7 +99,7 @@ func TestPrefixGrantsApplyToTheNativeAPI(t *testing.T) {
 		return errorOf(w.engine.Encrypt(ctx, callOf(s), &engine.EncryptRequest{Context: "payment-data", Plaintext: []byte("x")}))
 	}
 	w.must(encrypt())
-	w.must(w.change(w.owner, iam.ApplicationChange{PrefixGrants: &[]directory.PrefixGrant{{Prefix: "pay", Manage: true}}}))
+	w.must(w.change(w.owner, iam.ApplicationChange{PrefixGrants: &[]entity.PrefixGrant{{Prefix: "pay", Manage: true}}}))
 	wantError(t, encrypt(), fault.Forbidden, "permission denied")
 }
 
@@ -107,7 +107,7 @@ func TestPlansCountPatternGrants(t *testing.T) {
 	t.Parallel()
 	w := newGrantFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "payroll"})
-	w.must(w.change(w.owner, iam.ApplicationChange{Grants: []directory.Grant{{Context: "payroll", Decrypt: true}}}))
+	w.must(w.change(w.owner, iam.ApplicationChange{Grants: []entity.Grant{{Context: "payroll", Decrypt: true}}}))
 	for _, c := range []struct{ action, target, says, omits string }{
 		{"context.disable", "payment-data", "2 applications", ""},
 		{"application.delete", w.app.ID, "No other application may decrypt in 1 context (payroll)", ""},
@@ -127,7 +127,7 @@ func TestPlansCountPatternGrants(t *testing.T) {
 func TestOnlyAdministratorsChangePatternGrants(t *testing.T) {
 	t.Parallel()
 	w, ctx := newGrantFixture(t), t.Context()
-	developer := w.user(directory.Developer)
+	developer := w.user(entity.Developer)
 	prefixes, paths := w.app.PrefixGrants, w.app.SecretGrants
 	for _, spec := range []iam.ApplicationSpec{{Name: "a", PrefixGrants: prefixes}, {Name: "b", SecretGrants: paths}} {
 		wantError(t, errorOf(w.engine.CreateApplication(ctx, callOf(developer), spec)), fault.Forbidden, "only administrators")
@@ -150,7 +150,7 @@ func TestOnlyAdministratorsChangePatternGrants(t *testing.T) {
 	if got := w.store.View().Application(w.app.ID); len(got.PrefixGrants) != 1 || len(got.SecretGrants) != 1 {
 		t.Errorf("a change of team dropped grants: %+v", got.PatternGrants())
 	}
-	none := new([]directory.SecretGrant)
+	none := new([]entity.SecretGrant)
 	wantError(t, w.change(developer, iam.ApplicationChange{SecretGrants: none}), fault.Forbidden, "only administrators")
 	wantError(t, w.change(w.owner, iam.ApplicationChange{SecretGrants: none, SecretGrantsBefore: none}), fault.Conflict, "read them again")
 
@@ -170,20 +170,20 @@ func TestInvalidPatternGrants(t *testing.T) {
 		}
 		return ""
 	}
-	type prefixes = []directory.PrefixGrant
+	type prefixes = []entity.PrefixGrant
 	for _, c := range []struct {
 		grants prefixes
 		field  string
 	}{
-		{prefixes{{Prefix: directory.PrefixOf("*"), Manage: true}, {Prefix: directory.PrefixOf("a.*"), Encrypt: true}}, ""},
-		{prefixes{{Prefix: directory.PrefixOf(""), Encrypt: true}}, "prefix_grants[0].pattern"},
-		{prefixes{{Prefix: directory.PrefixOf("a*b*"), Encrypt: true}}, "prefix_grants[0].pattern"},
+		{prefixes{{Prefix: entity.PrefixOf("*"), Manage: true}, {Prefix: entity.PrefixOf("a.*"), Encrypt: true}}, ""},
+		{prefixes{{Prefix: entity.PrefixOf(""), Encrypt: true}}, "prefix_grants[0].pattern"},
+		{prefixes{{Prefix: entity.PrefixOf("a*b*"), Encrypt: true}}, "prefix_grants[0].pattern"},
 		{prefixes{{Encrypt: true}, {Decrypt: true}}, "prefix_grants[1].pattern"},
 		{prefixes{{}}, "prefix_grants[0]"},
 		{prefixes{{Encrypt: true, Compromised: true}}, "prefix_grants[0].compromised"},
 		{prefixes{{Encrypt: true, MaxKeys: 1}}, "prefix_grants[0].max_keys"},
-		{prefixes{{Decrypt: true, Budget: &directory.Budget{Records: 1}}}, "prefix_grants[0].budget"},
-		{make(prefixes, directory.MaxPatternGrants+1), "prefix_grants"},
+		{prefixes{{Decrypt: true, Budget: &entity.Budget{Records: 1}}}, "prefix_grants[0].budget"},
+		{make(prefixes, entity.MaxPatternGrants+1), "prefix_grants"},
 	} {
 		if got := field(iam.CheckPrefixGrants(c.grants)); got != c.field {
 			t.Errorf("%+v: field %q, want %q", c.grants[0], got, c.field)
@@ -193,7 +193,7 @@ func TestInvalidPatternGrants(t *testing.T) {
 		"*": true, "a": true, "a/*": true, "a/.*": true, "": false, "a/": false, "/a": false, "a//*": false, "a/../*": false,
 		"*/a": false, "a**": false, strings.Repeat("a", 240): false,
 	} {
-		if got := field(iam.CheckSecretGrants([]directory.SecretGrant{{Store: "kv", Path: path, Read: true}})); (got == "") != valid {
+		if got := field(iam.CheckSecretGrants([]entity.SecretGrant{{Store: "kv", Path: path, Read: true}})); (got == "") != valid {
 			t.Errorf("path %q: field %q", path, got)
 		}
 	}
@@ -237,7 +237,7 @@ func TestApplicationWritesAreRechecked(t *testing.T) {
 	// Each case may modify the subject, and returns the revocation.
 	for name, prepare := range map[string]func(s *rbac.Subject) command.Command{
 		"disabled": func(s *rbac.Subject) command.Command {
-			return command.SetApplicationStatus{Tenant: s.Tenant, Application: s.ID, Status: directory.Disabled}
+			return command.SetApplicationStatus{Tenant: s.Tenant, Application: s.ID, Status: entity.Disabled}
 		},
 		"deleted": func(s *rbac.Subject) command.Command {
 			return command.DeleteApplication{Tenant: s.Tenant, Application: s.ID}
@@ -248,7 +248,7 @@ func TestApplicationWritesAreRechecked(t *testing.T) {
 		},
 		"one token": func(s *rbac.Subject) command.Command {
 			s.Token = [32]byte{7}
-			return command.RevokeAccess{At: 1, Token: directory.RevokedToken{Token: s.Token, Tenant: s.Tenant, Application: s.ID, ExpiresAt: 9}}
+			return command.RevokeAccess{At: 1, Token: entity.RevokedToken{Token: s.Token, Tenant: s.Tenant, Application: s.ID, ExpiresAt: 9}}
 		},
 		"certificate": func(s *rbac.Subject) command.Command {
 			s.ByCertificate = true
@@ -273,8 +273,8 @@ func TestApplicationWritesAreRechecked(t *testing.T) {
 			return command.RevokeOpaqueToken{Hash: hash}
 		},
 		"grant": func(s *rbac.Subject) command.Command {
-			return command.ChangeApplication{Tenant: s.Tenant, Application: s.ID, Patterns: &directory.PatternGrants{
-				Secrets: []directory.SecretGrant{{Store: "kv", Path: "*", Read: true}},
+			return command.ChangeApplication{Tenant: s.Tenant, Application: s.ID, Patterns: &entity.PatternGrants{
+				Secrets: []entity.SecretGrant{{Store: "kv", Path: "*", Read: true}},
 			}}
 		},
 	} {
@@ -294,7 +294,7 @@ func TestApplicationWritesAreRechecked(t *testing.T) {
 
 	w.newPayApplication("manager")
 	w.beforeNext(func() {
-		w.must(w.change(w.owner, iam.ApplicationChange{PrefixGrants: &[]directory.PrefixGrant{{Prefix: "pay", Encrypt: true}}}))
+		w.must(w.change(w.owner, iam.ApplicationChange{PrefixGrants: &[]entity.PrefixGrant{{Prefix: "pay", Encrypt: true}}}))
 	})
 	wantError(t, w.createKey(subject(w.app), "pay-1"), fault.Forbidden, "grant was revoked")
 }

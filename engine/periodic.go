@@ -12,9 +12,9 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/objects"
+	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
@@ -172,7 +172,7 @@ func (r *taskRound) destroyDue(ctx context.Context, view usecase.View, tenant st
 // View.DueBy returns only the earliest.
 func (e *Engine) nextBatch(tenant string, destroyed any, now int64) any {
 	switch destroyed.(type) {
-	case *directory.SecretVersion, *directory.Secret:
+	case *entity.SecretVersion, *entity.Secret:
 		for _, record := range e.store.View().DueBy(tenant, now) {
 			if reflect.TypeOf(record) == reflect.TypeOf(destroyed) && record != destroyed {
 				return record
@@ -189,13 +189,13 @@ func (e *Engine) destruction(ctx context.Context, record any, now int64) (name s
 	switch r := record.(type) {
 	case *keys.Version:
 		return "destroy " + r.ID, func() error { return e.shred(ctx, r, now) }, true
-	case *directory.SecretVersion:
+	case *entity.SecretVersion:
 		return "destroy secrets in " + r.Tenant, func() error { return secrets.Shred(ctx, e.base, r.Tenant, now) }, true
-	case *directory.Secret:
-		return "expire KMIP locks in " + r.Tenant, func() error { return objects.ExpireLocks(ctx, e.base, r.Tenant, now) }, true
+	case *entity.Secret:
+		return "expire KMIP locks in " + r.Tenant, func() error { return kmipobjects.ExpireLocks(ctx, e.base, r.Tenant, now) }, true
 	case *keys.LegacyMaster:
 		return "destroy " + legacyLabel(r.Number), func() error { return e.shredLegacy(ctx, r, now) }, true
-	case *directory.Tenant: // see PurgeTenants
+	case *entity.Tenant: // see PurgeTenants
 		return "", nil, true
 	default:
 		return "", nil, false

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -23,7 +23,7 @@ import (
 const day = 24 * time.Hour
 
 // editContext changes a context as an administrator's change would.
-func (w *fixture) editContext(context string, change func(*directory.Context)) {
+func (w *fixture) editContext(context string, change func(*entity.Context)) {
 	w.t.Helper()
 	next := *w.store.View().Tenant(w.tenant).Context(context)
 	change(&next)
@@ -47,9 +47,9 @@ func TestRotationByAge(t *testing.T) {
 	w.newContext(w.tenant, engine.ContextSpec{Name: "disabled"})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "suspended"})
 	for _, c := range []string{"user-pii", "disabled", "suspended"} {
-		w.editContext(c, func(r *directory.Context) { r.RotationDays = 30 })
+		w.editContext(c, func(r *entity.Context) { r.RotationDays = 30 })
 	}
-	w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "disabled", Status: directory.Disabled})
+	w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "disabled", Status: entity.Disabled})
 	if _, err := w.engine.SuspendVersion(t.Context(), w.owner(), w.activeKey("suspended"), "stop"); err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestRotationByAge(t *testing.T) {
 func TestRotationByCount(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.editContext("user-pii", func(r *directory.Context) { r.RotateAfter = 10 })
+	w.editContext("user-pii", func(r *entity.Context) { r.RotateAfter = 10 })
 	w.propose(command.MergeUsage{Usage: []keys.Usage{{Key: w.activeKey("user-pii"), Tenant: w.tenant, Protected: 6, Processed: 100}}})
 	for range 3 {
 		w.mustEncrypt("user-pii", "x", "")
@@ -137,7 +137,7 @@ func TestTwoLeaders(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
 	other := w.secondEngine()
-	w.editContext("user-pii", func(r *directory.Context) { r.RotationDays = 1 })
+	w.editContext("user-pii", func(r *entity.Context) { r.RotationDays = 1 })
 	key := w.newKey(algs.Ed25519, keys.Host)
 	if err := w.engine.SetKeyRotation(t.Context(), w.owner(), key, 1); err != nil {
 		t.Fatal(err)
@@ -198,7 +198,7 @@ func TestRotationOfAnotherVersion(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	for _, c := range []string{"payment-data", "user-pii"} {
-		w.editContext(c, func(r *directory.Context) { r.RotationDays = 1 })
+		w.editContext(c, func(r *entity.Context) { r.RotationDays = 1 })
 	}
 	w.clock.Store(int64(2 * day))
 	var done atomic.Bool
@@ -224,7 +224,7 @@ func TestOnlyLeaderRunsTasks(t *testing.T) {
 		follower.Store = c.Ledger
 		c.Ledger = follower
 	})
-	w.editContext("user-pii", func(r *directory.Context) { r.RotationDays = 1 })
+	w.editContext("user-pii", func(r *entity.Context) { r.RotationDays = 1 })
 	w.clock.Store(int64(2 * day))
 	before := w.store.writes.Load()
 	w.mustRunTasks()
@@ -251,7 +251,7 @@ func TestFailedTaskBacksOff(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	for _, c := range []string{"user-pii", "payment-data"} {
-		w.editContext(c, func(r *directory.Context) { r.RotationDays = 1 })
+		w.editContext(c, func(r *entity.Context) { r.RotationDays = 1 })
 	}
 	w.clock.Store(int64(2 * day))
 	tries := 0

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestPermissionErrorDoesNotRevealExistence repeats a denied request after its context or key has been created. The
@@ -16,7 +16,7 @@ import (
 func TestPermissionErrorDoesNotRevealExistence(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	owner := w.newUserSubject(w.tenant, "ow", directory.Owner)
+	owner := w.newUserSubject(w.tenant, "ow", entity.Owner)
 	callers := []*rbac.Subject{subject(w.app), owner}
 	denials := func() (list []string) {
 		for _, s := range callers {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -32,13 +32,13 @@ func (e *Engine) ownPermissions(ctx context.Context, c *usecase.Call, asked []Pe
 	if err := e.base.AuthorizeKeyless(ctx, c, rbac.LookUpToken); err != nil {
 		return nil, err
 	}
-	app, tenant, err := e.base.AuthorizeApplication(c, rbac.LookUpToken, directory.Target{})
+	app, tenant, err := e.base.AuthorizeApplication(c, rbac.LookUpToken, entity.Target{})
 	if err != nil {
 		return nil, err
 	}
 	held := make([]bool, len(asked))
 	for i, p := range asked {
-		target := directory.Target{Store: p.Secret.Store, Path: p.Secret.Path}
+		target := entity.Target{Store: p.Secret.Store, Path: p.Secret.Path}
 		if p.Key != "" {
 			target = e.transitTarget(c, p.Action, p.Key)
 		}

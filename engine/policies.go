@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -24,7 +24,7 @@ type PolicySpec struct {
 	Description string
 	Expression  string // a CEL expression; see package rules
 	Message     string
-	Enforcement directory.Enforcement
+	Enforcement entity.Enforcement
 	Contexts    []string // empty means all
 	Operations  []string // action names, or "protect" or "process"; empty means all
 	Disabled    bool
@@ -32,7 +32,7 @@ type PolicySpec struct {
 
 // PolicyInfo is a created or updated policy, with warnings for its author.
 type PolicyInfo struct {
-	Record   *directory.Policy
+	Record   *entity.Policy
 	Warnings []string
 }
 
@@ -42,7 +42,7 @@ var errNoPolicy = fault.New(fault.NotFound, "engine.policy", "policy not found")
 func DefaultPolicies() []PolicySpec {
 	var list []PolicySpec
 	for _, d := range rules.Defaults() {
-		enforcement, _ := directory.ParseEnforcement(d.Enforcement)
+		enforcement, _ := entity.ParseEnforcement(d.Enforcement)
 		list = append(list, PolicySpec{
 			Name: d.Name, Description: d.Description, Expression: d.Expression, Message: d.Message, Enforcement: enforcement,
 		})
@@ -63,15 +63,15 @@ func (e *Engine) DefaultPolicies(_ context.Context, c *usecase.Call) ([]PolicySp
 }
 
 // Policies lists the policies of the subject's tenant, sorted by name.
-func (e *Engine) Policies(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Policy], error) {
-	return usecase.ListRecords(e.base, c, rbac.ListPolicies, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Policy] {
-		return usecase.ListOf(tenant.PoliciesIn(part), func(p *directory.Policy) string { return p.Name })
+func (e *Engine) Policies(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Policy], error) {
+	return usecase.ListRecords(e.base, c, rbac.ListPolicies, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.Policy] {
+		return usecase.ListOf(tenant.PoliciesIn(part), func(p *entity.Policy) string { return p.Name })
 	})
 }
 
 // Policy returns one policy of the subject's tenant.
-func (e *Engine) Policy(_ context.Context, c *usecase.Call, name string) (*directory.Policy, error) {
-	return usecase.Read(e.base, c, rbac.ReadPolicy, name, func() (*directory.Policy, error) {
+func (e *Engine) Policy(_ context.Context, c *usecase.Call, name string) (*entity.Policy, error) {
+	return usecase.Read(e.base, c, rbac.ReadPolicy, name, func() (*entity.Policy, error) {
 		if found := e.store.View().Tenant(c.Subject.Tenant).Policy(name); found != nil {
 			return found, nil
 		}
@@ -123,12 +123,12 @@ func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 }
 
 // relaxationWarnings returns a warning for each way in which an update weakens a policy's enforcement.
-func relaxationWarnings(before, now *directory.Policy) []string {
+func relaxationWarnings(before, now *entity.Policy) []string {
 	var list []string
 	if strictness(now.Enforcement) < strictness(before.Enforcement) {
 		list = append(list, "policy enforcement was relaxed to "+now.Enforcement.String()+" from "+before.Enforcement.String())
 	}
-	if before.Status == directory.Enabled && now.Status != directory.Enabled {
+	if before.Status == entity.Enabled && now.Status != entity.Enabled {
 		list = append(list, "the policy is now disabled and no longer applies to any operation")
 	}
 	return list
@@ -146,14 +146,14 @@ func (e *Engine) DeletePolicy(ctx context.Context, c *usecase.Call, name string)
 
 // newPolicy validates a spec and returns the policy record. The "before" argument is the policy being replaced, or nil.
 func (e *Engine) newPolicy(
-	ctx context.Context, tenantID string, spec *PolicySpec, before *directory.Policy,
-) (*directory.Policy, error) {
+	ctx context.Context, tenantID string, spec *PolicySpec, before *entity.Policy,
+) (*entity.Policy, error) {
 	if before == nil {
-		before = &directory.Policy{}
+		before = &entity.Policy{}
 	}
 	if err := errors.Join(
-		e.base.CheckDescription("description", spec.Description, before.Description, directory.DescriptionMax),
-		e.base.CheckDescription("message", spec.Message, before.Message, directory.MessageMax),
+		e.base.CheckDescription("description", spec.Description, before.Description, entity.DescriptionMax),
+		e.base.CheckDescription("message", spec.Message, before.Message, entity.MessageMax),
 	); err != nil {
 		return nil, err
 	}
@@ -163,13 +163,13 @@ func (e *Engine) newPolicy(
 		}
 	}
 	now := e.now().UnixMilli()
-	p := &directory.Policy{
+	p := &entity.Policy{
 		Tenant: tenantID, Name: spec.Name, Description: spec.Description, Expression: spec.Expression, Message: spec.Message,
-		Enforcement: spec.Enforcement, Contexts: spec.Contexts, Operations: spec.Operations, Status: directory.Enabled,
+		Enforcement: spec.Enforcement, Contexts: spec.Contexts, Operations: spec.Operations, Status: entity.Enabled,
 		CreatedAt: now, UpdatedAt: now,
 	}
 	if spec.Disabled {
-		p.Status = directory.Disabled
+		p.Status = entity.Disabled
 	}
 	// The message must be printable on one line, because streaming responses return it in an HTTP header.
 	if !isPrintableLine(spec.Message) {
@@ -177,7 +177,7 @@ func (e *Engine) newPolicy(
 	}
 	tenant := e.store.View().Tenant(tenantID)
 	for _, name := range spec.Contexts {
-		if !directory.ValidContextName(name) || tenant.Context(name) == nil && !slices.Contains(before.Contexts, name) {
+		if !entity.ValidContextName(name) || tenant.Context(name) == nil && !slices.Contains(before.Contexts, name) {
 			return nil, fault.BadField("contexts", "contains a context that does not exist")
 		}
 		if len(name) > policyContextNameMax {
@@ -206,10 +206,10 @@ func validRuleSize(text string) bool { return text != "" && len(text) <= rules.M
 // evaluated on every call, using CPU time that all tenants share.
 const maxDynamicPolicies = 16
 
-func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Policy) error {
+func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *entity.Policy) error {
 	dynamic := 0
 	for _, other := range append(tenant.Policies(), p) {
-		if other.Status != directory.Enabled || other != p && other.Name == p.Name {
+		if other.Status != entity.Enabled || other != p && other.Name == p.Name {
 			continue
 		}
 		if compiled := e.policyCache.compilePolicy(other); compiled.compileErr == nil && compiled.rule.Dynamic() {

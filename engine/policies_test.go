@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -24,10 +24,10 @@ func (w *fixture) putPolicy(spec engine.PolicySpec) {
 	if spec.Name == "" {
 		spec.Name = "p"
 	}
-	admin := w.userCall(w.tenant, directory.Admin)
+	admin := w.userCall(w.tenant, entity.Admin)
 	_, err := w.engine.CreatePolicy(w.t.Context(), admin, spec)
 	if errors.Is(err, fault.Conflict) {
-		_, err = w.engine.ChangePolicy(w.t.Context(), w.userCall(w.tenant, directory.Admin), spec)
+		_, err = w.engine.ChangePolicy(w.t.Context(), w.userCall(w.tenant, entity.Admin), spec)
 	}
 	if err != nil {
 		w.t.Fatal(err)
@@ -36,7 +36,7 @@ func (w *fixture) putPolicy(spec engine.PolicySpec) {
 
 func (w *fixture) deletePolicy(name string) {
 	w.t.Helper()
-	if err := w.engine.DeletePolicy(w.t.Context(), w.userCall(w.tenant, directory.Admin), name); err != nil {
+	if err := w.engine.DeletePolicy(w.t.Context(), w.userCall(w.tenant, entity.Admin), name); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -79,30 +79,30 @@ func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 	}
 	for _, u := range uses {
 		for name, c := range map[string]struct {
-			spec  directory.Policy
+			spec  entity.Policy
 			want  fault.Kind
 			names string
 		}{
-			"enforced":                 {directory.Policy{Expression: "false"}, fault.Forbidden, "p"},
-			"enforced by size":         {directory.Policy{Expression: "data.size > 1000000"}, fault.Forbidden, "p"},
-			"enforced, without answer": {directory.Policy{Expression: failingRule}, fault.Forbidden, "p"},
-			"enforced, no rule here":   {directory.Policy{Expression: "from the future"}, fault.Forbidden, "p"},
-			"warned of":                {directory.Policy{Expression: "false", Enforcement: directory.EnforceWarn}, fault.Unknown, "p"},
-			"warned of, no answer":     {directory.Policy{Expression: failingRule, Enforcement: directory.EnforceWarn}, fault.Unknown, "p"},
-			"noted":                    {directory.Policy{Expression: "data.size < 0", Enforcement: directory.EnforceNone}, fault.Unknown, "p"},
-			"noted, no rule here":      {directory.Policy{Expression: "(", Enforcement: directory.EnforceNone}, fault.Unknown, "p"},
-			"met":                      {directory.Policy{Expression: "identity.name == 'demo' && context.name == 'user-pii'"}, fault.Unknown, ""},
-			"of another context":       {directory.Policy{Expression: "false", Contexts: []string{"legacy"}}, fault.Unknown, ""},
-			"disabled":                 {directory.Policy{Expression: "false", Status: directory.Disabled}, fault.Unknown, ""},
+			"enforced":                 {entity.Policy{Expression: "false"}, fault.Forbidden, "p"},
+			"enforced by size":         {entity.Policy{Expression: "data.size > 1000000"}, fault.Forbidden, "p"},
+			"enforced, without answer": {entity.Policy{Expression: failingRule}, fault.Forbidden, "p"},
+			"enforced, no rule here":   {entity.Policy{Expression: "from the future"}, fault.Forbidden, "p"},
+			"warned of":                {entity.Policy{Expression: "false", Enforcement: entity.EnforceWarn}, fault.Unknown, "p"},
+			"warned of, no answer":     {entity.Policy{Expression: failingRule, Enforcement: entity.EnforceWarn}, fault.Unknown, "p"},
+			"noted":                    {entity.Policy{Expression: "data.size < 0", Enforcement: entity.EnforceNone}, fault.Unknown, "p"},
+			"noted, no rule here":      {entity.Policy{Expression: "(", Enforcement: entity.EnforceNone}, fault.Unknown, "p"},
+			"met":                      {entity.Policy{Expression: "identity.name == 'demo' && context.name == 'user-pii'"}, fault.Unknown, ""},
+			"of another context":       {entity.Policy{Expression: "false", Contexts: []string{"legacy"}}, fault.Unknown, ""},
+			"disabled":                 {entity.Policy{Expression: "false", Status: entity.Disabled}, fault.Unknown, ""},
 		} {
 			for _, when := range []editTrigger{early, late} {
 				t.Run(u.name+"/"+name+"/"+string(when), func(t *testing.T) {
 					p := c.spec
 					p.Tenant, p.Name, p.Message = w.tenant, "p", "not so"
 					if p.Status == 0 {
-						p.Status = directory.Enabled
+						p.Status = entity.Enabled
 					}
-					change := edits{policies: func([]*directory.Policy) []*directory.Policy { return []*directory.Policy{&p} }}
+					change := edits{policies: func([]*entity.Policy) []*entity.Policy { return []*entity.Policy{&p} }}
 					l.applyEdits(&change, when)
 					out, err := u.run()
 					l.restore()
@@ -123,8 +123,8 @@ func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 func TestPolicyWarnings(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.putPolicy(engine.PolicySpec{Name: "fixed", Expression: "false", Message: "one", Enforcement: directory.EnforceWarn})
-	w.putPolicy(engine.PolicySpec{Name: "sized", Expression: "data.size > 5", Enforcement: directory.EnforceWarn})
+	w.putPolicy(engine.PolicySpec{Name: "fixed", Expression: "false", Message: "one", Enforcement: entity.EnforceWarn})
+	w.putPolicy(engine.PolicySpec{Name: "sized", Expression: "data.size > 5", Enforcement: entity.EnforceWarn})
 	got := w.mustEncrypt("user-pii", "p", "")
 	if want := "policy fixed: one|policy sized"; strings.Join(got.Warnings, "|") != want {
 		t.Errorf("warnings %q", got.Warnings)
@@ -142,7 +142,7 @@ func TestEveryUseOfAKeyReturnsWarnings(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	uses := w.keyUses()
-	w.putPolicy(engine.PolicySpec{Expression: "false", Message: "not so", Enforcement: directory.EnforceWarn})
+	w.putPolicy(engine.PolicySpec{Expression: "false", Message: "not so", Enforcement: entity.EnforceWarn})
 	for _, u := range uses {
 		out, err := u.run()
 		if _, isStream := out.([]byte); err != nil || !isStream && strings.Count(fmt.Sprint(out), "policy p: not so") != 1 {
@@ -158,7 +158,7 @@ func TestPolicyAppliesImmediately(t *testing.T) {
 	other := w.newTenant("second")
 	w.newContext(other, engine.ContextSpec{Name: "user-pii"})
 	neighbour := w.newApplication(other, "neighbour", "user-pii")
-	encrypt := func(app *directory.Application, context string) error {
+	encrypt := func(app *entity.Application, context string) error {
 		_, err := w.engine.Encrypt(t.Context(), callOf(subject(app)), &engine.EncryptRequest{Context: context, Plaintext: []byte("p")})
 		return err
 	}
@@ -195,9 +195,9 @@ func TestGrantsBetweenCalls(t *testing.T) {
 	w.putPolicy(engine.PolicySpec{Expression: "identity.team == 'blue' || context.name != 'closed'"})
 	set := func(team string, contexts ...string) {
 		t.Helper()
-		var grants []directory.Grant
+		var grants []entity.Grant
 		for _, name := range contexts {
-			grants = append(grants, directory.Grant{Context: name, Encrypt: true})
+			grants = append(grants, entity.Grant{Context: name, Encrypt: true})
 		}
 		w.propose(command.ChangeApplication{
 			Tenant: w.tenant, Application: w.app.ID, Team: team, Grants: grants,
@@ -381,7 +381,7 @@ func TestPoliciesAreChecked(t *testing.T) {
 			spec := engine.PolicySpec{Name: "p", Expression: "true"}
 			c.edit(&spec)
 			writes := w.store.writes.Load()
-			_, err := w.engine.CreatePolicy(t.Context(), w.userCall(w.tenant, directory.Owner), spec)
+			_, err := w.engine.CreatePolicy(t.Context(), w.userCall(w.tenant, entity.Owner), spec)
 			f, ok := errors.AsType[*fault.Error](err)
 			if !ok || f.Kind != fault.Malformed || c.field != "" && (len(f.Fields) != 1 || f.Fields[0].Name != c.field) {
 				t.Fatalf("got %v", err)
@@ -405,7 +405,7 @@ func TestPolicyRights(t *testing.T) {
 	w.putPolicy(engine.PolicySpec{Name: "mine", Expression: "true"})
 	trial := &engine.PolicyTrial{Context: "user-pii", Operation: "crypto.encrypt"}
 	spec := engine.PolicySpec{Name: "mine", Expression: "true"}
-	for _, role := range directory.Roles {
+	for _, role := range entity.Roles {
 		for action, run := range map[rbac.Action]func(c *usecase.Call) error{
 			rbac.ListPolicies: func(c *usecase.Call) error { _, err := listAll(w.engine.Policies)(ctx, c); return err },
 			rbac.ReadPolicy:   func(c *usecase.Call) error { _, err := w.engine.Policy(ctx, c, "mine"); return err },
@@ -427,7 +427,7 @@ func TestPolicyRights(t *testing.T) {
 			},
 		} {
 			err := run(w.userCall(w.tenant, role))
-			if may := rbac.UserMay([]directory.Role{role}, action); may != (err == nil) || !may && !errors.Is(err, fault.Forbidden) {
+			if may := rbac.UserMay([]entity.Role{role}, action); may != (err == nil) || !may && !errors.Is(err, fault.Forbidden) {
 				t.Errorf("%s, %s: %v", role, action, err)
 			}
 			if r := w.audit.last.Load(); r.Action != string(action) || err != nil && r.Result != audit.Denied {
@@ -435,7 +435,7 @@ func TestPolicyRights(t *testing.T) {
 			}
 		}
 	}
-	stranger := func() *usecase.Call { return w.userCall(other, directory.Owner) }
+	stranger := func() *usecase.Call { return w.userCall(other, entity.Owner) }
 	if _, err := w.engine.Policy(ctx, stranger(), "mine"); !errors.Is(err, fault.NotFound) {
 		t.Errorf("read: %v", err)
 	}
@@ -458,10 +458,10 @@ func TestPolicyTrial(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.putPolicy(engine.PolicySpec{Name: "small", Expression: "data.size <= 10", Message: "too large"})
-	w.putPolicy(engine.PolicySpec{Name: "soft", Expression: failingRule, Enforcement: directory.EnforceWarn})
+	w.putPolicy(engine.PolicySpec{Name: "soft", Expression: failingRule, Enforcement: entity.EnforceWarn})
 	w.putPolicy(engine.PolicySpec{Name: "elsewhere", Expression: "false", Contexts: []string{"legacy"}})
 	try := func(in engine.PolicyTrial) (engine.PolicyVerdict, error) {
-		return w.engine.TestPolicy(t.Context(), w.userCall(w.tenant, directory.Viewer), &in)
+		return w.engine.TestPolicy(t.Context(), w.userCall(w.tenant, entity.Viewer), &in)
 	}
 	for size, allowed := range map[int]bool{10: true, 11: false} {
 		got, err := try(engine.PolicyTrial{Context: "user-pii", Operation: "crypto.encrypt", Application: w.app.ID, Bytes: size})
@@ -517,7 +517,7 @@ func TestPolicyTrial(t *testing.T) {
 func TestDefaultPolicies(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	list, err := w.engine.DefaultPolicies(t.Context(), w.userCall(w.tenant, directory.Viewer))
+	list, err := w.engine.DefaultPolicies(t.Context(), w.userCall(w.tenant, entity.Viewer))
 	if err != nil || len(list) != 7 {
 		t.Fatalf("%d defaults, %v", len(list), err)
 	}
@@ -528,14 +528,14 @@ func TestDefaultPolicies(t *testing.T) {
 	if r := w.audit.last.Load(); r.Policies != "" {
 		t.Errorf("not met: %s", r.Policies)
 	}
-	admin := w.userCall(w.tenant, directory.Admin)
+	admin := w.userCall(w.tenant, entity.Admin)
 	spec := list[0]
-	spec.Enforcement, spec.Disabled = directory.EnforceWarn, true
+	spec.Enforcement, spec.Disabled = entity.EnforceWarn, true
 	info, err := w.engine.ChangePolicy(t.Context(), admin, spec)
 	if err != nil || len(info.Warnings) != 2 || !strings.Contains(info.Warnings[0], "to warn from enforce") {
 		t.Errorf("weakened: %+v, %v", info, err)
 	}
-	if stored := w.store.Node.View().Tenant(w.tenant).Policy(spec.Name); stored.Status != directory.Disabled || stored.CreatedAt == 0 {
+	if stored := w.store.Node.View().Tenant(w.tenant).Policy(spec.Name); stored.Status != entity.Disabled || stored.CreatedAt == 0 {
 		t.Errorf("stored: %+v", stored)
 	}
 }
@@ -554,7 +554,7 @@ func TestPolicyRejectsLongContextName(t *testing.T) {
 	t.Parallel()
 	w, name := newFixture(t), strings.Repeat("a", 65)
 	w.check(errorOf(w.engine.CreateContext(t.Context(), w.owner(), engine.ContextSpec{Name: name})))
-	spec := engine.PolicySpec{Name: "long", Expression: "true", Enforcement: directory.EnforceNone, Contexts: []string{name}}
+	spec := engine.PolicySpec{Name: "long", Expression: "true", Enforcement: entity.EnforceNone, Contexts: []string{name}}
 	_, err := w.engine.CreatePolicy(t.Context(), w.owner(), spec)
 	if f, ok := errors.AsType[*fault.Error](err); !ok || len(f.Fields) != 1 || !strings.Contains(f.Fields[0].Detail, "context.name") {
 		t.Errorf("got %v, want advice to use context.name", err)

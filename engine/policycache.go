@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -23,7 +23,7 @@ const (
 
 // compiledPolicy is an enabled policy with its compiled rule.
 type compiledPolicy struct {
-	*directory.Policy
+	*entity.Policy
 
 	rule *rules.Rule
 	// compileErr is set if the rule does not compile on this node, which can happen if a newer release accepted it.
@@ -63,11 +63,11 @@ func (s *compiledPolicy) message() string {
 }
 
 // strictness ranks enforcement levels, with the most lenient lowest.
-func strictness(e directory.Enforcement) int {
+func strictness(e entity.Enforcement) int {
 	switch e {
-	case directory.EnforceNone:
+	case entity.EnforceNone:
 		return 0
-	case directory.EnforceWarn:
+	case entity.EnforceWarn:
 		return 1
 	default:
 		return 2
@@ -80,7 +80,7 @@ type tenantPolicies struct {
 	mu      sync.Mutex
 	epoch   uint64
 	loaded  bool
-	records []*directory.Policy // all records read, including disabled ones
+	records []*entity.Policy // all records read, including disabled ones
 	enabled []*compiledPolicy
 }
 
@@ -133,10 +133,10 @@ func (b *policyCache) forTenant(id string, tenant usecase.TenantView, epoch uint
 	return policies.enabled
 }
 
-func (b *policyCache) compileEnabled(records []*directory.Policy) []*compiledPolicy {
+func (b *policyCache) compileEnabled(records []*entity.Policy) []*compiledPolicy {
 	var enabled []*compiledPolicy
 	for _, p := range records {
-		if p.Status == directory.Enabled {
+		if p.Status == entity.Enabled {
 			enabled = append(enabled, b.compilePolicy(p))
 		}
 	}
@@ -146,7 +146,7 @@ func (b *policyCache) compileEnabled(records []*directory.Policy) []*compiledPol
 }
 
 // compilePolicy compiles a policy's rule, using the cache if possible.
-func (b *policyCache) compilePolicy(p *directory.Policy) *compiledPolicy {
+func (b *policyCache) compilePolicy(p *entity.Policy) *compiledPolicy {
 	found, ok := b.rules.GetIfPresent(p.Expression)
 	if !ok {
 		found = &compiledPolicy{}

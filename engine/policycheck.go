@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -56,8 +56,8 @@ func (f *policyResult) add(s *compiledPolicy, in *rules.Input) (met bool, err er
 func (f *policyResult) addUnmet(s *compiledPolicy) {
 	f.unmet = append(f.unmet, s.Name)
 	switch s.Enforcement {
-	case directory.EnforceNone:
-	case directory.EnforceWarn:
+	case entity.EnforceNone:
+	case entity.EnforceWarn:
 		f.warnings = append(f.warnings, s.message())
 	default:
 		if f.denial == nil {
@@ -76,7 +76,7 @@ func (f *policyResult) recordUnmet(r *audit.Record) {
 }
 
 // attachPolicies stores the policies that apply to the action in the authorization decision p.
-func (e *Engine) attachPolicies(p *plan, app *directory.Application, action rbac.Action, epoch uint64) {
+func (e *Engine) attachPolicies(p *plan, app *entity.Application, action rbac.Action, epoch uint64) {
 	policies := e.policyCache.forTenant(p.context.Tenant, p.tenant, epoch)
 	if len(policies) == 0 {
 		return
@@ -96,7 +96,7 @@ func (e *Engine) attachPolicies(p *plan, app *directory.Application, action rbac
 
 // newPolicySet returns nil if no policy applies to the action in the context.
 func newPolicySet(
-	policies []*compiledPolicy, context *directory.Context, app *directory.Application, action rbac.Action,
+	policies []*compiledPolicy, context *entity.Context, app *entity.Application, action rbac.Action,
 	class keys.Class,
 ) *policySet {
 	c := &policySet{}
@@ -117,14 +117,14 @@ func newPolicySet(
 }
 
 // ruleInput returns the policy input for an action in a context. app may be nil.
-func ruleInput(context *directory.Context, app *directory.Application, action rbac.Action, class keys.Class) rules.Input {
+func ruleInput(context *entity.Context, app *entity.Application, action rbac.Action, class keys.Class) rules.Input {
 	return rules.Input{
 		Context: ruleContext(context), Identity: iam.PolicyIdentity(app), Operation: operationName(action), Class: className(class),
 	}
 }
 
 // ruleContext returns the policy input that describes a context. Without classification layers, only the name is set.
-func ruleContext(c *directory.Context) rules.Context {
+func ruleContext(c *entity.Context) rules.Context {
 	out := rules.Context{Name: c.FirstName()} // setting a key aside must not change the result of a rule
 	l := c.Layers
 	if l == nil {

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -27,11 +27,11 @@ func BenchmarkDecide(b *testing.B) {
 				b.Fatal(err)
 			}
 			e := &Engine{now: time.Now}
-			var list []*directory.Policy
+			var list []*entity.Policy
 			for i := range c.policies {
-				list = append(list, &directory.Policy{Name: fmt.Sprintf("p-%d", i), Expression: c.expression, Status: directory.Enabled})
+				list = append(list, &entity.Policy{Name: fmt.Sprintf("p-%d", i), Expression: c.expression, Status: entity.Enabled})
 			}
-			context := &directory.Context{Name: "user-pii"}
+			context := &entity.Context{Name: "user-pii"}
 			p := &plan{context: context, protectPolicies: newPolicySet(cache.compileEnabled(list), context, nil, rbac.Encrypt, keys.Protect)}
 			row, _ := algs.Lookup(algs.AES256GCM)
 			var r audit.Record

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -82,7 +82,7 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 	if err != nil {
 		return nil, err
 	}
-	p.Status = directory.Enabled // set after newPolicy, to bypass the maxDynamicPolicies limit
+	p.Status = entity.Enabled // set after newPolicy, to bypass the maxDynamicPolicies limit
 	rule, err := rules.CompilePartial(in.Expression)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 	replay := &policyReplayer{policy: p, rule: rule, decoder: newUseDecoder(tenant), unmet: map[[3]string]*UnmetCalls{},
 		missing: map[string]int{}}
 	for _, s := range e.policyCache.forTenant(id, tenant, epoch) {
-		if strictness(s.Enforcement) > strictness(directory.EnforceWarn) && s.Name != in.Name {
+		if strictness(s.Enforcement) > strictness(entity.EnforceWarn) && s.Name != in.Name {
 			replay.saved = append(replay.saved, s)
 		}
 	}
@@ -110,7 +110,7 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 
 // policyReplayer evaluates past calls against one policy.
 type policyReplayer struct {
-	policy  *directory.Policy
+	policy  *entity.Policy
 	rule    *rules.Partial
 	saved   []*compiledPolicy // the other enforced policies
 	decoder *useDecoder

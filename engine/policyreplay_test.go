@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -64,7 +64,7 @@ func newFixtureWithHistory(t *testing.T) *fixture {
 func TestReplayPolicy(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWithHistory(t)
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	const calls = 7
 	for _, c := range []struct {
 		name                 string
@@ -115,7 +115,7 @@ func TestReplayPolicy(t *testing.T) {
 func TestReplayMatchesEnforcement(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, searchOwnLog)
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	uses := w.keyUses()
 	// refused runs all operations and counts the denials by action.
 	refused := func() map[string]int {
@@ -168,10 +168,10 @@ func TestReplayMatchesEnforcement(t *testing.T) {
 func TestReplayBesideSavedPolicies(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWithHistory(t)
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	w.putPolicy(engine.PolicySpec{Name: "no-decrypt", Expression: "operation != 'decrypt'"})
 	w.putPolicy(engine.PolicySpec{Name: "small", Expression: "data.size < 50", Contexts: []string{"payment-data"}})
-	w.putPolicy(engine.PolicySpec{Name: "warns", Expression: "false", Enforcement: directory.EnforceWarn})
+	w.putPolicy(engine.PolicySpec{Name: "warns", Expression: "false", Enforcement: entity.EnforceWarn})
 	w.putPolicy(engine.PolicySpec{Name: "off", Expression: "false", Disabled: true})
 	for _, c := range []struct {
 		in             engine.PolicyReplay
@@ -205,7 +205,7 @@ func TestReplaySeesItsTenantAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	for tenant, want := range map[string]string{w.tenant: w.app.ID, other: app.ID} {
-		out, err := w.engine.ReplayPolicy(t.Context(), w.userCall(tenant, directory.Auditor), &engine.PolicyReplay{Expression: "false"})
+		out, err := w.engine.ReplayPolicy(t.Context(), w.userCall(tenant, entity.Auditor), &engine.PolicyReplay{Expression: "false"})
 		if err != nil || len(out.Unmet) == 0 || slices.ContainsFunc(out.Unmet, func(u engine.UnmetCalls) bool { return u.Subject != want }) {
 			t.Errorf("%s: %+v, %v", tenant, out, err)
 		}
@@ -228,7 +228,7 @@ func TestReplayWithoutANode(t *testing.T) {
 	for range auditquery.MaxLimit + 1 {
 		w.mustEncrypt("user-pii", "secret", "")
 	}
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	judged, missing, in := 0, 0, engine.PolicyReplay{Expression: "true"}
 	for first := true; first || in.After != ""; first = false {
 		out, err := w.engine.ReplayPolicy(t.Context(), auditor, &in)
@@ -246,7 +246,7 @@ func TestReplayWithoutANode(t *testing.T) {
 func TestReplayOfDeletedApplication(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWithHistory(t)
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	if _, err := w.store.Propose(t.Context(), command.DeleteApplication{Tenant: w.tenant, Application: w.app.ID}); err != nil {
 		t.Fatal(err)
 	}
@@ -263,12 +263,12 @@ func TestReplayOfDeletedApplication(t *testing.T) {
 func TestReplayRefuses(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWithHistory(t)
-	for _, role := range []directory.Role{directory.Viewer, directory.Developer, directory.Operator, directory.Backup} {
+	for _, role := range []entity.Role{entity.Viewer, entity.Developer, entity.Operator, entity.Backup} {
 		if _, err := w.engine.ReplayPolicy(t.Context(), w.userNamed("one-"+string(role), role), &engine.PolicyReplay{Expression: "true"}); !errors.Is(err, fault.Forbidden) {
 			t.Errorf("%s: %v", role, err)
 		}
 	}
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	for says, in := range map[string]engine.PolicyReplay{
 		"expression": {Expression: "data.sise < 5"}, "contexts": {Expression: "true", Contexts: []string{"none"}}, "operations": {Expression: "true", Operations: []string{"tea"}},
 		"after": {Expression: "true", After: "x"},
@@ -286,7 +286,7 @@ func TestReplayPaginates(t *testing.T) {
 	for range calls {
 		w.mustEncrypt("user-pii", "secret", "")
 	}
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	judged, in := 0, engine.PolicyReplay{Expression: "false"}
 	for first := true; first || in.After != ""; first = false { // a loaded host may need several requests
 		out, err := w.engine.ReplayPolicy(t.Context(), auditor, &in)

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/format/envelope"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -32,7 +32,7 @@ type loggedInput struct {
 	rules.Input // without algorithm, size and time
 
 	unknown []string
-	scope   *directory.Context
+	scope   *entity.Context
 }
 
 // loggedUseKey is the map key under which a loggedInput is cached. Calls with equal values share that policy input.
@@ -196,7 +196,7 @@ func (p *useDecoder) input(kind loggedUseKey) *loggedInput {
 	in := new(loggedInput)
 	context, app := p.tenant.Context(kind.context), p.tenant.Application(kind.subject)
 	if context == nil {
-		context = &directory.Context{Name: kind.context}
+		context = &entity.Context{Name: kind.context}
 		in.unknown = append(in.unknown, removeNames(rules.Fields("context"), "context.name")...)
 	}
 	in.Input, in.scope = ruleInput(context, app, kind.action, kind.class), context
@@ -210,7 +210,7 @@ func (p *useDecoder) input(kind loggedUseKey) *loggedInput {
 
 // usesForPolicy returns the key uses to which p applies. A use appears once for each value of the "operation" variable
 // with which the rule must be evaluated (see policyOperations).
-func usesForPolicy(p *directory.Policy, uses []loggedUse) (seen []loggedUse) {
+func usesForPolicy(p *entity.Policy, uses []loggedUse) (seen []loggedUse) {
 	for _, u := range uses {
 		for _, name := range policyOperations(p, u.scope, u.action, u.class) {
 			in := *u.loggedInput

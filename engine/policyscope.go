@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -14,7 +14,7 @@ import (
 // If a policy explicitly lists crypto.encrypt, generating a data key also counts as "encrypt". If the policy lists
 // "protect" instead, the variable holds only the name of the data key operation, so the rule can treat data keys and
 // encryptions differently.
-func policyOperations(p *directory.Policy, context *directory.Context, action rbac.Action, class keys.Class) (names []string) {
+func policyOperations(p *entity.Policy, context *entity.Context, action rbac.Action, class keys.Class) (names []string) {
 	for _, a := range []rbac.Action{action, action.Base()} {
 		if a != "" && p.AppliesTo(context, string(a), className(class)) {
 			names = append(names, operationName(a))
@@ -29,7 +29,7 @@ func policyOperations(p *directory.Policy, context *directory.Context, action rb
 
 // scoped returns the policy with its operations field set for an action in a context, copying it if necessary. It
 // returns nil if the policy does not apply to the action.
-func (s *compiledPolicy) scoped(context *directory.Context, action rbac.Action, class keys.Class) *compiledPolicy {
+func (s *compiledPolicy) scoped(context *entity.Context, action rbac.Action, class keys.Class) *compiledPolicy {
 	names := policyOperations(s.Policy, context, action, class)
 	switch {
 	case len(names) == 0:

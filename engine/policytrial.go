@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -27,7 +27,7 @@ type PolicyTrial struct {
 // violation.
 type PolicyDecision struct {
 	Policy      string
-	Enforcement directory.Enforcement
+	Enforcement entity.Enforcement
 	Met         bool
 	Error       string
 	Message     string // the message that the caller would see; empty if Met
@@ -85,7 +85,7 @@ func (e *Engine) runPolicyTrial(ctx context.Context, tenantID string, in *Policy
 	}
 	epoch := e.store.Epoch()
 	tenant := e.store.View().Tenant(tenantID)
-	var app *directory.Application
+	var app *entity.Application
 	if in.Application != "" {
 		if app = tenant.Application(in.Application); app == nil {
 			return PolicyVerdict{}, fault.New(fault.NotFound, "engine.policy", "application not found")
@@ -97,9 +97,9 @@ func (e *Engine) runPolicyTrial(ctx context.Context, tenantID string, in *Policy
 	}
 	out := PolicyVerdict{Allowed: true, Algorithm: string(row.Name), Warnings: committed}
 	switch {
-	case record.Status != directory.Enabled:
+	case record.Status != entity.Enabled:
 		out.Reason = "the context is disabled"
-	case app != nil && app.Status != directory.Enabled:
+	case app != nil && app.Status != entity.Enabled:
 		out.Reason = "the application is disabled"
 	case app != nil && !rbac.ApplicationMay(&rbac.Subject{}, app, action, in.Context):
 		out.Reason = "the application has no grant for this operation in the context"
@@ -108,8 +108,8 @@ func (e *Engine) runPolicyTrial(ctx context.Context, tenantID string, in *Policy
 	}
 	policies := slices.Clone(e.policyCache.forTenant(tenantID, tenant, epoch))
 	if in.Expression != "" {
-		policies = append(policies, e.policyCache.compilePolicy(&directory.Policy{
-			Tenant: tenantID, Name: trialPolicyName, Expression: in.Expression, Status: directory.Enabled,
+		policies = append(policies, e.policyCache.compilePolicy(&entity.Policy{
+			Tenant: tenantID, Name: trialPolicyName, Expression: in.Expression, Status: entity.Enabled,
 		}))
 	}
 	e.evaluateEach(&out, policies, record, app, action, class, row, in.Bytes)
@@ -119,7 +119,7 @@ func (e *Engine) runPolicyTrial(ctx context.Context, tenantID string, in *Policy
 
 // evaluateEach evaluates every policy that applies to the operation and adds the decisions to out.
 func (e *Engine) evaluateEach(
-	out *PolicyVerdict, policies []*compiledPolicy, context *directory.Context, app *directory.Application,
+	out *PolicyVerdict, policies []*compiledPolicy, context *entity.Context, app *entity.Application,
 	action rbac.Action,
 	class keys.Class, row algs.Row, size int,
 ) {
@@ -148,7 +148,7 @@ func (e *Engine) evaluateEach(
 // trialAlgorithm chooses the algorithm as the tested operation would. If that algorithm is not allowed, it returns both
 // the algorithm and the denial.
 func (e *Engine) trialAlgorithm(
-	context *directory.Context, action rbac.Action, name string,
+	context *entity.Context, action rbac.Action, name string,
 ) (row algs.Row, warnings []string, denial *fault.Error, err error) {
 	if name == "" && !usesContextKey(action) {
 		return row, nil, nil, fault.BadField("algorithm", "is required for operations that use a named key")

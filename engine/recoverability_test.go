@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -21,7 +21,7 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Archive, cfg.Targets, cfg.Program = &archive{ledger: cfg.Ledger.(*spyStore)}, targets, "1.0.0"
 	})
-	check := directory.KeyCheckValues{
+	check := entity.KeyCheckValues{
 		Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret.."),
 	}
 	c.propose(command.BeginMasterKey{Generation: 2, Maker: "node_1", At: 1, Tenant: c.tenant})
@@ -64,7 +64,7 @@ func TestCorrectedClockEndsLockout(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
 	a.skipAhead(2 * time.Hour)
-	early := a.newUserSubject(a.tenant, "early", directory.Owner)
+	early := a.newUserSubject(a.tenant, "early", entity.Owner)
 	if err := a.engine.RevokeTokens(t.Context(), callOf(early), a.mine.ID); err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -38,17 +38,17 @@ func TestRecoverAccess(t *testing.T) {
 	t.Parallel()
 	defer expectValues(t, "access.recover")
 	w := newFixture(t)
-	owner := w.account(w.tenant, "ann", directory.Owner, directory.Operator)
-	both := []directory.Role{directory.Operator, directory.Owner}
+	owner := w.account(w.tenant, "ann", entity.Owner, entity.Operator)
+	both := []entity.Role{entity.Operator, entity.Owner}
 	if _, err := w.engine.RecoverAccess(t.Context(), w.signedIn(owner), "first", both, randomHash()); fault.Of(err) != fault.Forbidden {
 		t.Errorf("an operator: %v", err)
 	}
 	for name, c := range map[string]struct {
 		tenant string
-		roles  []directory.Role
+		roles  []entity.Role
 		want   fault.Kind
 	}{
-		"another role":   {"first", []directory.Role{directory.Admin}, fault.Malformed},
+		"another role":   {"first", []entity.Role{entity.Admin}, fault.Malformed},
 		"no role":        {"first", nil, fault.Malformed},
 		"unknown tenant": {"second", both, fault.NotFound},
 	} {
@@ -89,16 +89,16 @@ func TestRecoverAccess(t *testing.T) {
 func TestNoticesForSoleOperatorAndOwner(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.account(w.tenant, "ann", directory.Owner, directory.Operator)
-	ben := w.account(w.tenant, "ben", directory.Operator)
+	w.account(w.tenant, "ann", entity.Owner, entity.Operator)
+	ben := w.account(w.tenant, "ben", entity.Operator)
 	if w.noticeOf("one-operator") != nil || w.noticeOf("one-owner") == nil {
 		t.Errorf("with one owner: %+v", w.engine.Notices())
 	}
-	w.account(w.tenant, "cat", directory.Owner)
+	w.account(w.tenant, "cat", entity.Owner)
 	if n := w.noticeOf("one-owner"); n != nil {
 		t.Errorf("with two: %+v", n)
 	}
-	if _, err := w.store.Propose(t.Context(), command.SetUserStatus{Tenant: w.tenant, User: ben.ID, Status: directory.Disabled}); err != nil {
+	if _, err := w.store.Propose(t.Context(), command.SetUserStatus{Tenant: w.tenant, User: ben.ID, Status: entity.Disabled}); err != nil {
 		t.Fatal(err)
 	}
 	if w.noticeOf("one-operator") == nil {
@@ -122,14 +122,14 @@ func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
-	w.account(w.tenant, "ann", directory.Owner, directory.Operator)
+	w.account(w.tenant, "ann", entity.Owner, entity.Operator)
 	propose := func(c command.Command) {
 		t.Helper()
 		if _, err := w.store.Propose(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}
-	first := directory.Member{ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: directory.MemberActive, CommandVersion: 2, JoinedAt: 1}
+	first := entity.Member{ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: entity.MemberActive, CommandVersion: 2, JoinedAt: 1}
 	propose(command.AddMember{Member: first})
 	hash := randomHash()
 	_, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", iam.RecoveryRoles, hash)
@@ -179,17 +179,17 @@ func TestIntruderByRecovery(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	second := w.newTenant("second")
-	dan := w.account(second, "dan", directory.Owner)
-	operator := w.signedIn(w.account(w.tenant, "ann", directory.Operator))
+	dan := w.account(second, "dan", entity.Owner)
+	operator := w.signedIn(w.account(w.tenant, "ann", entity.Operator))
 	eve := w.recoverAccess("second", "eve")
-	if _, err := w.store.Propose(t.Context(), command.SetUserStatus{Tenant: second, User: dan.ID, Status: directory.Disabled}); err != nil {
+	if _, err := w.store.Propose(t.Context(), command.SetUserStatus{Tenant: second, User: dan.ID, Status: entity.Disabled}); err != nil {
 		t.Fatal(err)
 	}
 	end := func(c *usecase.Call, who string) error {
 		_, err := w.engine.ContainRecovered(t.Context(), c, who, usecase.AnyPlan)
 		return err
 	}
-	wantError(t, end(w.signedIn(w.account(w.tenant, "ben", directory.Owner)), "eve"), fault.Forbidden, "")
+	wantError(t, end(w.signedIn(w.account(w.tenant, "ben", entity.Owner)), "eve"), fault.Forbidden, "")
 	wantError(t, end(operator, "dan"), fault.NotFound, "access recovery")
 	wantError(t, end(eve, "eve"), fault.Forbidden, "another operator")
 	w.recoverAccess("first", "eve")
@@ -200,7 +200,7 @@ func TestIntruderByRecovery(t *testing.T) {
 	w.check(errorOf(w.engine.AddClientKey(t.Context(), eve, app.ID, *newClientKeySpec(1))))
 	w.check(errorOf(w.engine.CreateIssuer(t.Context(), eve, iam.IssuerSpec{
 		Name: "k8s", Issuer: "https://k8s.example.org", Audience: "keys",
-		Keys: iam.KeySource{Static: []directory.IssuerKey{{ID: "1", PublicKey: []byte{1}}}},
+		Keys: iam.KeySource{Static: []entity.IssuerKey{{ID: "1", PublicKey: []byte{1}}}},
 	})))
 	w.check(errorOf(w.engine.CreateBinding(t.Context(), eve, app.ID, iam.BindingSpec{Issuer: "k8s", Subject: "eve"})))
 
@@ -220,7 +220,7 @@ func TestIntruderByRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.wantCopy(second, "incident.recovery")
-	if u := w.store.View().Tenant(second).User(eve.Subject.ID); u.Status == directory.Enabled || u.Password != "" {
+	if u := w.store.View().Tenant(second).User(eve.Subject.ID); u.Status == entity.Enabled || u.Password != "" {
 		t.Error("the intruder can still sign in")
 	}
 	if v := w.store.View().Tenant(second); len(v.Application(app.ID).ClientKeys) != 0 ||

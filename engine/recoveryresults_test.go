@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -33,7 +33,7 @@ func (k *backupFixture) rebuildSite(id string, options ...option) *backupFixture
 	next := newEmptyNode(k.t, "cluster_2", key, k.targets, options...)
 	s, err := next.engine.ReadSiteBackup(ctx, id, nil)
 	k.check(err)
-	k.check(next.engine.RestoreSite(ctx, next.appliance(""), s, directory.Cluster{ID: "cluster_2", MasterKCV: sharedHSM.MasterKCV()}))
+	k.check(next.engine.RestoreSite(ctx, next.appliance(""), s, entity.Cluster{ID: "cluster_2", MasterKCV: sharedHSM.MasterKCV()}))
 	next.tenant, next.app, next.issuedAt = k.tenant, k.app, next.now().Unix()+2 // earlier access tokens are revoked
 	return next
 }
@@ -106,8 +106,8 @@ func TestRecoveryKeepsDeterministicOutputs(t *testing.T) {
 			k := newRecoveryFixture(t)
 			counted := k.createTransitKey(engine.TransitKeySpec{Name: "t-random"}).ActiveKey()
 			k.createTransitKey(engine.TransitKeySpec{Name: "t-convergent", Derived: true, Convergent: true})
-			k.storeTransitKey("t-imported", directory.TransitKey{Type: directory.TransitAES256}, knownSecret(1))
-			k.storeTransitKey("t-pair", directory.TransitKey{Type: directory.TransitEd25519}, k.knownPair(algs.Ed25519))
+			k.storeTransitKey("t-imported", entity.TransitKey{Type: entity.TransitAES256}, knownSecret(1))
+			k.storeTransitKey("t-pair", entity.TransitKey{Type: entity.TransitEd25519}, k.knownPair(algs.Ed25519))
 			want := k.deterministicOutputs()
 			leased := func() uint64 { return k.store.View().Tenant(k.tenant).Version(counted).Leased }
 			before := leased()

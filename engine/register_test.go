@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -51,7 +51,7 @@ func TestRegister(t *testing.T) {
 	if err != nil || !theirs.New || theirs.Application.ID == app.ID {
 		t.Errorf("of another user: %+v, %v", theirs, err)
 	}
-	if _, err := a.engine.SetApplicationStatus(t.Context(), callOf(a.developer), app.ID, directory.Disabled); err != nil {
+	if _, err := a.engine.SetApplicationStatus(t.Context(), callOf(a.developer), app.ID, entity.Disabled); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := register(iam.RegisterSpec{Name: "service"}); !errors.Is(err, fault.Conflict) {
@@ -189,7 +189,7 @@ func TestConcurrentRegistration(t *testing.T) {
 func TestRegisterReturnsNodeAddresses(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
-	owner := c.userNamed("owner", directory.Owner)
+	owner := c.userNamed("owner", entity.Owner)
 	register := func() []string {
 		t.Helper()
 		_, err := c.engine.RegisterApplication(t.Context(), owner, iam.RegisterSpec{Name: "service", Contexts: []string{"user-pii"}})

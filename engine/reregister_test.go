@@ -8,14 +8,14 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestRegisterKeepsVersion4Revocation(t *testing.T) {
 	t.Parallel()
 	k, ctx := newVersion4Fixture(t), t.Context()
 	k.selfService("open")
-	developer := k.newUserSubject(k.tenant, "de", directory.Developer)
+	developer := k.newUserSubject(k.tenant, "de", entity.Developer)
 	spec := iam.RegisterSpec{Name: "job", Contexts: []string{"open"}}
 	first, err := k.engine.RegisterApplication(ctx, callOf(developer), spec)
 	k.check(err)
@@ -61,7 +61,7 @@ func (s overtakenStore) Propose(ctx context.Context, c command.Command) (command
 func TestDeveloperCannotRemoveConcurrentBudget(t *testing.T) {
 	t.Parallel()
 	a, limited := newAppFixture(t), fullGrants("open")
-	limited[0].Budget = &directory.Budget{Records: 10, Seconds: 60}
+	limited[0].Budget = &entity.Budget{Records: 10, Seconds: 60}
 	limit := command.ChangeApplication{Tenant: a.tenant, Application: a.mine.ID, Grants: limited, Before: a.mine.Grants}
 	e, err := engine.New(engine.Config{Vault: a.hsm, Ledger: overtakenStore{a.store, limit}, Audit: a.audit, Now: a.now})
 	a.check(err)

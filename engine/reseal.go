@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -24,7 +24,7 @@ const resealBatchBytes = 64 << 10
 // The caller must close the job, unless it is nil.
 //
 // The job waits for the tenant's destructions, or it could write a destroyed key back to the Raft log. Nothing is queued
-// while a standby lacks the active master key; see directory.MasterKey.AwaitedStandbys.
+// while a standby lacks the active master key; see entity.MasterKey.AwaitedStandbys.
 func (r *taskRound) resealDue(
 	ctx context.Context, view usecase.View, tenant string, scan *tenantScan, destructions *taskQueue,
 ) *resealJob {
@@ -189,9 +189,9 @@ func sealedKeyOwner(record any) derive.Owner {
 	switch r := record.(type) {
 	case *keys.Version:
 		return derive.OwnerOf(r)
-	case *directory.Application:
+	case *entity.Application:
 		return iam.KeyOwner(r)
-	case *directory.SecretVersion:
+	case *entity.SecretVersion:
 		return derive.SecretOwner(r)
 	case *keys.LegacyKey:
 		return legacyPairOwner(r)

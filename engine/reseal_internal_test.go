@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -24,7 +24,7 @@ func (importedKeysTenant) LegacyCounts() []*keys.LegacyCount {
 
 func (*importedKeysView) Tenant(string) usecase.TenantView { return importedKeysTenant{} }
 
-func (*importedKeysView) MasterKeys() []*directory.MasterKey { return nil }
+func (*importedKeysView) MasterKeys() []*entity.MasterKey { return nil }
 
 func (v *importedKeysView) SealedKeys(string, func(uint32) bool) iter.Seq2[any, command.ResealedKey] {
 	return func(yield func(any, command.ResealedKey) bool) {

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
@@ -74,7 +74,7 @@ func newResidentCluster(t *testing.T) *residentCluster {
 	c.second, err = engine.New(second)
 	c.Check(err)
 	t.Cleanup(c.second.Close)
-	c.AddUser(directory.User{ID: residentOwner, Name: "owner", Roles: []directory.Role{directory.Owner, directory.Operator}})
+	c.AddUser(entity.User{ID: residentOwner, Name: "owner", Roles: []entity.Role{entity.Owner, entity.Operator}})
 	_, err = c.Engine.CreateContext(t.Context(), c.Call(), engine.ContextSpec{Name: "signing"})
 	c.Check(err)
 	return c
@@ -118,7 +118,7 @@ func TestResidentKeyCreationCleansUp(t *testing.T) {
 
 	c.onPeerCall = nil
 	c.State.OnPropose(func(context.Context) error { // the limit drops after the engine has checked it
-		c.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: directory.Settings{Revision: 1, ResidentKeyLimit: 1}})
+		c.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: entity.Settings{Revision: 1, ResidentKeyLimit: 1}})
 		return nil
 	})
 	_, err = c.create("rejected")
@@ -127,7 +127,7 @@ func TestResidentKeyCreationCleansUp(t *testing.T) {
 	_, err = c.Engine.RotateKey(t.Context(), c.owner(), "kept")
 	c.require(err, fault.Conflict, 1)
 
-	_, err = c.Engine.ChangeSettings(t.Context(), c.owner(), directory.Settings{Revision: 1, ResidentKeyLimit: 2}, "")
+	_, err = c.Engine.ChangeSettings(t.Context(), c.owner(), entity.Settings{Revision: 1, ResidentKeyLimit: 2}, "")
 	c.Check(err)
 	c.State.FailWrites(fault.LedgerUnavailable)
 	_, err = c.create("unknown")
@@ -189,7 +189,7 @@ func TestResidentKeysAreVerifiedAndDeleted(t *testing.T) {
 func TestForeignOrphanNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	n := enginetest.New(t)
-	n.AddUser(directory.User{ID: residentOwner, Name: "owner", Roles: []directory.Role{directory.Owner, directory.Operator}})
+	n.AddUser(entity.User{ID: residentOwner, Name: "owner", Roles: []entity.Role{entity.Owner, entity.Operator}})
 	err := n.Engine.DeleteOrphanedKey(t.Context(), enginetest.UserCall(residentOwner), enginetest.OrphanLabel, false)
 	if !errors.Is(err, fault.Conflict) {
 		t.Errorf("without the confirmation: %v", err)
@@ -201,8 +201,8 @@ func TestOnlyOperatorsRaiseResidentKeyLimit(t *testing.T) {
 	t.Parallel()
 	const plainOwner = "usr_0000000000000002"
 	n := enginetest.New(t)
-	n.AddUser(directory.User{ID: residentOwner, Name: "both", Roles: []directory.Role{directory.Owner, directory.Operator}})
-	n.AddUser(directory.User{ID: plainOwner, Name: "owner", Roles: []directory.Role{directory.Owner}})
+	n.AddUser(entity.User{ID: residentOwner, Name: "both", Roles: []entity.Role{entity.Owner, entity.Operator}})
+	n.AddUser(entity.User{ID: plainOwner, Name: "owner", Roles: []entity.Role{entity.Owner}})
 	var revision uint32
 	for _, step := range []struct {
 		user  string
@@ -210,14 +210,14 @@ func TestOnlyOperatorsRaiseResidentKeyLimit(t *testing.T) {
 		want  fault.Kind
 	}{
 		{plainOwner, 1, fault.Unknown},
-		{plainOwner, directory.DefaultResidentKeyLimit, fault.Unknown},
-		{plainOwner, directory.DefaultResidentKeyLimit + 1, fault.Forbidden},
+		{plainOwner, entity.DefaultResidentKeyLimit, fault.Unknown},
+		{plainOwner, entity.DefaultResidentKeyLimit + 1, fault.Forbidden},
 		{residentOwner, 1000, fault.Unknown},
 		{plainOwner, 1000, fault.Unknown},
 		{plainOwner, 500, fault.Unknown},
 		{plainOwner, 501, fault.Forbidden},
 	} {
-		settings := directory.Settings{Revision: revision, ResidentKeyLimit: step.limit}
+		settings := entity.Settings{Revision: revision, ResidentKeyLimit: step.limit}
 		_, err := n.Engine.ChangeSettings(t.Context(), enginetest.UserCall(step.user), settings, "")
 		if fault.Of(err) != step.want || step.want == fault.Unknown && err != nil {
 			t.Fatalf("%+v: got error %v", step, err)

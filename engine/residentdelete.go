@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -63,8 +63,8 @@ func (e *Engine) deleteHSMKeys(ctx context.Context) error {
 func (e *Engine) pendingDeletions(view usecase.View) []*keys.Deletion {
 	members := view.Members()
 	return slices.DeleteFunc(view.KeyDeletions(), func(d *keys.Deletion) bool {
-		return slices.Contains(d.Confirmed, e.NodeID()) && slices.ContainsFunc(members, func(m *directory.Member) bool {
-			return m.Status == directory.MemberActive && !slices.Contains(d.Confirmed, m.ID)
+		return slices.Contains(d.Confirmed, e.NodeID()) && slices.ContainsFunc(members, func(m *entity.Member) bool {
+			return m.Status == entity.MemberActive && !slices.Contains(d.Confirmed, m.ID)
 		})
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -70,7 +70,7 @@ func (e *Engine) HSMKeys(ctx context.Context, c *usecase.Call) ([]HSMKeyReport, 
 		for _, r := range reports {
 			for i, k := range r.Unusable {
 				if t := view.TenantNamed(k.Tenant); t == nil || !visible(t.ID) {
-					r.Unusable[i].Key, r.Unusable[i].KeyID = directory.Withheld, usecase.WithholdIDNames(k.KeyID)
+					r.Unusable[i].Key, r.Unusable[i].KeyID = entity.Withheld, usecase.WithholdIDNames(k.KeyID)
 				}
 			}
 		}

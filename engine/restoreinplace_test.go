@@ -12,15 +12,15 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // addSelf stores the member record of the fixture's own node.
 func (w *fixture) addSelf(id string, version uint32) {
 	w.t.Helper()
-	w.propose(command.AddMember{Member: directory.Member{
-		ID: id, Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: directory.MemberActive,
+	w.propose(command.AddMember{Member: entity.Member{
+		ID: id, Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: entity.MemberActive,
 		CommandVersion: version, JoinedAt: 1,
 	}})
 }
@@ -50,7 +50,7 @@ func TestRestoreOnFollower(t *testing.T) {
 	backup := k.create("local").Backup
 	newer := k.newApplication(k.tenant, "newer", "user-pii")
 	k.check(second(k.restore(backup, fleet.RestoreSpec{Force: true})))
-	if app := k.store.View().Application(newer.ID); app == nil || app.Status == directory.Enabled {
+	if app := k.store.View().Application(newer.ID); app == nil || app.Status == entity.Enabled {
 		t.Errorf("the newer application is %+v, want it disabled", app)
 	}
 }
@@ -108,7 +108,7 @@ func TestRestoreRejectsOutdatedNodes(t *testing.T) {
 			k := newVersion4Fixture(t)
 			backup := k.create("local").Backup
 			c := &clusterFixture{fixture: k.fixture, giver: &fakeKeyTransfer{}}
-			c.addMemberWith(2, spki(t, nodeKey("node_2").Public()), func(j *directory.Join) { j.CommandVersion, j.Standby = 4, standby })
+			c.addMemberWith(2, spki(t, nodeKey("node_2").Public()), func(j *entity.Join) { j.CommandVersion, j.Standby = 4, standby })
 			if m := k.store.View().Member("node_2"); m.Standby != standby {
 				t.Fatalf("the member is %+v", m)
 			}

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
@@ -19,7 +19,7 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 		t.Helper()
 		var set map[string]any
 		k.check(json.Unmarshal([]byte(document), &set))
-		owner := k.userNamed(fmt.Sprint("owner-", len(document)), directory.Owner, directory.Operator)
+		owner := k.userNamed(fmt.Sprint("owner-", len(document)), entity.Owner, entity.Operator)
 		k.check(second(k.engine.ChangeClusterSettings(ctx, owner, set, nil, fleet.SettingsOptions{Confirm: true})))
 	}
 	const (

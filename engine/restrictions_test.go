@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestManageReachesOnlyTransitKeys(t *testing.T) {
@@ -85,8 +85,8 @@ var pinnedCertificate = iam.ApplicationKey{Certificate: []byte(strings.Repeat("c
 
 func newCertificateFixture(t *testing.T) certificateFixture {
 	w := certificateFixture{fixture: newFixture(t)}
-	w.user = w.userNamed("ada", directory.Admin).Subject
-	w.propose(command.CreateIssuer{Issuer: directory.WorkloadIssuer{
+	w.user = w.userNamed("ada", entity.Admin).Subject
+	w.propose(command.CreateIssuer{Issuer: entity.WorkloadIssuer{
 		ID: "issuer_1", Tenant: w.tenant, Name: "k8s", Issuer: "https://k8s.example.org", Audience: "keys",
 	}})
 	return w
@@ -136,7 +136,7 @@ func TestDeveloperCannotChangePolicyInput(t *testing.T) {
 		return second(a.engine.ChangeApplication(t.Context(), callOf(by), a.mine.ID, in))
 	}
 	open, closed := fullGrants("open"), fullGrants("open", "closed")
-	none, prefixes := &[]directory.PrefixGrant{}, &[]directory.PrefixGrant{{Prefix: "pay-", Decrypt: true}}
+	none, prefixes := &[]entity.PrefixGrant{}, &[]entity.PrefixGrant{{Prefix: "pay-", Decrypt: true}}
 
 	// The team is free while no policy reads it, or while the developer could create an equal application.
 	a.putPolicy(engine.PolicySpec{Expression: "identity.name != 'team'"})
@@ -148,7 +148,7 @@ func TestDeveloperCannotChangePolicyInput(t *testing.T) {
 	for _, granted := range []iam.ApplicationChange{
 		{Grants: closed, PrefixGrants: none},
 		{Grants: open, PrefixGrants: prefixes},
-		{Grants: []directory.Grant{{Context: "open", Decrypt: true, Compromised: true}}, PrefixGrants: none},
+		{Grants: []entity.Grant{{Context: "open", Decrypt: true, Compromised: true}}, PrefixGrants: none},
 	} {
 		granted.Team = "batch"
 		a.check(change(a.admin, granted))
@@ -174,7 +174,7 @@ func TestDeveloperCannotChangePolicyInput(t *testing.T) {
 func TestPolicyThatTrustsDevelopersWarns(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	admin := w.userNamed("ada", directory.Admin).Subject
+	admin := w.userNamed("ada", entity.Admin).Subject
 	created, err := w.engine.CreatePolicy(t.Context(), callOf(admin), engine.PolicySpec{Name: "p", Expression: "identity.team == 'web'"})
 	w.check(err)
 	changed, err := w.engine.ChangePolicy(t.Context(), callOf(admin), engine.PolicySpec{Name: "p", Expression: "identity.name == 'web'"})

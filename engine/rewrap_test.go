@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -63,7 +63,7 @@ func TestRewrapBatchRechecksItems(t *testing.T) {
 			l.caughtUp = 0
 		}
 	}
-	l.edits = &edits{application: func(a *directory.Application) { a.Grants = nil }}
+	l.edits = &edits{application: func(a *entity.Application) { a.Grants = nil }}
 	if out, err := rewrap(); !errors.Is(err, fault.Forbidden) || out.Items != nil {
 		t.Errorf("grants taken: %+v, %v", out.Items, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -41,9 +41,9 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 			disabled, suspended := w.newKey(algs.Ed25519, keys.Host), w.newKey(algs.HMACSHA256, keys.Host)
 			w.skipAhead(-c.created)
 			version := w.store.View().Tenant(w.tenant).Object(suspended).ActiveKey
-			w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "hybrid", Status: directory.Disabled})
+			w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "hybrid", Status: entity.Disabled})
 			w.propose(command.SetKeyDisabled{Tenant: w.tenant, Name: disabled, Disabled: true})
-			w.propose(command.SetTenantStatus{Tenant: other, Status: directory.Disabled})
+			w.propose(command.SetTenantStatus{Tenant: other, Status: entity.Disabled})
 			w.propose(command.SetVersionState{Tenant: w.tenant, Key: version, State: keys.Suspended, At: 1})
 
 			if _, err := w.engine.RotateMasterKey(ctx, w.operator, fleet.RotationSpec{RotateKeys: true}); err != nil {

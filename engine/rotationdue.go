@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -18,9 +18,9 @@ const dayMillis = int64(24 * time.Hour / time.Millisecond)
 // rotationHorizon describes what can make a tenant's keys due for rotation while their records stay unchanged. Times are
 // in Unix milliseconds.
 type rotationHorizon struct {
-	from, until int64                // the period in which no key becomes due by age
-	newest      int64                // creation time of the newest version that is rotated by age
-	counted     []*directory.Context // rotated by usage
+	from, until int64             // the period in which no key becomes due by age
+	newest      int64             // creation time of the newest version that is rotated by age
+	counted     []*entity.Context // rotated by usage
 }
 
 // rotationCheck decides which of a tenant's contexts and named keys are due for rotation.
@@ -43,7 +43,7 @@ func (r *taskRound) newRotationCheck(view usecase.View, tenant string) *rotation
 		return nil
 	}
 	k := &rotationCheck{
-		round: r, tenant: view.Tenant(tenant), enabled: t.Status == directory.Enabled,
+		round: r, tenant: view.Tenant(tenant), enabled: t.Status == entity.Enabled,
 		replaced: replacedMasterKeys(view, tenant, now), horizon: rotationHorizon{from: now, until: math.MaxInt64},
 	}
 	for _, m := range view.MasterKeys() {
@@ -54,11 +54,11 @@ func (r *taskRound) newRotationCheck(view usecase.View, tenant string) *rotation
 	return k
 }
 
-func (k *rotationCheck) contextDue(c *directory.Context) bool {
+func (k *rotationCheck) contextDue(c *entity.Context) bool {
 	if c == nil {
 		return false
 	}
-	scheduled := k.enabled && c.Status == directory.Enabled && (c.RotationDays > 0 || c.RotateAfter > 0)
+	scheduled := k.enabled && c.Status == entity.Enabled && (c.RotationDays > 0 || c.RotateAfter > 0)
 	if !scheduled && k.replaced == nil {
 		return false
 	}
@@ -79,7 +79,7 @@ func (k *rotationCheck) keyDue(o *keys.Object) bool {
 		return false
 	}
 	active := k.tenant.Version(o.ActiveKey)
-	if c := k.tenant.Context(o.Context); scheduled && c != nil && c.Status == directory.Enabled &&
+	if c := k.tenant.Context(o.Context); scheduled && c != nil && c.Status == entity.Enabled &&
 		k.dueByAge(active, TransitKey{Context: c, Object: o}.RotationPeriod()) && !active.Adopted() {
 		return true
 	}
@@ -112,12 +112,12 @@ func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant str
 		return last
 	}
 	var fast, slow []any
-	for c := range k.tenant.ContextsIn(directory.Span{}) {
+	for c := range k.tenant.ContextsIn(entity.Span{}) {
 		if k.contextDue(c) {
 			fast = append(fast, c)
 		}
 	}
-	for o := range k.tenant.ObjectsIn(directory.Span{}) {
+	for o := range k.tenant.ObjectsIn(entity.Span{}) {
 		switch {
 		case !k.keyDue(o):
 		case o.Protection == keys.HSM || isSlowAlgorithm(o.Algorithm) || strings.HasPrefix(string(o.Algorithm), "RSA"):
@@ -142,7 +142,7 @@ func (r *taskRound) rotation(ctx context.Context, tenant string, record any) tas
 	var name string
 	var rotate func(*rotationCheck) error
 	switch key := record.(type) {
-	case *directory.Context:
+	case *entity.Context:
 		name, rotate = "context "+key.Name, func(k *rotationCheck) (err error) {
 			if k.contextDue(k.tenant.Context(key.Name)) {
 				_, err = e.rotateContext(ctx, e.base.PeriodicCall(tenant), key.Name, key.ActiveKey)
@@ -181,7 +181,7 @@ func (r *taskRound) rotation(ctx context.Context, tenant string, record any) tas
 // standby could not use the rotated keys after a promotion.
 func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active *keys.Version) bool {
 	list, current := view.MasterKeys(), view.Generation(tenant)
-	applies := func(m *directory.MasterKey) bool { return m.RotateKeys && (m.Tenant == tenant || m.Tenant == "") }
+	applies := func(m *entity.MasterKey) bool { return m.RotateKeys && (m.Tenant == tenant || m.Tenant == "") }
 	if !slices.ContainsFunc(list, applies) || !generationsOnStandbys(view)[current] {
 		return nil
 	}
@@ -193,8 +193,8 @@ func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active
 		if under == current {
 			return false
 		}
-		own := slices.ContainsFunc(list, func(m *directory.MasterKey) bool { return m.Generation == under && m.Tenant != "" })
-		return slices.ContainsFunc(list, func(m *directory.MasterKey) bool {
+		own := slices.ContainsFunc(list, func(m *entity.MasterKey) bool { return m.Generation == under && m.Tenant != "" })
+		return slices.ContainsFunc(list, func(m *entity.MasterKey) bool {
 			return m.ActiveAt != 0 && m.RotateKeys && m.Generation > under && (m.Tenant == tenant || m.Tenant == "" && !own)
 		})
 	}
@@ -203,7 +203,7 @@ func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active
 // createdUnder returns the generation of the master key under which a key version was created. Re-encrypting the stored
 // key under a newer master key does not change the result, because an attacker who had the earlier master key may
 // already have decrypted the stored key.
-func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) uint32 {
+func createdUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint32 {
 	if len(v.Sealed) == 0 {
 		return v.MasterKey()
 	}

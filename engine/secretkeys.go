@@ -6,30 +6,30 @@ import (
 
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // secretsHSM serves the keys that encrypt a tenant's stored secrets from the data key cache. Reading a secret therefore
 // needs no HSM call in the steady state, but still fails once the HSM has been down for longer than the grace period.
 type secretsHSM struct {
 	derive.HSM
-	cache  *keyCache[secret.Bytes]
+	cache  *keyCache[sensitive.Bytes]
 	tenant string
 }
 
 func (e *Engine) secretsHSM(tenant string) derive.HSM { return secretsHSM{e.hsm, e.deks, tenant} }
 
 // ExpandWith returns a copy of the cached key, because the caller zeroizes it.
-func (h secretsHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
+func (h secretsHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (sensitive.Bytes, error) {
 	id := strconv.FormatUint(uint64(generation), 10) + " " + string(info)
-	cached, err := h.cache.get(ctx, id, keyOwner{tenant: h.tenant, secrets: true}, func(ctx context.Context) (secret.Bytes, error) {
+	cached, err := h.cache.get(ctx, id, keyOwner{tenant: h.tenant, secrets: true}, func(ctx context.Context) (sensitive.Bytes, error) {
 		return h.HSM.ExpandWith(ctx, generation, info, n)
 	})
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
 	defer cached.release()
-	return secret.Copy(cached.key.Reveal()), nil
+	return sensitive.Copy(cached.key.Reveal()), nil
 }
 
 // resealHSM returns the HSM with which a stored key or secret is re-encrypted.

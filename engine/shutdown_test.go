@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestShutdownCluster(t *testing.T) {
@@ -24,7 +24,7 @@ func TestShutdownCluster(t *testing.T) {
 	c.fleet.set("node_1", "node_2")
 	c.fleet.nodes[0].CommandVersion, c.fleet.nodes[1].CommandVersion = 4, 3
 
-	viewer := c.userNamed("viewer", directory.Viewer)
+	viewer := c.userNamed("viewer", entity.Viewer)
 	if _, err := c.engine.ShutdownCluster(t.Context(), viewer); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("as a viewer: %v", err)
 	}

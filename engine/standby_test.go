@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -106,8 +106,8 @@ func TestLaterStandbyIsAwaited(t *testing.T) {
 	testenv.Sequential(t)
 	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Masters = &hsmMasterKeys{}
-		cfg.NewAuthority = func(context.Context) (directory.Authority, error) {
-			return directory.Authority{Certificate: []byte{1}, Key: append(keys.Mark(2), 1)}, nil
+		cfg.NewAuthority = func(context.Context) (entity.Authority, error) {
+			return entity.Authority{Certificate: []byte{1}, Key: append(keys.Mark(2), 1)}, nil
 		}
 	})
 	c.rotateWithoutStandby(fleet.RotationSpec{})

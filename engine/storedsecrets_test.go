@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
@@ -22,7 +22,7 @@ func (w *fixture) writeSecret(value string) func() *usecase.Call {
 	ctx := w.t.Context()
 	w.check(errorOf(w.engine.CreateSecretStore(ctx, w.appliance(w.tenant), storedSecret.Store)))
 	app, err := w.engine.CreateApplication(ctx, w.appliance(w.tenant), iam.ApplicationSpec{
-		Name: "database", SecretGrants: []directory.SecretGrant{{Store: storedSecret.Store, Path: "*", Read: true, Write: true}},
+		Name: "database", SecretGrants: []entity.SecretGrant{{Store: storedSecret.Store, Path: "*", Read: true, Write: true}},
 	})
 	w.check(err)
 	call := func() *usecase.Call { return callOf(subject(app)) }

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/stream"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -201,9 +201,9 @@ func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
 		edits edits
 		want  fault.Kind
 	}{
-		"application disabled": {edits{application: func(a *directory.Application) { a.Status = directory.Disabled }}, fault.Unauthenticated},
-		"grant taken":          {edits{application: func(a *directory.Application) { a.Grants = nil }}, fault.Forbidden},
-		"context disabled":     {edits{context: func(c *directory.Context) { c.Status = directory.Disabled }}, fault.Forbidden},
+		"application disabled": {edits{application: func(a *entity.Application) { a.Status = entity.Disabled }}, fault.Unauthenticated},
+		"grant taken":          {edits{application: func(a *entity.Application) { a.Grants = nil }}, fault.Forbidden},
+		"context disabled":     {edits{context: func(c *entity.Context) { c.Status = entity.Disabled }}, fault.Forbidden},
 		"version compromised":  {edits{version: func(v *keys.Version) { v.State = keys.Compromised }}, fault.KeyState},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // strictUse is an operation on a strict context and the number of barriers it issues.
@@ -24,7 +24,7 @@ type strictUse struct {
 func (w *fixture) strictUses(t *testing.T) []strictUse {
 	t.Helper()
 	ctx, e := t.Context(), w.engine
-	w.newContext(w.tenant, engine.ContextSpec{Name: "exact", Consistency: directory.Strict})
+	w.newContext(w.tenant, engine.ContextSpec{Name: "exact", Consistency: entity.Strict})
 	app := w.newApplication(w.tenant, "exact", "exact")
 	s := subject(app)
 	must := func(err error) {
@@ -100,7 +100,7 @@ func TestStrictContexts(t *testing.T) {
 	w, l := newFencedFixture(t)
 	uses := w.strictUses(t)
 	w.frozen.Store(time.Now().UnixNano()) // streams also issue barriers on a timer
-	gone := &edits{application: func(r *directory.Application) { r.Status = directory.Disabled }}
+	gone := &edits{application: func(r *entity.Application) { r.Status = entity.Disabled }}
 	for _, u := range uses {
 		t.Run(u.name, func(t *testing.T) {
 			defer l.reset()
@@ -136,12 +136,12 @@ func TestConsistencyOfAContext(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	owner := w.owner()
-	record, err := w.engine.CreateContext(t.Context(), owner, engine.ContextSpec{Name: "exact", Consistency: directory.Strict})
-	if err != nil || record.Consistency != directory.Strict {
+	record, err := w.engine.CreateContext(t.Context(), owner, engine.ContextSpec{Name: "exact", Consistency: entity.Strict})
+	if err != nil || record.Consistency != entity.Strict {
 		t.Fatalf("%+v, %v", record, err)
 	}
 	detail, err := w.engine.ChangeContext(t.Context(), owner, "exact", engine.ContextChange{})
-	if err != nil || detail.Record.Consistency != directory.Leased {
+	if err != nil || detail.Record.Consistency != entity.Leased {
 		t.Errorf("%+v, %v", detail.Record, err)
 	}
 	_, err = w.engine.ChangeContext(t.Context(), owner, "exact", engine.ContextChange{
@@ -156,7 +156,7 @@ func TestConsistencyOfAContext(t *testing.T) {
 func TestStrictRefusalWithoutALease(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
-	w.newContext(w.tenant, engine.ContextSpec{Name: "exact", Consistency: directory.Strict})
+	w.newContext(w.tenant, engine.ContextSpec{Name: "exact", Consistency: entity.Strict})
 	s := subject(w.newApplication(w.tenant, "exact", "exact"))
 	made, err := w.engine.Encrypt(t.Context(), callOf(s), &engine.EncryptRequest{Context: "exact", Plaintext: []byte("secret")})
 	if err != nil {

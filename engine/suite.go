@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // suite is the algorithm of an encryption, with the warnings for the caller.
@@ -38,7 +38,7 @@ var usageSuites = map[string]algs.Name{
 }
 
 // defaultSuite returns the context's default algorithm, or its replacement in FIPS mode.
-func (e *Engine) defaultSuite(c *directory.Context) (suite, error) {
+func (e *Engine) defaultSuite(c *entity.Context) (suite, error) {
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
 		return suite{}, fault.New(fault.AlgorithmDisallowed, "engine.suite", "this node does not support the context's algorithm")
@@ -56,7 +56,7 @@ func (e *Engine) defaultSuite(c *directory.Context) (suite, error) {
 // allowsOtherAlgorithms reports whether a context can encrypt with algorithms other than its default. Only a format 4
 // context with an AEAD algorithm can, because format 4 derives a separate message key for each algorithm. Format 3 uses
 // the data key directly, and a hybrid key pair belongs to one algorithm.
-func allowsOtherAlgorithms(c *directory.Context) bool {
+func allowsOtherAlgorithms(c *entity.Context) bool {
 	row, _ := algs.Lookup(c.Algorithm)
 	return c.Format == 4 && row.Class == algs.ClassAEAD
 }

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -23,10 +23,10 @@ type reconciledNodes struct {
 	fakeNodes
 	view func() usecase.View
 	// adapt, if set, changes the status of node_2.
-	adapt func(*directory.NodeStatus)
+	adapt func(*entity.NodeStatus)
 }
 
-func (r *reconciledNodes) Nodes(context.Context) (list []directory.NodeStatus) {
+func (r *reconciledNodes) Nodes(context.Context) (list []entity.NodeStatus) {
 	for _, m := range r.view().Members() {
 		n := healthyNode(m.ID)
 		n.Standby, n.Voter, n.Leader, n.LagKnown = m.Standby, !m.Standby, !m.Standby, true
@@ -47,7 +47,7 @@ func TestSwitchOver(t *testing.T) {
 		// The fixture's only real node loses its lease when it is demoted. It then stands in for the new voter.
 		cfg.Ledger = leasedStore{Store: cfg.Ledger, lease: math.MaxInt64}
 	})
-	nodes.view, c.operator = c.store.View, c.userNamed("operator", directory.Operator)
+	nodes.view, c.operator = c.store.View, c.userNamed("operator", entity.Operator)
 	for n := range 3 {
 		c.addMember(n + 1)
 	}
@@ -66,11 +66,11 @@ func TestSwitchOver(t *testing.T) {
 		}
 	}
 	switchOver(t.Context(), "node_9", fault.NotFound, member(1))
-	for _, nodes.adapt = range []func(*directory.NodeStatus){
-		func(n *directory.NodeStatus) { n.Reachable = false },
-		func(n *directory.NodeStatus) { n.Healthy = false },
-		func(n *directory.NodeStatus) { n.LagKnown = false },
-		func(n *directory.NodeStatus) { n.LagMillis = 6000 },
+	for _, nodes.adapt = range []func(*entity.NodeStatus){
+		func(n *entity.NodeStatus) { n.Reachable = false },
+		func(n *entity.NodeStatus) { n.Healthy = false },
+		func(n *entity.NodeStatus) { n.LagKnown = false },
+		func(n *entity.NodeStatus) { n.LagMillis = 6000 },
 	} {
 		switchOver(t.Context(), member(2), fault.Conflict, member(1))
 	}
@@ -78,7 +78,7 @@ func TestSwitchOver(t *testing.T) {
 	// If the standby never becomes a voter, the previous voter keeps its role.
 	interrupted, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	nodes.adapt = func(n *directory.NodeStatus) {
+	nodes.adapt = func(n *entity.NodeStatus) {
 		if n.Voter = false; !n.Standby {
 			cancel()
 		}
@@ -90,7 +90,7 @@ func TestSwitchOver(t *testing.T) {
 	}
 	switchOver(t.Context(), member(1), fault.Unknown, member(1))
 
-	check := directory.KeyCheckValues{
+	check := entity.KeyCheckValues{
 		Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret.."),
 	}
 	c.propose(command.BeginMasterKey{Generation: 2, Maker: member(1), At: 1, Tenant: c.tenant})
@@ -127,7 +127,7 @@ func TestSwitchOverComparesSettings(t *testing.T) {
 			}
 		}
 	})
-	nodes.view, c.operator = c.store.View, c.userNamed("operator", directory.Operator)
+	nodes.view, c.operator = c.store.View, c.userNamed("operator", entity.Operator)
 	for n := range 3 {
 		c.addMember(n + 1)
 	}

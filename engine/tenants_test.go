@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -37,11 +37,11 @@ func TestTenantPermissions(t *testing.T) {
 		{rbac.CreateTenant, false, func(c *usecase.Call) error { _, _, err := w.engine.CreateTenant(ctx, c, "new", invite()); return err }},
 		{rbac.CreateTenant, false, func(c *usecase.Call) error { _, _, err := w.engine.InviteOwner(ctx, c, "acme", invite()); return err }},
 		{rbac.DisableTenant, false, func(c *usecase.Call) error {
-			_, err := w.engine.SetTenantStatus(ctx, c, "acme", directory.Disabled)
+			_, err := w.engine.SetTenantStatus(ctx, c, "acme", entity.Disabled)
 			return err
 		}},
 		{rbac.EnableTenant, false, func(c *usecase.Call) error {
-			_, err := w.engine.SetTenantStatus(ctx, c, acme, directory.Enabled)
+			_, err := w.engine.SetTenantStatus(ctx, c, acme, entity.Enabled)
 			return err
 		}},
 		{rbac.DeleteTenant, false, func(c *usecase.Call) error {
@@ -50,8 +50,8 @@ func TestTenantPermissions(t *testing.T) {
 		}},
 		{rbac.RestoreTenant, false, func(c *usecase.Call) error { _, err := w.engine.RestoreTenant(ctx, c, "acme"); return err }},
 	}
-	owner, admin := w.newUserSubject(w.tenant, "ow", directory.Owner), w.newUserSubject(w.tenant, "ad", directory.Admin)
-	auditor, operator := w.newUserSubject(w.tenant, "au", directory.Auditor), w.newUserSubject(w.tenant, "op", directory.Operator)
+	owner, admin := w.newUserSubject(w.tenant, "ow", entity.Owner), w.newUserSubject(w.tenant, "ad", entity.Admin)
+	auditor, operator := w.newUserSubject(w.tenant, "au", entity.Auditor), w.newUserSubject(w.tenant, "op", entity.Operator)
 	for _, u := range useCases {
 		for _, by := range []struct {
 			name string
@@ -95,12 +95,12 @@ func TestTenantPermissions(t *testing.T) {
 func TestFirstOwner(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	operator := callOf(w.newUserSubject(w.tenant, "op", directory.Operator))
+	operator := callOf(w.newUserSubject(w.tenant, "op", entity.Operator))
 	tenant, invitation, err := w.engine.CreateTenant(t.Context(), operator, "acme", iam.OwnerInvitation{Hash: [32]byte{1}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(invitation.Roles, []directory.Role{directory.Owner}) || invitation.Tenant != tenant.ID || invitation.CreatedBy != operator.Subject.ID ||
+	if !slices.Equal(invitation.Roles, []entity.Role{entity.Owner}) || invitation.Tenant != tenant.ID || invitation.CreatedBy != operator.Subject.ID ||
 		time.UnixMilli(invitation.ExpiresAt).Sub(time.UnixMilli(invitation.CreatedAt)) != 7*testDay {
 		t.Errorf("the invitation is %+v", invitation)
 	}
@@ -108,11 +108,11 @@ func TestFirstOwner(t *testing.T) {
 	if _, _, err := w.engine.InviteOwner(t.Context(), operator, "acme", iam.OwnerInvitation{Hash: [32]byte{2}}); err != nil {
 		t.Fatal(err)
 	}
-	user := directory.User{ID: "user_first", Name: "first", CreatedAt: time.Now().UnixMilli()}
+	user := entity.User{ID: "user_first", Name: "first", CreatedAt: time.Now().UnixMilli()}
 	if _, err := w.store.Propose(t.Context(), command.AcceptInvitation{Hash: [32]byte{2}, User: user, At: time.Now().UnixMilli()}); err != nil {
 		t.Fatal(err)
 	}
-	if u := w.store.View().Tenant(tenant.ID).User("user_first"); u == nil || !u.Has(directory.Owner) {
+	if u := w.store.View().Tenant(tenant.ID).User("user_first"); u == nil || !u.Has(entity.Owner) {
 		t.Errorf("the first owner is %+v", u)
 	}
 	if _, _, err := w.engine.InviteOwner(t.Context(), operator, "acme", iam.OwnerInvitation{Hash: [32]byte{3}}); !errors.Is(err, fault.Conflict) {
@@ -133,14 +133,14 @@ func TestFirstOwner(t *testing.T) {
 func TestOwnTenantIsSafe(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	operator := callOf(w.newUserSubject(w.tenant, "op", directory.Operator))
-	if _, err := w.engine.SetTenantStatus(t.Context(), operator, w.tenant, directory.Disabled); !errors.Is(err, fault.Conflict) {
+	operator := callOf(w.newUserSubject(w.tenant, "op", entity.Operator))
+	if _, err := w.engine.SetTenantStatus(t.Context(), operator, w.tenant, entity.Disabled); !errors.Is(err, fault.Conflict) {
 		t.Errorf("disable: %v", err)
 	}
 	if _, _, err := w.engine.DeleteTenant(t.Context(), operator, "first", iam.TenantDeletion{}); !errors.Is(err, fault.Conflict) {
 		t.Errorf("delete: %v", err)
 	}
-	if _, err := w.engine.SetTenantStatus(t.Context(), operator, "nobody", directory.Disabled); !errors.Is(err, fault.NotFound) {
+	if _, err := w.engine.SetTenantStatus(t.Context(), operator, "nobody", entity.Disabled); !errors.Is(err, fault.NotFound) {
 		t.Errorf("a tenant that does not exist: %v", err)
 	}
 	if _, _, err := w.engine.DeleteTenant(t.Context(), operator, "no\x00body", iam.TenantDeletion{}); !errors.Is(err, fault.NotFound) {
@@ -152,10 +152,10 @@ func TestOwnTenantIsSafe(t *testing.T) {
 func TestDisabledTenant(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", directory.Operator))
-	owner := w.newUserSubject(w.tenant, "ow", directory.Owner)
+	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", entity.Operator))
+	owner := w.newUserSubject(w.tenant, "ow", entity.Owner)
 	w.mustEncrypt("user-pii", "p", "")
-	if _, err := w.engine.SetTenantStatus(t.Context(), operator, "first", directory.Disabled); err != nil {
+	if _, err := w.engine.SetTenantStatus(t.Context(), operator, "first", entity.Disabled); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.encrypt("user-pii", "p", ""); !errors.Is(err, fault.Unauthenticated) {
@@ -164,7 +164,7 @@ func TestDisabledTenant(t *testing.T) {
 	if w.engine.SessionSubject(owner.Session) != nil {
 		t.Error("a session of it stands for somebody")
 	}
-	if _, err := w.engine.SetTenantStatus(t.Context(), operator, "first", directory.Enabled); err != nil {
+	if _, err := w.engine.SetTenantStatus(t.Context(), operator, "first", entity.Enabled); err != nil {
 		t.Fatal(err)
 	}
 	w.mustEncrypt("user-pii", "p", "")
@@ -177,11 +177,11 @@ func TestDeletionOfATenant(t *testing.T) {
 	w := newFixture(t, func(c *engine.Config) { c.DestroyMinimum = 7 * testDay })
 	operators := w.newTenant("operators")
 	operator := func() *usecase.Call {
-		return callOf(w.newUserSubject(operators, "op"+time.Now().String(), directory.Operator))
+		return callOf(w.newUserSubject(operators, "op"+time.Now().String(), entity.Operator))
 	}
 	frame := w.mustEncrypt("user-pii", "p", "").Ciphertext
 	days := func(n uint32) *uint32 { return &n }
-	remove := func(wait *uint32) (*directory.Tenant, error) {
+	remove := func(wait *uint32) (*entity.Tenant, error) {
 		tenant, waiting, err := w.engine.DeleteTenant(t.Context(), operator(), "first", iam.TenantDeletion{WaitDays: wait})
 		if waiting != nil {
 			t.Error("it waits for approval")
@@ -197,10 +197,10 @@ func TestDeletionOfATenant(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if wait := time.UnixMilli(tenant.DeleteAt).Sub(w.now()).Round(time.Hour); wait != 30*testDay || tenant.Status != directory.Disabled {
+	if wait := time.UnixMilli(tenant.DeleteAt).Sub(w.now()).Round(time.Hour); wait != 30*testDay || tenant.Status != entity.Disabled {
 		t.Errorf("it is deleted in %v and %v until then", wait, tenant.Status)
 	}
-	if _, err := w.engine.SetTenantStatus(t.Context(), operator(), "first", directory.Enabled); !errors.Is(err, fault.Conflict) {
+	if _, err := w.engine.SetTenantStatus(t.Context(), operator(), "first", entity.Enabled); !errors.Is(err, fault.Conflict) {
 		t.Errorf("enabled while it waits: %v", err)
 	}
 	if _, err := w.engine.RestoreTenant(t.Context(), operator(), "first"); err != nil {
@@ -209,7 +209,7 @@ func TestDeletionOfATenant(t *testing.T) {
 	if _, err := w.engine.RestoreTenant(t.Context(), operator(), "first"); !errors.Is(err, fault.Conflict) {
 		t.Errorf("restored twice: %v", err)
 	}
-	if _, err := w.engine.SetTenantStatus(t.Context(), operator(), "first", directory.Enabled); err != nil {
+	if _, err := w.engine.SetTenantStatus(t.Context(), operator(), "first", entity.Enabled); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := w.decrypt("user-pii", frame, ""); err != nil || string(out.Plaintext) != "p" {
@@ -255,12 +255,12 @@ func TestDeletionOfATenant(t *testing.T) {
 func TestDeletionWithApproval(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", directory.Operator))
-	settings := directory.Settings{Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActionDeleteTenant, Approvers: 1}}}
+	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", entity.Operator))
+	settings := entity.Settings{Revision: 1, Approvals: []entity.ApprovalRule{{Act: entity.ActionDeleteTenant, Approvers: 1}}}
 	if _, err := w.store.Propose(t.Context(), command.ChangeSettings{Tenant: w.tenant, Settings: settings}); err != nil {
 		t.Fatal(err)
 	}
-	owner := w.newUserSubject(w.tenant, "ow", directory.Owner)
+	owner := w.newUserSubject(w.tenant, "ow", entity.Owner)
 	_, waiting, err := w.engine.DeleteTenant(t.Context(), operator, "first", iam.TenantDeletion{Reason: "over"})
 	if err != nil || waiting == nil || waiting.Tenant != w.tenant || waiting.Reason != "over" || waiting.Required != 1 {
 		t.Fatalf("got %+v, %v", waiting, err)
@@ -268,16 +268,16 @@ func TestDeletionWithApproval(t *testing.T) {
 	if r := w.audit.last.Load(); r.Cause != "approval-asked" || r.Resource != w.tenant {
 		t.Errorf("recorded %+v", r)
 	}
-	if record := w.store.View().TenantNamed("first"); record.Status != directory.Enabled || record.DeleteAt != 0 {
+	if record := w.store.View().TenantNamed("first"); record.Status != entity.Enabled || record.DeleteAt != 0 {
 		t.Error("it has begun")
 	}
 	out, err := w.store.Propose(t.Context(), command.DecideApproval{
-		Tenant: w.tenant, ID: waiting.ID, Decision: directory.Decision{User: owner.ID, At: time.Now().UnixMilli(), Approve: true},
+		Tenant: w.tenant, ID: waiting.ID, Decision: entity.Decision{User: owner.ID, At: time.Now().UnixMilli(), Approve: true},
 	})
-	if err != nil || out.Approval != directory.ApprovalExecuted {
+	if err != nil || out.Approval != entity.ApprovalExecuted {
 		t.Fatalf("the decision: %v, %v", out, err)
 	}
-	if record := w.store.View().TenantNamed("first"); record.Status != directory.Disabled || record.DeleteAt == 0 {
+	if record := w.store.View().TenantNamed("first"); record.Status != entity.Disabled || record.DeleteAt == 0 {
 		t.Error("it has not begun")
 	}
 }

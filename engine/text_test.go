@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestStoredTextReadsAsItIs submits the same strings to every description field that a caller can set.
@@ -31,12 +31,12 @@ func TestStoredTextReadsAsItIs(t *testing.T) {
 		},
 		"policy": func(text string) error {
 			_, err := w.engine.CreatePolicy(ctx, w.owner(), engine.PolicySpec{
-				Name: "described-" + randomText(), Expression: "true", Message: text, Enforcement: directory.EnforceWarn,
+				Name: "described-" + randomText(), Expression: "true", Message: text, Enforcement: entity.EnforceWarn,
 			})
 			return err
 		},
 		"reason": func(text string) error {
-			_, err := w.engine.ChangeSettings(ctx, w.owner(), w.settings(func(*directory.Settings) {}), text)
+			_, err := w.engine.ChangeSettings(ctx, w.owner(), w.settings(func(*entity.Settings) {}), text)
 			return err
 		},
 	}

@@ -16,15 +16,15 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/format/transit"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
 
 var (
-	plainAES      = directory.TransitKey{Type: directory.TransitAES256}
-	derivedAES    = directory.TransitKey{Type: directory.TransitAES256, Derived: true}
-	convergentAES = directory.TransitKey{Type: directory.TransitAES256, Derived: true, Convergent: true}
+	plainAES      = entity.TransitKey{Type: entity.TransitAES256}
+	derivedAES    = entity.TransitKey{Type: entity.TransitAES256, Derived: true}
+	convergentAES = entity.TransitKey{Type: entity.TransitAES256, Derived: true, Convergent: true}
 )
 
 func newTransitDataFixture(t testing.TB, options ...option) *fixture {
@@ -60,8 +60,8 @@ func TestTransitDataRoundTrip(t *testing.T) {
 	short := knownSecret(1)
 	short.key = short.key[:16]
 	w.storeTransitKey("t-aes", plainAES, knownSecret(1))
-	w.storeTransitKey("t-128", directory.TransitKey{Type: directory.TransitAES128, Derived: true}, short)
-	w.storeTransitKey("t-chacha", directory.TransitKey{Type: directory.TransitChaCha20}, knownSecret(1))
+	w.storeTransitKey("t-128", entity.TransitKey{Type: entity.TransitAES128, Derived: true}, short)
+	w.storeTransitKey("t-chacha", entity.TransitKey{Type: entity.TransitChaCha20}, knownSecret(1))
 	hpke, inHSM := w.newKey(algs.HPKEP256AES256GCM, keys.Host), w.newKey(algs.AES256GCM, keys.HSM)
 	for name, format := range map[string]int{"t-aes": 5, "t-128": 5, "t-chacha": 5, "user-pii": 4, "legacy": 3, hpke: 0, inHSM: 0} {
 		old := w.transitSealed(engine.TransitRequest{Key: name, Context: []byte("c"), AssociatedData: []byte("a")})
@@ -222,7 +222,7 @@ func TestTransitEncryptRestrictions(t *testing.T) {
 	ctx := t.Context()
 	w.storeTransitKey("t-aes", plainAES, knownSecret(1))
 	w.storeTransitKey("t-index", convergentAES, knownSecret(1))
-	w.storeTransitKey("t-chacha", directory.TransitKey{Type: directory.TransitChaCha20}, knownSecret(1))
+	w.storeTransitKey("t-chacha", entity.TransitKey{Type: entity.TransitChaCha20}, knownSecret(1))
 
 	w.drawBudget(w.activeKey("t-aes"), keys.RotateAt-1)
 	if out, err := w.transitEncrypt(engine.TransitRequest{Key: "t-aes"}); err != nil || out.Version != 2 {
@@ -245,8 +245,8 @@ func TestTransitEncryptRestrictions(t *testing.T) {
 	}
 
 	old := w.transitSealed(engine.TransitRequest{Key: "t-aes"})
-	w.setSettings(func(s *directory.Settings) {
-		s.ForbidTransitFormat, s.Budget = true, &directory.Budget{Records: 2, Seconds: 3600}
+	w.setSettings(func(s *entity.Settings) {
+		s.ForbidTransitFormat, s.Budget = true, &entity.Budget{Records: 2, Seconds: 3600}
 	})
 	w.freezeClock()
 	if _, err := w.transitEncrypt(old); !errors.Is(err, fault.AlgorithmDisallowed) {
@@ -269,8 +269,8 @@ func TestTransitRSAEncryption(t *testing.T) {
 	imported := w.knownPair(algs.RSA2048)
 	generated := imported
 	generated.generated = true
-	w.storeTransitKey("t-imported", directory.TransitKey{Type: directory.TransitRSA2048}, imported, generated)
-	w.storeTransitKey("t-generated", directory.TransitKey{Type: directory.TransitRSA2048}, generated)
+	w.storeTransitKey("t-imported", entity.TransitKey{Type: entity.TransitRSA2048}, imported, generated)
+	w.storeTransitKey("t-generated", entity.TransitKey{Type: entity.TransitRSA2048}, generated)
 	public, err := x509.ParsePKCS1PublicKey(imported.public)
 	w.check(err)
 	body, err := rsa.EncryptOAEP(sha256.New(), rand.Reader, public, []byte("p"), nil)
@@ -303,7 +303,7 @@ func TestPolicyReplayOfTransitRewrap(t *testing.T) {
 	w.storeTransitKey("t-aes", plainAES, knownSecret(1))
 	in := w.transitSealed(engine.TransitRequest{Key: "t-aes"})
 	w.check(second(w.engine.TransitRewrap(t.Context(), w.call(), &in)))
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	for algorithm, denied := range map[string]int{"AES-256-GCM": 1, "AES-128-GCM": 0} {
 		out, err := w.engine.ReplayPolicy(t.Context(), auditor, &engine.PolicyReplay{
 			Expression: "operation_class == 'protect' || algorithm.name != '" + algorithm + "'",
@@ -320,7 +320,7 @@ func TestPolicyReplayOfTransitBatchesAndHMACs(t *testing.T) {
 	w := newTransitDataFixture(t, searchOwnLog)
 	ctx, e := t.Context(), w.engine
 	w.storeTransitKey("t-aes", plainAES, knownSecret(1))
-	auditor := w.userNamed("ann", directory.Auditor)
+	auditor := w.userNamed("ann", entity.Auditor)
 	batch := &engine.TransitBatchRequest{Key: w.newKey(algs.HPKEP256AES256GCM, keys.Host), Items: []engine.TransitItem{{Data: []byte("p")}}}
 	run := func() error {
 		return errors.Join(
@@ -342,8 +342,8 @@ func TestTransitBatchItemsDecryptSingly(t *testing.T) {
 	t.Parallel()
 	w := newTransitDataFixture(t)
 	item := engine.TransitItem{Data: []byte("p"), Context: []byte("c"), AssociatedData: []byte("a")}
-	for name, key := range map[string]directory.TransitKey{
-		"t-aes": plainAES, "t-derived": derivedAES, "t-chacha": {Type: directory.TransitChaCha20},
+	for name, key := range map[string]entity.TransitKey{
+		"t-aes": plainAES, "t-derived": derivedAES, "t-chacha": {Type: entity.TransitChaCha20},
 	} {
 		w.storeTransitKey(name, key, knownSecret(1))
 		out, err := w.engine.TransitEncryptBatch(t.Context(), w.call(), &engine.TransitBatchRequest{Key: name, Items: []engine.TransitItem{item, item}})
@@ -398,23 +398,23 @@ func TestTransitOperationsRecheck(t *testing.T) {
 		denies func(useCase) bool
 	}
 	all := func(useCase) bool { return true }
-	grant := func(g directory.PrefixGrant) edits {
-		return edits{application: func(a *directory.Application) { a.PrefixGrants = []directory.PrefixGrant{g} }}
+	grant := func(g entity.PrefixGrant) edits {
+		return edits{application: func(a *entity.Application) { a.PrefixGrants = []entity.PrefixGrant{g} }}
 	}
 	state := func(s keys.State) edits { return edits{version: func(v *keys.Version) { v.State = s }} }
 	for name, c := range map[string]condition{
-		"another prefix": {grant(directory.PrefixGrant{Prefix: "u-", Encrypt: true, Decrypt: true}), all},
-		"encrypt only":   {grant(directory.PrefixGrant{Prefix: "t-", Encrypt: true}), func(u useCase) bool { return u.process }},
-		"decrypt only":   {grant(directory.PrefixGrant{Prefix: "t-", Decrypt: true}), func(u useCase) bool { return u.protects }},
-		"disabled":       {edits{context: func(c *directory.Context) { c.Status = directory.Disabled }}, all},
+		"another prefix": {grant(entity.PrefixGrant{Prefix: "u-", Encrypt: true, Decrypt: true}), all},
+		"encrypt only":   {grant(entity.PrefixGrant{Prefix: "t-", Encrypt: true}), func(u useCase) bool { return u.process }},
+		"decrypt only":   {grant(entity.PrefixGrant{Prefix: "t-", Decrypt: true}), func(u useCase) bool { return u.protects }},
+		"disabled":       {edits{context: func(c *entity.Context) { c.Status = entity.Disabled }}, all},
 		"deactivated":    {state(keys.Deactivated), func(u useCase) bool { return u.protects }},
 		"compromised":    {state(keys.Compromised), all},
 		"destroyed":      {state(keys.Destroyed), all},
-		"policy": {edits{policies: func(list []*directory.Policy) []*directory.Policy {
-			return []*directory.Policy{edited(list[0], func(p *directory.Policy) { p.Contexts = nil })}
+		"policy": {edits{policies: func(list []*entity.Policy) []*entity.Policy {
+			return []*entity.Policy{edited(list[0], func(p *entity.Policy) { p.Contexts = nil })}
 		}}, all},
-		"forbidden format": {edits{tenant: func(r *directory.Tenant) {
-			r.Settings = edited(r.EffectiveSettings(), func(s *directory.Settings) { s.ForbidTransitFormat = true })
+		"forbidden format": {edits{tenant: func(r *entity.Tenant) {
+			r.Settings = edited(r.EffectiveSettings(), func(s *entity.Settings) { s.ForbidTransitFormat = true })
 		}}, func(u useCase) bool {
 			return u.protects && u.name != "TransitSign" && !strings.Contains(u.name, "HMAC")
 		}},

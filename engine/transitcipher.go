@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/format/transit"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -27,7 +27,7 @@ func isFramed(v *keys.Version) bool { return !v.TransitFormat && v.Object == "" 
 func (p *plan) formatOf(v *keys.Version) int {
 	switch {
 	case v.TransitFormat:
-		return directory.FormatTransit
+		return entity.FormatTransit
 	case p.namedKey != nil:
 		return 0
 	default:

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testkeys"
 )
@@ -50,7 +50,7 @@ func (w *fixture) knownPair(name algs.Name) knownVersion {
 }
 
 // storeTransitKey stores a transit key with the given versions, as an import does.
-func (w *fixture) storeTransitKey(name string, t directory.TransitKey, versions ...knownVersion) {
+func (w *fixture) storeTransitKey(name string, t entity.TransitKey, versions ...knownVersion) {
 	w.t.Helper()
 	newVersion := func(number int, algorithm algs.Name) keys.Version {
 		var id [8]byte
@@ -61,9 +61,9 @@ func (w *fixture) storeTransitKey(name string, t directory.TransitKey, versions 
 			Algorithm: algorithm, Bits: row.KeyBits, CreatedAt: w.now().UnixMilli(),
 		}
 	}
-	cmd := command.CreateTransitKey{Context: directory.Context{
-		Tenant: w.tenant, Name: name, Algorithm: t.Type.Algorithm(), Format: directory.FormatTransit,
-		Derivation: directory.Salted, Status: directory.Enabled, Transit: &t,
+	cmd := command.CreateTransitKey{Context: entity.Context{
+		Tenant: w.tenant, Name: name, Algorithm: t.Type.Algorithm(), Format: entity.FormatTransit,
+		Derivation: entity.Salted, Status: entity.Enabled, Transit: &t,
 	}}
 	var v keys.Version
 	for i, known := range versions {
@@ -93,11 +93,11 @@ func (w *fixture) storeTransitKey(name string, t directory.TransitKey, versions 
 }
 
 // newTransitUser returns an application that may use every name with the prefix "t-", and the fixture's native contexts.
-func (w *fixture) newTransitUser() *directory.Application {
+func (w *fixture) newTransitUser() *entity.Application {
 	w.t.Helper()
 	app, err := w.engine.CreateApplication(w.t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
 		Name: "transit-user", Grants: w.app.Grants,
-		PrefixGrants: []directory.PrefixGrant{{Prefix: "t-", Encrypt: true, Decrypt: true}},
+		PrefixGrants: []entity.PrefixGrant{{Prefix: "t-", Encrypt: true, Decrypt: true}},
 	})
 	w.check(err)
 	return app
@@ -108,8 +108,8 @@ func (w *fixture) newTransitUser() *directory.Application {
 func (w *fixture) transitUseCases(s *rbac.Subject) []useCase {
 	w.t.Helper()
 	ctx, e := w.t.Context(), w.engine
-	w.storeTransitKey("t-aes", directory.TransitKey{Type: directory.TransitAES256}, knownSecret(1))
-	w.storeTransitKey("t-ed", directory.TransitKey{Type: directory.TransitEd25519}, w.knownPair(algs.Ed25519))
+	w.storeTransitKey("t-aes", entity.TransitKey{Type: entity.TransitAES256}, knownSecret(1))
+	w.storeTransitKey("t-ed", entity.TransitKey{Type: entity.TransitEd25519}, w.knownPair(algs.Ed25519))
 	plain := &engine.TransitRequest{Key: "t-aes", Data: []byte("p")}
 	sign, code := &engine.TransitSignRequest{Key: "t-ed"}, &engine.TransitHMACRequest{Key: "t-aes"}
 	must := func(out engine.TransitResult, err error) []byte {

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -24,7 +24,7 @@ type TransitImport struct {
 	// each request would dominate the time that a migration takes.
 	Import              string
 	Name                string
-	Type                directory.TransitType
+	Type                entity.TransitType
 	Derived, Convergent bool
 	DeletionAllowed     bool   // ignored if the key exists
 	Minimum             uint32 // takes effect only if the request adds the newest version
@@ -61,7 +61,7 @@ func (e *Engine) ImportTransitKey(ctx context.Context, c *usecase.Call, in *Tran
 		action = rbac.CheckTransitImport
 	}
 	r := c.Begin(action)
-	if directory.ValidContextName(in.Name) {
+	if entity.ValidContextName(in.Name) {
 		r.Context, r.Resource = in.Name, in.Name
 	}
 	r.Algorithm = string(in.Type.Algorithm())
@@ -95,11 +95,11 @@ func (in *TransitImport) spec() TransitKeySpec {
 
 // validate checks the fields that do not depend on the key type.
 func (in *TransitImport) validate() error {
-	if !directory.ValidContextName(in.Name) {
-		return fault.BadField("name", directory.NameRule)
+	if !entity.ValidContextName(in.Name) {
+		return fault.BadField("name", entity.NameRule)
 	}
 	if in.Type.Algorithm() == "" {
-		return fault.BadField("type", fmt.Sprintf("must be one of %v", directory.TransitTypes()))
+		return fault.BadField("type", fmt.Sprintf("must be one of %v", entity.TransitTypes()))
 	}
 	if len(in.Versions) == 0 || len(in.Versions) > MaxTransitImportVersions {
 		return fault.BadField("versions", fmt.Sprintf("must have 1 to %d items", MaxTransitImportVersions))
@@ -142,7 +142,7 @@ func (e *Engine) planTransitCreation(
 	ctx context.Context, tenantID string, in *TransitImport, versions []plainVersion,
 ) (res TransitImportResult, _ command.Command, _ error) {
 	spec := in.spec()
-	if in.Type == directory.TransitHMAC {
+	if in.Type == entity.TransitHMAC {
 		spec.KeyBytes = len(versions[len(versions)-1].key)
 	}
 	key, err := e.newTransitRecords(tenantID, spec)

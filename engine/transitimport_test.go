@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -39,16 +39,16 @@ var importedAt = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
 func importedBytes(n uint32, size int) []byte { return bytes.Repeat([]byte{byte(n)}, size) }
 
 // request returns an import of the versions first to last. Each key depends only on its version number.
-func (w importFixture) request(name string, keyType directory.TransitType, first, last uint32) *engine.TransitImport {
+func (w importFixture) request(name string, keyType entity.TransitType, first, last uint32) *engine.TransitImport {
 	in := &engine.TransitImport{Import: enginetest.HostImportID, Name: name, Type: keyType}
 	for n := first; n <= last; n++ {
 		key, hmacKey := importedBytes(n, 32), w.wrap(importedBytes(100+n, 32))
 		switch keyType {
-		case directory.TransitEd25519:
+		case entity.TransitEd25519:
 			var err error
 			key, err = x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(key))
 			w.check(err)
-		case directory.TransitHMAC:
+		case entity.TransitHMAC:
 			key, hmacKey = importedBytes(n, 32+int(n)), nil
 		default:
 		}
@@ -92,7 +92,7 @@ func (w importFixture) stored(in *engine.TransitImport, number uint32) *keys.Ver
 
 func TestTransitImportIsRepeatable(t *testing.T) {
 	t.Parallel()
-	for _, keyType := range []directory.TransitType{directory.TransitAES256, directory.TransitEd25519, directory.TransitHMAC} {
+	for _, keyType := range []entity.TransitType{entity.TransitAES256, entity.TransitEd25519, entity.TransitHMAC} {
 		t.Run(string(keyType), func(t *testing.T) {
 			w := newImportFixture(t)
 			in := w.request("Orders_1", keyType, 3, 5)
@@ -120,7 +120,7 @@ func TestTransitImportIsRepeatable(t *testing.T) {
 				}
 			}
 			load, want := derive.HMACKey, importedBytes(106, 32)
-			if keyType == directory.TransitHMAC {
+			if keyType == entity.TransitHMAC {
 				load, want = derive.Material, importedBytes(6, 38)
 			}
 			if got, err := load(t.Context(), sharedHSM, w.stored(in, 6)); err != nil || !bytes.Equal(got.Reveal(), want) {
@@ -134,7 +134,7 @@ func TestTransitImportConflicts(t *testing.T) {
 	t.Parallel()
 	w := newImportFixture(t)
 	aes := func(first, last uint32) *engine.TransitImport {
-		return w.request("orders", directory.TransitAES256, first, last)
+		return w.request("orders", entity.TransitAES256, first, last)
 	}
 	w.imports(aes(1, 2), "{true [1 2] [] [] 1}")
 
@@ -147,7 +147,7 @@ func TestTransitImportConflicts(t *testing.T) {
 	in = aes(1, 3)
 	in.Derived = true
 	w.rejects(in, fault.Conflict, "a different transit key")
-	w.rejects(w.request("orders", directory.TransitChaCha20, 1, 3), fault.Conflict, "a different transit key")
+	w.rejects(w.request("orders", entity.TransitChaCha20, 1, 3), fault.Conflict, "a different transit key")
 	w.rejects(aes(3, 4), fault.Conflict, "no version in common")
 
 	w.rotate("orders")
@@ -155,19 +155,19 @@ func TestTransitImportConflicts(t *testing.T) {
 	w.rejects(aes(2, 4), fault.Conflict, "version 3 was generated on the appliance")
 
 	w.newContext(w.tenant, engine.ContextSpec{Name: "native"})
-	w.rejects(w.request("native", directory.TransitAES256, 1, 1), fault.Conflict, "not a transit key")
+	w.rejects(w.request("native", entity.TransitAES256, 1, 1), fault.Conflict, "not a transit key")
 
-	in = w.request("deleted", directory.TransitAES256, 1, 1)
+	in = w.request("deleted", entity.TransitAES256, 1, 1)
 	in.DeletionAllowed = true
 	w.imports(in, "{true [1] [] [] 1}")
 	w.propose(command.DeleteTransitKey{Tenant: w.tenant, Name: "deleted", At: w.now().UnixMilli(), Wait: 1})
 	w.imports(in, "{true [1] [] [] 1}")
 
-	w.imports(w.request("cards", directory.TransitAES256, 1, 1), "{true [1] [] [] 1}")
-	w.setSettings(func(s *directory.Settings) { s.ForbidTransitFormat = true })
-	w.rejects(w.request("cards", directory.TransitAES256, 1, 2), fault.AlgorithmDisallowed, "forbid_transit_format")
-	w.rejects(w.request("new", directory.TransitAES256, 1, 1), fault.AlgorithmDisallowed, "forbid_transit_format")
-	w.imports(w.request("signer", directory.TransitEd25519, 1, 1), "{true [1] [] [] 1}")
+	w.imports(w.request("cards", entity.TransitAES256, 1, 1), "{true [1] [] [] 1}")
+	w.setSettings(func(s *entity.Settings) { s.ForbidTransitFormat = true })
+	w.rejects(w.request("cards", entity.TransitAES256, 1, 2), fault.AlgorithmDisallowed, "forbid_transit_format")
+	w.rejects(w.request("new", entity.TransitAES256, 1, 1), fault.AlgorithmDisallowed, "forbid_transit_format")
+	w.imports(w.request("signer", entity.TransitEd25519, 1, 1), "{true [1] [] [] 1}")
 }
 
 func TestTransitImportRejectsBadInput(t *testing.T) {
@@ -179,19 +179,19 @@ func TestTransitImportRejectsBadInput(t *testing.T) {
 		"1 to 50 items":            func(in *engine.TransitImport) { in.Versions = nil },
 		"consecutive":              func(in *engine.TransitImport) { in.Versions[1].Number = 3 },
 		"requires key derivation":  func(in *engine.TransitImport) { in.Convergent = true },
-		"must have 16 bytes":       func(in *engine.TransitImport) { in.Type = directory.TransitAES128 },
-		"no separate HMAC key":     func(in *engine.TransitImport) { in.Type = directory.TransitHMAC },
-		"invalid key in version 1": func(in *engine.TransitImport) { in.Type = directory.TransitECDSAP256 },
+		"must have 16 bytes":       func(in *engine.TransitImport) { in.Type = entity.TransitAES128 },
+		"no separate HMAC key":     func(in *engine.TransitImport) { in.Type = entity.TransitHMAC },
+		"invalid key in version 1": func(in *engine.TransitImport) { in.Type = entity.TransitECDSAP256 },
 		"version 2: the wrapped":   func(in *engine.TransitImport) { in.Versions[1].WrappedKey = importedBytes(2, 32) },
 		"version 2: the HMAC key":  func(in *engine.TransitImport) { in.Versions[1].WrappedHMACKey = w.wrap(importedBytes(2, 33)) },
 	} {
-		in := w.request("orders", directory.TransitAES256, 1, 2)
+		in := w.request("orders", entity.TransitAES256, 1, 2)
 		edit(in)
 		w.rejects(in, fault.Malformed, want)
 	}
-	in := w.request("orders", directory.TransitAES256, 1, 1)
+	in := w.request("orders", entity.TransitAES256, 1, 1)
 	for _, in.DryRun = range []bool{true, false} {
-		if _, err := w.engine.ImportTransitKey(t.Context(), w.userCall(w.tenant, directory.Developer), in); !errors.Is(err, fault.Forbidden) {
+		if _, err := w.engine.ImportTransitKey(t.Context(), w.userCall(w.tenant, entity.Developer), in); !errors.Is(err, fault.Forbidden) {
 			t.Errorf("a developer got %v", err)
 		}
 	}
@@ -202,7 +202,7 @@ func TestTransitImportRejectsBadInput(t *testing.T) {
 func TestTransitImportInFIPSMode(t *testing.T) {
 	t.Parallel()
 	w := newImportFixture(t)
-	w.imports(w.request("old", directory.TransitChaCha20, 1, 1), "{true [1] [] [] 1}")
+	w.imports(w.request("old", entity.TransitChaCha20, 1, 1), "{true [1] [] [] 1}")
 	restart := func(config engine.Config) {
 		config.Vault, config.Ledger, config.Audit, config.Now, config.FIPS = w.hsm, w.store, w.audit, w.now, algs.Enabled
 		var err error
@@ -211,12 +211,12 @@ func TestTransitImportInFIPSMode(t *testing.T) {
 		t.Cleanup(w.engine.Close)
 	}
 	restart(engine.Config{})
-	w.imports(w.request("aes", directory.TransitAES256, 1, 1), "{true [1] [] [] 1}")
-	w.rejects(w.request("new", directory.TransitChaCha20, 1, 1), fault.AlgorithmNotApproved, "ChaCha20")
-	w.rejects(w.request("old", directory.TransitChaCha20, 1, 2), fault.AlgorithmNotApproved, "ChaCha20")
-	convergent := w.request("index", directory.TransitAES256, 1, 1)
+	w.imports(w.request("aes", entity.TransitAES256, 1, 1), "{true [1] [] [] 1}")
+	w.rejects(w.request("new", entity.TransitChaCha20, 1, 1), fault.AlgorithmNotApproved, "ChaCha20")
+	w.rejects(w.request("old", entity.TransitChaCha20, 1, 2), fault.AlgorithmNotApproved, "ChaCha20")
+	convergent := w.request("index", entity.TransitAES256, 1, 1)
 	convergent.Derived, convergent.Convergent = true, true
 	w.rejects(convergent, fault.AlgorithmNotApproved, "FIPS")
 	restart(engine.Config{ValidatedOnly: true})
-	w.rejects(w.request("aes", directory.TransitAES256, 1, 2), fault.AlgorithmNotApproved, "validated_only")
+	w.rejects(w.request("aes", entity.TransitAES256, 1, 2), fault.AlgorithmNotApproved, "validated_only")
 }

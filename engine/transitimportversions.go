@@ -12,9 +12,9 @@ import (
 	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -87,7 +87,7 @@ func (e *Engine) unwrapTransitVersions(ctx context.Context, tenant usecase.Tenan
 }
 
 // parse checks that the unwrapped keys fit the key type, and converts a PKCS#8 private key.
-func (v *plainVersion) parse(t directory.TransitType) error {
+func (v *plainVersion) parse(t entity.TransitType) error {
 	invalid := func(format string, args ...any) error {
 		return fault.New(fault.Malformed, "engine.import", fmt.Sprintf(format, args...))
 	}
@@ -97,9 +97,9 @@ func (v *plainVersion) parse(t directory.TransitType) error {
 		return invalid("the type %s has no separate HMAC key", t)
 	case v.hmacKey != nil && len(v.hmacKey) != keys.HMACKeyBytes:
 		return invalid("the HMAC key must have %d bytes", keys.HMACKeyBytes)
-	case t == directory.TransitHMAC:
-		if len(v.key) < directory.TransitHMACMinBytes || len(v.key) > directory.TransitHMACMaxBytes {
-			return invalid("the key must have %d to %d bytes", directory.TransitHMACMinBytes, directory.TransitHMACMaxBytes)
+	case t == entity.TransitHMAC:
+		if len(v.key) < entity.TransitHMACMinBytes || len(v.key) > entity.TransitHMACMaxBytes {
+			return invalid("the key must have %d to %d bytes", entity.TransitHMACMinBytes, entity.TransitHMACMaxBytes)
 		}
 		return nil
 	case t.Symmetric():
@@ -129,7 +129,7 @@ func (e *Engine) compareTransitVersion(ctx context.Context, stored *keys.Version
 	}
 	same := bytes.Equal(stored.Public, v.public)
 	for _, part := range []struct {
-		load func(context.Context, derive.HSM, *keys.Version) (secret.Bytes, error)
+		load func(context.Context, derive.HSM, *keys.Version) (sensitive.Bytes, error)
 		want []byte
 	}{{derive.Material, v.key}, {derive.HMACKey, v.hmacKey}} {
 		if stored.State == keys.Destroyed || part.want == nil {
@@ -188,14 +188,14 @@ func (e *Engine) checkTransitImport(key TransitKey) error {
 		return err
 	}
 	switch tenant := e.store.View().Tenant(key.Context.Tenant).Record(); {
-	case key.Context.Status != directory.Enabled || key.Object != nil && key.Object.Disabled:
+	case key.Context.Status != entity.Enabled || key.Object != nil && key.Object.Disabled:
 		return fault.New(fault.KeyState, "engine.import", "the key is disabled; enable it first")
 	case key.Object != nil:
 		return nil
 	case tenant != nil && tenant.EffectiveSettings().ForbidTransitFormat:
 		return fault.New(fault.AlgorithmDisallowed, "engine.import", "the tenant forbids the transit ciphertext format, "+
 			"which imported encryption keys need; an owner can clear the setting forbid_transit_format")
-	case key.Context.Format != directory.FormatTransit:
+	case key.Context.Format != entity.FormatTransit:
 		return importConflictf("the key no longer uses the transit ciphertext format, so it cannot take imported versions")
 	}
 	return nil

@@ -4,15 +4,15 @@ import (
 	"time"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
 // TransitKey is a key as the Vault-compatible API sees it: a context's own key, or a named key.
 type TransitKey struct {
-	Context *directory.Context // its grants control access to the key
-	Object  *keys.Object       // nil for the context's own key
+	Context *entity.Context // its grants control access to the key
+	Object  *keys.Object    // nil for the context's own key
 }
 
 // findTransitKey returns the key with the given name, which may have been deleted (Context.TransitDeleted). Its Context
@@ -59,11 +59,11 @@ func (k TransitKey) Algorithm() algs.Name {
 }
 
 // Properties returns the key's transit properties. They are zero for a native key.
-func (k TransitKey) Properties() directory.TransitKey {
+func (k TransitKey) Properties() entity.TransitKey {
 	if t := k.Context.Transit; t != nil && k.Name() == k.Context.Name && t.Type.Symmetric() == (k.Object == nil) {
 		return *t
 	}
-	return directory.TransitKey{}
+	return entity.TransitKey{}
 }
 
 // ActiveKey returns the ID of the active version.
@@ -132,14 +132,14 @@ func (k TransitKey) newestBelow(tenant usecase.TenantView, number uint32) uint32
 }
 
 // transitPropertiesOf returns the transit properties of a named key. They are zero for a native key.
-func (e *Engine) transitPropertiesOf(o *keys.Object) directory.TransitKey {
+func (e *Engine) transitPropertiesOf(o *keys.Object) entity.TransitKey {
 	c := e.store.View().Tenant(o.Tenant).Context(o.Context)
 	if c == nil {
-		return directory.TransitKey{}
+		return entity.TransitKey{}
 	}
 	return TransitKey{Context: c, Object: o}.Properties()
 }
 
 // storesHMACKey reports whether the stored versions of a transit key of type t include an HMAC key. A key of type hmac
 // is its own HMAC key.
-func storesHMACKey(t directory.TransitType) bool { return t != "" && t != directory.TransitHMAC }
+func storesHMACKey(t entity.TransitType) bool { return t != "" && t != entity.TransitHMAC }

@@ -15,16 +15,16 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
 // newTransitManager returns an application that may manage and use every name with the prefix.
-func (w *fixture) newTransitManager(name, prefix string) *directory.Application {
+func (w *fixture) newTransitManager(name, prefix string) *entity.Application {
 	w.t.Helper()
 	app, err := w.engine.CreateApplication(w.t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
-		Name: name, PrefixGrants: []directory.PrefixGrant{{Prefix: prefix, Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 100}},
+		Name: name, PrefixGrants: []entity.PrefixGrant{{Prefix: prefix, Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 100}},
 	})
 	w.check(err)
 	return app
@@ -66,9 +66,9 @@ func TestTransitKeysAreCreatedAndRotated(t *testing.T) {
 	w := newTransitKeyFixture(t)
 	ctx, e := t.Context(), w.engine
 	seen := map[string]bool{}
-	for kind, size := range map[directory.TransitType]int{
-		directory.TransitAES128: 16, directory.TransitAES256: 32, directory.TransitChaCha20: 32,
-		directory.TransitEd25519: 0, directory.TransitECDSAP256: 0, directory.TransitHMAC: 48,
+	for kind, size := range map[entity.TransitType]int{
+		entity.TransitAES128: 16, entity.TransitAES256: 32, entity.TransitChaCha20: 32,
+		entity.TransitEd25519: 0, entity.TransitECDSAP256: 0, entity.TransitHMAC: 48,
 	} {
 		name := "t-" + string(kind)
 		w.createTransitKey(engine.TransitKeySpec{Name: name, Type: kind, KeyBytes: 48})
@@ -89,7 +89,7 @@ func TestTransitKeysAreCreatedAndRotated(t *testing.T) {
 			tag, err := e.TransitHMAC(ctx, w.call(), &engine.TransitHMACRequest{Key: name, Version: v.Number})
 			w.check(err)
 			material := []string{string(key.Reveal()), string(tag.Data[len("vault:v1:"):])}
-			if kind != directory.TransitHMAC {
+			if kind != entity.TransitHMAC {
 				hmacKey, err := derive.HMACKey(ctx, w.hsm, v)
 				w.check(err)
 				material = append(material, string(hmacKey.Reveal()))
@@ -120,11 +120,11 @@ func TestTransitKeySpecsAreChecked(t *testing.T) {
 		{engine.TransitKeySpec{Name: "t-" + strings.Repeat("a", 127)}, fault.Malformed, "name"},
 		{engine.TransitKeySpec{Type: "des"}, fault.Malformed, "aes256-gcm96"},
 		{engine.TransitKeySpec{Convergent: true}, fault.Malformed, "set derived"},
-		{engine.TransitKeySpec{Type: directory.TransitEd25519, Derived: true, Convergent: true}, fault.Malformed, "ed25519"},
-		{engine.TransitKeySpec{Type: directory.TransitHMAC, KeyBytes: 31}, fault.Malformed, "key_size"},
-		{engine.TransitKeySpec{Type: directory.TransitHMAC, KeyBytes: 1<<16 + 32}, fault.Malformed, "key_size"},
+		{engine.TransitKeySpec{Type: entity.TransitEd25519, Derived: true, Convergent: true}, fault.Malformed, "ed25519"},
+		{engine.TransitKeySpec{Type: entity.TransitHMAC, KeyBytes: 31}, fault.Malformed, "key_size"},
+		{engine.TransitKeySpec{Type: entity.TransitHMAC, KeyBytes: 1<<16 + 32}, fault.Malformed, "key_size"},
 		{engine.TransitKeySpec{RotationPeriod: -time.Hour}, fault.Malformed, "auto_rotate_period"},
-		{engine.TransitKeySpec{Type: directory.TransitChaCha20}, fault.AlgorithmNotApproved, "ChaCha20"},
+		{engine.TransitKeySpec{Type: entity.TransitChaCha20}, fault.AlgorithmNotApproved, "ChaCha20"},
 		{engine.TransitKeySpec{Derived: true, Convergent: true}, fault.AlgorithmNotApproved, "convergent"},
 	} {
 		if c.spec.Name == "" {
@@ -173,7 +173,7 @@ func TestTransitRecordsNeedVersion4(t *testing.T) {
 		second(e.CreateKey(ctx, w.owner(), engine.KeySpec{Name: "Upper", Context: "user-pii", Algorithm: "Ed25519"})),
 		second(e.CreateKey(ctx, w.owner(), engine.KeySpec{Name: "both", Context: "user-pii", Algorithm: "RSA-2048"})),
 		second(e.CreateContext(ctx, w.owner(), engine.ContextSpec{Name: strings.Repeat("a", 65)})),
-		second(e.ChangeSettings(ctx, w.owner(), directory.Settings{ForbidTransitFormat: true}, "")),
+		second(e.ChangeSettings(ctx, w.owner(), entity.Settings{ForbidTransitFormat: true}, "")),
 	} {
 		wantError(t, err, fault.Conflict, "finalise 4")
 	}
@@ -183,7 +183,7 @@ func TestTransitKeyConfig(t *testing.T) {
 	t.Parallel()
 	defer expectValues(t, "transit.configure")
 	w := newTransitKeyFixture(t)
-	for _, kind := range []directory.TransitType{directory.TransitAES256, directory.TransitEd25519} {
+	for _, kind := range []entity.TransitType{entity.TransitAES256, entity.TransitEd25519} {
 		name := "t-" + string(kind)
 		w.createTransitKey(engine.TransitKeySpec{Name: name, Type: kind})
 		w.check(second(w.engine.RotateTransitKey(t.Context(), w.call(), name)))
@@ -224,7 +224,7 @@ func TestTransitKeyConfig(t *testing.T) {
 func TestTransitKeyTrim(t *testing.T) {
 	t.Parallel()
 	defer expectValues(t, "transit.trim")
-	for _, kind := range []directory.TransitType{directory.TransitAES256, directory.TransitEd25519} {
+	for _, kind := range []entity.TransitType{entity.TransitAES256, entity.TransitEd25519} {
 		w := newTransitKeyFixture(t)
 		ctx, e := t.Context(), w.engine
 		configure := func(decryption, encryption uint32) error {
@@ -248,11 +248,11 @@ func TestTransitKeyTrim(t *testing.T) {
 		}
 		w.clock.Add(int64(6 * day))
 		w.mustRunTasks()
-		w.check(second(e.CancelDestruction(ctx, w.userNamed("ada", directory.Admin), first.ActiveKey(), "")))
+		w.check(second(e.CancelDestruction(ctx, w.userNamed("ada", entity.Admin), first.ActiveKey(), "")))
 		w.check(configure(1, 0))
 
 		w.check(configure(3, 3))
-		w.beforeNext(func() { w.setSettings(requireApprovers(directory.ActionDestroyKey, 1)) })
+		w.beforeNext(func() { w.setSettings(requireApprovers(entity.ActionDestroyKey, 1)) })
 		wantError(t, trim(3), fault.Forbidden, "approval") // rejected at apply time
 		wantError(t, trim(3), fault.Forbidden, "cryptoserve key destroy")
 	}
@@ -264,7 +264,7 @@ func TestTransitKeyDeletion(t *testing.T) {
 	w := newTransitKeyFixture(t)
 	ctx, e := t.Context(), w.engine
 	w.storeTransitKey("t-aes", plainAES, knownSecret(1), knownSecret(2))
-	w.createTransitKey(engine.TransitKeySpec{Name: "t-ed", Type: directory.TransitEd25519})
+	w.createTransitKey(engine.TransitKeySpec{Name: "t-ed", Type: entity.TransitEd25519})
 	kept := w.createTransitKey(engine.TransitKeySpec{Name: "t-kept"})
 	sealed := w.transitSealed(engine.TransitRequest{Key: "t-kept"})
 	for _, name := range w.transitKeyNames(w.call()) {
@@ -283,7 +283,7 @@ func TestTransitKeyDeletion(t *testing.T) {
 
 	w.clock.Add(int64(6 * day))
 	w.mustRunTasks()
-	w.check(second(e.CancelDestruction(ctx, w.userNamed("ada", directory.Admin), kept.ActiveKey(), "")))
+	w.check(second(e.CancelDestruction(ctx, w.userNamed("ada", entity.Admin), kept.ActiveKey(), "")))
 	w.clock.Add(int64(2 * day))
 	w.mustRunTasks()
 	w.check(second(w.transitDecrypt(sealed)))
@@ -320,8 +320,8 @@ func TestTransitManagerIsNoAdministrator(t *testing.T) {
 	wantError(t, e.DeleteTransitKey(ctx, w.call(), "t-key"), fault.KeyState, "disabled")
 	w.check(second(e.SetContextDisabled(ctx, w.owner(), "t-key", false)))
 
-	w.userNamed("ada", directory.Admin)
-	w.beforeNext(func() { w.setSettings(requireApprovers(directory.ActionDestroyKey, 1)) })
+	w.userNamed("ada", entity.Admin)
+	w.beforeNext(func() { w.setSettings(requireApprovers(entity.ActionDestroyKey, 1)) })
 	wantError(t, e.DeleteTransitKey(ctx, w.call(), "t-key"), fault.Forbidden, "approval") // rejected at apply time
 	wantError(t, e.DeleteTransitKey(ctx, w.call(), "t-key"), fault.Forbidden, "cryptoserve key destroy")
 }
@@ -360,14 +360,14 @@ func TestForbiddingTheTransitFormat(t *testing.T) {
 	w.createTransitKey(engine.TransitKeySpec{Name: "t-old"})
 	w.createTransitKey(engine.TransitKeySpec{Name: "t-derived", Derived: true})
 	old := w.transitSealed(engine.TransitRequest{Key: "t-old"})
-	w.setSettings(func(s *directory.Settings) { s.ForbidTransitFormat = true })
-	w.check(second(e.ChangeSettings(ctx, w.owner(), w.settings(func(s *directory.Settings) { s.ForbidTransitFormat = false }), "",
+	w.setSettings(func(s *entity.Settings) { s.ForbidTransitFormat = true })
+	w.check(second(e.ChangeSettings(ctx, w.owner(), w.settings(func(s *entity.Settings) { s.ForbidTransitFormat = false }), "",
 		iam.OmittedTransitFormat)))
 
 	wantError(t, second(e.CreateTransitKey(ctx, w.call(), engine.TransitKeySpec{Name: "t-new", Derived: true})),
 		fault.AlgorithmDisallowed, "forbid_transit_format")
 	w.createTransitKey(engine.TransitKeySpec{Name: "t-new"})
-	for name, format := range map[string]uint8{"t-old": 4, "t-new": 4, "t-derived": directory.FormatTransit} {
+	for name, format := range map[string]uint8{"t-old": 4, "t-new": 4, "t-derived": entity.FormatTransit} {
 		if info, err := e.RotateTransitKey(ctx, w.call(), name); err != nil || info.Context.Format != format {
 			t.Errorf("%s after a rotation: %+v, %v", name, info.Context, err)
 		}
@@ -394,7 +394,7 @@ func TestNativeAPICannotSelectTheTransitFormat(t *testing.T) {
 		revision := w.store.View().Tenant(w.tenant).Context(name).Revision
 		return second(w.engine.ChangeContext(t.Context(), w.owner(), name, engine.ContextChange{ContextSpec: spec, Revision: revision}))
 	}
-	transit := engine.ContextSpec{Name: "native", Format: directory.FormatTransit, Description: "changed"}
+	transit := engine.ContextSpec{Name: "native", Format: entity.FormatTransit, Description: "changed"}
 	wantError(t, second(w.engine.CreateContext(t.Context(), w.owner(), transit)), fault.Malformed, "format")
 	w.check(change("t-key", transit))
 	old := w.transitSealed(engine.TransitRequest{Key: "t-key"})
@@ -408,7 +408,7 @@ func TestNativeAPICannotSelectTheTransitFormat(t *testing.T) {
 func TestFIPSCheckFindsTransitKeys(t *testing.T) {
 	t.Parallel()
 	w := newTransitKeyFixture(t)
-	w.storeTransitKey("t-chacha", directory.TransitKey{Type: directory.TransitChaCha20}, knownSecret(1))
+	w.storeTransitKey("t-chacha", entity.TransitKey{Type: entity.TransitChaCha20}, knownSecret(1))
 	w.storeTransitKey("t-convergent", convergentAES, knownSecret(1))
 	w.storeTransitKey("t-derived", derivedAES, knownSecret(1))
 	checker := inventory.Checker{Tenant: inventory.Tenant{TenantView: w.store.View().Tenant(w.tenant)}, Policy: algs.Policy{Mode: algs.Enabled}}

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -23,7 +23,7 @@ const maxApplicationRotations = 10_000
 
 // transitWrite is the input for building the command of an application's write to a transit key.
 type transitWrite struct {
-	app    *directory.Application
+	app    *entity.Application
 	tenant usecase.TenantView
 	key    TransitKey // its Context is nil if the key does not exist, which only a creation has to expect
 	record *audit.Record
@@ -46,7 +46,7 @@ func (e *Engine) changeTransitKey(
 	target := e.transitTarget(c, action, name)
 	err = e.base.ChangeAsApplication(ctx, c, &r, usecase.ApplicationWrite{
 		Action: action, Target: target, Rebuild: true,
-		Build: func(app *directory.Application, tenant usecase.TenantView) (command.Command, error) {
+		Build: func(app *entity.Application, tenant usecase.TenantView) (command.Command, error) {
 			k, err := transitKeyIn(c, action, tenant, target, name)
 			if action != rbac.CreateTransitKey && err == nil {
 				err = checkManageable(tenant, k)
@@ -71,27 +71,27 @@ func (e *Engine) changeTransitKey(
 
 // transitTarget returns the context on which an action on a transit key must be authorized. For a named key in a context
 // that the caller may not use, it returns the key's name instead, so that the denial does not reveal the key.
-func (e *Engine) transitTarget(c *usecase.Call, action rbac.Action, name string) directory.Target {
+func (e *Engine) transitTarget(c *usecase.Call, action rbac.Action, name string) entity.Target {
 	if k := findTransitKey(e.store.View().Tenant(c.Tenant()), name); k.Context != nil && k.Context.Name != name {
-		target := directory.Target{Context: k.Context.Name}
+		target := entity.Target{Context: k.Context.Name}
 		if _, _, err := e.base.AuthorizeApplication(c, action, target); err == nil {
 			return target
 		}
 	}
-	return directory.Target{Context: name}
+	return entity.Target{Context: name}
 }
 
 // PreauthorizeTransit is Preauthorize for an action on a transit key.
 func (e *Engine) PreauthorizeTransit(ctx context.Context, c *usecase.Call, action rbac.Action, name string) error {
-	return e.PreauthorizeTarget(ctx, c, action, func() directory.Target { return e.transitTarget(c, action, name) })
+	return e.PreauthorizeTarget(ctx, c, action, func() entity.Target { return e.transitTarget(c, action, name) })
 }
 
 // transitKeyIn looks up a transit key for a caller who is authorized on target. If there is no such key, it returns a
 // TransitKey without a Context.
 func transitKeyIn(
-	c *usecase.Call, action rbac.Action, tenant usecase.TenantView, target directory.Target, name string,
+	c *usecase.Call, action rbac.Action, tenant usecase.TenantView, target entity.Target, name string,
 ) (TransitKey, error) {
-	if !directory.ValidContextName(name) {
+	if !entity.ValidContextName(name) {
 		return TransitKey{}, errKeyName
 	}
 	k := findTransitKey(tenant, name)
@@ -113,7 +113,7 @@ func checkManageable(tenant usecase.TenantView, k TransitKey) error {
 	if k.Properties().Type == "" {
 		return errNativeKey
 	}
-	if k.Context.Status != directory.Enabled || k.Object != nil && k.Object.Disabled {
+	if k.Context.Status != entity.Enabled || k.Object != nil && k.Object.Disabled {
 		return fault.New(fault.KeyState, opTransitKey, "the key is disabled; ask an administrator to enable it")
 	}
 	if v := tenant.Version(k.ActiveKey()); v != nil && v.State == keys.Suspended {
@@ -173,7 +173,7 @@ func (e *Engine) TrimTransitKey(ctx context.Context, c *usecase.Call, name strin
 				"version, and at most %d, the lower of min_decryption_version and min_encryption_version", lowest, highest))
 		case oldest == 1:
 			return nil, nil
-		case settings.Approvers(directory.ActionDestroyKey) > 0:
+		case settings.Approvers(entity.ActionDestroyKey) > 0:
 			return nil, errTransitApproval
 		}
 		return e.transitDestruction(w, oldest, &versions)
@@ -219,7 +219,7 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 				"for the transit key's versions")
 		case !k.Properties().DeletionAllowed:
 			return nil, fault.New(fault.KeyState, opTransitKey, "deletion is not allowed for this key; set deletion_allowed first")
-		case settings.Approvers(directory.ActionDestroyKey) > 0:
+		case settings.Approvers(entity.ActionDestroyKey) > 0:
 			return nil, errTransitApproval
 		}
 		return e.transitDestruction(w, 0, &versions)

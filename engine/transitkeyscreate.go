@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -17,7 +17,7 @@ import (
 // TransitKeySpec describes a transit key to create.
 type TransitKeySpec struct {
 	Name                string
-	Type                directory.TransitType // defaults to aes256-gcm96
+	Type                entity.TransitType // defaults to aes256-gcm96
 	Derived, Convergent bool
 	KeyBytes            int           // for type hmac, where it defaults to 32; ignored for other types
 	RotationPeriod      time.Duration // see rotationFields; 0 disables automatic rotation
@@ -61,16 +61,16 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 	if !view.Cluster().Since4() {
 		return TransitKey{}, needsVersion4("transit keys require")
 	}
-	if !directory.ValidContextName(spec.Name) {
+	if !entity.ValidContextName(spec.Name) {
 		return TransitKey{}, errKeyName
 	}
 	if old := view.Tenant(tenantID).Context(spec.Name); old != nil && old.TransitDeleted() && !view.Cluster().Since5() {
 		return TransitKey{}, errTransitNameReserved
 	}
-	t := &directory.TransitKey{Type: cmp.Or(spec.Type, directory.TransitAES256), Derived: spec.Derived, Convergent: spec.Convergent}
-	if t.Type == directory.TransitHMAC {
-		size := cmp.Or(spec.KeyBytes, directory.TransitHMACMinBytes)
-		t.KeyBytes = uint16(min(max(size, 0), directory.TransitHMACMaxBytes+1)) // Validate rejects the extremes
+	t := &entity.TransitKey{Type: cmp.Or(spec.Type, entity.TransitAES256), Derived: spec.Derived, Convergent: spec.Convergent}
+	if t.Type == entity.TransitHMAC {
+		size := cmp.Or(spec.KeyBytes, entity.TransitHMACMinBytes)
+		t.KeyBytes = uint16(min(max(size, 0), entity.TransitHMACMaxBytes+1)) // Validate rejects the extremes
 	}
 	if err := t.Validate(); err != nil {
 		return TransitKey{}, fault.New(fault.Malformed, opTransitKey, err.Error())
@@ -88,9 +88,9 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 		return TransitKey{}, err
 	}
 	now := e.now().UnixMilli()
-	c := &directory.Context{
-		Tenant: tenantID, Name: spec.Name, Algorithm: algs.AES256GCM, Format: 4, Derivation: directory.Salted,
-		Status: directory.Enabled, CreatedAt: now, Transit: t,
+	c := &entity.Context{
+		Tenant: tenantID, Name: spec.Name, Algorithm: algs.AES256GCM, Format: 4, Derivation: entity.Salted,
+		Status: entity.Enabled, CreatedAt: now, Transit: t,
 	}
 	if !t.Type.Symmetric() {
 		row, _ := algs.Lookup(t.Type.Algorithm())
@@ -102,7 +102,7 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 	c.Algorithm, c.RotationDays = t.Type.Algorithm(), days
 	switch {
 	case !view.Tenant(tenantID).Record().EffectiveSettings().ForbidTransitFormat:
-		c.Format = directory.FormatTransit
+		c.Format = entity.FormatTransit
 	case t.Derived:
 		return TransitKey{}, algorithmDisallowed("derived keys require the transit format, which the tenant forbids; " +
 			"omit derived and context, or ask an owner to change the setting forbid_transit_format")
@@ -111,7 +111,7 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 }
 
 // checkTransitRoom checks the quotas for a new transit key before its key is generated.
-func (e *Engine) checkTransitRoom(c *usecase.Call, app *directory.Application, k TransitKey) error {
+func (e *Engine) checkTransitRoom(c *usecase.Call, app *entity.Application, k TransitKey) error {
 	view := e.store.View()
 	if err := view.RoomForTransitKey(app, k.Context.Name); err != nil || k.Object == nil {
 		return err
@@ -121,7 +121,7 @@ func (e *Engine) checkTransitRoom(c *usecase.Call, app *directory.Application, k
 }
 
 // checkTransitFIPS checks that the FIPS policy lets a transit key protect new data.
-func (e *Engine) checkTransitFIPS(t directory.TransitKey) error {
+func (e *Engine) checkTransitFIPS(t entity.TransitKey) error {
 	row, _ := algs.Lookup(t.Type.Algorithm())
 	if t.DerivesKeyPairs() {
 		row = row.With(algs.WithDerivedKey)

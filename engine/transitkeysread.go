@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -17,7 +17,7 @@ import (
 type TransitKeyInfo struct {
 	TransitKey
 
-	// Type is a directory.TransitType. For a native key that no such type describes, it is the lowercase name of the
+	// Type is a entity.TransitType. For a native key that no such type describes, it is the lowercase name of the
 	// key's algorithm.
 	Type            string
 	Encrypts, Signs bool
@@ -67,15 +67,15 @@ func transitKeyInfo(tenant usecase.TenantView, k TransitKey) TransitKeyInfo {
 }
 
 // nativeTransitTypes maps native algorithms to the transit type that clients expect for keys of the same kind.
-var nativeTransitTypes = map[algs.Name]directory.TransitType{
-	algs.RSAPSS2048: directory.TransitRSA2048, algs.RSAPKCS12048: directory.TransitRSA2048, algs.RSAOAEP2048: directory.TransitRSA2048,
-	algs.RSAPSS3072: directory.TransitRSA3072, algs.RSAPKCS13072: directory.TransitRSA3072, algs.RSAOAEP3072: directory.TransitRSA3072,
-	algs.RSAPSS4096: directory.TransitRSA4096, algs.RSAPKCS14096: directory.TransitRSA4096, algs.RSAOAEP4096: directory.TransitRSA4096,
-	algs.HMACSHA384: directory.TransitHMAC, algs.HMACSHA512: directory.TransitHMAC, algs.HMACSHA3_256: directory.TransitHMAC,
+var nativeTransitTypes = map[algs.Name]entity.TransitType{
+	algs.RSAPSS2048: entity.TransitRSA2048, algs.RSAPKCS12048: entity.TransitRSA2048, algs.RSAOAEP2048: entity.TransitRSA2048,
+	algs.RSAPSS3072: entity.TransitRSA3072, algs.RSAPKCS13072: entity.TransitRSA3072, algs.RSAOAEP3072: entity.TransitRSA3072,
+	algs.RSAPSS4096: entity.TransitRSA4096, algs.RSAPKCS14096: entity.TransitRSA4096, algs.RSAOAEP4096: entity.TransitRSA4096,
+	algs.HMACSHA384: entity.TransitHMAC, algs.HMACSHA512: entity.TransitHMAC, algs.HMACSHA3_256: entity.TransitHMAC,
 }
 
 func transitTypeOf(k TransitKey) string {
-	for _, t := range directory.TransitTypes() {
+	for _, t := range entity.TransitTypes() {
 		if t.Algorithm() == k.Algorithm() || t == nativeTransitTypes[k.Algorithm()] {
 			return string(t)
 		}
@@ -120,7 +120,7 @@ func (e *Engine) ReadDerivedTransitKey(ctx context.Context, c *usecase.Call, nam
 // ListTransitKeys lists the keys for which an application has any grant, sorted by name.
 func (e *Engine) ListTransitKeys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[TransitKey], error) {
 	r := c.Begin(rbac.ListTransitKeys)
-	app, tenant, err := e.base.AuthorizeApplication(c, rbac.ListTransitKeys, directory.Target{})
+	app, tenant, err := e.base.AuthorizeApplication(c, rbac.ListTransitKeys, entity.Target{})
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (e *Engine) ListTransitKeys(_ context.Context, c *usecase.Call, part usecas
 }
 
 // transitNames iterates over the sorted names of the contexts and named keys that app might see, without duplicates.
-func transitNames(tenant usecase.TenantView, app *directory.Application, part usecase.Range) iter.Seq[string] {
+func transitNames(tenant usecase.TenantView, app *entity.Application, part usecase.Range) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		next, stop := iter.Pull(tenant.ObjectCandidates(app, part))
 		defer stop()

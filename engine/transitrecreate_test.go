@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // newOneKeyFixture returns a fixture whose application may create one key, and use the keys that were set aside.
@@ -16,7 +16,7 @@ func newOneKeyFixture(t *testing.T) *fixture {
 	w := newFixture(t)
 	var err error
 	w.app, err = w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
-		Name: "manager", PrefixGrants: []directory.PrefixGrant{
+		Name: "manager", PrefixGrants: []entity.PrefixGrant{
 			{Prefix: "_aside.", Encrypt: true, Decrypt: true}, {Prefix: "t-", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1},
 		},
 	})
@@ -59,8 +59,8 @@ func TestReplacedTransitKeysAreRecoverable(t *testing.T) {
 	t.Parallel()
 	w := newOneKeyFixture(t)
 	outputs := map[string]func(string) int{} // by key ID
-	for i, kind := range []directory.TransitType{directory.TransitAES256, directory.TransitAES256, directory.TransitEd25519, directory.TransitAES128} {
-		w.setSettings(func(s *directory.Settings) { s.ForbidTransitFormat = i == 3 }) // format 4 has the name in its header
+	for i, kind := range []entity.TransitType{entity.TransitAES256, entity.TransitAES256, entity.TransitEd25519, entity.TransitAES128} {
+		w.setSettings(func(s *entity.Settings) { s.ForbidTransitFormat = i == 3 }) // format 4 has the name in its header
 		info := w.createTransitKey(engine.TransitKeySpec{Name: "t-key", Type: kind})
 		if info.Latest() != 1 || info.Type != string(kind) || info.Properties().DeletionAllowed {
 			t.Fatalf("key %d: %+v", i, info)
@@ -87,7 +87,7 @@ func TestErasingTransitKeysFreesQuotas(t *testing.T) {
 	w := newOneKeyFixture(t)
 	before := w.store.View().VersionCount(w.tenant)
 	for range 2 {
-		w.createTransitKey(engine.TransitKeySpec{Name: "t-key", Type: directory.TransitEd25519})
+		w.createTransitKey(engine.TransitKeySpec{Name: "t-key", Type: entity.TransitEd25519})
 		w.deleteTransitKey("t-key")
 	}
 	wantError(t, second(w.engine.CreateTransitKey(t.Context(), w.call(), engine.TransitKeySpec{Name: "t-other"})), fault.Forbidden, "max-keys")
@@ -102,7 +102,7 @@ func TestErasingTransitKeysFreesQuotas(t *testing.T) {
 func TestRecreatedTransitKeyKeepsRestrictions(t *testing.T) {
 	t.Parallel()
 	w := newOneKeyFixture(t)
-	create := func(kind directory.TransitType) error {
+	create := func(kind entity.TransitType) error {
 		return second(w.engine.CreateTransitKey(t.Context(), w.call(), engine.TransitKeySpec{Name: "t-key", Type: kind}))
 	}
 	restricted := *w.createTransitKey(engine.TransitKeySpec{Name: "t-key"}).Context
@@ -113,11 +113,11 @@ func TestRecreatedTransitKeyKeepsRestrictions(t *testing.T) {
 			w.clock.Add(int64(8 * day))
 			w.mustRunTasks()
 		}
-		w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "t-key", Status: directory.Disabled})
-		wantError(t, create(directory.TransitAES256), fault.KeyState, "disabled")
-		w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "t-key", Status: directory.Enabled})
-		wantError(t, create(directory.TransitAES128), fault.AlgorithmDisallowed, "algorithm policy")
-		w.check(create(directory.TransitEd25519))
+		w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "t-key", Status: entity.Disabled})
+		wantError(t, create(entity.TransitAES256), fault.KeyState, "disabled")
+		w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "t-key", Status: entity.Enabled})
+		wantError(t, create(entity.TransitAES128), fault.AlgorithmDisallowed, "algorithm policy")
+		w.check(create(entity.TransitEd25519))
 	}
 }
 
@@ -143,8 +143,8 @@ func TestRecoveredTransitKeyKeepsPoliciesAndBudget(t *testing.T) {
 	if w.deletePolicy("p"); accepts(aside) != 2 {
 		t.Error("the key is unusable without a policy")
 	}
-	budget := &directory.Budget{Seconds: 60}
-	app := directory.Application{PrefixGrants: []directory.PrefixGrant{{Decrypt: true}, {Prefix: "t-", Encrypt: true, Budget: budget}}}
+	budget := &entity.Budget{Seconds: 60}
+	app := entity.Application{PrefixGrants: []entity.PrefixGrant{{Decrypt: true}, {Prefix: "t-", Encrypt: true, Budget: budget}}}
 	if g := app.GrantIn(w.store.View().Tenant(w.tenant).Context(aside)); g.Budget != budget || g.Encrypt {
 		t.Errorf("got %+v, want the budget of the former name without its permissions", g)
 	}
@@ -160,20 +160,20 @@ func TestPolicyForErasedTransitKeyIsEditable(t *testing.T) {
 	w.clock.Add(int64(8 * day))
 	w.mustRunTasks()
 	spec.Expression = "false"
-	w.check(second(w.engine.ChangePolicy(t.Context(), w.userCall(w.tenant, directory.Admin), spec)))
+	w.check(second(w.engine.ChangePolicy(t.Context(), w.userCall(w.tenant, entity.Admin), spec)))
 	spec.Name = "other"
-	if _, err := w.engine.CreatePolicy(t.Context(), w.userCall(w.tenant, directory.Admin), spec); err == nil {
+	if _, err := w.engine.CreatePolicy(t.Context(), w.userCall(w.tenant, entity.Admin), spec); err == nil {
 		t.Error("a new policy lists a context that does not exist")
 	}
 }
 
 func TestPrefixGrantsForKeysSetAside(t *testing.T) {
 	t.Parallel()
-	aside := (&directory.Context{Name: "t-key"}).AsideName()
-	explicit := directory.PatternGrants{Prefixes: []directory.PrefixGrant{{Prefix: "_aside.", Decrypt: true}}}
+	aside := (&entity.Context{Name: "t-key"}).AsideName()
+	explicit := entity.PatternGrants{Prefixes: []entity.PrefixGrant{{Prefix: "_aside.", Decrypt: true}}}
 	for prefix, want := range map[string]bool{"": true, "_": false, "_aside": false, "_aside.": true, aside: true, "t-": false} {
-		g := directory.PrefixGrant{Prefix: prefix, Decrypt: true}
-		both := explicit.Intersect(directory.PatternGrants{Prefixes: []directory.PrefixGrant{g}})
+		g := entity.PrefixGrant{Prefix: prefix, Decrypt: true}
+		both := explicit.Intersect(entity.PatternGrants{Prefixes: []entity.PrefixGrant{g}})
 		if g.Covers(aside) != want || both.Empty() == want || !g.Covers(prefix+"x") {
 			t.Errorf("%s: covers the key: %t, want %t; intersection: %+v", g.Pattern(), g.Covers(aside), want, both)
 		}

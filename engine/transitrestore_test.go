@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -24,7 +24,7 @@ func (w *fixture) useTransitKeys() (check func()) {
 	}
 	w.check(second(e.CreateTransitKey(ctx, callOf(app), engine.TransitKeySpec{Name: "t-generated", Derived: true})))
 	w.storeTransitKey("t-imported", derivedAES, knownSecret(1))
-	w.storeTransitKey("t-pair", directory.TransitKey{Type: directory.TransitEd25519}, w.knownPair(algs.Ed25519))
+	w.storeTransitKey("t-pair", entity.TransitKey{Type: entity.TransitEd25519}, w.knownPair(algs.Ed25519))
 	// outputs returns deterministic results of version 1, which are equal only if its keys are.
 	outputs := func() (all string) {
 		for _, name := range []string{"t-generated", "t-imported", "t-pair"} {
@@ -74,7 +74,7 @@ func (w *fixture) forkedBackup(commands ...command.Command) *state.Backup {
 func (w *fixture) restoreState(b *state.Backup) {
 	w.t.Helper()
 	propose := func(c command.Command) (command.Outcome, error) { return w.store.Propose(w.t.Context(), c) }
-	w.check(b.Restore(w.store.Node.View, directory.RestoreOptions{At: w.now().UnixMilli()}, propose))
+	w.check(b.Restore(w.store.Node.View, entity.RestoreOptions{At: w.now().UnixMilli()}, propose))
 }
 
 // A cluster that lost a rotation gives the same number to another version. Restoring a backup that has the lost version

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/transit"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -26,8 +26,8 @@ func TestTransitSignatures(t *testing.T) {
 	t.Parallel()
 	w := newTransitDataFixture(t)
 	ctx, e, message := t.Context(), w.engine, []byte("m")
-	for _, kind := range []directory.TransitType{directory.TransitEd25519, directory.TransitECDSAP521, directory.TransitRSA2048} {
-		w.storeTransitKey("t-"+string(kind), directory.TransitKey{Type: kind}, w.knownPair(kind.Algorithm()), w.knownPair(kind.Algorithm()))
+	for _, kind := range []entity.TransitType{entity.TransitEd25519, entity.TransitECDSAP521, entity.TransitRSA2048} {
+		w.storeTransitKey("t-"+string(kind), entity.TransitKey{Type: kind}, w.knownPair(kind.Algorithm()), w.knownPair(kind.Algorithm()))
 	}
 	digest := sha256.Sum256(message)
 	for _, c := range []struct {
@@ -104,8 +104,8 @@ func TestTransitHMACs(t *testing.T) {
 	ctx, e, message := t.Context(), w.engine, []byte("m")
 	first, pair := knownSecret(1), w.knownPair(algs.Ed25519)
 	w.storeTransitKey("t-aes", derivedAES, first, knownSecret(2))
-	w.storeTransitKey("t-ed", directory.TransitKey{Type: directory.TransitEd25519}, pair)
-	w.storeTransitKey("t-hmac", directory.TransitKey{Type: directory.TransitHMAC, KeyBytes: 32}, knownVersion{key: first.key})
+	w.storeTransitKey("t-ed", entity.TransitKey{Type: entity.TransitEd25519}, pair)
+	w.storeTransitKey("t-hmac", entity.TransitKey{Type: entity.TransitHMAC, KeyBytes: 32}, knownVersion{key: first.key})
 	for name, key := range map[string][]byte{"t-aes": first.hmacKey, "t-ed": pair.hmacKey, "t-hmac": first.key} {
 		for hash, f := range map[algs.Name]crypto.Hash{
 			algs.SHA1: crypto.SHA1, algs.SHA224: crypto.SHA224, algs.SHA3_224: crypto.SHA3_224,
@@ -162,7 +162,7 @@ func TestTransitSignatureVariants(t *testing.T) {
 	t.Parallel()
 	w := newTransitDataFixture(t, searchOwnLog)
 	ctx, e, pair := t.Context(), w.engine, w.knownPair(algs.RSA2048)
-	w.storeTransitKey("t-rsa", directory.TransitKey{Type: directory.TransitRSA2048}, pair)
+	w.storeTransitKey("t-rsa", entity.TransitKey{Type: entity.TransitRSA2048}, pair)
 	public, err := x509.ParsePKCS1PublicKey(pair.public)
 	w.check(err)
 	strict, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, FIPS: algs.Enabled})
@@ -212,7 +212,7 @@ func TestTransitSignatureVariants(t *testing.T) {
 	}
 
 	const rule = "algorithm.name == 'RSA-2048' && algorithm.security_bits >= 112"
-	replay, err := e.ReplayPolicy(ctx, w.userNamed("ann", directory.Auditor), &engine.PolicyReplay{Expression: rule})
+	replay, err := e.ReplayPolicy(ctx, w.userNamed("ann", entity.Auditor), &engine.PolicyReplay{Expression: rule})
 	if err != nil || len(replay.Unmet) == 0 {
 		t.Errorf("%+v, %v", replay, err)
 	}
@@ -230,7 +230,7 @@ func TestTransitDerivedEd25519MatchesVault(t *testing.T) {
 	w := newTransitDataFixture(t)
 	key, err := base64.StdEncoding.DecodeString("MH1NML+dAB2Qw+1lunQd92WuxUd4apYr3feYhBge9nfPHSIzGDC+9xLxiRGcbtl2eKBlcd56FTWgk6rZrg5yng==")
 	w.check(err)
-	w.storeTransitKey("t-ed", directory.TransitKey{Type: directory.TransitEd25519, Derived: true},
+	w.storeTransitKey("t-ed", entity.TransitKey{Type: entity.TransitEd25519, Derived: true},
 		knownVersion{key: key[:32], public: key[32:], hmacKey: knownSecret(1).hmacKey})
 	out, err := w.engine.TransitSign(t.Context(), w.call(), &engine.TransitSignRequest{Key: "t-ed", Input: []byte("m"), Context: []byte("c")})
 	if err != nil || string(out.Data) != "vault:v1:JiH7kyiDZjN/6TuHkasj8KTCJP6mRcGO0i/ALlNIPVX9b4jfvq1xl5R9mf/LHr+y4dzi2Q2g5qWrU2TzUwDjAw==" {
@@ -242,7 +242,7 @@ func TestFIPSCheckFindsDerivedEd25519(t *testing.T) {
 	t.Parallel()
 	w := newTransitDataFixture(t)
 	for name, derived := range map[string]bool{"t-derived": true, "t-plain": false} {
-		w.storeTransitKey(name, directory.TransitKey{Type: directory.TransitEd25519, Derived: derived}, w.knownPair(algs.Ed25519))
+		w.storeTransitKey(name, entity.TransitKey{Type: entity.TransitEd25519, Derived: derived}, w.knownPair(algs.Ed25519))
 	}
 	tenant := inventory.Tenant{TenantView: w.store.View().Tenant(w.tenant)}
 	for mode, want := range map[algs.Mode]int{algs.Enabled: 1, algs.Preferred: 0} {

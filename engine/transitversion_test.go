@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -32,7 +32,7 @@ func TestTransitSelectsOnlySupersededVersions(t *testing.T) {
 	t.Parallel()
 	w := newRecoveryFixture(t)
 	ctx, e := t.Context(), w.engine
-	for _, kind := range []directory.TransitType{directory.TransitAES256, directory.TransitEd25519} {
+	for _, kind := range []entity.TransitType{entity.TransitAES256, entity.TransitEd25519} {
 		name := "t-" + string(kind)
 		var key engine.TransitKeyInfo
 		for i, withdraw := range []func(id string) error{

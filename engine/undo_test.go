@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -24,23 +24,23 @@ func TestInvariant17BlockingAKeyNeedsApprovalOrCanBeUndone(t *testing.T) {
 	admin, owner := func() *usecase.Call { return enginetest.UserCall("admin") }, func() *usecase.Call { return enginetest.UserCall("owner") }
 	sealed, err := e.Encrypt(ctx, call(), &engine.EncryptRequest{Context: "orders", Plaintext: []byte("order")})
 	w.Check(err)
-	w.Apply(command.ChangeSettings{Tenant: app.Tenant, Settings: directory.Settings{
-		Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}},
+	w.Apply(command.ChangeSettings{Tenant: app.Tenant, Settings: entity.Settings{
+		Revision: 1, Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}},
 	}})
-	grant := func(c *usecase.Call, grants ...directory.Grant) error {
+	grant := func(c *usecase.Call, grants ...entity.Grant) error {
 		return errorOf(e.ChangeApplication(ctx, c, app.ID, iam.ApplicationChange{Grants: grants}))
 	}
 	decrypts := func() bool {
 		return errorOf(e.Decrypt(ctx, call(), &engine.DecryptRequest{Context: "orders", Ciphertext: sealed.Ciphertext})) == nil
 	}
-	status := func(s directory.Status) error {
+	status := func(s entity.Status) error {
 		return errorOf(w.State.Propose(ctx, command.SetContextStatus{Tenant: app.Tenant, Name: "orders", Status: s}))
 	}
 	for _, c := range []struct {
 		name        string
 		block, undo func() error
 	}{
-		{"disabled context", func() error { return status(directory.Disabled) }, func() error { return status(directory.Enabled) }},
+		{"disabled context", func() error { return status(entity.Disabled) }, func() error { return status(entity.Enabled) }},
 		{
 			"suspension", func() error { return errorOf(e.SuspendVersion(ctx, admin(), sealed.KeyID, "")) },
 			func() error { return errorOf(e.ResumeVersion(ctx, owner(), sealed.KeyID, "")) },
@@ -59,7 +59,7 @@ func TestInvariant17BlockingAKeyNeedsApprovalOrCanBeUndone(t *testing.T) {
 		{
 			"compromise", func() error { return errorOf(e.CompromiseVersion(ctx, admin(), sealed.KeyID, "leaked")) },
 			func() error {
-				return grant(owner(), directory.Grant{Context: "orders", Decrypt: true, Compromised: true})
+				return grant(owner(), entity.Grant{Context: "orders", Decrypt: true, Compromised: true})
 			},
 		},
 	} {
@@ -79,7 +79,7 @@ func TestInvariant17ShorterWaitingPeriodSparesRunningOnes(t *testing.T) {
 	t.Parallel()
 	n := enginetest.New(t)
 	wait := func(revision uint32, days int64) command.Command {
-		return command.ChangeSettings{Tenant: enginetest.TenantID, Settings: directory.Settings{Revision: revision, DestroyWait: days * day.Milliseconds()}}
+		return command.ChangeSettings{Tenant: enginetest.TenantID, Settings: entity.Settings{Revision: revision, DestroyWait: days * day.Milliseconds()}}
 	}
 	n.AddKMIPObject("array", "id", enginetest.KMIPKey())
 	record := n.State.View().Tenant(enginetest.TenantID).KMIPObject("id")

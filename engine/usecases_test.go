@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -228,19 +228,19 @@ func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	w, l := newEditedFixture(t)
-	grants := func(g ...directory.Grant) edits {
-		return edits{application: func(a *directory.Application) { a.Grants = g }}
+	grants := func(g ...entity.Grant) edits {
+		return edits{application: func(a *entity.Application) { a.Grants = g }}
 	}
 	table := []struct {
 		name  string
 		edits edits
 		want  func(useCase) fault.Kind
 	}{
-		{"tenant disabled", edits{tenant: func(r *directory.Tenant) { r.Status = directory.Disabled }},
+		{"tenant disabled", edits{tenant: func(r *entity.Tenant) { r.Status = entity.Disabled }},
 			func(useCase) fault.Kind { return fault.Unauthenticated }},
-		{"application disabled", edits{application: func(r *directory.Application) { r.Status = directory.Disabled }},
+		{"application disabled", edits{application: func(r *entity.Application) { r.Status = entity.Disabled }},
 			func(useCase) fault.Kind { return fault.Unauthenticated }},
-		{"application's key replaced", edits{application: func(r *directory.Application) { r.KeyID = "appkey_2" }},
+		{"application's key replaced", edits{application: func(r *entity.Application) { r.KeyID = "appkey_2" }},
 			func(useCase) fault.Kind { return fault.Unauthenticated }},
 		{"every grant taken", grants(), func(u useCase) fault.Kind {
 			switch {
@@ -252,19 +252,19 @@ func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 				return fault.Forbidden
 			}
 		}},
-		{"grant to decrypt taken", grants(directory.Grant{Context: "user-pii", Encrypt: true}), func(u useCase) fault.Kind {
+		{"grant to decrypt taken", grants(entity.Grant{Context: "user-pii", Encrypt: true}), func(u useCase) fault.Kind {
 			if u.process {
 				return fault.Forbidden
 			}
 			return fault.Unknown
 		}},
-		{"grant to encrypt taken", grants(directory.Grant{Context: "user-pii", Decrypt: true}), func(u useCase) fault.Kind {
+		{"grant to encrypt taken", grants(entity.Grant{Context: "user-pii", Decrypt: true}), func(u useCase) fault.Kind {
 			if u.protects {
 				return fault.Forbidden
 			}
 			return fault.Unknown
 		}},
-		{"context disabled", edits{context: func(r *directory.Context) { r.Status = directory.Disabled }}, func(u useCase) fault.Kind {
+		{"context disabled", edits{context: func(r *entity.Context) { r.Status = entity.Disabled }}, func(u useCase) fault.Kind {
 			if u.free || u.name == "read a key" {
 				return fault.Unknown
 			}
@@ -307,14 +307,14 @@ func versionConditions() []versionCondition {
 	waiting := func(s keys.State) func(*keys.Version) {
 		return func(v *keys.Version) { v.State, v.DestroyAt = s, 1<<60 }
 	}
-	permitted := func(a *directory.Application) {
+	permitted := func(a *entity.Application) {
 		a.Grants = slices.Clone(a.Grants)
 		for i := range a.Grants {
 			a.Grants[i].Compromised = true
 		}
 	}
 	minimum := edits{
-		context: func(c *directory.Context) { c.MinimumVersion = 2 }, object: func(o *keys.Object) { o.MinimumVersion = 2 },
+		context: func(c *entity.Context) { c.MinimumVersion = 2 }, object: func(o *keys.Object) { o.MinimumVersion = 2 },
 	}
 	with := func(version func(*keys.Version)) edits { return edits{version: version, application: permitted} }
 	return []versionCondition{

@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // recordedAgent encrypts with the given User-Agent and returns the value in the audit record.
@@ -61,8 +61,8 @@ func TestUserAgentNeedsVersion3(t *testing.T) {
 		t.Errorf("before version 3 is finalised the record has %q", got)
 	}
 	for _, c := range []command.Command{
-		command.AddMember{Member: directory.Member{
-			ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: directory.MemberActive, CommandVersion: 3, JoinedAt: 1,
+		command.AddMember{Member: entity.Member{
+			ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: entity.MemberActive, CommandVersion: 3, JoinedAt: 1,
 		}},
 		command.FinaliseVersion{Version: 3},
 	} {

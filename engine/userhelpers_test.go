@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -20,14 +20,14 @@ func (w *fixture) now() time.Time {
 }
 
 // userNamed creates a user with a session in the fixture's tenant and returns a call by that user.
-func (w *fixture) userNamed(name string, roles ...directory.Role) *usecase.Call {
+func (w *fixture) userNamed(name string, roles ...entity.Role) *usecase.Call {
 	w.t.Helper()
 	user, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: name, Roles: roles})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	hash := sha256.Sum256([]byte(user.ID))
-	session := directory.Session{Hash: hash, User: user.ID, Tenant: w.tenant, CreatedAt: w.now().UnixMilli(), ExpiresAt: 1 << 60}
+	session := entity.Session{Hash: hash, User: user.ID, Tenant: w.tenant, CreatedAt: w.now().UnixMilli(), ExpiresAt: 1 << 60}
 	if err := w.engine.StartSession(w.t.Context(), w.appliance(w.tenant), session); err != nil {
 		w.t.Fatal(err)
 	}
@@ -47,12 +47,12 @@ func (w *fixture) rotations(context string) uint32 {
 	return w.store.Node.View().Tenant(w.tenant).Context(context).Versions
 }
 
-func setRoles(c *usecase.Call, roles ...directory.Role) command.Command {
+func setRoles(c *usecase.Call, roles ...entity.Role) command.Command {
 	return command.SetUserRoles{Tenant: c.Subject.Tenant, User: c.Subject.ID, Roles: roles}
 }
 
 func disableUser(c *usecase.Call) command.Command {
-	return command.SetUserStatus{Tenant: c.Subject.Tenant, User: c.Subject.ID, Status: directory.Disabled}
+	return command.SetUserStatus{Tenant: c.Subject.Tenant, User: c.Subject.ID, Status: entity.Disabled}
 }
 
 func deleteUser(c *usecase.Call) command.Command {
@@ -62,5 +62,5 @@ func deleteUser(c *usecase.Call) command.Command {
 func endSession(c *usecase.Call) command.Command { return command.EndSession{Hash: c.Subject.Session} }
 
 func disableTenant(id string) command.Command {
-	return command.SetTenantStatus{Tenant: id, Status: directory.Disabled}
+	return command.SetTenantStatus{Tenant: id, Status: entity.Disabled}
 }

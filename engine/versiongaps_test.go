@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secrets"
 )
@@ -25,18 +25,18 @@ import (
 func (w *fixture) createSigningKey(name string) {
 	w.t.Helper()
 	spec := engine.KeySpec{Name: name, Context: "user-pii", Algorithm: string(algs.Ed25519), Protection: keys.Host}
-	w.check(second(w.engine.CreateKey(w.t.Context(), w.userNamed("creator-"+name, directory.Owner), spec)))
+	w.check(second(w.engine.CreateKey(w.t.Context(), w.userNamed("creator-"+name, entity.Owner), spec)))
 }
 
 // secretWriter is like writeSecret, but returns the application.
-func (w *fixture) secretWriter(value string) *directory.Application {
+func (w *fixture) secretWriter(value string) *entity.Application {
 	w.t.Helper()
 	id := w.writeSecret(value)().Subject.ID
 	return w.store.View().Application(id)
 }
 
 // wantSecret checks the value of a version of a secret.
-func (w *fixture) wantSecret(app *directory.Application, ref secrets.Ref, version uint32, want string) {
+func (w *fixture) wantSecret(app *entity.Application, ref secrets.Ref, version uint32, want string) {
 	w.t.Helper()
 	if v, err := w.engine.ReadSecret(w.t.Context(), w.applicationCall(app), ref, version); err != nil || string(v.Data.Reveal()) != want {
 		w.t.Errorf("version %d of %s is not %q: %v", version, ref.Path, want, err)
@@ -48,7 +48,7 @@ func TestRebuiltSiteReusesNoVersionNumber(t *testing.T) {
 	ctx, lost := t.Context(), newRecoveryFixture(t)
 	database := lost.secretWriter("first")
 	lost.createTransitKey(engine.TransitKeySpec{Name: "t-aes"})
-	lost.createTransitKey(engine.TransitKeySpec{Name: "t-pair", Type: directory.TransitEd25519})
+	lost.createTransitKey(engine.TransitKeySpec{Name: "t-pair", Type: entity.TransitEd25519})
 	lost.createSigningKey("invoices")
 	backup := lost.create("local").Backup
 	nextNumbers := func(k *backupFixture) map[string]uint32 {
@@ -159,12 +159,12 @@ func TestTransitKeyWithVersionGap(t *testing.T) {
 func TestTransitImportWithVersionGap(t *testing.T) {
 	t.Parallel()
 	ctx, lost := t.Context(), newRecoveryFixture(t)
-	types := map[string]directory.TransitType{"t-aes": directory.TransitAES256, "t-pair": directory.TransitEd25519}
+	types := map[string]entity.TransitType{"t-aes": entity.TransitAES256, "t-pair": entity.TransitEd25519}
 	create, wrap := enginetest.HostImport(t, sharedHSM, lost.tenant, lost.now())
 	lost.propose(create)
 	for name, keyType := range types {
 		in := importFixture{lost.fixture, wrap}.request(name, keyType, 2, 2)
-		lost.check(second(lost.engine.ImportTransitKey(ctx, lost.userNamed(name, directory.Owner), in)))
+		lost.check(second(lost.engine.ImportTransitKey(ctx, lost.userNamed(name, entity.Owner), in)))
 	}
 	k := lost.rebuildSite(lost.create("local").Backup)
 	w := importFixture{k.fixture, wrap}
@@ -228,7 +228,7 @@ func TestRestoreBesideReusedNames(t *testing.T) {
 		k.engine.ReconcileMasterKeys(ctx)
 	}
 	k.mustRunTasks()
-	if !slices.ContainsFunc(k.store.View().Tenant(k.tenant).SecretVersions(beside.Store, beside.Path), func(v *directory.SecretVersion) bool {
+	if !slices.ContainsFunc(k.store.View().Tenant(k.tenant).SecretVersions(beside.Store, beside.Path), func(v *entity.SecretVersion) bool {
 		generation, _ := keys.SealedUnder(v.Sealed)
 		return generation == 2
 	}) {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -17,7 +17,7 @@ func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string
 	r := c.Begin(rbac.ListVersions)
 	r.Context = name
 	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, object string, err error) {
-		if !directory.ValidContextName(name) {
+		if !entity.ValidContextName(name) {
 			return "", "", errContextName
 		}
 		if tenant.Context(name) == nil {
@@ -93,7 +93,7 @@ func (e *Engine) SetContextMinimum(ctx context.Context, c *usecase.Call, name st
 	r := c.Begin(rbac.SetMinimumVersion)
 	r.Context = name
 	return e.base.Change(ctx, c, &r, rbac.SetMinimumVersion, func() (command.Command, error) {
-		if !directory.ValidContextName(name) {
+		if !entity.ValidContextName(name) {
 			return nil, errContextName
 		}
 		if e.store.View().Tenant(c.Subject.Tenant).Context(name) == nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 )
 
@@ -23,7 +23,7 @@ func CheckPIN(c Config) error {
 // ChangePIN sets a new user PIN on the PKCS#11 token. It logs in with the configured PIN and then calls the ready
 // callback. If the callback fails, the PIN is not changed. Other processes that use the token need
 // the new PIN for their next login.
-func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
+func ChangePIN(c Config, next sensitive.Bytes, ready func() error) error {
 	const op = "hsm.ChangePIN"
 	begun := false
 	c.soPIN = next // keeps the new PIN out of logged module output

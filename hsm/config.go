@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/profile"
 )
@@ -35,10 +35,10 @@ type Config struct {
 	// cs-node-<suffix> with a unique suffix of lowercase letters, digits and hyphens. The label is at most 64 bytes.
 	NodeLabel string
 	// PIN is the user PIN. Open makes its own copy.
-	PIN secret.Bytes
+	PIN sensitive.Bytes
 	// ReadPIN, if set, returns the current PIN. The Token calls it before each login after the first, and periodically
 	// while the HSM rejects the PIN. The Token zeroizes the result.
-	ReadPIN func() (secret.Bytes, error)
+	ReadPIN func() (sensitive.Bytes, error)
 	// VerifyPIN makes the HSM check the PIN at the first login even if the module is already logged in, which otherwise
 	// counts as a successful login.
 	VerifyPIN bool
@@ -91,7 +91,7 @@ type Config struct {
 	Limit time.Duration
 
 	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitToken.
-	soPIN secret.Bytes
+	soPIN sensitive.Bytes
 	// officer means that PIN is the security officer PIN, which has its own login history.
 	officer bool
 	// noKeyCheck disables the part of the periodic health check that looks for the wrapping keys and for master keys

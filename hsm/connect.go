@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/subprocess"
 )
@@ -38,7 +38,7 @@ func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess
 	} else {
 		process = subprocess.New(subprocess.Config{
 			Module: c.Module, Parameters: c.parameters(), Env: c.Env,
-			Timeout: c.callTimeout(), Log: c.Log, Redact: []secret.Bytes{c.PIN, c.soPIN}, OnExit: lost,
+			Timeout: c.callTimeout(), Log: c.Log, Redact: []sensitive.Bytes{c.PIN, c.soPIN}, OnExit: lost,
 		})
 		m = process
 	}

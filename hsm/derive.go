@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/hkdf"
 )
 
@@ -18,17 +18,17 @@ const MaxExpand = 255 * sha256.Size
 //
 // It returns fault.Malformed if n is out of range, fault.HSMUnavailable if the HSM is unavailable, and
 // fault.Unavailable if no keys are loaded or ctx is canceled.
-func (t *Token) Expand(ctx context.Context, info []byte, n int) (secret.Bytes, error) {
+func (t *Token) Expand(ctx context.Context, info []byte, n int) (sensitive.Bytes, error) {
 	return t.ExpandWith(ctx, 1, info, n)
 }
 
 // ExpandWith is like Expand but uses the master key of the given generation. Each master key rotation adds a
 // generation, and 0 means generation 1. If the HSM lacks that master key, ExpandWith returns fault.HSMUnavailable
 // wrapping ErrNoGeneration.
-func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
+func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (sensitive.Bytes, error) {
 	const op = "hsm.Expand"
 	if n < 1 || n > MaxExpand {
-		return secret.Bytes{}, fault.New(fault.Malformed, op, "length must be between 1 and 8160 bytes")
+		return sensitive.Bytes{}, fault.New(fault.Malformed, op, "length must be between 1 and 8160 bytes")
 	}
 	var out []byte
 	err := t.do(ctx, op, func(s *session) error {
@@ -44,7 +44,7 @@ func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, 
 		return err
 	})
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
-	return secret.New(out), nil
+	return sensitive.New(out), nil
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 )
 
@@ -16,14 +16,14 @@ import (
 // The caller must pass the result through a KDF before using it as a key.
 //
 // If peer is not on the curve, Agree returns fault.Malformed for the field peer_public_key without calling the HSM.
-func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (secret.Bytes, error) {
+func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (sensitive.Bytes, error) {
 	const op = "hsm.Agree"
 	k, err := kindOf(op, name, pkcs11.CKM_ECDH1_DERIVE)
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
 	if _, err := k.curve.ecdh.NewPublicKey(peer); err != nil {
-		return secret.Bytes{}, fieldError(op, "peer_public_key", "the peer public key is not an uncompressed point on the curve of "+string(name))
+		return sensitive.Bytes{}, fieldError(op, "peer_public_key", "the peer public key is not an uncompressed point on the curve of "+string(name))
 	}
 	var out []byte
 	err = t.useKey(ctx, op, k, blob, func(s *session, held *cachedKey) error {
@@ -32,9 +32,9 @@ func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (s
 	})
 	if err != nil {
 		clear(out)
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
-	return secret.New(out), nil
+	return sensitive.New(out), nil
 }
 
 // agree calls C_DeriveKey with CKM_ECDH1_DERIVE and no KDF, reads the resulting session object and destroys it.

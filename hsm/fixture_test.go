@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/hsm/internal/subprocess"
@@ -26,7 +26,7 @@ const (
 	testPIN   = "31415926"
 )
 
-func pin(s string) secret.Bytes { return secret.New([]byte(s)) }
+func pin(s string) sensitive.Bytes { return sensitive.New([]byte(s)) }
 
 // fixture is a private SoftHSM2 token behind a fault injector.
 type fixture struct {

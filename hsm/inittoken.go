@@ -8,18 +8,18 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 )
 
 // InitToken initializes a PKCS#11 token in the first free slot with the given label, security officer PIN and user PIN.
 // It never modifies an initialized token. It returns fault.Conflict if the label is in use or no slot is free.
-func InitToken(module, label string, soPIN, pin secret.Bytes) error {
+func InitToken(module, label string, soPIN, pin sensitive.Bytes) error {
 	return InitTokenWith(Config{Module: module, TokenLabel: label, PIN: pin}, soPIN)
 }
 
 // InitTokenWith is like InitToken for the token that c describes. It uses only Module, Env, TokenLabel and PIN.
-func InitTokenWith(c Config, soPIN secret.Bytes) error {
+func InitTokenWith(c Config, soPIN sensitive.Bytes) error {
 	const op = "hsm.InitToken"
 	label, pin := c.TokenLabel, c.PIN
 	if err := checkLabel(label); err != nil {
@@ -36,7 +36,7 @@ func InitTokenWith(c Config, soPIN secret.Bytes) error {
 	return errors.Join(initToken(m, op, label, soPIN, pin), toFault(op, finalizeQuietly(m)))
 }
 
-func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
+func initToken(m p11.Module, op, label string, soPIN, pin sensitive.Bytes) error {
 	selector := Config{TokenLabel: label}
 	_, _, err := selector.findToken(m, op)
 	if err == nil {
@@ -49,7 +49,7 @@ func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
 	if err != nil {
 		return err
 	}
-	for name, p := range map[string]secret.Bytes{"security officer PIN": soPIN, "user PIN": pin} {
+	for name, p := range map[string]sensitive.Bytes{"security officer PIN": soPIN, "user PIN": pin} {
 		if n := uint(p.Len()); n < info.MinPinLen || n > info.MaxPinLen { // #nosec G115 -- a length
 			return fault.New(fault.Malformed, op,
 				fmt.Sprintf("the %s must be %d to %d bytes for this HSM", name, info.MinPinLen, info.MaxPinLen))

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/hkdf"
 )
 
@@ -207,13 +207,13 @@ const MaxLegacyExpand = 64
 // LegacyExpand is like Expand but derives 1 to MaxLegacyExpand bytes from a master key that was imported from another
 // deployment. If this HSM has an object cs-legacy-<n> with the check value kcv, LegacyExpand uses it. Otherwise it
 // unwraps blob, the wrapped key from UnwrapLegacy, and returns fault.Conflict if that key does not match kcv.
-func (t *Token) LegacyExpand(ctx context.Context, n uint32, blob, kcv, info []byte, length int) (secret.Bytes, error) {
+func (t *Token) LegacyExpand(ctx context.Context, n uint32, blob, kcv, info []byte, length int) (sensitive.Bytes, error) {
 	const op = "hsm.LegacyExpand"
 	if length < 1 || length > MaxLegacyExpand {
-		return secret.Bytes{}, fault.New(fault.Malformed, op, "length must be between 1 and 64 bytes")
+		return sensitive.Bytes{}, fault.New(fault.Malformed, op, "length must be between 1 and 64 bytes")
 	}
 	if err := checkBlob(op, blob); err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
 	if t.isResident(blob) {
 		return t.expandMigrated(ctx, op, blob, kcv, info, length)
@@ -233,9 +233,9 @@ func (t *Token) LegacyExpand(ctx context.Context, n uint32, blob, kcv, info []by
 		})
 	})
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
-	return secret.New(out), nil
+	return sensitive.New(out), nil
 }
 
 func (t *Token) openLegacy(op string, keeper *session, keys *keySet, n uint32, blob, kcv []byte) (

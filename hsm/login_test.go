@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/tools/testenv"
 )
@@ -157,7 +157,7 @@ func TestNoLogin(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	r := newFixture(t)
-	r.cfg.NoLogin, r.cfg.PIN = true, secret.Bytes{}
+	r.cfg.NoLogin, r.cfg.PIN = true, sensitive.Bytes{}
 	if _, err := Open(t.Context(), r.cfg); !errors.Is(err, fault.Malformed) {
 		t.Fatalf("a token that requires a login: got %v, want fault.Malformed", err)
 	}
@@ -185,7 +185,7 @@ func TestChangedPINIsReloaded(t *testing.T) {
 	r := newFixture(t)
 	var file atomic.Value // content of the PIN file; empty if it is unreadable
 	var reads atomic.Pointer[chan struct{}]
-	r.cfg.ReadPIN = func() (secret.Bytes, error) {
+	r.cfg.ReadPIN = func() (sensitive.Bytes, error) {
 		if ch := reads.Load(); ch != nil {
 			select {
 			case *ch <- struct{}{}:
@@ -195,7 +195,7 @@ func TestChangedPINIsReloaded(t *testing.T) {
 		if text := file.Load().(string); text != "" {
 			return pin(text), nil
 		}
-		return secret.Bytes{}, fs.ErrNotExist
+		return sensitive.Bytes{}, fs.ErrNotExist
 	}
 	r.open(t)
 	setPIN := func(from, to string) {

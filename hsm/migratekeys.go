@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/crypto/mac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/hkdf"
 	"cryptoserve/hsm/internal/p11"
 )
@@ -251,7 +251,7 @@ func (t *Token) compareSecret(s *session, k *keyKind, h pkcs11.ObjectHandle, val
 }
 
 // expandMigrated is LegacyExpand for an imported master key that Migrate stored.
-func (t *Token) expandMigrated(ctx context.Context, op string, blob, kcv, info []byte, length int) (secret.Bytes, error) {
+func (t *Token) expandMigrated(ctx context.Context, op string, blob, kcv, info []byte, length int) (sensitive.Bytes, error) {
 	k := keyKindsByName[algs.HMACSHA256]
 	var out []byte
 	err := t.useResident(ctx, op, k, blob, func(s *session, held *cachedKey) (err error) {
@@ -262,7 +262,7 @@ func (t *Token) expandMigrated(ctx context.Context, op string, blob, kcv, info [
 		return err
 	})
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
-	return secret.New(out), nil
+	return sensitive.New(out), nil
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // triedPINs records the outcome of this process's login attempts.
@@ -74,7 +74,7 @@ func (c *Config) updatePINState(f func(*pinState)) pinState {
 }
 
 // markPINAccepted records that pin is now valid, clearing any rejection from before the PIN change.
-func (c Config) markPINAccepted(pin secret.Bytes) {
+func (c Config) markPINAccepted(pin sensitive.Bytes) {
 	c.PIN = pin
 	c.updatePINState(func(s *pinState) { *s = pinState{accepted: true} })
 }
@@ -129,11 +129,11 @@ func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
 
 // lockedCopy copies a PIN to a dedicated page and locks the page in memory if permitted. The page is never unmapped,
 // which is acceptable because a process opens few HSMs.
-func lockedCopy(pin secret.Bytes) secret.Bytes {
+func lockedCopy(pin sensitive.Bytes) sensitive.Bytes {
 	page, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil || pin.Len() > len(page) {
-		return secret.Copy(pin.Reveal())
+		return sensitive.Copy(pin.Reveal())
 	}
 	_ = unix.Mlock(page) // best effort: RLIMIT_MEMLOCK may be exhausted
-	return secret.New(page[:copy(page, pin.Reveal())])
+	return sensitive.New(page[:copy(page, pin.Reveal())])
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 )
 
@@ -60,7 +60,7 @@ func TestProbe(t *testing.T) {
 func TestProbeWithoutPIN(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	r.cfg.PIN = secret.Bytes{}
+	r.cfg.PIN = sensitive.Bytes{}
 	report, err := Probe(t.Context(), r.cfg)
 	if err != nil || report.LoggedIn || report.Objects != nil {
 		t.Errorf("got %+v, %v", report, err)

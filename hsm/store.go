@@ -13,7 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // StoreConfig configures a Store.
@@ -25,7 +25,7 @@ type StoreConfig struct {
 	HSM Config
 	// ReadPIN is called before every login, so that a corrected PIN takes effect without a restart. The Store zeroizes
 	// the result. ReadPIN is nil if the token needs no login.
-	ReadPIN func() (secret.Bytes, error)
+	ReadPIN func() (sensitive.Bytes, error)
 }
 
 // StoreState is the health of a Store.
@@ -44,8 +44,8 @@ type StoreState struct {
 // safe for concurrent use.
 type Store struct {
 	config StoreConfig
-	pins   []secret.Bytes // locked copies, the current one last; owned by run
-	label  string         // of the token at the last connection; owned by run
+	pins   []sensitive.Bytes // locked copies, the current one last; owned by run
+	label  string            // of the token at the last connection; owned by run
 
 	stop      chan struct{}      // closed by Close
 	kill      context.CancelFunc // kills the helper processes

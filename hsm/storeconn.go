@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/subprocess"
 )
 
@@ -48,7 +48,7 @@ func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
 	conn := &storeConn{limit: c.Limit}
 	conn.failed, conn.fail = context.WithCancelCause(context.Background())
 	conn.helper = subprocess.New(subprocess.Config{
-		Module: c.Module, Env: c.Env, Timeout: c.Limit, Log: c.Log, Redact: []secret.Bytes{c.PIN}, OnExit: conn.fail,
+		Module: c.Module, Env: c.Env, Timeout: c.Limit, Log: c.Log, Redact: []sensitive.Bytes{c.PIN}, OnExit: conn.fail,
 		Store: true, Context: ctx,
 	})
 	m := &storeModule{Client: conn.helper, sessions: c.Sessions}

@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/softhsm/softhsmtest"
 	"cryptoserve/tools/testenv"
 )
@@ -33,10 +33,10 @@ func TestStoreOAEP(t *testing.T) {
 			t.Fatalf("pkcs11-tool: %v\n%s", err, out)
 		}
 	}
-	readPIN := func() (secret.Bytes, error) { return secret.Copy([]byte("1234")), nil }
+	readPIN := func() (sensitive.Bytes, error) { return sensitive.Copy([]byte("1234")), nil }
 	initial := c
 	initial.PIN, _ = readPIN()
-	if err := InitTokenWith(initial, secret.New([]byte("87654321"))); err != nil {
+	if err := InitTokenWith(initial, sensitive.New([]byte("87654321"))); err != nil {
 		t.Fatal(err)
 	}
 	generate := []string{"--token-label", "pki", "--keypairgen", "--key-type", "rsa:2048", "--label", "inbox"}

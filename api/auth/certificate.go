@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -25,7 +25,7 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, er
 		return nil, unauthenticatedAs(app, errExpired)
 	case !certfile.AllowsUsage(certificate, x509.ExtKeyUsageClientAuth):
 		return nil, unauthenticatedAs(app, errCertificateUsage)
-	case app == nil || app.Status != directory.Enabled:
+	case app == nil || app.Status != entity.Enabled:
 		return nil, unauthenticatedAs(app, errUnknownApplication)
 	}
 	// The engine caches authorization decisions per subject, so return the same subject for every request that presents

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func newKey(t testing.TB) *ecdsa.PrivateKey {
@@ -53,7 +53,7 @@ func newCertificate(t testing.TB, key crypto.Signer, edit func(*x509.Certificate
 // pin lets an application authenticate with the key of a certificate.
 func (f *fixture) pin(id string, c *x509.Certificate) {
 	hash := sha256.Sum256(c.RawSubjectPublicKeyInfo)
-	f.change(id, func(a *directory.Application) { a.Certificate = hash[:] })
+	f.change(id, func(a *entity.Application) { a.Certificate = hash[:] })
 }
 
 func TestCertificate(t *testing.T) {
@@ -130,7 +130,7 @@ func TestCertificateAttacks(t *testing.T) {
 		f := newFixture(t)
 		certificate := newCertificate(t, key, nil)
 		f.pin(shop, certificate)
-		f.change(shop, func(a *directory.Application) { a.Status = directory.Disabled })
+		f.change(shop, func(a *entity.Application) { a.Status = entity.Disabled })
 		_, err := f.verifier.Certificate(certificate)
 		wantUnauthenticated(t, err, errUnknownApplication)
 	})
@@ -141,7 +141,7 @@ func TestCertificateAttacks(t *testing.T) {
 		if _, err := f.verifier.Certificate(certificate); err != nil {
 			t.Fatal(err)
 		}
-		f.change(shop, func(a *directory.Application) { a.Certificate = nil })
+		f.change(shop, func(a *entity.Application) { a.Certificate = nil })
 		_, err := f.verifier.Certificate(certificate)
 		wantUnauthenticated(t, err, errUnknownApplication)
 		f.pin(blog, certificate)
@@ -157,7 +157,7 @@ func TestCertificateAttacks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.change(shop, func(a *directory.Application) { a.KeyID = "key-9" })
+		f.change(shop, func(a *entity.Application) { a.KeyID = "key-9" })
 		if s, err := f.verifier.Certificate(certificate); err != nil || s == first || s.Credential != "key-9" {
 			t.Errorf("got %v, %v", s, err)
 		}

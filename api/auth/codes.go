@@ -20,7 +20,7 @@ const (
 const codeBytes = 32
 
 // NewSessionToken generates a session token, SessionPrefix || base64url(32 random bytes) without padding, and the hash
-// that directory.Session stores.
+// that entity.Session stores.
 func NewSessionToken() (token string, hash [32]byte) { return newCode(SessionPrefix) }
 
 // HashSession returns the hash under which a session token is stored: the SHA-256 of its 32 bytes. It returns false if
@@ -28,21 +28,21 @@ func NewSessionToken() (token string, hash [32]byte) { return newCode(SessionPre
 func HashSession(token string) (hash [32]byte, ok bool) { return hashCode(SessionPrefix, token) }
 
 // NewInviteCode generates an invitation code, InvitePrefix || base64url(32 random bytes) without padding, and the hash
-// that directory.Invitation stores.
+// that entity.Invitation stores.
 func NewInviteCode() (code string, hash [32]byte) { return newCode(InvitePrefix) }
 
 // HashInvite is like HashSession for an invitation code.
 func HashInvite(code string) (hash [32]byte, ok bool) { return hashCode(InvitePrefix, code) }
 
 // NewDeviceCode generates the secret code of a device login, DevicePrefix || base64url(32 random bytes) without
-// padding, and the hash that directory.Device stores.
+// padding, and the hash that entity.Device stores.
 func NewDeviceCode() (code string, hash [32]byte) { return newCode(DevicePrefix) }
 
 // HashDevice is like HashSession for a device code.
 func HashDevice(code string) (hash [32]byte, ok bool) { return hashCode(DevicePrefix, code) }
 
 // NewOpaqueToken generates an opaque token, OpaquePrefix || base64url(32 random bytes) without padding, and the hash
-// that directory.OpaqueToken stores.
+// that entity.OpaqueToken stores.
 func NewOpaqueToken() (token string, hash [32]byte) { return newCode(OpaquePrefix) }
 
 // HashOpaqueToken is like HashSession for an opaque token.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // FetchKeys returns an issuer's current JWK Set. It must limit the size of the document and return when ctx is done.
@@ -46,7 +46,7 @@ type discoveredKeys struct {
 	log    *slog.Logger
 
 	mu          sync.Mutex
-	keys        []directory.IssuerKey
+	keys        []entity.IssuerKey
 	fetchedAt   time.Time     // end of the last successful fetch
 	attemptedAt time.Time     // end of the last fetch
 	requestedAt time.Time     // end of the last fetch that a request triggered
@@ -59,7 +59,7 @@ type discoveredKeys struct {
 
 // get returns the issuer's keys for verifying a token with the given key ID. It returns false if the keys are too old,
 // or if they lack that key ID and the issuer could not be asked for newer ones.
-func (d *discoveredKeys) get(keyID string) ([]directory.IssuerKey, bool) {
+func (d *discoveredKeys) get(keyID string) ([]entity.IssuerKey, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	known := d.has(keyID)
@@ -74,7 +74,7 @@ func (d *discoveredKeys) get(keyID string) ([]directory.IssuerKey, bool) {
 
 // refetch returns the keys for a token that those from get did not verify, after a fetch if the rate limit allows one.
 // The issuer may have replaced a key without changing its ID.
-func (d *discoveredKeys) refetch() []directory.IssuerKey {
+func (d *discoveredKeys) refetch() []entity.IssuerKey {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.request()
@@ -126,7 +126,7 @@ func (d *discoveredKeys) wait() bool {
 // has reports whether the cached keys are recent enough to use and include one for the key ID.
 func (d *discoveredKeys) has(keyID string) bool {
 	return d.within(d.fetchedAt, keysMaxAge) && (!d.emptied || d.within(d.fetchedAt, keysMaxAgeEmpty)) &&
-		slices.ContainsFunc(d.keys, func(k directory.IssuerKey) bool { return keyIDMatches(&k, keyID) })
+		slices.ContainsFunc(d.keys, func(k entity.IssuerKey) bool { return keyIDMatches(&k, keyID) })
 }
 
 // within reports whether less than limit has passed since t. The distance counts in both directions, so that setting
@@ -140,7 +140,7 @@ func (d *discoveredKeys) refresh(requested bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
 	document, err := d.fetch(ctx)
-	var keys []directory.IssuerKey
+	var keys []entity.IssuerKey
 	var warnings []string
 	if err == nil {
 		keys, warnings, err = ParseKeySet(document)
@@ -178,6 +178,6 @@ func (d *discoveredKeys) report(warnings []string, err error) {
 
 // keyIDMatches reports whether a key is a candidate for a token's kid, which is optional in both (RFC 7515 section
 // 4.1.4).
-func keyIDMatches(key *directory.IssuerKey, keyID string) bool {
+func keyIDMatches(key *entity.IssuerKey, keyID string) bool {
 	return key.ID == keyID || key.ID == "" || keyID == ""
 }

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -34,9 +34,9 @@ func (c *clock) now() time.Time { return c.at }
 type fakeDirectory struct {
 	now        func() time.Time
 	mu         sync.Mutex
-	apps       map[string]*directory.Application
+	apps       map[string]*entity.Application
 	keys       map[string]ed25519.PrivateKey
-	families   map[string]directory.RefreshFamily
+	families   map[string]entity.RefreshFamily
 	sessions   map[[32]byte]*rbac.Subject
 	refreshKey []byte
 	derived    int // number of refresh key derivations
@@ -50,9 +50,9 @@ func newFakeDirectory(t testing.TB, now func() time.Time) *fakeDirectory {
 	t.Helper()
 	r := &fakeDirectory{
 		now:        now,
-		apps:       map[string]*directory.Application{},
+		apps:       map[string]*entity.Application{},
 		keys:       map[string]ed25519.PrivateKey{},
-		families:   map[string]directory.RefreshFamily{},
+		families:   map[string]entity.RefreshFamily{},
 		sessions:   map[[32]byte]*rbac.Subject{},
 		refreshKey: []byte("0123456789abcdef0123456789abcdef"),
 	}
@@ -67,18 +67,18 @@ func (r *fakeDirectory) add(t testing.TB, id, tenant, keyID string, contexts ...
 	if err != nil {
 		t.Fatal(err)
 	}
-	app := &directory.Application{
+	app := &entity.Application{
 		ID: id, Tenant: tenant, Name: "Shop", Team: "platform", Environment: "production",
-		Status: directory.Enabled, KeyID: keyID, PublicKey: public,
+		Status: entity.Enabled, KeyID: keyID, PublicKey: public,
 	}
 	for _, c := range contexts {
-		app.Grants = append(app.Grants, directory.Grant{Context: c, Encrypt: true, Decrypt: true})
+		app.Grants = append(app.Grants, entity.Grant{Context: c, Encrypt: true, Decrypt: true})
 	}
 	r.apps[id], r.keys[id] = app, private
 }
 
 // change replaces the record of an application by an edited copy.
-func (r *fakeDirectory) change(id string, edit func(*directory.Application)) {
+func (r *fakeDirectory) change(id string, edit func(*entity.Application)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := *r.apps[id]
@@ -86,7 +86,7 @@ func (r *fakeDirectory) change(id string, edit func(*directory.Application)) {
 	r.apps[id] = &c
 }
 
-func (r *fakeDirectory) Application(id string) *directory.Application {
+func (r *fakeDirectory) Application(id string) *entity.Application {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.apps[id]
@@ -103,7 +103,7 @@ func (r *fakeDirectory) RetryCredential(_ context.Context, _ *usecase.Call, refu
 
 func (r *fakeDirectory) SessionSubject(hash [32]byte) *rbac.Subject { return r.sessions[hash] }
 
-func (r *fakeDirectory) ApplicationByCertificate(hash [32]byte) *directory.Application {
+func (r *fakeDirectory) ApplicationByCertificate(hash [32]byte) *entity.Application {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range r.apps {
@@ -131,12 +131,12 @@ func (r *fakeDirectory) AccessSigner(_ context.Context, id string) (crypto.Signe
 	return r.keys[id], r.apps[id].KeyID, nil
 }
 
-func (r *fakeDirectory) RefreshKey(context.Context) (secret.Bytes, error) {
+func (r *fakeDirectory) RefreshKey(context.Context) (sensitive.Bytes, error) {
 	r.derived++
-	return secret.Copy(r.refreshKey), nil
+	return sensitive.Copy(r.refreshKey), nil
 }
 
-func (r *fakeDirectory) StartRefresh(_ context.Context, _ *usecase.Call, f directory.RefreshFamily) error {
+func (r *fakeDirectory) StartRefresh(_ context.Context, _ *usecase.Call, f entity.RefreshFamily) error {
 	r.families[f.ID] = f
 	return nil
 }

@@ -17,21 +17,21 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
 // Authority is the part of the engine that an Issuer uses: signing keys and refresh token records.
 type Authority interface {
 	// Application returns the current record of an application, or nil.
-	Application(id string) *directory.Application
+	Application(id string) *entity.Application
 	// AccessSigner decrypts the application's Ed25519 signing key and returns it with its key ID.
 	AccessSigner(ctx context.Context, applicationID string) (key crypto.Signer, keyID string, err error)
 	// RefreshKey derives the 32-byte MAC key for refresh tokens. The caller must destroy it.
-	RefreshKey(ctx context.Context) (secret.Bytes, error)
+	RefreshKey(ctx context.Context) (sensitive.Bytes, error)
 	// StartRefresh records a new refresh token family: a refresh token and all tokens that later replace it.
-	StartRefresh(ctx context.Context, call *usecase.Call, family directory.RefreshFamily) error
+	StartRefresh(ctx context.Context, call *usecase.Call, family entity.RefreshFamily) error
 	// RotateRefresh replaces a refresh token. If the token's replacement has already been used, RotateRefresh revokes
 	// the whole token family and returns fault.Unauthenticated.
 	RotateRefresh(ctx context.Context, call *usecase.Call, rotation iam.RefreshRotation) error
@@ -84,13 +84,13 @@ func NewIssuer(authority Authority, now func() time.Time) (*Issuer, error) {
 //
 // Immediately after the application's tokens are revoked, IssueAccess blocks for about a second. The new token must be
 // dated after the revocation, and timestamps have a resolution of one second.
-func (i *Issuer) IssueAccess(ctx context.Context, app *directory.Application) (token string, expires time.Time, err error) {
+func (i *Issuer) IssueAccess(ctx context.Context, app *entity.Application) (token string, expires time.Time, err error) {
 	return i.issueAccess(ctx, app, "")
 }
 
 // issueAccess issues an access token. If family is not empty, revoking that refresh token family also revokes the
 // access token.
-func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, family string) (token string, expires time.Time, err error) {
+func (i *Issuer) issueAccess(ctx context.Context, app *entity.Application, family string) (token string, expires time.Time, err error) {
 	signer, keyID, err := i.authority.AccessSigner(ctx, app.ID)
 	if err != nil {
 		return "", time.Time{}, fmt.Errorf("failed to load the signing key of application %s: %w", app.ID, err)
@@ -143,7 +143,7 @@ func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error
 // Issue returns an access token and the first refresh token of a new family. It returns the errors of IssueAccess and
 // StartRefresh. If clientKey is not empty, removing the client key with that ID revokes the tokens.
 func (i *Issuer) Issue(
-	ctx context.Context, call *usecase.Call, app *directory.Application, clientKey string,
+	ctx context.Context, call *usecase.Call, app *entity.Application, clientKey string,
 ) (t Tokens, err error) {
 	family := newFamilyID()
 	if t.Access, t.AccessExpires, err = i.issueAccess(ctx, app, family); err != nil {
@@ -193,14 +193,14 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 
 // accessRevocation returns the revocation record for an access token, or an error if the token is invalid. It accepts
 // the tokens of a disabled application, because enabling the application would make them valid again.
-func (i *Issuer) accessRevocation(token string) (*directory.RevokedToken, error) {
+func (i *Issuer) accessRevocation(token string) (*entity.RevokedToken, error) {
 	c, err := i.access.parse(token, func(keyID string, c *claims) (any, error) {
 		return accessKey(i.authority.Application(c.Subject), keyID, c)
 	})
 	if err != nil {
 		return nil, unauthenticated(err)
 	}
-	return &directory.RevokedToken{
+	return &entity.RevokedToken{
 		Token: sha256.Sum256([]byte(token)), Tenant: c.Tenant, Application: c.Subject, ExpiresAt: c.ExpiresAt.time().UnixMilli(),
 	}, nil
 }
@@ -209,12 +209,12 @@ func newFamilyID() string { return "fam_" + hex.EncodeToString(random16()) }
 
 // StartRefresh returns the first refresh token of a new family and records its hash. Errors are those of
 // Authority.RefreshKey and Authority.StartRefresh.
-func (i *Issuer) StartRefresh(ctx context.Context, call *usecase.Call, app *directory.Application) (token string, expires time.Time, err error) {
+func (i *Issuer) StartRefresh(ctx context.Context, call *usecase.Call, app *entity.Application) (token string, expires time.Time, err error) {
 	return i.startRefresh(ctx, call, app, newFamilyID(), "")
 }
 
 func (i *Issuer) startRefresh(
-	ctx context.Context, call *usecase.Call, app *directory.Application, family, clientKey string,
+	ctx context.Context, call *usecase.Call, app *entity.Application, family, clientKey string,
 ) (token string, expires time.Time, err error) {
 	key, err := i.authority.RefreshKey(ctx)
 	if err != nil {
@@ -225,7 +225,7 @@ func (i *Issuer) startRefresh(
 	if err != nil {
 		return "", time.Time{}, err
 	}
-	err = i.authority.StartRefresh(ctx, call, directory.RefreshFamily{
+	err = i.authority.StartRefresh(ctx, call, entity.RefreshFamily{
 		ID:          family,
 		Tenant:      app.Tenant,
 		Application: app.ID,
@@ -286,7 +286,7 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 // call.
 func (i *Issuer) verifyRefresh(
 	ctx context.Context, call *usecase.Call, token string, disabled bool,
-) (*claims, *directory.Application, secret.Bytes, error) {
+) (*claims, *entity.Application, sensitive.Bytes, error) {
 	c, app, key, err := i.parseRefresh(ctx, token, disabled)
 	if !IsUnknownCredential(err) {
 		return c, app, key, err
@@ -300,10 +300,10 @@ func (i *Issuer) verifyRefresh(
 // parseRefresh makes one verification attempt for verifyRefresh, using the records that this node currently has.
 func (i *Issuer) parseRefresh(
 	ctx context.Context, token string, disabled bool,
-) (*claims, *directory.Application, secret.Bytes, error) {
+) (*claims, *entity.Application, sensitive.Bytes, error) {
 	var (
-		app       *directory.Application
-		key       secret.Bytes
+		app       *entity.Application
+		key       sensitive.Bytes
 		deriveErr error
 	)
 	c, err := i.refresh.parse(token, func(keyID string, c *claims) (any, error) {
@@ -311,7 +311,7 @@ func (i *Issuer) parseRefresh(
 		switch {
 		case keyID != "":
 			return nil, errKeyID
-		case app == nil, app.Status != directory.Enabled && !disabled:
+		case app == nil, app.Status != entity.Enabled && !disabled:
 			return nil, errUnknownApplication
 		case c.Tenant == "", c.Tenant != app.Tenant, c.Family == "":
 			return nil, errClaims
@@ -328,7 +328,7 @@ func (i *Issuer) parseRefresh(
 	return c, app, key, nil
 }
 
-func (i *Issuer) signRefresh(key secret.Bytes, app *directory.Application, family string) (string, time.Time, error) {
+func (i *Issuer) signRefresh(key sensitive.Bytes, app *entity.Application, family string) (string, time.Time, error) {
 	c := i.newClaims(app, refreshAudience, refreshType, RefreshLifetime)
 	c.Family = family
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, c).SignedString(key.Reveal())
@@ -338,7 +338,7 @@ func (i *Issuer) signRefresh(key secret.Bytes, app *directory.Application, famil
 	return token, c.ExpiresAt.time(), nil
 }
 
-func (i *Issuer) newClaims(app *directory.Application, aud, kind string, lifetime time.Duration) *claims {
+func (i *Issuer) newClaims(app *entity.Application, aud, kind string, lifetime time.Duration) *claims {
 	now := i.now()
 	return &claims{
 		Issuer: issuer, Subject: app.ID, Audience: audience{aud}, Type: kind, Tenant: app.Tenant,
@@ -350,7 +350,7 @@ func (i *Issuer) newClaims(app *directory.Application, aud, kind string, lifetim
 
 // contextNames returns the value of the contexts claim, or nil if the list is too long for a token or cannot express
 // the application's grants.
-func contextNames(app *directory.Application) []string {
+func contextNames(app *entity.Application) []string {
 	if !app.PatternGrants().Empty() {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -51,9 +51,9 @@ func TestAccessTokenClaims(t *testing.T) {
 
 func TestAccessTokenOfManyContexts(t *testing.T) {
 	f := newFixture(t)
-	f.change(shop, func(a *directory.Application) {
+	f.change(shop, func(a *entity.Application) {
 		for i := range 500 {
-			a.Grants = append(a.Grants, directory.Grant{Context: fmt.Sprintf("context-%d", i), Encrypt: true})
+			a.Grants = append(a.Grants, entity.Grant{Context: fmt.Sprintf("context-%d", i), Encrypt: true})
 		}
 	})
 	s, err := f.verifier.Verify(f.accessToken(t, shop))
@@ -67,7 +67,7 @@ func TestAccessTokenOfManyContexts(t *testing.T) {
 
 func TestAccessTokenWithoutGrants(t *testing.T) {
 	f := newFixture(t)
-	f.change(shop, func(a *directory.Application) { a.Grants = nil })
+	f.change(shop, func(a *entity.Application) { a.Grants = nil })
 	s, err := f.verifier.Verify(f.accessToken(t, shop))
 	if err != nil {
 		t.Fatal(err)
@@ -173,7 +173,7 @@ func TestRefreshAttacks(t *testing.T) {
 		})
 	}
 	t.Run("baseline", func(t *testing.T) {
-		f.families[family] = directory.RefreshFamily{ID: family, ExpiresAt: start.Add(time.Hour).UnixMilli()}
+		f.families[family] = entity.RefreshFamily{ID: family, ExpiresAt: start.Add(time.Hour).UnixMilli()}
 		token := sign(head, nil)
 		_, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, token)
 		// The token passes validation but is rejected by the replicated state, because its hash is not the family's
@@ -188,7 +188,7 @@ func TestRefreshAttacks(t *testing.T) {
 func TestRefreshOfNobodyMakesNoHSMCall(t *testing.T) {
 	f := newFixture(t)
 	token := f.refreshToken(t, shop)
-	f.change(shop, func(a *directory.Application) { a.Status = directory.Disabled })
+	f.change(shop, func(a *entity.Application) { a.Status = entity.Disabled })
 	before := f.derived
 	for _, bad := range []string{token, "", "a.b.c", f.accessToken(t, blog)} {
 		_, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, bad)

@@ -17,7 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -53,32 +53,32 @@ type issuerRecords struct {
 
 type issuerTenant struct {
 	usecase.TenantView
-	issuer *directory.WorkloadIssuer
+	issuer *entity.WorkloadIssuer
 }
 
 func (r issuerRecords) WorkloadRecords() usecase.View    { return r }
 func (r issuerRecords) WorkloadEpoch() uint64            { return 0 }
 func (r issuerRecords) Tenant(string) usecase.TenantView { return r.tenant }
-func (r issuerRecords) Tenants() []*directory.Tenant {
-	return []*directory.Tenant{{Status: directory.Enabled}}
+func (r issuerRecords) Tenants() []*entity.Tenant {
+	return []*entity.Tenant{{Status: entity.Enabled}}
 }
 
-func (t issuerTenant) IssuersIn(directory.Span) iter.Seq[*directory.WorkloadIssuer] {
-	return slices.Values([]*directory.WorkloadIssuer{t.issuer})
+func (t issuerTenant) IssuersIn(entity.Span) iter.Seq[*entity.WorkloadIssuer] {
+	return slices.Values([]*entity.WorkloadIssuer{t.issuer})
 }
 
 // discoveryFixture is a verifier that trusts one issuer with discovery. It must run in a synctest bubble.
 type discoveryFixture struct {
 	*Verifier
 	t        *testing.T
-	issuer   directory.WorkloadIssuer
+	issuer   entity.WorkloadIssuer
 	document atomic.Value // []byte
 	fetches  atomic.Int32
 	log      strings.Builder
 }
 
 func newDiscoveryFixture(t *testing.T) *discoveryFixture {
-	f := &discoveryFixture{t: t, issuer: directory.WorkloadIssuer{Issuer: "ci"}}
+	f := &discoveryFixture{t: t, issuer: entity.WorkloadIssuer{Issuer: "ci"}}
 	f.Verifier = &Verifier{workloads: newWorkloadVerifier(&WorkloadConfig{
 		Directory: issuerRecords{tenant: issuerTenant{issuer: &f.issuer}}, Log: slog.New(slog.NewTextHandler(&f.log, nil)),
 		Discovery: map[string]FetchKeys{"ci": func(context.Context) ([]byte, error) {
@@ -110,7 +110,7 @@ func (f *discoveryFixture) status() IssuerStatus {
 
 func TestBadSignatureTriggersFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const size = directory.IssuerKeysMax
+		const size = entity.IssuerKeysMax
 		f := newDiscoveryFixture(t)
 		f.document.Store(numberedKeys(1, size))
 		f.verify(size, "", 1)
@@ -169,7 +169,7 @@ func TestIssuersWithoutKeysAreReported(t *testing.T) {
 func TestVerificationsPerTokenAreLimited(t *testing.T) {
 	w, token := newWorkloadVerifier(&WorkloadConfig{}, time.Now), tokenWithoutKeyID(t, maxKeyAttempts)
 	for set, want := range []fault.Cause{errBadSignature, errBadSignature, errInvalidToken} {
-		keys, _, err := ParseKeySet(numberedKeys(set*directory.IssuerKeysMax, directory.IssuerKeysMax))
+		keys, _, err := ParseKeySet(numberedKeys(set*entity.IssuerKeysMax, entity.IssuerKeysMax))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,7 @@ package auth
 import (
 	"slices"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // IssuerStatus describes the trusted issuers, in all enabled tenants, that lack keys.
@@ -20,10 +20,10 @@ func (v *Verifier) CheckIssuers() {
 	var status IssuerStatus
 	view := w.directory.WorkloadRecords()
 	for _, tenant := range view.Tenants() {
-		if tenant.Status != directory.Enabled {
+		if tenant.Status != entity.Enabled {
 			continue
 		}
-		for issuer := range view.Tenant(tenant.ID).IssuersIn(directory.Span{}) {
+		for issuer := range view.Tenant(tenant.ID).IssuersIn(entity.Span{}) {
 			switch source := w.source(issuer.Issuer); {
 			case !issuer.UsesDiscovery():
 				status.Revoked = status.Revoked || issuer.KeysRevoked

@@ -19,7 +19,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -42,7 +42,7 @@ var workloadAlgorithms = []string{
 // each key that it skips because the key is unsupported or has another purpose (RFC 7517 section 5). It rejects a set
 // that contains a private or symmetric key, and returns ErrNoKeys if no key is usable. Warnings and errors contain no
 // part of the document other than key IDs.
-func ParseKeySet(document []byte) (keys []directory.IssuerKey, warnings []string, err error) {
+func ParseKeySet(document []byte) (keys []entity.IssuerKey, warnings []string, err error) {
 	var set struct {
 		Keys []any `json:"keys"`
 	}
@@ -55,8 +55,8 @@ func ParseKeySet(document []byte) (keys []directory.IssuerKey, warnings []string
 			return nil, nil, errors.New("must contain only public keys")
 		}
 		switch key, err := parseKey(members); {
-		case err == nil && len(keys) == directory.IssuerKeysMax:
-			return nil, nil, fmt.Errorf("must contain at most %d signing keys", directory.IssuerKeysMax)
+		case err == nil && len(keys) == entity.IssuerKeysMax:
+			return nil, nil, fmt.Errorf("must contain at most %d signing keys", entity.IssuerKeysMax)
 		case err == nil:
 			keys = append(keys, key)
 		case len(warnings) < maxKeyWarnings:
@@ -84,7 +84,7 @@ func keyName(index int, members map[string]any) string {
 }
 
 // parseKey converts a JWK, or returns why it is not a supported signature verification key.
-func parseKey(members map[string]any) (key directory.IssuerKey, err error) {
+func parseKey(members map[string]any) (key entity.IssuerKey, err error) {
 	var use string
 	for _, m := range []struct {
 		name   string
@@ -108,7 +108,7 @@ func parseKey(members map[string]any) (key directory.IssuerKey, err error) {
 		return key, err
 	}
 	switch {
-	case !isUsable(&directory.IssuerKey{PublicKey: key.PublicKey}):
+	case !isUsable(&entity.IssuerKey{PublicKey: key.PublicKey}):
 		return key, fmt.Errorf("the size of %s is not supported", KeyType(&key))
 	case !isUsable(&key):
 		return key, fmt.Errorf("alg is not a supported signature algorithm for %s", KeyType(&key))
@@ -116,7 +116,7 @@ func parseKey(members map[string]any) (key directory.IssuerKey, err error) {
 	return key, nil
 }
 
-func isUsable(key *directory.IssuerKey) bool {
+func isUsable(key *entity.IssuerKey) bool {
 	return slices.ContainsFunc(workloadAlgorithms, func(alg string) bool {
 		_, _, ok := verificationKey(key, alg)
 		return ok
@@ -178,7 +178,7 @@ func validExponent(value []byte) bool {
 }
 
 // KeyType describes an issuer's key for display, such as "RSA-2048".
-func KeyType(key *directory.IssuerKey) string {
+func KeyType(key *entity.IssuerKey) string {
 	parsed, _ := x509.ParsePKIXPublicKey(key.PublicKey) // validated by ParseKeySet
 	switch public := parsed.(type) {
 	case *rsa.PublicKey:
@@ -202,7 +202,7 @@ var ecdsaAlgorithms = map[string]struct {
 
 // verificationKey returns the public key and its row in the algorithm table, if the key can verify signatures of the
 // JWS algorithm alg, which must be in workloadAlgorithms.
-func verificationKey(key *directory.IssuerKey, alg string) (crypto.PublicKey, algs.Row, bool) {
+func verificationKey(key *entity.IssuerKey, alg string) (crypto.PublicKey, algs.Row, bool) {
 	parsed, err := x509.ParsePKIXPublicKey(key.PublicKey)
 	if err != nil || key.Algorithm != "" && key.Algorithm != alg && (!isEdDSA(key.Algorithm) || !isEdDSA(alg)) {
 		return nil, algs.Row{}, false

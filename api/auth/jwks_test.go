@@ -19,7 +19,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 	"cryptoserve/tools/testkeys"
 )
@@ -40,7 +40,7 @@ var keySetCases = map[string]int{
 	keySet(`"kty":"RSA","e":"AQAB","n":"` + strings.Repeat("_", 170) + `8"`):                0, // 1024 bits
 	keySet(ed25519Members + `,"d":"AA"`):                                                    -1,
 	keySet(`"kty":"oct","k":"AA"`):                                                          -1,
-	keySet(slices.Repeat([]string{ed25519Members}, directory.IssuerKeysMax+1)...):           -1,
+	keySet(slices.Repeat([]string{ed25519Members}, entity.IssuerKeysMax+1)...):              -1,
 	`{` + ed25519Members + `}`:                                                              -1,
 	`{"keys":[]}`:                                                                           0,
 	keySet(ed25519Members + `,"key_ops":1,"d":"AA"`):                                        -1,
@@ -146,7 +146,7 @@ func TestWorkloadAlgorithms(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			issuer := &directory.WorkloadIssuer{Keys: keys}
+			issuer := &entity.WorkloadIssuer{Keys: keys}
 			if _, reason := verifier.checkSignature(issuer, parseWorkloadToken(signed)); reason != "" {
 				t.Errorf("%s: %s", alg, reason)
 			}
@@ -160,7 +160,7 @@ func FuzzParseKeySet(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, document []byte) {
 		keys, _, err := ParseKeySet(document)
-		if len(keys) > directory.IssuerKeysMax || err != nil && keys != nil {
+		if len(keys) > entity.IssuerKeysMax || err != nil && keys != nil {
 			t.Fatalf("%d keys, %v", len(keys), err)
 		}
 	})

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
 )
@@ -44,7 +44,7 @@ func TestIssue(t *testing.T) {
 func TestNewTokensAreToldFromRevokedOnes(t *testing.T) {
 	f := newFixture(t)
 	until := start.Add(leeway - time.Second)
-	f.change(shop, func(a *directory.Application) { a.NotBefore = until.UnixMilli() })
+	f.change(shop, func(a *entity.Application) { a.NotBefore = until.UnixMilli() })
 	s, err := f.verifier.Verify(f.accessToken(t, shop))
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestNewTokensAreToldFromRevokedOnes(t *testing.T) {
 	if s, err := f.verifier.Verify(f.accessToken(t, shop)); err != nil || s.IssuedAt != f.clock.at.Unix() {
 		t.Errorf("an hour later: %+v, %v", s, err)
 	}
-	f.change(shop, func(a *directory.Application) { a.NotBefore = f.clock.at.Add(time.Hour).UnixMilli() })
+	f.change(shop, func(a *entity.Application) { a.NotBefore = f.clock.at.Add(time.Hour).UnixMilli() })
 	if _, _, err := f.issuer.IssueAccess(t.Context(), f.Application(shop)); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("with clocks an hour apart: %v", err)
 	}
@@ -92,7 +92,7 @@ func TestRevoke(t *testing.T) {
 
 	access := f.accessToken(t, shop)
 	revoke(access)
-	want := &directory.RevokedToken{
+	want := &entity.RevokedToken{
 		Token: sha256.Sum256([]byte(access)), Tenant: "tenant-1", Application: shop, ExpiresAt: start.Add(AccessLifetime).UnixMilli(),
 	}
 	if got := f.revoked[len(f.revoked)-1].Access; got == nil || *got != *want {
@@ -101,9 +101,9 @@ func TestRevoke(t *testing.T) {
 
 	// Revocation must work for a disabled application, because it may be enabled again.
 	third := f.refreshToken(t, blog)
-	f.change(blog, func(a *directory.Application) { a.Status = directory.Disabled })
+	f.change(blog, func(a *entity.Application) { a.Status = entity.Disabled })
 	revoke(third)
-	f.change(blog, func(a *directory.Application) { a.Status = directory.Enabled })
+	f.change(blog, func(a *entity.Application) { a.Status = entity.Enabled })
 	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, third)
 	wantUnauthenticated(t, err, nil)
 }
@@ -112,8 +112,8 @@ func TestRevoke(t *testing.T) {
 func TestRevokeOnANodeThatIsBehind(t *testing.T) {
 	f := newFixture(t)
 	access := f.accessToken(t, shop)
-	f.change(shop, func(a *directory.Application) { a.KeyID = "before" })
-	f.learn = func() { f.change(shop, func(a *directory.Application) { a.KeyID = "key-1" }) }
+	f.change(shop, func(a *entity.Application) { a.KeyID = "before" })
+	f.learn = func() { f.change(shop, func(a *entity.Application) { a.KeyID = "key-1" }) }
 	if err := f.issuer.Revoke(t.Context(), &usecase.Call{}, access); err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 	// them.
 	AccessLifetime = time.Hour
 	// RefreshLifetime is the lifetime of an unused refresh token.
-	RefreshLifetime = directory.RefreshLifetime
+	RefreshLifetime = entity.RefreshLifetime
 	// MaxTokenBytes is the maximum length of a token.
 	MaxTokenBytes = 8 << 10
 
@@ -182,7 +182,7 @@ func unauthenticated(reason error) error {
 }
 
 // unauthenticatedAs is like unauthenticated, for a credential that names app. app is nil if it is unknown.
-func unauthenticatedAs(app *directory.Application, reason error) error {
+func unauthenticatedAs(app *entity.Application, reason error) error {
 	if app == nil {
 		return unauthenticated(reason)
 	}

@@ -11,16 +11,16 @@ import (
 	"github.com/maypok86/otter/v2"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Directory looks up the records that credentials refer to.
 type Directory interface {
 	// Application returns the current record of an application, or nil.
-	Application(id string) *directory.Application
+	Application(id string) *entity.Application
 	// ApplicationByCertificate returns the application whose client certificate has the given SubjectPublicKeyInfo
 	// SHA-256 hash, or nil.
-	ApplicationByCertificate(hash [32]byte) *directory.Application
+	ApplicationByCertificate(hash [32]byte) *entity.Application
 	// SessionSubject returns a session's subject, or nil if the session is unknown or has ended, or its user is
 	// disabled.
 	SessionSubject(hash [32]byte) *rbac.Subject
@@ -165,11 +165,11 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 		v.verified.Set(hash, w.Subject)
 		return w.Subject, nil
 	}
-	var app *directory.Application
+	var app *entity.Application
 	var credential string
 	c, err := v.access.parse(token, func(keyID string, c *claims) (any, error) {
 		app, credential = v.directory.Application(c.Subject), keyID
-		if app != nil && app.Status != directory.Enabled {
+		if app != nil && app.Status != entity.Enabled {
 			return nil, errUnknownApplication
 		}
 		return accessKey(app, keyID, c)
@@ -201,7 +201,7 @@ func newAccessProfile(now func() time.Time) profile {
 
 // accessKey returns the public key that verifies app's access tokens, after checking that the token's tenant and key ID
 // match app. app is nil if the application is unknown.
-func accessKey(app *directory.Application, keyID string, c *claims) (any, error) {
+func accessKey(app *entity.Application, keyID string, c *claims) (any, error) {
 	switch {
 	case app == nil:
 		return nil, errUnknownApplication

@@ -15,7 +15,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -274,16 +274,16 @@ func addOrder(t *testing.T, signature string) string {
 
 func TestVerifyByCurrentRecord(t *testing.T) {
 	for name, c := range map[string]struct {
-		edit func(*directory.Application)
+		edit func(*entity.Application)
 		want error
 	}{
-		"disabled":       {func(a *directory.Application) { a.Status = directory.Disabled }, errUnknownApplication},
-		"unknown status": {func(a *directory.Application) { a.Status = directory.StatusUnknown }, errUnknownApplication},
-		"new key id":     {func(a *directory.Application) { a.KeyID = "key-9" }, errKeyID},
-		"no key id":      {func(a *directory.Application) { a.KeyID = "" }, errKeyID},
-		"new key":        {func(a *directory.Application) { a.PublicKey = make([]byte, ed25519.PublicKeySize) }, errSignature},
-		"short key":      {func(a *directory.Application) { a.PublicKey = a.PublicKey[:31] }, errUnknownApplication},
-		"other tenant":   {func(a *directory.Application) { a.Tenant = "tenant-2" }, errClaims},
+		"disabled":       {func(a *entity.Application) { a.Status = entity.Disabled }, errUnknownApplication},
+		"unknown status": {func(a *entity.Application) { a.Status = entity.StatusUnknown }, errUnknownApplication},
+		"new key id":     {func(a *entity.Application) { a.KeyID = "key-9" }, errKeyID},
+		"no key id":      {func(a *entity.Application) { a.KeyID = "" }, errKeyID},
+		"new key":        {func(a *entity.Application) { a.PublicKey = make([]byte, ed25519.PublicKeySize) }, errSignature},
+		"short key":      {func(a *entity.Application) { a.PublicKey = a.PublicKey[:31] }, errUnknownApplication},
+		"other tenant":   {func(a *entity.Application) { a.Tenant = "tenant-2" }, errClaims},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
@@ -336,7 +336,7 @@ func TestCacheHit(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The engine checks the application record on every operation, so a cache hit must not read it.
-	f.change(shop, func(a *directory.Application) { a.PublicKey = nil })
+	f.change(shop, func(a *entity.Application) { a.PublicKey = nil })
 	second, err := f.verifier.Verify(token)
 	if err != nil || second != first {
 		t.Errorf("the second look gave %p, %v, want the same subject %p", second, err, first)
@@ -381,13 +381,13 @@ func TestRecentTokenIsKnownByAllOfIt(t *testing.T) {
 func TestCacheKeepsNoRefusedToken(t *testing.T) {
 	f := newFixture(t)
 	token := f.accessToken(t, shop)
-	f.change(shop, func(a *directory.Application) { a.Status = directory.Disabled })
+	f.change(shop, func(a *entity.Application) { a.Status = entity.Disabled })
 	_, err := f.verifier.Verify(token)
 	wantUnauthenticated(t, err, errUnknownApplication)
 	if n := f.verifier.verified.EstimatedSize(); n != 0 {
 		t.Errorf("%d refused tokens are remembered", n)
 	}
-	f.change(shop, func(a *directory.Application) { a.Status = directory.Enabled })
+	f.change(shop, func(a *entity.Application) { a.Status = entity.Enabled })
 	if _, err := f.verifier.Verify(token); err != nil {
 		t.Errorf("refused after the application was enabled: %v", err)
 	}

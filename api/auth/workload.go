@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/redact"
 	"cryptoserve/engine/usecase"
 )
@@ -43,7 +43,7 @@ const (
 	// maxAudiences and maxKeyAttempts bound the work that an unauthenticated request can cause. The latter counts the
 	// signature verifications for all audiences, and suffices for a full key set and its replacement.
 	maxAudiences   = 8
-	maxKeyAttempts = 2 * directory.IssuerKeysMax
+	maxKeyAttempts = 2 * entity.IssuerKeysMax
 )
 
 // Reasons for rejecting a workload's token. They are part of the API.
@@ -91,9 +91,9 @@ func workloadError(reason fault.Cause) *usecase.WorkloadError {
 
 // Workload is the result of verifying a workload's token.
 type Workload struct {
-	Application *directory.Application
-	Binding     *directory.WorkloadBinding
-	Issuer      *directory.WorkloadIssuer
+	Application *entity.Application
+	Binding     *entity.WorkloadBinding
+	Issuer      *entity.WorkloadIssuer
 	// Subject is the caller to pass to the engine, which checks the binding again on each operation.
 	Subject *rbac.Subject
 }
@@ -178,7 +178,7 @@ func (w *workloadVerifier) verify(t *workloadToken) (*Workload, error) {
 		}
 	}
 	switch {
-	case found != nil && found.Application.Status == directory.Enabled:
+	case found != nil && found.Application.Status == entity.Enabled:
 		return found, nil
 	case found != nil:
 		return nil, unauthenticatedAs(found.Application, errUnknownApplication)
@@ -205,7 +205,7 @@ func (w *workloadVerifier) untrustedReason(view usecase.View, t *workloadToken) 
 
 // match verifies a token against one trusted issuer and finds its binding.
 func (w *workloadVerifier) match(
-	view usecase.View, issuer *directory.WorkloadIssuer, t *workloadToken, epoch uint64,
+	view usecase.View, issuer *entity.WorkloadIssuer, t *workloadToken, epoch uint64,
 ) (*Workload, error) {
 	key, reason := w.checkSignature(issuer, t)
 	if reason != "" {
@@ -224,7 +224,7 @@ func (w *workloadVerifier) match(
 	if reason := checkTimes(&t.claims, now); reason != "" {
 		return nil, deny(reason)
 	}
-	var binding *directory.WorkloadBinding
+	var binding *entity.WorkloadBinding
 	for _, b := range bindings {
 		switch {
 		case !t.matches(b):
@@ -253,8 +253,8 @@ func (w *workloadVerifier) match(
 
 // checkSignature returns the issuer's key that signed the token, or the reason why there is none.
 func (w *workloadVerifier) checkSignature(
-	issuer *directory.WorkloadIssuer, t *workloadToken,
-) (*directory.IssuerKey, fault.Cause) {
+	issuer *entity.WorkloadIssuer, t *workloadToken,
+) (*entity.IssuerKey, fault.Cause) {
 	if !issuer.UsesDiscovery() {
 		return w.findSigner(issuer.Keys, t)
 	}
@@ -277,8 +277,8 @@ func (w *workloadVerifier) checkSignature(
 
 // findSigner returns the key that signed the token, or the reason why there is none.
 func (w *workloadVerifier) findSigner(
-	keys []directory.IssuerKey, t *workloadToken,
-) (*directory.IssuerKey, fault.Cause) {
+	keys []entity.IssuerKey, t *workloadToken,
+) (*entity.IssuerKey, fault.Cause) {
 	reason := errUnknownKey
 	for i := range keys {
 		if !keyIDMatches(&keys[i], t.header.KeyID) {

@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const spiffeScheme = "spiffe://"
@@ -63,7 +63,7 @@ func parseWorkloadToken(text string) *workloadToken {
 }
 
 // matches reports whether the token's subject and claims satisfy a binding.
-func (t *workloadToken) matches(b *directory.WorkloadBinding) bool {
+func (t *workloadToken) matches(b *entity.WorkloadBinding) bool {
 	if !b.MatchesSubject(t.claims.Subject) {
 		return false
 	}

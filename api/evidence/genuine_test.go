@@ -33,7 +33,7 @@ import (
 	"cryptoserve/engine/audit/witness"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -176,7 +176,7 @@ func (s *changingSite) createCluster(backup *state.Backup) {
 	s.db = state.New()
 	s.apply(create)
 	if backup == nil {
-		s.apply(statetest.NewTenant("ten-b"), statetest.User("ten-b", 1, directory.Owner, directory.Operator))
+		s.apply(statetest.NewTenant("ten-b"), statetest.User("ten-b", 1, entity.Owner, entity.Operator))
 	} else {
 		merged, err := backup.CopyInto(s.view(), time.Now().UnixMilli(), nil)
 		check(s.t, err)
@@ -246,7 +246,7 @@ func (s *changingSite) recorder(id string) func(context.Context, *notary.Signed)
 	return func(_ context.Context, c *notary.Signed) error {
 		txn := s.db.Txn(true)
 		defer txn.Commit()
-		if out := state.Apply(txn, 1, command.RecordCheckpoint{Log: directory.AuditLog{
+		if out := state.Apply(txn, 1, command.RecordCheckpoint{Log: entity.AuditLog{
 			Node: id, Origin: c.Origin, Keys: c.Keys, Witness: c.Witness, Size: c.N, Root: c.Hash, Checkpoint: c.Text,
 			At: c.At.UnixMilli(),
 		}}); out.Refused != 0 {

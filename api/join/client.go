@@ -18,7 +18,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxResponseBytes limits the size of a response, which is typically a few kilobytes.
@@ -54,13 +54,13 @@ func (c *Client) Status(ctx context.Context, id string, secret Secret) (Status, 
 		return Status{}, err
 	}
 	var out Status
-	for s := directory.JoinWaiting; s <= directory.JoinDone; s++ {
+	for s := entity.JoinWaiting; s <= entity.JoinDone; s++ {
 		if s.String() == in.State {
 			out.State = s
 		}
 	}
-	approved := out.State == directory.JoinApproved || out.State == directory.JoinDone
-	if out.State == directory.JoinUnknown || approved != (in.Approved != nil) {
+	approved := out.State == entity.JoinApproved || out.State == entity.JoinDone
+	if out.State == entity.JoinUnknown || approved != (in.Approved != nil) {
 		return Status{}, errBadResponse
 	}
 	if !approved {
@@ -71,12 +71,12 @@ func (c *Client) Status(ctx context.Context, id string, secret Secret) (Status, 
 		ClusterID: a.ClusterID, CACertificate: a.CACertificate, CAKey: a.CAKey, Check: a.Check.values(), CommandVersion: a.CommandVersion,
 	}
 	if t := a.Transfer; t != nil {
-		out.Approved.Transfer = &directory.KeyTransfer{
+		out.Approved.Transfer = &entity.KeyTransfer{
 			Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret, Check: t.Check.values(), OAEP: t.OAEP,
 		}
 	}
 	for _, m := range a.Members {
-		if len(m.Key) != len(Member{}.Key) || !directory.ValidNodeID(m.ID) || !directory.ValidNodeAddress(m.Address) {
+		if len(m.Key) != len(Member{}.Key) || !entity.ValidNodeID(m.ID) || !entity.ValidNodeAddress(m.Address) {
 			return Status{}, errBadResponse
 		}
 		out.Approved.Members = append(out.Approved.Members, Member{ID: m.ID, Address: m.Address, Key: [32]byte(m.Key)})
@@ -86,8 +86,8 @@ func (c *Client) Status(ctx context.Context, id string, secret Secret) (Status, 
 
 // Complete sends signed proof that the joining node's HSM holds the cluster keys. The cluster then makes the node a
 // member. Complete is idempotent.
-func (c *Client) Complete(ctx context.Context, id string, secret Secret, check directory.KeyCheckValues, node crypto.Signer) error {
-	digest := directory.JoinCompleteDigest(id, &check)
+func (c *Client) Complete(ctx context.Context, id string, secret Secret, check entity.KeyCheckValues, node crypto.Signer) error {
+	digest := entity.JoinCompleteDigest(id, &check)
 	signature, err := node.Sign(rand.Reader, digest[:], crypto.SHA256)
 	if err != nil {
 		return fmt.Errorf("sign the proof: %w", err)

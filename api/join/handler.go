@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -116,8 +116,8 @@ func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 
 func (h *handler) request(ctx context.Context, call *usecase.Call, in *requestBody) (acceptedBody, error) {
 	defer clear(in.Secret)
-	j := directory.Join{
-		Hash: hashSecret(in.Secret), Node: in.Node, Name: in.Name, Address: in.Address, API: in.API, Method: directory.JoinMethod(in.Method),
+	j := entity.Join{
+		Hash: hashSecret(in.Secret), Node: in.Node, Name: in.Name, Address: in.Address, API: in.API, Method: entity.JoinMethod(in.Method),
 		NodeKey: in.NodeKey, JoinKey: in.JoinKey, OAEP: in.OAEP, Check: in.Check.values(), CommandVersion: in.CommandVersion,
 		Program: in.Program, Standby: in.Standby,
 	}
@@ -125,7 +125,7 @@ func (h *handler) request(ctx context.Context, call *usecase.Call, in *requestBo
 	if err != nil {
 		return acceptedBody{}, err
 	}
-	return acceptedBody{ID: created.ID, Fingerprint: directory.FormatFingerprint(created.Fingerprint())}, nil
+	return acceptedBody{ID: created.ID, Fingerprint: entity.FormatFingerprint(created.Fingerprint())}, nil
 }
 
 func (h *handler) status(ctx context.Context, call *usecase.Call, in *statusRequest) (statusBody, error) {

@@ -26,7 +26,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }
@@ -35,19 +35,19 @@ func TestMain(m *testing.M) { enginetest.Main(m) }
 const joinID = "join_2"
 
 // newCluster returns a cluster in which a node with the secret of testSecret waits for approval.
-func newCluster(tb testing.TB) (*enginetest.Node, directory.Join) {
+func newCluster(tb testing.TB) (*enginetest.Node, entity.Join) {
 	tb.Helper()
 	c := enginetest.New(tb)
-	return c, c.RequestJoin(2, testSecret().Hash(), directory.JoinWrap)
+	return c, c.RequestJoin(2, testSecret().Hash(), entity.JoinWrap)
 }
 
 // decide approves or denies the request of newCluster as an operator.
-func decide(t *testing.T, c *enginetest.Node, j directory.Join, approve bool) {
+func decide(t *testing.T, c *enginetest.Node, j entity.Join, approve bool) {
 	t.Helper()
-	c.AddUser(directory.User{ID: "user_1", Name: "alice", Roles: []directory.Role{directory.Operator}})
+	c.AddUser(entity.User{ID: "user_1", Name: "alice", Roles: []entity.Role{entity.Operator}})
 	var err error
 	if call := enginetest.UserCall("user_1"); approve {
-		_, err = c.Engine.ApproveJoin(t.Context(), call, j.ID, directory.FormatFingerprint(j.Fingerprint()))
+		_, err = c.Engine.ApproveJoin(t.Context(), call, j.ID, entity.FormatFingerprint(j.Fingerprint()))
 	} else {
 		_, err = c.Engine.DenyJoin(t.Context(), call, j.ID)
 	}
@@ -90,8 +90,8 @@ func TestRequest(t *testing.T) {
 		CommandVersion: command.LatestVersion(), Program: "1.0",
 	}
 	wrap, shared := base, base
-	wrap.Method, wrap.JoinKey, wrap.OAEP, wrap.API = directory.JoinWrap, joinKey, "SHA-256", "h:8443"
-	shared.Method, shared.Check = directory.JoinShared, c.Peers.KeyCheckValues()
+	wrap.Method, wrap.JoinKey, wrap.OAEP, wrap.API = entity.JoinWrap, joinKey, "SHA-256", "h:8443"
+	shared.Method, shared.Check = entity.JoinShared, c.Peers.KeyCheckValues()
 	for _, r := range []Request{wrap, shared} {
 		c.State.Rollback(invited)
 		c.Check(r.Sign(key))
@@ -104,13 +104,13 @@ func TestRequest(t *testing.T) {
 		got, err := client.Request(t.Context(), r)
 		c.Check(err)
 		stored := c.State.View().Join(got.ID)
-		want := &directory.Join{
+		want := &entity.Join{
 			Hash: testSecret().Hash(), Node: r.Node, Name: r.Name, Address: r.Address, API: r.API, Method: r.Method,
 			NodeKey: public, JoinKey: r.JoinKey, OAEP: r.OAEP, Check: r.Check, CommandVersion: r.CommandVersion,
 			Program: r.Program,
 		}
 		if stored.RequestDigest() != want.RequestDigest() ||
-			got.Fingerprint != directory.FormatFingerprint(want.Fingerprint()) {
+			got.Fingerprint != entity.FormatFingerprint(want.Fingerprint()) {
 			t.Errorf("%+v: the cluster stored %+v", got, stored)
 		}
 		if source := c.Audit.Last(t).Source; source != "127.0.0.1" {
@@ -130,9 +130,9 @@ func TestStatus(t *testing.T) {
 		}
 	}
 	waiting := c.State.Snapshot()
-	expect(Status{State: directory.JoinWaiting})
+	expect(Status{State: entity.JoinWaiting})
 	decide(t, c, j, false)
-	expect(Status{State: directory.JoinDenied})
+	expect(Status{State: entity.JoinDenied})
 
 	c.State.Rollback(waiting)
 	decide(t, c, j, true)
@@ -147,10 +147,10 @@ func TestStatus(t *testing.T) {
 		ClusterID: cluster.ID, CACertificate: cluster.CACertificate, CAKey: cluster.CAKey, Check: transfer.Check,
 		Members: []Member{member("node_1")}, CommandVersion: command.LatestVersion(), Transfer: &transfer,
 	}
-	expect(Status{State: directory.JoinApproved, Approved: approved})
+	expect(Status{State: entity.JoinApproved, Approved: approved})
 	c.Apply(command.CompleteJoin{ID: joinID, At: enginetest.Start})
 	approved.Transfer, approved.Members = nil, append(approved.Members, member("node_2"))
-	expect(Status{State: directory.JoinDone, Approved: approved})
+	expect(Status{State: entity.JoinDone, Approved: approved})
 }
 
 func TestComplete(t *testing.T) {
@@ -217,7 +217,7 @@ func TestClientTriesNextAddress(t *testing.T) {
 	} {
 		client.Addresses = list
 		if got, err := client.Status(t.Context(), joinID, testSecret()); err != nil ||
-			got.State != directory.JoinWaiting {
+			got.State != entity.JoinWaiting {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
@@ -354,7 +354,7 @@ func TestBadRequests(t *testing.T) {
 	// A secret of the wrong length is rejected even if its hash matches.
 	for i, secret := range [][]byte{{}, {0}, bytes.Repeat([]byte{7}, 41)} {
 		c.Clock.Advance(time.Minute) // wrong secrets are throttled
-		j := c.RequestJoin(4+i, sha256.Sum256(secret), directory.JoinShared)
+		j := c.RequestJoin(4+i, sha256.Sum256(secret), entity.JoinShared)
 		body := `{"id":"` + j.ID + `","secret":"` + base64.StdEncoding.EncodeToString(secret) + `"}`
 		resp, err := server.Client().Post(server.URL+"/v1/status", "application/json", strings.NewReader(body))
 		if err != nil {

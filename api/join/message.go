@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/format/joincode"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Code is a parsed invitation code. See package joincode.
@@ -26,11 +26,11 @@ type Request struct {
 	Name           string
 	Address        string // cluster address, host:port
 	API            string // API address, host:port; may be empty
-	Method         directory.JoinMethod
+	Method         entity.JoinMethod
 	NodeKey        []byte // SubjectPublicKeyInfo, DER
 	JoinKey        []byte // public key to wrap the cluster keys under (DER); "wrap" method only
 	OAEP           string
-	Check          directory.KeyCheckValues // check values of the cluster keys in the HSM; unused with "wrap"
+	Check          entity.KeyCheckValues // check values of the cluster keys in the HSM; unused with "wrap"
 	CommandVersion uint32
 	Program        string
 	Standby        bool   // join as a permanent non-voter
@@ -38,8 +38,8 @@ type Request struct {
 }
 
 // join converts the request to the record that the cluster stores.
-func (r *Request) join() directory.Join {
-	return directory.Join{
+func (r *Request) join() entity.Join {
+	return entity.Join{
 		Hash: r.Secret.Hash(), Node: r.Node, Name: r.Name, Address: r.Address, API: r.API, Method: r.Method, NodeKey: r.NodeKey,
 		JoinKey: r.JoinKey, OAEP: r.OAEP, Check: r.Check, CommandVersion: r.CommandVersion, Program: r.Program,
 		Standby: r.Standby,
@@ -68,7 +68,7 @@ type Accepted struct {
 
 // Status is the state of a join request.
 type Status struct {
-	State directory.JoinState
+	State entity.JoinState
 	// Approved is set if the request's state is "approved" or "done".
 	Approved *Approved
 }
@@ -80,9 +80,9 @@ type Approved struct {
 	CAKey         []byte // CA private key, wrapped under the HSM key cs-wrap-private
 	// Transfer holds the cluster keys, wrapped under the public key that the joining node sent in Request.JoinKey. It
 	// is set only if the node joins with the "wrap" method, and only until the node has become a member.
-	Transfer *directory.KeyTransfer
+	Transfer *entity.KeyTransfer
 	// Check holds the key check values (KCVs) of the cluster keys that the joining node's HSM must hold.
-	Check   directory.KeyCheckValues
+	Check   entity.KeyCheckValues
 	Members []Member
 	// CommandVersion is the finalized cluster protocol version.
 	CommandVersion uint32
@@ -103,12 +103,12 @@ type checkValues struct {
 	WrapSecret  []byte `json:"wrap_secret"`
 }
 
-func newCheckValues(k *directory.KeyCheckValues) checkValues {
+func newCheckValues(k *entity.KeyCheckValues) checkValues {
 	return checkValues{Master: k.Master, WrapPrivate: k.WrapPrivate, WrapSecret: k.WrapSecret}
 }
 
-func (c *checkValues) values() directory.KeyCheckValues {
-	return directory.KeyCheckValues{Master: c.Master, WrapPrivate: c.WrapPrivate, WrapSecret: c.WrapSecret}
+func (c *checkValues) values() entity.KeyCheckValues {
+	return entity.KeyCheckValues{Master: c.Master, WrapPrivate: c.WrapPrivate, WrapSecret: c.WrapSecret}
 }
 
 type requestBody struct {

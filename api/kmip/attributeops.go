@@ -10,20 +10,20 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 )
 
-func (r *request) describe(ctx context.Context, id string) (objects.Object, error) {
+func (r *request) describe(ctx context.Context, id string) (kmipobjects.Object, error) {
 	id, err := objectID(ctx, id)
 	if err != nil {
-		return objects.Object{}, err
+		return kmipobjects.Object{}, err
 	}
 	return r.engine.DescribeObject(ctx, r.call, id)
 }
 
 // attributeNames returns the names of the attributes that an object has in the request's version.
-func (r *request) attributeNames(o objects.Object) []kmip.AttributeName {
+func (r *request) attributeNames(o kmipobjects.Object) []kmip.AttributeName {
 	var names []kmip.AttributeName
 	for _, a := range attributes {
 		if a.since <= r.version.ProtocolVersionMinor && len(a.instances(o)) > 0 {
@@ -82,7 +82,7 @@ type attributeResponse struct {
 
 // editAttribute updates one attribute of an object. edit returns the instance for the response, and may run repeatedly.
 func (r *request) editAttribute(ctx context.Context, id string, name kmip.AttributeName, need access,
-	edit func(*attribute, *directory.Object) (instance, error),
+	edit func(*attribute, *entity.Object) (instance, error),
 ) (any, error) {
 	id, err := objectID(ctx, id)
 	if err != nil {
@@ -93,11 +93,11 @@ func (r *request) editAttribute(ctx context.Context, id string, name kmip.Attrib
 		return nil, err
 	}
 	var edited instance
-	_, err = r.engine.UpdateObject(ctx, r.call, id, func(o *directory.Object) (err error) {
+	_, err = r.engine.UpdateObject(ctx, r.call, id, func(o *entity.Object) (err error) {
 		edited, err = edit(&a, o)
 		return err
 	})
-	if errors.Is(err, objects.ErrNameTaken) {
+	if errors.Is(err, kmipobjects.ErrNameTaken) {
 		err = reasonError{err, kmip.ResultReasonIllegalOperation}
 	}
 	return &attributeResponse{id, a.wire(edited)}, err
@@ -108,7 +108,7 @@ func addAttribute(ctx context.Context, r *request, p *payloads.AddAttributeReque
 		return nil, invalidField("the server assigns the Attribute Index of a new attribute; omit it")
 	}
 	return r.editAttribute(ctx, p.UniqueIdentifier, p.Attribute.AttributeName, modifiable,
-		func(a *attribute, o *directory.Object) (instance, error) {
+		func(a *attribute, o *entity.Object) (instance, error) {
 			in := instance{a.nextIndex(o), p.Attribute.AttributeValue}
 			// VAST Data adds the Operation Policy Name again after it has created a key with it.
 			if old, exists := a.instance(o, in.index); exists && (a.name != operationPolicyName || old.value != in.value) {
@@ -121,18 +121,18 @@ func addAttribute(ctx context.Context, r *request, p *payloads.AddAttributeReque
 
 func modifyAttribute(ctx context.Context, r *request, p *payloads.ModifyAttributeRequestPayload) (any, error) {
 	return r.editAttribute(ctx, p.UniqueIdentifier, p.Attribute.AttributeName, modifiable,
-		func(a *attribute, o *directory.Object) (instance, error) {
+		func(a *attribute, o *entity.Object) (instance, error) {
 			in := instance{indexOf(p.Attribute.AttributeIndex), p.Attribute.AttributeValue}
-			if len(a.instances(objects.Object{Object: o})) == 0 {
+			if len(a.instances(kmipobjects.Object{Object: o})) == 0 {
 				return in, invalidField("the object has no attribute %.64q; use AddAttribute", a.name)
 			}
 			if _, exists := a.instance(o, in.index); !exists {
 				return in, a.errNoInstance(in.index)
 			}
 			// The engine rejects a new date, but cannot see an attempt to write the same one.
-			if a.name == kmip.AttributeNameActivationDate && o.State != directory.ObjectPreActive {
+			if a.name == kmip.AttributeNameActivationDate && o.State != entity.ObjectPreActive {
 				return in, fault.Wrap(fault.KeyState, faultOp, "the activation date can be changed only while the object "+
-					"is pre-active", objects.ErrState)
+					"is pre-active", kmipobjects.ErrState)
 			}
 			return in, a.put(o, in)
 		})
@@ -140,7 +140,7 @@ func modifyAttribute(ctx context.Context, r *request, p *payloads.ModifyAttribut
 
 func deleteAttribute(ctx context.Context, r *request, p *payloads.DeleteAttributeRequestPayload) (any, error) {
 	return r.editAttribute(ctx, p.UniqueIdentifier, p.AttributeName, deletable,
-		func(a *attribute, o *directory.Object) (instance, error) {
+		func(a *attribute, o *entity.Object) (instance, error) {
 			in, exists := a.instance(o, indexOf(p.AttributeIndex))
 			if !exists {
 				return in, a.errNoInstance(indexOf(p.AttributeIndex))

@@ -7,8 +7,8 @@ import (
 	"github.com/ovh/kmip-go"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 )
 
 // access is the extent to which a client may change an attribute. Each level includes the previous ones.
@@ -31,8 +31,8 @@ type attribute struct {
 	byName bool
 	// get and set access an attribute that has a field in the record; get returns nil if it has no value. If get is nil,
 	// the instances are in one of the record's lists; see instances.go.
-	get func(objects.Object) any
-	set func(*directory.Object, any) error
+	get func(kmipobjects.Object) any
+	set func(*entity.Object, any) error
 }
 
 // generator describes the source of generated keys.
@@ -43,12 +43,12 @@ const operationPolicyName kmip.AttributeName = "Operation Policy Name"
 
 // attributes lists the standard attributes that an object can have, in the order in which they are returned.
 var attributes = []attribute{
-	{name: kmip.AttributeNameUniqueIdentifier, get: func(o objects.Object) any { return o.ID }},
+	{name: kmip.AttributeNameUniqueIdentifier, get: func(o kmipobjects.Object) any { return o.ID }},
 	{name: kmip.AttributeNameName, access: deletable, multiple: true},
 	{
 		name: kmip.AttributeNameObjectType, access: initial,
-		get: func(o objects.Object) any { return kmip.ObjectType(o.Type) },
-		set: typed(func(o *directory.Object, t kmip.ObjectType) error {
+		get: func(o kmipobjects.Object) any { return kmip.ObjectType(o.Type) },
+		set: typed(func(o *entity.Object, t kmip.ObjectType) error {
 			if t != kmip.ObjectType(o.Type) {
 				return invalidField("the Object Type attribute differs from the type of the object; omit it")
 			}
@@ -57,13 +57,15 @@ var attributes = []attribute{
 	},
 	{
 		name: kmip.AttributeNameCryptographicAlgorithm, access: initial,
-		get: func(o objects.Object) any { return when(o.Algorithm != 0, kmip.CryptographicAlgorithm(o.Algorithm)) },
-		set: assign(func(o *directory.Object, a kmip.CryptographicAlgorithm) { o.Algorithm = directory.ObjectAlgorithm(a) }),
+		get: func(o kmipobjects.Object) any {
+			return when(o.Algorithm != 0, kmip.CryptographicAlgorithm(o.Algorithm))
+		},
+		set: assign(func(o *entity.Object, a kmip.CryptographicAlgorithm) { o.Algorithm = entity.ObjectAlgorithm(a) }),
 	},
 	{
 		name: kmip.AttributeNameCryptographicLength, access: initial,
-		get: func(o objects.Object) any { return when(o.Length != 0, signed(o.Length)) },
-		set: typed(func(o *directory.Object, length int32) error {
+		get: func(o kmipobjects.Object) any { return when(o.Length != 0, signed(o.Length)) },
+		set: typed(func(o *entity.Object, length int32) error {
 			if length < 0 {
 				return invalidField("the Cryptographic Length must not be negative")
 			}
@@ -73,8 +75,8 @@ var attributes = []attribute{
 	},
 	{name: kmip.AttributeNameCryptographicParameters, access: deletable, multiple: true},
 	{name: kmip.AttributeNameCryptographicDomainParameters, access: initial},
-	{name: kmip.AttributeNameCertificateType, get: func(o objects.Object) any {
-		return when(o.Type == directory.ObjectCertificate && o.Subtype != 0, kmip.CertificateType(o.Subtype))
+	{name: kmip.AttributeNameCertificateType, get: func(o kmipobjects.Object) any {
+		return when(o.Type == entity.ObjectCertificate && o.Subtype != 0, kmip.CertificateType(o.Subtype))
 	}},
 	{name: kmip.AttributeNameCertificateLength, since: 1},
 	{name: kmip.AttributeNameX509CertificateIdentifier, since: 1, byName: true},
@@ -84,24 +86,24 @@ var attributes = []attribute{
 	{name: operationPolicyName, access: modifiable}, // stored, but only grants determine access
 	{
 		name: kmip.AttributeNameCryptographicUsageMask, access: initial,
-		get: func(o objects.Object) any {
+		get: func(o kmipobjects.Object) any {
 			return when(o.UsageMask != 0 || cryptographic(o), kmip.CryptographicUsageMask(signed(o.UsageMask)))
 		},
-		set: assign(func(o *directory.Object, mask kmip.CryptographicUsageMask) { o.UsageMask = unsigned(mask) }),
+		set: assign(func(o *entity.Object, mask kmip.CryptographicUsageMask) { o.UsageMask = unsigned(mask) }),
 	},
-	{name: kmip.AttributeNameLeaseTime, get: func(o objects.Object) any { return when(cryptographic(o), objects.LeaseTime) }},
-	{name: kmip.AttributeNameState, get: func(o objects.Object) any {
-		return when(o.Type != directory.ObjectTemplate, kmip.State(o.State))
+	{name: kmip.AttributeNameLeaseTime, get: func(o kmipobjects.Object) any { return when(cryptographic(o), kmipobjects.LeaseTime) }},
+	{name: kmip.AttributeNameState, get: func(o kmipobjects.Object) any {
+		return when(o.Type != entity.ObjectTemplate, kmip.State(o.State))
 	}},
-	{name: kmip.AttributeNameInitialDate, get: func(o objects.Object) any { return date(o.CreatedAt) }},
-	clientDate(kmip.AttributeNameActivationDate, func(o *directory.Object) *int64 { return &o.ActivationAt }),
-	clientDate(kmip.AttributeNameProcessStartDate, func(o *directory.Object) *int64 { return &o.ProcessStartAt }),
-	clientDate(kmip.AttributeNameProtectStopDate, func(o *directory.Object) *int64 { return &o.ProtectStopAt }),
-	clientDate(kmip.AttributeNameDeactivationDate, func(o *directory.Object) *int64 { return &o.DeactivationAt }),
-	{name: kmip.AttributeNameDestroyDate, get: func(o objects.Object) any { return date(o.DestroyedAt) }},
-	{name: kmip.AttributeNameCompromiseOccurrenceDate, get: func(o objects.Object) any { return date(o.CompromiseOccurredAt) }},
-	{name: kmip.AttributeNameCompromiseDate, get: func(o objects.Object) any { return date(o.CompromisedAt) }},
-	{name: kmip.AttributeNameRevocationReason, byName: true, get: func(o objects.Object) any {
+	{name: kmip.AttributeNameInitialDate, get: func(o kmipobjects.Object) any { return date(o.CreatedAt) }},
+	clientDate(kmip.AttributeNameActivationDate, func(o *entity.Object) *int64 { return &o.ActivationAt }),
+	clientDate(kmip.AttributeNameProcessStartDate, func(o *entity.Object) *int64 { return &o.ProcessStartAt }),
+	clientDate(kmip.AttributeNameProtectStopDate, func(o *entity.Object) *int64 { return &o.ProtectStopAt }),
+	clientDate(kmip.AttributeNameDeactivationDate, func(o *entity.Object) *int64 { return &o.DeactivationAt }),
+	{name: kmip.AttributeNameDestroyDate, get: func(o kmipobjects.Object) any { return date(o.DestroyedAt) }},
+	{name: kmip.AttributeNameCompromiseOccurrenceDate, get: func(o kmipobjects.Object) any { return date(o.CompromiseOccurredAt) }},
+	{name: kmip.AttributeNameCompromiseDate, get: func(o kmipobjects.Object) any { return date(o.CompromisedAt) }},
+	{name: kmip.AttributeNameRevocationReason, byName: true, get: func(o kmipobjects.Object) any {
 		return when(o.RevocationCode != 0, kmip.RevocationReason{
 			RevocationReasonCode: kmip.RevocationReasonCode(o.RevocationCode), RevocationMessage: o.RevocationMessage,
 		})
@@ -109,8 +111,8 @@ var attributes = []attribute{
 	{name: kmip.AttributeNameObjectGroup, access: deletable, multiple: true},
 	{
 		name: kmip.AttributeNameFresh, since: 1, access: initial,
-		get: func(o objects.Object) any { return when(cryptographic(o), o.Fresh) },
-		set: typed(func(_ *directory.Object, fresh bool) error {
+		get: func(o kmipobjects.Object) any { return when(cryptographic(o), o.Fresh) },
+		set: typed(func(_ *entity.Object, fresh bool) error {
 			if !fresh {
 				return invalidField("a new object is always fresh; omit the attribute Fresh")
 			}
@@ -120,13 +122,13 @@ var attributes = []attribute{
 	{name: kmip.AttributeNameLink, access: deletable, multiple: true, byName: true},
 	{name: kmip.AttributeNameApplicationSpecificInformation, access: deletable, multiple: true},
 	{name: kmip.AttributeNameContactInformation, access: deletable},
-	{name: kmip.AttributeNameLastChangeDate, get: func(o objects.Object) any { return date(o.UpdatedAt) }},
+	{name: kmip.AttributeNameLastChangeDate, get: func(o kmipobjects.Object) any { return date(o.UpdatedAt) }},
 	{name: kmip.AttributeNameAlternativeName, since: 2, access: deletable, multiple: true},
 	{name: kmip.AttributeNameKeyValuePresent, since: 2}, // only objects without material have it, which Register rejects
 	{name: kmip.AttributeNameKeyValueLocation, since: 2, access: deletable, multiple: true},
 	{
 		name: kmip.AttributeNameOriginalCreationDate, since: 2, access: initial, byName: true,
-		get: func(o objects.Object) any {
+		get: func(o kmipobjects.Object) any {
 			if o.Generated {
 				return date(o.CreatedAt)
 			}
@@ -135,7 +137,7 @@ var attributes = []attribute{
 	},
 	{
 		name: kmip.AttributeNameRandomNumberGenerator, since: 3, access: initial, byName: true,
-		get: func(o objects.Object) any {
+		get: func(o kmipobjects.Object) any {
 			if o.Generated {
 				return generator
 			}
@@ -147,16 +149,16 @@ var attributes = []attribute{
 	{name: kmip.AttributeNameComment, since: 4, access: deletable},
 	{
 		name: kmip.AttributeNameSensitive, since: 4, access: modifiable,
-		get: func(o objects.Object) any { return o.Sensitive },
-		set: assign(func(o *directory.Object, sensitive bool) { o.Sensitive = sensitive }),
+		get: func(o kmipobjects.Object) any { return o.Sensitive },
+		set: assign(func(o *entity.Object, sensitive bool) { o.Sensitive = sensitive }),
 	},
-	{name: kmip.AttributeNameAlwaysSensitive, since: 4, byName: true, get: func(o objects.Object) any { return o.AlwaysSensitive }},
+	{name: kmip.AttributeNameAlwaysSensitive, since: 4, byName: true, get: func(o kmipobjects.Object) any { return o.AlwaysSensitive }},
 	{
 		name: kmip.AttributeNameExtractable, since: 4, access: modifiable, byName: true,
-		get: func(o objects.Object) any { return !o.NotExtractable },
-		set: assign(func(o *directory.Object, extractable bool) { o.NotExtractable = !extractable }),
+		get: func(o kmipobjects.Object) any { return !o.NotExtractable },
+		set: assign(func(o *entity.Object, extractable bool) { o.NotExtractable = !extractable }),
 	},
-	{name: kmip.AttributeNameNeverExtractable, since: 4, byName: true, get: func(o objects.Object) any { return o.NeverExtractable }},
+	{name: kmip.AttributeNameNeverExtractable, since: 4, byName: true, get: func(o kmipobjects.Object) any { return o.NeverExtractable }},
 }
 
 // onlyByName reports whether GetAttributes returns the attribute only on request. PyKMIP also fails on the Digest of
@@ -204,25 +206,25 @@ func errUnknownAttribute(name kmip.AttributeName, version kmip.ProtocolVersion) 
 }
 
 // cryptographic reports whether the object is a key, a certificate or secret data.
-func cryptographic(o objects.Object) bool {
-	return o.Type != directory.ObjectOpaque && o.Type != directory.ObjectTemplate
+func cryptographic(o kmipobjects.Object) bool {
+	return o.Type != entity.ObjectOpaque && o.Type != entity.ObjectTemplate
 }
 
-func digest(o objects.Object) any {
+func digest(o kmipobjects.Object) any {
 	format := kmip.KeyFormatType(o.Format)
 	if format == 0 || format == kmip.KeyFormatTypeTransparentSymmetricKey {
 		format = kmip.KeyFormatTypeRaw
 	}
-	return when(len(o.Digest) > 0 && o.Type != directory.ObjectTemplate, kmip.Digest{
+	return when(len(o.Digest) > 0 && o.Type != entity.ObjectTemplate, kmip.Digest{
 		HashingAlgorithm: kmip.HashingAlgorithmSHA_256, DigestValue: o.Digest, KeyFormatType: format,
 	})
 }
 
-func clientDate(name kmip.AttributeName, field func(*directory.Object) *int64) attribute {
+func clientDate(name kmip.AttributeName, field func(*entity.Object) *int64) attribute {
 	return attribute{
 		name: name, access: modifiable,
-		get: func(o objects.Object) any { return date(*field(o.Object)) },
-		set: typed(func(o *directory.Object, t time.Time) (err error) {
+		get: func(o kmipobjects.Object) any { return date(*field(o.Object)) },
+		set: typed(func(o *entity.Object, t time.Time) (err error) {
 			*field(o), err = storedDate(t)
 			return err
 		}),
@@ -249,12 +251,12 @@ func when[V any](present bool, value V) any {
 }
 
 // typed adapts a setter to the value's type, which the library chooses by the attribute's name.
-func typed[V any](set func(*directory.Object, V) error) func(*directory.Object, any) error {
-	return func(o *directory.Object, value any) error { return set(o, value.(V)) }
+func typed[V any](set func(*entity.Object, V) error) func(*entity.Object, any) error {
+	return func(o *entity.Object, value any) error { return set(o, value.(V)) }
 }
 
-func assign[V any](set func(*directory.Object, V)) func(*directory.Object, any) error {
-	return typed(func(o *directory.Object, value V) error {
+func assign[V any](set func(*entity.Object, V)) func(*entity.Object, any) error {
+	return typed(func(o *entity.Object, value V) error {
 		set(o, value)
 		return nil
 	})

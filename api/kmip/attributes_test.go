@@ -11,7 +11,7 @@ import (
 	"github.com/ovh/kmip-go/ttlv"
 
 	adapter "cryptoserve/api/kmip"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func indexed(a kmip.Attribute, index int32) kmip.Attribute {
@@ -101,7 +101,7 @@ func TestCustomAttributeTypes(t *testing.T) {
 		if found := c.locate(attr("x-a", wire)); !slices.Equal(found, []string{id}) {
 			t.Errorf("%T: located %v", value, found)
 		}
-		stored := directory.ObjectAttribute{Value: ttlv.MarshalTTLV(wire)}
+		stored := entity.ObjectAttribute{Value: ttlv.MarshalTTLV(wire)}
 		if got := adapter.AttributeText(stored); got != text || !slices.Equal(stored.Value, ttlv.MarshalTTLV(wire)) {
 			t.Errorf("%T is displayed as %q instead of %q, or was modified", value, got, text)
 		}

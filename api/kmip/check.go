@@ -7,7 +7,7 @@ import (
 
 	"github.com/ovh/kmip-go"
 
-	"cryptoserve/engine/objects"
+	"cryptoserve/engine/kmipobjects"
 )
 
 // checkPayload is both the request and the response of Check (KMIP 1.4 section 4.10), which the library lacks.
@@ -22,7 +22,7 @@ type checkPayload struct {
 type checkError struct {
 	error
 
-	denied objects.Intent
+	denied kmipobjects.Intent
 }
 
 func (e checkError) Unwrap() error { return e.error }
@@ -37,8 +37,8 @@ func check(ctx context.Context, r *request, p *checkPayload) (any, error) {
 	if p.UsageLimitsCount < 0 {
 		return nil, invalidField("the Usage Limits Count must not be negative")
 	}
-	denied, err := r.engine.CheckObject(ctx, r.call, id, objects.Intent{UsageMask: unsigned(p.CryptographicUsageMask), Lease: p.LeaseTime})
-	if errors.Is(err, objects.ErrUsage) || errors.Is(err, objects.ErrState) {
+	denied, err := r.engine.CheckObject(ctx, r.call, id, kmipobjects.Intent{UsageMask: unsigned(p.CryptographicUsageMask), Lease: p.LeaseTime})
+	if errors.Is(err, kmipobjects.ErrUsage) || errors.Is(err, kmipobjects.ErrState) {
 		err = checkError{err, denied}
 	}
 	return &checkPayload{UniqueIdentifier: id}, err

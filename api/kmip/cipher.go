@@ -10,8 +10,8 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 )
 
 var errStreaming = unsupported("multi-part operations are not supported; send all data in one request")
@@ -25,7 +25,7 @@ type cipherResponse struct {
 }
 
 func encrypt(ctx context.Context, r *request, p *payloads.EncryptRequestPayload) (any, error) {
-	in := objects.Message{Data: r.secret(p.Data), IV: p.IVCounterNonce, AAD: p.AuthenticatedEncryptionAdditionalData}
+	in := kmipobjects.Message{Data: r.secret(p.Data), IV: p.IVCounterNonce, AAD: p.AuthenticatedEncryptionAdditionalData}
 	if multiPart(p.CorrelationValue, p.InitIndicator, p.FinalIndicator) {
 		return nil, errStreaming
 	}
@@ -48,7 +48,7 @@ func encrypt(ctx context.Context, r *request, p *payloads.EncryptRequestPayload)
 }
 
 func decrypt(ctx context.Context, r *request, p *payloads.DecryptRequestPayload) (any, error) {
-	in := objects.Message{
+	in := kmipobjects.Message{
 		Data: p.Data, IV: p.IVCounterNonce, AAD: p.AuthenticatedEncryptionAdditionalData, Tag: p.AuthenticatedEncryptionTag,
 	}
 	if multiPart(p.CorrelationValue, p.InitIndicator, p.FinalIndicator) {
@@ -68,33 +68,33 @@ func multiPart(correlation []byte, first, last *bool) bool {
 
 // cipherFor returns a function that chooses the cipher for a key. If the request has no parameters, it uses the key's
 // Cryptographic Parameters attribute.
-func cipherFor(given *kmip.CryptographicParameters, iv []byte) func(objects.Object) (objects.Cipher, error) {
-	return func(o objects.Object) (objects.Cipher, error) {
+func cipherFor(given *kmip.CryptographicParameters, iv []byte) func(kmipobjects.Object) (kmipobjects.Cipher, error) {
+	return func(o kmipobjects.Object) (kmipobjects.Cipher, error) {
 		p, stored := firstStored(o.Object, kmip.AttributeNameCryptographicParameters).(kmip.CryptographicParameters)
 		switch {
 		case given != nil:
 			p = *given
 		case !stored:
-			return objects.Cipher{}, failure(fault.Malformed, kmip.ResultReasonMissingData,
+			return kmipobjects.Cipher{}, failure(fault.Malformed, kmip.ResultReasonMissingData,
 				"neither the request nor the key has Cryptographic Parameters; specify a Block Cipher Mode or Padding Method")
 		}
-		if differ(directory.ObjectAlgorithm(p.CryptographicAlgorithm), o.Algorithm) {
-			return objects.Cipher{}, invalidField("the Cryptographic Algorithm in the parameters differs from that of the key")
+		if differ(entity.ObjectAlgorithm(p.CryptographicAlgorithm), o.Algorithm) {
+			return kmipobjects.Cipher{}, invalidField("the Cryptographic Algorithm in the parameters differs from that of the key")
 		}
-		if o.Type == directory.ObjectSymmetricKey {
+		if o.Type == entity.ObjectSymmetricKey {
 			return blockCipher(&p, iv)
 		}
 		return oaepCipher(&p)
 	}
 }
 
-func blockCipher(p *kmip.CryptographicParameters, iv []byte) (c objects.Cipher, err error) {
+func blockCipher(p *kmip.CryptographicParameters, iv []byte) (c kmipobjects.Cipher, err error) {
 	ivBits := 0 // of a generated IV
 	switch p.BlockCipherMode {
 	case kmip.BlockCipherModeGCM:
-		c.Mode, c.TagBytes, ivBits = objects.ModeGCM, int(p.TagLength), 96
+		c.Mode, c.TagBytes, ivBits = kmipobjects.ModeGCM, int(p.TagLength), 96
 	case kmip.BlockCipherModeCBC:
-		c.Mode, ivBits = objects.ModeCBC, 128
+		c.Mode, ivBits = kmipobjects.ModeCBC, 128
 	default:
 		return c, unsupported("the Block Cipher Mode %s is not supported; use GCM or CBC", enumName(p.BlockCipherMode))
 	}
@@ -104,11 +104,11 @@ func blockCipher(p *kmip.CryptographicParameters, iv []byte) (c objects.Cipher, 
 	}
 	switch p.PaddingMethod {
 	case 0, kmip.PaddingMethodNone:
-		c.Padding = objects.PadNone
+		c.Padding = kmipobjects.PadNone
 	case kmip.PaddingMethodPKCS5:
-		c.Padding = objects.PadPKCS5
+		c.Padding = kmipobjects.PadPKCS5
 	case kmip.PaddingMethodANSIX9_23:
-		c.Padding = objects.PadX923
+		c.Padding = kmipobjects.PadX923
 	default:
 		return c, unsupported("the Padding Method %s is not supported; use None, PKCS5 or ANSI X9.23", enumName(p.PaddingMethod))
 	}
@@ -121,9 +121,9 @@ var hashes = map[kmip.HashingAlgorithm]crypto.Hash{
 	kmip.HashingAlgorithmSHA_512: crypto.SHA512,
 }
 
-func oaepCipher(p *kmip.CryptographicParameters) (objects.Cipher, error) {
-	c := objects.Cipher{
-		Mode: objects.ModeOAEP, Label: p.PSource,
+func oaepCipher(p *kmip.CryptographicParameters) (kmipobjects.Cipher, error) {
+	c := kmipobjects.Cipher{
+		Mode: kmipobjects.ModeOAEP, Label: p.PSource,
 		Hash: hashes[p.HashingAlgorithm], MaskHash: hashes[cmp.Or(p.MaskGeneratorHashingAlgorithm, p.HashingAlgorithm)],
 	}
 	if p.PaddingMethod != kmip.PaddingMethodOAEP || c.Hash == 0 || c.MaskHash == 0 || p.MaskGenerator > kmip.MaskGeneratorMGF1 {

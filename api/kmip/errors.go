@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/objects"
+	"cryptoserve/engine/kmipobjects"
 )
 
 const (
@@ -61,13 +61,13 @@ func reasonOf(err error, version kmip.ProtocolVersion) kmip.ResultReason {
 	switch e, specific := errors.AsType[reasonError](err); {
 	case specific:
 		return e.reason
-	case errors.Is(err, objects.ErrDestroyed):
+	case errors.Is(err, kmipobjects.ErrDestroyed):
 		return kmip.ResultReasonItemNotFound
-	case errors.Is(err, objects.ErrNameTaken):
+	case errors.Is(err, kmipobjects.ErrNameTaken):
 		return kmip.ResultReasonInvalidField
-	case errors.Is(err, objects.ErrSensitive) && atLeast(version, kmip.V1_4):
+	case errors.Is(err, kmipobjects.ErrSensitive) && atLeast(version, kmip.V1_4):
 		return kmip.ResultReasonSensitive
-	case errors.Is(err, objects.ErrNotExtractable) && atLeast(version, kmip.V1_4):
+	case errors.Is(err, kmipobjects.ErrNotExtractable) && atLeast(version, kmip.V1_4):
 		return kmip.ResultReasonNotExtractable
 	default:
 		return cmp.Or(kindReasons[fault.Of(err)], kmip.ResultReasonGeneralFailure)

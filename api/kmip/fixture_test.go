@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -45,11 +45,11 @@ func newClient(tb testing.TB, version kmip.ProtocolVersion) *client {
 }
 
 func addClient(tb testing.TB, n *enginetest.Node, name string, version kmip.ProtocolVersion) *client {
-	n.Apply(command.CreateSecretStore{Store: directory.SecretStore{
+	n.Apply(command.CreateSecretStore{Store: entity.SecretStore{
 		Tenant: enginetest.TenantID, Name: name, ID: name, CreatedAt: enginetest.Start, KMIP: true,
 	}})
 	app, err := n.Engine.CreateApplication(tb.Context(), n.Call(), iam.ApplicationSpec{
-		Name: name, SecretGrants: []directory.SecretGrant{{Store: name, Path: "*", Read: true, Write: true}},
+		Name: name, SecretGrants: []entity.SecretGrant{{Store: name, Path: "*", Read: true, Write: true}},
 	})
 	n.Check(err)
 	return &client{

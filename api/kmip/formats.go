@@ -11,16 +11,16 @@ import (
 	"github.com/ovh/kmip-go"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 )
 
 // keyFormats lists the key format types of each object type that has a Key Block.
-var keyFormats = map[directory.ObjectType][]kmip.KeyFormatType{
-	directory.ObjectSymmetricKey: {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque, kmip.KeyFormatTypeTransparentSymmetricKey},
-	directory.ObjectSecretData:   {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque},
-	directory.ObjectPublicKey:    {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque, kmip.KeyFormatTypePKCS_1, kmip.KeyFormatTypeX_509},
-	directory.ObjectPrivateKey: {
+var keyFormats = map[entity.ObjectType][]kmip.KeyFormatType{
+	entity.ObjectSymmetricKey: {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque, kmip.KeyFormatTypeTransparentSymmetricKey},
+	entity.ObjectSecretData:   {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque},
+	entity.ObjectPublicKey:    {kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque, kmip.KeyFormatTypePKCS_1, kmip.KeyFormatTypeX_509},
+	entity.ObjectPrivateKey: {
 		kmip.KeyFormatTypeRaw, kmip.KeyFormatTypeOpaque, kmip.KeyFormatTypePKCS_1, kmip.KeyFormatTypePKCS_8,
 		kmip.KeyFormatTypeECPrivateKey,
 	},
@@ -38,18 +38,18 @@ func errFormat(format kmip.KeyFormatType, supported []kmip.KeyFormatType) error 
 }
 
 // convert returns the material of a key in the given format.
-func (r *request) convert(o objects.Object, material []byte, format kmip.KeyFormatType) ([]byte, error) {
+func (r *request) convert(o kmipobjects.Object, material []byte, format kmip.KeyFormatType) ([]byte, error) {
 	stored := kmip.KeyFormatType(o.Format)
 	switch {
 	case format == stored:
 		return material, nil
-	case o.Type == directory.ObjectSymmetricKey || o.Type == directory.ObjectSecretData:
+	case o.Type == entity.ObjectSymmetricKey || o.Type == entity.ObjectSecretData:
 		if !slices.Contains(keyFormats[o.Type], format) {
 			return nil, errFormat(format, keyFormats[o.Type])
 		}
 		return material, nil // the same bytes in every format
 	}
-	material, err := marshalKey(o.Type, format, objects.ParseKey(o.Type, material))
+	material, err := marshalKey(o.Type, format, kmipobjects.ParseKey(o.Type, material))
 	if err != nil {
 		return nil, errFormat(format, []kmip.KeyFormatType{stored})
 	}
@@ -57,7 +57,7 @@ func (r *request) convert(o objects.Object, material []byte, format kmip.KeyForm
 }
 
 // marshalKey fails if the key is nil or has no encoding in the format.
-func marshalKey(t directory.ObjectType, format kmip.KeyFormatType, key any) ([]byte, error) {
+func marshalKey(t entity.ObjectType, format kmip.KeyFormatType, key any) ([]byte, error) {
 	switch k := key.(type) {
 	case *rsa.PublicKey:
 		if format == kmip.KeyFormatTypePKCS_1 {
@@ -73,9 +73,9 @@ func marshalKey(t directory.ObjectType, format kmip.KeyFormatType, key any) ([]b
 		}
 	}
 	switch {
-	case format == kmip.KeyFormatTypeX_509 && t == directory.ObjectPublicKey:
+	case format == kmip.KeyFormatTypeX_509 && t == entity.ObjectPublicKey:
 		return x509.MarshalPKIXPublicKey(key)
-	case format == kmip.KeyFormatTypePKCS_8 && t == directory.ObjectPrivateKey:
+	case format == kmip.KeyFormatTypePKCS_8 && t == entity.ObjectPrivateKey:
 		return x509.MarshalPKCS8PrivateKey(key)
 	default:
 		return nil, errNoConversion

@@ -10,8 +10,8 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 )
 
 // get ignores the Key Wrap Type, because no stored key is wrapped.
@@ -36,7 +36,7 @@ func get(ctx context.Context, r *request, p *payloads.GetRequestPayload) (any, e
 }
 
 // getObject returns an object and its material, which is valid until the response is encoded.
-func (r *request) getObject(ctx context.Context, id string) (objects.Object, []byte, error) {
+func (r *request) getObject(ctx context.Context, id string) (kmipobjects.Object, []byte, error) {
 	o, material, err := r.engine.GetObject(ctx, r.call, id)
 	if err != nil {
 		return o, nil, err
@@ -46,7 +46,7 @@ func (r *request) getObject(ctx context.Context, id string) (objects.Object, []b
 }
 
 // managedObject returns an object as it appears in a response. format is 0 for the format in which it is stored.
-func (r *request) managedObject(o objects.Object, material []byte, format kmip.KeyFormatType) (kmip.Object, error) {
+func (r *request) managedObject(o kmipobjects.Object, material []byte, format kmip.KeyFormatType) (kmip.Object, error) {
 	switch kmip.ObjectType(o.Type) {
 	case kmip.ObjectTypeCertificate:
 		return &kmip.Certificate{CertificateType: kmip.CertificateType(o.Subtype), CertificateValue: material}, nil
@@ -65,7 +65,7 @@ func (r *request) managedObject(o objects.Object, material []byte, format kmip.K
 }
 
 // key returns an object that has a Key Block. Its Key Value has no attributes, because Veeam cannot decode them.
-func (r *request) key(o objects.Object, material []byte, format kmip.KeyFormatType) (kmip.Object, error) {
+func (r *request) key(o kmipobjects.Object, material []byte, format kmip.KeyFormatType) (kmip.Object, error) {
 	material, err := r.convert(o, material, format)
 	if err != nil {
 		return nil, err
@@ -79,11 +79,11 @@ func (r *request) key(o objects.Object, material []byte, format kmip.KeyFormatTy
 		CryptographicAlgorithm: kmip.CryptographicAlgorithm(o.Algorithm), CryptographicLength: signed(o.Length),
 	}
 	switch o.Type {
-	case directory.ObjectSymmetricKey:
+	case entity.ObjectSymmetricKey:
 		return &kmip.SymmetricKey{KeyBlock: block}, nil
-	case directory.ObjectPublicKey:
+	case entity.ObjectPublicKey:
 		return &kmip.PublicKey{KeyBlock: block}, nil
-	case directory.ObjectPrivateKey:
+	case entity.ObjectPrivateKey:
 		return &kmip.PrivateKey{KeyBlock: block}, nil
 	default:
 		return &kmip.SecretData{SecretDataType: kmip.SecretDataType(o.Subtype), KeyBlock: block}, nil

@@ -10,8 +10,8 @@ import (
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/ttlv"
 
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 )
 
 // instance is one value of an attribute. Its index stays the same when other instances are added or deleted.
@@ -26,7 +26,7 @@ var defaultNames = []string{
 }
 
 // instances returns the attribute's values in an object.
-func (a *attribute) instances(o objects.Object) []instance {
+func (a *attribute) instances(o kmipobjects.Object) []instance {
 	var all []instance
 	switch {
 	case a.get != nil:
@@ -48,8 +48,8 @@ func (a *attribute) instances(o objects.Object) []instance {
 }
 
 // instance returns the instance with the given index.
-func (a *attribute) instance(o *directory.Object, index uint32) (instance, bool) {
-	for _, in := range a.instances(objects.Object{Object: o}) {
+func (a *attribute) instance(o *entity.Object, index uint32) (instance, bool) {
+	for _, in := range a.instances(kmipobjects.Object{Object: o}) {
 		if in.index == index {
 			return in, true
 		}
@@ -58,9 +58,9 @@ func (a *attribute) instance(o *directory.Object, index uint32) (instance, bool)
 }
 
 // nextIndex returns the index for a new instance.
-func (a *attribute) nextIndex(o *directory.Object) (next uint32) {
+func (a *attribute) nextIndex(o *entity.Object) (next uint32) {
 	if a.multiple {
-		for _, in := range a.instances(objects.Object{Object: o}) {
+		for _, in := range a.instances(kmipobjects.Object{Object: o}) {
 			next = max(next, in.index+1)
 		}
 	}
@@ -68,7 +68,7 @@ func (a *attribute) nextIndex(o *directory.Object) (next uint32) {
 }
 
 // put adds or replaces an instance.
-func (a *attribute) put(o *directory.Object, in instance) error {
+func (a *attribute) put(o *entity.Object, in instance) error {
 	if a.set != nil {
 		return a.set(o, in.value)
 	}
@@ -77,16 +77,16 @@ func (a *attribute) put(o *directory.Object, in instance) error {
 		if v.NameType == 0 {
 			return invalidField("the Name has no Name Type")
 		}
-		name := directory.ObjectName{
+		name := entity.ObjectName{
 			Index: in.index, Value: v.NameValue, Type: uint32(v.NameType), Shared: slices.Contains(defaultNames, v.NameValue),
 		}
-		o.Names = replaceOrAppend(o.Names, name, func(n directory.ObjectName) bool { return n.Index == in.index })
+		o.Names = replaceOrAppend(o.Names, name, func(n entity.ObjectName) bool { return n.Index == in.index })
 	case kmip.Link:
 		if v.LinkType == 0 {
 			return invalidField("the Link has no Link Type")
 		}
-		o.Links = replaceOrAppend(o.Links, directory.ObjectLink{Index: in.index, ID: v.LinkedObjectIdentifier, Type: uint32(v.LinkType)},
-			func(l directory.ObjectLink) bool { return l.Index == in.index })
+		o.Links = replaceOrAppend(o.Links, entity.ObjectLink{Index: in.index, ID: v.LinkedObjectIdentifier, Type: uint32(v.LinkType)},
+			func(l entity.ObjectLink) bool { return l.Index == in.index })
 	default:
 		store(o, a.name, in)
 	}
@@ -94,12 +94,12 @@ func (a *attribute) put(o *directory.Object, in instance) error {
 }
 
 // remove deletes an instance of a deletable attribute.
-func (a *attribute) remove(o *directory.Object, index uint32) {
+func (a *attribute) remove(o *entity.Object, index uint32) {
 	switch a.name {
 	case kmip.AttributeNameName:
-		o.Names = slices.DeleteFunc(o.Names, func(n directory.ObjectName) bool { return n.Index == index })
+		o.Names = slices.DeleteFunc(o.Names, func(n entity.ObjectName) bool { return n.Index == index })
 	case kmip.AttributeNameLink:
-		o.Links = slices.DeleteFunc(o.Links, func(l directory.ObjectLink) bool { return l.Index == index })
+		o.Links = slices.DeleteFunc(o.Links, func(l entity.ObjectLink) bool { return l.Index == index })
 	default:
 		o.Attributes = slices.DeleteFunc(o.Attributes, isInstance(a.name, index))
 	}
@@ -115,15 +115,15 @@ func (a *attribute) wire(in instance) kmip.Attribute {
 }
 
 // store adds or replaces an instance in Object.Attributes. The stored value is the TTLV item Attribute Value.
-func store(o *directory.Object, name kmip.AttributeName, in instance) {
-	stored := directory.ObjectAttribute{Index: in.index, Name: string(name), Value: encodeValue(in.value)}
+func store(o *entity.Object, name kmip.AttributeName, in instance) {
+	stored := entity.ObjectAttribute{Index: in.index, Name: string(name), Value: encodeValue(in.value)}
 	o.Attributes = replaceOrAppend(o.Attributes, stored, isInstance(name, in.index))
 }
 
 func encodeValue(value any) []byte { return encode(latestVersion, kmip.TagAttributeValue, value, 0) }
 
 // storedInstances decodes the instances of an attribute in Object.Attributes.
-func storedInstances(o *directory.Object, name kmip.AttributeName) []instance {
+func storedInstances(o *entity.Object, name kmip.AttributeName) []instance {
 	var all []instance
 	for _, stored := range o.Attributes {
 		if stored.Name != string(name) {
@@ -142,7 +142,7 @@ func storedInstances(o *directory.Object, name kmip.AttributeName) []instance {
 }
 
 // firstStored returns the first value of an attribute in Object.Attributes, or nil.
-func firstStored(o *directory.Object, name kmip.AttributeName) any {
+func firstStored(o *entity.Object, name kmip.AttributeName) any {
 	if all := storedInstances(o, name); len(all) > 0 {
 		return all[0].value
 	}
@@ -151,16 +151,16 @@ func firstStored(o *directory.Object, name kmip.AttributeName) any {
 
 // AttributeText returns the value of a stored attribute for display. It shows only the size of a byte string, which may
 // be a secret.
-func AttributeText(stored directory.ObjectAttribute) string {
+func AttributeText(stored entity.ObjectAttribute) string {
 	return attributeText(stored, func(b []byte) string { return fmt.Sprintf("%d bytes", len(b)) })
 }
 
 // FullAttributeText is like AttributeText, but shows byte strings in hexadecimal.
-func FullAttributeText(stored directory.ObjectAttribute) string {
+func FullAttributeText(stored entity.ObjectAttribute) string {
 	return attributeText(stored, func(b []byte) string { return fmt.Sprintf("0x%x", b) })
 }
 
-func attributeText(stored directory.ObjectAttribute, bytesText func([]byte) string) string {
+func attributeText(stored entity.ObjectAttribute, bytesText func([]byte) string) string {
 	var value ttlv.Value
 	if decodeLeniently(item{tag: kmip.TagAttributeValue, raw: slices.Clone(stored.Value)}, &value) != nil {
 		return bytesText(stored.Value)
@@ -190,8 +190,8 @@ func valueText(value ttlv.Value, bytesText func([]byte) string) string {
 	}
 }
 
-func isInstance(name kmip.AttributeName, index uint32) func(directory.ObjectAttribute) bool {
-	return func(a directory.ObjectAttribute) bool { return a.Name == string(name) && a.Index == index }
+func isInstance(name kmip.AttributeName, index uint32) func(entity.ObjectAttribute) bool {
+	return func(a entity.ObjectAttribute) bool { return a.Name == string(name) && a.Index == index }
 }
 
 func replaceOrAppend[E any](list []E, e E, same func(E) bool) []E {

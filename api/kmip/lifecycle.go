@@ -6,7 +6,7 @@ import (
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/payloads"
 
-	"cryptoserve/engine/objects"
+	"cryptoserve/engine/kmipobjects"
 )
 
 func activate(ctx context.Context, r *request, p *payloads.ActivateRequestPayload) (any, error) {
@@ -26,7 +26,7 @@ func revoke(ctx context.Context, r *request, p *payloads.RevokeRequestPayload) (
 	if code == 0 {
 		return nil, invalidField("the Revocation Reason has no Revocation Reason Code")
 	}
-	revocation := objects.Revocation{
+	revocation := kmipobjects.Revocation{
 		Code: uint32(code), Message: p.RevocationReason.RevocationMessage,
 		Compromised: code == kmip.RevocationReasonCodeKeyCompromise || code == kmip.RevocationReasonCodeCACompromise,
 	}

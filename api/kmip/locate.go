@@ -11,8 +11,8 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 	"github.com/ovh/kmip-go/ttlv"
 
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 )
 
 // criterion reports whether an object matches one attribute of a Locate request.
-type criterion func(objects.Object) bool
+type criterion func(kmipobjects.Object) bool
 
 // unwrapAndLocate also accepts attributes inside a Template-Attribute structure, as FortiGate sends them.
 func unwrapAndLocate(ctx context.Context, r *request) (any, error) {
@@ -50,7 +50,7 @@ func locate(ctx context.Context, r *request, p *payloads.LocateRequestPayload) (
 	if err != nil {
 		return nil, err
 	}
-	q := objects.Query{Offset: int(p.OffsetItems), Max: int(p.MaximumItems), Match: func(o objects.Object) bool {
+	q := kmipobjects.Query{Offset: int(p.OffsetItems), Max: int(p.MaximumItems), Match: func(o kmipobjects.Object) bool {
 		return !slices.ContainsFunc(criteria, func(matches criterion) bool { return !matches(o) })
 	}}
 	for _, given := range p.Attribute { // let the engine use an index
@@ -96,7 +96,7 @@ func (r *request) criteria(p *payloads.LocateRequestPayload) ([]criterion, error
 	}
 	var criteria []criterion
 	if p.StorageStatusMask != 0 && p.StorageStatusMask&kmip.StorageStatusOnlineStorage == 0 {
-		criteria = append(criteria, func(objects.Object) bool { return false }) // nothing is archived
+		criteria = append(criteria, func(kmipobjects.Object) bool { return false }) // nothing is archived
 	}
 	for _, g := range given {
 		a, known := attributeNamed(g.AttributeName, r.version)
@@ -132,7 +132,7 @@ func (a *attribute) criterion(wanted any) criterion {
 	encoded, _ := firstItem(encodeValue(wanted))
 	switch w := wanted.(type) {
 	case kmip.CryptographicUsageMask:
-		return func(o objects.Object) bool { return o.UsageMask&unsigned(w) == unsigned(w) }
+		return func(o kmipobjects.Object) bool { return o.UsageMask&unsigned(w) == unsigned(w) }
 	case kmip.Name:
 		return a.anyInstance(func(value any) bool {
 			name, _ := value.(kmip.Name)
@@ -147,14 +147,14 @@ func (a *attribute) criterion(wanted any) criterion {
 	}
 	switch {
 	case a.get == nil: // compare stored values without decoding them, because a request may scan every object
-		return func(o objects.Object) bool {
-			return slices.ContainsFunc(o.Attributes, func(stored directory.ObjectAttribute) bool {
+		return func(o kmipobjects.Object) bool {
+			return slices.ContainsFunc(o.Attributes, func(stored entity.ObjectAttribute) bool {
 				value, _ := firstItem(stored.Value)
 				return stored.Name == string(a.name) && includes(value, encoded)
 			})
 		}
 	case encoded.kind != ttlv.TypeStructure:
-		return func(o objects.Object) bool { return a.get(o) == wanted }
+		return func(o kmipobjects.Object) bool { return a.get(o) == wanted }
 	default:
 		return a.anyInstance(func(value any) bool {
 			actual, _ := firstItem(encodeValue(value))
@@ -164,7 +164,7 @@ func (a *attribute) criterion(wanted any) criterion {
 }
 
 func (a *attribute) anyInstance(matches func(value any) bool) criterion {
-	return func(o objects.Object) bool {
+	return func(o kmipobjects.Object) bool {
 		return slices.ContainsFunc(a.instances(o), func(in instance) bool { return matches(in.value) })
 	}
 }

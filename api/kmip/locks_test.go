@@ -10,7 +10,7 @@ import (
 
 	adapter "cryptoserve/api/kmip"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // obtainable reports whether a client can fetch a key, decrypt with it, and locate it by the given attributes.
@@ -28,7 +28,7 @@ func decryption(id string) *payloads.DecryptRequestPayload {
 }
 
 // checkUndo requires that a change had the effect that its classification says, and that an owner can undo a lock.
-func (c *client) checkUndo(what, id string, want directory.LockCause, by ...kmip.Attribute) {
+func (c *client) checkUndo(what, id string, want entity.LockCause, by ...kmip.Attribute) {
 	c.tb.Helper()
 	if c.obtainable(id, decryption(id), by...) != (want == "") {
 		c.tb.Errorf("%s: classified as %q, which does not match its effect", what, want)
@@ -49,7 +49,7 @@ func (c *client) checkUndo(what, id string, want directory.LockCause, by ...kmip
 
 func newOwnedClient(t *testing.T) *client {
 	c := newClient(t, kmip.V1_4)
-	c.AddUser(directory.User{ID: "owner", Name: "owner", Email: "owner@example.com", Roles: []directory.Role{directory.Owner}})
+	c.AddUser(entity.User{ID: "owner", Name: "owner", Email: "owner@example.com", Roles: []entity.Role{entity.Owner}})
 	return c
 }
 
@@ -57,14 +57,14 @@ func TestInvariant17EveryModifiableAttributeIsHarmlessOrCanBeUndone(t *testing.T
 	c := newOwnedClient(t)
 	now := c.Clock.Now()
 	type change struct {
-		lock        directory.LockCause // empty if the change leaves the key obtainable
+		lock        entity.LockCause // empty if the change leaves the key obtainable
 		first, next any
 	}
-	text := change{directory.LockAttributes, "a", "b"}
+	text := change{entity.LockAttributes, "a", "b"}
 	changes := map[kmip.AttributeName]change{
-		"Sensitive":          {directory.LockSensitive, false, true},
-		"Extractable":        {directory.LockNotExtractable, true, false},
-		"Process Start Date": {directory.LockProcessStart, nil, now.Add(time.Hour)},
+		"Sensitive":          {entity.LockSensitive, false, true},
+		"Extractable":        {entity.LockNotExtractable, true, false},
+		"Process Start Date": {entity.LockProcessStart, nil, now.Add(time.Hour)},
 		"Activation Date":    {"", now.Add(time.Hour), now.Add(2 * time.Hour)}, // any client can still activate the key
 		"Protect Stop Date":  {"", nil, now},
 		"Deactivation Date":  {"", nil, now},
@@ -102,7 +102,7 @@ func TestInvariant17EveryModifiableAttributeIsHarmlessOrCanBeUndone(t *testing.T
 		if ch.first != nil {
 			initial = []kmip.Attribute{attr(name, ch.first)}
 		}
-		if ch.lock == directory.LockAttributes {
+		if ch.lock == entity.LockAttributes {
 			by = initial
 		}
 		id := c.create(initial...)
@@ -139,12 +139,12 @@ func TestInvariant17EveryKMIPWriteIsHarmlessOrCanBeUndone(t *testing.T) {
 	c := newOwnedClient(t)
 	old := c.create(named("disk"), attr("Activation Date", c.Clock.Now()))
 	c.succeeds(rekey(old), revocation("", kmip.RevocationReasonCodeSuperseded), &payloads.DestroyRequestPayload{})
-	c.checkUndo("rekey", old, directory.LockAttributes, named("disk"))
+	c.checkUndo("rekey", old, entity.LockAttributes, named("disk"))
 	c.has(old, link(kmip.LinkTypeReplacementObjectLink, c.rekey(rekey(old))))
 
 	for _, code := range []kmip.RevocationReasonCode{kmip.RevocationReasonCodeSuperseded, kmip.RevocationReasonCodeKeyCompromise} {
-		for id, lock := range map[string]directory.LockCause{
-			c.create(): directory.LockNeverActivated, c.create(attr("Activation Date", c.Clock.Now())): "",
+		for id, lock := range map[string]entity.LockCause{
+			c.create(): entity.LockNeverActivated, c.create(attr("Activation Date", c.Clock.Now())): "",
 		} {
 			c.succeeds(&payloads.RevokeRequestPayload{UniqueIdentifier: id, RevocationReason: kmip.RevocationReason{RevocationReasonCode: code}})
 			c.checkUndo("revoke", id, lock)

@@ -8,12 +8,12 @@ import (
 	"github.com/ovh/kmip-go"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/objects"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/record/entity"
 )
 
 // templateType is the object type Template, which KMIP 1.3 deprecates but the storage array profile requires.
-const templateType = kmip.ObjectType(directory.ObjectTemplate)
+const templateType = kmip.ObjectType(entity.ObjectTemplate)
 
 const (
 	maxTemplates = 8 // in one Template-Attribute structure
@@ -26,8 +26,8 @@ type template struct{ Attribute []kmip.Attribute }
 
 // draft returns a new object with the attributes of the given structures, which may be nil. For an attribute with a
 // single instance, later structures take precedence, and explicit attributes take precedence over templates.
-func (r *request) draft(ctx context.Context, t kmip.ObjectType, sources ...*kmip.TemplateAttribute) (directory.Object, error) {
-	o := directory.Object{ObjectMaterial: directory.ObjectMaterial{Type: directory.ObjectType(t)}}
+func (r *request) draft(ctx context.Context, t kmip.ObjectType, sources ...*kmip.TemplateAttribute) (entity.Object, error) {
+	o := entity.Object{ObjectMaterial: entity.ObjectMaterial{Type: entity.ObjectType(t)}}
 	for _, source := range sources {
 		err := r.eachList(ctx, source, func(list []kmip.Attribute, version kmip.ProtocolVersion) error { return apply(&o, list, version) })
 		if err != nil {
@@ -61,9 +61,9 @@ func (r *request) eachList(
 }
 
 // apply sets the initial attributes of a new object.
-func apply(o *directory.Object, list []kmip.Attribute, version kmip.ProtocolVersion) error {
+func apply(o *entity.Object, list []kmip.Attribute, version kmip.ProtocolVersion) error {
 	if len(list)+len(o.Attributes) > maxRequestAttributes {
-		return invalidField("the object has too many attributes; use at most %d", directory.MaxObjectAttributes)
+		return invalidField("the object has too many attributes; use at most %d", entity.MaxObjectAttributes)
 	}
 	seen := make(map[kmip.AttributeName][]byte)
 	for _, given := range list {
@@ -85,8 +85,8 @@ func apply(o *directory.Object, list []kmip.Attribute, version kmip.ProtocolVers
 
 // loadTemplate returns the attributes that objects inherit from the named template.
 func (r *request) loadTemplate(ctx context.Context, name string) ([]kmip.Attribute, error) {
-	ids, _, err := r.engine.LocateObjects(ctx, r.call, objects.Query{Name: name, Max: 1, Match: func(o objects.Object) bool {
-		return o.Type == directory.ObjectTemplate && name != ""
+	ids, _, err := r.engine.LocateObjects(ctx, r.call, kmipobjects.Query{Name: name, Max: 1, Match: func(o kmipobjects.Object) bool {
+		return o.Type == entity.ObjectTemplate && name != ""
 	}})
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (r *request) loadTemplate(ctx context.Context, name string) ([]kmip.Attribu
 }
 
 // prepareTemplate returns the material of a new template. As in KMIP 1.0, a Name inside it names the template itself.
-func (r *request) prepareTemplate(o *directory.Object, list []kmip.Attribute) ([]byte, error) {
+func (r *request) prepareTemplate(o *entity.Object, list []kmip.Attribute) ([]byte, error) {
 	var names []kmip.Attribute
 	for _, given := range list {
 		if _, err := writableAttribute(given.AttributeName, r.version, initial); err != nil {

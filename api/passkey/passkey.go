@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 )
 
 const (
@@ -40,13 +40,13 @@ const (
 // RelyingParty runs WebAuthn ceremonies for one origin. It is safe for concurrent use.
 type RelyingParty struct {
 	origin, id string
-	key        secret.Bytes
+	key        sensitive.Bytes
 	now        func() time.Time
 }
 
 // New returns the relying party for an origin. The key encrypts ceremony state and must be the same on all nodes. If
 // now is nil, time.Now is used.
-func New(origin string, key secret.Bytes, now func() time.Time) (*RelyingParty, error) {
+func New(origin string, key sensitive.Bytes, now func() time.Time) (*RelyingParty, error) {
 	origin, id, err := parseOrigin(origin)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func credentialParameters(cose []int) []protocol.CredentialParameter {
 	return list
 }
 
-func (p *RelyingParty) descriptors(u *directory.User) []protocol.CredentialDescriptor {
+func (p *RelyingParty) descriptors(u *entity.User) []protocol.CredentialDescriptor {
 	var list []protocol.CredentialDescriptor
 	for _, k := range u.Passkeys {
 		if k.RelyingParty == p.id {
@@ -164,29 +164,29 @@ func (p *RelyingParty) BeginRegistration(owner iam.PasskeyOwner, session [32]byt
 
 // FinishRegistration verifies a registration response and returns the new, unnamed passkey. The user and session must
 // match those passed to BeginRegistration.
-func (p *RelyingParty) FinishRegistration(state string, response []byte, user string, session [32]byte) (directory.Passkey, error) {
+func (p *RelyingParty) FinishRegistration(state string, response []byte, user string, session [32]byte) (entity.Passkey, error) {
 	ceremony, err := p.resume(state)
 	if err != nil {
-		return directory.Passkey{}, err
+		return entity.Passkey{}, err
 	}
 	if len(ceremony.COSE) == 0 || ceremony.Session != session || ceremony.User != user {
-		return directory.Passkey{}, denied(CauseState)
+		return entity.Passkey{}, denied(CauseState)
 	}
 	parsed, err := protocol.ParseCredentialCreationResponseBytes(response)
 	if err != nil {
-		return directory.Passkey{}, denied(CauseResponse)
+		return entity.Passkey{}, denied(CauseResponse)
 	}
 	_, err = parsed.Verify(ceremony.Challenge, p.id, []string{p.origin}, nil, nil, protocol.TopOriginExplicitVerificationMode, false, true, true, nil,
 		credentialParameters(ceremony.COSE), protocol.AttestationPolicy{}, protocol.SignaturePolicy{})
 	if err != nil {
-		return directory.Passkey{}, denied(CauseVerification)
+		return entity.Passkey{}, denied(CauseVerification)
 	}
 	data := parsed.Response.AttestationObject.AuthData
 	algorithm, err := algorithmOf(data.AttData.CredentialPublicKey)
 	if err != nil {
-		return directory.Passkey{}, err
+		return entity.Passkey{}, err
 	}
-	return directory.Passkey{
+	return entity.Passkey{
 		Credential: data.AttData.CredentialID, PublicKey: data.AttData.CredentialPublicKey, Algorithm: algorithm,
 		Synced: data.Flags.HasBackupEligible(), Counter: data.Counter,
 	}, nil
@@ -219,7 +219,7 @@ func algorithmOf(key []byte) (algs.Name, error) {
 }
 
 // BeginAuthentication starts a passkey sign-in for u, or for any user if u is nil.
-func (p *RelyingParty) BeginAuthentication(u *directory.User) (Ceremony, error) {
+func (p *RelyingParty) BeginAuthentication(u *entity.User) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
@@ -251,7 +251,7 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*iam
 	proof := &iam.PasskeyProof{
 		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), RequiredUser: ceremony.User,
 		Synced: parsed.Response.AuthenticatorData.Flags.HasBackupEligible(),
-		Verify: func(k *directory.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
+		Verify: func(k *entity.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
 	}
 	if proof.User == "" { // the user handle is optional when the ceremony lists allowed credentials
 		proof.User = ceremony.User
@@ -259,7 +259,7 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*iam
 	return proof, nil
 }
 
-func (p *RelyingParty) verify(ceremony *ceremonyState, parsed *protocol.ParsedCredentialAssertionData, k *directory.Passkey) (uint32, error) {
+func (p *RelyingParty) verify(ceremony *ceremonyState, parsed *protocol.ParsedCredentialAssertionData, k *entity.Passkey) (uint32, error) {
 	err := parsed.Verify(ceremony.Challenge, p.id, "", []string{p.origin}, nil, nil, protocol.TopOriginExplicitVerificationMode, false, true, true, k.PublicKey,
 		protocol.SignaturePolicy{})
 	data := parsed.Response.AuthenticatorData

@@ -14,14 +14,14 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 )
 
 const origin = "https://keys.example.org:8443"
 
 var (
-	alice   = &directory.User{ID: "user_0123456789abcdef", Name: "alice"}
+	alice   = &entity.User{ID: "user_0123456789abcdef", Name: "alice"}
 	session = [32]byte{1}
 )
 
@@ -36,7 +36,7 @@ func newSite(t *testing.T, key byte) *site {
 	t.Helper()
 	s := &site{}
 	var err error
-	s.RelyingParty, err = passkey.New(origin, secret.New([]byte(strings.Repeat(string(key), 32))), func() time.Time { return time.Now().Add(s.later) })
+	s.RelyingParty, err = passkey.New(origin, sensitive.New([]byte(strings.Repeat(string(key), 32))), func() time.Time { return time.Now().Add(s.later) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func (s *site) owner() iam.PasskeyOwner {
 }
 
 // make registers a passkey with the authenticator and returns its record.
-func (s *site) make(t *testing.T, a *passkeytest.Authenticator) directory.Passkey {
+func (s *site) make(t *testing.T, a *passkeytest.Authenticator) entity.Passkey {
 	t.Helper()
 	c, err := s.BeginRegistration(s.owner(), session)
 	if err != nil {
@@ -152,7 +152,7 @@ func TestShowRefuses(t *testing.T) {
 	s := newSite(t, 'k')
 	for name, c := range map[string]struct {
 		bend   func(*passkeytest.Authenticator)
-		record func(*directory.Passkey)
+		record func(*entity.Passkey)
 		later  time.Duration
 		cause  fault.Cause
 	}{
@@ -223,7 +223,7 @@ func TestOptions(t *testing.T) {
 	old := k
 	old.RelyingParty, old.Credential = "old.example.org", []byte("elsewhere")
 	u := *alice
-	u.Passkeys = []directory.Passkey{k, old}
+	u.Passkeys = []entity.Passkey{k, old}
 	owner := s.owner()
 	owner.User = &u
 	add, err := s.BeginRegistration(owner, session)

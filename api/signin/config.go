@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // Preset identifies a type of identity provider.
@@ -72,7 +72,7 @@ type ProviderConfig struct {
 	// TenantID is the GUID of the Azure tenant. Multi-tenant values such as "common" are rejected.
 	TenantID     string
 	ClientID     string
-	ClientSecret secret.Bytes
+	ClientSecret sensitive.Bytes
 	// CurrentClientSecret, if set, is called for each login and replaces ClientSecret, so that it can be rotated.
 	CurrentClientSecret func() string
 	// Scopes lists scopes to request in addition to the required ones.
@@ -100,7 +100,7 @@ type Config struct {
 	Providers []ProviderConfig
 	// Key encrypts the cookies. It must be KeyBytes long and the same on all nodes. The caller must not destroy it
 	// while the SignIn is in use.
-	Key secret.Bytes
+	Key sensitive.Bytes
 	// Callback returns the HTTPS redirect URL on this node for a provider. It is required.
 	Callback func(provider string) string
 	// Loopback relaxes validation for loopback addresses, for tests. It allows plain HTTP and lets the google and azure

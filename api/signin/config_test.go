@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/signin"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 func goodConfig() signin.Config {
@@ -19,7 +19,7 @@ func goodConfig() signin.Config {
 func goodProvider() signin.ProviderConfig {
 	return signin.ProviderConfig{
 		Name: "corp", Preset: signin.OIDC, Issuer: "https://login.corp.example", Tenant: "acme",
-		ClientID: "id", ClientSecret: secret.Copy([]byte("hush-hush")),
+		ClientID: "id", ClientSecret: sensitive.Copy([]byte("hush-hush")),
 	}
 }
 
@@ -50,7 +50,7 @@ func TestNew(t *testing.T) {
 			c.Loopback, c.Providers[0].Issuer = true, "http://127.0.0.1:8080"
 		}, ""},
 
-		{"short key", func(c *signin.Config) { c.Key = secret.Copy([]byte("short")) }, "32 bytes"},
+		{"short key", func(c *signin.Config) { c.Key = sensitive.Copy([]byte("short")) }, "32 bytes"},
 		{"no callback", func(c *signin.Config) { c.Callback = nil }, "callback is missing"},
 		{"callback over http", func(c *signin.Config) { c.Callback = func(string) string { return "http://node.example/" } },
 			"the callback is not an https URL"},
@@ -64,7 +64,7 @@ func TestNew(t *testing.T) {
 		{"no preset", provider(func(c *signin.ProviderConfig) { c.Preset = "" }), "the preset must"},
 		{"unknown preset", provider(func(c *signin.ProviderConfig) { c.Preset = "saml" }), "the preset must"},
 		{"no client id", provider(func(c *signin.ProviderConfig) { c.ClientID = "" }), "client ID is missing"},
-		{"no client secret", provider(func(c *signin.ProviderConfig) { c.ClientSecret = secret.Bytes{} }), "client secret is missing"},
+		{"no client secret", provider(func(c *signin.ProviderConfig) { c.ClientSecret = sensitive.Bytes{} }), "client secret is missing"},
 		{"no tenant", provider(func(c *signin.ProviderConfig) { c.Tenant = "" }), "tenant is missing"},
 		{"no issuer", provider(func(c *signin.ProviderConfig) { c.Issuer = "" }), "not an absolute URL"},
 		{"http issuer", provider(func(c *signin.ProviderConfig) { c.Issuer = "http://login.corp.example" }), "not an https URL"},
@@ -140,7 +140,7 @@ func TestNew(t *testing.T) {
 // TestNewTellsAllProblems checks that New reports all configuration errors together.
 func TestNewTellsAllProblems(t *testing.T) {
 	c := goodConfig()
-	c.Key = secret.Bytes{}
+	c.Key = sensitive.Bytes{}
 	c.Providers[0].ClientID, c.Providers[0].Tenant = "", ""
 	_, err := signin.New(c)
 	for _, want := range []string{"32 bytes", "client ID is missing", "tenant is missing"} {

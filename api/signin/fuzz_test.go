@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // FuzzLocalPath looks for an open redirect, as interpreted by net/url or http.Redirect.
@@ -49,7 +49,7 @@ const fuzzCookieKey = "0123456789abcdef0123456789abcdef"
 
 // FuzzOpenCookie checks that only the unmodified cookie decrypts.
 func FuzzOpenCookie(f *testing.F) {
-	key := secret.Copy([]byte(fuzzCookieKey))
+	key := sensitive.Copy([]byte(fuzzCookieKey))
 	const good = sealedCookie
 	for _, seed := range []string{
 		"", "A", good[:43], good[:len(good)-1], good + "A", good + "=",

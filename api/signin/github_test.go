@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/signin"
 	"cryptoserve/api/signin/signintest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // githubUser returns a GitHub account with every field that sign-in uses.
@@ -30,7 +30,7 @@ func githubNode(t *testing.T, u signintest.GitHubUser, edit func(*signin.Provide
 	g := signintest.NewGitHub(t)
 	g.AddUser(u)
 	c := signin.ProviderConfig{
-		Name: "hub", Preset: signin.GitHub, ClientID: g.ClientID, ClientSecret: secret.Copy([]byte(g.ClientSecret)), Tenant: "acme",
+		Name: "hub", Preset: signin.GitHub, ClientID: g.ClientID, ClientSecret: sensitive.Copy([]byte(g.ClientSecret)), Tenant: "acme",
 		RootCAs: g.CA, GitHubEndpoints: signin.GitHubEndpoints{
 			Authorize: g.URL + "/login/oauth/authorize", Token: g.URL + "/login/oauth/access_token", API: g.API,
 		},
@@ -162,7 +162,7 @@ func TestGitHubAttacks(t *testing.T) {
 		wantDenied(t, who, err, signin.CauseCode, b)
 	})
 	t.Run("wrong client secret", func(t *testing.T) {
-		n, _ := githubNode(t, githubUser(), func(c *signin.ProviderConfig) { c.ClientSecret = secret.Copy([]byte("wrong")) })
+		n, _ := githubNode(t, githubUser(), func(c *signin.ProviderConfig) { c.ClientSecret = sensitive.Copy([]byte("wrong")) })
 		a := n.attempt(t, "hub", "octo")
 		who, _, err := n.finish(t, "hub", a)
 		wantDenied(t, who, err, signin.CauseClient, a)
@@ -186,7 +186,7 @@ func TestGitHubAttacks(t *testing.T) {
 // TestGitHubDefaults checks that the preset defaults to github.com.
 func TestGitHubDefaults(t *testing.T) {
 	n := newNode(t, signin.ProviderConfig{
-		Name: "hub", Preset: signin.GitHub, ClientID: "id", ClientSecret: secret.Copy([]byte("s")), Tenant: "acme",
+		Name: "hub", Preset: signin.GitHub, ClientID: "id", ClientSecret: sensitive.Copy([]byte("s")), Tenant: "acme",
 	})
 	target, _, err := n.Begin(t.Context(), "hub", signin.BeginOptions{})
 	if err != nil {
@@ -210,7 +210,7 @@ func TestGitHubEnterprise(t *testing.T) {
 		"https://octo.ghe.com":      "https://octo.ghe.com/login/oauth/authorize?",
 	} {
 		n := newNode(t, signin.ProviderConfig{
-			Name: "github", Preset: signin.GitHub, Issuer: issuer, ClientID: "id", ClientSecret: secret.Copy([]byte("secret")), Tenant: "acme",
+			Name: "github", Preset: signin.GitHub, Issuer: issuer, ClientID: "id", ClientSecret: sensitive.Copy([]byte("secret")), Tenant: "acme",
 		})
 		if target, _, err := n.Begin(t.Context(), "github", signin.BeginOptions{}); err != nil || !strings.HasPrefix(target, want) {
 			t.Errorf("%q sends people to %s, %v", issuer, target, err)

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/api/signin"
 	"cryptoserve/api/signin/signintest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 const password = "correct horse battery staple"
@@ -56,7 +56,7 @@ type callbackResult struct {
 	Redirect string
 }
 
-var testKey = secret.Copy([]byte("0123456789abcdef0123456789abcdef"))
+var testKey = sensitive.Copy([]byte("0123456789abcdef0123456789abcdef"))
 
 // newNode starts a node with these providers. The callback of a provider is URL + "/callback/" + its name.
 func newNode(t *testing.T, providers ...signin.ProviderConfig) *node {
@@ -237,7 +237,7 @@ func newOIDCProvider(t *testing.T) (*signintest.Provider, signin.ProviderConfig)
 
 func configFor(name string, p *signintest.Provider) signin.ProviderConfig {
 	return signin.ProviderConfig{
-		Name: name, Preset: signin.OIDC, Issuer: p.URL, ClientID: p.ClientID, ClientSecret: secret.Copy([]byte(p.ClientSecret)),
+		Name: name, Preset: signin.OIDC, Issuer: p.URL, ClientID: p.ClientID, ClientSecret: sensitive.Copy([]byte(p.ClientSecret)),
 		Tenant: "acme", RootCAs: p.CA, GroupsClaim: "groups",
 		RoleMapping: map[string][]string{"crypto-admins": {"admin"}, "staff": {"viewer", "developer"}},
 	}

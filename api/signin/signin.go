@@ -13,7 +13,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // MaxInvitationBytes is the maximum length of BeginOptions.Invitation.
@@ -95,7 +95,7 @@ type provider struct {
 type SignIn struct {
 	providers map[string]*provider
 	infos     []Info
-	key       secret.Bytes
+	key       sensitive.Bytes
 	now       func() time.Time
 	timeout   time.Duration
 	used      *usedStates

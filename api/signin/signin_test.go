@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/signin"
 	"cryptoserve/api/signin/signintest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -83,7 +83,7 @@ func TestStates(t *testing.T) {
 	p.AllowRedirect(n.callback("corp"))
 	rival.AllowRedirect(n.callback("rival"))
 	strangers := n.config(corpConfig)
-	strangers.Key = secret.Copy([]byte("another key of thirty-two bytes!"))
+	strangers.Key = sensitive.Copy([]byte("another key of thirty-two bytes!"))
 	other, err := signin.New(strangers)
 	if err != nil {
 		t.Fatal(err)
@@ -243,7 +243,7 @@ func TestIssuerPromised(t *testing.T) {
 
 // TestWrongSecret checks that a rejected client secret is distinguished from a rejected code.
 func TestWrongSecret(t *testing.T) {
-	n, _ := newOIDCNode(t, func(c *signin.ProviderConfig) { c.ClientSecret = secret.Copy([]byte("wrong")) })
+	n, _ := newOIDCNode(t, func(c *signin.ProviderConfig) { c.ClientSecret = sensitive.Copy([]byte("wrong")) })
 	a := n.attempt(t, "corp", "ann")
 	who, _, err := n.finish(t, "corp", a)
 	wantDenied(t, who, err, signin.CauseClient, a)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/api/ticket"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 const (
@@ -71,13 +71,13 @@ func randomToken() string {
 }
 
 // seal encrypts the sign-in into a State.
-func (p *pendingSignIn) seal(key secret.Bytes) (State, error) {
+func (p *pendingSignIn) seal(key sensitive.Bytes) (State, error) {
 	value, err := ticket.Seal(key, cookieInfo, p)
 	return State{value: value}, err
 }
 
 // openCookie decrypts a cookie value. It returns false if this cluster did not issue the value.
-func openCookie(value string, key secret.Bytes) (*pendingSignIn, bool) {
+func openCookie(value string, key sensitive.Bytes) (*pendingSignIn, bool) {
 	var p pendingSignIn
 	if len(value) > maxCookieBytes || !ticket.Open(key, cookieInfo, value, &p) {
 		return nil, false

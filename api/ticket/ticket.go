@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 // Seal encrypts the JSON encoding of value with AES-256-GCM and returns the ticket: base64url(32-byte salt || 12-byte
 // nonce || ciphertext || 16-byte tag). Each ticket is encrypted under its own key, HKDF-SHA256(key, salt, purpose), so
 // the number of tickets is not subject to GCM's per-key limit (SP 800-38D section 8.3).
-func Seal(key secret.Bytes, purpose string, value any) (string, error) {
+func Seal(key sensitive.Bytes, purpose string, value any) (string, error) {
 	plain, err := json.Marshal(value)
 	if err != nil {
 		return "", err
@@ -40,7 +40,7 @@ func Seal(key secret.Bytes, purpose string, value any) (string, error) {
 }
 
 // Open decrypts a ticket into value. It returns false unless the ticket was created with the same key and purpose.
-func Open(key secret.Bytes, purpose, ticket string, value any) bool {
+func Open(key sensitive.Bytes, purpose, ticket string, value any) bool {
 	// Reject line breaks here, because the base64 decoder would silently skip them.
 	if ticket == "" || strings.ContainsAny(ticket, "\r\n") {
 		return false
@@ -57,7 +57,7 @@ func Open(key secret.Bytes, purpose, ticket string, value any) bool {
 	return err == nil && json.Unmarshal(plain, value) == nil
 }
 
-func aeadFor(key secret.Bytes, salt []byte, purpose string) (cipher.AEAD, error) {
+func aeadFor(key sensitive.Bytes, salt []byte, purpose string) (cipher.AEAD, error) {
 	k, err := hkdf.Key(sha256.New, key.Reveal(), salt, purpose, keyBytes)
 	if err != nil {
 		return nil, err

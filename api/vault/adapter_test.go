@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const hello = `{"plaintext":"aGVsbG8="}`
@@ -24,14 +24,14 @@ const hello = `{"plaintext":"aGVsbG8="}`
 func newTransitFixture(tb testing.TB, edit ...func(*api.Config)) *fixture {
 	tb.Helper()
 	f := newFixture(tb, edit...)
-	f.loginWithPrefix("manager", directory.PrefixGrant{Prefix: "app", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 100})
+	f.loginWithPrefix("manager", entity.PrefixGrant{Prefix: "app", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 100})
 	return f
 }
 
-func (f *fixture) loginWithPrefix(name string, grant directory.PrefixGrant) {
+func (f *fixture) loginWithPrefix(name string, grant entity.PrefixGrant) {
 	f.tb.Helper()
 	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(),
-		iam.ApplicationSpec{Name: name, PrefixGrants: []directory.PrefixGrant{grant}})
+		iam.ApplicationSpec{Name: name, PrefixGrants: []entity.PrefixGrant{grant}})
 	f.Check(err)
 	f.token, _, err = f.issuer.IssueAccess(f.tb.Context(), app)
 	f.Check(err)
@@ -68,7 +68,7 @@ func TestNativeRoutesUnderV1(t *testing.T) {
 		_, err := f.Engine.CreateContext(t.Context(), f.Call(), engine.DefaultContexts()[0])
 		f.Check(err)
 		name := engine.DefaultContexts()[0].Name
-		f.login("native", directory.Grant{Context: name, Encrypt: true})
+		f.login("native", entity.Grant{Context: name, Encrypt: true})
 		f.do("POST", "crypto/encrypt", `{"plaintext":"","context":"`+name+`"}`, asBearer).want(200).text("key_id")
 		if enabled {
 			f.do("POST", "crypto/encrypt/"+name, hello).want(200, "vault:v1:")

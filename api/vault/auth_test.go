@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 )
 
 // issueOpaque issues an opaque token or a secret ID, and returns its text and record.
-func (f *fixture) issueOpaque(app *directory.Application, spec iam.OpaqueTokenSpec) (string, *directory.OpaqueToken) {
+func (f *fixture) issueOpaque(app *entity.Application, spec iam.OpaqueTokenSpec) (string, *entity.OpaqueToken) {
 	f.tb.Helper()
 	generate := auth.NewOpaqueToken
 	if spec.SecretID {
@@ -63,7 +63,7 @@ func TestNonExpiringToken(t *testing.T) {
 
 	for status, want := range []int{403, 200} {
 		f.Apply(command.SetApplicationStatus{
-			Tenant: app.Tenant, Application: app.ID, Status: []directory.Status{directory.Disabled, directory.Enabled}[status],
+			Tenant: app.Tenant, Application: app.ID, Status: []entity.Status{entity.Disabled, entity.Enabled}[status],
 		})
 		f.do("GET", lookUpSelf, "").want(want)
 	}
@@ -81,7 +81,7 @@ func TestNonExpiringToken(t *testing.T) {
 func TestTokenRenewal(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	var record *directory.OpaqueToken
+	var record *entity.OpaqueToken
 	f.token, record = f.issueOpaque(f.login("shop"), iam.OpaqueTokenSpec{TTLSeconds: 100, LifetimeSeconds: 250})
 	f.Clock.Advance(90 * time.Second)
 	f.do("GET", lookUpSelf, "").want(200).is("data.ttl", "10").is("data.renewable", "true")
@@ -194,11 +194,11 @@ func TestWorkloadLogin(t *testing.T) {
 	public, err := x509.MarshalPKIXPublicKey(key.Public())
 	f.Check(err)
 	f.Apply(
-		command.CreateIssuer{Issuer: directory.WorkloadIssuer{
+		command.CreateIssuer{Issuer: entity.WorkloadIssuer{
 			ID: "issuer_1", Tenant: enginetest.TenantID, Name: "k8s", Issuer: "https://k8s.example.org", Audience: "keys",
-			Keys: []directory.IssuerKey{{PublicKey: public}},
+			Keys: []entity.IssuerKey{{PublicKey: public}},
 		}},
-		command.CreateBinding{Binding: directory.WorkloadBinding{
+		command.CreateBinding{Binding: entity.WorkloadBinding{
 			ID: "binding_1", Tenant: enginetest.TenantID, Application: app.ID, Issuer: "issuer_1", Subject: "ns:shop",
 		}})
 	body := func(role, subject string) string {

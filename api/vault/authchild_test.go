@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -49,7 +49,7 @@ func TestChildTokenOptions(t *testing.T) {
 	} {
 		f.do("POST", createToken, "{"+option+"}").want(400, strings.Split(option, `"`)[1])
 	}
-	for range directory.ChildTokenDepthMax {
+	for range entity.ChildTokenDepthMax {
 		f.token = f.child(f.token, "").token
 	}
 	f.do("POST", createToken, "").want(400, "nested")

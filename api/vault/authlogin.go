@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var errNoCredential = fault.New(fault.Malformed, "vault.login", "the login has no supported credential; send role_id "+
@@ -36,7 +36,7 @@ func (a *Adapter) parseLogin(r *Request) (in iam.TokenLogin, err error) {
 		b.Require("role_id")
 		b.Require("secret_id")
 		secretID := b.Text("secret_id")
-		in.Kind, in.Role = directory.TokenAppRole, b.Text("role_id")
+		in.Kind, in.Role = entity.TokenAppRole, b.Text("role_id")
 		in.Verify = func() (*rbac.Subject, error) { return a.Auth.SecretID(secretID) }
 		if in.Role == "" {
 			b.Fail("role_id", "is required")
@@ -44,7 +44,7 @@ func (a *Adapter) parseLogin(r *Request) (in iam.TokenLogin, err error) {
 	case b.Has("jwt") || r.Arg == "jwt" || r.Arg == "kubernetes":
 		b.Require("jwt")
 		jwt := strings.TrimSpace(string(b.scalar("jwt", "a string"))) // often read from a file
-		in.Kind, in.Role = directory.TokenWorkload, b.Text("role")
+		in.Kind, in.Role = entity.TokenWorkload, b.Text("role")
 		in.Verify = func() (*rbac.Subject, error) {
 			w, err := a.Auth.VerifyWorkload(jwt)
 			if err != nil {
@@ -53,7 +53,7 @@ func (a *Adapter) parseLogin(r *Request) (in iam.TokenLogin, err error) {
 			return w.Subject, nil
 		}
 	case certificate != nil:
-		in.Kind, in.Role = directory.TokenCertificate, b.Text("name")
+		in.Kind, in.Role = entity.TokenCertificate, b.Text("name")
 		in.Verify = func() (*rbac.Subject, error) { return a.Auth.Certificate(certificate) }
 	default:
 		return in, errNoCredential

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // tokenPolicies is reported for every token, because some clients expect at least one policy.
@@ -53,10 +53,10 @@ type tokenLease struct {
 const tokenType = "service"
 
 // loginPaths has the default path of each login method, because the mount that a client used is not stored.
-var loginPaths = map[directory.TokenKind]string{
-	directory.TokenAppRole:     "auth/approle/login",
-	directory.TokenCertificate: "auth/cert/login",
-	directory.TokenWorkload:    "auth/jwt/login",
+var loginPaths = map[entity.TokenKind]string{
+	entity.TokenAppRole:     "auth/approle/login",
+	entity.TokenCertificate: "auth/cert/login",
+	entity.TokenWorkload:    "auth/jwt/login",
 }
 
 // tokenMetadata returns a map of strings, or nil for a child token without metadata.
@@ -68,9 +68,9 @@ func tokenMetadata(own iam.OwnToken) any {
 		return nil
 	case t.Child != nil:
 		return t.Child.Meta
-	case t.Kind == directory.TokenAppRole:
+	case t.Kind == entity.TokenAppRole:
 		meta["role_name"] = app.Name
-	case t.Kind == directory.TokenCertificate:
+	case t.Kind == entity.TokenCertificate:
 		meta["cert_name"] = app.Name
 	}
 	return meta
@@ -105,7 +105,7 @@ func newTokenInfo(token string, own iam.OwnToken) tokenInfo {
 	}
 	if t.Child != nil {
 		info.DisplayName, info.ExplicitMaxTTL = t.Name, t.Child.MaxTTL/1000
-	} else if t.NotAfter != directory.NoExpiry {
+	} else if t.NotAfter != entity.NoExpiry {
 		info.ExplicitMaxTTL = (max(t.NotAfter, t.ExpiresAt) - t.CreatedAt) / 1000
 	}
 	return info

@@ -26,7 +26,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // workload holds the credentials for JWT and certificate logins.
@@ -62,18 +62,18 @@ func applianceTarget(t *testing.T, f *fixture) *target {
 	must(f.Engine.CreateApplication(ctx, f.Call(), iam.ApplicationSpec{Name: "pos", Key: iam.ApplicationKey{Certificate: hash[:]}}))
 	spec := iam.ApplicationSpec{
 		Name:         "shop",
-		PrefixGrants: []directory.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 100}},
+		PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 100}},
 	}
 	for _, store := range []string{"kv1", "secret", "team/kv"} {
-		spec.SecretGrants = append(spec.SecretGrants, directory.SecretGrant{Store: store, Path: "*", Read: true, Write: true})
+		spec.SecretGrants = append(spec.SecretGrants, entity.SecretGrant{Store: store, Path: "*", Read: true, Write: true})
 	}
 	app := must(f.Engine.CreateApplication(ctx, f.Call(), spec))
 	f.Apply(
-		command.CreateIssuer{Issuer: directory.WorkloadIssuer{
+		command.CreateIssuer{Issuer: entity.WorkloadIssuer{
 			ID: "issuer_1", Tenant: enginetest.TenantID, Name: "ci", Issuer: workloadIssuer, Audience: "keys",
-			Keys: []directory.IssuerKey{{PublicKey: w.certificate.RawSubjectPublicKeyInfo}},
+			Keys: []entity.IssuerKey{{PublicKey: w.certificate.RawSubjectPublicKeyInfo}},
 		}},
-		command.CreateBinding{Binding: directory.WorkloadBinding{
+		command.CreateBinding{Binding: entity.WorkloadBinding{
 			ID: "binding_1", Tenant: enginetest.TenantID, Application: app.ID, Issuer: "issuer_1", Subject: "shop",
 		}})
 	token, _ := f.issueOpaque(app, iam.OpaqueTokenSpec{TTLSeconds: 3600})

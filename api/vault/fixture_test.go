@@ -17,7 +17,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }
@@ -59,7 +59,7 @@ func newFixture(tb testing.TB, edit ...func(*api.Config)) *fixture {
 }
 
 // login creates an application with the given grants, and uses its access token for later requests.
-func (f *fixture) login(name string, grants ...directory.Grant) *directory.Application {
+func (f *fixture) login(name string, grants ...entity.Grant) *entity.Application {
 	f.tb.Helper()
 	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(), iam.ApplicationSpec{Name: name, Grants: grants})
 	f.Check(err)

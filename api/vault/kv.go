@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 )
 
@@ -150,7 +150,7 @@ func (a *Adapter) respondValue(r *Request, field string, view func(value []byte)
 
 var (
 	errValueSize = fault.New(fault.TooLarge, "vault.kv", "data is larger than "+
-		strconv.Itoa(directory.MaxSecretBytes)+" bytes of JSON; split it into several secrets")
+		strconv.Itoa(entity.MaxSecretBytes)+" bytes of JSON; split it into several secrets")
 	// Clients such as Percona Server for MongoDB recognize these errors by their exact text.
 	errCAS         = fault.Wrap(fault.Conflict, "vault.kv", "check-and-set parameter did not match the current version", secrets.ErrCAS)
 	errCASRequired = fault.Wrap(fault.Conflict, "vault.kv", "check-and-set parameter required for this call", secrets.ErrCASRequired)
@@ -175,7 +175,7 @@ func (r *Request) parseWrite() (data []byte, cas *uint32, err error) {
 			return nil, nil, f.Err()
 		}
 	}
-	if len(value) > directory.MaxSecretBytes {
+	if len(value) > entity.MaxSecretBytes {
 		return nil, nil, errValueSize
 	}
 	return value, cas, nil

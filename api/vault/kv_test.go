@@ -8,14 +8,14 @@ import (
 
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // loginForSecrets creates an application with one grant in the store "secret", and uses it for later requests.
 func (f *fixture) loginForSecrets(name, path string, read, write bool) {
 	f.tb.Helper()
 	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(), iam.ApplicationSpec{
-		Name: name, SecretGrants: []directory.SecretGrant{{Store: "secret", Path: path, Read: read, Write: write}},
+		Name: name, SecretGrants: []entity.SecretGrant{{Store: "secret", Path: path, Read: read, Write: write}},
 	})
 	f.Check(err)
 	f.token, _, err = f.issuer.IssueAccess(f.tb.Context(), app)
@@ -53,7 +53,7 @@ func TestKVValuesRoundTrip(t *testing.T) {
 	f.do("GET", "secret/data/a/b?version=1", "").want(200, `"data":{"data":`+value+`,"metadata":{`)
 	f.do("GET", "secret/data/a/b?version=3", "").want(404, `{"errors":[]}`)
 
-	padding := strings.Repeat("x", directory.MaxSecretBytes-len(`{"a":""}`))
+	padding := strings.Repeat("x", entity.MaxSecretBytes-len(`{"a":""}`))
 	f.putSecret("large", `{ "a": "`+padding+`" }`).want(200)
 	f.do("GET", "secret/data/large", "").want(200).is("data.data.a", padding)
 	f.putSecret("large", `{"ab":"`+padding+`"}`).want(500, "split it")
@@ -64,7 +64,7 @@ func TestKMIPStoresAreNotMounts(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.AddKMIPObject("secret", "id-1", enginetest.KMIPKey())
-	f.AddUser(directory.User{ID: "ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+	f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
 	f.loginForSecrets("client", "*", true, true)
 	f.do("GET", "secret/data/id-1", "").want(404)
 	f.putSecret("id-1", `{}`).want(500, "KMIP store")

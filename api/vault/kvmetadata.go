@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -29,12 +29,12 @@ const (
 	unlimitedVersions = math.MaxInt32
 )
 
-func settingsOf(requireCAS bool, r directory.SecretRetention) secretSettings {
+func settingsOf(requireCAS bool, r entity.SecretRetention) secretSettings {
 	return secretSettings{requireCAS, r.MaxVersions, r.Lifetime().String()}
 }
 
 // parseSettings returns the settings that a request for a mount or a secret names.
-func parseSettings(f *Fields) (requireCAS *bool, retention directory.RetentionChange) {
+func parseSettings(f *Fields) (requireCAS *bool, retention entity.RetentionChange) {
 	f.Reject("metadata_cas_required", reasonMetadataCAS)
 	if f.Has("cas_required") {
 		requireCAS = new(f.Bool("cas_required"))

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 )
 
@@ -75,7 +75,7 @@ func TestOverwrittenKV1ValueIsRecoverable(t *testing.T) {
 	f := newFixture(t)
 	_, err := f.Engine.CreateUnversionedStore(t.Context(), f.Call(), "secret")
 	f.Check(err)
-	f.AddUser(directory.User{ID: "ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+	f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
 	f.loginForSecrets("everything", "*", true, true)
 	f.do("POST", "secret/db", `{"n":1}`).want(204)
 	f.do("POST", "secret/db", `{"n":2}`).want(204)

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -41,7 +41,7 @@ type mount struct {
 	version    string // of KV
 }
 
-func storeMount(s *directory.SecretStore) mount {
+func storeMount(s *entity.SecretStore) mount {
 	m := mount{kind: mountKV, name: s.Name, id: s.ID, version: "2"}
 	if s.Unversioned {
 		m.version = "1"

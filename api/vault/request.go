@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -105,8 +105,8 @@ func (a *Adapter) Preauthorize(ctx context.Context, route *Route, p *Params, c *
 	case route.Class == ClassData && p.Name != "":
 		return a.Engine.PreauthorizeTransit(ctx, c, route.Action, p.Name)
 	case route.Class == ClassSecret:
-		return a.Engine.PreauthorizeTarget(ctx, c, route.Action, func() directory.Target {
-			return directory.Target{Store: p.Mount, Path: p.Path}
+		return a.Engine.PreauthorizeTarget(ctx, c, route.Action, func() entity.Target {
+			return entity.Target{Store: p.Mount, Path: p.Path}
 		})
 	default:
 		return nil

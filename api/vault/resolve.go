@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -35,7 +35,7 @@ func (a *Adapter) Resolve(ctx context.Context, c *usecase.Call, q *http.Request)
 }
 
 // findStore returns the store that serves a path for the caller, or nil. A transit mount hides a store.
-func (a *Adapter) findStore(ctx context.Context, c *usecase.Call, path string) (*directory.SecretStore, error) {
+func (a *Adapter) findStore(ctx context.Context, c *usecase.Call, path string) (*entity.SecretStore, error) {
 	if kind, _, _ := a.splitMount(path); kind != versionedStore {
 		return nil, nil
 	}
@@ -43,7 +43,7 @@ func (a *Adapter) findStore(ctx context.Context, c *usecase.Call, path string) (
 }
 
 // matchStore returns the route for a path, given the result of findStore.
-func (a *Adapter) matchStore(store *directory.SecretStore, method, path string) (*Route, Params) {
+func (a *Adapter) matchStore(store *entity.SecretStore, method, path string) (*Route, Params) {
 	if store == nil {
 		return a.match(method, path)
 	}

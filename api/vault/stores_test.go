@@ -8,11 +8,11 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 )
 
-func (f *fixture) loginWithSecrets(name string, grants ...directory.SecretGrant) {
+func (f *fixture) loginWithSecrets(name string, grants ...entity.SecretGrant) {
 	f.tb.Helper()
 	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(), iam.ApplicationSpec{Name: name, SecretGrants: grants})
 	f.Check(err)
@@ -24,7 +24,7 @@ func (f *fixture) loginWithSecrets(name string, grants ...directory.SecretGrant)
 // full access to them.
 func (f *fixture) addStores() *fixture {
 	f.tb.Helper()
-	var grants []directory.SecretGrant
+	var grants []entity.SecretGrant
 	for _, name := range []string{"old", "team/old", "team/data"} {
 		create := f.Engine.CreateSecretStore
 		if strings.HasSuffix(name, "old") {
@@ -32,7 +32,7 @@ func (f *fixture) addStores() *fixture {
 		}
 		_, err := create(f.tb.Context(), f.Call(), name)
 		f.Check(err)
-		grants = append(grants, directory.SecretGrant{Store: name, Path: "*", Read: true, Write: true})
+		grants = append(grants, entity.SecretGrant{Store: name, Path: "*", Read: true, Write: true})
 	}
 	f.loginWithSecrets("everything", grants...)
 	return f
@@ -75,8 +75,8 @@ func TestKVVersion1DestroysOnlyWithoutDualControl(t *testing.T) {
 	for _, dualControl := range []bool{false, true} {
 		f := newFixture(t).addStores()
 		if dualControl {
-			f.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: directory.Settings{
-				Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}},
+			f.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: entity.Settings{
+				Revision: 1, Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}},
 			}})
 			f.do("POST", "sys/capabilities-self", `{"path":"team/data/destroy/a"}`).want(200).is("capabilities", "[deny]")
 		}
@@ -95,7 +95,7 @@ func TestKVVersion1DestroysOnlyWithoutDualControl(t *testing.T) {
 		f.do("POST", "old/a", `{"n":3}`).want(204)
 		f.do("GET", "old/a", "").want(200).is("data.n", "3")
 		if dualControl {
-			f.AddUser(directory.User{ID: "ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+			f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
 			f.Check(f.Engine.CancelSecretDestruction(t.Context(), enginetest.UserCall("ann"), secrets.Ref{Store: "old", Path: "a"}, []uint32{1}))
 			f.do("GET", "old/a?recovered_version=1", "").want(200).is("data.n", "1")
 		}
@@ -125,7 +125,7 @@ func TestStoresAreInvisibleWithoutAGrant(t *testing.T) {
 	f := newFixture(t)
 	_, err := f.Engine.CreateSecretStore(t.Context(), f.Call(), "team")
 	f.Check(err)
-	f.loginWithSecrets("former", directory.SecretGrant{Store: "team", Path: "old/*", Read: true, Write: true})
+	f.loginWithSecrets("former", entity.SecretGrant{Store: "team", Path: "old/*", Read: true, Write: true})
 	f.Apply(command.DeleteSecretStore{Tenant: enginetest.TenantID, Name: "team", At: enginetest.Start})
 	token := f.token
 	probe := func() (responses string) {
@@ -153,17 +153,17 @@ func TestOwnCapabilities(t *testing.T) {
 			f.do("POST", "sys/capabilities-self", `{"path":"`+path+`"}`).want(200).is("data."+path, "["+want+"]").is("capabilities", "["+want+"]")
 		}
 	}
-	f.loginWithSecrets("narrow", directory.SecretGrant{Store: "old", Path: "a/b", Read: true},
-		directory.SecretGrant{Store: "team/data", Path: "a/*", Write: true})
+	f.loginWithSecrets("narrow", entity.SecretGrant{Store: "old", Path: "a/b", Read: true},
+		entity.SecretGrant{Store: "team/data", Path: "a/*", Write: true})
 	expect(map[string]string{
 		"/old/a/b": "read", "old/a": "list", "old/z": "deny", "team/old/a": "deny", "data": "deny",
 		"team/data/data/a/b": "create delete patch update", "team/data/destroy/a/b": "update", "team/data/data/z": "deny",
 		"auth/token/revoke-self": "update", "auth/token/renew-self": "update", "sys/policy/a": "deny",
 		"team/data/config": "read", "sys/mounts": "read", "sys/mounts/team/data": "read", "sys/mounts/team/old": "deny",
 	})
-	f.loginWithPrefix("user", directory.PrefixGrant{Prefix: "app", Encrypt: true})
+	f.loginWithPrefix("user", entity.PrefixGrant{Prefix: "app", Encrypt: true})
 	expect(map[string]string{"transit/encrypt/app": "update", "transit/decrypt/app": "deny", "transit/keys/app": "read", "transit/keys": "list"})
-	f.loginWithPrefix("manager", directory.PrefixGrant{Prefix: "app", Manage: true, MaxKeys: 1})
+	f.loginWithPrefix("manager", entity.PrefixGrant{Prefix: "app", Manage: true, MaxKeys: 1})
 	expect(map[string]string{"transit/encrypt/app": "deny", "team/keys/keys/app": "create delete read update"})
 	f.do("POST", "sys/capabilities-self", `{"paths":["a","transit/keys"]}`).want(200).is("a", "[deny]").is("transit/keys", "[list]")
 	for _, body := range []string{`{}`, `{"paths":[""]}`, `{"paths":[{}]}`, `{"paths":"` + strings.Repeat("a,", 256) + `a"}`} {

@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -47,7 +47,7 @@ func TestEncryptCreatesTheKey(t *testing.T) {
 	f.do("POST", "transit/encrypt/app-mixed", batch(hello, object("plaintext", "", "context", row))).want(400, "context is required")
 	f.do("POST", "transit/encrypt/app-pair", `{"plaintext":"","type":"ed25519"}`).want(400, "type must be")
 
-	f.loginWithPrefix("user", directory.PrefixGrant{Prefix: "app", Encrypt: true})
+	f.loginWithPrefix("user", entity.PrefixGrant{Prefix: "app", Encrypt: true})
 	f.do("POST", "transit/encrypt/app-new", hello).want(400, "does not exist and cannot be created")
 }
 

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -183,7 +183,7 @@ func (a *Adapter) cipherBatch(r *Request, op *cipherOperation) error {
 func (a *Adapter) createOnFirstUse(r *Request, derived bool) error {
 	r.nextCall()
 	spec := engine.TransitKeySpec{
-		Name: r.Name, Type: directory.TransitType(r.Body.Text("type")), Derived: derived,
+		Name: r.Name, Type: entity.TransitType(r.Body.Text("type")), Derived: derived,
 		Convergent: r.Body.Bool("convergent_encryption"),
 	}
 	if spec.Type != "" && !spec.Type.Symmetric() && !strings.HasPrefix(string(spec.Type), "rsa-") {

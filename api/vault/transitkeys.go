@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -23,7 +23,7 @@ func (a *Adapter) createKey(r *Request) error {
 	f.Reject("managed_key_name", "the appliance protects every key with its own HSM")
 	f.Reject("managed_key_id", "the appliance protects every key with its own HSM")
 	spec := engine.TransitKeySpec{
-		Name: r.Name, Type: directory.TransitType(f.Text("type")), Derived: f.Bool("derived"),
+		Name: r.Name, Type: entity.TransitType(f.Text("type")), Derived: f.Bool("derived"),
 		Convergent: f.Bool("convergent_encryption"), KeyBytes: f.Int("key_size"),
 		RotationPeriod: f.Duration("auto_rotate_period"),
 	}
@@ -102,7 +102,7 @@ func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
 		"derived": p.Derived, "exportable": false, "allow_plaintext_backup": false, "imported_key": info.Imported,
 		"deletion_allowed": p.DeletionAllowed, "auto_rotate_period": int64(info.RotationPeriod() / time.Second),
 		"supports_encryption": info.Encrypts, "supports_decryption": info.Encrypts, "supports_signing": info.Signs,
-		"supports_derivation": p.Type.Symmetric() || p.Type == directory.TransitEd25519,
+		"supports_derivation": p.Type.Symmetric() || p.Type == entity.TransitEd25519,
 	}
 	if p.Derived {
 		data["kdf"], data["convergent_encryption"] = "hkdf_sha256", p.Convergent

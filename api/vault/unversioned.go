@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 )
 
@@ -85,7 +85,7 @@ func (a *Adapter) writeUnversioned(r *Request) error {
 	switch {
 	case value.Kind() != '{' || !value.IsValid() || value.Compact() != nil || len(value) == len("{}"):
 		return errNoFields
-	case len(value) > directory.MaxSecretBytes:
+	case len(value) > entity.MaxSecretBytes:
 		return errValueSize
 	}
 	_, err := a.Engine.WriteSecret(r.Context(), r.Call, r.secretRef(), value, nil)

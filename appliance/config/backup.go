@@ -13,8 +13,8 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -83,7 +83,7 @@ func (c *BackupConfig) problems() []error {
 		case t.Directory != "" && !filepath.IsAbs(t.Directory):
 			bad(".directory: %q is not an absolute path", t.Directory)
 		case t.S3 != nil:
-			if _, err := backup.NewS3(t.S3.targetConfig(secret.New([]byte("to be read")), nil)); err != nil {
+			if _, err := backup.NewS3(t.S3.targetConfig(sensitive.New([]byte("to be read")), nil)); err != nil {
 				bad(".s3: %v", err)
 			}
 			if t.S3.SecretKey == "" && !filepath.IsAbs(t.S3.SecretKeyFile) {
@@ -108,7 +108,7 @@ func (c *BackupConfig) fileProblems() []error {
 	return problems
 }
 
-func (c *S3Config) targetConfig(key secret.Bytes, roots *x509.CertPool) backup.S3Config {
+func (c *S3Config) targetConfig(key sensitive.Bytes, roots *x509.CertPool) backup.S3Config {
 	return backup.S3Config{
 		Endpoint: c.Endpoint, Region: c.Region, Bucket: c.Bucket, Prefix: c.Prefix, AccessKey: c.AccessKey,
 		SecretKey: key, PathStyle: c.PathStyle, Roots: roots,
@@ -183,13 +183,13 @@ func (t *BackupTargetConfig) Inside(dir string) bool {
 }
 
 // DefaultBackupSchedule is the backup schedule of a new installation. It prefers a target outside the data directory.
-func (c *Config) DefaultBackupSchedule() *directory.BackupSchedule {
+func (c *Config) DefaultBackupSchedule() *entity.BackupSchedule {
 	targets := c.Backup.Targets
 	if len(targets) == 0 {
 		return nil
 	}
 	i := slices.IndexFunc(targets, func(t BackupTargetConfig) bool { return !t.Inside(c.DataDir) })
-	return &directory.BackupSchedule{
+	return &entity.BackupSchedule{
 		EveryMinutes: 60, RehearseMinutes: 24 * 60, Target: targets[max(i, 0)].Name, Keep: 24, Days: 7, Weeks: 4,
 		Revision: 1,
 	}

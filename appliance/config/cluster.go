@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // ClusterConfig configures the connection to the other nodes.
@@ -56,7 +56,7 @@ func (c *ClusterConfig) problems() []error {
 	}
 	for _, old := range slices.Sorted(maps.Keys(c.AddressMap)) {
 		switch moved := c.AddressMap[old]; {
-		case !directory.ValidNodeAddress(old) || !directory.ValidNodeAddress(moved) || unspecified(hostOf(moved)):
+		case !entity.ValidNodeAddress(old) || !entity.ValidNodeAddress(moved) || unspecified(hostOf(moved)):
 			bad("cluster.address_map: %q and %q must both be host:port", old, moved)
 		case moved != old && c.AddressMap[moved] != "":
 			bad("cluster.address_map: %s is both an old and a new address; move the nodes to unused addresses", moved)
@@ -67,7 +67,7 @@ func (c *ClusterConfig) problems() []error {
 
 // unusableValues reports the values that the cluster would not record for this node.
 func (c *ClusterConfig) unusableValues() (problems []error) {
-	if c.Name != "" && !directory.ValidNodeName(c.Name) && (c.Listen == "" || len(c.Name) <= MaxNodeName) {
+	if c.Name != "" && !entity.ValidNodeName(c.Name) && (c.Listen == "" || len(c.Name) <= MaxNodeName) {
 		problems = append(problems, fmt.Errorf("cluster.name: %q must have at most %d letters, digits, dots, hyphens "+
 			"and underscores", c.Name, MaxNodeName))
 	}
@@ -76,7 +76,7 @@ func (c *ClusterConfig) unusableValues() (problems []error) {
 		return problems // unset, or reported by the problems method
 	}
 	name, _, _ = strings.Cut(strings.TrimSuffix(name, "."), "%")
-	if !directory.ValidNodeAddress(c.Advertise) || CheckName(name) != nil || strings.HasPrefix(name, "*") {
+	if !entity.ValidNodeAddress(c.Advertise) || CheckName(name) != nil || strings.HasPrefix(name, "*") {
 		problems = append(problems, fmt.Errorf("cluster.advertise: %q must be a DNS name or an IP address, followed "+
 			"by a port from 1 to 65535", c.Advertise))
 	}

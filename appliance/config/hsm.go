@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/hsm"
@@ -196,30 +196,30 @@ func (c *HSMConfig) PINPath() string { return cmp.Or(c.PINFile, host.Credential(
 func (c *HSMConfig) SOPINPath() string { return cmp.Or(c.SOPINFile, host.Credential(soPINCredential)) }
 
 // ReadPIN reads the user PIN. The PIN is empty if hsm.login is false.
-func (c *HSMConfig) ReadPIN() (secret.Bytes, error) {
+func (c *HSMConfig) ReadPIN() (sensitive.Bytes, error) {
 	if !c.LogsIn() {
-		return secret.Bytes{}, nil
+		return sensitive.Bytes{}, nil
 	}
 	file := c.PINPath()
 	if file == "" {
-		return secret.Bytes{}, errors.New("no HSM PIN is configured; set hsm.pin_file or pass the systemd credential " + pinCredential)
+		return sensitive.Bytes{}, errors.New("no HSM PIN is configured; set hsm.pin_file or pass the systemd credential " + pinCredential)
 	}
 	return host.ReadPIN(file)
 }
 
 // ReadSOPIN reads the PIN of the security officer.
-func (c *HSMConfig) ReadSOPIN() (secret.Bytes, error) {
+func (c *HSMConfig) ReadSOPIN() (sensitive.Bytes, error) {
 	const op = "appliance.TrustKey"
 	file := c.SOPINPath()
 	if file == "" {
-		return secret.Bytes{}, fault.New(fault.Unavailable, op,
+		return sensitive.Bytes{}, fault.New(fault.Unavailable, op,
 			"hsm.so_pin_file is not set, but wrapping keys for another HSM or for custodians requires the "+
 				"security officer PIN; write the PIN to a file with mode 0600 and set hsm.so_pin_file, or join "+
 				"nodes with the shared or preloaded method")
 	}
 	pin, err := host.ReadSecret(file, "security officer PIN")
 	if err != nil {
-		return secret.Bytes{}, fault.Wrap(fault.Unavailable, op, "hsm.so_pin_file cannot be used", err)
+		return sensitive.Bytes{}, fault.Wrap(fault.Unavailable, op, "hsm.so_pin_file cannot be used", err)
 	}
 	return pin, nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/sys/userfile"
 )
@@ -59,9 +59,9 @@ func (c *Config) contentProblems() (problems []error) {
 }
 
 // readSecret returns a secret that is given as content or as a file. The "what" argument names it in errors.
-func readSecret(content, file, what string) (secret.Bytes, error) {
+func readSecret(content, file, what string) (sensitive.Bytes, error) {
 	if content != "" {
-		return secret.New([]byte(content)), nil
+		return sensitive.New([]byte(content)), nil
 	}
 	return host.ReadSecret(file, what)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // MetricsConfig configures the Prometheus endpoint, which is served over HTTPS with the API certificate.
@@ -41,6 +41,6 @@ func (c *MetricsConfig) problems() []error {
 func (c *MetricsConfig) HasToken() bool { return c.Token != "" || c.TokenFile != "" }
 
 // ReadToken reads the bearer token that scrapers must present.
-func (c *MetricsConfig) ReadToken() (secret.Bytes, error) {
+func (c *MetricsConfig) ReadToken() (sensitive.Bytes, error) {
 	return readSecret(c.Token, c.TokenFile, "metrics token")
 }

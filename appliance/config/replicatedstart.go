@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // startSections lists the sections that a node takes from its copy of the cluster settings as it starts. They have no
@@ -70,7 +70,7 @@ func (c *Config) Pending(next *Config) (keys []string) {
 
 // BelowFIPS reports whether a node that started with c allows algorithms that the cluster settings forbid, and its
 // current file does not override that. The record may be nil.
-func (c *Config) BelowFIPS(file *Config, record *directory.ClusterSettings) bool {
+func (c *Config) BelowFIPS(file *Config, record *entity.ClusterSettings) bool {
 	if record == nil {
 		return false
 	}

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/api/signin"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 )
 
 // SignInConfig configures single sign-on and passkeys.
@@ -128,19 +128,19 @@ func (c *SignInConfig) problems() []error {
 		}
 		slices.Sort(roles)
 		for _, role := range slices.Compact(roles) {
-			switch r := directory.Role(role); {
-			case !slices.Contains(directory.Roles, r):
+			switch r := entity.Role(role); {
+			case !slices.Contains(entity.Roles, r):
 				bad("%s: unknown role %q", place, role)
 			case !p.ApplianceRoles &&
-				slices.Contains([]directory.Role{directory.Operator, directory.Auditor, directory.Backup}, r):
+				slices.Contains([]entity.Role{entity.Operator, entity.Auditor, entity.Backup}, r):
 				bad("%s: the role %s requires appliance_roles: true", place, role)
 			}
 		}
 	}
-	stand := secret.New([]byte("stands for a key and for secrets")) // placeholder of key length, 32 bytes
+	stand := sensitive.New([]byte("stands for a key and for secrets")) // placeholder of key length, 32 bytes
 	defer stand.Destroy()
 	if _, err := c.build(stand,
-		func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error) { return stand, nil, nil }); err != nil {
+		func(*ProviderConfig) (sensitive.Bytes, *x509.CertPool, error) { return stand, nil, nil }); err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			bad("%s", strings.TrimPrefix(line, "signin: "))
 		}
@@ -166,7 +166,7 @@ func (c *SignInConfig) fileProblems() []error {
 }
 
 // readFiles reads the provider's client secret or bind password, and its CA certificates.
-func (p *ProviderConfig) readFiles() (secret.Bytes, *x509.CertPool, error) {
+func (p *ProviderConfig) readFiles() (sensitive.Bytes, *x509.CertPool, error) {
 	content, file, what := p.ClientSecret, p.ClientSecretFile, "client secret"
 	if p.isDirectory() {
 		content, file, what = p.BindPassword, p.BindPasswordFile, "bind password"
@@ -185,7 +185,7 @@ func (p *ProviderConfig) readFiles() (secret.Bytes, *x509.CertPool, error) {
 // build constructs the identity providers. It obtains each provider's client secret and CA pool from the "files"
 // callback.
 func (c *SignInConfig) build(
-	key secret.Bytes, files func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error),
+	key sensitive.Bytes, files func(*ProviderConfig) (sensitive.Bytes, *x509.CertPool, error),
 ) (*signin.SignIn, error) {
 	cfg := signin.Config{
 		Key: key, Callback: func(provider string) string { return c.BaseURL + api.CallbackPath + provider },
@@ -231,6 +231,6 @@ func (c *SignInConfig) RelyingPartyID() string {
 
 // Open reads the client secrets and CA files of the identity providers and returns the providers. key encrypts the
 // login state that is stored in the browser.
-func (c *SignInConfig) Open(key secret.Bytes) (*signin.SignIn, error) {
+func (c *SignInConfig) Open(key sensitive.Bytes) (*signin.SignIn, error) {
 	return c.build(key, (*ProviderConfig).readFiles)
 }

@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/audit/sink"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // SinkConfig configures the forwarding of audit records to a collector. See docs/operate/audit-forwarding.md.
@@ -220,17 +220,17 @@ func sinkFileProblems(sinks []SinkConfig) []error {
 }
 
 // checkReadable verifies that a secret can be read, and discards it.
-func checkReadable(read func() (secret.Bytes, error)) error {
+func checkReadable(read func() (sensitive.Bytes, error)) error {
 	s, err := read()
 	s.Destroy()
 	return err
 }
 
-func (c *SinkConfig) readToken() (secret.Bytes, error) {
+func (c *SinkConfig) readToken() (sensitive.Bytes, error) {
 	return readSecret(c.Token, c.TokenFile, "collector token")
 }
 
-func (c *SinkConfig) readHMACKey() (secret.Bytes, error) {
+func (c *SinkConfig) readHMACKey() (sensitive.Bytes, error) {
 	return readSecret(c.HMACKey, c.HMACKeyFile, "HMAC key")
 }
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/p11uri"
 )
@@ -52,7 +52,7 @@ func storeProblems(stores []StoreConfig) (problems []error) {
 		bad := func(format string, args ...any) {
 			problems = append(problems, fmt.Errorf("hsm.stores[%d].%w", i, fmt.Errorf(format, args...)))
 		}
-		if !directory.ValidPlainName(c.Name) {
+		if !entity.ValidPlainName(c.Name) {
 			bad("name: %q must have 1 to 64 lowercase letters, digits or hyphens, and start with a letter", c.Name)
 		} else if seen[c.Name] {
 			bad("name: duplicate name %q", c.Name)
@@ -79,7 +79,7 @@ func storeProblems(stores []StoreConfig) (problems []error) {
 			bad("tenants: must list the tenants that may use the store")
 		}
 		for _, tenant := range c.Tenants {
-			if !directory.ValidPlainName(tenant) {
+			if !entity.ValidPlainName(tenant) {
 				bad("tenants: %q is not a tenant name", tenant)
 			}
 		}
@@ -130,7 +130,7 @@ func (c *HSMConfig) StoreClientConfig(store StoreConfig) (hsm.StoreConfig, error
 		UserType: userType, NoLogin: !store.logsIn(),
 	}}
 	if store.PINFile != "" {
-		client.ReadPIN = func() (secret.Bytes, error) { return host.ReadPIN(store.PINFile) }
+		client.ReadPIN = func() (sensitive.Bytes, error) { return host.ReadPIN(store.PINFile) }
 	}
 	return client, nil
 }

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func contextPage(v *request) (*page, error) {
@@ -74,7 +74,7 @@ func contextExample(v *request, c *wire.Context) section {
 	text := "Log in with the CLI, then register a test application and encrypt with its credential file."
 	register := "cryptoserve app register " + app + " --context " + name + " --out-dir " + app + "\n"
 	file := app + "/app_*.json"
-	if !rbac.MayGrant(v.roles(), &directory.Context{SelfService: c.SelfService}) {
+	if !rbac.MayGrant(v.roles(), &entity.Context{SelfService: c.SelfService}) {
 		text = "Ask an administrator to run 'cryptoserve app grant APPLICATION " + name + " --add', and replace FILE with " +
 			"that application's credential file."
 		register, file = "", "FILE"
@@ -92,7 +92,7 @@ func transitFacts(c *wire.Context) []fact {
 		return nil
 	}
 	format := strconv.Itoa(c.Format)
-	if c.Format == directory.FormatTransit {
+	if c.Format == entity.FormatTransit {
 		format = "transit (no key commitment)"
 	}
 	return []fact{

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // profileRows is the number of rows in a table of a profile, which shares its page with other tables.
@@ -86,13 +86,13 @@ func (v *request) accessTable(p *profile, r *wire.AccessReview, suspended bool) 
 
 // grantees returns the access function of an object that applications use. If the object is unusable, blocked is the
 // reason. mayGrant reports whether a user with certain roles may grant access to it.
-func (v *request) grantees(blocked string, mayGrant func([]directory.Role) bool) func(*profile, *wire.AccessReview) []section {
+func (v *request) grantees(blocked string, mayGrant func([]entity.Role) bool) func(*profile, *wire.AccessReview) []section {
 	return func(p *profile, r *wire.AccessReview) []section {
 		s := section{
 			Text: []string{"Only applications with a grant can use it. A policy, limit or key state can still deny a request."},
 			Facts: []fact{
 				{"Roles that can grant access", rolesCell(mayGrant)},
-				{"Can issue an application's credentials", rolesCell(func(roles []directory.Role) bool {
+				{"Can issue an application's credentials", rolesCell(func(roles []entity.Role) bool {
 					return rbac.UserMay(roles, rbac.RotateTokens) && !rbac.OnlyOwnApplications(roles, rbac.RotateTokens)
 				})},
 			},
@@ -108,8 +108,8 @@ func (v *request) grantees(blocked string, mayGrant func([]directory.Role) bool)
 
 // contextGrantees is like grantees for a context or one of its keys.
 func (v *request) contextGrantees(c *wire.Context, blocked string) func(*profile, *wire.AccessReview) []section {
-	return v.grantees(cmp.Or(unlessActive("context", c.Status), blocked), func(roles []directory.Role) bool {
-		return rbac.MayGrant(roles, &directory.Context{SelfService: c.SelfService})
+	return v.grantees(cmp.Or(unlessActive("context", c.Status), blocked), func(roles []entity.Role) bool {
+		return rbac.MayGrant(roles, &entity.Context{SelfService: c.SelfService})
 	})
 }
 
@@ -122,10 +122,10 @@ func unlessActive(noun, status string) string {
 }
 
 // rolesCell lists the roles that pass a test.
-func rolesCell(may func([]directory.Role) bool) cell {
+func rolesCell(may func([]entity.Role) bool) cell {
 	var names []string
-	for _, r := range directory.Roles {
-		if may([]directory.Role{r}) {
+	for _, r := range entity.Roles {
+		if may([]entity.Role{r}) {
 			names = append(names, string(r))
 		}
 	}

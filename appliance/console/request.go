@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // sessionCookie is the name of the cookie in which the API stores the session token.
@@ -80,19 +80,19 @@ func (v *request) can(a rbac.Action) bool {
 	return v.user != nil && slices.Contains(v.user.Actions, string(a))
 }
 
-func (v *request) roles() []directory.Role { return parseRoles(v.user.User.Roles) }
+func (v *request) roles() []entity.Role { return parseRoles(v.user.User.Roles) }
 
 // canManage reports whether the signed-in user may change another user who has the given roles. That requires
 // permission to assign each of those roles.
 func (v *request) canManage(roles []string) bool {
 	return !slices.ContainsFunc(parseRoles(roles),
-		func(r directory.Role) bool { return !rbac.MayAssign(v.roles(), r) })
+		func(r entity.Role) bool { return !rbac.MayAssign(v.roles(), r) })
 }
 
-func parseRoles(names []string) []directory.Role {
-	roles := make([]directory.Role, 0, len(names))
+func parseRoles(names []string) []entity.Role {
+	roles := make([]entity.Role, 0, len(names))
 	for _, name := range names {
-		roles = append(roles, directory.Role(name))
+		roles = append(roles, entity.Role(name))
 	}
 	return roles
 }

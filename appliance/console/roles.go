@@ -6,18 +6,18 @@ import (
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // roleSummaries explains each role in a sentence.
-var roleSummaries = map[directory.Role]string{
-	directory.Viewer:    "Sees the tenant's contexts, keys, policies and applications, but changes none of them.",
-	directory.Developer: "A viewer who also creates applications, manages their own, and grants them self-service contexts.",
-	directory.Admin:     "Manages the tenant's keys, policies, applications, viewers and developers, decides approvals and reads the audit log.",
-	directory.Owner:     "An admin who also appoints admins and owners, and manages tenant settings, secret stores and legal holds.",
-	directory.Operator:  "Runs the cluster: nodes, HSMs, master keys, backups, restores and tenants.",
-	directory.Auditor:   "A viewer who also reads the audit log, users and cluster status, and manages legal holds.",
-	directory.Backup:    "Creates and downloads encrypted backups, but cannot restore them.",
+var roleSummaries = map[entity.Role]string{
+	entity.Viewer:    "Sees the tenant's contexts, keys, policies and applications, but changes none of them.",
+	entity.Developer: "A viewer who also creates applications, manages their own, and grants them self-service contexts.",
+	entity.Admin:     "Manages the tenant's keys, policies, applications, viewers and developers, decides approvals and reads the audit log.",
+	entity.Owner:     "An admin who also appoints admins and owners, and manages tenant settings, secret stores and legal holds.",
+	entity.Operator:  "Runs the cluster: nodes, HSMs, master keys, backups, restores and tenants.",
+	entity.Auditor:   "A viewer who also reads the audit log, users and cluster status, and manages legal holds.",
+	entity.Backup:    "Creates and downloads encrypted backups, but cannot restore them.",
 }
 
 // rolesPage explains the roles, or lists the actions of the role in the query.
@@ -28,7 +28,7 @@ func rolesPage(v *request) (*page, error) {
 	}
 	t := &table{Columns: []string{"Role", "Description", "Permissions"}}
 	for _, r := range roles {
-		summary := roleSummaries[directory.Role(r.Role)]
+		summary := roleSummaries[entity.Role(r.Role)]
 		if r.Role == v.query("role") {
 			return &page{
 				Title: "Role " + r.Role, Parent: &link{Text: "Roles", URL: pageURL("roles")}, Lead: summary,
@@ -62,15 +62,15 @@ func roleActionsTable(actions []string) *table {
 // roleChoices returns an option for each role that the user may assign. Roles in chosen are always included, and selected.
 func roleChoices(v *request, chosen []string) []choice {
 	return slices.DeleteFunc(allRoleChoices(chosen), func(c choice) bool {
-		return !c.Selected && !rbac.MayAssign(v.roles(), directory.Role(c.Value))
+		return !c.Selected && !rbac.MayAssign(v.roles(), entity.Role(c.Value))
 	})
 }
 
 // allRoleChoices returns an explained option for each role and selects those listed in chosen.
 func allRoleChoices(chosen []string) []choice {
-	list := choices(chosen, roleNames(directory.Roles)...)
+	list := choices(chosen, roleNames(entity.Roles)...)
 	for i := range list {
-		list[i].Help = roleSummaries[directory.Role(list[i].Value)]
+		list[i].Help = roleSummaries[entity.Role(list[i].Value)]
 	}
 	return list
 }

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func settingsPage(v *request) (*page, error) {
@@ -94,7 +94,7 @@ var settingsOperations = []*operation{{
 		}
 		scope := field{
 			Name: operatorScope, Label: "Audit scope of operators", Kind: selectField,
-			Choices: choices([]string{s.OperatorAuditScope}, string(directory.TenantScope), string(directory.ApplianceScope)),
+			Choices: choices([]string{s.OperatorAuditScope}, string(entity.TenantScope), string(entity.ApplianceScope)),
 			Help:    "With appliance, the operator role alone no longer gives access to this tenant's audit records.",
 		}
 		transit := field{
@@ -122,7 +122,7 @@ func transitFormatSetting(s *wire.Settings) string {
 	return "allowed"
 }
 
-func roleNames(roles []directory.Role) []string {
+func roleNames(roles []entity.Role) []string {
 	names := make([]string, 0, len(roles))
 	for _, r := range roles {
 		names = append(names, string(r))

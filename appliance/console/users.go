@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func signInMethods(u *wire.User) (ways []string) {
@@ -111,9 +111,9 @@ func userAccessSection(v *request, u *wire.User) section {
 		s.Alerts = []alert{{Level: "warn", Lines: []string{"No role is in effect, because " + blocked + "."}}}
 	}
 	grantable := "nothing"
-	if rbac.MayGrant(roles, &directory.Context{}) {
+	if rbac.MayGrant(roles, &entity.Context{}) {
 		grantable = "every context and secret"
-	} else if rbac.MayGrant(roles, &directory.Context{SelfService: true}) {
+	} else if rbac.MayGrant(roles, &entity.Context{SelfService: true}) {
 		grantable = "self-service contexts"
 	}
 	s.Facts = []fact{{"Can grant access to", text(grantable)}}

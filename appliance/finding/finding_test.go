@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestKindsAreUnique(t *testing.T) {
@@ -40,17 +40,17 @@ func TestCheckExportable(t *testing.T) {
 }
 
 func TestCheckCluster(t *testing.T) {
-	cluster := func(voters, healthy int, edit func(*directory.NodeStatus)) *fleet.ClusterStatus {
+	cluster := func(voters, healthy int, edit func(*entity.NodeStatus)) *fleet.ClusterStatus {
 		s := &fleet.ClusterStatus{
 			Quorum:         fleet.Quorum{Voters: voters, Healthy: healthy, Majority: voters/2 + 1},
 			FaultTolerance: "2 of 3 nodes are healthy: one more failure stops all requests, including encryption; start or repair node-2, or remove it and add another",
 		}
-		now := &directory.NodeStatus{ID: "n1", Reachable: true}
+		now := &entity.NodeStatus{ID: "n1", Reachable: true}
 		edit(now)
-		s.Members = []fleet.MemberInfo{{Record: &directory.Member{ID: "n1", Name: "node-1"}, Status: now}, {Record: &directory.Member{ID: "n2"}}}
+		s.Members = []fleet.MemberInfo{{Record: &entity.Member{ID: "n1", Name: "node-1"}, Status: now}, {Record: &entity.Member{ID: "n2"}}}
 		return s
 	}
-	healthyDetail := func(*directory.NodeStatus) {}
+	healthyDetail := func(*entity.NodeStatus) {}
 	for _, tt := range []struct {
 		name string
 		s    *fleet.ClusterStatus
@@ -60,11 +60,11 @@ func TestCheckCluster(t *testing.T) {
 		{"a cluster of one", cluster(1, 1, healthyDetail), ""},
 		{"one of three away", cluster(3, 2, healthyDetail), "no-spare-node|one more failure stops all requests, including encryption.|Start or repair node-2"},
 		{"two of three away", cluster(3, 1, healthyDetail), "no-majority||"},
-		{"a clock ahead", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = 1500 }), "clock-skew|node-1 by 1.5s|chrony"},
-		{"a clock behind", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = -90_000 }), "clock-skew|node-1 by -1m30s|chrony"},
-		{"a clock nearly right", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = -1000 }), ""},
-		{"a slow disk", cluster(3, 3, func(n *directory.NodeStatus) { n.LogWrite = 70_000 }), "slow-disk|node-1 took 70ms|disk"},
-		{"a node that does not answer", cluster(3, 3, func(n *directory.NodeStatus) { n.Reachable, n.LogWrite = false, 70_000 }), ""},
+		{"a clock ahead", cluster(3, 3, func(n *entity.NodeStatus) { n.Skew = 1500 }), "clock-skew|node-1 by 1.5s|chrony"},
+		{"a clock behind", cluster(3, 3, func(n *entity.NodeStatus) { n.Skew = -90_000 }), "clock-skew|node-1 by -1m30s|chrony"},
+		{"a clock nearly right", cluster(3, 3, func(n *entity.NodeStatus) { n.Skew = -1000 }), ""},
+		{"a slow disk", cluster(3, 3, func(n *entity.NodeStatus) { n.LogWrite = 70_000 }), "slow-disk|node-1 took 70ms|disk"},
+		{"a node that does not answer", cluster(3, 3, func(n *entity.NodeStatus) { n.Reachable, n.LogWrite = false, 70_000 }), ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			list := CheckCluster(tt.s)

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestStandbyFindings(t *testing.T) {
-	type status = directory.NodeStatus
+	type status = entity.NodeStatus
 	behind, keys := []string{"standby-behind"}, []string{"standby-keys-missing"}
 	for name, c := range map[string]struct {
 		status      status
@@ -26,8 +26,8 @@ func TestStandbyFindings(t *testing.T) {
 	} {
 		var codes []string
 		for _, f := range CheckCluster(&fleet.ClusterStatus{Members: []fleet.MemberInfo{
-			{Record: &directory.Member{Standby: true}, Status: &c.status, MissingGenerations: c.generations},
-			{Record: &directory.Member{Standby: true, Status: directory.MemberRemoved}},
+			{Record: &entity.Member{Standby: true}, Status: &c.status, MissingGenerations: c.generations},
+			{Record: &entity.Member{Standby: true, Status: entity.MemberRemoved}},
 		}}) {
 			codes = append(codes, f.Code)
 		}

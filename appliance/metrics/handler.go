@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // maxConcurrentScrapes limits concurrent scrapes; further ones get status 503.
@@ -22,7 +22,7 @@ const maxConcurrentScrapes = 2
 type Config struct {
 	Read func() *Snapshot
 	// Token returns the bearer token that scrapers must present. If nil, no authentication is required.
-	Token func() (secret.Bytes, error)
+	Token func() (sensitive.Bytes, error)
 	Log   *slog.Logger
 }
 
@@ -57,7 +57,7 @@ func Handler(c Config) http.Handler {
 }
 
 // hasToken reports whether r presents the bearer token. The comparison takes constant time.
-func hasToken(r *http.Request, token secret.Bytes) bool {
+func hasToken(r *http.Request, token sensitive.Bytes) bool {
 	scheme, presented, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	want, got := sha256.Sum256(token.Reveal()), sha256.Sum256([]byte(strings.TrimLeft(presented, " ")))
 	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(want[:], got[:]) == 1

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cryptoserve/cluster"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -28,8 +28,8 @@ func CountRecords(view *cluster.View, now time.Time) (r Records) {
 				r.KeyUsed = max(r.KeyUsed, float64(v.Leased)/float64(keys.GCMRandomNonceLimit))
 			}
 		}
-		for a := range tenant.ApprovalsIn(directory.Span{}) {
-			if a.State == directory.ApprovalPending && a.ExpiresAt > now.UnixMilli() {
+		for a := range tenant.ApprovalsIn(entity.Span{}) {
+			if a.State == entity.ApprovalPending && a.ExpiresAt > now.UnixMilli() {
 				r.ApprovalsWaiting++
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/custodian"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -25,7 +25,7 @@ const ceremonyFile = "ceremony.pem"
 // NewCustodians generates a recovery key and writes one printable share per custodian to a new or empty directory,
 // along with the ceremony description for SetCustodians. It does not need a node.
 func NewCustodians(needed, shares int, dir string, out io.Writer) error {
-	return holdCeremony(needed, shares, dir, out, func(*directory.Custodians) error { return nil })
+	return holdCeremony(needed, shares, dir, out, func(*entity.Custodians) error { return nil })
 }
 
 // RenewCustodians is like NewCustodians, for a cluster whose HSM cannot wrap its existing master keys. It reads a
@@ -43,7 +43,7 @@ func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string
 	if err != nil {
 		return err
 	}
-	return holdCeremony(needed, shares, dir, out, func(next *directory.Custodians) error {
+	return holdCeremony(needed, shares, dir, out, func(next *entity.Custodians) error {
 		_, err := fmt.Fprintf(out, "%s of %s\nceremony %s, master key %s\nrecovery key %s\nverify that the ceremony, "+
 			"master key and recovery key match the current shares before you enter any share\n", m.ID, m.Cluster,
 			previous.ID, ceremony.MasterCheckValue(previous), ceremony.RecoveryFingerprint(previous))
@@ -86,7 +86,7 @@ func rejectNodeHost(configFile string, out io.Writer) error {
 
 // holdCeremony generates a recovery key and its shares, calls complete with their description, and then writes the
 // files.
-func holdCeremony(needed, shares int, dir string, out io.Writer, complete func(*directory.Custodians) error) error {
+func holdCeremony(needed, shares int, dir string, out io.Writer, complete func(*entity.Custodians) error) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) e
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
-	var c *directory.Custodians
+	var c *entity.Custodians
 	if file != "" {
 		var err error
 		if c, err = ceremony.Read(file); err != nil {

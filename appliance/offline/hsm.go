@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/hsmops"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 )
 
@@ -64,7 +64,7 @@ func DrillToken(ctx context.Context, cfg config.Config, out io.Writer, log *slog
 		return err
 	}
 	device := hsmops.New(hsmops.Config{HSM: cfg.HSM, Dir: cfg.Dir(), Identity: id, Log: log})
-	if err := device.Open(ctx, secret.Bytes{}); err != nil {
+	if err := device.Open(ctx, sensitive.Bytes{}); err != nil {
 		return err
 	}
 	token := device.Token()

@@ -28,9 +28,9 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
@@ -103,7 +103,7 @@ func TestRecoveryOfWrappedKeysResumes(t *testing.T) {
 		Log: slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(func() { _ = device.Close() })
-	must(device.Open(ctx, secret.Bytes{}))
+	must(device.Open(ctx, sensitive.Bytes{}))
 	must(device.Token().Provision(ctx))
 
 	wrapping := bytes.Repeat([]byte{7}, 32)
@@ -111,8 +111,8 @@ func TestRecoveryOfWrappedKeysResumes(t *testing.T) {
 	recovery := testkeys.RSA(2048, 0)
 	escrowed, err := rsa.EncryptOAEP(sha256.New(), rand.Reader, &recovery.PublicKey, wrapping, nil)
 	must(err)
-	custodians := &directory.Custodians{Keys: []directory.CustodianKeys{
-		{Generation: 1, Transfer: directory.KeyTransfer{OAEP: string(algs.SHA256), WrapSecret: escrowed}},
+	custodians := &entity.Custodians{Keys: []entity.CustodianKeys{
+		{Generation: 1, Transfer: entity.KeyTransfer{OAEP: string(algs.SHA256), WrapSecret: escrowed}},
 	}}
 	prompts := 0
 	// run fails C_GenerateKeyPair with the given code, and checks how many keys the HSM holds afterward.

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // An application's creator cannot undo restrictions that an administrator imposed.
@@ -18,13 +18,13 @@ var (
 
 // checkAdminRestrictions rejects a command from a non-administrator that would undo an administrator's restriction on
 // an application.
-func checkAdminRestrictions(txn *memdb.Txn, u *directory.User, c command.Command) command.Outcome {
+func checkAdminRestrictions(txn *memdb.Txn, u *entity.User, c command.Command) command.Outcome {
 	if u.Administers() {
 		return accepted
 	}
 	switch c := c.(type) {
 	case command.SetApplicationStatus:
-		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && a.DisabledByAdmin && c.Status == directory.Enabled {
+		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && a.DisabledByAdmin && c.Status == entity.Enabled {
 			return disabledByAdmin
 		}
 	case command.CreateApplication:
@@ -51,13 +51,13 @@ func checkAdminRestrictions(txn *memdb.Txn, u *directory.User, c command.Command
 }
 
 // checkSelfService rejects a wider grant for a context whose self-service was turned off after the grant was authorized.
-func checkSelfService(txn *memdb.Txn, tenant string, before, after []directory.Grant) command.Outcome {
+func checkSelfService(txn *memdb.Txn, tenant string, before, after []entity.Grant) command.Outcome {
 	if !since5(txn) {
 		return accepted
 	}
 	for _, g := range after {
 		old, _ := grantIn(before, g.Context)
-		c := first[directory.Context](txn, tableContexts, indexID, tenant, g.Context)
+		c := first[entity.Context](txn, tableContexts, indexID, tenant, g.Context)
 		if c != nil && !c.SelfService && (g.Encrypt && !old.Encrypt || g.Decrypt && !old.Decrypt) {
 			return rejection(fault.Forbidden, "the context is no longer self-service")
 		}
@@ -65,31 +65,31 @@ func checkSelfService(txn *memdb.Txn, tenant string, before, after []directory.G
 	return accepted
 }
 
-func grantIn(list []directory.Grant, context string) (directory.Grant, bool) {
-	i := slices.IndexFunc(list, func(g directory.Grant) bool { return g.Context == context })
+func grantIn(list []entity.Grant, context string) (entity.Grant, bool) {
+	i := slices.IndexFunc(list, func(g entity.Grant) bool { return g.Context == context })
 	if i < 0 {
-		return directory.Grant{}, false
+		return entity.Grant{}, false
 	}
 	return list[i], true
 }
 
 // recordAdminRestriction records on the application the restrictions that an administrator's command imposed or lifted.
-func recordAdminRestriction(txn *memdb.Txn, u *directory.User, c command.Command) {
+func recordAdminRestriction(txn *memdb.Txn, u *entity.User, c command.Command) {
 	if !u.Administers() {
 		return
 	}
 	switch c := c.(type) {
 	case command.SetApplicationStatus:
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil {
-			replace(txn, tableApplications, a, func(n *directory.Application) { n.DisabledByAdmin = c.Status != directory.Enabled })
+			replace(txn, tableApplications, a, func(n *entity.Application) { n.DisabledByAdmin = c.Status != entity.Enabled })
 		}
 	case command.ContainApplication:
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && c.Disable {
-			replace(txn, tableApplications, a, func(n *directory.Application) { n.DisabledByAdmin = true })
+			replace(txn, tableApplications, a, func(n *entity.Application) { n.DisabledByAdmin = true })
 		}
 	case command.ChangeApplication:
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil {
-			replace(txn, tableApplications, a, func(n *directory.Application) {
+			replace(txn, tableApplications, a, func(n *entity.Application) {
 				n.RevokedByAdmin = updatedAdminRevocations(a.RevokedByAdmin, c.Before, c.Grants)
 			})
 		}
@@ -99,13 +99,13 @@ func recordAdminRestriction(txn *memdb.Txn, u *directory.User, c command.Command
 // updatedAdminRevocations returns the new value of Application.RevokedByAdmin after an administrator changes the
 // application's grants. Its arguments are the previous value of RevokedByAdmin, the old grants and the new grants. A
 // permission that is granted again is removed from the list.
-func updatedAdminRevocations(already, before, after []directory.Grant) []directory.Grant {
-	var list []directory.Grant
+func updatedAdminRevocations(already, before, after []entity.Grant) []entity.Grant {
+	var list []entity.Grant
 	add := func(context string) {
 		was, _ := grantIn(already, context)
 		old, _ := grantIn(before, context)
 		now, _ := grantIn(after, context)
-		g := directory.Grant{
+		g := entity.Grant{
 			Context: context, Encrypt: (was.Encrypt || old.Encrypt) && !now.Encrypt, Decrypt: (was.Decrypt || old.Decrypt) && !now.Decrypt,
 		}
 		if _, known := grantIn(list, context); !known && (g.Encrypt || g.Decrypt) {

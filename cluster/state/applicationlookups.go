@@ -7,21 +7,21 @@ import (
 	"strings"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // applicationLookups has the indexes that this file reads, by table. declare adds them to those of the kind.
 var applicationLookups = map[string]map[string]*memdb.IndexSchema{
 	tableApplications: {
 		indexGrant: {Indexer: grantIndexer{}},
-		indexName: {Indexer: indexer[directory.Application]{parts: func(a *directory.Application) []string {
+		indexName: {Indexer: indexer[entity.Application]{parts: func(a *entity.Application) []string {
 			return []string{a.Tenant, a.Name}
 		}}},
-		indexKMIP: {Indexer: indexer[directory.Application]{optional: true, parts: func(a *directory.Application) []string {
+		indexKMIP: {Indexer: indexer[entity.Application]{optional: true, parts: func(a *entity.Application) []string {
 			return keyIf(a.KMIPCertificate != nil, a.Tenant)
 		}}},
 	},
-	tableBindings: {indexSubject: {Indexer: indexer[directory.WorkloadBinding]{parts: subjectKey}}},
+	tableBindings: {indexSubject: {Indexer: indexer[entity.WorkloadBinding]{parts: subjectKey}}},
 }
 
 // The second part of a key in indexGrant.
@@ -36,7 +36,7 @@ type grantIndexer struct{}
 
 // FromObject returns the index keys of an application.
 func (grantIndexer) FromObject(record any) (bool, [][]byte, error) {
-	a := record.(*directory.Application)
+	a := record.(*entity.Application)
 	var list [][]byte
 	add := func(kind, name string) { list = append(list, []byte(a.Tenant+"\x00"+kind+"\x00"+name+"\x00")) }
 	for _, g := range a.Grants {
@@ -53,17 +53,17 @@ func (grantIndexer) FromObject(record any) (bool, [][]byte, error) {
 
 // FromArgs returns the index key made of a tenant, a kind of grant and a name.
 func (grantIndexer) FromArgs(args ...any) ([]byte, error) {
-	return indexer[directory.Application]{}.FromArgs(args...)
+	return indexer[entity.Application]{}.FromArgs(args...)
 }
 
 // ContextGrantees returns the applications with a grant or prefix grant that covers a context, in order of ID.
-func (t *TenantView) ContextGrantees(name string) []*directory.Application {
+func (t *TenantView) ContextGrantees(name string) []*entity.Application {
 	list, byPrefix := t.grantees(grantedContext, name), t.prefixGrantees(name)
 	if len(byPrefix) == 0 {
 		return list
 	}
 	list = append(list, byPrefix...)
-	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(list, func(a, b *entity.Application) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)
 }
 
@@ -71,44 +71,44 @@ func (t *TenantView) ContextGrantees(name string) []*directory.Application {
 func (t *TenantView) ContextGranteeCount(name string) int {
 	n := countKeys(t.view.txn, tableApplications, indexGrant, "", t.id, grantedContext, name)
 	for _, a := range t.prefixGrantees(name) {
-		if !slices.ContainsFunc(a.Grants, func(g directory.Grant) bool { return g.Context == name }) {
+		if !slices.ContainsFunc(a.Grants, func(g entity.Grant) bool { return g.Context == name }) {
 			n++
 		}
 	}
 	return n
 }
 
-func (t *TenantView) prefixGrantees(name string) (list []*directory.Application) {
+func (t *TenantView) prefixGrantees(name string) (list []*entity.Application) {
 	for n := range len(name) + 1 {
-		if (directory.PrefixGrant{Prefix: name[:n]}).Covers(name) {
+		if (entity.PrefixGrant{Prefix: name[:n]}).Covers(name) {
 			list = append(list, t.grantees(grantedPrefix, name[:n])...)
 		}
 	}
-	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(list, func(a, b *entity.Application) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)
 }
 
 // StoreGrantees returns the applications with a grant in a secret store, in order of ID.
-func (t *TenantView) StoreGrantees(name string) []*directory.Application {
+func (t *TenantView) StoreGrantees(name string) []*entity.Application {
 	return t.grantees(grantedStore, name)
 }
 
-func (t *TenantView) grantees(kind, name string) []*directory.Application {
-	return all[directory.Application](t.view.txn, tableApplications, indexGrant, t.id, kind, name)
+func (t *TenantView) grantees(kind, name string) []*entity.Application {
+	return all[entity.Application](t.view.txn, tableApplications, indexGrant, t.id, kind, name)
 }
 
 // ApplicationsNamed returns the tenant's applications with the given name, in order of ID.
-func (t *TenantView) ApplicationsNamed(name string) []*directory.Application {
+func (t *TenantView) ApplicationsNamed(name string) []*entity.Application {
 	if !validKey(name) { // it could match the primary key that follows the name in the index
 		return nil
 	}
-	return all[directory.Application](t.view.txn, tableApplications, indexName, t.id, name)
+	return all[entity.Application](t.view.txn, tableApplications, indexName, t.id, name)
 }
 
 // ApplicationsCreatedBy returns a user's applications in order of ID.
-func (t *TenantView) ApplicationsCreatedBy(user string) []*directory.Application {
-	list := all[directory.Application](t.view.txn, tableApplications, indexOwner, user, t.id)
-	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
+func (t *TenantView) ApplicationsCreatedBy(user string) []*entity.Application {
+	list := all[entity.Application](t.view.txn, tableApplications, indexOwner, user, t.id)
+	slices.SortFunc(list, func(a, b *entity.Application) int { return cmp.Compare(a.ID, b.ID) })
 	return list
 }
 
@@ -118,14 +118,14 @@ func (t *TenantView) ApplicationCount() int {
 }
 
 // EnrolledClients iterates over the tenant's applications that have a stored KMIP certificate.
-func (t *TenantView) EnrolledClients() iter.Seq[*directory.Application] {
-	return scanTenant[directory.Application](t.view.txn, tableApplications, indexKMIP, t.id)
+func (t *TenantView) EnrolledClients() iter.Seq[*entity.Application] {
+	return scanTenant[entity.Application](t.view.txn, tableApplications, indexKMIP, t.id)
 }
 
 // anySubject ends the subject of a binding that matches a prefix.
 const anySubject = "*"
 
-func subjectKey(b *directory.WorkloadBinding) []string {
+func subjectKey(b *entity.WorkloadBinding) []string {
 	if prefix, wildcard := strings.CutSuffix(b.Subject, anySubject); wildcard {
 		return []string{b.Tenant, b.Issuer, anySubject, prefix}
 	}
@@ -133,20 +133,20 @@ func subjectKey(b *directory.WorkloadBinding) []string {
 }
 
 // BindingCandidates returns a superset of an issuer's workload bindings that match a subject, in order of ID.
-func (t *TenantView) BindingCandidates(issuer, subject string) []*directory.WorkloadBinding {
-	list := all[directory.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, subject)
+func (t *TenantView) BindingCandidates(issuer, subject string) []*entity.WorkloadBinding {
+	list := all[entity.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, subject)
 	for n := range len(subject) + 1 {
 		if countKeys(t.view.txn, tableBindings, indexSubject, subject[:n], t.id, issuer, anySubject) == 0 {
 			break // no longer prefix is bound either
 		}
-		list = append(list, all[directory.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, anySubject, subject[:n])...)
+		list = append(list, all[entity.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, anySubject, subject[:n])...)
 	}
-	slices.SortFunc(list, func(a, b *directory.WorkloadBinding) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(list, func(a, b *entity.WorkloadBinding) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)
 }
 
 // mayOverlap returns a superset of the bindings that overlap b, in order of ID.
-func mayOverlap(txn *memdb.Txn, b *directory.WorkloadBinding) []*directory.WorkloadBinding {
+func mayOverlap(txn *memdb.Txn, b *entity.WorkloadBinding) []*entity.WorkloadBinding {
 	tenant := (&View{txn: txn}).Tenant(b.Tenant)
 	if strings.HasSuffix(b.Subject, anySubject) {
 		return tenant.IssuerBindings(b.Issuer)

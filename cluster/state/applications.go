@@ -8,13 +8,13 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var applicationNotFound = rejection(fault.NotFound, "the application does not exist")
 
-func applicationOf(txn *memdb.Txn, tenant, id string) *directory.Application {
-	a := first[directory.Application](txn, tableApplications, indexID, id)
+func applicationOf(txn *memdb.Txn, tenant, id string) *entity.Application {
+	a := first[entity.Application](txn, tableApplications, indexID, id)
 	if a == nil || a.Tenant != tenant {
 		return nil
 	}
@@ -31,19 +31,19 @@ func createApplication(txn *memdb.Txn, c command.CreateApplication) command.Outc
 }
 
 // addApplication adds an application. See command.EnrollKMIPClient for the meaning of unproved.
-func addApplication(txn *memdb.Txn, a directory.Application, unproved bool) command.Outcome {
+func addApplication(txn *memdb.Txn, a entity.Application, unproved bool) command.Outcome {
 	switch {
 	case !validKey(a.ID) || !validKey(a.Name):
 		return rejection(fault.Malformed, "the application has no valid id or name")
 	case !validStatus(a.Status):
 		return rejection(fault.Malformed, "the application has an unknown status")
-	case !validKey(a.Tenant) || first[directory.Tenant](txn, tableTenants, indexID, a.Tenant) == nil:
+	case !validKey(a.Tenant) || first[entity.Tenant](txn, tableTenants, indexID, a.Tenant) == nil:
 		return rejection(fault.NotFound, "the tenant does not exist")
-	case first[directory.Application](txn, tableApplications, indexID, a.ID) != nil:
+	case first[entity.Application](txn, tableApplications, indexID, a.ID) != nil:
 		return rejection(fault.Conflict, "an application with this id exists already")
 	case a.CreatedBy != "" && (!validKey(a.CreatedBy) || a.Environment != "" && !validKey(a.Environment)):
 		return rejection(fault.Malformed, "the application has no valid maker or environment")
-	case a.CreatedBy != "" && first[directory.Application](txn, tableApplications, indexOwner, a.CreatedBy, a.Tenant, a.Name, a.Environment) != nil:
+	case a.CreatedBy != "" && first[entity.Application](txn, tableApplications, indexOwner, a.CreatedBy, a.Tenant, a.Name, a.Environment) != nil:
 		return rejection(fault.Conflict, "the user has an application with this name in this environment already")
 	case len(a.PublicKey) != 0 && len(a.PublicKey) != 32, len(a.Certificate) != 0 && len(a.Certificate) != 32:
 		return rejection(fault.Malformed, "the application's key or certificate is not valid")
@@ -69,7 +69,7 @@ func addApplication(txn *memdb.Txn, a directory.Application, unproved bool) comm
 		}
 	}
 	if since5(txn) {
-		recordKeyIssuer(&directory.Application{}, &a, cmp.Or(a.CreatedBy, directory.ByAppliance))
+		recordKeyIssuer(&entity.Application{}, &a, cmp.Or(a.CreatedBy, entity.ByAppliance))
 	}
 	reclaimCertificate(txn, &a, unproved)
 	put(txn, tableApplications, &a)
@@ -77,12 +77,12 @@ func addApplication(txn *memdb.Txn, a directory.Application, unproved bool) comm
 }
 
 // checkGrants rejects grants with an unknown context, a duplicate context or an invalid budget.
-func checkGrants(txn *memdb.Txn, tenant string, grants []directory.Grant) command.Outcome {
+func checkGrants(txn *memdb.Txn, tenant string, grants []entity.Grant) command.Outcome {
 	for i, g := range grants {
-		if !validKey(g.Context) || first[directory.Context](txn, tableContexts, indexID, tenant, g.Context) == nil {
+		if !validKey(g.Context) || first[entity.Context](txn, tableContexts, indexID, tenant, g.Context) == nil {
 			return rejection(fault.NotFound, "a granted context does not exist")
 		}
-		if slices.ContainsFunc(grants[:i], func(b directory.Grant) bool { return b.Context == g.Context }) {
+		if slices.ContainsFunc(grants[:i], func(b entity.Grant) bool { return b.Context == g.Context }) {
 			return rejection(fault.Malformed, "a context is granted twice")
 		}
 		if g.Budget != nil && g.Budget.Validate() != nil {
@@ -113,14 +113,14 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 			return out
 		}
 	}
-	return updateApplication(txn, a, func(n *directory.Application) {
+	return updateApplication(txn, a, func(n *entity.Application) {
 		n.Team, n.Description, n.Grants = c.Team, c.Description, c.Grants
 		n.PrefixGrants, n.SecretGrants = patterns.Prefixes, patterns.Secrets
 	})
 }
 
-func sameGrants(a, b []directory.Grant) bool {
-	return slices.EqualFunc(a, b, func(x, y directory.Grant) bool {
+func sameGrants(a, b []entity.Grant) bool {
+	return slices.EqualFunc(a, b, func(x, y entity.Grant) bool {
 		p, q := x.Budget, y.Budget
 		x.Budget, y.Budget = nil, nil
 		return x == y && (p == nil) == (q == nil) && (p == nil || *p == *q)
@@ -135,7 +135,7 @@ func setApplicationStatus(txn *memdb.Txn, c command.SetApplicationStatus) comman
 	case !validStatus(c.Status):
 		return rejection(fault.Malformed, "the application's status is unknown")
 	}
-	return updateApplication(txn, a, func(n *directory.Application) { n.Status = c.Status })
+	return updateApplication(txn, a, func(n *entity.Application) { n.Status = c.Status })
 }
 
 func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outcome {
@@ -195,7 +195,7 @@ var bypassesCertificate = rejection(fault.Conflict, "the application authenticat
 
 // certificateOnly reports whether an application must not get a client key or workload binding, which would bypass its
 // certificate. Those that it got before protocol version 5 keep working, so that an upgrade locks no client out.
-func certificateOnly(txn *memdb.Txn, a *directory.Application) bool {
+func certificateOnly(txn *memdb.Txn, a *entity.Application) bool {
 	return since5(txn) && a.CertificateOnly()
 }
 
@@ -203,24 +203,24 @@ func certificateOnly(txn *memdb.Txn, a *directory.Application) bool {
 // given one. A registration in another tenant counts only if that application proved possession of the private key.
 // Certificates are public, so an attacker could otherwise register a victim's certificate first and receive the data
 // that the victim encrypts. If the new registration is unproved, every other one counts.
-func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Application, unproved bool) bool {
+func certificateInUse(txn *memdb.Txn, certificate []byte, a *entity.Application, unproved bool) bool {
 	if len(certificate) == 0 {
 		return false
 	}
-	other := first[directory.Application](txn, tableApplications, indexCertificate, string(certificate))
+	other := first[entity.Application](txn, tableApplications, indexCertificate, string(certificate))
 	return other != nil && other.ID != a.ID && (other.Tenant == a.Tenant || other.Proved || unproved || !since3(txn))
 }
 
 // reclaimCertificate removes the given application's certificate from any other application. If the cluster has more
 // than one tenant, it also sets a.Proved, because the engine then verifies possession of the certificate's private key
 // before it proposes the command, unless it marks the command as unproved.
-func reclaimCertificate(txn *memdb.Txn, a *directory.Application, unproved bool) {
+func reclaimCertificate(txn *memdb.Txn, a *entity.Application, unproved bool) {
 	a.Proved = !unproved && len(a.Certificate) > 0 && since3(txn) && countKeys(txn, tableTenants, indexID, "") > 1
 	if len(a.Certificate) == 0 {
 		return
 	}
-	if other := first[directory.Application](txn, tableApplications, indexCertificate, string(a.Certificate)); other != nil && other.ID != a.ID {
-		replace(txn, tableApplications, other, func(n *directory.Application) {
+	if other := first[entity.Application](txn, tableApplications, indexCertificate, string(a.Certificate)); other != nil && other.ID != a.ID {
+		replace(txn, tableApplications, other, func(n *entity.Application) {
 			n.Certificate, n.KMIPCertificate, n.CertificateIssuedBy = nil, nil, ""
 		})
 	}
@@ -249,7 +249,7 @@ func deleteApplication(txn *memdb.Txn, c command.DeleteApplication) command.Outc
 	return accepted
 }
 
-func dropApplication(txn *memdb.Txn, a *directory.Application) {
+func dropApplication(txn *memdb.Txn, a *entity.Application) {
 	dropBindings(txn, a)
 	dropTokens(txn, a)
 	revokeFamilies(txn, a.ID)

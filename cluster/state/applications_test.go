@@ -8,13 +8,13 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
-var orchardGrant = []directory.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true}}
+var orchardGrant = []entity.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true}}
 
-func changeGrants(grants ...directory.Grant) command.ChangeApplication {
+func changeGrants(grants ...entity.Grant) command.ChangeApplication {
 	return command.ChangeApplication{
 		Tenant: "ten-a", Application: statetest.AppID("ten-a"), Team: "cider", Description: "presses", Grants: grants, Before: orchardGrant,
 	}
@@ -34,48 +34,48 @@ func TestApplicationsRefuse(t *testing.T) {
 		c.Application.Name, c.Application.CreatedBy, c.Application.Environment = name, statetest.UserID("ten-a", 1), environment
 		return c
 	}
-	with := func(f func(*directory.Application)) command.Command {
+	with := func(f func(*entity.Application)) command.Command {
 		return statetest.Changed(fresh, func(c *command.CreateApplication) { f(&c.Application) })
 	}
-	budget := func(b *directory.Budget) directory.Grant {
-		return directory.Grant{Context: statetest.Orchard, Decrypt: true, Budget: b}
+	budget := func(b *entity.Budget) entity.Grant {
+		return entity.Grant{Context: statetest.Orchard, Decrypt: true, Budget: b}
 	}
 	key := func(f func(*command.SetApplicationKey)) command.Command {
 		return statetest.Changed(newAppKey("kid-2"), f)
 	}
 	const unknown = "application does not exist"
 	assertRejections(t, map[string]rejectionCase{
-		"create: maker with a zero byte": {with(func(a *directory.Application) { a.CreatedBy = "u\x00" }), fault.Malformed, "no valid maker", nil},
+		"create: maker with a zero byte": {with(func(a *entity.Application) { a.CreatedBy = "u\x00" }), fault.Malformed, "no valid maker", nil},
 		"create: environment with one":   {owned("fresh", "e\x00"), fault.Malformed, "no valid maker or environment", nil},
 		"create: same of one maker":      {owned("name of "+statetest.AppID("ten-a"), "production"), fault.Conflict, "has an application with this name", nil},
-		"create: no name":                {with(func(a *directory.Application) { a.Name = "" }), fault.Malformed, "no valid id or name", nil},
-		"create: short certificate":      {with(func(a *directory.Application) { a.Certificate = statetest.Fill(31, 1) }), fault.Malformed, "key or certificate is not valid", nil},
-		"create: used certificate":       {with(func(a *directory.Application) { a.Certificate = statetest.Fill(32, 1) }), fault.Conflict, "has this certificate's key", nil},
-		"create: certificate of ten-b":   {with(func(a *directory.Application) { a.Certificate = statetest.Fill(32, 2) }), fault.Conflict, "has this certificate's key", nil},
-		"create: short public key":       {with(func(a *directory.Application) { a.PublicKey = statetest.Fill(31, 1) }), fault.Malformed, "key or certificate is not valid", nil},
-		"create: bad budget":             {with(func(a *directory.Application) { a.Grants = []directory.Grant{budget(&directory.Budget{})} }), fault.Malformed, "budget of a grant", nil},
-		"create: tenant with zero byte":  {with(func(a *directory.Application) { a.Tenant = "t\x00" }), fault.NotFound, "tenant does not exist", nil},
+		"create: no name":                {with(func(a *entity.Application) { a.Name = "" }), fault.Malformed, "no valid id or name", nil},
+		"create: short certificate":      {with(func(a *entity.Application) { a.Certificate = statetest.Fill(31, 1) }), fault.Malformed, "key or certificate is not valid", nil},
+		"create: used certificate":       {with(func(a *entity.Application) { a.Certificate = statetest.Fill(32, 1) }), fault.Conflict, "has this certificate's key", nil},
+		"create: certificate of ten-b":   {with(func(a *entity.Application) { a.Certificate = statetest.Fill(32, 2) }), fault.Conflict, "has this certificate's key", nil},
+		"create: short public key":       {with(func(a *entity.Application) { a.PublicKey = statetest.Fill(31, 1) }), fault.Malformed, "key or certificate is not valid", nil},
+		"create: bad budget":             {with(func(a *entity.Application) { a.Grants = []entity.Grant{budget(&entity.Budget{})} }), fault.Malformed, "budget of a grant", nil},
+		"create: tenant with zero byte":  {with(func(a *entity.Application) { a.Tenant = "t\x00" }), fault.NotFound, "tenant does not exist", nil},
 
 		"change: unknown":  {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Application = "app-none" }), fault.NotFound, unknown, nil},
 		"change: of ten-b": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Application = statetest.AppID("ten-b") }), fault.NotFound, unknown, nil},
 		"change: by ten-b": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Tenant = "ten-b" }), fault.NotFound, unknown, nil},
 		"change: twice":    {changeGrants(), fault.Conflict, "changed in between", []command.Command{changeGrants()}},
 		"change: other rights": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
-			c.Before = []directory.Grant{{Context: statetest.Orchard, Encrypt: true}}
+			c.Before = []entity.Grant{{Context: statetest.Orchard, Encrypt: true}}
 		}), fault.Conflict, "changed in between", nil},
 		"change: other context": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
-			c.Before = []directory.Grant{{Context: "pear", Encrypt: true, Decrypt: true}}
+			c.Before = []entity.Grant{{Context: "pear", Encrypt: true, Decrypt: true}}
 		}), fault.Conflict, "changed in between", nil},
 		"change: budget now": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
-			c.Before = []directory.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true, Budget: &directory.Budget{Seconds: 1}}}
+			c.Before = []entity.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true, Budget: &entity.Budget{Seconds: 1}}}
 		}), fault.Conflict, "changed in between", nil},
-		"change: no such context": {changeGrants(directory.Grant{Context: "pear"}), fault.NotFound, "granted context does not exist", nil},
-		"change: zero byte":       {changeGrants(directory.Grant{Context: "p\x00"}), fault.NotFound, "granted context does not exist", nil},
+		"change: no such context": {changeGrants(entity.Grant{Context: "pear"}), fault.NotFound, "granted context does not exist", nil},
+		"change: zero byte":       {changeGrants(entity.Grant{Context: "p\x00"}), fault.NotFound, "granted context does not exist", nil},
 		"change: granted twice":   {changeGrants(orchardGrant[0], orchardGrant[0]), fault.Malformed, "granted twice", nil},
-		"change: bad budget":      {changeGrants(budget(&directory.Budget{Records: 1})), fault.Malformed, "budget of a grant", nil},
+		"change: bad budget":      {changeGrants(budget(&entity.Budget{Records: 1})), fault.Malformed, "budget of a grant", nil},
 
-		"status: unknown":  {command.SetApplicationStatus{Tenant: "ten-a", Application: "app-none", Status: directory.Enabled}, fault.NotFound, unknown, nil},
-		"status: of ten-b": {command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-b"), Status: directory.Enabled}, fault.NotFound, unknown, nil},
+		"status: unknown":  {command.SetApplicationStatus{Tenant: "ten-a", Application: "app-none", Status: entity.Enabled}, fault.NotFound, unknown, nil},
+		"status: of ten-b": {command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-b"), Status: entity.Enabled}, fault.NotFound, unknown, nil},
 		"status: none":     {command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a")}, fault.Malformed, "status is unknown", nil},
 
 		"key: unknown":             {key(func(c *command.SetApplicationKey) { c.Application = "app-none" }), fault.NotFound, unknown, nil},
@@ -134,9 +134,9 @@ func TestApplicationWithoutAKey(t *testing.T) {
 
 func TestApplicationChanges(t *testing.T) {
 	db := world(t)
-	app := func() *directory.Application { return tenantA(db).Application(statetest.AppID("ten-a")) }
+	app := func() *entity.Application { return tenantA(db).Application(statetest.AppID("ten-a")) }
 	first := *app()
-	granted := []directory.Grant{{Context: statetest.Orchard, Decrypt: true, Compromised: true, Budget: &directory.Budget{Records: 5, Seconds: 60}}}
+	granted := []entity.Grant{{Context: statetest.Orchard, Decrypt: true, Compromised: true, Budget: &entity.Budget{Records: 5, Seconds: 60}}}
 	mustApply(t, db, changeGrants(granted...))
 	want := first
 	want.Team, want.Description, want.Grants = "cider", "presses", granted
@@ -145,7 +145,7 @@ func TestApplicationChanges(t *testing.T) {
 	}
 	// Budgets are compared by value. The change removes all grants.
 	mustApply(t, db, statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
-		c.Before = []directory.Grant{{Context: statetest.Orchard, Decrypt: true, Compromised: true, Budget: &directory.Budget{Records: 5, Seconds: 60}}}
+		c.Before = []entity.Grant{{Context: statetest.Orchard, Decrypt: true, Compromised: true, Budget: &entity.Budget{Records: 5, Seconds: 60}}}
 	}))
 	if len(app().Grants) != 0 {
 		t.Fatalf("%+v", app())
@@ -153,23 +153,23 @@ func TestApplicationChanges(t *testing.T) {
 	if out := applyAll(t, db, statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Before = granted }))[0]; out.Refused != fault.Conflict {
 		t.Fatalf("%+v", out)
 	}
-	two := []directory.Grant{{Context: statetest.Orchard, Encrypt: true}, {Context: "pear", Decrypt: true}}
+	two := []entity.Grant{{Context: statetest.Orchard, Encrypt: true}, {Context: "pear", Decrypt: true}}
 	mustApply(t, db, statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), statetest.Changed(changeGrants(two...), func(c *command.ChangeApplication) { c.Before = nil }))
 	if !reflect.DeepEqual(app().Grants, two) {
 		t.Fatalf("%+v", app())
 	}
-	mustApply(t, db, command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled})
-	if app().Status != directory.Disabled || NewView(db, 0).RefreshFamily(statetest.FamilyID("ten-a")) == nil {
+	mustApply(t, db, command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: entity.Disabled})
+	if app().Status != entity.Disabled || NewView(db, 0).RefreshFamily(statetest.FamilyID("ten-a")) == nil {
 		t.Fatalf("%+v", app())
 	}
 }
 
 // TestApplicationBudgetsCompare checks that grants that differ only in their budget are not equal.
 func TestApplicationBudgetsCompare(t *testing.T) {
-	budget := func(n uint64) []directory.Grant {
-		return []directory.Grant{{Context: statetest.Orchard, Budget: &directory.Budget{Records: n, Seconds: 1}}}
+	budget := func(n uint64) []entity.Grant {
+		return []entity.Grant{{Context: statetest.Orchard, Budget: &entity.Budget{Records: n, Seconds: 1}}}
 	}
-	if !sameGrants(budget(1), budget(1)) || sameGrants(budget(1), budget(2)) || sameGrants(budget(1), []directory.Grant{{Context: statetest.Orchard}}) {
+	if !sameGrants(budget(1), budget(1)) || sameGrants(budget(1), budget(2)) || sameGrants(budget(1), []entity.Grant{{Context: statetest.Orchard}}) {
 		t.Fatal("budgets are compared wrongly")
 	}
 }
@@ -180,27 +180,27 @@ func TestApplicationTokenRevocation(t *testing.T) {
 	id := statetest.AppID("ten-a")
 	for name, c := range map[string]struct {
 		command command.Command
-		holds   func(*directory.Application) bool
+		holds   func(*entity.Application) bool
 	}{
-		"key": {newAppKey("kid-2"), func(a *directory.Application) bool {
+		"key": {newAppKey("kid-2"), func(a *entity.Application) bool {
 			return a.KeyID == "kid-2" && reflect.DeepEqual([][]byte{a.PublicKey, a.SealedKey, a.Certificate}, [][]byte{statetest.Fill(32, 8), statetest.Fill(93, 8), statetest.Fill(32, 8)})
 		}},
 		"certificate alone, the same": {
 			command.SetApplicationKey{Tenant: "ten-a", Application: id, KeyID: "kid-2", Certificate: statetest.Fill(32, 1)},
-			func(a *directory.Application) bool {
+			func(a *entity.Application) bool {
 				return len(a.PublicKey) == 0 && len(a.SealedKey) == 0 && len(a.Certificate) == 32
 			},
 		},
 		"key alone": {
 			command.SetApplicationKey{Tenant: "ten-a", Application: id, KeyID: "kid-2", PublicKey: statetest.Fill(32, 9)},
-			func(a *directory.Application) bool { return len(a.Certificate) == 0 && len(a.PublicKey) == 32 },
+			func(a *entity.Application) bool { return len(a.Certificate) == 0 && len(a.PublicKey) == 32 },
 		},
 		"revocation": {
 			command.RevokeApplicationTokens{Tenant: "ten-a", Application: id, NotBefore: 70},
-			func(a *directory.Application) bool { return a.NotBefore == 70 && a.KeyID == "kid" },
+			func(a *entity.Application) bool { return a.NotBefore == 70 && a.KeyID == "kid" },
 		},
 		"deletion": {
-			command.DeleteApplication{Tenant: "ten-a", Application: id}, func(a *directory.Application) bool { return a == nil },
+			command.DeleteApplication{Tenant: "ten-a", Application: id}, func(a *entity.Application) bool { return a == nil },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -251,8 +251,8 @@ func TestRevokeRefresh(t *testing.T) {
 func TestRefreshNeedsItsApplication(t *testing.T) {
 	rotate := command.RotateRefresh{Family: statetest.FamilyID("ten-a"), Presented: statetest.CodeHash(1, 2), Next: statetest.CodeHash(9, 9), At: 20, ExpiresAt: statetest.ExpiryTime}
 	for name, after := range map[string]command.Command{
-		"application disabled": command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled},
-		"tenant disabled":      command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled},
+		"application disabled": command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: entity.Disabled},
+		"tenant disabled":      command.SetTenantStatus{Tenant: "ten-a", Status: entity.Disabled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := world(t)
@@ -269,10 +269,10 @@ func TestRefreshNeedsItsApplication(t *testing.T) {
 	// No command orphans a token family, but the check must not rely on that.
 	for name, remove := range map[string]func(txn *memdb.Txn){
 		"application gone": func(txn *memdb.Txn) {
-			drop(txn, tableApplications, first[directory.Application](txn, tableApplications, indexID, statetest.AppID("ten-a")))
+			drop(txn, tableApplications, first[entity.Application](txn, tableApplications, indexID, statetest.AppID("ten-a")))
 		},
 		"tenant gone": func(txn *memdb.Txn) {
-			drop(txn, tableTenants, first[directory.Tenant](txn, tableTenants, indexID, "ten-a"))
+			drop(txn, tableTenants, first[entity.Tenant](txn, tableTenants, indexID, "ten-a"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

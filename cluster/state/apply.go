@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
@@ -30,7 +30,7 @@ func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 	if _, ok := c.(command.Tick); ok {
 		return accepted // allowed before the cluster is created
 	}
-	if _, ok := c.(command.CreateCluster); !ok && first[directory.Cluster](txn, tableCluster, indexID, "") == nil {
+	if _, ok := c.(command.CreateCluster); !ok && first[entity.Cluster](txn, tableCluster, indexID, "") == nil {
 		return rejection(fault.Conflict, "there is no cluster yet")
 	}
 	if g, ok := c.(command.Guarded); ok {
@@ -40,7 +40,7 @@ func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 		return applyForApplication(txn, g)
 	}
 	if act, tenant := command.ApprovalOf(c); act != "" {
-		if first[directory.Tenant](txn, tableTenants, indexID, tenant).EffectiveSettings().Approvers(act) > 0 {
+		if first[entity.Tenant](txn, tableTenants, indexID, tenant).EffectiveSettings().Approvers(act) > 0 {
 			return rejection(fault.Forbidden, "the act needs approval")
 		}
 	}
@@ -60,11 +60,11 @@ var accepted command.Outcome
 // separates key parts.
 func validKey(s string) bool { return s != "" && !strings.ContainsRune(s, 0) }
 
-func validStatus(s directory.Status) bool { return s == directory.Enabled || s == directory.Disabled }
+func validStatus(s entity.Status) bool { return s == entity.Enabled || s == entity.Disabled }
 
 func createCluster(txn *memdb.Txn, c command.CreateCluster) command.Outcome {
 	switch {
-	case first[directory.Cluster](txn, tableCluster, indexID, "") != nil:
+	case first[entity.Cluster](txn, tableCluster, indexID, "") != nil:
 		return rejection(fault.Conflict, "the cluster exists already")
 	case !validKey(c.Cluster.ID):
 		return rejection(fault.Malformed, "the cluster has no valid id")

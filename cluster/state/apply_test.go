@@ -9,7 +9,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -57,7 +57,7 @@ func TestApplyRefuses(t *testing.T) {
 		"context: other tenant's":      {pear(func(c *command.CreateContext) { c.Version.Tenant = "ten-b" }), fault.Malformed},
 		"context: key id of another":   {statetest.NewContext("ten-a", "pear", statetest.KeyID("apple", 9)), fault.Malformed},
 		"context: no salt":             {pear(func(c *command.CreateContext) { c.Version.Salt = nil }), fault.Malformed},
-		"context: salt, deterministic": {pear(func(c *command.CreateContext) { c.Context.Derivation = directory.Deterministic }), fault.Malformed},
+		"context: salt, deterministic": {pear(func(c *command.CreateContext) { c.Context.Derivation = entity.Deterministic }), fault.Malformed},
 		"context: bad version":         {pear(func(c *command.CreateContext) { c.Version.Bits = 128 }), fault.Malformed},
 		"rotate: same number":          {statetest.Rotation(1, 9), fault.Conflict},
 		"rotate: number too high":      {statetest.Rotation(3, 9), fault.Conflict},
@@ -216,7 +216,7 @@ func TestRotateAwayFromACompromisedVersion(t *testing.T) {
 
 func TestDeterministicContext(t *testing.T) {
 	c := statetest.Changed(statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), func(c *command.CreateContext) {
-		c.Context.Derivation, c.Version.Salt = directory.Deterministic, nil
+		c.Context.Derivation, c.Version.Salt = entity.Deterministic, nil
 	})
 	db := seeded(t)
 	if out := applyAll(t, db, c)[0]; out.Refused != 0 {
@@ -241,7 +241,7 @@ func TestSessionsThatEndedAreDropped(t *testing.T) {
 func TestRefreshFamilies(t *testing.T) {
 	hash := func(b byte) [32]byte { return [32]byte(statetest.Fill(32, b)) }
 	db := seeded(t) // ref-1 has token 1 until 20
-	family := func() *directory.RefreshFamily { return NewView(db, 0).RefreshFamily("ref-1") }
+	family := func() *entity.RefreshFamily { return NewView(db, 0).RefreshFamily("ref-1") }
 
 	out := applyAll(t, db, command.RotateRefresh{Family: "ref-1", Presented: hash(1), Next: hash(2), At: 20, ExpiresAt: 40})[0]
 	if f := family(); out.Refused != 0 || f.Hash != hash(2) || f.Generation != 1 || f.ExpiresAt != 40 || f.Revoked {
@@ -270,7 +270,7 @@ func finalizedAt(t testing.TB, version uint32) *memdb.MemDB {
 	t.Helper()
 	db := seeded(t)
 	txn := db.Txn(true)
-	next := *first[directory.Cluster](txn, tableCluster, indexID, "")
+	next := *first[entity.Cluster](txn, tableCluster, indexID, "")
 	next.CommandVersion = version
 	put(txn, tableCluster, &next)
 	txn.Commit()

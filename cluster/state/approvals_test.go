@@ -12,7 +12,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -35,7 +35,7 @@ func withdraw(id string, user int) command.CancelApproval {
 	return command.CancelApproval{Tenant: "ten-a", ID: id, User: statetest.UserID("ten-a", user), At: 300}
 }
 
-func requestOf(t testing.TB, db *memdb.MemDB) *directory.Approval {
+func requestOf(t testing.TB, db *memdb.MemDB) *entity.Approval {
 	t.Helper()
 	a := tenantA(db).Approval(statetest.ApprovalOne)
 	if a == nil {
@@ -47,55 +47,55 @@ func requestOf(t testing.TB, db *memdb.MemDB) *directory.Approval {
 func TestApprovalsRefuse(t *testing.T) {
 	testenv.Sequential(t)
 	old := statetest.OrchardKey(1, 1)
-	request := func(f func(*directory.Approval)) command.Command {
-		c := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", old))
+	request := func(f func(*entity.Approval)) command.Command {
+		c := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, entity.ActionDestroyKey, statetest.Destruction("ten-a", old))
 		f(&c.Approval)
 		return c
 	}
 	holding := func(c command.Command) command.Command {
-		return request(func(a *directory.Approval) { a.Command = statetest.Encoded(c) })
+		return request(func(a *entity.Approval) { a.Command = statetest.Encoded(c) })
 	}
-	long := strings.Repeat("r", directory.ReasonMax+1)
+	long := strings.Repeat("r", entity.ReasonMax+1)
 	const invalid, number, rights = "request for approval is not valid", "number of approvers was changed", "rights of the one who wanted it"
 	const gone, decided = "request for approval does not exist", "decided already: it is "
 	assertRejections(t, map[string]rejectionCase{
-		"no tenant":       {request(func(a *directory.Approval) { a.Tenant = "ten-z" }), fault.NotFound, "tenant does not exist", nil},
-		"no id":           {request(func(a *directory.Approval) { a.ID = "" }), fault.Malformed, invalid, nil},
-		"zero in id":      {request(func(a *directory.Approval) { a.ID = "a\x00" }), fault.Malformed, invalid, nil},
-		"long reason":     {request(func(a *directory.Approval) { a.Reason = long }), fault.Malformed, invalid, nil},
-		"ends at once":    {request(func(a *directory.Approval) { a.ExpiresAt = a.CreatedAt }), fault.Malformed, invalid, nil},
-		"executed before": {request(func(a *directory.Approval) { a.State = directory.ApprovalExecuted }), fault.Malformed, invalid, nil},
-		"no state":        {request(func(a *directory.Approval) { a.State = directory.ApprovalUnknown }), fault.Malformed, invalid, nil},
-		"decided before": {request(func(a *directory.Approval) {
-			a.Decisions = []directory.Decision{{User: statetest.UserID("ten-a", 3), Approve: true, At: 1}}
+		"no tenant":       {request(func(a *entity.Approval) { a.Tenant = "ten-z" }), fault.NotFound, "tenant does not exist", nil},
+		"no id":           {request(func(a *entity.Approval) { a.ID = "" }), fault.Malformed, invalid, nil},
+		"zero in id":      {request(func(a *entity.Approval) { a.ID = "a\x00" }), fault.Malformed, invalid, nil},
+		"long reason":     {request(func(a *entity.Approval) { a.Reason = long }), fault.Malformed, invalid, nil},
+		"ends at once":    {request(func(a *entity.Approval) { a.ExpiresAt = a.CreatedAt }), fault.Malformed, invalid, nil},
+		"executed before": {request(func(a *entity.Approval) { a.State = entity.ApprovalExecuted }), fault.Malformed, invalid, nil},
+		"no state":        {request(func(a *entity.Approval) { a.State = entity.ApprovalUnknown }), fault.Malformed, invalid, nil},
+		"decided before": {request(func(a *entity.Approval) {
+			a.Decisions = []entity.Decision{{User: statetest.UserID("ten-a", 3), Approve: true, At: 1}}
 		}), fault.Malformed, invalid, nil},
-		"with a time":           {request(func(a *directory.Approval) { a.DecidedAt = 1 }), fault.Malformed, invalid, nil},
-		"another act":           {request(func(a *directory.Approval) { a.Act = directory.ActionDeleteTenant }), fault.Malformed, invalid, nil},
-		"no act":                {request(func(a *directory.Approval) { a.Act = "" }), fault.Malformed, invalid, nil},
-		"a command of no act":   {request(func(a *directory.Approval) { a.Act, a.Command = "", statetest.Encoded(command.LeaseUsage{Key: old}) }), fault.Malformed, invalid, nil},
+		"with a time":           {request(func(a *entity.Approval) { a.DecidedAt = 1 }), fault.Malformed, invalid, nil},
+		"another act":           {request(func(a *entity.Approval) { a.Act = entity.ActionDeleteTenant }), fault.Malformed, invalid, nil},
+		"no act":                {request(func(a *entity.Approval) { a.Act = "" }), fault.Malformed, invalid, nil},
+		"a command of no act":   {request(func(a *entity.Approval) { a.Act, a.Command = "", statetest.Encoded(command.LeaseUsage{Key: old}) }), fault.Malformed, invalid, nil},
 		"another act's command": {holding(deletion(1, 5)), fault.Malformed, invalid, nil},
 		"a cancellation":        {holding(cancelDestruction(old)), fault.Malformed, invalid, nil},
 		"a destruction itself":  {holding(destroy(old, 5)), fault.Malformed, invalid, nil},
 		"key of another tenant": {holding(statetest.Destruction("ten-b", statetest.OrchardKey(2, 1))), fault.Malformed, invalid, nil},
-		"asks for one":          {request(func(a *directory.Approval) { a.Required = 1 }), fault.Conflict, number, nil},
-		"asks for none":         {request(func(a *directory.Approval) { a.Required = 0 }), fault.Conflict, number, nil},
-		"needs none by now":     {request(func(*directory.Approval) {}), fault.Conflict, number, []command.Command{noApprovals}},
-		"needs none, asks none": {request(func(a *directory.Approval) { a.Required = 0 }), fault.Conflict, number, []command.Command{noApprovals}},
-		"needs three by now":    {request(func(*directory.Approval) {}), fault.Conflict, number, []command.Command{statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 3))}},
-		"used id":               {request(func(a *directory.Approval) { a.ID = statetest.ApprovalOne }), fault.Conflict, "exists already", nil},
-		"requester unknown":     {request(func(a *directory.Approval) { a.Requester = "usr-none" }), fault.Forbidden, rights, nil},
-		"no requester":          {request(func(a *directory.Approval) { a.Requester = "" }), fault.Forbidden, rights, nil},
-		"requester disabled":    {request(func(a *directory.Approval) { a.Revision = 1 }), fault.Forbidden, rights, []command.Command{statusOf(1, directory.Disabled)}},
-		"requester, later":      {request(func(a *directory.Approval) { a.Revision = 1 }), fault.Forbidden, rights, nil},
-		"requester's tenant": {request(func(a *directory.Approval) { a.Requester = statetest.UserID("ten-b", 1) }), fault.Forbidden, rights, []command.Command{
-			command.SetTenantStatus{Tenant: "ten-b", Status: directory.Disabled},
+		"asks for one":          {request(func(a *entity.Approval) { a.Required = 1 }), fault.Conflict, number, nil},
+		"asks for none":         {request(func(a *entity.Approval) { a.Required = 0 }), fault.Conflict, number, nil},
+		"needs none by now":     {request(func(*entity.Approval) {}), fault.Conflict, number, []command.Command{noApprovals}},
+		"needs none, asks none": {request(func(a *entity.Approval) { a.Required = 0 }), fault.Conflict, number, []command.Command{noApprovals}},
+		"needs three by now":    {request(func(*entity.Approval) {}), fault.Conflict, number, []command.Command{statetest.Settings(2, statetest.Rule(entity.ActionDestroyKey, 3))}},
+		"used id":               {request(func(a *entity.Approval) { a.ID = statetest.ApprovalOne }), fault.Conflict, "exists already", nil},
+		"requester unknown":     {request(func(a *entity.Approval) { a.Requester = "usr-none" }), fault.Forbidden, rights, nil},
+		"no requester":          {request(func(a *entity.Approval) { a.Requester = "" }), fault.Forbidden, rights, nil},
+		"requester disabled":    {request(func(a *entity.Approval) { a.Revision = 1 }), fault.Forbidden, rights, []command.Command{statusOf(1, entity.Disabled)}},
+		"requester, later":      {request(func(a *entity.Approval) { a.Revision = 1 }), fault.Forbidden, rights, nil},
+		"requester's tenant": {request(func(a *entity.Approval) { a.Requester = statetest.UserID("ten-b", 1) }), fault.Forbidden, rights, []command.Command{
+			command.SetTenantStatus{Tenant: "ten-b", Status: entity.Disabled},
 		}},
 
 		"decide: unknown":         {vote(3, 200, func(c *command.DecideApproval) { c.ID = "approval_9" }), fault.NotFound, gone, nil},
 		"decide: of another":      {vote(3, 200, func(c *command.DecideApproval) { c.Tenant, c.Decision.User = "ten-b", statetest.UserID("ten-b", 3) }), fault.NotFound, gone, []command.Command{command.ScheduleTenantDeletion{Tenant: "ten-b", At: 1}, command.DeleteTenant{Tenant: "ten-b", At: 2}}},
 		"decide: user of ten-b":   {vote(3, 200, func(c *command.DecideApproval) { c.Decision.User = statetest.UserID("ten-b", 3) }), fault.Malformed, "decision is not valid", nil},
 		"decide: unknown user":    {vote(99, 200), fault.Malformed, "decision is not valid", nil},
-		"decide: disabled user":   {vote(3, 200), fault.Malformed, "decision is not valid", []command.Command{statusOf(3, directory.Disabled)}},
+		"decide: disabled user":   {vote(3, 200), fault.Malformed, "decision is not valid", []command.Command{statusOf(3, entity.Disabled)}},
 		"decide: no time":         {vote(3, 0), fault.Malformed, "decision is not valid", nil},
 		"decide: long reason":     {vote(3, 200, func(c *command.DecideApproval) { c.Decision.Reason = long }), fault.Malformed, "decision is not valid", nil},
 		"decide: the requester":   {vote(1, 200), fault.Forbidden, "cannot approve it", nil},
@@ -107,7 +107,7 @@ func TestApprovalsRefuse(t *testing.T) {
 		"decide: executed":        {vote(2, 202), fault.Conflict, decided + "executed", []command.Command{vote(3, 200), vote(4, 201)}},
 		"decide: rejected":        {vote(4, 202), fault.Conflict, decided + "rejected", []command.Command{vote(3, 200, voteAgainst)}},
 		"decide: cancelled":       {vote(4, 202), fault.Conflict, decided + "cancelled", []command.Command{withdraw(statetest.ApprovalOne, 1)}},
-		"decide: failed":          {vote(2, 202), fault.Conflict, decided + "failed", []command.Command{rolesOf(1, directory.Owner), vote(3, 200), vote(4, 201)}},
+		"decide: failed":          {vote(2, 202), fault.Conflict, decided + "failed", []command.Command{rolesOf(1, entity.Owner), vote(3, 200), vote(4, 201)}},
 
 		"cancel: unknown":      {withdraw("approval_9", 1), fault.NotFound, gone, nil},
 		"cancel: another user": {withdraw(statetest.ApprovalOne, 2), fault.Forbidden, "only the one who wanted", nil},
@@ -122,8 +122,8 @@ func TestApprovalByTwo(t *testing.T) {
 	db := world(t)
 	out := applyAll(t, db, vote(3, 200, func(c *command.DecideApproval) { c.Decision.Reason = "agreed" }))[0]
 	a := requestOf(t, db)
-	if out != (command.Outcome{Approval: directory.ApprovalPending}) || a.State != directory.ApprovalPending || a.DecidedAt != 0 ||
-		!reflect.DeepEqual(a.Decisions, []directory.Decision{{User: statetest.UserID("ten-a", 3), At: 200, Approve: true, Reason: "agreed"}}) {
+	if out != (command.Outcome{Approval: entity.ApprovalPending}) || a.State != entity.ApprovalPending || a.DecidedAt != 0 ||
+		!reflect.DeepEqual(a.Decisions, []entity.Decision{{User: statetest.UserID("ten-a", 3), At: 200, Approve: true, Reason: "agreed"}}) {
 		t.Fatalf("%+v, %+v", out, a)
 	}
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v.DestroyAt != 0 {
@@ -131,13 +131,13 @@ func TestApprovalByTwo(t *testing.T) {
 	}
 	out = applyAll(t, db, vote(2, 700))[0]
 	a = requestOf(t, db)
-	if out != (command.Outcome{Approval: directory.ApprovalExecuted}) || a.State != directory.ApprovalExecuted || a.DecidedAt != 700 || len(a.Decisions) != 2 {
+	if out != (command.Outcome{Approval: entity.ApprovalExecuted}) || a.State != entity.ApprovalExecuted || a.DecidedAt != 700 || len(a.Decisions) != 2 {
 		t.Fatalf("%+v, %+v", out, a)
 	}
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v.DestroyAt != 700+1000 || v.Reason != "because" {
 		t.Fatalf("%+v", v)
 	}
-	if NewView(db, 0).Tenant("ten-b").Approval(statetest.ApprovalOne).State != directory.ApprovalPending || NewView(db, 0).Tenant("ten-b").Version(statetest.OrchardKey(2, 1)).DestroyAt != 0 {
+	if NewView(db, 0).Tenant("ten-b").Approval(statetest.ApprovalOne).State != entity.ApprovalPending || NewView(db, 0).Tenant("ten-b").Version(statetest.OrchardKey(2, 1)).DestroyAt != 0 {
 		t.Fatal("another tenant's request was decided")
 	}
 }
@@ -145,12 +145,12 @@ func TestApprovalByTwo(t *testing.T) {
 func TestApprovalRejectedAndCanceled(t *testing.T) {
 	db := world(t)
 	out := applyAll(t, db, vote(4, 200), vote(3, 201, voteAgainst))[1]
-	if a := requestOf(t, db); out != (command.Outcome{Approval: directory.ApprovalRejected}) || a.State != directory.ApprovalRejected || a.DecidedAt != 201 || len(a.Decisions) != 2 {
+	if a := requestOf(t, db); out != (command.Outcome{Approval: entity.ApprovalRejected}) || a.State != entity.ApprovalRejected || a.DecidedAt != 201 || len(a.Decisions) != 2 {
 		t.Fatalf("%+v, %+v", out, a)
 	}
 	db = world(t)
 	mustApply(t, db, withdraw(statetest.ApprovalOne, 1))
-	if a := requestOf(t, db); a.State != directory.ApprovalCanceled || a.DecidedAt != 300 {
+	if a := requestOf(t, db); a.State != entity.ApprovalCanceled || a.DecidedAt != 300 {
 		t.Fatalf("%+v", a)
 	}
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v.DestroyAt != 0 {
@@ -165,10 +165,10 @@ func TestApprovalCountsUsersAsTheyAre(t *testing.T) {
 		changes []command.Command
 		again   bool
 	}{
-		"disabled":              {[]command.Command{statusOf(3, directory.Disabled)}, false},
-		"disabled, and enabled": {[]command.Command{statusOf(3, directory.Disabled), statusOf(3, directory.Enabled)}, true},
+		"disabled":              {[]command.Command{statusOf(3, entity.Disabled)}, false},
+		"disabled, and enabled": {[]command.Command{statusOf(3, entity.Disabled), statusOf(3, entity.Enabled)}, true},
 		"deleted":               {[]command.Command{deletionOf(3)}, false},
-		"other roles":           {[]command.Command{rolesOf(3, directory.Viewer)}, true},
+		"other roles":           {[]command.Command{rolesOf(3, entity.Viewer)}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := world(t)
@@ -177,22 +177,22 @@ func TestApprovalCountsUsersAsTheyAre(t *testing.T) {
 			if n := len(requestOf(t, db).Decisions); n != 0 {
 				t.Fatalf("%d decisions are left", n)
 			}
-			if out := applyAll(t, db, vote(4, 201))[0]; out.Refused != 0 || out.Approval != directory.ApprovalPending {
+			if out := applyAll(t, db, vote(4, 201))[0]; out.Refused != 0 || out.Approval != entity.ApprovalPending {
 				t.Fatalf("%+v", out)
 			}
 			last := vote(2, 202)
 			if c.again {
 				last = vote(3, 202)
 			}
-			if out := applyAll(t, db, last)[0]; out.Refused != 0 || out.Approval != directory.ApprovalExecuted {
+			if out := applyAll(t, db, last)[0]; out.Refused != 0 || out.Approval != entity.ApprovalExecuted {
 				t.Fatalf("%+v", out)
 			}
 		})
 	}
 	// Approvals by other users, of other requests or of decided requests are not withdrawn.
 	db := world(t)
-	second := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
-	mustApply(t, db, second, vote(3, 200), vote(4, 201), vote(4, 202, func(c *command.DecideApproval) { c.ID = "approval_2" }), rolesOf(3, directory.Viewer))
+	second := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, entity.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	mustApply(t, db, second, vote(3, 200), vote(4, 201), vote(4, 202, func(c *command.DecideApproval) { c.ID = "approval_2" }), rolesOf(3, entity.Viewer))
 	if a, b := requestOf(t, db), tenantA(db).Approval("approval_2"); len(a.Decisions) != 2 || len(b.Decisions) != 1 {
 		t.Fatalf("%+v, %+v", a, b)
 	}
@@ -206,11 +206,11 @@ func TestApprovalFails(t *testing.T) {
 		changes []command.Command
 		detail  string
 	}{
-		"requester disabled":   {[]command.Command{statusOf(1, directory.Disabled)}, rights},
-		"disabled and enabled": {[]command.Command{statusOf(1, directory.Disabled), statusOf(1, directory.Enabled)}, rights},
+		"requester disabled":   {[]command.Command{statusOf(1, entity.Disabled)}, rights},
+		"disabled and enabled": {[]command.Command{statusOf(1, entity.Disabled), statusOf(1, entity.Enabled)}, rights},
 		"requester deleted":    {[]command.Command{deletionOf(1)}, rights},
-		"requester's roles":    {[]command.Command{rolesOf(1, directory.Admin)}, rights},
-		"already scheduled":    {[]command.Command{noApprovals, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2))}, "already as asked"},
+		"requester's roles":    {[]command.Command{rolesOf(1, entity.Admin)}, rights},
+		"already scheduled":    {[]command.Command{noApprovals, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), statetest.Settings(3, statetest.Rule(entity.ActionDestroyKey, 2))}, "already as asked"},
 		"version gone":         {nil, "the key version does not exist"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -223,8 +223,8 @@ func TestApprovalFails(t *testing.T) {
 			}
 			out := applyAll(t, db, vote(3, 200), vote(4, 201))[1]
 			a := requestOf(t, db)
-			if out.Refused != 0 || out.Approval != directory.ApprovalFailed || !strings.Contains(out.Detail, c.detail) ||
-				a.State != directory.ApprovalFailed || a.DecidedAt != 201 || len(a.Decisions) != 2 {
+			if out.Refused != 0 || out.Approval != entity.ApprovalFailed || !strings.Contains(out.Detail, c.detail) ||
+				a.State != entity.ApprovalFailed || a.DecidedAt != 201 || len(a.Decisions) != 2 {
 				t.Fatalf("%+v, %+v", out, a)
 			}
 			if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v != nil && v.DestroyAt == 1201 {
@@ -238,20 +238,20 @@ func TestApprovalFails(t *testing.T) {
 // request needs, but not lower it.
 func TestRequiredApprovalsNeverDecrease(t *testing.T) {
 	for name, c := range map[string]struct {
-		rules []directory.ApprovalRule
+		rules []entity.ApprovalRule
 		votes int
 	}{
-		"more":  {[]directory.ApprovalRule{statetest.Rule(directory.ActionDestroyKey, 3)}, 3},
-		"fewer": {[]directory.ApprovalRule{statetest.Rule(directory.ActionDestroyKey, 1)}, 2},
+		"more":  {[]entity.ApprovalRule{statetest.Rule(entity.ActionDestroyKey, 3)}, 3},
+		"fewer": {[]entity.ApprovalRule{statetest.Rule(entity.ActionDestroyKey, 1)}, 2},
 		"none":  {nil, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := world(t)
 			mustApply(t, db, statetest.Settings(2, c.rules...))
 			for i := 1; i <= c.votes; i++ {
-				want := directory.ApprovalPending
+				want := entity.ApprovalPending
 				if i == c.votes {
-					want = directory.ApprovalExecuted
+					want = entity.ApprovalExecuted
 				}
 				if out := applyAll(t, db, vote(1+i, 200))[0]; out.Approval != want || out.Refused != 0 {
 					t.Fatalf("approval %d: %+v", i, out)
@@ -263,18 +263,18 @@ func TestRequiredApprovalsNeverDecrease(t *testing.T) {
 
 // TestApprovalOfEachAction checks that each action is executed once, at the time of the last approval.
 func TestApprovalOfEachAction(t *testing.T) {
-	wanted := statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 1), statetest.Rule(directory.ActionDeleteTenant, 1), statetest.Rule(directory.ActionChangeSettings, 1))
+	wanted := statetest.Settings(2, statetest.Rule(entity.ActionDestroyKey, 1), statetest.Rule(entity.ActionDeleteTenant, 1), statetest.Rule(entity.ActionChangeSettings, 1))
 	operator := statetest.UserID("ten-b", 1)
-	for act, c := range map[directory.ApprovalAction]struct {
+	for act, c := range map[entity.ApprovalAction]struct {
 		command command.Command
 		done    func(*TenantView) bool
 	}{
-		directory.ActionDestroyKey: {statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(v *TenantView) bool { return v.Version(statetest.OrchardKey(1, 1)).DestroyAt == 1700 }},
-		directory.ActionDeleteTenant: {deletion(100, 1000), func(v *TenantView) bool {
-			return v.Record().DeleteAt == 1700 && v.Record().Status == directory.Disabled
+		entity.ActionDestroyKey: {statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(v *TenantView) bool { return v.Version(statetest.OrchardKey(1, 1)).DestroyAt == 1700 }},
+		entity.ActionDeleteTenant: {deletion(100, 1000), func(v *TenantView) bool {
+			return v.Record().DeleteAt == 1700 && v.Record().Status == entity.Disabled
 		}},
-		directory.ActionChangeSettings: {statetest.Settings(3, statetest.Rule(directory.ActionDeleteTenant, 2)), func(v *TenantView) bool {
-			return v.Record().EffectiveSettings().Approvers(directory.ActionDeleteTenant) == 2 && v.Record().EffectiveSettings().Revision == 3
+		entity.ActionChangeSettings: {statetest.Settings(3, statetest.Rule(entity.ActionDeleteTenant, 2)), func(v *TenantView) bool {
+			return v.Record().EffectiveSettings().Approvers(entity.ActionDeleteTenant) == 2 && v.Record().EffectiveSettings().Revision == 3
 		}},
 	} {
 		t.Run(string(act), func(t *testing.T) {
@@ -285,16 +285,16 @@ func TestApprovalOfEachAction(t *testing.T) {
 				t.Fatal("it was done before")
 			}
 			out := applyAll(t, db, vote(3, 700, func(c *command.DecideApproval) { c.ID = "approval_2" }))[0]
-			if out != (command.Outcome{Approval: directory.ApprovalExecuted}) || !c.done(tenantA(db)) {
+			if out != (command.Outcome{Approval: entity.ApprovalExecuted}) || !c.done(tenantA(db)) {
 				t.Fatalf("%+v", out)
 			}
 		})
 	}
 	// The request fails if the operator's own tenant is disabled.
 	db := world(t)
-	mustApply(t, db, wanted, statetest.NewRequest("ten-a", "approval_2", operator, 1, directory.ActionDeleteTenant, deletion(100, 1000)),
-		command.SetTenantStatus{Tenant: "ten-b", Status: directory.Disabled})
-	if out := applyAll(t, db, vote(3, 700, func(c *command.DecideApproval) { c.ID = "approval_2" }))[0]; out.Approval != directory.ApprovalFailed {
+	mustApply(t, db, wanted, statetest.NewRequest("ten-a", "approval_2", operator, 1, entity.ActionDeleteTenant, deletion(100, 1000)),
+		command.SetTenantStatus{Tenant: "ten-b", Status: entity.Disabled})
+	if out := applyAll(t, db, vote(3, 700, func(c *command.DecideApproval) { c.ID = "approval_2" }))[0]; out.Approval != entity.ApprovalFailed {
 		t.Fatalf("%+v", out)
 	}
 }
@@ -303,10 +303,10 @@ func TestApprovalOfEachAction(t *testing.T) {
 // approved.
 func TestApprovalOfAnEndlessWait(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey,
+	mustApply(t, db, statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, entity.ActionDestroyKey,
 		statetest.Changed(statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(c *command.ScheduleDestruction) { c.Wait = math.MaxInt64 - 100 })))
 	second := func(c *command.DecideApproval) { c.ID = "approval_2" }
-	if out := applyAll(t, db, vote(3, 200, second), vote(4, 201, second))[1]; out.Approval != directory.ApprovalFailed {
+	if out := applyAll(t, db, vote(3, 200, second), vote(4, 201, second))[1]; out.Approval != entity.ApprovalFailed {
 		t.Fatalf("%+v", out)
 	}
 }
@@ -315,15 +315,15 @@ func TestApprovalOfAnEndlessWait(t *testing.T) {
 // deleted, other closed ones are deleted oldest first when the limit is reached, and pending ones are kept.
 func TestApprovalsAreBounded(t *testing.T) {
 	const at = approvalRetention + 10_000
-	one := func(tenant, id string, created int64) *directory.Approval {
-		c := statetest.NewRequest(tenant, id, statetest.UserID(tenant, 1), 2, directory.ActionDestroyKey, statetest.Destruction(tenant, statetest.OrchardKey(1, 1)))
+	one := func(tenant, id string, created int64) *entity.Approval {
+		c := statetest.NewRequest(tenant, id, statetest.UserID(tenant, 1), 2, entity.ActionDestroyKey, statetest.Destruction(tenant, statetest.OrchardKey(1, 1)))
 		c.Approval.CreatedAt, c.Approval.ExpiresAt = created, created+5000
 		return &c.Approval
 	}
-	fill := func(t *testing.T, n int, of func(i int, a *directory.Approval)) *memdb.MemDB {
+	fill := func(t *testing.T, n int, of func(i int, a *entity.Approval)) *memdb.MemDB {
 		db := world(t)
 		edit(db, func(txn *memdb.Txn) {
-			drop(txn, tableApprovals, first[directory.Approval](txn, tableApprovals, indexID, "ten-a", statetest.ApprovalOne))
+			drop(txn, tableApprovals, first[entity.Approval](txn, tableApprovals, indexID, "ten-a", statetest.ApprovalOne))
 			for i := range n {
 				a := one("ten-a", fmt.Sprintf("a-%04d", i), at-1)
 				of(i, a)
@@ -343,18 +343,18 @@ func TestApprovalsAreBounded(t *testing.T) {
 		return b.String()
 	}
 	t.Run("long ago", func(t *testing.T) {
-		db := fill(t, 6, func(i int, a *directory.Approval) {
+		db := fill(t, 6, func(i int, a *entity.Approval) {
 			switch i {
 			case 0: // expired just before and exactly at the cutoff
 				a.ExpiresAt = at - approvalRetention - 1
 			case 1:
 				a.ExpiresAt = at - approvalRetention
 			case 2: // decided just before and exactly at the cutoff
-				a.State, a.DecidedAt = directory.ApprovalRejected, at-approvalRetention-1
+				a.State, a.DecidedAt = entity.ApprovalRejected, at-approvalRetention-1
 			case 3:
-				a.State, a.DecidedAt = directory.ApprovalExecuted, at-approvalRetention
+				a.State, a.DecidedAt = entity.ApprovalExecuted, at-approvalRetention
 			case 4:
-				a.State, a.DecidedAt, a.ExpiresAt = directory.ApprovalCanceled, at-5, 1
+				a.State, a.DecidedAt, a.ExpiresAt = entity.ApprovalCanceled, at-5, 1
 			}
 		})
 		if out := ask(t, db, "ten-a"); out.Refused != 0 || ids(db) != "a-0001 a-0003 a-0004 a-0005 the-new " {
@@ -365,7 +365,7 @@ func TestApprovalsAreBounded(t *testing.T) {
 		}
 	})
 	t.Run("all wait", func(t *testing.T) {
-		db := fill(t, maxApprovals, func(int, *directory.Approval) {})
+		db := fill(t, maxApprovals, func(int, *entity.Approval) {})
 		before := NewView(db, 0).Digest()
 		if out := ask(t, db, "ten-a"); out.Refused != fault.Conflict || !strings.Contains(out.Detail, "too many") || NewView(db, 0).Digest() != before {
 			t.Fatalf("%+v", out)
@@ -375,16 +375,16 @@ func TestApprovalsAreBounded(t *testing.T) {
 		}
 	})
 	t.Run("one less", func(t *testing.T) {
-		db := fill(t, maxApprovals-1, func(int, *directory.Approval) {})
+		db := fill(t, maxApprovals-1, func(int, *entity.Approval) {})
 		if out := ask(t, db, "ten-a"); out.Refused != 0 || len(tenantA(db).Approvals()) != maxApprovals {
 			t.Fatalf("%+v", out)
 		}
 	})
 	t.Run("two ended lately", func(t *testing.T) {
-		db := fill(t, maxApprovals, func(i int, a *directory.Approval) {
+		db := fill(t, maxApprovals, func(i int, a *entity.Approval) {
 			switch i {
 			case 10:
-				a.State, a.DecidedAt = directory.ApprovalCanceled, at-20
+				a.State, a.DecidedAt = entity.ApprovalCanceled, at-20
 			case 20:
 				a.ExpiresAt = at - 30
 			}

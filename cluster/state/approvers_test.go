@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // guardedBy returns c as issued by user n of ten-a. In these tests, user 1 is the requester.
@@ -26,7 +26,7 @@ func ownPassword(user int) command.Command {
 }
 
 func createAccount(n, by int) command.Command {
-	c := statetest.User("ten-a", n, directory.Admin)
+	c := statetest.User("ten-a", n, entity.Admin)
 	c.User.Password, c.User.PasswordBy, c.User.CreatedAt = "$x", statetest.UserID("ten-a", by), 60
 	return c
 }
@@ -36,17 +36,17 @@ func atVersion3(t *testing.T) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
-		cluster := *first[directory.Cluster](txn, tableCluster, indexID, "")
+		cluster := *first[entity.Cluster](txn, tableCluster, indexID, "")
 		cluster.CommandVersion = 3
 		put(txn, tableCluster, &cluster)
-		tenant := *first[directory.Tenant](txn, tableTenants, indexID, "ten-a")
+		tenant := *first[entity.Tenant](txn, tableTenants, indexID, "ten-a")
 		tenant.FirstUser = "usr-first"
 		put(txn, tableTenants, &tenant)
 		for n := 1; n <= 4; n++ {
-			put(txn, tableSessions, &directory.Session{Hash: [32]byte{0xbb, byte(n)}, User: statetest.UserID("ten-a", n), Tenant: "ten-a", CreatedAt: 1, ExpiresAt: statetest.ExpiryTime})
+			put(txn, tableSessions, &entity.Session{Hash: [32]byte{0xbb, byte(n)}, User: statetest.UserID("ten-a", n), Tenant: "ten-a", CreatedAt: 1, ExpiresAt: statetest.ExpiryTime})
 		}
 	})
-	mustApply(t, db, statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 1)))
+	mustApply(t, db, statetest.Settings(2, statetest.Rule(entity.ActionDestroyKey, 1)))
 	return db
 }
 
@@ -56,11 +56,11 @@ func TestApproversAreIndependentOfRequester(t *testing.T) {
 	code := [32]byte{0xcc}
 	invite := func(by int) command.Command {
 		c := statetest.NewInvitation("ten-a", "inv-x", code, 50, statetest.ExpiryTime)
-		c.Invitation.CreatedBy, c.Invitation.Roles = statetest.UserID("ten-a", by), []directory.Role{directory.Admin}
+		c.Invitation.CreatedBy, c.Invitation.Roles = statetest.UserID("ten-a", by), []entity.Role{entity.Admin}
 		return c
 	}
 	accept := func(issuer string) command.Command {
-		c := statetest.User("ten-a", 20, directory.Admin)
+		c := statetest.User("ten-a", 20, entity.Admin)
 		if c.User.CreatedAt = 60; issuer != "" {
 			c.User.Issuer, c.User.Subject, c.User.Password = issuer, "s", ""
 		}
@@ -87,21 +87,21 @@ func TestApproversAreIndependentOfRequester(t *testing.T) {
 		"invited":                             {[]command.Command{invite(1), accept("")}, 1, 20, false},
 		"invited, with an identity":           {[]command.Command{invite(1), accept("https://idp")}, 1, 20, true},
 		"invited by another":                  {[]command.Command{invite(2), accept("")}, 1, 20, true},
-		"given the role":                      {[]command.Command{guardedBy(1, rolesOf(3, directory.Admin))}, 1, 3, false},
-		"enabled":                             {[]command.Command{statusOf(3, directory.Disabled), guardedBy(1, statusOf(3, directory.Enabled))}, 1, 3, false},
-		"disabled by who wants it":            {[]command.Command{guardedBy(1, statusOf(3, directory.Disabled)), guardedBy(2, statusOf(3, directory.Enabled))}, 1, 3, true},
+		"given the role":                      {[]command.Command{guardedBy(1, rolesOf(3, entity.Admin))}, 1, 3, false},
+		"enabled":                             {[]command.Command{statusOf(3, entity.Disabled), guardedBy(1, statusOf(3, entity.Enabled))}, 1, 3, false},
+		"disabled by who wants it":            {[]command.Command{guardedBy(1, statusOf(3, entity.Disabled)), guardedBy(2, statusOf(3, entity.Enabled))}, 1, 3, true},
 		"asked through a colleague":           {[]command.Command{resetPassword(2, 3)}, 2, 3, false},
 		"asked and approved through two":      {[]command.Command{resetPassword(2, 1), resetPassword(3, 1)}, 2, 3, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := atVersion3(t)
 			mustApply(t, db, c.before...)
-			request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", c.wants), 1, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+			request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", c.wants), 1, entity.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 			request.Approval.Revision = tenantA(db).User(statetest.UserID("ten-a", c.wants)).Revision
 			mustApply(t, db, request)
 			out := applyAll(t, db, vote(c.decides, 200, func(v *command.DecideApproval) { v.ID = "approval_x" }))[0]
 			switch {
-			case c.counts && out.Approval != directory.ApprovalExecuted:
+			case c.counts && out.Approval != entity.ApprovalExecuted:
 				t.Errorf("it does not count: %+v", out)
 			case !c.counts && out.Refused != fault.Forbidden:
 				t.Errorf("it counts: %+v", out)
@@ -113,14 +113,14 @@ func TestApproversAreIndependentOfRequester(t *testing.T) {
 // TestApproversAreIndependentOfEachOther checks that one person cannot supply two approvals by controlling two accounts.
 func TestApproversAreIndependentOfEachOther(t *testing.T) {
 	db := atVersion3(t)
-	mustApply(t, db, statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2)), resetPassword(3, 2))
-	request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	mustApply(t, db, statetest.Settings(3, statetest.Rule(entity.ActionDestroyKey, 2)), resetPassword(3, 2))
+	request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", 1), 2, entity.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	here := func(v *command.DecideApproval) { v.ID = "approval_x" }
 	mustApply(t, db, request, vote(2, 200, here))
 	if out := applyAll(t, db, vote(3, 201, here))[0]; out.Refused != fault.Forbidden {
 		t.Errorf("one person approved twice: %+v", out)
 	}
-	if out := applyAll(t, db, vote(4, 202, here))[0]; out.Approval != directory.ApprovalExecuted {
+	if out := applyAll(t, db, vote(4, 202, here))[0]; out.Approval != entity.ApprovalExecuted {
 		t.Errorf("%+v", out)
 	}
 }

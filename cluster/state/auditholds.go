@@ -6,12 +6,12 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // AuditHolds returns the legal holds of all tenants, sorted by ID.
-func (v *View) AuditHolds() []*directory.AuditHold {
-	return all[directory.AuditHold](v.txn, tableAuditHolds, indexID)
+func (v *View) AuditHolds() []*entity.AuditHold {
+	return all[entity.AuditHold](v.txn, tableAuditHolds, indexID)
 }
 
 func setAuditHold(txn *memdb.Txn, c command.SetAuditHold) command.Outcome {
@@ -19,20 +19,20 @@ func setAuditHold(txn *memdb.Txn, c command.SetAuditHold) command.Outcome {
 	switch {
 	case h.Validate() != nil || !validKey(h.ID) || !validKey(h.Tenant):
 		return rejection(fault.Malformed, "the hold is not valid")
-	case first[directory.Tenant](txn, tableTenants, indexID, h.Tenant) == nil:
+	case first[entity.Tenant](txn, tableTenants, indexID, h.Tenant) == nil:
 		return tenantNotFound
-	case first[directory.AuditHold](txn, tableAuditHolds, indexID, h.ID) != nil,
-		first[directory.AuditHold](txn, tableAuditHolds, indexName, h.Tenant, h.Name) != nil:
+	case first[entity.AuditHold](txn, tableAuditHolds, indexID, h.ID) != nil,
+		first[entity.AuditHold](txn, tableAuditHolds, indexName, h.Tenant, h.Name) != nil:
 		return rejection(fault.Conflict, "there is a hold of this name: take another name")
-	case len(all[directory.AuditHold](txn, tableAuditHolds, indexName+"_prefix", h.Tenant)) >= directory.AuditHoldsMax:
-		return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d holds, as many as it can have: release those that nobody needs", directory.AuditHoldsMax))
+	case len(all[entity.AuditHold](txn, tableAuditHolds, indexName+"_prefix", h.Tenant)) >= entity.AuditHoldsMax:
+		return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d holds, as many as it can have: release those that nobody needs", entity.AuditHoldsMax))
 	}
 	put(txn, tableAuditHolds, &h)
 	return accepted
 }
 
 func releaseAuditHold(txn *memdb.Txn, c command.ReleaseAuditHold) command.Outcome {
-	h := first[directory.AuditHold](txn, tableAuditHolds, indexID, c.ID)
+	h := first[entity.AuditHold](txn, tableAuditHolds, indexID, c.ID)
 	if h == nil {
 		return rejection(fault.NotFound, "there is no such hold")
 	}

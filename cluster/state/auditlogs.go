@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxAuditLogs is the maximum number of audit logs per node. A node starts a new log when records are missing from its
@@ -15,13 +15,13 @@ import (
 const maxAuditLogs = 16
 
 // AuditLogs returns the audit log records of all nodes, including removed nodes.
-func (v *View) AuditLogs() []*directory.AuditLog {
-	return all[directory.AuditLog](v.txn, tableAuditLogs, indexID)
+func (v *View) AuditLogs() []*entity.AuditLog {
+	return all[entity.AuditLog](v.txn, tableAuditLogs, indexID)
 }
 
 // AuditLog returns the record of the audit log with the given origin, or nil.
-func (v *View) AuditLog(origin string) *directory.AuditLog {
-	return first[directory.AuditLog](v.txn, tableAuditLogs, indexID, origin)
+func (v *View) AuditLog(origin string) *entity.AuditLog {
+	return first[entity.AuditLog](v.txn, tableAuditLogs, indexID, origin)
 }
 
 // recordCheckpoint stores the latest checkpoint of an audit log. The checkpoint must be signed by the HSM of the node
@@ -42,14 +42,14 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 	if err != nil || signed.Origin != next.Origin || signed.N != next.Size || signed.Hash != next.Root || !originBelongsToNode(txn, next.Origin, next.Node) {
 		return rejection(fault.Malformed, "the checkpoint is not one that the node signed")
 	}
-	if m := first[directory.Member](txn, tableMembers, indexID, next.Node); m != nil && m.Key != key {
+	if m := first[entity.Member](txn, tableMembers, indexID, next.Node); m != nil && m.Key != key {
 		return rejection(fault.Conflict, "another key signed the checkpoint than that of the node")
 	}
-	now := first[directory.AuditLog](txn, tableAuditLogs, indexID, next.Origin)
+	now := first[entity.AuditLog](txn, tableAuditLogs, indexID, next.Origin)
 	switch {
 	case now == nil:
 		logs := 0
-		for _, l := range all[directory.AuditLog](txn, tableAuditLogs, indexID) {
+		for _, l := range all[entity.AuditLog](txn, tableAuditLogs, indexID) {
 			if l.Node == next.Node {
 				logs++
 			}
@@ -70,12 +70,12 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 
 // originBelongsToNode reports whether origin names one of the node's audit logs in this cluster.
 func originBelongsToNode(txn *memdb.Txn, origin, node string) bool {
-	here := first[directory.Cluster](txn, tableCluster, indexID, "")
+	here := first[entity.Cluster](txn, tableCluster, indexID, "")
 	cluster, of, _, err := checkpoint.ParseOrigin(origin)
 	return err == nil && here != nil && cluster == here.ID && of == node
 }
 
-func validAuditLogKeys(l *directory.AuditLog) bool {
+func validAuditLogKeys(l *entity.AuditLog) bool {
 	for _, key := range l.Keys {
 		if _, err := checkpoint.NewVerifier(key); err != nil {
 			return false

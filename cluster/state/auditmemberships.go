@@ -4,36 +4,36 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxAuditMemberships is the number of past memberships that are kept. It keeps a trust policy within its size limit.
 const maxAuditMemberships = 300
 
 // AuditMemberships returns the cluster's memberships, oldest first. The last one is the current membership.
-func (v *View) AuditMemberships() []*directory.AuditMembership {
+func (v *View) AuditMemberships() []*entity.AuditMembership {
 	return append(pastAuditMemberships(v.txn), auditMembershipOf(v.txn, activeMembers(v.txn), nil))
 }
 
 // pastAuditMemberships returns the stored memberships. If there are none, all changes so far happened before protocol
 // version 4, and the memberships are derived from the times at which the members joined and were removed.
-func pastAuditMemberships(txn *memdb.Txn) []*directory.AuditMembership {
-	past := all[directory.AuditMembership](txn, tableAuditMemberships, indexID)
+func pastAuditMemberships(txn *memdb.Txn) []*entity.AuditMembership {
+	past := all[entity.AuditMembership](txn, tableAuditMemberships, indexID)
 	if len(past) > 0 {
 		return past
 	}
-	members := all[directory.Member](txn, tableMembers, indexID)
+	members := all[entity.Member](txn, tableMembers, indexID)
 	var changes []int64
 	for _, m := range members {
 		changes = append(changes, m.JoinedAt, m.RemovedAt)
 	}
 	slices.Sort(changes)
 	for _, at := range slices.Compact(changes) {
-		before := slices.DeleteFunc(slices.Clone(members), func(m *directory.Member) bool {
-			return m.JoinedAt >= at || m.Status != directory.MemberActive && m.RemovedAt < at
+		before := slices.DeleteFunc(slices.Clone(members), func(m *entity.Member) bool {
+			return m.JoinedAt >= at || m.Status != entity.MemberActive && m.RemovedAt < at
 		})
 		if len(before) > 0 {
-			m := auditMembershipOf(txn, before, func(m *directory.Member) bool { return m.RemovedAt == at })
+			m := auditMembershipOf(txn, before, func(m *entity.Member) bool { return m.RemovedAt == at })
 			m.Number, m.Until, m.Derived = uint32(len(past)+1), at, true // #nosec G115 -- two for each member
 			past = append(past, m)
 		}
@@ -44,15 +44,15 @@ func pastAuditMemberships(txn *memdb.Txn) []*directory.AuditMembership {
 // auditMembershipOf describes the given members and their logs. If leaves is not nil, it selects the members that are
 // not part of the next membership.
 func auditMembershipOf(
-	txn *memdb.Txn, members []*directory.Member, leaves func(*directory.Member) bool,
-) *directory.AuditMembership {
-	membership := &directory.AuditMembership{}
-	if cluster := first[directory.Cluster](txn, tableCluster, indexID, ""); cluster != nil {
+	txn *memdb.Txn, members []*entity.Member, leaves func(*entity.Member) bool,
+) *entity.AuditMembership {
+	membership := &entity.AuditMembership{}
+	if cluster := first[entity.Cluster](txn, tableCluster, indexID, ""); cluster != nil {
 		membership.Cluster = cluster.ID
 	}
-	logs := all[directory.AuditLog](txn, tableAuditLogs, indexID)
+	logs := all[entity.AuditLog](txn, tableAuditLogs, indexID)
 	for _, m := range members {
-		node := directory.AuditNode{ID: m.ID, Standby: m.Standby, Left: leaves != nil && leaves(m)}
+		node := entity.AuditNode{ID: m.ID, Standby: m.Standby, Left: leaves != nil && leaves(m)}
 		for _, l := range logs {
 			if l.Node == m.ID {
 				node.Logs = append(node.Logs, *l)
@@ -64,14 +64,14 @@ func auditMembershipOf(
 }
 
 // endAuditMembership adds the current membership to the history. It must be called before the members are changed.
-func endAuditMembership(txn *memdb.Txn, at int64, leaves func(*directory.Member) bool) {
+func endAuditMembership(txn *memdb.Txn, at int64, leaves func(*entity.Member) bool) {
 	if since4(txn) {
 		copyAuditMemberships(txn, txn, at, leaves)
 	}
 }
 
 // copyAuditMemberships stores the memberships of one state in another, and ends the current one at the given time.
-func copyAuditMemberships(to, from *memdb.Txn, at int64, leaves func(*directory.Member) bool) {
+func copyAuditMemberships(to, from *memdb.Txn, at int64, leaves func(*entity.Member) bool) {
 	past := pastAuditMemberships(from)
 	ended := auditMembershipOf(from, activeMembers(from), leaves)
 	ended.Number, ended.Until = 1, max(at, 1)
@@ -79,7 +79,7 @@ func copyAuditMemberships(to, from *memdb.Txn, at int64, leaves func(*directory.
 		ended.Number = past[len(past)-1].Number + 1
 	}
 	for _, m := range append(past, ended) {
-		stored := first[directory.AuditMembership](to, tableAuditMemberships, indexID, numberKey(m.Number))
+		stored := first[entity.AuditMembership](to, tableAuditMemberships, indexID, numberKey(m.Number))
 		switch keep := ended.Number-m.Number < maxAuditMemberships; {
 		case keep && stored == nil:
 			put(to, tableAuditMemberships, m)
@@ -92,9 +92,9 @@ func copyAuditMemberships(to, from *memdb.Txn, at int64, leaves func(*directory.
 // copyAuditMemberships gives a cluster that is rebuilt after a site loss the history of the lost cluster, so that
 // its trust policy verifies that cluster's evidence. Such a cluster has no members yet.
 func (b *Backup) copyAuditMemberships(txn *memdb.Txn, at int64) {
-	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
+	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
 	if cluster != nil && cluster.Since4() && cluster.ID != b.Cluster && len(activeMembers(txn)) == 0 &&
 		len(activeMembers(b.view.txn)) > 0 {
-		copyAuditMemberships(txn, b.view.txn, at, func(*directory.Member) bool { return true })
+		copyAuditMemberships(txn, b.view.txn, at, func(*entity.Member) bool { return true })
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // describeMemberships returns each membership as "END NODES/THRESHOLD", with a question mark if it is derived.
@@ -27,7 +27,7 @@ func describeMemberships(v *View) string {
 func TestAuditMembershipsAcrossAnUpgrade(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster(), statetest.NewTenant("ten-b"),
-		statetest.User("ten-b", 1, directory.Owner, directory.Operator), statetest.NewMember("node-1"))
+		statetest.User("ten-b", 1, entity.Owner, entity.Operator), statetest.NewMember("node-1"))
 	for n := 2; n <= 4; n++ {
 		at := int64(10 * n)
 		join := statetest.NewJoin(n, at, statetest.ExpiryTime)
@@ -39,13 +39,13 @@ func TestAuditMembershipsAcrossAnUpgrade(t *testing.T) {
 	if got := describeMemberships(NewView(db, 0)); got != before+"0 3/2" {
 		t.Errorf("before version 4: %s", got)
 	}
-	if stored := all[directory.AuditMembership](db.Txn(false), tableAuditMemberships, indexID); len(stored) > 0 {
+	if stored := all[entity.AuditMembership](db.Txn(false), tableAuditMemberships, indexID); len(stored) > 0 {
 		t.Errorf("%d memberships are stored, which a released node would not do", len(stored))
 	}
 
 	edit(db, func(txn *memdb.Txn) {
-		replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""),
-			func(c *directory.Cluster) { c.CommandVersion = command.LatestVersion() })
+		replace(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""),
+			func(c *entity.Cluster) { c.CommandVersion = command.LatestVersion() })
 	})
 	demote := command.SetStandby{Members: []string{statetest.JoinNodeID(3)}, Standby: true, At: 60}
 	mustApply(t, db, demote, demote, command.ResetMembers{Survivor: "node-1", At: 70})

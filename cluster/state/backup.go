@@ -10,7 +10,7 @@ import (
 	"io"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // The plaintext of a backup, which package backup encrypts, is a sequence of
@@ -50,13 +50,13 @@ type Backup struct {
 	view  *View
 	names nameFilter // see LimitNames
 	// checkValues replaces the check values of master key generations, by generation number; see SetCheckValues.
-	checkValues map[uint32]directory.KeyCheckValues
+	checkValues map[uint32]entity.KeyCheckValues
 }
 
 // SetCheckValues sets the key check values with which each activated master key generation is restored. A backup that
 // moves to another HSM needs this if only one of the two HSMs has wrapping keys.
-func (b *Backup) SetCheckValues(of func(*directory.MasterKey) directory.KeyCheckValues) {
-	b.checkValues = map[uint32]directory.KeyCheckValues{}
+func (b *Backup) SetCheckValues(of func(*entity.MasterKey) entity.KeyCheckValues) {
+	b.checkValues = map[uint32]entity.KeyCheckValues{}
 	for _, m := range b.view.MasterKeys() {
 		if m.ActiveAt != 0 {
 			b.checkValues[m.Generation] = of(m)
@@ -65,16 +65,16 @@ func (b *Backup) SetCheckValues(of func(*directory.MasterKey) directory.KeyCheck
 }
 
 // MasterKeys returns the backup's master key generations, with the check values from SetCheckValues.
-func (b *Backup) MasterKeys() (list []*directory.MasterKey) {
+func (b *Backup) MasterKeys() (list []*entity.MasterKey) {
 	for _, m := range b.view.MasterKeys() {
-		list = append(list, b.withCheckValues(m).(*directory.MasterKey))
+		list = append(list, b.withCheckValues(m).(*entity.MasterKey))
 	}
 	return list
 }
 
 // withCheckValues returns a record of the backup, with the check values from SetCheckValues if it is a master key.
 func (b *Backup) withCheckValues(record any) any {
-	m, ok := record.(*directory.MasterKey)
+	m, ok := record.(*entity.MasterKey)
 	if !ok {
 		return record
 	}

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -26,7 +26,7 @@ func backedUp(t testing.TB) (*View, []byte) {
 	edit(db, func(txn *memdb.Txn) { put(txn, tableDeleted, &deletedRecord{Tenant: "ten-gone", At: 5}) })
 	edit(db, func(txn *memdb.Txn) { put(txn, tableKeyDeletions, &keys.Deletion{Label: keys.ResidentLabel(nil)}) })
 	edit(db, func(txn *memdb.Txn) { copyAuditMemberships(txn, txn, 6, nil) })
-	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "usr-gone")) })
+	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *entity.ForgottenUser("ten-a", "usr-gone")) })
 	edit(db, addClusterSettings)
 	v := NewView(db, 77)
 	return v, recordsOf(t, v)
@@ -145,7 +145,7 @@ func TestRehearsalFinds(t *testing.T) {
 		text   string
 	}{
 		"tenant": {func(txn *memdb.Txn) {
-			drop(txn, tableTenants, first[directory.Tenant](txn, tableTenants, indexID, "ten-a"))
+			drop(txn, tableTenants, first[entity.Tenant](txn, tableTenants, indexID, "ten-a"))
 		}, `belongs to tenant "ten-a"`},
 		"active version": {func(txn *memdb.Txn) {
 			drop(txn, tableVersions, first[keys.Version](txn, tableVersions, indexID, statetest.OrchardKey(1, 2)))
@@ -167,25 +167,25 @@ func TestRehearsalFinds(t *testing.T) {
 			put(txn, tableVersions, &v)
 		}, "salt length of 8 bytes"},
 		"context": {func(txn *memdb.Txn) {
-			drop(txn, tableContexts, first[directory.Context](txn, tableContexts, indexID, "ten-a", statetest.Orchard))
+			drop(txn, tableContexts, first[entity.Context](txn, tableContexts, indexID, "ten-a", statetest.Orchard))
 		}, "is granted context orchard"},
 		"key": {func(txn *memdb.Txn) {
 			drop(txn, tableObjects, first[keys.Object](txn, tableObjects, indexID, "ten-a", statetest.Press))
 		}, "belongs to key press"},
 		"application": {func(txn *memdb.Txn) {
-			drop(txn, tableApplications, first[directory.Application](txn, tableApplications, indexID, statetest.AppID("ten-a")))
+			drop(txn, tableApplications, first[entity.Application](txn, tableApplications, indexID, statetest.AppID("ten-a")))
 		}, "refresh token family"},
 		"user": {func(txn *memdb.Txn) {
-			drop(txn, tableUsers, first[directory.User](txn, tableUsers, indexID, statetest.UserID("ten-a", 1)))
+			drop(txn, tableUsers, first[entity.User](txn, tableUsers, indexID, statetest.UserID("ten-a", 1)))
 		}, "a session belongs to user"},
 		"imported master": {func(txn *memdb.Txn) {
 			drop(txn, tableMasters, first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(1)))
 		}, "master key 1, which does not exist"},
 		"cluster": {func(txn *memdb.Txn) {
-			drop(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""))
+			drop(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""))
 		}, "cluster record is missing"},
 		"another cluster": {func(txn *memdb.Txn) {
-			put(txn, tableCluster, &directory.Cluster{ID: "cls_other"})
+			put(txn, tableCluster, &entity.Cluster{ID: "cls_other"})
 		}, "ID cls_other"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -218,7 +218,7 @@ func TestReportIsBounded(t *testing.T) {
 	applyAll(t, db, statetest.NewCluster())
 	txn := db.Txn(true)
 	for i := range 500 {
-		put(txn, tableUsers, &directory.User{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Tenant: "gone"})
+		put(txn, tableUsers, &entity.User{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Tenant: "gone"})
 	}
 	txn.Commit()
 	r := reportOf(t, recordsOf(t, NewView(db, 5)))

@@ -6,11 +6,11 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func setBackupSchedule(txn *memdb.Txn, c command.SetBackupSchedule) command.Outcome {
-	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
+	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
 	var revision uint32
 	if cluster.Backups != nil {
 		revision = cluster.Backups.Revision
@@ -21,39 +21,39 @@ func setBackupSchedule(txn *memdb.Txn, c command.SetBackupSchedule) command.Outc
 	case c.Schedule.Revision != revision+1:
 		return rejection(fault.Conflict, "the schedule of backups was changed meanwhile: look at it again")
 	}
-	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.Backups = &c.Schedule })
+	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.Backups = &c.Schedule })
 }
 
 func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 	r := c.Run
-	before := first[directory.BackupRun](txn, tableBackupRuns, indexID, r.ID)
+	before := first[entity.BackupRun](txn, tableBackupRuns, indexID, r.ID)
 	switch {
-	case !validKey(r.ID) || r.At <= 0 || len(r.ID) > directory.BackupNameMax || len(r.Failed) > directory.BackupTextMax:
+	case !validKey(r.ID) || r.At <= 0 || len(r.ID) > entity.BackupNameMax || len(r.Failed) > entity.BackupTextMax:
 		return rejection(fault.Malformed, "the run has no valid id, time or reason")
-	case len(r.Backup) > directory.BackupNameMax || len(r.Target) > directory.BackupNameMax,
+	case len(r.Backup) > entity.BackupNameMax || len(r.Target) > entity.BackupNameMax,
 		(r.Triggered || r.Mounted) && !since4(txn):
 		return rejection(fault.Malformed, "the run has no valid backup or target")
 	case before != nil && (!before.Pending || r.Pending || r.Rehearse != before.Rehearse):
 		return rejection(fault.Conflict, "the run was recorded already")
 	}
-	runs := all[directory.BackupRun](txn, tableBackupRuns, indexID)
+	runs := all[entity.BackupRun](txn, tableBackupRuns, indexID)
 	if r.Pending && r.Scheduled && newestScheduled(runs, r.Rehearse) != c.Follows {
 		return rejection(fault.Conflict, "another node has begun with it")
 	}
 	put(txn, tableBackupRuns, &r)
-	if cluster := first[directory.Cluster](txn, tableCluster, indexID, ""); r.Mounted && r.Succeeded() &&
+	if cluster := first[entity.Cluster](txn, tableCluster, indexID, ""); r.Mounted && r.Succeeded() &&
 		!slices.Contains(cluster.MountedTargets, r.Target) {
-		replace(txn, tableCluster, cluster, func(n *directory.Cluster) {
+		replace(txn, tableCluster, cluster, func(n *entity.Cluster) {
 			n.MountedTargets = append(slices.Clone(n.MountedTargets), r.Target)
 		})
 	}
 	// Records of backups triggered outside the schedule have a separate limit, and a new record evicts the oldest of
 	// that kind. With a shared limit, they could evict the records of scheduled runs, which the scheduler needs.
-	triggered := slices.DeleteFunc(slices.Clone(runs), func(o *directory.BackupRun) bool { return !o.Triggered })
-	if before == nil && r.Triggered && len(triggered) >= directory.MaxTriggeredRuns {
+	triggered := slices.DeleteFunc(slices.Clone(runs), func(o *entity.BackupRun) bool { return !o.Triggered })
+	if before == nil && r.Triggered && len(triggered) >= entity.MaxTriggeredRuns {
 		drop(txn, tableBackupRuns, triggered[0])
 	} else if before == nil {
-		for _, old := range runs[:max(0, len(runs)+1-directory.MaxBackupRuns)] {
+		for _, old := range runs[:max(0, len(runs)+1-entity.MaxBackupRuns)] {
 			drop(txn, tableBackupRuns, old)
 		}
 	}
@@ -61,7 +61,7 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 }
 
 // newestScheduled returns the ID of the latest scheduled backup or rehearsal, or "". IDs sort by time.
-func newestScheduled(runs []*directory.BackupRun, rehearse bool) (id string) {
+func newestScheduled(runs []*entity.BackupRun, rehearse bool) (id string) {
 	for _, r := range runs {
 		if r.Scheduled && r.Rehearse == rehearse {
 			id = r.ID

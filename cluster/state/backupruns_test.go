@@ -8,11 +8,11 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func newRun(n int) command.RecordBackup {
-	return command.RecordBackup{Run: directory.BackupRun{
+	return command.RecordBackup{Run: entity.BackupRun{
 		ID: fmt.Sprintf("run_%04d", n), Backup: "backup", Target: "local", Node: "node-1", At: int64(n),
 	}}
 }
@@ -23,12 +23,12 @@ func TestBackupSchedule(t *testing.T) {
 	if s := NewView(db, 0).Cluster().Backups; s == nil || s.Revision != 2 || s.EveryMinutes != 60 {
 		t.Fatalf("%+v", s)
 	}
-	edits := map[string]func(*directory.BackupSchedule){
-		"no target":     func(s *directory.BackupSchedule) { s.Target = "" },
-		"keeps none":    func(s *directory.BackupSchedule) { s.Keep = 0 },
-		"keeps endless": func(s *directory.BackupSchedule) { s.Weeks = directory.BackupKeepMax + 1 },
-		"too seldom":    func(s *directory.BackupSchedule) { s.EveryMinutes = directory.BackupMinutesMax + 1 },
-		"long target":   func(s *directory.BackupSchedule) { s.Target = strings.Repeat("x", 65) },
+	edits := map[string]func(*entity.BackupSchedule){
+		"no target":     func(s *entity.BackupSchedule) { s.Target = "" },
+		"keeps none":    func(s *entity.BackupSchedule) { s.Keep = 0 },
+		"keeps endless": func(s *entity.BackupSchedule) { s.Weeks = entity.BackupKeepMax + 1 },
+		"too seldom":    func(s *entity.BackupSchedule) { s.EveryMinutes = entity.BackupMinutesMax + 1 },
+		"long target":   func(s *entity.BackupSchedule) { s.Target = strings.Repeat("x", 65) },
 	}
 	for name, change := range edits {
 		c := statetest.NewSchedule(3)
@@ -48,18 +48,18 @@ func TestBackupSchedule(t *testing.T) {
 func TestBackupRuns(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
-	for n := range directory.MaxBackupRuns + 10 {
+	for n := range entity.MaxBackupRuns + 10 {
 		mustApply(t, db, newRun(n+1))
 	}
 	runs := NewView(db, 0).BackupRuns()
-	if len(runs) != directory.MaxBackupRuns || runs[0].ID != "run_0011" || runs[len(runs)-1].ID != "run_0210" {
+	if len(runs) != entity.MaxBackupRuns || runs[0].ID != "run_0011" || runs[len(runs)-1].ID != "run_0210" {
 		t.Fatalf("%d runs from %s", len(runs), runs[0].ID)
 	}
 	if out := applyAll(t, db, newRun(210))[0]; out.Refused != fault.Conflict {
 		t.Errorf("twice: %+v", out)
 	}
 	long := newRun(300)
-	long.Run.Failed = strings.Repeat("x", directory.BackupTextMax+1)
+	long.Run.Failed = strings.Repeat("x", entity.BackupTextMax+1)
 	if out := applyAll(t, db, long)[0]; out.Refused != fault.Malformed {
 		t.Errorf("a long reason: %+v", out)
 	}
@@ -102,13 +102,13 @@ func TestTriggeredAndMountedRuns(t *testing.T) {
 	}
 	db := finalizedAt(t, 4)
 	mustApply(t, db, mounted)
-	for n := range directory.MaxBackupRuns {
+	for n := range entity.MaxBackupRuns {
 		triggered = newRun(n + 2)
 		triggered.Run.Triggered = true
 		mustApply(t, db, triggered)
 	}
 	view := NewView(db, 0)
-	if runs := view.BackupRuns(); len(runs) != directory.MaxTriggeredRuns+1 || runs[0].ID != mounted.Run.ID {
+	if runs := view.BackupRuns(); len(runs) != entity.MaxTriggeredRuns+1 || runs[0].ID != mounted.Run.ID {
 		t.Errorf("%d runs from %s", len(runs), runs[0].ID)
 	}
 	if got := view.Cluster().MountedTargets; len(got) != 1 || got[0] != "local" {

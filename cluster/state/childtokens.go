@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Indexes of child tokens.
@@ -22,7 +22,7 @@ const countChildTokens = "childtokens"
 
 func lineageKey(ids []string) string { return strings.Join(ids, "/") + "/" }
 
-func childLineageKey(t *directory.OpaqueToken) []string {
+func childLineageKey(t *entity.OpaqueToken) []string {
 	if t.Child == nil {
 		return []string{""}
 	}
@@ -30,8 +30,8 @@ func childLineageKey(t *directory.OpaqueToken) []string {
 }
 
 // tokenExpiryKey returns the key function of the expiry index for either child tokens or all others.
-func tokenExpiryKey(children bool) func(*directory.OpaqueToken) []string {
-	return func(t *directory.OpaqueToken) []string {
+func tokenExpiryKey(children bool) func(*entity.OpaqueToken) []string {
+	return func(t *entity.OpaqueToken) []string {
 		if children != (t.Child != nil) {
 			return []string{""}
 		}
@@ -39,14 +39,14 @@ func tokenExpiryKey(children bool) func(*directory.OpaqueToken) []string {
 	}
 }
 
-// descendants yields at most directory.ChildTokensPerRoot tokens.
-func descendants(txn *memdb.Txn, application string, lineage []string) iter.Seq[*directory.OpaqueToken] {
-	return scan[directory.OpaqueToken](txn, tableTokens, indexChildLineage, directory.Span{Prefix: lineageKey(lineage)}, application)
+// descendants yields at most entity.ChildTokensPerRoot tokens.
+func descendants(txn *memdb.Txn, application string, lineage []string) iter.Seq[*entity.OpaqueToken] {
+	return scan[entity.OpaqueToken](txn, tableTokens, indexChildLineage, entity.Span{Prefix: lineageKey(lineage)}, application)
 }
 
 // dropToken deletes a token, unless it is already gone, and its descendants. That only frees their quota: verification
 // rejects a token whose ancestor is gone, however it was deleted.
-func dropToken(txn *memdb.Txn, t *directory.OpaqueToken) {
+func dropToken(txn *memdb.Txn, t *entity.OpaqueToken) {
 	if tokenByHash(txn, t.Hash) == nil {
 		return
 	}
@@ -56,12 +56,12 @@ func dropToken(txn *memdb.Txn, t *directory.OpaqueToken) {
 	drop(txn, tableTokens, t)
 }
 
-func createChildToken(txn *memdb.Txn, app *directory.Application, t *directory.OpaqueToken) command.Outcome {
+func createChildToken(txn *memdb.Txn, app *entity.Application, t *entity.OpaqueToken) command.Outcome {
 	tenant := (&View{txn: txn}).Tenant(t.Tenant)
 	switch {
-	case t.Kind != directory.TokenChild || !t.Expires() || len(t.Ancestors()) > directory.ChildTokenDepthMax:
+	case t.Kind != entity.TokenChild || !t.Expires() || len(t.Ancestors()) > entity.ChildTokenDepthMax:
 		return tokenInvalid
-	case app.Status != directory.Enabled || t.Orphaned(tenant) || t.EffectiveExpiry(tenant) <= t.CreatedAt:
+	case app.Status != entity.Enabled || t.Orphaned(tenant) || t.EffectiveExpiry(tenant) <= t.CreatedAt:
 		return tokenRevoked
 	}
 	invalid, full := roomForChild(txn, t)
@@ -77,19 +77,19 @@ func createChildToken(txn *memdb.Txn, app *directory.Application, t *directory.O
 
 // roomForChild reports whether a limit is reached, and returns an invalid token that counts toward the narrowest such
 // limit, if there is one. A child never evicts a valid token.
-func roomForChild(txn *memdb.Txn, t *directory.OpaqueToken) (invalid *directory.OpaqueToken, full bool) {
-	reached := func(tenant string, scope directory.QuotaScope) bool {
+func roomForChild(txn *memdb.Txn, t *entity.OpaqueToken) (invalid *entity.OpaqueToken, full bool) {
+	reached := func(tenant string, scope entity.QuotaScope) bool {
 		tokens := clusterSettingsOf(txn).Quota(tablesByName[tableTokens].quota.noun, scope)
-		return countRecords(txn, countChildTokens, tenant, "")*100 >= tokens*directory.ChildTokenPercent
+		return countRecords(txn, countChildTokens, tenant, "")*100 >= tokens*entity.ChildTokenPercent
 	}
-	var candidates iter.Seq[*directory.OpaqueToken]
-	var lineages directory.Span
+	var candidates iter.Seq[*entity.OpaqueToken]
+	var lineages entity.Span
 	switch root := t.Ancestors()[:1]; {
-	case countKeys(txn, tableTokens, indexChildLineage, lineageKey(root), t.Application) >= directory.ChildTokensPerRoot:
+	case countKeys(txn, tableTokens, indexChildLineage, lineageKey(root), t.Application) >= entity.ChildTokensPerRoot:
 		candidates, lineages.Prefix = descendants(txn, t.Application, root), lineageKey(root)
-	case countRecords(txn, countChildTokens, t.Tenant, t.Application) >= directory.ChildTokensPerApplication:
+	case countRecords(txn, countChildTokens, t.Tenant, t.Application) >= entity.ChildTokensPerApplication:
 		candidates = slices.Values(expiredTokens(txn, t.CreatedAt, 1, indexTokenOrigin, t.Application, originChild))
-	case reached(t.Tenant, directory.PerTenant), reached("", directory.PerCluster):
+	case reached(t.Tenant, entity.PerTenant), reached("", entity.PerCluster):
 		candidates = slices.Values(expiredTokens(txn, t.CreatedAt, 1, indexChildExpiry, t.Tenant))
 	default:
 		return nil, false
@@ -107,11 +107,11 @@ const lineagesPerCommand = 128
 
 // orphanedChild returns a child token of t's application that ended with an ancestor, or nil. Such a token is not listed,
 // so no user can revoke it. Siblings share their ancestors, so it checks one token per lineage.
-func orphanedChild(txn *memdb.Txn, t *directory.OpaqueToken, lineages directory.Span) *directory.OpaqueToken {
+func orphanedChild(txn *memdb.Txn, t *entity.OpaqueToken, lineages entity.Span) *entity.OpaqueToken {
 	tenant := (&View{txn: txn}).Tenant(t.Tenant)
 	for range lineagesPerCommand {
-		var old *directory.OpaqueToken
-		for old = range scan[directory.OpaqueToken](txn, tableTokens, indexChildLineage, lineages, t.Application) {
+		var old *entity.OpaqueToken
+		for old = range scan[entity.OpaqueToken](txn, tableTokens, indexChildLineage, lineages, t.Application) {
 			break
 		}
 		if old == nil || old.Orphaned(tenant) || old.EffectiveExpiry(tenant) <= t.CreatedAt {

@@ -8,12 +8,12 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func childTokenOf(parent command.CreateOpaqueToken, name string) command.CreateOpaqueToken {
-	c := statetest.NewLoginToken("ten-a", name, directory.TokenChild, parent.Token.ID)
-	c.Token.Child = &directory.ChildToken{Ancestors: parent.Token.Lineage()}
+	c := statetest.NewLoginToken("ten-a", name, entity.TokenChild, parent.Token.ID)
+	c.Token.Child = &entity.ChildToken{Ancestors: parent.Token.Lineage()}
 	return c
 }
 
@@ -31,14 +31,14 @@ func TestChildTokenLimits(t *testing.T) {
 	for name, fill := range map[string]func(*testing.T, *memdb.MemDB){
 		"root": func(t *testing.T, db *memdb.MemDB) {
 			var commands []command.Command
-			for i := range directory.ChildTokensPerRoot - 1 {
+			for i := range entity.ChildTokensPerRoot - 1 {
 				commands = append(commands, childTokenOf(root, fmt.Sprint(i)))
 			}
 			mustApply(t, db, commands...)
 			mustApply(t, db, issuedToken("root2"), childTokenOf(issuedToken("root2"), "cousin"))
 		},
 		"application": func(_ *testing.T, db *memdb.MemDB) {
-			setRecordCount(db, countChildTokens, "ten-a", app, directory.ChildTokensPerApplication)
+			setRecordCount(db, countChildTokens, "ten-a", app, entity.ChildTokensPerApplication)
 		},
 		"tenant":  func(_ *testing.T, db *memdb.MemDB) { setRecordCount(db, countChildTokens, "ten-a", "", 25_000) },
 		"cluster": func(_ *testing.T, db *memdb.MemDB) { setRecordCount(db, countChildTokens, "", "", 250_000) },
@@ -83,14 +83,14 @@ func TestOrphanedChildTokensFreeTheirQuota(t *testing.T) {
 		"secret ID revoked": func(txn *memdb.Txn) { dropToken(txn, tokenByHash(txn, secretIDToken("secret").Token.Hash)) },
 		"parent removed":    func(txn *memdb.Txn) { drop(txn, tableTokens, tokenByHash(txn, login.Token.Hash)) },
 		"parent expired": func(txn *memdb.Txn) {
-			replace(txn, tableTokens, tokenByHash(txn, login.Token.Hash), func(n *directory.OpaqueToken) { n.ExpiresAt = 30 })
+			replace(txn, tableTokens, tokenByHash(txn, login.Token.Hash), func(n *entity.OpaqueToken) { n.ExpiresAt = 30 })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db, next := loginWorld(t, 0), childTokenOf(root, "next")
 			next.Token.CreatedAt = 30
 			mustApply(t, db, root, login, childTokenOf(root, "valid"), childTokenOf(login, "orphan"))
-			setRecordCount(db, countChildTokens, "ten-a", statetest.AppID("ten-a"), directory.ChildTokensPerApplication)
+			setRecordCount(db, countChildTokens, "ten-a", statetest.AppID("ten-a"), entity.ChildTokensPerApplication)
 			mustRejectChild(t, db, next, "too many child tokens")
 			edit(db, end)
 			mustApply(t, db, next)

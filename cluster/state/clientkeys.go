@@ -7,15 +7,15 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var clientKeyNotFound = rejection(fault.NotFound, "the client key does not exist")
 
 // appendClientKey validates a client key and adds it to an application record that is not stored yet.
-func appendClientKey(txn *memdb.Txn, a *directory.Application, k directory.ClientKey) command.Outcome {
+func appendClientKey(txn *memdb.Txn, a *entity.Application, k entity.ClientKey) command.Outcome {
 	switch {
-	case !since4(txn), len(k.PublicKey) != ed25519.PublicKeySize, k.ID != directory.ClientKeyID(k.PublicKey):
+	case !since4(txn), len(k.PublicKey) != ed25519.PublicKeySize, k.ID != entity.ClientKeyID(k.PublicKey):
 		return rejection(fault.Malformed, "the client key is not valid")
 	case certificateOnly(txn, a):
 		return bypassesCertificate
@@ -48,22 +48,22 @@ func removeClientKey(txn *memdb.Txn, c command.RemoveClientKey) command.Outcome 
 	case a.ClientKey(c.Key) == nil:
 		return clientKeyNotFound
 	}
-	removeClientKeys(txn, a, func(k directory.ClientKey) bool { return k.ID == c.Key })
+	removeClientKeys(txn, a, func(k entity.ClientKey) bool { return k.ID == c.Key })
 	return accepted
 }
 
 // removeClientKeys removes an application's matching client keys and revokes the refresh token families that were
 // issued with them. The families are marked instead of deleted, which also invalidates their access tokens.
-func removeClientKeys(txn *memdb.Txn, a *directory.Application, match func(directory.ClientKey) bool) {
+func removeClientKeys(txn *memdb.Txn, a *entity.Application, match func(entity.ClientKey) bool) {
 	if !slices.ContainsFunc(a.ClientKeys, match) {
 		return
 	}
-	for _, f := range all[directory.RefreshFamily](txn, tableRefresh, indexOwner, a.ID) {
+	for _, f := range all[entity.RefreshFamily](txn, tableRefresh, indexOwner, a.ID) {
 		if k := a.ClientKey(f.ClientKey); k != nil && match(*k) {
-			replace(txn, tableRefresh, f, func(n *directory.RefreshFamily) { n.Revoked = true })
+			replace(txn, tableRefresh, f, func(n *entity.RefreshFamily) { n.Revoked = true })
 		}
 	}
-	replace(txn, tableApplications, a, func(n *directory.Application) {
+	replace(txn, tableApplications, a, func(n *entity.Application) {
 		if n.ClientKeys = slices.DeleteFunc(slices.Clone(a.ClientKeys), match); len(n.ClientKeys) == 0 {
 			n.ClientKeys = nil
 		}

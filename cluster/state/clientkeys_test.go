@@ -7,15 +7,15 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func clientKeyID(n byte) string { return directory.ClientKeyID(statetest.Fill(32, n)) }
+func clientKeyID(n byte) string { return entity.ClientKeyID(statetest.Fill(32, n)) }
 
 func addKey(n byte) command.Command {
 	return command.AddClientKey{
 		Tenant: "ten-a", Application: statetest.AppID("ten-a"),
-		Key: directory.ClientKey{ID: clientKeyID(n), PublicKey: statetest.Fill(32, n)},
+		Key: entity.ClientKey{ID: clientKeyID(n), PublicKey: statetest.Fill(32, n)},
 	}
 }
 
@@ -27,7 +27,7 @@ func removeKey(n byte) command.Command {
 func TestClientKeysRequireVersion4(t *testing.T) {
 	key := addKey(1).(command.AddClientKey).Key
 	create := secondApplication
-	create.Application.ClientKeys = []directory.ClientKey{key}
+	create.Application.ClientKeys = []entity.ClientKey{key}
 	for _, c := range []command.Command{addKey(1), create, command.SetApplicationKey{
 		Tenant: "ten-a", Application: statetest.AppID("ten-a"), KeyID: "new", PublicKey: statetest.Fill(32, 9),
 		ClientKey: &key,
@@ -47,7 +47,7 @@ func TestRestoreOfClientKeys(t *testing.T) {
 	expect := func(name string, v *View, want ...byte) {
 		t.Helper()
 		keys := v.Application(app).ClientKeys
-		if !slices.EqualFunc(keys, want, func(k directory.ClientKey, n byte) bool { return k.ID == clientKeyID(n) }) {
+		if !slices.EqualFunc(keys, want, func(k entity.ClientKey, n byte) bool { return k.ID == clientKeyID(n) }) {
 			t.Errorf("%s: keys %+v, want numbers %v", name, keys, want)
 		}
 	}
@@ -73,9 +73,9 @@ func TestRestoreOfClientKeys(t *testing.T) {
 	expect("rollback after deletion", restoreConsistently(t, newer, NewView(db, 60)))
 
 	edit(db, func(txn *memdb.Txn) {
-		c := first[directory.Cluster](txn, tableCluster, indexID, "")
-		replace(txn, tableCluster, c, func(n *directory.Cluster) { n.ID = "cls_new" })
-		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-2", At: 6, Restore: true, Index: newer.Index + 1})
+		c := first[entity.Cluster](txn, tableCluster, indexID, "")
+		replace(txn, tableCluster, c, func(n *entity.Cluster) { n.ID = "cls_new" })
+		put(txn, tableBackupRuns, &entity.BackupRun{ID: "run-2", At: 6, Restore: true, Index: newer.Index + 1})
 	})
 	expect("rollback of a new site to a deleted application", restoreConsistently(t, newer, NewView(db, 60)))
 }

@@ -4,27 +4,27 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var settingsNeedApprover = rejection(fault.Forbidden, "the cluster settings need a second approver")
 
 // ClusterSettings returns the cluster settings, or nil if they were never set.
-func (v *View) ClusterSettings() *directory.ClusterSettings { return clusterSettingsOf(v.txn) }
+func (v *View) ClusterSettings() *entity.ClusterSettings { return clusterSettingsOf(v.txn) }
 
 // SettingsRequest returns the latest undecided request to change the cluster settings, or nil. It may have expired.
-func (v *View) SettingsRequest() *directory.SettingsRequest { return settingsRequestOf(v.txn) }
+func (v *View) SettingsRequest() *entity.SettingsRequest { return settingsRequestOf(v.txn) }
 
-func clusterSettingsOf(txn *memdb.Txn) *directory.ClusterSettings {
-	return first[directory.ClusterSettings](txn, tableClusterSettings, indexID, "")
+func clusterSettingsOf(txn *memdb.Txn) *entity.ClusterSettings {
+	return first[entity.ClusterSettings](txn, tableClusterSettings, indexID, "")
 }
 
-func settingsRequestOf(txn *memdb.Txn) *directory.SettingsRequest {
-	return first[directory.SettingsRequest](txn, tableSettingsRequests, indexID, "")
+func settingsRequestOf(txn *memdb.Txn) *entity.SettingsRequest {
+	return first[entity.SettingsRequest](txn, tableSettingsRequests, indexID, "")
 }
 
 // checkNextSettings rejects settings that cannot be the next revision.
-func checkNextSettings(txn *memdb.Txn, s *directory.ClusterSettings) command.Outcome {
+func checkNextSettings(txn *memdb.Txn, s *entity.ClusterSettings) command.Outcome {
 	switch {
 	case !since5(txn) || len(s.Values) == 0 || len(s.Secrets) == 0 || s.ChangedAt <= 0 || s.ApprovedBy != "",
 		s.ChangedBy == "" && s.Revision != 1, !isEnabledOperator(txn, s.ChangedBy):
@@ -41,7 +41,7 @@ func setClusterSettings(txn *memdb.Txn, c command.SetClusterSettings) command.Ou
 		return out
 	}
 	if s.ChangedBy != "" {
-		by := first[directory.User](txn, tableUsers, indexID, s.ChangedBy)
+		by := first[entity.User](txn, tableUsers, indexID, s.ChangedBy)
 		if by == nil || !dualControl(txn, s.ChangedAt).Satisfied(nil, by) {
 			return settingsNeedApprover
 		}
@@ -63,12 +63,12 @@ func requestClusterSettings(txn *memdb.Txn, c command.RequestClusterSettings) co
 	return accepted
 }
 
-func requestIsOpen(txn *memdb.Txn, r *directory.SettingsRequest, at int64) bool {
-	return r.Open(first[directory.User](txn, tableUsers, indexID, r.Settings.ChangedBy), at)
+func requestIsOpen(txn *memdb.Txn, r *entity.SettingsRequest, at int64) bool {
+	return r.Open(first[entity.User](txn, tableUsers, indexID, r.Settings.ChangedBy), at)
 }
 
 func decideClusterSettings(txn *memdb.Txn, c command.DecideClusterSettings) command.Outcome {
-	r, by := settingsRequestOf(txn), first[directory.User](txn, tableUsers, indexID, c.By)
+	r, by := settingsRequestOf(txn), first[entity.User](txn, tableUsers, indexID, c.By)
 	switch {
 	case r == nil || r.ID != c.ID || !requestIsOpen(txn, r, c.At):
 		return rejection(fault.NotFound, "the settings request is not pending")
@@ -80,7 +80,7 @@ func decideClusterSettings(txn *memdb.Txn, c command.DecideClusterSettings) comm
 		if out := checkNextSettings(txn, &next); out.Refused != 0 {
 			return out
 		}
-		if !dualControl(txn, c.At).Satisfied(first[directory.User](txn, tableUsers, indexID, next.ChangedBy), by) {
+		if !dualControl(txn, c.At).Satisfied(first[entity.User](txn, tableUsers, indexID, next.ChangedBy), by) {
 			return settingsNeedApprover
 		}
 		next.ApprovedBy, next.ChangedAt = c.By, c.At
@@ -91,7 +91,7 @@ func decideClusterSettings(txn *memdb.Txn, c command.DecideClusterSettings) comm
 }
 
 // putClusterSettings stores the next revision, and stamps the parts that it changes.
-func putClusterSettings(txn *memdb.Txn, s *directory.ClusterSettings) {
+func putClusterSettings(txn *memdb.Txn, s *entity.ClusterSettings) {
 	stamps, now := partStamps(clusterSettingsOf(txn)), newStamp(txn)
 	for _, part := range s.Parts {
 		stamps[part.Name] = now

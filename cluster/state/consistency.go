@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -98,7 +98,7 @@ func (c *consistencyChecker) requireTenant(id, what string) *TenantView {
 	return t
 }
 
-func (c *consistencyChecker) checkSecret(s *directory.Secret) {
+func (c *consistencyChecker) checkSecret(s *entity.Secret) {
 	store, v := secretStoreOf(c.view.txn, s.Tenant, s.Store), secretVersionOf(c.view.txn, s.SecretRef, 1)
 	switch o := s.Object; {
 	case store == nil:
@@ -125,7 +125,7 @@ func (c *consistencyChecker) checkUser(tenant, id, what string) {
 	}
 }
 
-func (c *consistencyChecker) checkContext(r *directory.Context) {
+func (c *consistencyChecker) checkContext(r *entity.Context) {
 	t := c.requireTenant(r.Tenant, "context "+r.Name)
 	c.checkVersions("context "+r.Name, r.ActiveKey, r.Versions, r.Reserved, t.ContextVersions(r.Name))
 }

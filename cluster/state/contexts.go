@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -21,20 +21,20 @@ var contextNotFound = rejection(fault.NotFound, "the context does not exist")
 
 // contextNameNeeds4 reports whether a context name is invalid because protocol version 4 is not finalized yet.
 func contextNameNeeds4(txn *memdb.Txn, name string) bool {
-	return !since4(txn) && !directory.ValidContextNameBefore4(name)
+	return !since4(txn) && !entity.ValidContextNameBefore4(name)
 }
 
 func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 	p := c.Policy
-	wide := func(name string) bool { return !directory.ValidPlainName(name) }
+	wide := func(name string) bool { return !entity.ValidPlainName(name) }
 	if p.Validate() != nil || !validKey(p.Tenant) || tooLongBeforeVersion3(txn, p.Description, p.Message) ||
 		!since3(txn) && slices.ContainsFunc(p.Contexts, wide) ||
 		slices.ContainsFunc(p.Contexts, func(name string) bool { return contextNameNeeds4(txn, name) }) {
 		return rejection(fault.Malformed, "the policy is not valid")
 	}
-	before := first[directory.Policy](txn, tablePolicies, indexID, p.Tenant, p.Name)
+	before := first[entity.Policy](txn, tablePolicies, indexID, p.Tenant, p.Name)
 	switch {
-	case first[directory.Tenant](txn, tableTenants, indexID, p.Tenant) == nil:
+	case first[entity.Tenant](txn, tableTenants, indexID, p.Tenant) == nil:
 		return tenantNotFound
 	case c.Create && before != nil:
 		return rejection(fault.Conflict, "a policy with this name exists already")
@@ -51,7 +51,7 @@ func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 }
 
 func deletePolicy(txn *memdb.Txn, c command.DeletePolicy) command.Outcome {
-	p := first[directory.Policy](txn, tablePolicies, indexID, c.Tenant, c.Name)
+	p := first[entity.Policy](txn, tablePolicies, indexID, c.Tenant, c.Name)
 	if p == nil {
 		return rejection(fault.NotFound, "the policy does not exist")
 	}
@@ -60,7 +60,7 @@ func deletePolicy(txn *memdb.Txn, c command.DeletePolicy) command.Outcome {
 }
 
 func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
-	before := first[directory.Context](txn, tableContexts, indexID, c.Context.Tenant, c.Context.Name)
+	before := first[entity.Context](txn, tableContexts, indexID, c.Context.Tenant, c.Context.Name)
 	if before == nil {
 		return contextNotFound
 	}
@@ -72,7 +72,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
 	next.Transit, next.Reserved, next.MinimumFloor, next.FormerName = before.Transit, before.Reserved, before.MinimumFloor, before.FormerName
-	if next.Validate() != nil || next.Format == directory.FormatTransit && before.Format != next.Format ||
+	if next.Validate() != nil || next.Format == entity.FormatTransit && before.Format != next.Format ||
 		tooLongBeforeVersion3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
 		return rejection(fault.Malformed, "the context is not valid")
 	}
@@ -95,18 +95,18 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 }
 
 func setContextStatus(txn *memdb.Txn, c command.SetContextStatus) command.Outcome {
-	before := first[directory.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
+	before := first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
 	switch {
 	case before == nil:
 		return contextNotFound
 	case !validStatus(c.Status):
 		return rejection(fault.Malformed, "the context's status is unknown")
 	}
-	return replace(txn, tableContexts, before, func(n *directory.Context) { n.Status = c.Status })
+	return replace(txn, tableContexts, before, func(n *entity.Context) { n.Status = c.Status })
 }
 
 func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
-	before := first[directory.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
+	before := first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
 	if before == nil {
 		return contextNotFound
 	}
@@ -118,7 +118,7 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 }
 
 // removeEmptyContext replaces a context with tombstones, if its versions are destroyed and nothing refers to it.
-func removeEmptyContext(txn *memdb.Txn, c *directory.Context) command.Outcome {
+func removeEmptyContext(txn *memdb.Txn, c *entity.Context) command.Outcome {
 	versions := all[keys.Version](txn, tableVersions, indexContext, c.Tenant, c.Name)
 	if !allDestroyed(versions) {
 		return rejection(fault.Conflict, "the context is not empty: a version of its key, or of a key in it, is not destroyed")
@@ -134,8 +134,8 @@ func removeEmptyContext(txn *memdb.Txn, c *directory.Context) command.Outcome {
 }
 
 // checkUnreferenced checks that no grant or imported upstream key names a context.
-func checkUnreferenced(txn *memdb.Txn, c *directory.Context) command.Outcome {
-	if first[directory.Application](txn, tableApplications, indexGrant, c.Tenant, grantedContext, c.Name) != nil {
+func checkUnreferenced(txn *memdb.Txn, c *entity.Context) command.Outcome {
+	if first[entity.Application](txn, tableApplications, indexGrant, c.Tenant, grantedContext, c.Name) != nil {
 		return rejection(fault.Conflict, "the context is granted to an application")
 	}
 	for _, kind := range legacyCounts(txn, c.Tenant) {
@@ -148,7 +148,7 @@ func checkUnreferenced(txn *memdb.Txn, c *directory.Context) command.Outcome {
 
 // dropContext removes a context, its named keys and the given key versions, which belong to the context or to those
 // named keys.
-func dropContext(txn *memdb.Txn, c *directory.Context, versions []*keys.Version) {
+func dropContext(txn *memdb.Txn, c *entity.Context, versions []*keys.Version) {
 	dropVersions(txn, versions)
 	for _, o := range (&View{txn: txn}).Tenant(c.Tenant).ObjectsInContext(c.Name) {
 		drop(txn, tableObjects, o)
@@ -166,7 +166,7 @@ func dropVersions(txn *memdb.Txn, versions []*keys.Version) {
 func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	ctx, v := c.Context, c.Version
 	if ctx.Validate() != nil || ctx.Transit != nil || contextNameNeeds4(txn, ctx.Name) || tooLongBeforeVersion3(txn, ctx.Description) ||
-		(!directory.ValidPlainName(ctx.Name) || ctx.ClientKeySeconds != 0) && !since3(txn) {
+		(!entity.ValidPlainName(ctx.Name) || ctx.ClientKeySeconds != 0) && !since3(txn) {
 		return rejection(fault.Malformed, "the context is not valid")
 	}
 	if out := checkNewVersion(txn, &ctx, &v, 1); out.Refused != 0 {
@@ -175,9 +175,9 @@ func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	switch {
 	case ctx.ActiveKey != v.ID || ctx.Versions != 1 || ctx.MinimumVersion > 1:
 		return rejection(fault.Malformed, "the context does not name its first key version, or closes it")
-	case first[directory.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil:
+	case first[entity.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil:
 		return rejection(fault.NotFound, "the tenant does not exist")
-	case first[directory.Context](txn, tableContexts, indexID, ctx.Tenant, ctx.Name) != nil:
+	case first[entity.Context](txn, tableContexts, indexID, ctx.Tenant, ctx.Name) != nil:
 		return rejection(fault.Conflict, "a context with this name exists already")
 	}
 	if out := checkQuota(txn, tableContexts, ctx.Tenant, ""); out.Refused != 0 {
@@ -190,23 +190,23 @@ func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 }
 
 // clearDefaultPending ensures that a new context named "default" is not created again automatically after its deletion.
-func clearDefaultPending(txn *memdb.Txn, c *directory.Context) {
-	if t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant); t != nil && t.DefaultPending && c.Name == classify.DefaultName {
-		amend(txn, tableTenants, t, func(n *directory.Tenant) { n.DefaultPending = false })
+func clearDefaultPending(txn *memdb.Txn, c *entity.Context) {
+	if t := first[entity.Tenant](txn, tableTenants, indexID, c.Tenant); t != nil && t.DefaultPending && c.Name == classify.DefaultName {
+		amend(txn, tableTenants, t, func(n *entity.Tenant) { n.DefaultPending = false })
 	}
 }
 
 // checkNewVersion validates a version that is about to become a context's active version.
-func checkNewVersion(txn *memdb.Txn, ctx *directory.Context, v *keys.Version, number uint32) command.Outcome {
+func checkNewVersion(txn *memdb.Txn, ctx *entity.Context, v *keys.Version, number uint32) command.Outcome {
 	if out := checkNewActiveVersion(txn, v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number); out.Refused != 0 {
 		return out
 	}
 	switch {
 	case v.Imported:
 		return rejection(fault.Malformed, "the key version of a context is never imported")
-	case v.Derived() && (len(v.Salt) == 0) != (ctx.Derivation == directory.Deterministic):
+	case v.Derived() && (len(v.Salt) == 0) != (ctx.Derivation == entity.Deterministic):
 		return rejection(fault.Malformed, "the salt of the key version does not fit the derivation of its context")
-	case v.TransitFormat != (ctx.Format == directory.FormatTransit):
+	case v.TransitFormat != (ctx.Format == entity.FormatTransit):
 		return rejection(fault.Malformed, "the key version does not have the format of its context")
 	}
 	return accepted
@@ -255,12 +255,12 @@ func reservedOf(txn *memdb.Txn, v *keys.Version) uint32 {
 
 func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 	v := c.Version
-	ctx := first[directory.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
+	ctx := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
 	if ctx == nil {
 		return rejection(fault.NotFound, "the context does not exist")
 	}
 	next := *ctx
-	if !v.TransitFormat && ctx.LeavesTransitFormat(first[directory.Tenant](txn, tableTenants, indexID, v.Tenant)) {
+	if !v.TransitFormat && ctx.LeavesTransitFormat(first[entity.Tenant](txn, tableTenants, indexID, v.Tenant)) {
 		next.Format, next.Revision = 4, ctx.Revision+1
 	}
 	if out := checkNewVersion(txn, &next, &v, ctx.NextVersion()); out.Refused != 0 {

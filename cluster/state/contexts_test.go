@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -121,7 +121,7 @@ func TestContextsRefuse(t *testing.T) {
 		"change: version of ten-b":      {version(func(v *keys.Version) { v.Tenant = "ten-b" }), fault.Malformed, "belongs to something else", nil},
 		"change: version without":       {version(func(v *keys.Version) { v.Salt = nil }), fault.Malformed, "salt", nil},
 		"change: version due to end":    {version(func(v *keys.Version) { v.DestroyAt = 1 }), fault.Malformed, material, nil},
-		"status: unknown":               {command.SetContextStatus{Tenant: "ten-a", Name: "pear", Status: directory.Enabled}, fault.NotFound, none, nil},
+		"status: unknown":               {command.SetContextStatus{Tenant: "ten-a", Name: "pear", Status: entity.Enabled}, fault.NotFound, none, nil},
 		"status: none":                  {command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard}, fault.Malformed, "status is unknown", nil},
 		"delete: unknown":               {command.DeleteContext{Tenant: "ten-a", Name: "pear"}, fault.NotFound, none, nil},
 		"delete: of another tenant":     {command.DeleteContext{Tenant: "ten-a", Name: "pear"}, fault.NotFound, none, []command.Command{statetest.NewContext("ten-b", "pear", statetest.KeyID("pear", 9))}},
@@ -131,17 +131,17 @@ func TestContextsRefuse(t *testing.T) {
 
 func TestContextChanges(t *testing.T) {
 	db := world(t)
-	get := func() directory.Context { return *tenantA(db).Context(statetest.Orchard) }
+	get := func() entity.Context { return *tenantA(db).Context(statetest.Orchard) }
 	before := get()
 	edited := func(c *command.ChangeContext) {
-		c.Context.Description, c.Context.Enforcement, c.Context.Allowed = "apples", directory.EnforceWarn, []algs.Name{algs.AES256GCM}
+		c.Context.Description, c.Context.Enforcement, c.Context.Allowed = "apples", entity.EnforceWarn, []algs.Name{algs.AES256GCM}
 		c.Context.MinimumBits, c.Context.QuantumSafe, c.Context.Ciphers, c.Context.Modes = 192, true, []string{"AES"}, []string{"gcm"}
 		c.Context.RotationDays, c.Context.RotateAfter, c.Context.SelfService = 90, 1000, true
 		c.Context.Layers = &classify.Layers{DataIdentity: classify.DataIdentity{Category: classify.GeneralData, Sensitivity: classify.SensitivityLow}}
 	}
 	// The command must ignore the fields that it is not allowed to change.
 	stays := func(c *command.ChangeContext) {
-		c.Context.Derivation, c.Context.Status, c.Context.CreatedAt = directory.Deterministic, directory.Disabled, 1
+		c.Context.Derivation, c.Context.Status, c.Context.CreatedAt = entity.Deterministic, entity.Disabled, 1
 		c.Context.ActiveKey, c.Context.Versions, c.Context.MinimumVersion = statetest.OrchardKey(1, 1), 9, 9
 	}
 	mustApply(t, db, changeOrchard(edited, stays))
@@ -161,14 +161,14 @@ func TestContextChanges(t *testing.T) {
 		old.State != keys.Deactivated || old.DeactivatedAt != 3000 {
 		t.Fatalf("%+v, %+v, %+v", c, old, next)
 	}
-	mustApply(t, db, command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: directory.Disabled})
+	mustApply(t, db, command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: entity.Disabled})
 	want = c
-	want.Status = directory.Disabled
-	if !reflect.DeepEqual(get(), want) || NewView(db, 0).Tenant("ten-b").Context(statetest.Orchard).Status != directory.Enabled {
+	want.Status = entity.Disabled
+	if !reflect.DeepEqual(get(), want) || NewView(db, 0).Tenant("ten-b").Context(statetest.Orchard).Status != entity.Enabled {
 		t.Fatalf("%+v", get())
 	}
-	mustApply(t, db, command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: directory.Enabled})
-	if get().Status != directory.Enabled {
+	mustApply(t, db, command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: entity.Enabled})
+	if get().Status != entity.Enabled {
 		t.Fatal("it is not enabled again")
 	}
 }

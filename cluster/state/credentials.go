@@ -8,22 +8,22 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Sessions returns the sessions and service user credentials of all tenants.
-func (v *View) Sessions() []*directory.Session {
-	return all[directory.Session](v.txn, tableSessions, indexID)
+func (v *View) Sessions() []*entity.Session {
+	return all[entity.Session](v.txn, tableSessions, indexID)
 }
 
 // Devices returns all device logins.
-func (v *View) Devices() []*directory.Device {
-	return all[directory.Device](v.txn, tableDevices, indexID)
+func (v *View) Devices() []*entity.Device {
+	return all[entity.Device](v.txn, tableDevices, indexID)
 }
 
 // RefreshFamilies returns the refresh token families of all tenants in order of application ID and family ID.
-func (v *View) RefreshFamilies() []*directory.RefreshFamily {
-	return all[directory.RefreshFamily](v.txn, tableRefresh, indexOwner+"_prefix")
+func (v *View) RefreshFamilies() []*entity.RefreshFamily {
+	return all[entity.RefreshFamily](v.txn, tableRefresh, indexOwner+"_prefix")
 }
 
 func credentialsIn(txn *memdb.Txn) credential.State { return credential.In(&View{txn: txn}) }
@@ -39,10 +39,10 @@ type revocation struct {
 // system can revoke. An earlier call may have replaced the holder's record, so the functions read it again.
 var revocations = map[*credential.Kind]func(*revocation, *credential.Credential){
 	credential.Password: func(r *revocation, c *credential.Credential) {
-		replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *directory.User) { n.Password, n.PasswordBy = "", "" })
+		replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *entity.User) { n.Password, n.PasswordBy = "", "" })
 	},
 	credential.Passkey: func(r *revocation, c *credential.Credential) { // a response selects all of a user's passkeys
-		replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *directory.User) { n.Passkeys = nil })
+		replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *entity.User) { n.Passkeys = nil })
 	},
 	credential.ProviderAccount: nil,
 	credential.Session:         dropFrom(tableSessions),
@@ -50,21 +50,21 @@ var revocations = map[*credential.Kind]func(*revocation, *credential.Credential)
 	credential.ServiceCredential: func(r *revocation, c *credential.Credential) {
 		drop(r.txn, tableSessions, c.Record)
 		if u := userOf(r.txn, c.Tenant, c.User); u != nil && r.ForUser() {
-			revokePending(r.txn, u, c.Record.(*directory.Session).CreatedAt)
+			revokePending(r.txn, u, c.Record.(*entity.Session).CreatedAt)
 		}
 	},
 	credential.Invitation: dropFrom(tableInvitations),
 	credential.JoinCode:   dropFrom(tableJoinCodes),
-	credential.Join:       func(r *revocation, c *credential.Credential) { denyJoin(r.txn, c.Record.(*directory.Join)) },
+	credential.Join:       func(r *revocation, c *credential.Credential) { denyJoin(r.txn, c.Record.(*entity.Join)) },
 
 	credential.AccessToken: func(r *revocation, c *credential.Credential) {
-		replace(r.txn, tableApplications, r.holder(c), func(n *directory.Application) {
+		replace(r.txn, tableApplications, r.holder(c), func(n *entity.Application) {
 			n.NotBefore, n.OnlyRestored, n.Contained = max(n.NotBefore, r.notBefore), false, outdatePlans(r.txn)
 		})
 	},
 	credential.RefreshToken: revokeFamily,
 	credential.ClientKey: func(r *revocation, c *credential.Credential) {
-		removeClientKeys(r.txn, r.holder(c), func(k directory.ClientKey) bool { return k.ID == c.Record.(*directory.ClientKey).ID })
+		removeClientKeys(r.txn, r.holder(c), func(k entity.ClientKey) bool { return k.ID == c.Record.(*entity.ClientKey).ID })
 	},
 	credential.SigningKey:       revokeOwnKey(removeSigningKey),
 	credential.Certificate:      revokeOwnKey(removeCertificate),
@@ -78,7 +78,7 @@ var revocations = map[*credential.Kind]func(*revocation, *credential.Credential)
 
 	// The bindings remain, so that the workloads resume once an administrator sets the keys again.
 	credential.IssuerKeys: func(r *revocation, c *credential.Credential) {
-		replace(r.txn, tableIssuers, c.Record.(*directory.WorkloadIssuer), func(n *directory.WorkloadIssuer) { n.Keys, n.KeysRevoked = nil, true })
+		replace(r.txn, tableIssuers, c.Record.(*entity.WorkloadIssuer), func(n *entity.WorkloadIssuer) { n.Keys, n.KeysRevoked = nil, true })
 	},
 	credential.DiscoveredKeys: nil,
 }
@@ -93,7 +93,7 @@ func revokeCredentials(txn *memdb.Txn, response *credential.Response, notBefore 
 	}
 }
 
-func (r *revocation) holder(c *credential.Credential) *directory.Application {
+func (r *revocation) holder(c *credential.Credential) *entity.Application {
 	return applicationOf(r.txn, c.Tenant, c.Application.ID)
 }
 
@@ -102,17 +102,17 @@ func dropFrom(table string) func(*revocation, *credential.Credential) {
 }
 
 func revokeTokenTree(r *revocation, c *credential.Credential) {
-	dropToken(r.txn, c.Record.(*directory.OpaqueToken))
+	dropToken(r.txn, c.Record.(*entity.OpaqueToken))
 }
 
 // revokeFamily deletes a refresh token family if the revocation of all access tokens covers the family's. That is not so
 // if only this family is revoked, or if a token was issued while the clock was ahead. The family is then marked as
 // revoked, which also invalidates its access tokens.
 func revokeFamily(r *revocation, c *credential.Credential) {
-	f := c.Record.(*directory.RefreshFamily)
-	issued := f.ExpiresAt - directory.RefreshLifetime.Milliseconds()
+	f := c.Record.(*entity.RefreshFamily)
+	issued := f.ExpiresAt - entity.RefreshLifetime.Milliseconds()
 	if !r.HoldsApplication(c.Application) || issued > r.notBefore && since4(r.txn) {
-		replace(r.txn, tableRefresh, f, func(n *directory.RefreshFamily) { n.Revoked = true })
+		replace(r.txn, tableRefresh, f, func(n *entity.RefreshFamily) { n.Revoked = true })
 	} else {
 		drop(r.txn, tableRefresh, f)
 	}
@@ -120,30 +120,30 @@ func revokeFamily(r *revocation, c *credential.Credential) {
 
 // revokeOwnKey returns the revocation of an application's own key or certificate. It changes the key ID, to which signed
 // tokens, tokens from certificate logins and open connections are tied.
-func revokeOwnKey(remove func(*directory.Application)) func(*revocation, *credential.Credential) {
+func revokeOwnKey(remove func(*entity.Application)) func(*revocation, *credential.Credential) {
 	return func(r *revocation, c *credential.Credential) {
 		a := r.holder(c)
 		if a.RequiresOwnKey() {
 			// Any such tokens were unusable, and must not become usable when the application has no key.
-			dropWhere(r.txn, tableTokens, func(t *directory.OpaqueToken) bool { return !t.Kind.Derived() },
+			dropWhere(r.txn, tableTokens, func(t *entity.OpaqueToken) bool { return !t.Kind.Derived() },
 				indexOwner+"_prefix", a.Tenant, a.ID)
 		}
-		replace(r.txn, tableApplications, a, func(n *directory.Application) {
+		replace(r.txn, tableApplications, a, func(n *entity.Application) {
 			remove(n)
 			n.KeyID, n.Rekeyed = fmt.Sprintf("appkey_%016x", historyID("revoked", a.KeyID)), newStamp(r.txn)
 		})
 	}
 }
 
-func removeSigningKey(a *directory.Application) { a.PublicKey, a.KeyIssuedBy = nil, "" }
+func removeSigningKey(a *entity.Application) { a.PublicKey, a.KeyIssuedBy = nil, "" }
 
-func removeCertificate(a *directory.Application) {
+func removeCertificate(a *entity.Application) {
 	a.Certificate, a.KMIPCertificate, a.Proved, a.CertificateIssuedBy = nil, nil, false, ""
 }
 
 // recordKeyIssuer records who registered an application's key and certificate. One that the application already had
 // keeps its issuer, because registering a public key again does not change who has the private key.
-func recordKeyIssuer(old, next *directory.Application, by string) {
+func recordKeyIssuer(old, next *entity.Application, by string) {
 	issuer := func(key, oldKey []byte, oldIssuer string) string {
 		switch {
 		case len(key) == 0:
@@ -159,20 +159,20 @@ func recordKeyIssuer(old, next *directory.Application, by string) {
 }
 
 // DeletedUsers returns the tenant's most recently deleted users in order of ID.
-func (t *TenantView) DeletedUsers() []*directory.DeletedUser {
-	return all[directory.DeletedUser](t.view.txn, tableDeletedUsers, indexID+"_prefix", t.id)
+func (t *TenantView) DeletedUsers() []*entity.DeletedUser {
+	return all[entity.DeletedUser](t.view.txn, tableDeletedUsers, indexID+"_prefix", t.id)
 }
 
-func deletedUserOf(txn *memdb.Txn, tenant, id string) *directory.DeletedUser {
-	return first[directory.DeletedUser](txn, tableDeletedUsers, indexID, tenant, id)
+func deletedUserOf(txn *memdb.Txn, tenant, id string) *entity.DeletedUser {
+	return first[entity.DeletedUser](txn, tableDeletedUsers, indexID, tenant, id)
 }
 
 // rememberUser stores a deleted user as the tenant's most recent one, and forgets the oldest ones over the limit.
-func rememberUser(txn *memdb.Txn, d directory.DeletedUser) {
-	others := slices.DeleteFunc((&View{txn: txn}).Tenant(d.Tenant).DeletedUsers(), func(o *directory.DeletedUser) bool { return o.ID == d.ID })
-	slices.SortStableFunc(others, func(a, b *directory.DeletedUser) int { return cmp.Compare(b.Serial, a.Serial) })
+func rememberUser(txn *memdb.Txn, d entity.DeletedUser) {
+	others := slices.DeleteFunc((&View{txn: txn}).Tenant(d.Tenant).DeletedUsers(), func(o *entity.DeletedUser) bool { return o.ID == d.ID })
+	slices.SortStableFunc(others, func(a, b *entity.DeletedUser) int { return cmp.Compare(b.Serial, a.Serial) })
 	for i, o := range others {
-		if d.Serial = max(d.Serial, o.Serial+1); i >= directory.DeletedUsersMax-1 {
+		if d.Serial = max(d.Serial, o.Serial+1); i >= entity.DeletedUsersMax-1 {
 			drop(txn, tableDeletedUsers, o)
 		}
 	}

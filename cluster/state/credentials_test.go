@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // verifiers maps each stored field that can verify a credential to a kind that it verifies.
@@ -133,13 +133,13 @@ func TestCredentialsFromVersion4HaveAnUnknownIssuer(t *testing.T) {
 func TestDeletedUsers(t *testing.T) {
 	db := stampedWorld(t)
 	edit(db, func(txn *memdb.Txn) {
-		for i := range uint64(directory.DeletedUsersMax) {
-			put(txn, tableDeletedUsers, &directory.DeletedUser{ID: fmt.Sprint("old-", i), Tenant: "ten-a", Serial: i})
+		for i := range uint64(entity.DeletedUsersMax) {
+			put(txn, tableDeletedUsers, &entity.DeletedUser{ID: fmt.Sprint("old-", i), Tenant: "ten-a", Serial: i})
 		}
 	})
 	mustApply(t, db, command.DeleteUser{Tenant: "ten-a", User: intruder})
 	txn := db.Txn(false)
-	if len(tenantA(db).DeletedUsers()) != directory.DeletedUsersMax || deletedUserOf(txn, "ten-a", "old-0") != nil ||
+	if len(tenantA(db).DeletedUsers()) != entity.DeletedUsersMax || deletedUserOf(txn, "ten-a", "old-0") != nil ||
 		deletedUserOf(txn, "ten-a", intruder) == nil {
 		t.Error("the latest deleted user did not replace the oldest")
 	}
@@ -166,7 +166,7 @@ func TestRestoreOfDeletedUserRevivesNoRevokedPassword(t *testing.T) {
 	} {
 		db := stampedWorld(t)
 		mustApply(t, db, command.SetPassword{Tenant: "ten-a", User: intruder, Password: "old"},
-			command.AddPasskey{Tenant: "ten-a", User: intruder, Passkey: directory.Passkey{
+			command.AddPasskey{Tenant: "ten-a", User: intruder, Passkey: entity.Passkey{
 				ID: "phone", Name: "phone", RelyingParty: "example.org", Credential: []byte{1}, PublicKey: []byte{1},
 			}})
 		older := takeBackup(t, db)
@@ -175,7 +175,7 @@ func TestRestoreOfDeletedUserRevivesNoRevokedPassword(t *testing.T) {
 		newer := takeBackup(t, db)
 		for range 2 {
 			db, site = restoredDB(t, older, db), restoredDB(t, newer, site)
-			for backup, u := range map[string]*directory.User{"older": tenantA(db).User(intruder), "newer": tenantA(site).User(intruder)} {
+			for backup, u := range map[string]*entity.User{"older": tenantA(db).User(intruder), "newer": tenantA(site).User(intruder)} {
 				if (u.Password != "") != c.password || (len(u.Passkeys) > 0) != c.passkey {
 					t.Errorf("%s, %s backup: the user has the password %q and %d passkeys", name, backup, u.Password, len(u.Passkeys))
 				}

@@ -6,14 +6,14 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Custodians returns the record of the current key ceremony, or nil.
-func (v *View) Custodians() *directory.Custodians { return custodiansOf(v.txn) }
+func (v *View) Custodians() *entity.Custodians { return custodiansOf(v.txn) }
 
-func custodiansOf(txn *memdb.Txn) *directory.Custodians {
-	return first[directory.Custodians](txn, tableCustodians, indexID, "")
+func custodiansOf(txn *memdb.Txn) *entity.Custodians {
+	return first[entity.Custodians](txn, tableCustodians, indexID, "")
 }
 
 func setCustodians(txn *memdb.Txn, c command.SetCustodians) command.Outcome {

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // StoredOutcome is the outcome of a command.Once, stored in case the command is repeated.
@@ -36,7 +36,7 @@ func applyOnce(txn *memdb.Txn, index uint64, c command.Once) command.Outcome {
 		return rejection(fault.Malformed, "there is no command in it") // unreachable: Decode validated it
 	}
 	out := apply(txn, inside)
-	if first[directory.Cluster](txn, tableCluster, indexID, "") == nil {
+	if first[entity.Cluster](txn, tableCluster, indexID, "") == nil {
 		return out // rejected because no cluster exists
 	}
 	expireOutcomes(txn, index)

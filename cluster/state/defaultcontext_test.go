@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func newDefaultContext() command.CreateContext {
@@ -18,7 +18,7 @@ func newDefaultContext() command.CreateContext {
 func TestDefaultIsPendingOnlyOnce(t *testing.T) {
 	before := finalized(NewView(world(t), 0))
 	edit(before, func(txn *memdb.Txn) {
-		amend(txn, tableTenants, tenantA(before).Record(), func(n *directory.Tenant) { n.DefaultPending = true })
+		amend(txn, tableTenants, tenantA(before).Record(), func(n *entity.Tenant) { n.DefaultPending = true })
 	})
 	mustApply(t, before, statetest.NewContext("ten-a", "unrelated", statetest.KeyID("unrelated", 1)))
 	if !tenantA(before).Record().DefaultPending {
@@ -52,7 +52,7 @@ func TestDefaultContextDoesNotMakeLostKeySelfService(t *testing.T) {
 }
 
 func TestSelfServiceIsCheckedAtApplyTime(t *testing.T) {
-	developer := &directory.User{Tenant: "ten-a", Roles: []directory.Role{directory.Developer}}
+	developer := &entity.User{Tenant: "ten-a", Roles: []entity.Role{entity.Developer}}
 	create := statetest.NewApplication("ten-a", "app-late", "default")
 	change := command.ChangeApplication{Tenant: "ten-a", Application: "app-early", Grants: create.Application.Grants}
 	for _, allowed := range []bool{true, false} {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // A restore brings a deleted application back from a backup, whose key or certificate may have been replaced before the
@@ -22,7 +22,7 @@ const (
 )
 
 // ownKeysDigest identifies an application's self-managed key and its certificate. It is zero if it has neither.
-func ownKeysDigest(a *directory.Application) (digest [32]byte) {
+func ownKeysDigest(a *entity.Application) (digest [32]byte) {
 	key := a.PublicKey
 	if len(a.SealedKey) > 0 {
 		key = nil
@@ -34,7 +34,7 @@ func ownKeysDigest(a *directory.Application) (digest [32]byte) {
 }
 
 // rememberLastKeys records the key and certificate of an application that is being deleted.
-func rememberLastKeys(txn *memdb.Txn, a *directory.Application) {
+func rememberLastKeys(txn *memdb.Txn, a *entity.Application) {
 	if !since5(txn) {
 		return
 	}
@@ -78,7 +78,7 @@ func (r *deletedRecord) holdsLastKeys() bool { return strings.HasPrefix(r.Versio
 
 // removeReplacedKeys removes an application's self-managed key and certificate, unless they are known to be the last ones
 // in the state that deleted it. It returns an addition to the plan's text.
-func (p *planner) removeReplacedKeys(a *directory.Application, deletedIn *View) (note string) {
+func (p *planner) removeReplacedKeys(a *entity.Application, deletedIn *View) (note string) {
 	digest := ownKeysDigest(a)
 	last := first[deletedRecord](deletedIn.txn, tableDeleted, indexID, a.Tenant, lastKeysPrefix+a.ID)
 	if digest == [32]byte{} || last != nil && last.Keys == digest {

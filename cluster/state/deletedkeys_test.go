@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestRestoreOfForgottenUserRevivesNoPassword(t *testing.T) {
@@ -41,7 +41,7 @@ func TestRestoreOfDeletedApplicationRevivesNoReplacedKey(t *testing.T) {
 		newer := takeBackup(t, db)
 		for range 2 {
 			db, site = restoredDB(t, older, db), restoredDB(t, newer, site)
-			for backup, a := range map[string]*directory.Application{"older": tenantA(db).Application(app), "newer": tenantA(site).Application(app)} {
+			for backup, a := range map[string]*entity.Application{"older": tenantA(db).Application(app), "newer": tenantA(site).Application(app)} {
 				if (len(a.Certificate) > 0) != c.kept {
 					t.Errorf("%s, %s backup: the application has the certificate %x", name, backup, a.Certificate)
 				}

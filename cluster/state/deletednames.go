@@ -2,7 +2,7 @@ package state
 
 import (
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // deletedNamePrefix starts the deletedRecord.Version that keeps an SDK from registering a deleted application again.
@@ -13,7 +13,7 @@ func deletedNameID(user, name, environment string) string {
 }
 
 // rememberName records the creator, name and environment of an application that is being deleted.
-func rememberName(txn *memdb.Txn, a *directory.Application) {
+func rememberName(txn *memdb.Txn, a *entity.Application) {
 	if since5(txn) && a.CreatedBy != "" {
 		id := deletedNameID(a.CreatedBy, a.Name, a.Environment)
 		putRecentDeletion(txn, deletedNamePrefix, &deletedRecord{Tenant: a.Tenant, Version: id})

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
@@ -56,20 +56,20 @@ type member struct {
 	born stamp.Stamp
 }
 
-func passkeyMember(k directory.Passkey) member     { return member{k.ID, k.Born} }
-func clientKeyMember(k directory.ClientKey) member { return member{k.ID, k.Born} }
-func rekeyMember(at stamp.Stamp) member            { return member{born: at} }
+func passkeyMember(k entity.Passkey) member     { return member{k.ID, k.Born} }
+func clientKeyMember(k entity.ClientKey) member { return member{k.ID, k.Born} }
+func rekeyMember(at stamp.Stamp) member         { return member{born: at} }
 
 // membersOf returns the members of a record, which may be nil, and the record's ID.
 func membersOf(record any) (id string, members []member) {
 	var rekeyed stamp.Stamp
 	switch r := record.(type) {
-	case *directory.User:
+	case *entity.User:
 		for _, k := range r.Passkeys {
 			members = append(members, passkeyMember(k))
 		}
 		id, rekeyed = r.ID, r.Rekeyed
-	case *directory.Application:
+	case *entity.Application:
 		for _, k := range r.ClientKeys {
 			members = append(members, clientKeyMember(k))
 		}
@@ -120,7 +120,7 @@ type side struct {
 	// rewound is the ID of the other state's history if this state is ahead of it there. The other state's disks were
 	// then rolled back, and it has given the same stamps to other writes.
 	rewound uint64
-	shared  map[directory.SecretRef]uint32 // caches sharedThrough
+	shared  map[entity.SecretRef]uint32 // caches sharedThrough
 }
 
 // recall looks in the cluster's backup runs for proof that it has seen a backup from before protocol version 5. Those
@@ -134,13 +134,13 @@ func (s *side) recall(b *Backup) {
 		}
 	}
 	// The run of an old backup may have been evicted. Triggered runs have their own limit.
-	evicted := func(runs []*directory.BackupRun, limit int) bool {
-		oldest := slices.IndexFunc(runs, func(r *directory.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore })
+	evicted := func(runs []*entity.BackupRun, limit int) bool {
+		oldest := slices.IndexFunc(runs, func(r *entity.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore })
 		return len(runs) >= limit && oldest >= 0 && runs[oldest].Index > b.Index
 	}
-	triggered := slices.DeleteFunc(slices.Clone(runs), func(r *directory.BackupRun) bool { return !r.Triggered })
+	triggered := slices.DeleteFunc(slices.Clone(runs), func(r *entity.BackupRun) bool { return !r.Triggered })
 	if there != nil && here.ID == there.ID && here.TimesForced == there.TimesForced {
-		seen = seen || evicted(runs, directory.MaxBackupRuns) || evicted(triggered, directory.MaxTriggeredRuns)
+		seen = seen || evicted(runs, entity.MaxBackupRuns) || evicted(triggered, entity.MaxTriggeredRuns)
 	}
 	if seen {
 		s.seen = s.seen.With(b.history().Seen...)

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -18,8 +18,8 @@ func worldAtProtocol(t *testing.T, version uint32) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
-		c := first[directory.Cluster](txn, tableCluster, indexID, "")
-		replace(txn, tableCluster, c, func(n *directory.Cluster) { n.CommandVersion = version })
+		c := first[entity.Cluster](txn, tableCluster, indexID, "")
+		replace(txn, tableCluster, c, func(n *entity.Cluster) { n.CommandVersion = version })
 	})
 	return db
 }
@@ -56,7 +56,7 @@ func eraseOrchard(t *testing.T, db *memdb.MemDB) {
 		for _, v := range tenantA(db).Versions() {
 			put(txn, tableVersions, v.Destroy(100))
 		}
-		replace(txn, tableApplications, tenantA(db).Application(statetest.AppID("ten-a")), func(n *directory.Application) { n.Grants = nil })
+		replace(txn, tableApplications, tenantA(db).Application(statetest.AppID("ten-a")), func(n *entity.Application) { n.Grants = nil })
 		dropLegacy(txn, "ten-a", 1)
 		eraseLegacyMaster(txn, tenantA(db).LegacyMaster(1), "ten-a")
 	})
@@ -89,7 +89,7 @@ func TestInvariant06RestoreKeepsDeletedKeysDestroyed(t *testing.T) {
 				mustApply(t, db, command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 2})
 				b := takeBackup(t, db)
 				if version == 3 {
-					run := directory.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}
+					run := entity.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}
 					mustApply(t, db, command.RecordBackup{Run: run})
 				}
 				eraseOrchard(t, db)
@@ -156,16 +156,16 @@ func TestRestoreRepairsLostWrites(t *testing.T) {
 // TestDeletedUserStaysOutAfterSiteRestore restores a site, deletes a user and restores the same backup in place.
 func TestDeletedUserStaysOutAfterSiteRestore(t *testing.T) {
 	db := worldAtProtocol(t, 4)
-	mustApply(t, db, statetest.User("ten-a", 30, directory.Admin))
+	mustApply(t, db, statetest.User("ten-a", 30, entity.Admin))
 	b := takeBackup(t, db)
 	edit(db, func(txn *memdb.Txn) {
-		c := first[directory.Cluster](txn, tableCluster, indexID, "")
-		replace(txn, tableCluster, c, func(n *directory.Cluster) { n.ID = "cls_new" })
-		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-2", At: 6, Restore: true, Index: b.Index, Digest: b.Digest})
+		c := first[entity.Cluster](txn, tableCluster, indexID, "")
+		replace(txn, tableCluster, c, func(n *entity.Cluster) { n.ID = "cls_new" })
+		put(txn, tableBackupRuns, &entity.BackupRun{ID: "run-2", At: 6, Restore: true, Index: b.Index, Digest: b.Digest})
 	})
 	mustApply(t, db, deletionOf(30))
 	after := restoreConsistently(t, b, NewView(db, 60)).Tenant("ten-a")
-	if after.User(statetest.UserID("ten-a", 30)).Status == directory.Enabled {
+	if after.User(statetest.UserID("ten-a", 30)).Status == entity.Enabled {
 		t.Error("the deleted user is enabled again")
 	}
 }

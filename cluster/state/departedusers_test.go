@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func departureOf(n int) command.SetUserDeparted {
@@ -18,15 +18,15 @@ func departureOf(n int) command.SetUserDeparted {
 func TestDepartedApproverDoesNotCount(t *testing.T) {
 	db := worldAtProtocol(t, 5)
 	approve := func(n int) command.Outcome {
-		return applyAll(t, db, command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{
+		return applyAll(t, db, command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: entity.Decision{
 			User: statetest.UserID("ten-a", n), Approve: true, Reason: "agreed", At: 150,
 		}})[0]
 	}
-	if out := approve(2); out.Approval != directory.ApprovalPending {
+	if out := approve(2); out.Approval != entity.ApprovalPending {
 		t.Fatalf("%+v", out)
 	}
 	mustApply(t, db, departureOf(2))
-	if out := approve(3); out.Approval != directory.ApprovalPending {
+	if out := approve(3); out.Approval != entity.ApprovalPending {
 		t.Errorf("the earlier approval still counts: %+v", out)
 	}
 	session := statetest.NewSession("ten-a", statetest.UserID("ten-a", 2), 77, 300, 400)
@@ -39,7 +39,7 @@ func TestDepartedOperatorDelaysDualControlForADay(t *testing.T) {
 	const day = 24 * 60 * 60 * 1000
 	db := withOperators(t)
 	edit(db, func(txn *memdb.Txn) {
-		replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""), func(n *directory.Cluster) { n.CommandVersion = 5 })
+		replace(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""), func(n *entity.Cluster) { n.CommandVersion = 5 })
 	})
 	mustApply(t, db, departureOf(2), statetest.Changed(departureOf(3), func(c *command.SetUserDeparted) { c.At += day }))
 	txn := db.Txn(false)
@@ -69,13 +69,13 @@ func TestDepartureSurvivesARestore(t *testing.T) {
 func TestRestoreDisablesADepartedLastOwnerInOneRun(t *testing.T) {
 	db := stampedWorld(t)
 	for _, u := range tenantA(db).Users() {
-		if u.Has(directory.Owner) && u.ID != statetest.UserID("ten-a", 1) {
+		if u.Has(entity.Owner) && u.ID != statetest.UserID("ten-a", 1) {
 			mustApply(t, db, command.DeleteUser{Tenant: "ten-a", User: u.ID})
 		}
 	}
 	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
 	var backup *Backup
-	for _, lost := range []command.Command{departureOf(1), statusOf(1, directory.Disabled)} {
+	for _, lost := range []command.Command{departureOf(1), statusOf(1, entity.Disabled)} {
 		mustApply(t, db, lost)
 		backup = takeBackup(t, db)
 		if lines, _ := changedBy(backup, NewView(site, 0)); !strings.Contains(strings.Join(lines, "\n"), "locked-out.md") {
@@ -83,7 +83,7 @@ func TestRestoreDisablesADepartedLastOwnerInOneRun(t *testing.T) {
 		}
 	}
 	restored := NewView(restoredDB(t, backup, site), 0)
-	if u := restored.User(statetest.UserID("ten-a", 1)); !u.Departed || u.Status != directory.Disabled {
+	if u := restored.User(statetest.UserID("ten-a", 1)); !u.Departed || u.Status != entity.Disabled {
 		t.Errorf("departed: %t, status: %v", u.Departed, u.Status)
 	}
 	if lines, n := changedBy(backup, restored); n != 0 {

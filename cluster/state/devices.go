@@ -6,20 +6,20 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 	d := c.Device
 	switch {
-	case !validKey(d.UserCode) || d.State != directory.DevicePending || d.User != "" || d.Tenant != "" || d.ExpiresAt <= d.CreatedAt:
+	case !validKey(d.UserCode) || d.State != entity.DevicePending || d.User != "" || d.Tenant != "" || d.ExpiresAt <= d.CreatedAt:
 		return rejection(fault.Malformed, "the sign-in is not valid")
-	case first[directory.Device](txn, tableDevices, indexID, string(d.Hash[:])) != nil,
-		first[directory.Device](txn, tableDevices, indexCode, d.UserCode) != nil:
+	case first[entity.Device](txn, tableDevices, indexID, string(d.Hash[:])) != nil,
+		first[entity.Device](txn, tableDevices, indexCode, d.UserCode) != nil:
 		return rejection(fault.Conflict, "the sign-in exists already")
 	}
-	var ended []*directory.Device
-	for old := range scan[directory.Device](txn, tableDevices, indexTime, directory.Span{}) {
+	var ended []*entity.Device
+	for old := range scan[entity.Device](txn, tableDevices, indexTime, entity.Span{}) {
 		if old.ExpiresAt >= d.CreatedAt {
 			break
 		}
@@ -29,7 +29,7 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 	case full && !since3(txn):
 		return rejection(fault.RateLimited, "too many sign-ins wait: try again later")
 	case full:
-		waiting := all[directory.Device](txn, tableDevices, indexID)
+		waiting := all[entity.Device](txn, tableDevices, indexID)
 		if evicted := pickEviction(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0); evicted != nil {
 			ended = append(ended, evicted)
 		}
@@ -43,11 +43,11 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 
 // pendingDevices returns the device logins that are undecided and unexpired at the given time. Each is paired with the
 // network that it came from, so that limits can apply per network.
-func pendingDevices(list []*directory.Device, at int64) []pendingRecord[directory.Device] {
-	var pending []pendingRecord[directory.Device]
+func pendingDevices(list []*entity.Device, at int64) []pendingRecord[entity.Device] {
+	var pending []pendingRecord[entity.Device]
 	for _, d := range list {
-		if d.State == directory.DevicePending && d.ExpiresAt >= at {
-			pending = append(pending, pendingRecord[directory.Device]{d, networkOf(d.Source), d.CreatedAt})
+		if d.State == entity.DevicePending && d.ExpiresAt >= at {
+			pending = append(pending, pendingRecord[entity.Device]{d, networkOf(d.Source), d.CreatedAt})
 		}
 	}
 	return pending
@@ -68,7 +68,7 @@ func networkOf(address string) string {
 }
 
 func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
-	d := first[directory.Device](txn, tableDevices, indexCode, c.UserCode)
+	d := first[entity.Device](txn, tableDevices, indexCode, c.UserCode)
 	u := userOf(txn, c.Tenant, c.User)
 	switch {
 	case u == nil:
@@ -77,16 +77,16 @@ func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 		return disabledUser
 	case u.Service:
 		return notInteractive
-	case d == nil || d.State != directory.DevicePending || d.ExpiresAt <= c.At:
+	case d == nil || d.State != entity.DevicePending || d.ExpiresAt <= c.At:
 		return rejection(fault.NotFound, "no sign-in waits under this code")
 	}
 	next := *d
-	next.State, next.User, next.Tenant, next.Passkey = directory.DeviceDenied, u.ID, u.Tenant, c.Passkey
+	next.State, next.User, next.Tenant, next.Passkey = entity.DeviceDenied, u.ID, u.Tenant, c.Passkey
 	if since4(txn) {
 		next.SessionEnds = c.SessionEnds
 	}
 	if c.Approve {
-		next.State = directory.DeviceApproved
+		next.State = entity.DeviceApproved
 	}
 	put(txn, tableDevices, &next)
 	return accepted
@@ -95,8 +95,8 @@ func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 // redeemDevice exchanges an approved device login for a session. The approving user and their tenant must still exist
 // and be enabled.
 func redeemDevice(txn *memdb.Txn, c command.RedeemDevice) command.Outcome {
-	d := first[directory.Device](txn, tableDevices, indexID, string(c.Hash[:]))
-	if d == nil || d.State != directory.DeviceApproved || d.ExpiresAt <= c.Session.CreatedAt {
+	d := first[entity.Device](txn, tableDevices, indexID, string(c.Hash[:]))
+	if d == nil || d.State != entity.DeviceApproved || d.ExpiresAt <= c.Session.CreatedAt {
 		return unauthenticated("device", "the sign-in is unknown, used or over")
 	}
 	u := userOf(txn, d.Tenant, d.User)

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -174,7 +174,7 @@ func TestDiskKeysMatchMemory(t *testing.T) {
 	testenv.Sequential(t)
 	base := world(t)
 	edit(base, func(txn *memdb.Txn) {
-		replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""), func(c *directory.Cluster) { c.CommandVersion = 3 })
+		replace(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""), func(c *entity.Cluster) { c.CommandVersion = 3 })
 	})
 	rapid.Check(t, func(rt *rapid.T) {
 		memory, disk := base.Snapshot(), base.Snapshot()

@@ -4,20 +4,20 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // operators returns the active operators of all enabled tenants.
-func operators(txn *memdb.Txn) []*directory.User {
-	return slices.DeleteFunc(all[directory.User](txn, tableUsers, indexOperator), func(u *directory.User) bool {
+func operators(txn *memdb.Txn) []*entity.User {
+	return slices.DeleteFunc(all[entity.User](txn, tableUsers, indexOperator), func(u *entity.User) bool {
 		return !maySignIn(txn, u)
 	})
 }
 
 // dualControl returns the inputs for deciding whether an operation needs a second approver, and who qualifies as one.
-func dualControl(txn *memdb.Txn, at int64) directory.DualControl {
-	p := directory.DualControl{
-		Cluster: first[directory.Cluster](txn, tableCluster, indexID, ""),
+func dualControl(txn *memdb.Txn, at int64) entity.DualControl {
+	p := entity.DualControl{
+		Cluster: first[entity.Cluster](txn, tableCluster, indexID, ""),
 		First:   func(tenant string) string { return firstUser(txn, tenant) },
 		At:      at,
 	}
@@ -31,7 +31,7 @@ func dualControl(txn *memdb.Txn, at int64) directory.DualControl {
 // countOtherApprovers returns the number of operators who qualify as second approvers for a user. A service
 // user may act for any operator, so its result is the sum over all operators.
 func countOtherApprovers(txn *memdb.Txn, user string, at int64) int {
-	p, u := dualControl(txn, at), first[directory.User](txn, tableUsers, indexID, user)
+	p, u := dualControl(txn, at), first[entity.User](txn, tableUsers, indexID, user)
 	if u == nil || len(p.Operators) == 0 {
 		return 0
 	}
@@ -53,23 +53,23 @@ func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	if before <= countOtherApprovers(txn, by, at) {
 		return
 	}
-	next := *first[directory.Cluster](txn, tableCluster, indexID, "")
+	next := *first[entity.Cluster](txn, tableCluster, indexID, "")
 	next.OperatorEnded = at
 	put(txn, tableCluster, &next)
 }
 
 // recordOperatorDeparture sets Cluster.OperatorEnded if a user who is about to depart is a second approver for any
 // operator, because that operator may also administer the directory.
-func recordOperatorDeparture(txn *memdb.Txn, u *directory.User, at int64) {
+func recordOperatorDeparture(txn *memdb.Txn, u *entity.User, at int64) {
 	p := dualControl(txn, at)
-	if slices.ContainsFunc(p.Operators, func(o *directory.User) bool { return slices.Contains(p.SecondApprovers(o), u) }) {
-		replace(txn, tableCluster, p.Cluster, func(n *directory.Cluster) { n.OperatorEnded = max(n.OperatorEnded, at) })
+	if slices.ContainsFunc(p.Operators, func(o *entity.User) bool { return slices.Contains(p.SecondApprovers(o), u) }) {
+		replace(txn, tableCluster, p.Cluster, func(n *entity.Cluster) { n.OperatorEnded = max(n.OperatorEnded, at) })
 	}
 }
 
 // recentlyRecovered reports whether a user obtained access through the emergency access recovery procedure less than
-// directory.RecoveryNoticePeriod ago.
+// entity.RecoveryNoticePeriod ago.
 func recentlyRecovered(txn *memdb.Txn, user string, at int64) bool {
-	u := first[directory.User](txn, tableUsers, indexID, user)
+	u := first[entity.User](txn, tableUsers, indexID, user)
 	return u != nil && u.Recovered(at) != 0
 }

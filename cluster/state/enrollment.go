@@ -4,13 +4,13 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // checkEnrollment rejects a change to an application that has the effect of an enrollment in an existing KMIP store, if
 // the tenant requires approval for that. Only EnrollKMIPClient can be approved. old is nil for a new application.
-func checkEnrollment(txn *memdb.Txn, old, next *directory.Application) command.Outcome {
-	if first[directory.Tenant](txn, tableTenants, indexID, next.Tenant).EffectiveSettings().Approvers(directory.ActionEnrollKMIPClient) == 0 {
+func checkEnrollment(txn *memdb.Txn, old, next *entity.Application) command.Outcome {
+	if first[entity.Tenant](txn, tableTenants, indexID, next.Tenant).EffectiveSettings().Approvers(entity.ActionEnrollKMIPClient) == 0 {
 		return accepted
 	}
 	isKMIPStore := func(name string) bool {
@@ -24,7 +24,7 @@ func checkEnrollment(txn *memdb.Txn, old, next *directory.Application) command.O
 }
 
 // updateApplication is replace for a change that checkEnrollment must allow.
-func updateApplication(txn *memdb.Txn, a *directory.Application, how func(*directory.Application)) command.Outcome {
+func updateApplication(txn *memdb.Txn, a *entity.Application, how func(*entity.Application)) command.Outcome {
 	next := *a
 	how(&next)
 	if out := checkEnrollment(txn, a, &next); out.Refused != 0 {

@@ -9,12 +9,12 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func requireEnrollmentApproval(db *memdb.MemDB) command.ChangeSettings {
 	revision := tenantA(db).Record().EffectiveSettings().Revision
-	return statetest.Settings(revision+1, statetest.Rule(directory.ActionEnrollKMIPClient, 1))
+	return statetest.Settings(revision+1, statetest.Rule(entity.ActionEnrollKMIPClient, 1))
 }
 
 func TestEnrollmentApprovalNeedsVersion5(t *testing.T) {
@@ -29,16 +29,16 @@ func TestInvariant17NoCommandGivesAccessToAKMIPStoreWithoutApproval(t *testing.T
 	second := enrollment(func(c *command.EnrollKMIPClient) {
 		c.Store, c.Application.ID, c.Application.Name, c.Application.Certificate = nil, "app-2", "app-2", statetest.Fill(32, 71)
 	}).(command.EnrollKMIPClient)
-	grant := func(id string, grants ...directory.SecretGrant) command.Command {
-		return command.ChangeApplication{Tenant: "ten-a", Application: id, Patterns: &directory.PatternGrants{Secrets: grants}}
+	grant := func(id string, grants ...entity.SecretGrant) command.Command {
+		return command.ChangeApplication{Tenant: "ten-a", Application: id, Patterns: &entity.PatternGrants{Secrets: grants}}
 	}
 	key := func(id string, certificate byte) command.Command {
 		return command.SetApplicationKey{Tenant: "ten-a", Application: id, KeyID: "next", Certificate: statetest.Fill(32, certificate)}
 	}
-	status := func(id string, s directory.Status) command.Command {
+	status := func(id string, s entity.Status) command.Command {
 		return command.SetApplicationStatus{Tenant: "ten-a", Application: id, Status: s}
 	}
-	write := directory.SecretGrant{Store: "array", Path: "*", Read: true, Write: true}
+	write := entity.SecretGrant{Store: "array", Path: "*", Read: true, Write: true}
 	cases := map[string]struct {
 		gains    bool
 		commands []command.Command // only the last may be rejected
@@ -48,16 +48,16 @@ func TestInvariant17NoCommandGivesAccessToAKMIPStoreWithoutApproval(t *testing.T
 		"add a grant":         {true, []command.Command{grant("app-plain", array.SecretGrants...)}},
 		"widen a grant":       {true, []command.Command{grant(array.ID, write)}},
 		"replace the key":     {true, []command.Command{key(array.ID, 72)}},
-		"enable":              {true, []command.Command{status(array.ID, directory.Disabled), status(array.ID, directory.Enabled)}},
+		"enable":              {true, []command.Command{status(array.ID, entity.Disabled), status(array.ID, entity.Enabled)}},
 		"enroll in a new store": {false, []command.Command{enrollment(func(c *command.EnrollKMIPClient) {
 			c.Application = second.Application
-			c.Store.Name, c.Application.SecretGrants = "new", []directory.SecretGrant{{Store: "new", Path: "*", Read: true}}
+			c.Store.Name, c.Application.SecretGrants = "new", []entity.SecretGrant{{Store: "new", Path: "*", Read: true}}
 		})}},
 		"keep and remove a grant": {false, []command.Command{grant(array.ID, array.SecretGrants...), grant(array.ID)}},
 		"keep the key":            {false, []command.Command{key(array.ID, 70), renewal(70)}},
 		"another application": {false, []command.Command{
-			grant("app-plain", directory.SecretGrant{Store: statetest.Cellar, Path: "*", Read: true}), key("app-plain", 73),
-			status("app-plain", directory.Disabled), status("app-plain", directory.Enabled),
+			grant("app-plain", entity.SecretGrant{Store: statetest.Cellar, Path: "*", Read: true}), key("app-plain", 73),
+			status("app-plain", entity.Disabled), status("app-plain", entity.Enabled),
 		}},
 	}
 	tested := map[reflect.Type]bool{}

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -58,7 +58,7 @@ func (f *fork) chargeVersion(v *keys.Version) {
 }
 
 // deadline returns the earliest time at which anything that the recovery touches may be destroyed.
-func (f *fork) deadline() int64 { return max(f.at, f.waitFrom) + directory.DefaultDestroyWait }
+func (f *fork) deadline() int64 { return max(f.at, f.waitFrom) + entity.DefaultDestroyWait }
 
 // forkHistory starts a new history in place. "before" is the history so far.
 func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {

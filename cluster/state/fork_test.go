@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cryptoserve/cluster/state/statetest"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // restoredOnto restores a fully populated state onto a new cluster with a different ID.
@@ -87,7 +87,7 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 			t.Errorf("table %s is not emptied", table)
 		}
 	}
-	if a := before.Tenant("ten-a").Approval(statetest.ApprovalOne); a == nil || a.State != directory.ApprovalPending {
+	if a := before.Tenant("ten-a").Approval(statetest.ApprovalOne); a == nil || a.State != entity.ApprovalPending {
 		t.Fatal("no request waits: the test shows nothing")
 	}
 	if after.Tenant("ten-a").Approval(statetest.ApprovalOne) != nil {

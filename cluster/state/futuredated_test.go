@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestFutureDatedTimes checks the corrections after a fast clock, and that version 3 applies none of them.
@@ -16,7 +16,7 @@ func TestFutureDatedTimes(t *testing.T) {
 		db := worldAtProtocol(t, version)
 		mustApply(t, db,
 			command.TouchSession{Hash: session, At: ahead}, command.TouchSession{Hash: session, At: now},
-			statetest.NewRefresh("ten-a", app, "ref-ahead", 9, ahead, ahead+directory.RefreshLifetime.Milliseconds()),
+			statetest.NewRefresh("ten-a", app, "ref-ahead", 9, ahead, ahead+entity.RefreshLifetime.Milliseconds()),
 			command.RevokeApplicationTokens{Tenant: "ten-a", Application: app, NotBefore: now})
 		if seen := NewView(db, 0).Session(session).SeenAt; (seen == now) != corrected {
 			t.Errorf("version %d: the session was last used at %d", version, seen)

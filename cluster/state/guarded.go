@@ -4,17 +4,17 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // applyGuarded applies a user's command if the user and session are unchanged since the command was authorized.
 func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
-	tenant := first[directory.Tenant](txn, tableTenants, indexID, g.Tenant)
-	user := first[directory.User](txn, tableUsers, indexID, g.User)
-	session := first[directory.Session](txn, tableSessions, indexID, string(g.Session[:]))
+	tenant := first[entity.Tenant](txn, tableTenants, indexID, g.Tenant)
+	user := first[entity.User](txn, tableUsers, indexID, g.User)
+	session := first[entity.Session](txn, tableSessions, indexID, string(g.Session[:]))
 	switch {
-	case tenant == nil || tenant.Status != directory.Enabled,
-		user == nil || user.Tenant != g.Tenant || user.Status != directory.Enabled || user.Revision != g.Revision,
+	case tenant == nil || tenant.Status != entity.Enabled,
+		user == nil || user.Tenant != g.Tenant || user.Status != entity.Enabled || user.Revision != g.Revision,
 		session == nil || session.User != g.User || session.Tenant != g.Tenant || session.ExpiresAt <= g.At:
 		return sessionInvalid
 	case g.NoPasskey && !user.Service && session.Passkey == "" && tenant.EffectiveSettings().NeedsPasskey(user.Roles):
@@ -30,7 +30,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	if !since3(txn) {
 		out := apply(txn, inside)
 		if since3(txn) { // this command finalized version 3
-			cluster := *first[directory.Cluster](txn, tableCluster, indexID, "")
+			cluster := *first[entity.Cluster](txn, tableCluster, indexID, "")
 			cluster.LegacyUsesSince = g.At
 			put(txn, tableCluster, &cluster)
 		}

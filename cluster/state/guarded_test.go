@@ -8,12 +8,12 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func approveFirst(user int) command.DecideApproval {
 	return command.DecideApproval{
-		Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{User: statetest.UserID("ten-a", user), At: 200, Approve: true},
+		Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: entity.Decision{User: statetest.UserID("ten-a", user), At: 200, Approve: true},
 	}
 }
 
@@ -21,20 +21,20 @@ func TestGuardedRefuses(t *testing.T) {
 	const ended = "the session has ended, or the user's rights have changed"
 	inner := command.SetKeyDisabled{Tenant: "ten-a", Name: statetest.Press, Disabled: true}
 	own := statetest.UserID("ten-a", 1)
-	roles := func(roles ...directory.Role) command.SetUserRoles {
+	roles := func(roles ...entity.Role) command.SetUserRoles {
 		return command.SetUserRoles{Tenant: "ten-a", User: own, Roles: roles}
 	}
-	status := func(s directory.Status) command.SetUserStatus {
+	status := func(s entity.Status) command.SetUserStatus {
 		return command.SetUserStatus{Tenant: "ten-a", User: own, Status: s}
 	}
 	other := statetest.UserID("ten-a", 2)
-	request := statetest.NewRequest("ten-a", "approval_2", other, 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	request := statetest.NewRequest("ten-a", "approval_2", other, 2, entity.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	assertRejections(t, map[string]rejectionCase{
-		"user disabled":           {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{status(directory.Disabled)}},
-		"user disabled, enabled":  {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{status(directory.Disabled), status(directory.Enabled)}},
+		"user disabled":           {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{status(entity.Disabled)}},
+		"user disabled, enabled":  {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{status(entity.Disabled), status(entity.Enabled)}},
 		"user deleted":            {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{command.DeleteUser{Tenant: "ten-a", User: own}}},
-		"roles changed":           {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{roles(directory.Viewer)}},
-		"roles changed and back":  {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{roles(directory.Viewer), roles(directory.Owner)}},
+		"roles changed":           {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{roles(entity.Viewer)}},
+		"roles changed and back":  {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{roles(entity.Viewer), roles(entity.Owner)}},
 		"a later revision":        {statetest.ByOwner(inner, func(g *command.Guarded) { g.Revision = 1 }), fault.Unauthenticated, ended, nil},
 		"session ended":           {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{command.EndSession{Hash: statetest.CodeHash(1, 1)}}},
 		"all sessions ended":      {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{command.EndSessions{Tenant: "ten-a", User: own}}},
@@ -45,7 +45,7 @@ func TestGuardedRefuses(t *testing.T) {
 		"user of ten-b":           {statetest.ByOwner(inner, func(g *command.Guarded) { g.User = statetest.UserID("ten-b", 1) }), fault.Unauthenticated, ended, nil},
 		"all of ten-b but tenant": {statetest.ByOwner(inner, func(g *command.Guarded) { g.User, g.Session = statetest.UserID("ten-b", 1), statetest.CodeHash(2, 1) }), fault.Unauthenticated, ended, nil},
 		"tenant disabled": {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{
-			command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled},
+			command.SetTenantStatus{Tenant: "ten-a", Status: entity.Disabled},
 		}},
 		"tenant waits for deletion": {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{
 			command.ScheduleTenantDeletion{Tenant: "ten-a", At: 1, Wait: 5},
@@ -71,11 +71,11 @@ func TestGuardedLooksAtEachRecord(t *testing.T) {
 	act := command.SetKeyDisabled{Tenant: "ten-a", Name: statetest.Press}
 	for name, c := range map[string]struct {
 		command command.Guarded
-		change  func(s *directory.Session, u *directory.User)
+		change  func(s *entity.Session, u *entity.User)
 	}{
-		"session of another tenant": {statetest.ByOwner(act), func(s *directory.Session, _ *directory.User) { s.Tenant = "ten-b" }},
-		"user of another tenant":    {statetest.ByOwner(act), func(_ *directory.Session, u *directory.User) { u.Tenant = "ten-b" }},
-		"disabled, same revision":   {statetest.ByOwner(act), func(_ *directory.Session, u *directory.User) { u.Status = directory.Disabled }},
+		"session of another tenant": {statetest.ByOwner(act), func(s *entity.Session, _ *entity.User) { s.Tenant = "ten-b" }},
+		"user of another tenant":    {statetest.ByOwner(act), func(_ *entity.Session, u *entity.User) { u.Tenant = "ten-b" }},
+		"disabled, same revision":   {statetest.ByOwner(act), func(_ *entity.Session, u *entity.User) { u.Status = entity.Disabled }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := world(t)
@@ -106,7 +106,7 @@ func TestGuardedApplies(t *testing.T) {
 	}
 	// The guard accepts any revision that matches the user record.
 	mustApply(t, db,
-		command.SetUserRoles{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Roles: []directory.Role{directory.Owner}},
+		command.SetUserRoles{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Roles: []entity.Role{entity.Owner}},
 		statetest.ByOwner(command.SetKeyDisabled{Tenant: "ten-a", Name: statetest.Press}, func(g *command.Guarded) { g.Revision = 1 }),
 	)
 	if NewView(db, 0).Tenant("ten-a").Object(statetest.Press).Disabled {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var keyQuotaReached = rejection(fault.Forbidden, "the application has reached its key quota")
@@ -15,9 +15,9 @@ var keyQuotaReached = rejection(fault.Forbidden, "the application has reached it
 // applyForApplication applies an application's command if its credential is still valid and its grants still let it
 // write to the target. If the command creates the target context, the context counts against the application's quota.
 func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.Outcome {
-	tenant := first[directory.Tenant](txn, tableTenants, indexID, g.Tenant)
+	tenant := first[entity.Tenant](txn, tableTenants, indexID, g.Tenant)
 	app := applicationOf(txn, g.Tenant, g.Application)
-	if tenant == nil || tenant.Status != directory.Enabled || app == nil || app.Status != directory.Enabled ||
+	if tenant == nil || tenant.Status != entity.Enabled || app == nil || app.Status != entity.Enabled ||
 		!credentialValid(txn, app, &g.Credential) {
 		return rejection(fault.Unauthenticated, "the application's credential is no longer valid")
 	}
@@ -31,23 +31,23 @@ func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.O
 	name := g.Target.Context
 	_, creates := inside.(command.CreateTransitKey)
 	replaces := creates && deletedTransitKey(txn, g.Tenant, name) != nil
-	if name == "" || !replaces && first[directory.Context](txn, tableContexts, indexID, g.Tenant, name) != nil {
+	if name == "" || !replaces && first[entity.Context](txn, tableContexts, indexID, g.Tenant, name) != nil {
 		return apply(txn, inside)
 	}
 	if !belowKeyQuota(txn, app, name) {
 		return keyQuotaReached
 	}
 	out := apply(txn, inside)
-	if created := first[directory.Context](txn, tableContexts, indexID, g.Tenant, name); out.Refused == 0 && created != nil && created.Transit != nil {
+	if created := first[entity.Context](txn, tableContexts, indexID, g.Tenant, name); out.Refused == 0 && created != nil && created.Transit != nil {
 		transit := *created.Transit
 		transit.CreatedBy = app.ID
-		replace(txn, tableContexts, created, func(n *directory.Context) { n.Transit = &transit })
+		replace(txn, tableContexts, created, func(n *entity.Context) { n.Transit = &transit })
 	}
 	return out
 }
 
 // credentialValid is the apply-time counterpart of usecase.CurrentApplication.
-func credentialValid(txn *memdb.Txn, app *directory.Application, c *command.Credential) bool {
+func credentialValid(txn *memdb.Txn, app *entity.Application, c *command.Credential) bool {
 	view := &View{txn: txn}
 	switch {
 	case c.OpaqueToken != "":
@@ -55,7 +55,7 @@ func credentialValid(txn *memdb.Txn, app *directory.Application, c *command.Cred
 		token := tenant.OpaqueToken(app.ID, c.OpaqueToken)
 		return token != nil && !token.Orphaned(tenant)
 	case c.Binding != "":
-		binding := first[directory.WorkloadBinding](txn, tableBindings, indexID, app.Tenant, c.Binding)
+		binding := first[entity.WorkloadBinding](txn, tableBindings, indexID, app.Tenant, c.Binding)
 		if binding == nil || binding.Application != app.ID {
 			return false
 		}
@@ -72,13 +72,13 @@ func credentialValid(txn *memdb.Txn, app *directory.Application, c *command.Cred
 }
 
 // manages compares only the prefix, as protocol version 4 does. The proposer also applies the exception in g.Covers.
-func manages(g directory.PrefixGrant, name string) bool {
+func manages(g entity.PrefixGrant, name string) bool {
 	return g.Manage && strings.HasPrefix(name, g.Prefix)
 }
 
-func mayWrite(app *directory.Application, t directory.Target) bool {
+func mayWrite(app *entity.Application, t entity.Target) bool {
 	if t.Context != "" {
-		return slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool { return manages(g, t.Context) })
+		return slices.ContainsFunc(app.PrefixGrants, func(g entity.PrefixGrant) bool { return manages(g, t.Context) })
 	}
 	_, write := app.SecretAccess(t.Store, t.Path)
 	return write
@@ -88,7 +88,7 @@ func mayWrite(app *directory.Application, t directory.Target) bool {
 const minAsideQuota = 1000
 
 // belowKeyQuota reports whether one of the application's prefix grants lets it create another context with this name.
-func belowKeyQuota(txn *memdb.Txn, app *directory.Application, name string) bool {
+func belowKeyQuota(txn *memdb.Txn, app *entity.Application, name string) bool {
 	var freed, aside int
 	if old := deletedTransitKey(txn, app.Tenant, name); old != nil {
 		aside = countKeys(txn, tableContexts, indexOwner, "", app.ID+asideSuffix, app.Tenant)
@@ -96,7 +96,7 @@ func belowKeyQuota(txn *memdb.Txn, app *directory.Application, name string) bool
 			freed = 1
 		}
 	}
-	return slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool {
+	return slices.ContainsFunc(app.PrefixGrants, func(g entity.PrefixGrant) bool {
 		return manages(g, name) && int64(aside) < max(int64(g.MaxKeys), minAsideQuota) &&
 			int64(countKeys(txn, tableContexts, indexOwner, g.Prefix, app.ID, app.Tenant)-freed) < int64(g.MaxKeys)
 	})

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -115,7 +115,7 @@ func historyID(parts ...any) uint64 {
 }
 
 // historyBefore5 describes a state that has no history record. Its writes are counted by log index.
-func historyBefore5(c *directory.Cluster, index uint64) *history {
+func historyBefore5(c *entity.Cluster, index uint64) *history {
 	if c == nil {
 		return &history{}
 	}
@@ -125,7 +125,7 @@ func historyBefore5(c *directory.Cluster, index uint64) *history {
 
 // startHistory begins the first history of a cluster that has just been finalized at protocol version 5.
 func startHistory(txn *memdb.Txn) {
-	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
+	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
 	id := []any{"finalized", cluster.ID, cluster.TimesForced}
 	for _, m := range activeMembers(txn) { // distinguishes two sites that were forced from the same cluster
 		id = append(id, m.ID)

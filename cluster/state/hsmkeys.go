@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -39,9 +39,9 @@ func labelInUse(txn *memdb.Txn, label string) bool {
 		return true
 	}
 	var blobs [][]byte
-	if c := first[directory.Cluster](txn, tableCluster, indexID, ""); c != nil {
+	if c := first[entity.Cluster](txn, tableCluster, indexID, ""); c != nil {
 		blobs = append(blobs, c.CAKey)
-		for _, a := range []*directory.Authority{c.APIAuthority, c.NextAuthority} {
+		for _, a := range []*entity.Authority{c.APIAuthority, c.NextAuthority} {
 			if a != nil {
 				blobs = append(blobs, a.Key)
 			}
@@ -68,7 +68,7 @@ func checkHSMOnlyVersion(txn *memdb.Txn, v *keys.Version) command.Outcome {
 	case first[keys.Deletion](txn, tableKeyDeletions, indexID, hsmLabel(v)) != nil:
 		return rejection(fault.Conflict, "the HSM object of the new key is being deleted")
 	}
-	limit := first[directory.Tenant](txn, tableTenants, indexID, v.Tenant).EffectiveSettings().MaxResidentKeys()
+	limit := first[entity.Tenant](txn, tableTenants, indexID, v.Tenant).EffectiveSettings().MaxResidentKeys()
 	if (&View{txn: txn}).Tenant(v.Tenant).ResidentCount() >= int(limit) {
 		return rejection(fault.Conflict, "the tenant has reached its limit of resident key versions")
 	}

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -22,8 +22,8 @@ func hsmKey(n int, blob []byte) command.CreateKey {
 func hsmWorld(t *testing.T, protocol uint32) *memdb.MemDB {
 	db := worldAtProtocol(t, protocol)
 	edit(db, func(txn *memdb.Txn) { // remove the approval rules
-		replace(txn, tableTenants, first[directory.Tenant](txn, tableTenants, indexID, "ten-a"),
-			func(n *directory.Tenant) { n.Settings = nil })
+		replace(txn, tableTenants, first[entity.Tenant](txn, tableTenants, indexID, "ten-a"),
+			func(n *entity.Tenant) { n.Settings = nil })
 	})
 	mustApply(t, db, statetest.NewContext("ten-a", "hsm", statetest.KeyID("hsm", 100)))
 	return db
@@ -57,7 +57,7 @@ func TestHSMOnlyKeysRequireVersion4(t *testing.T) {
 	requireRefused(t, db, hsmKey(1, adoptedBlob), fault.Conflict)
 	revision := tenantA(db).Record().EffectiveSettings().Revision + 1
 	requireRefused(t, db, command.ChangeSettings{
-		Tenant: "ten-a", Settings: directory.Settings{Revision: revision, ResidentKeyLimit: 1},
+		Tenant: "ten-a", Settings: entity.Settings{Revision: revision, ResidentKeyLimit: 1},
 	}, fault.Conflict)
 	mustApply(t, db, hsmKey(1, wrapped))
 	if destroyHSMKey(t, db, 1); deleting(db, wrapped) {
@@ -68,8 +68,8 @@ func TestHSMOnlyKeysRequireVersion4(t *testing.T) {
 func TestResidentKeyLimit(t *testing.T) {
 	db := hsmWorld(t, 4)
 	edit(db, func(txn *memdb.Txn) {
-		replace(txn, tableTenants, first[directory.Tenant](txn, tableTenants, indexID, "ten-a"),
-			func(n *directory.Tenant) { n.Settings = &directory.Settings{ResidentKeyLimit: 1} })
+		replace(txn, tableTenants, first[entity.Tenant](txn, tableTenants, indexID, "ten-a"),
+			func(n *entity.Tenant) { n.Settings = &entity.Settings{ResidentKeyLimit: 1} })
 	})
 	mustApply(t, db, hsmKey(1, statetest.Fill(40, 7)), hsmKey(2, keys.NewResident()))
 	requireRefused(t, db, hsmKey(3, keys.NewResident()), fault.Conflict)
@@ -102,8 +102,8 @@ func TestKeyDeletionsFollowDestruction(t *testing.T) {
 		t.Error("a restore undid the deletion")
 	}
 	edit(db, func(txn *memdb.Txn) {
-		replace(txn, tableTenants, first[directory.Tenant](txn, tableTenants, indexID, "ten-a"),
-			func(n *directory.Tenant) { n.DeleteAt = 1 })
+		replace(txn, tableTenants, first[entity.Tenant](txn, tableTenants, indexID, "ten-a"),
+			func(n *entity.Tenant) { n.DeleteAt = 1 })
 	})
 	if mustApply(t, db, command.DeleteTenant{Tenant: "ten-a", At: 9000}); !deleting(db, twice) {
 		t.Error("deleting the tenant left its key in the HSM")
@@ -117,8 +117,8 @@ func TestOrphanDeletionAndCreationExcludeEachOther(t *testing.T) {
 	requireRefused(t, db, command.DeleteOrphanedKey{Label: keys.ResidentLabel(live)}, fault.Conflict)
 	requireRefused(t, db, command.DeleteOrphanedKey{Label: "cs-master-1"}, fault.Malformed)
 	edit(db, func(txn *memdb.Txn) { // a migration stores the CA key as an object
-		replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""),
-			func(n *directory.Cluster) { n.CAKey = []byte("CA key") })
+		replace(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""),
+			func(n *entity.Cluster) { n.CAKey = []byte("CA key") })
 	})
 	requireRefused(t, db, command.DeleteOrphanedKey{Label: keys.ResidentLabel([]byte("CA key"))}, fault.Conflict)
 }

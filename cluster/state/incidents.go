@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxRevoked is the maximum number of unexpired access tokens that can be revoked individually for one application.
@@ -18,13 +18,13 @@ func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
 	switch {
 	case applicationOf(txn, t.Tenant, t.Application) == nil:
 		return applicationNotFound
-	case t.Token == [32]byte{} || t.ExpiresAt > c.At+directory.MaxAccessTokenLifetime:
+	case t.Token == [32]byte{} || t.ExpiresAt > c.At+entity.MaxAccessTokenLifetime:
 		return rejection(fault.Malformed, "the access token that is to end is not valid")
-	case t.ExpiresAt <= c.At || first[directory.RevokedToken](txn, tableRevoked, indexID, string(t.Token[:])) != nil:
+	case t.ExpiresAt <= c.At || first[entity.RevokedToken](txn, tableRevoked, indexID, string(t.Token[:])) != nil:
 		return accepted
 	}
-	var ended []*directory.RevokedToken
-	before := all[directory.RevokedToken](txn, tableRevoked, indexOwner, t.Application)
+	var ended []*entity.RevokedToken
+	before := all[entity.RevokedToken](txn, tableRevoked, indexOwner, t.Application)
 	for _, old := range before {
 		if old.ExpiresAt <= c.At {
 			ended = append(ended, old)
@@ -48,17 +48,17 @@ func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Ou
 		return out
 	}
 	return setApplicationStatus(txn, command.SetApplicationStatus{
-		Tenant: c.Tenant, Application: c.Application, Status: directory.Disabled,
+		Tenant: c.Tenant, Application: c.Application, Status: entity.Disabled,
 	})
 }
 
 func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	heir := userOf(txn, c.Tenant, c.Heir)
-	var deleted *directory.DeletedUser
-	if u == nil && c.Deleted && validKey(c.User) && first[directory.Tenant](txn, tableTenants, indexID, c.Tenant) != nil &&
-		first[directory.User](txn, tableUsers, indexID, c.User) == nil {
-		deleted = cmp.Or(deletedUserOf(txn, c.Tenant, c.User), directory.ForgottenUser(c.Tenant, c.User))
+	var deleted *entity.DeletedUser
+	if u == nil && c.Deleted && validKey(c.User) && first[entity.Tenant](txn, tableTenants, indexID, c.Tenant) != nil &&
+		first[entity.User](txn, tableUsers, indexID, c.User) == nil {
+		deleted = cmp.Or(deletedUserOf(txn, c.Tenant, c.User), entity.ForgottenUser(c.Tenant, c.User))
 		u = deleted.User()
 	}
 	switch {
@@ -77,7 +77,7 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 		return out
 	}
 	for _, a := range applicationsOf(txn, u) {
-		if heir != nil && first[directory.Application](txn, tableApplications, indexOwner, heir.ID, a.Tenant, a.Name, a.Environment) != nil {
+		if heir != nil && first[entity.Application](txn, tableApplications, indexOwner, heir.ID, a.Tenant, a.Name, a.Environment) != nil {
 			return rejection(fault.Conflict, "who is to have the applications has one with the same name and environment: rename or delete it first")
 		}
 	}
@@ -97,28 +97,28 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 		rememberUser(txn, next)
 		return accepted
 	}
-	changeUser(txn, userOf(txn, u.Tenant, u.ID), func(n *directory.User) {
+	changeUser(txn, userOf(txn, u.Tenant, u.ID), func(n *entity.User) {
 		if n.PasswordBy, n.Rekeyed = "", newStamp(txn); c.NotBefore > 0 || c.Left {
 			n.Contained = outdatePlans(txn)
 		}
 		if c.Left {
-			n.Status = directory.Disabled
+			n.Status = entity.Disabled
 		}
 	})
 	return accepted
 }
 
 // applicationsOf returns the applications that a user created.
-func applicationsOf(txn *memdb.Txn, u *directory.User) []*directory.Application {
-	return all[directory.Application](txn, tableApplications, indexOwner+"_prefix", u.ID, u.Tenant)
+func applicationsOf(txn *memdb.Txn, u *entity.User) []*entity.Application {
+	return all[entity.Application](txn, tableApplications, indexOwner+"_prefix", u.ID, u.Tenant)
 }
 
 func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
-	m := first[directory.Member](txn, tableMembers, indexID, c.Member)
+	m := first[entity.Member](txn, tableMembers, indexID, c.Member)
 	if m == nil {
 		return memberNotFound
 	}
-	if m.Status == directory.MemberActive { // an already removed node still needs the cleanup below
+	if m.Status == entity.MemberActive { // an already removed node still needs the cleanup below
 		if out := removeMember(txn, command.RemoveMember{ID: c.Member, At: c.At}); out.Refused != 0 {
 			return out
 		}
@@ -129,6 +129,6 @@ func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 }
 
 // denyJoin denies a pending or approved join request.
-func denyJoin(txn *memdb.Txn, j *directory.Join) {
-	replace(txn, tableJoins, j, func(n *directory.Join) { n.State, n.Transfer = directory.JoinDenied, nil })
+func denyJoin(txn *memdb.Txn, j *entity.Join) {
+	replace(txn, tableJoins, j, func(n *entity.Join) { n.State, n.Transfer = entity.JoinDenied, nil })
 }

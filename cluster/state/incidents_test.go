@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestDeveloperDoesNotUndoAnAdministrator checks that an application's creator cannot restore access that an
@@ -15,13 +15,13 @@ import (
 func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 	id := statetest.AppID("ten-a")
 	before := statetest.NewApplication("ten-a", id, statetest.Orchard).Application.Grants
-	status := func(s directory.Status) command.Command {
+	status := func(s entity.Status) command.Command {
 		return command.SetApplicationStatus{Tenant: "ten-a", Application: id, Status: s}
 	}
-	grants := func(before, after []directory.Grant) command.Command {
+	grants := func(before, after []entity.Grant) command.Command {
 		return command.ChangeApplication{Tenant: "ten-a", Application: id, Before: before, Grants: after}
 	}
-	less := []directory.Grant{{Context: statetest.Orchard, Encrypt: true}}
+	less := []entity.Grant{{Context: statetest.Orchard, Encrypt: true}}
 	deletion := command.DeleteApplication{Tenant: "ten-a", Application: id}
 	contained := command.ContainApplication{Tenant: "ten-a", Application: id, NotBefore: 200, Disable: true}
 	for name, c := range map[string]struct {
@@ -29,10 +29,10 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 		then  command.Command   // by the creator
 		want  fault.Kind
 	}{
-		"enable after a disable":             {[]command.Command{status(directory.Disabled)}, status(directory.Enabled), fault.Forbidden},
-		"enable after an incident":           {[]command.Command{contained}, status(directory.Enabled), fault.Forbidden},
-		"enable after it was enabled":        {[]command.Command{status(directory.Disabled), status(directory.Enabled)}, status(directory.Enabled), 0},
-		"delete a disabled one":              {[]command.Command{status(directory.Disabled)}, deletion, fault.Forbidden},
+		"enable after a disable":             {[]command.Command{status(entity.Disabled)}, status(entity.Enabled), fault.Forbidden},
+		"enable after an incident":           {[]command.Command{contained}, status(entity.Enabled), fault.Forbidden},
+		"enable after it was enabled":        {[]command.Command{status(entity.Disabled), status(entity.Enabled)}, status(entity.Enabled), 0},
+		"delete a disabled one":              {[]command.Command{status(entity.Disabled)}, deletion, fault.Forbidden},
 		"grant again":                        {[]command.Command{grants(before, nil)}, grants(nil, before), fault.Forbidden},
 		"grant a part again":                 {[]command.Command{grants(before, nil)}, grants(nil, less), fault.Forbidden},
 		"grant again what was narrowed":      {[]command.Command{grants(before, less)}, grants(less, before), fault.Forbidden},
@@ -40,17 +40,17 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 		"delete one that lost a grant":       {[]command.Command{grants(before, nil)}, deletion, fault.Forbidden},
 		"grant what was given back":          {[]command.Command{grants(before, nil), grants(nil, before)}, grants(before, before), 0},
 		"delete one that nothing was taken":  {nil, deletion, 0},
-		"disable once more, and then enable": {[]command.Command{status(directory.Disabled)}, status(directory.Disabled), 0},
+		"disable once more, and then enable": {[]command.Command{status(entity.Disabled)}, status(entity.Disabled), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := finalizedWorld(t)
 			edit(db, func(txn *memdb.Txn) {
 				for _, ctx := range tenantA(db).Contexts() {
-					amend(txn, tableContexts, ctx, func(n *directory.Context) { n.SelfService = true })
+					amend(txn, tableContexts, ctx, func(n *entity.Context) { n.SelfService = true })
 				}
 			})
 			developer := statetest.UserID("ten-a", 4)
-			mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: developer, Roles: []directory.Role{directory.Developer}})
+			mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: developer, Roles: []entity.Role{entity.Developer}})
 			session := statetest.NewSession("ten-a", developer, 0, 10, statetest.ExpiryTime)
 			session.Session.Hash = statetest.CodeHash(1, 11)
 			mustApply(t, db, session)
@@ -64,7 +64,7 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 				t.Fatalf("%+v, want %s", out, c.want.Code())
 			}
 			if name == "disable once more, and then enable" {
-				if out := applyAll(t, db, by(status(directory.Enabled)))[0]; out.Refused != fault.Forbidden {
+				if out := applyAll(t, db, by(status(entity.Enabled)))[0]; out.Refused != fault.Forbidden {
 					t.Fatalf("%+v", out)
 				}
 			}
@@ -77,7 +77,7 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 func TestOldClustersKeepPendingGrants(t *testing.T) {
 	db := world(t)
 	before := NewView(db, 0).Invitation(statetest.CodeHash(1, 3))
-	mustApply(t, db, statetest.ByOwner(command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled}),
+	mustApply(t, db, statetest.ByOwner(command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: entity.Disabled}),
 		command.EndSessions{Tenant: "ten-a", User: statetest.UserID("ten-a", 1)})
 	if before == nil || NewView(db, 0).Invitation(statetest.CodeHash(1, 3)) == nil || NewView(db, 0).Application(statetest.AppID("ten-a")).DisabledByAdmin {
 		t.Fatal("the state is not what the released program makes")
@@ -100,7 +100,7 @@ func TestContainANodeThatWasRemoved(t *testing.T) {
 
 func TestRevokeAccessToken(t *testing.T) {
 	revoke := func(b byte, at, until int64) command.RevokeAccess {
-		return command.RevokeAccess{At: at, Token: directory.RevokedToken{
+		return command.RevokeAccess{At: at, Token: entity.RevokedToken{
 			Token: [32]byte{b, byte(at), byte(at >> 8)}, Tenant: "ten-a", Application: statetest.AppID("ten-a"), ExpiresAt: until,
 		}}
 	}
@@ -108,7 +108,7 @@ func TestRevokeAccessToken(t *testing.T) {
 		"unknown application": {statetest.Changed(revoke(2, 5, 50), func(c *command.RevokeAccess) { c.Token.Application = "none" }), fault.NotFound, "does not exist", nil},
 		"of another tenant":   {statetest.Changed(revoke(2, 5, 50), func(c *command.RevokeAccess) { c.Token.Tenant = "ten-b" }), fault.NotFound, "does not exist", nil},
 		"no token":            {statetest.Changed(revoke(2, 5, 50), func(c *command.RevokeAccess) { c.Token.Token = [32]byte{} }), fault.Malformed, "not valid", nil},
-		"for too long":        {revoke(2, 5, 5+directory.MaxAccessTokenLifetime+1), fault.Malformed, "not valid", nil},
+		"for too long":        {revoke(2, 5, 5+entity.MaxAccessTokenLifetime+1), fault.Malformed, "not valid", nil},
 	})
 	db := world(t)
 	var full []command.Command
@@ -123,7 +123,7 @@ func TestRevokeAccessToken(t *testing.T) {
 		t.Fatalf("%+v", out)
 	}
 	mustApply(t, db, full[0], revoke(3, 5000, 6000)) // a duplicate, then a new one after the others have expired
-	if n := len(all[directory.RevokedToken](db.Txn(false), tableRevoked, indexOwner, statetest.AppID("ten-a"))); n != 2 {
+	if n := len(all[entity.RevokedToken](db.Txn(false), tableRevoked, indexOwner, statetest.AppID("ten-a"))); n != 2 {
 		t.Fatalf("%d are kept", n)
 	}
 	mustApply(t, db, command.RevokeRefresh{Tenant: "ten-a", Family: statetest.FamilyID("ten-a")})
@@ -140,7 +140,7 @@ func TestContainPersonHandsOver(t *testing.T) {
 	if a.CreatedBy != three || a.NotBefore != 300 || NewView(db, 0).RefreshFamily(statetest.FamilyID("ten-a")) != nil {
 		t.Fatalf("%+v", a)
 	}
-	if u.Status != directory.Disabled || u.Password != "" {
+	if u.Status != entity.Disabled || u.Password != "" {
 		t.Fatalf("%+v", u)
 	}
 	assertRejections(t, map[string]rejectionCase{

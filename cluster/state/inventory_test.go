@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -27,9 +27,9 @@ func TestKeyInventoryCoversEveryKind(t *testing.T) {
 		{tableMasters, &keys.LegacyMaster{Number: 1, Tenant: "t", Wrapped: make([]byte, 40)}, 1},
 		{tableLegacy, &keys.LegacyKey{Tenant: "t", KeyID: "1", Context: "c", Master: 1}, 1},
 		{tableLegacy, &keys.LegacyKey{Tenant: "t", KeyID: "2", Context: "c", Master: 1}, 1},
-		{tableMasterKeys, &directory.MasterKey{Generation: 2}, 0},
-		{tableMasterKeys, &directory.MasterKey{Generation: 2, ActiveAt: 1}, 1},
-		{tableCustodians, &directory.Custodians{ID: "ceremony"}, 1},
+		{tableMasterKeys, &entity.MasterKey{Generation: 2}, 0},
+		{tableMasterKeys, &entity.MasterKey{Generation: 2, ActiveAt: 1}, 1},
+		{tableCustodians, &entity.Custodians{ID: "ceremony"}, 1},
 	} {
 		after := inventory(c.table, c.record)
 		if got := after.MissingFrom(before); got != c.missing {
@@ -45,7 +45,7 @@ func TestKeyInventoryCoversEveryKind(t *testing.T) {
 	if got := inventory(tableVersions, sealed(3)).MissingFrom(backedUp); got != 0 {
 		t.Errorf("%d keys are missing after rewrapping", got)
 	}
-	retired := &directory.MasterKey{Generation: 2, ActiveAt: 1, RetiredAt: 2}
+	retired := &entity.MasterKey{Generation: 2, ActiveAt: 1, RetiredAt: 2}
 	if got := inventory(tableMasterKeys, retired).MissingFrom(backedUp); got != 1 {
 		t.Errorf("%d keys are missing after retiring", got)
 	}

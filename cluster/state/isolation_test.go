@@ -9,7 +9,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -104,11 +104,11 @@ func worldWithObject(t *testing.T) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
 	mustApply(t, db, createShed, createObject("disk", "disk"), createObject("spare", "spare"))
-	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "user_gone")) })
+	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *entity.ForgottenUser("ten-a", "user_gone")) })
 	edit(db, func(txn *memdb.Txn) {
 		client := *tenantA(db).Application(statetest.AppID("ten-a"))
-		client.CreatedBy, client.KMIPCertificate = statetest.UserID("ten-a", 1), &directory.KMIPCertificate{}
-		client.SecretGrants = []directory.SecretGrant{{Store: statetest.Shed}}
+		client.CreatedBy, client.KMIPCertificate = statetest.UserID("ten-a", 1), &entity.KMIPCertificate{}
+		client.SecretGrants = []entity.SecretGrant{{Store: statetest.Shed}}
 		recount(txn, tableApplications, tenantA(db).Application(client.ID), &client)
 		for _, prefix := range []string{"cs/1/adopted/", "cs/1/resident/"} {
 			put(txn, tableVersions, &keys.Version{ID: prefix, Tenant: "ten-a", Wrapped: append([]byte(prefix), make([]byte, 64)...)})
@@ -124,9 +124,9 @@ func ownedBy(t testing.TB, db *memdb.MemDB) map[string]map[any]bool {
 	eachRecord(t, db, func(table string, record any, _ []byte) {
 		var owner string
 		switch r := record.(type) {
-		case *directory.Cluster, *directory.Member, *directory.JoinInvitation, *directory.Join, *directory.BackupRun, *StoredOutcome:
+		case *entity.Cluster, *entity.Member, *entity.JoinInvitation, *entity.Join, *entity.BackupRun, *StoredOutcome:
 			return // cluster-wide records
-		case *directory.Tenant:
+		case *entity.Tenant:
 			owner = r.ID
 		default:
 			field := reflect.ValueOf(record).Elem().FieldByName("Tenant")
@@ -160,7 +160,7 @@ func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflec
 	add("")
 	add(100) // a limit
 	for record := range records {
-		if a, ok := record.(*directory.Application); ok {
+		if a, ok := record.(*entity.Application); ok {
 			add(a)
 		}
 		r := reflect.ValueOf(record).Elem()
@@ -169,8 +169,8 @@ func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflec
 			// Other types, such as times, have too many values. A method that takes one fails in eachCall.
 			case string:
 				add(f.Interface())
-				add(directory.Span{After: f.String()})
-				add(directory.Span{Prefix: f.String()})
+				add(entity.Span{After: f.String()})
+				add(entity.Span{Prefix: f.String()})
 			case uint32, [32]byte:
 				add(f.Interface())
 			}

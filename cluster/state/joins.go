@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Limits on open join invitations and on join requests that are pending or not yet completed.
@@ -37,14 +37,14 @@ func createJoinInvitation(txn *memdb.Txn, c command.CreateJoinInvitation) comman
 	switch {
 	case !validKey(i.ID) || i.ExpiresAt <= i.CreatedAt || i.Hash == [32]byte{}:
 		return rejection(fault.Malformed, "the invitation is not valid")
-	case i.ExpiresAt-i.CreatedAt > directory.MaxJoinInvitationLifetime.Milliseconds():
+	case i.ExpiresAt-i.CreatedAt > entity.MaxJoinInvitationLifetime.Milliseconds():
 		return rejection(fault.Malformed, "the invitation would last longer than a day")
-	case first[directory.JoinInvitation](txn, tableJoinCodes, indexID, i.ID) != nil,
-		first[directory.JoinInvitation](txn, tableJoinCodes, indexCode, string(i.Hash[:])) != nil:
+	case first[entity.JoinInvitation](txn, tableJoinCodes, indexID, i.ID) != nil,
+		first[entity.JoinInvitation](txn, tableJoinCodes, indexCode, string(i.Hash[:])) != nil:
 		return rejection(fault.Conflict, "the invitation exists already")
 	}
-	var ended []*directory.JoinInvitation
-	before := all[directory.JoinInvitation](txn, tableJoinCodes, indexID)
+	var ended []*entity.JoinInvitation
+	before := all[entity.JoinInvitation](txn, tableJoinCodes, indexID)
 	for _, old := range before {
 		if old.ExpiresAt <= i.CreatedAt {
 			ended = append(ended, old)
@@ -61,7 +61,7 @@ func createJoinInvitation(txn *memdb.Txn, c command.CreateJoinInvitation) comman
 }
 
 func dropJoinInvitation(txn *memdb.Txn, c command.DropJoinInvitation) command.Outcome {
-	i := first[directory.JoinInvitation](txn, tableJoinCodes, indexID, c.ID)
+	i := first[entity.JoinInvitation](txn, tableJoinCodes, indexID, c.ID)
 	if i == nil {
 		return rejection(fault.NotFound, "the invitation does not exist")
 	}
@@ -74,7 +74,7 @@ func dropJoinInvitation(txn *memdb.Txn, c command.DropJoinInvitation) command.Ou
 // software versions.
 func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 	j := c.Join
-	i := first[directory.JoinInvitation](txn, tableJoinCodes, indexCode, string(j.Hash[:]))
+	i := first[entity.JoinInvitation](txn, tableJoinCodes, indexCode, string(j.Hash[:]))
 	if i == nil || i.ID != j.Invitation || i.ExpiresAt <= j.CreatedAt || !isEnabledOperator(txn, i.CreatedBy) {
 		return badJoinCode
 	}
@@ -84,9 +84,9 @@ func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 	if j.Standby && !since4(txn) {
 		return standbyNeedsVersion4
 	}
-	var ended []*directory.Join
+	var ended []*entity.Join
 	open := 0
-	for _, old := range all[directory.Join](txn, tableJoins, indexID) {
+	for _, old := range all[entity.Join](txn, tableJoins, indexID) {
 		switch {
 		case old.ExpiresAt <= j.CreatedAt:
 			ended = append(ended, old)
@@ -117,58 +117,58 @@ func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 }
 
 // isJoinOpen reports whether a join request can still complete.
-func isJoinOpen(j *directory.Join) bool {
-	return j.State == directory.JoinWaiting || j.State == directory.JoinApproved
+func isJoinOpen(j *entity.Join) bool {
+	return j.State == entity.JoinWaiting || j.State == entity.JoinApproved
 }
 
 // checkJoin validates the fields of a new join request.
-func checkJoin(j *directory.Join) command.Outcome {
-	wrap := j.Method == directory.JoinWrap
+func checkJoin(j *entity.Join) command.Outcome {
+	wrap := j.Method == entity.JoinWrap
 	checked := validCheckValues(&j.Check)
 	switch {
-	case !validKey(j.ID) || !directory.ValidNodeID(j.Node) || !directory.ValidNodeName(j.Name):
+	case !validKey(j.ID) || !entity.ValidNodeID(j.Node) || !entity.ValidNodeName(j.Name):
 		return rejection(fault.Malformed, "the node has no valid id or name")
-	case !directory.ValidNodeAddress(j.Address) || j.API != "" && !directory.ValidNodeAddress(j.API):
+	case !entity.ValidNodeAddress(j.Address) || j.API != "" && !entity.ValidNodeAddress(j.API):
 		return rejection(fault.Malformed, "the node has no valid address")
 	case len(j.NodeKey) == 0 || len(j.NodeKey) > maxNodeKey:
 		return rejection(fault.Malformed, "the node has no valid key")
-	case !wrap && j.Method != directory.JoinShared && j.Method != directory.JoinPreloaded:
+	case !wrap && j.Method != entity.JoinShared && j.Method != entity.JoinPreloaded:
 		return rejection(fault.Malformed, "the method of the key transfer is not known")
 	case wrap && (len(j.JoinKey) == 0 || len(j.JoinKey) > maxJoinKey || j.OAEP == ""), !wrap && (len(j.JoinKey) > 0 || j.OAEP != ""):
 		return rejection(fault.Malformed, "the join key does not fit the method of the key transfer")
 	case !wrap && !checked, wrap && (len(j.Check.Master) > 0 || len(j.Check.WrapPrivate) > 0 || len(j.Check.WrapSecret) > 0):
 		return rejection(fault.Malformed, "the key check values do not fit the method of the key transfer")
-	case len(j.Program) > directory.NodeNameMax || len(j.OAEP) > directory.NodeNameMax:
+	case len(j.Program) > entity.NodeNameMax || len(j.OAEP) > entity.NodeNameMax:
 		return rejection(fault.Malformed, "the version of the program is too long")
-	case j.State != directory.JoinWaiting || j.Transfer != nil || j.DecidedBy != "" || j.DecidedAt != 0 || j.ExpiresAt <= j.CreatedAt:
+	case j.State != entity.JoinWaiting || j.Transfer != nil || j.DecidedBy != "" || j.DecidedAt != 0 || j.ExpiresAt <= j.CreatedAt:
 		return rejection(fault.Malformed, "the request to join does not wait")
 	}
 	return accepted
 }
 
 // validCheckValues reports whether all key check values are present.
-func validCheckValues(k *directory.KeyCheckValues) bool {
+func validCheckValues(k *entity.KeyCheckValues) bool {
 	return len(k.Master) == kcvBytes && len(k.WrapPrivate) == kcvBytes && len(k.WrapSecret) == kcvBytes
 }
 
 // checkJoinEligibility verifies that the node is not a current or former member and supports the cluster protocol
 // version. It runs when the join is requested and again when it completes.
-func checkJoinEligibility(txn *memdb.Txn, j *directory.Join) command.Outcome {
+func checkJoinEligibility(txn *memdb.Txn, j *entity.Join) command.Outcome {
 	key := sha256.Sum256(j.NodeKey)
-	for _, m := range all[directory.Member](txn, tableMembers, indexID) {
+	for _, m := range all[entity.Member](txn, tableMembers, indexID) {
 		switch {
 		case m.ID == j.Node:
 			return rejection(fault.Conflict, "the cluster has, or had, a node with this id: a removed node comes back under a new one")
 		case m.Key == key:
 			return rejection(fault.Conflict, "the cluster has, or had, a node with this key: a removed node comes back with a new one")
-		case m.Status != directory.MemberActive:
+		case m.Status != entity.MemberActive:
 		case m.Name == j.Name:
 			return rejection(fault.Conflict, "the cluster has a node with this name: choose another")
 		case m.Address == j.Address:
 			return rejection(fault.Conflict, "the cluster has a node with this address")
 		}
 	}
-	if needed := first[directory.Cluster](txn, tableCluster, indexID, "").ProtocolVersion(); j.CommandVersion < needed {
+	if needed := first[entity.Cluster](txn, tableCluster, indexID, "").ProtocolVersion(); j.CommandVersion < needed {
 		return rejection(fault.Conflict, fmt.Sprintf(
 			"the cluster writes commands of version %d, which the node's program does not know: install a newer program on it", needed))
 	}
@@ -176,8 +176,8 @@ func checkJoinEligibility(txn *memdb.Txn, j *directory.Join) command.Outcome {
 }
 
 // openJoin returns an unexpired join request, or nil.
-func openJoin(txn *memdb.Txn, id string, at int64) *directory.Join {
-	j := first[directory.Join](txn, tableJoins, indexID, id)
+func openJoin(txn *memdb.Txn, id string, at int64) *entity.Join {
+	j := first[entity.Join](txn, tableJoins, indexID, id)
 	if j == nil || j.ExpiresAt <= at {
 		return nil
 	}
@@ -189,7 +189,7 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 	switch {
 	case j == nil:
 		return joinNotFound
-	case j.State != directory.JoinWaiting:
+	case j.State != entity.JoinWaiting:
 		return rejection(fault.Conflict, "the request to join was decided already")
 	case c.Fingerprint != j.Fingerprint():
 		return rejection(fault.Conflict, "the fingerprint is not that of the node that asks to join")
@@ -197,7 +197,7 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 		return rejection(fault.Malformed, "nobody decided")
 	case !c.Approve && c.Transfer != nil:
 		return rejection(fault.Malformed, "a node that may not join gets no keys")
-	case c.Approve && (j.Method == directory.JoinWrap) != (c.Transfer != nil):
+	case c.Approve && (j.Method == entity.JoinWrap) != (c.Transfer != nil):
 		return rejection(fault.Malformed, "the key transfer does not fit its method")
 	case c.Transfer != nil && !validTransfer(c.Transfer):
 		return rejection(fault.Malformed, "the key transfer is not whole")
@@ -205,9 +205,9 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 		return rejection(fault.Forbidden, "a join needs two people: one who invites the node, and another one who approves it")
 	}
 	next := *j
-	next.State, next.DecidedBy, next.DecidedAt = directory.JoinDenied, c.By, c.At
+	next.State, next.DecidedBy, next.DecidedAt = entity.JoinDenied, c.By, c.At
 	if c.Approve {
-		next.State, next.Transfer = directory.JoinApproved, c.Transfer
+		next.State, next.Transfer = entity.JoinApproved, c.Transfer
 	}
 	put(txn, tableJoins, &next)
 	return accepted
@@ -215,14 +215,14 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 
 // joinHasSecondApprover reports whether the user who approves a join and the user who invited the node satisfy dual
 // control. It also returns true if the approver is the appliance itself rather than a user.
-func joinHasSecondApprover(txn *memdb.Txn, j *directory.Join, c command.DecideJoin) bool {
-	approver := first[directory.User](txn, tableUsers, indexID, c.By)
-	return approver == nil || dualControl(txn, c.At).Satisfied(first[directory.User](txn, tableUsers, indexID, j.InvitedBy), approver)
+func joinHasSecondApprover(txn *memdb.Txn, j *entity.Join, c command.DecideJoin) bool {
+	approver := first[entity.User](txn, tableUsers, indexID, c.By)
+	return approver == nil || dualControl(txn, c.At).Satisfied(first[entity.User](txn, tableUsers, indexID, j.InvitedBy), approver)
 }
 
 // validTransfer reports whether a key transfer contains the wrapped master key, both wrapped wrapping keys and their
 // key check values.
-func validTransfer(t *directory.KeyTransfer) bool {
+func validTransfer(t *entity.KeyTransfer) bool {
 	for _, wrapped := range [][]byte{t.Master, t.WrapPrivate, t.WrapSecret} {
 		if len(wrapped) == 0 || len(wrapped) > maxWrapped {
 			return false
@@ -233,7 +233,7 @@ func validTransfer(t *directory.KeyTransfer) bool {
 
 // validGenerationTransfer is like validTransfer, but since protocol version 4 it also accepts the master key alone, from
 // an HSM that has no wrapping keys.
-func validGenerationTransfer(txn *memdb.Txn, t *directory.KeyTransfer) bool {
+func validGenerationTransfer(txn *memdb.Txn, t *entity.KeyTransfer) bool {
 	return validTransfer(t) || since4(txn) && t.MasterOnly() && len(t.Master) <= maxWrapped && validCheckValues(&t.Check)
 }
 
@@ -242,9 +242,9 @@ func completeJoin(txn *memdb.Txn, c command.CompleteJoin) command.Outcome {
 	switch {
 	case j == nil:
 		return joinNotFound
-	case j.State == directory.JoinDone:
+	case j.State == entity.JoinDone:
 		return rejection(fault.Conflict, "the node has joined already")
-	case j.State != directory.JoinApproved:
+	case j.State != entity.JoinApproved:
 		return rejection(fault.Conflict, "the request to join is not approved")
 	case !isEnabledOperator(txn, j.DecidedBy):
 		return rejection(fault.Conflict, "who let the node join may not any more: ask for a new invitation")
@@ -252,10 +252,10 @@ func completeJoin(txn *memdb.Txn, c command.CompleteJoin) command.Outcome {
 	if out := checkJoinEligibility(txn, j); out.Refused != 0 {
 		return out
 	}
-	replace(txn, tableJoins, j, func(n *directory.Join) { n.State, n.Transfer = directory.JoinDone, nil })
+	replace(txn, tableJoins, j, func(n *entity.Join) { n.State, n.Transfer = entity.JoinDone, nil })
 	endAuditMembership(txn, c.At, nil)
-	put(txn, tableMembers, &directory.Member{
-		ID: j.Node, Name: j.Name, Address: j.Address, Key: sha256.Sum256(j.NodeKey), Status: directory.MemberActive, API: j.API,
+	put(txn, tableMembers, &entity.Member{
+		ID: j.Node, Name: j.Name, Address: j.Address, Key: sha256.Sum256(j.NodeKey), Status: entity.MemberActive, API: j.API,
 		JoinedAt: c.At, CommandVersion: j.CommandVersion, Program: j.Program, Standby: j.Standby,
 	})
 	return accepted

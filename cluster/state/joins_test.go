@@ -11,21 +11,21 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
 func TestJoinsRefuse(t *testing.T) {
 	testenv.Sequential(t)
-	invite := func(f func(*directory.JoinInvitation)) command.Command {
+	invite := func(f func(*entity.JoinInvitation)) command.Command {
 		return statetest.Changed(statetest.NewJoinInvitation(9, 100, 200), func(c *command.CreateJoinInvitation) { f(&c.Invitation) })
 	}
-	ask := func(f func(*directory.Join)) command.Command {
+	ask := func(f func(*entity.Join)) command.Command {
 		return statetest.Changed(statetest.NewJoin(1, 100, 200), func(c *command.RequestJoin) { f(&c.Join) })
 	}
-	shared := func(f func(*directory.Join)) command.Command {
-		return ask(func(j *directory.Join) {
-			j.Method, j.JoinKey, j.OAEP, j.Check = directory.JoinShared, nil, "", statetest.JoinCheckValues()
+	shared := func(f func(*entity.Join)) command.Command {
+		return ask(func(j *entity.Join) {
+			j.Method, j.JoinKey, j.OAEP, j.Check = entity.JoinShared, nil, "", statetest.JoinCheckValues()
 			f(j)
 		})
 	}
@@ -34,57 +34,57 @@ func TestJoinsRefuse(t *testing.T) {
 		return statetest.Changed(statetest.JoinDecision(&two.Join, true, 100), f)
 	}
 	sharedRequest := statetest.NewJoin(1, 20, statetest.ExpiryTime)
-	sharedRequest.Join.Method, sharedRequest.Join.JoinKey, sharedRequest.Join.OAEP = directory.JoinShared, nil, ""
+	sharedRequest.Join.Method, sharedRequest.Join.JoinKey, sharedRequest.Join.OAEP = entity.JoinShared, nil, ""
 	sharedRequest.Join.Check = statetest.JoinCheckValues()
 	const (
 		code, node, address, key, method = "unknown, used or over", "no valid id or name", "no valid address", "no valid key", "does not fit the method"
 		values, waits, ended             = "key check values do not fit", "does not wait", "does not exist, or is over"
 	)
 	assertRejections(t, map[string]rejectionCase{
-		"invite: no id":          {invite(func(i *directory.JoinInvitation) { i.ID = "" }), fault.Malformed, "is not valid", nil},
-		"invite: no hash":        {invite(func(i *directory.JoinInvitation) { i.Hash = [32]byte{} }), fault.Malformed, "is not valid", nil},
-		"invite: over":           {invite(func(i *directory.JoinInvitation) { i.ExpiresAt = 100 }), fault.Malformed, "is not valid", nil},
-		"invite: too long":       {invite(func(i *directory.JoinInvitation) { i.ExpiresAt = 101 + 24*3600*1000 }), fault.Malformed, "longer than a day", nil},
-		"invite: id twice":       {invite(func(i *directory.JoinInvitation) { i.ID = statetest.JoinCodeID(1) }), fault.Conflict, "exists already", nil},
-		"invite: code twice":     {invite(func(i *directory.JoinInvitation) { i.Hash = statetest.JoinHash(1) }), fault.Conflict, "exists already", nil},
+		"invite: no id":          {invite(func(i *entity.JoinInvitation) { i.ID = "" }), fault.Malformed, "is not valid", nil},
+		"invite: no hash":        {invite(func(i *entity.JoinInvitation) { i.Hash = [32]byte{} }), fault.Malformed, "is not valid", nil},
+		"invite: over":           {invite(func(i *entity.JoinInvitation) { i.ExpiresAt = 100 }), fault.Malformed, "is not valid", nil},
+		"invite: too long":       {invite(func(i *entity.JoinInvitation) { i.ExpiresAt = 101 + 24*3600*1000 }), fault.Malformed, "longer than a day", nil},
+		"invite: id twice":       {invite(func(i *entity.JoinInvitation) { i.ID = statetest.JoinCodeID(1) }), fault.Conflict, "exists already", nil},
+		"invite: code twice":     {invite(func(i *entity.JoinInvitation) { i.Hash = statetest.JoinHash(1) }), fault.Conflict, "exists already", nil},
 		"drop: unknown":          {command.DropJoinInvitation{ID: statetest.JoinCodeID(9)}, fault.NotFound, "does not exist", nil},
 		"drop: used":             {command.DropJoinInvitation{ID: statetest.JoinCodeID(2)}, fault.NotFound, "does not exist", nil},
-		"ask: wrong code":        {ask(func(j *directory.Join) { j.Hash = statetest.JoinHash(9) }), fault.Unauthenticated, code, nil},
-		"ask: used code":         {ask(func(j *directory.Join) { j.Hash, j.Invitation = statetest.JoinHash(2), statetest.JoinCodeID(2) }), fault.Unauthenticated, code, nil},
+		"ask: wrong code":        {ask(func(j *entity.Join) { j.Hash = statetest.JoinHash(9) }), fault.Unauthenticated, code, nil},
+		"ask: used code":         {ask(func(j *entity.Join) { j.Hash, j.Invitation = statetest.JoinHash(2), statetest.JoinCodeID(2) }), fault.Unauthenticated, code, nil},
 		"ask: withdrawn code":    {statetest.NewJoin(1, 100, 200), fault.Unauthenticated, code, []command.Command{command.DropJoinInvitation{ID: statetest.JoinCodeID(1)}}},
 		"ask: ended code":        {statetest.NewJoin(1, statetest.ExpiryTime, statetest.ExpiryTime+1), fault.Unauthenticated, code, nil},
-		"ask: another code's id": {ask(func(j *directory.Join) { j.Invitation = statetest.JoinCodeID(2) }), fault.Unauthenticated, code, nil},
-		"ask: no id":             {ask(func(j *directory.Join) { j.ID = "" }), fault.Malformed, node, nil},
-		"ask: id twice":          {ask(func(j *directory.Join) { j.ID = statetest.JoinID(2) }), fault.Conflict, "exists already", nil},
-		"ask: no node":           {ask(func(j *directory.Join) { j.Node = "" }), fault.Malformed, node, nil},
-		"ask: bad node":          {ask(func(j *directory.Join) { j.Node = "../x" }), fault.Malformed, node, nil},
-		"ask: bad name":          {ask(func(j *directory.Join) { j.Name = "a b" }), fault.Malformed, node, nil},
-		"ask: long name":         {ask(func(j *directory.Join) { j.Name = strings.Repeat("n", 65) }), fault.Malformed, node, nil},
-		"ask: no port":           {ask(func(j *directory.Join) { j.Address = "192.0.2.1" }), fault.Malformed, address, nil},
-		"ask: port 0":            {ask(func(j *directory.Join) { j.Address = "192.0.2.1:0" }), fault.Malformed, address, nil},
-		"ask: bad API":           {ask(func(j *directory.Join) { j.API = ":1" }), fault.Malformed, address, nil},
-		"ask: no key":            {ask(func(j *directory.Join) { j.NodeKey = nil }), fault.Malformed, key, nil},
-		"ask: long key":          {ask(func(j *directory.Join) { j.NodeKey = statetest.Fill(257, 1) }), fault.Malformed, key, nil},
-		"ask: strange method":    {ask(func(j *directory.Join) { j.Method = "post" }), fault.Malformed, "not known", nil},
-		"ask: no join key":       {ask(func(j *directory.Join) { j.JoinKey = nil }), fault.Malformed, method, nil},
-		"ask: long join key":     {ask(func(j *directory.Join) { j.JoinKey = statetest.Fill(2049, 1) }), fault.Malformed, method, nil},
-		"ask: no OAEP":           {ask(func(j *directory.Join) { j.OAEP = "" }), fault.Malformed, method, nil},
-		"ask: values":            {ask(func(j *directory.Join) { j.Check = statetest.JoinCheckValues() }), fault.Malformed, values, nil},
-		"ask: long program":      {ask(func(j *directory.Join) { j.Program = strings.Repeat("p", 65) }), fault.Malformed, "too long", nil},
-		"ask: approved":          {ask(func(j *directory.Join) { j.State = directory.JoinApproved }), fault.Malformed, waits, nil},
-		"ask: with keys":         {ask(func(j *directory.Join) { j.Transfer = statetest.NewKeyTransfer() }), fault.Malformed, waits, nil},
-		"ask: decided":           {ask(func(j *directory.Join) { j.DecidedBy = "x" }), fault.Malformed, waits, nil},
-		"ask: over":              {ask(func(j *directory.Join) { j.ExpiresAt = j.CreatedAt }), fault.Malformed, waits, nil},
-		"ask: old program":       {ask(func(j *directory.Join) { j.CommandVersion = 0 }), fault.Conflict, "commands of version 1", nil},
-		"ask: id that waits":     {ask(func(j *directory.Join) { j.Node = statetest.JoinNodeID(2) }), fault.Conflict, "id or name", nil},
-		"ask: name approved":     {ask(func(j *directory.Join) { j.Name = "host-3" }), fault.Conflict, "id or name", nil},
-		"ask: id of a member":    {ask(func(j *directory.Join) { j.Node = statetest.JoinNodeID(4) }), fault.Conflict, "with this id", nil},
-		"ask: key of a member":   {ask(func(j *directory.Join) { j.NodeKey = statetest.Fill(91, 4) }), fault.Conflict, "with this key", nil},
-		"ask: name of a member":  {ask(func(j *directory.Join) { j.Name = "host-4" }), fault.Conflict, "with this name", nil},
-		"ask: its address":       {ask(func(j *directory.Join) { j.Address = "192.0.2.4:8444" }), fault.Conflict, "with this address", nil},
-		"shared: with join key":  {shared(func(j *directory.Join) { j.JoinKey = statetest.Fill(550, 1) }), fault.Malformed, method, nil},
-		"shared: with OAEP":      {shared(func(j *directory.Join) { j.OAEP = "SHA-1" }), fault.Malformed, method, nil},
-		"shared: no values":      {shared(func(j *directory.Join) { j.Check.WrapSecret = nil }), fault.Malformed, values, nil},
+		"ask: another code's id": {ask(func(j *entity.Join) { j.Invitation = statetest.JoinCodeID(2) }), fault.Unauthenticated, code, nil},
+		"ask: no id":             {ask(func(j *entity.Join) { j.ID = "" }), fault.Malformed, node, nil},
+		"ask: id twice":          {ask(func(j *entity.Join) { j.ID = statetest.JoinID(2) }), fault.Conflict, "exists already", nil},
+		"ask: no node":           {ask(func(j *entity.Join) { j.Node = "" }), fault.Malformed, node, nil},
+		"ask: bad node":          {ask(func(j *entity.Join) { j.Node = "../x" }), fault.Malformed, node, nil},
+		"ask: bad name":          {ask(func(j *entity.Join) { j.Name = "a b" }), fault.Malformed, node, nil},
+		"ask: long name":         {ask(func(j *entity.Join) { j.Name = strings.Repeat("n", 65) }), fault.Malformed, node, nil},
+		"ask: no port":           {ask(func(j *entity.Join) { j.Address = "192.0.2.1" }), fault.Malformed, address, nil},
+		"ask: port 0":            {ask(func(j *entity.Join) { j.Address = "192.0.2.1:0" }), fault.Malformed, address, nil},
+		"ask: bad API":           {ask(func(j *entity.Join) { j.API = ":1" }), fault.Malformed, address, nil},
+		"ask: no key":            {ask(func(j *entity.Join) { j.NodeKey = nil }), fault.Malformed, key, nil},
+		"ask: long key":          {ask(func(j *entity.Join) { j.NodeKey = statetest.Fill(257, 1) }), fault.Malformed, key, nil},
+		"ask: strange method":    {ask(func(j *entity.Join) { j.Method = "post" }), fault.Malformed, "not known", nil},
+		"ask: no join key":       {ask(func(j *entity.Join) { j.JoinKey = nil }), fault.Malformed, method, nil},
+		"ask: long join key":     {ask(func(j *entity.Join) { j.JoinKey = statetest.Fill(2049, 1) }), fault.Malformed, method, nil},
+		"ask: no OAEP":           {ask(func(j *entity.Join) { j.OAEP = "" }), fault.Malformed, method, nil},
+		"ask: values":            {ask(func(j *entity.Join) { j.Check = statetest.JoinCheckValues() }), fault.Malformed, values, nil},
+		"ask: long program":      {ask(func(j *entity.Join) { j.Program = strings.Repeat("p", 65) }), fault.Malformed, "too long", nil},
+		"ask: approved":          {ask(func(j *entity.Join) { j.State = entity.JoinApproved }), fault.Malformed, waits, nil},
+		"ask: with keys":         {ask(func(j *entity.Join) { j.Transfer = statetest.NewKeyTransfer() }), fault.Malformed, waits, nil},
+		"ask: decided":           {ask(func(j *entity.Join) { j.DecidedBy = "x" }), fault.Malformed, waits, nil},
+		"ask: over":              {ask(func(j *entity.Join) { j.ExpiresAt = j.CreatedAt }), fault.Malformed, waits, nil},
+		"ask: old program":       {ask(func(j *entity.Join) { j.CommandVersion = 0 }), fault.Conflict, "commands of version 1", nil},
+		"ask: id that waits":     {ask(func(j *entity.Join) { j.Node = statetest.JoinNodeID(2) }), fault.Conflict, "id or name", nil},
+		"ask: name approved":     {ask(func(j *entity.Join) { j.Name = "host-3" }), fault.Conflict, "id or name", nil},
+		"ask: id of a member":    {ask(func(j *entity.Join) { j.Node = statetest.JoinNodeID(4) }), fault.Conflict, "with this id", nil},
+		"ask: key of a member":   {ask(func(j *entity.Join) { j.NodeKey = statetest.Fill(91, 4) }), fault.Conflict, "with this key", nil},
+		"ask: name of a member":  {ask(func(j *entity.Join) { j.Name = "host-4" }), fault.Conflict, "with this name", nil},
+		"ask: its address":       {ask(func(j *entity.Join) { j.Address = "192.0.2.4:8444" }), fault.Conflict, "with this address", nil},
+		"shared: with join key":  {shared(func(j *entity.Join) { j.JoinKey = statetest.Fill(550, 1) }), fault.Malformed, method, nil},
+		"shared: with OAEP":      {shared(func(j *entity.Join) { j.OAEP = "SHA-1" }), fault.Malformed, method, nil},
+		"shared: no values":      {shared(func(j *entity.Join) { j.Check.WrapSecret = nil }), fault.Malformed, values, nil},
 		"decide: unknown":        {decide(func(c *command.DecideJoin) { c.ID = statetest.JoinID(9) }), fault.NotFound, ended, nil},
 		"decide: over":           {decide(func(c *command.DecideJoin) { c.At = statetest.ExpiryTime }), fault.NotFound, ended, nil},
 		"decide: fingerprint":    {decide(func(c *command.DecideJoin) { c.Fingerprint[31] ^= 1 }), fault.Conflict, "not that of the node", nil},
@@ -124,7 +124,7 @@ func TestJoin(t *testing.T) {
 	}
 	mustApply(t, db, statetest.JoinDecision(&ask.Join, true, 110))
 	want := ask.Join
-	want.State, want.Transfer, want.DecidedBy, want.DecidedAt = directory.JoinApproved, statetest.NewKeyTransfer(), statetest.UserID("ten-b", 1), 110
+	want.State, want.Transfer, want.DecidedBy, want.DecidedAt = entity.JoinApproved, statetest.NewKeyTransfer(), statetest.UserID("ten-b", 1), 110
 	if got := view().Join(statetest.JoinID(1)); !reflect.DeepEqual(*got, want) {
 		t.Fatalf("%+v", got)
 	}
@@ -132,12 +132,12 @@ func TestJoin(t *testing.T) {
 		t.Fatal("it is a member before it has the keys")
 	}
 	mustApply(t, db, command.CompleteJoin{ID: statetest.JoinID(1), At: 120})
-	want.State, want.Transfer = directory.JoinDone, nil
+	want.State, want.Transfer = entity.JoinDone, nil
 	if got := view().Join(statetest.JoinID(1)); !reflect.DeepEqual(*got, want) {
 		t.Fatalf("%+v", got)
 	}
-	member := directory.Member{
-		ID: statetest.JoinNodeID(1), Name: "host-1", Address: "192.0.2.1:8444", Key: sha256.Sum256(statetest.Fill(91, 1)), Status: directory.MemberActive,
+	member := entity.Member{
+		ID: statetest.JoinNodeID(1), Name: "host-1", Address: "192.0.2.1:8444", Key: sha256.Sum256(statetest.Fill(91, 1)), Status: entity.MemberActive,
 		API: "192.0.2.1:8443", JoinedAt: 120, CommandVersion: 1, Program: "1.0.0",
 	}
 	if got := view().Member(statetest.JoinNodeID(1)); !reflect.DeepEqual(*got, member) {
@@ -152,7 +152,7 @@ func TestJoin(t *testing.T) {
 
 // TestJoinWithoutTransfer checks that a node whose HSM already has the keys can join without a key transfer.
 func TestJoinWithoutTransfer(t *testing.T) {
-	for _, method := range []directory.JoinMethod{directory.JoinShared, directory.JoinPreloaded} {
+	for _, method := range []entity.JoinMethod{entity.JoinShared, entity.JoinPreloaded} {
 		db := world(t)
 		ask := statetest.NewJoin(1, 100, 200)
 		ask.Join.Method, ask.Join.JoinKey, ask.Join.OAEP, ask.Join.Check, ask.Join.API = method, nil, "", statetest.JoinCheckValues(), ""
@@ -169,29 +169,29 @@ func TestRemovedNodesCannotRejoin(t *testing.T) {
 	db := world(t)
 	remove := func(n int) {
 		edit(db, func(txn *memdb.Txn) {
-			m := *first[directory.Member](txn, tableMembers, indexID, statetest.JoinNodeID(n))
-			m.Status, m.RemovedAt = directory.MemberRemoved, 90
+			m := *first[entity.Member](txn, tableMembers, indexID, statetest.JoinNodeID(n))
+			m.Status, m.RemovedAt = entity.MemberRemoved, 90
 			put(txn, tableMembers, &m)
 		})
 	}
 	remove(4)
-	try := func(change func(*directory.Join)) command.Outcome {
+	try := func(change func(*entity.Join)) command.Outcome {
 		return applyAll(t, db, statetest.Changed(statetest.NewJoin(1, 100, 200), func(c *command.RequestJoin) { change(&c.Join) }))[0]
 	}
-	for name, change := range map[string]func(*directory.Join){
-		"id": func(j *directory.Join) { j.Node = statetest.JoinNodeID(4) }, "key": func(j *directory.Join) { j.NodeKey = statetest.Fill(91, 4) },
+	for name, change := range map[string]func(*entity.Join){
+		"id": func(j *entity.Join) { j.Node = statetest.JoinNodeID(4) }, "key": func(j *entity.Join) { j.NodeKey = statetest.Fill(91, 4) },
 	} {
 		if out := try(change); out.Refused != fault.Conflict || !strings.Contains(out.Detail, "removed node") {
 			t.Errorf("%s: %+v", name, out)
 		}
 	}
-	if out := try(func(j *directory.Join) { j.Name, j.Address = "host-4", "192.0.2.4:8444" }); out.Refused != 0 {
+	if out := try(func(j *entity.Join) { j.Name, j.Address = "host-4", "192.0.2.4:8444" }); out.Refused != 0 {
 		t.Fatalf("%+v", out)
 	}
 	waiting := NewView(db, 0).Join(statetest.JoinID(1))
 	mustApply(t, db, statetest.JoinDecision(waiting, true, 110))
 	edit(db, func(txn *memdb.Txn) {
-		c := *first[directory.Cluster](txn, tableCluster, indexID, "")
+		c := *first[entity.Cluster](txn, tableCluster, indexID, "")
 		c.CommandVersion = 2
 		put(txn, tableCluster, &c)
 	})

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -15,7 +15,7 @@ import (
 const asideSuffix = "/aside"
 
 // creatorKey is the index key of a transit key that an application created.
-func creatorKey(c *directory.Context) []string {
+func creatorKey(c *entity.Context) []string {
 	if c.Transit == nil {
 		return notIndexed
 	}
@@ -66,7 +66,7 @@ func (t *TenantView) AdoptedVersions() []*keys.Version {
 
 // VersionsInContext iterates over the versions of a context's own key and of its named keys.
 func (t *TenantView) VersionsInContext(name string) iter.Seq[*keys.Version] {
-	return scan[keys.Version](t.view.txn, tableVersions, indexContext, directory.Span{}, t.id, name)
+	return scan[keys.Version](t.view.txn, tableVersions, indexContext, entity.Span{}, t.id, name)
 }
 
 // objectContextKey omits the named key of a transit key, which has the name of its context.
@@ -115,25 +115,25 @@ func (t *TenantView) ProtectedCounts() map[string]uint64 {
 }
 
 // contextsWithLegacyUsage returns the tenant's contexts that have a usage record for an imported master key.
-func contextsWithLegacyUsage(txn *memdb.Txn, tenant string, master uint32) (list []*directory.Context) {
+func contextsWithLegacyUsage(txn *memdb.Txn, tenant string, master uint32) (list []*entity.Context) {
 	prefix := keys.LegacyUse(master, "")
-	for u := range scan[keys.Usage](txn, tableUsage, indexID, directory.Span{Prefix: prefix}) {
-		list = append(list, listOf(first[directory.Context](txn, tableContexts, indexID, tenant, u.Key[len(prefix):]))...)
+	for u := range scan[keys.Usage](txn, tableUsage, indexID, entity.Span{Prefix: prefix}) {
+		list = append(list, listOf(first[entity.Context](txn, tableContexts, indexID, tenant, u.Key[len(prefix):]))...)
 	}
 	return list
 }
 
 // ContextsGrantedTo is like ContextsIn for the contexts that an application's grants and prefix grants cover.
-func (t *TenantView) ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context] {
-	return func(yield func(*directory.Context) bool) {
+func (t *TenantView) ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context] {
+	return func(yield func(*entity.Context) bool) {
 		last := s.After // ranges may overlap
 		for _, start := range grantedRanges(a, s.Prefix) {
-			contexts := t.ContextsIn(directory.Span{Prefix: start, After: last})
+			contexts := t.ContextsIn(entity.Span{Prefix: start, After: last})
 			if name, exact := strings.CutSuffix(start, "\x00"); exact {
 				contexts = slices.Values(listOf(t.Context(name)))
 			}
 			for c := range contexts {
-				if directory.IsAsideName(c.Name) {
+				if entity.IsAsideName(c.Name) {
 					if _, covered := a.EffectiveGrant(c.Name); !covered {
 						continue
 					}
@@ -151,7 +151,7 @@ func (t *TenantView) ContextsGrantedTo(a *directory.Application, s directory.Spa
 const maxSortedObjects = 1000
 
 // ObjectCandidates is like ObjectsIn, but may omit the named keys that an application's grants do not cover.
-func (t *TenantView) ObjectCandidates(a *directory.Application, s directory.Span) iter.Seq[*keys.Object] {
+func (t *TenantView) ObjectCandidates(a *entity.Application, s entity.Span) iter.Seq[*keys.Object] {
 	var list []*keys.Object
 	count := func(index, start string) int { return countKeys(t.view.txn, tableObjects, index, start, t.id) }
 	for _, start := range grantedRanges(a, "") {
@@ -163,7 +163,7 @@ func (t *TenantView) ObjectCandidates(a *directory.Application, s directory.Span
 			continue
 		}
 		for _, index := range []string{indexContext, indexID} { // see objectContextKey
-			list = slices.AppendSeq(list, scan[keys.Object](t.view.txn, tableObjects, index, directory.Span{Prefix: start}, t.id))
+			list = slices.AppendSeq(list, scan[keys.Object](t.view.txn, tableObjects, index, entity.Span{Prefix: start}, t.id))
 		}
 	}
 	list = slices.DeleteFunc(list, func(o *keys.Object) bool { return o.Name <= s.After || !strings.HasPrefix(o.Name, s.Prefix) })
@@ -173,7 +173,7 @@ func (t *TenantView) ObjectCandidates(a *directory.Application, s directory.Span
 
 // grantedRanges returns, in order, the prefixes of the context names that start with "within" and that an application's
 // grants cover. A whole name ends with a zero byte.
-func grantedRanges(a *directory.Application, within string) (starts []string) {
+func grantedRanges(a *entity.Application, within string) (starts []string) {
 	for _, g := range a.Grants {
 		if strings.HasPrefix(g.Context, within) {
 			starts = append(starts, g.Context+"\x00")

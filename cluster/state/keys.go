@@ -7,13 +7,13 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 	o, v := c.Object, c.Version
-	if o.Validate() != nil || tooLongBeforeVersion3(txn, o.Description) || !since4(txn) && !directory.ValidPlainName(o.Name) {
+	if o.Validate() != nil || tooLongBeforeVersion3(txn, o.Description) || !since4(txn) && !entity.ValidPlainName(o.Name) {
 		return rejection(fault.Malformed, "the key is not valid")
 	}
 	if out := checkNewObjectVersion(txn, &o, &v, 1); out.Refused != 0 {
@@ -22,7 +22,7 @@ func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 	switch {
 	case o.ActiveKey != v.ID || o.Versions != 1 || o.MinimumVersion > 1 || o.Disabled:
 		return rejection(fault.Malformed, "the key does not name its first version, closes it, or begins disabled")
-	case first[directory.Context](txn, tableContexts, indexID, o.Tenant, o.Context) == nil:
+	case first[entity.Context](txn, tableContexts, indexID, o.Tenant, o.Context) == nil:
 		return rejection(fault.NotFound, "the context does not exist")
 	case first[keys.Object](txn, tableObjects, indexID, o.Tenant, o.Name) != nil:
 		return rejection(fault.Conflict, "a key with this name exists already")
@@ -125,7 +125,7 @@ func createImport(txn *memdb.Txn, c command.CreateImport) command.Outcome {
 	switch {
 	case i.Validate() != nil:
 		return rejection(fault.Malformed, "the import is not valid")
-	case !validKey(i.Tenant) || first[directory.Tenant](txn, tableTenants, indexID, i.Tenant) == nil:
+	case !validKey(i.Tenant) || first[entity.Tenant](txn, tableTenants, indexID, i.Tenant) == nil:
 		return rejection(fault.NotFound, "the tenant does not exist")
 	case first[keys.Import](txn, tableImports, indexID, i.Tenant, i.ID) != nil:
 		return rejection(fault.Conflict, "an import with this id exists already")
@@ -180,7 +180,7 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 		}
 		masters[m.Number] = true
 	}
-	if first[directory.Tenant](txn, tableTenants, indexID, c.Tenant) == nil {
+	if first[entity.Tenant](txn, tableTenants, indexID, c.Tenant) == nil {
 		return rejection(fault.NotFound, "the tenant does not exist")
 	}
 	var pair *keys.Import
@@ -204,9 +204,9 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			return rejection(fault.Malformed, "an imported key version is named twice")
 		case k.Validate() != nil || k.Tenant != c.Tenant || !masters[k.Master]:
 			return rejection(fault.Malformed, "an imported key version is not valid")
-		case first[directory.Context](txn, tableContexts, indexID, k.Tenant, k.Context) == nil:
+		case first[entity.Context](txn, tableContexts, indexID, k.Tenant, k.Context) == nil:
 			return rejection(fault.NotFound, "the context of an imported key version does not exist")
-		case directory.IsAsideName(k.Context) && since5(txn):
+		case entity.IsAsideName(k.Context) && since5(txn):
 			return asideNameUsed
 		case first[keys.Version](txn, tableVersions, indexID, k.KeyID) != nil:
 			return rejection(fault.Conflict, "an imported key version exists already, and is another")
@@ -283,7 +283,7 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	case schedule && !validWait(c.At, c.Wait):
 		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
-	since := first[directory.Cluster](txn, tableCluster, indexID, "").LegacyUsesSince
+	since := first[entity.Cluster](txn, tableCluster, indexID, "").LegacyUsesSince
 	if m.CreatedAt < since && since+c.Wait > c.At {
 		return rejection(fault.KeyState, "uses of imported keys are counted only since version 3 was finalised, which was within the waiting "+
 			"period for destructions: try again when it is over")
@@ -317,7 +317,7 @@ func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, tenant string) {
 	}
 	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.Tenant, n.Wrapped, n.DestroyAt = tenant, nil, 0 })
 	// A migration stored the key as an HSM object, which another import of the same key may share.
-	if c := first[directory.Cluster](txn, tableCluster, indexID, ""); c != nil && c.Migrated && !m.Destroyed() {
+	if c := first[entity.Cluster](txn, tableCluster, indexID, ""); c != nil && c.Migrated && !m.Destroyed() {
 		if label := keys.ResidentLabel(m.Wrapped); !labelInUse(txn, label) {
 			put(txn, tableKeyDeletions, &keys.Deletion{Label: label})
 		}

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -19,28 +19,28 @@ func init() {
 	declare(tokenKind())
 }
 
-func applicationKind() recordKind[directory.Application] {
-	return recordKind[directory.Application]{
+func applicationKind() recordKind[entity.Application] {
+	return recordKind[entity.Application]{
 		number: 5, name: tableApplications, recovery: applicationRecovery(),
-		id: func(r *directory.Application) []string { return []string{r.ID} },
-		indexes: secondaryIndexes[directory.Application]{
-			indexTenant: {of: func(r *directory.Application) []string { return []string{r.Tenant} }},
-			indexOwner: {optional: true, unique: true, of: func(r *directory.Application) []string {
+		id: func(r *entity.Application) []string { return []string{r.ID} },
+		indexes: secondaryIndexes[entity.Application]{
+			indexTenant: {of: func(r *entity.Application) []string { return []string{r.Tenant} }},
+			indexOwner: {optional: true, unique: true, of: func(r *entity.Application) []string {
 				return []string{r.CreatedBy, r.Tenant, r.Name, r.Environment}
 			}},
-			indexCertificate: {optional: true, unique: true, of: func(r *directory.Application) []string {
+			indexCertificate: {optional: true, unique: true, of: func(r *entity.Application) []string {
 				return []string{string(r.Certificate)}
 			}},
 		},
-		display: func(r *directory.Application) (string, string) { return "application", r.Name + " (" + r.ID + ")" },
-		owner:   func(r *directory.Application) (string, string) { return r.Tenant, r.CreatedBy },
+		display: func(r *entity.Application) (string, string) { return "application", r.Name + " (" + r.ID + ")" },
+		owner:   func(r *entity.Application) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{cascade: func(txn *memdb.Txn, tenant string) {
-			for _, r := range all[directory.Application](txn, tableApplications, indexTenant, tenant) {
+			for _, r := range all[entity.Application](txn, tableApplications, indexTenant, tenant) {
 				dropApplication(txn, r)
 			}
 		}},
 		quota: &quota{noun: "applications"},
-		check: func(c *consistencyChecker, r *directory.Application) {
+		check: func(c *consistencyChecker, r *entity.Application) {
 			t := c.requireTenant(r.Tenant, "application "+r.ID)
 			for _, g := range r.Grants {
 				if t.Context(g.Context) == nil {
@@ -53,23 +53,23 @@ func applicationKind() recordKind[directory.Application] {
 	}
 }
 
-func refreshKind() recordKind[directory.RefreshFamily] {
-	return recordKind[directory.RefreshFamily]{
+func refreshKind() recordKind[entity.RefreshFamily] {
+	return recordKind[entity.RefreshFamily]{
 		number: 8, name: tableRefresh, recovery: refreshRecovery(),
-		id: func(r *directory.RefreshFamily) []string { return []string{r.ID} },
-		indexes: secondaryIndexes[directory.RefreshFamily]{
-			indexOwner: {of: func(r *directory.RefreshFamily) []string { return []string{r.Application} }},
+		id: func(r *entity.RefreshFamily) []string { return []string{r.ID} },
+		indexes: secondaryIndexes[entity.RefreshFamily]{
+			indexOwner: {of: func(r *entity.RefreshFamily) []string { return []string{r.Application} }},
 		},
-		display:        func(r *directory.RefreshFamily) (string, string) { return "refresh token family", r.ID },
-		owner:          func(r *directory.RefreshFamily) (string, string) { return r.Tenant, "" },
+		display:        func(r *entity.RefreshFamily) (string, string) { return "refresh token family", r.ID },
+		owner:          func(r *entity.RefreshFamily) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{with: tableApplications},
-		check: func(c *consistencyChecker, r *directory.RefreshFamily) {
+		check: func(c *consistencyChecker, r *entity.RefreshFamily) {
 			if a := c.view.Application(r.Application); a == nil || a.Tenant != r.Tenant {
 				c.problem("refresh token family %s belongs to application %s, which does not exist", r.ID, r.Application)
 			}
 		},
-		material: &keyMaterial[directory.RefreshFamily]{
-			needs: func(r *directory.RefreshFamily, count needCounter) {
+		material: &keyMaterial[entity.RefreshFamily]{
+			needs: func(r *entity.RefreshFamily, count needCounter) {
 				if !r.Revoked {
 					count.one(1, keys.NeedRefresh)
 				}
@@ -81,60 +81,60 @@ func refreshKind() recordKind[directory.RefreshFamily] {
 	}
 }
 
-func revokedTokenKind() recordKind[directory.RevokedToken] {
-	return recordKind[directory.RevokedToken]{
+func revokedTokenKind() recordKind[entity.RevokedToken] {
+	return recordKind[entity.RevokedToken]{
 		number: 23, name: tableRevoked, recovery: revokedTokenRecovery(),
-		id: func(r *directory.RevokedToken) []string { return []string{string(r.Token[:])} },
-		indexes: secondaryIndexes[directory.RevokedToken]{
-			indexOwner: {of: func(r *directory.RevokedToken) []string { return []string{r.Application} }},
+		id: func(r *entity.RevokedToken) []string { return []string{string(r.Token[:])} },
+		indexes: secondaryIndexes[entity.RevokedToken]{
+			indexOwner: {of: func(r *entity.RevokedToken) []string { return []string{r.Application} }},
 		},
-		display: func(r *directory.RevokedToken) (string, string) {
+		display: func(r *entity.RevokedToken) (string, string) {
 			return "revoked token of application", r.Application
 		},
-		owner:          func(r *directory.RevokedToken) (string, string) { return r.Tenant, "" },
+		owner:          func(r *entity.RevokedToken) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{with: tableApplications},
 		none:           noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
 
-func issuerKind() recordKind[directory.WorkloadIssuer] {
-	return recordKind[directory.WorkloadIssuer]{
+func issuerKind() recordKind[entity.WorkloadIssuer] {
+	return recordKind[entity.WorkloadIssuer]{
 		number: 33, name: tableIssuers, recovery: issuerRecovery(),
-		id: func(r *directory.WorkloadIssuer) []string { return []string{r.Tenant, r.ID} },
-		indexes: secondaryIndexes[directory.WorkloadIssuer]{
-			indexName: {unique: true, of: func(r *directory.WorkloadIssuer) []string {
+		id: func(r *entity.WorkloadIssuer) []string { return []string{r.Tenant, r.ID} },
+		indexes: secondaryIndexes[entity.WorkloadIssuer]{
+			indexName: {unique: true, of: func(r *entity.WorkloadIssuer) []string {
 				return []string{r.Tenant, r.Name}
 			}},
-			indexIssuer: {unique: true, of: func(r *directory.WorkloadIssuer) []string {
+			indexIssuer: {unique: true, of: func(r *entity.WorkloadIssuer) []string {
 				return []string{r.Issuer, r.Audience}
 			}},
 		},
-		display:        func(r *directory.WorkloadIssuer) (string, string) { return "issuer", r.Name },
-		owner:          func(r *directory.WorkloadIssuer) (string, string) { return r.Tenant, "" },
+		display:        func(r *entity.WorkloadIssuer) (string, string) { return "issuer", r.Name },
+		owner:          func(r *entity.WorkloadIssuer) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{noun: "issuers"},
-		check: func(c *consistencyChecker, r *directory.WorkloadIssuer) {
+		check: func(c *consistencyChecker, r *entity.WorkloadIssuer) {
 			c.requireTenant(r.Tenant, "issuer "+r.Name)
 		},
 		none: noMaterial | noDeadline,
 	}
 }
 
-func bindingKind() recordKind[directory.WorkloadBinding] {
-	return recordKind[directory.WorkloadBinding]{
+func bindingKind() recordKind[entity.WorkloadBinding] {
+	return recordKind[entity.WorkloadBinding]{
 		number: 34, name: tableBindings, recovery: bindingRecovery(),
-		id: func(r *directory.WorkloadBinding) []string { return []string{r.Tenant, r.ID} },
-		indexes: secondaryIndexes[directory.WorkloadBinding]{
-			indexOwner:  {of: func(r *directory.WorkloadBinding) []string { return []string{r.Tenant, r.Application} }},
-			indexIssuer: {of: func(r *directory.WorkloadBinding) []string { return []string{r.Tenant, r.Issuer} }},
+		id: func(r *entity.WorkloadBinding) []string { return []string{r.Tenant, r.ID} },
+		indexes: secondaryIndexes[entity.WorkloadBinding]{
+			indexOwner:  {of: func(r *entity.WorkloadBinding) []string { return []string{r.Tenant, r.Application} }},
+			indexIssuer: {of: func(r *entity.WorkloadBinding) []string { return []string{r.Tenant, r.Issuer} }},
 		},
-		display: func(r *directory.WorkloadBinding) (string, string) {
+		display: func(r *entity.WorkloadBinding) (string, string) {
 			return "binding", r.ID + " of application " + r.Application
 		},
-		owner:          func(r *directory.WorkloadBinding) (string, string) { return r.Tenant, r.CreatedBy },
+		owner:          func(r *entity.WorkloadBinding) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{with: tableApplications},
 		quota:          &quota{noun: "bindings"},
-		check: func(c *consistencyChecker, r *directory.WorkloadBinding) {
+		check: func(c *consistencyChecker, r *entity.WorkloadBinding) {
 			if t := c.view.Tenant(r.Tenant); t.Application(r.Application) == nil || t.Issuer(r.Issuer) == nil {
 				c.problem("binding %s refers to an application or issuer that does not exist", r.ID)
 			}
@@ -143,12 +143,12 @@ func bindingKind() recordKind[directory.WorkloadBinding] {
 	}
 }
 
-func tokenKind() recordKind[directory.OpaqueToken] {
-	return recordKind[directory.OpaqueToken]{
+func tokenKind() recordKind[entity.OpaqueToken] {
+	return recordKind[entity.OpaqueToken]{
 		number: 36, name: tableTokens, recovery: tokenRecovery(),
-		id: func(r *directory.OpaqueToken) []string { return []string{string(r.Hash[:])} },
-		indexes: secondaryIndexes[directory.OpaqueToken]{
-			indexOwner: {unique: true, of: func(r *directory.OpaqueToken) []string {
+		id: func(r *entity.OpaqueToken) []string { return []string{string(r.Hash[:])} },
+		indexes: secondaryIndexes[entity.OpaqueToken]{
+			indexOwner: {unique: true, of: func(r *entity.OpaqueToken) []string {
 				return []string{r.Tenant, r.Application, r.ID}
 			}},
 			indexTokenExpiry:   {optional: true, of: tokenExpiryKey(false)},
@@ -157,13 +157,13 @@ func tokenKind() recordKind[directory.OpaqueToken] {
 			indexTokenOrigin:   {of: tokenOriginKey},
 			indexTokenEviction: {optional: true, of: tokenEvictionKey},
 		},
-		display: func(r *directory.OpaqueToken) (string, string) {
+		display: func(r *entity.OpaqueToken) (string, string) {
 			return "token", r.ID + " of application " + r.Application
 		},
-		owner:          func(r *directory.OpaqueToken) (string, string) { return r.Tenant, r.CreatedBy },
+		owner:          func(r *entity.OpaqueToken) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{with: tableApplications},
 		quota:          &quota{noun: "tokens", count: countToken},
-		check: func(c *consistencyChecker, r *directory.OpaqueToken) {
+		check: func(c *consistencyChecker, r *entity.OpaqueToken) {
 			if c.view.Tenant(r.Tenant).Application(r.Application) == nil {
 				c.problem("token %s belongs to application %s, which does not exist", r.ID, r.Application)
 			}
@@ -172,10 +172,10 @@ func tokenKind() recordKind[directory.OpaqueToken] {
 	}
 }
 
-func applicationMaterial() *keyMaterial[directory.Application] {
-	return &keyMaterial[directory.Application]{
+func applicationMaterial() *keyMaterial[entity.Application] {
+	return &keyMaterial[entity.Application]{
 		fields: []string{"SealedKey"},
-		needs: func(r *directory.Application, count needCounter) {
+		needs: func(r *entity.Application, count needCounter) {
 			count.sealed(r.SealedKey, keys.NeedSealedKey, keys.StateUnknown)
 		},
 		keysUnder: func(t *TenantView, generation uint32, add reportLine) {
@@ -185,17 +185,17 @@ func applicationMaterial() *keyMaterial[directory.Application] {
 				}
 			}
 		},
-		reseal: &resealing[directory.Application]{
+		reseal: &resealing[entity.Application]{
 			in:    command.InApplication,
-			id:    func(r *directory.Application) string { return r.ID },
-			field: func(r *directory.Application) *[]byte { return &r.SealedKey },
-			find: func(txn *memdb.Txn, tenant, id string) *directory.Application {
+			id:    func(r *entity.Application) string { return r.ID },
+			field: func(r *entity.Application) *[]byte { return &r.SealedKey },
+			find: func(txn *memdb.Txn, tenant, id string) *entity.Application {
 				if r := applicationOf(txn, tenant, id); r != nil && len(r.SealedKey) > 0 {
 					return r
 				}
 				return nil
 			},
-			candidates: func(t *TenantView, _ func(uint32) bool) iter.Seq[*directory.Application] {
+			candidates: func(t *TenantView, _ func(uint32) bool) iter.Seq[*entity.Application] {
 				return slices.Values(t.Applications())
 			},
 		},

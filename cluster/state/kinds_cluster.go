@@ -3,7 +3,7 @@ package state
 import (
 	"fmt"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -23,16 +23,16 @@ func init() {
 	declare(settingsRequestKind())
 }
 
-func clusterKind() recordKind[directory.Cluster] {
-	return recordKind[directory.Cluster]{
-		number: 1, name: tableCluster, recovery: recovery[directory.Cluster]{class: classLocal},
-		id:      func(*directory.Cluster) []string { return []string{""} },
-		display: func(r *directory.Cluster) (string, string) { return "cluster", r.ID },
-		material: &keyMaterial[directory.Cluster]{
+func clusterKind() recordKind[entity.Cluster] {
+	return recordKind[entity.Cluster]{
+		number: 1, name: tableCluster, recovery: recovery[entity.Cluster]{class: classLocal},
+		id:      func(*entity.Cluster) []string { return []string{""} },
+		display: func(r *entity.Cluster) (string, string) { return "cluster", r.ID },
+		material: &keyMaterial[entity.Cluster]{
 			fields: []string{"CAKey", "APIAuthority.Key", "NextAuthority.Key"},
-			needs: func(r *directory.Cluster, count needCounter) {
+			needs: func(r *entity.Cluster, count needCounter) {
 				count.one(keys.AuthorityUnder(r.CAKey), keys.NeedNodeAuthority)
-				for _, a := range []*directory.Authority{r.APIAuthority, r.NextAuthority} {
+				for _, a := range []*entity.Authority{r.APIAuthority, r.NextAuthority} {
 					if a != nil {
 						count.one(keys.AuthorityUnder(a.Key), keys.NeedAuthority)
 					}
@@ -55,14 +55,14 @@ func historyKind() recordKind[history] {
 	}
 }
 
-func clusterSettingsKind() recordKind[directory.ClusterSettings] {
-	return recordKind[directory.ClusterSettings]{
+func clusterSettingsKind() recordKind[entity.ClusterSettings] {
+	return recordKind[entity.ClusterSettings]{
 		number: 43, name: tableClusterSettings, recovery: clusterSettingsRecovery(),
-		id: func(*directory.ClusterSettings) []string { return []string{""} },
-		display: func(r *directory.ClusterSettings) (string, string) {
+		id: func(*entity.ClusterSettings) []string { return []string{""} },
+		display: func(r *entity.ClusterSettings) (string, string) {
 			return "cluster settings revision", fmt.Sprint(r.Revision)
 		},
-		material: &keyMaterial[directory.ClusterSettings]{
+		material: &keyMaterial[entity.ClusterSettings]{
 			// The key is derived from the first master key generation, which is never retired.
 			underOtherKeys: []string{"Secrets"},
 			none:           noNeeds | noInventory | noKeysUnder | noReseal,
@@ -71,12 +71,12 @@ func clusterSettingsKind() recordKind[directory.ClusterSettings] {
 	}
 }
 
-func settingsRequestKind() recordKind[directory.SettingsRequest] {
-	return recordKind[directory.SettingsRequest]{
-		number: 44, name: tableSettingsRequests, recovery: recovery[directory.SettingsRequest]{class: classEphemeral},
-		id:      func(*directory.SettingsRequest) []string { return []string{""} },
-		display: func(r *directory.SettingsRequest) (string, string) { return "settings request", r.ID },
-		material: &keyMaterial[directory.SettingsRequest]{
+func settingsRequestKind() recordKind[entity.SettingsRequest] {
+	return recordKind[entity.SettingsRequest]{
+		number: 44, name: tableSettingsRequests, recovery: recovery[entity.SettingsRequest]{class: classEphemeral},
+		id:      func(*entity.SettingsRequest) []string { return []string{""} },
+		display: func(r *entity.SettingsRequest) (string, string) { return "settings request", r.ID },
+		material: &keyMaterial[entity.SettingsRequest]{
 			underOtherKeys: []string{"Settings.Secrets"},
 			none:           noNeeds | noInventory | noKeysUnder | noReseal,
 		},
@@ -84,12 +84,12 @@ func settingsRequestKind() recordKind[directory.SettingsRequest] {
 	}
 }
 
-func memberKind() recordKind[directory.Member] {
-	return recordKind[directory.Member]{
-		number: 18, name: tableMembers, recovery: recovery[directory.Member]{class: classLocal},
-		id:      func(r *directory.Member) []string { return []string{r.ID} },
-		display: func(r *directory.Member) (string, string) { return "node", r.Name },
-		material: &keyMaterial[directory.Member]{
+func memberKind() recordKind[entity.Member] {
+	return recordKind[entity.Member]{
+		number: 18, name: tableMembers, recovery: recovery[entity.Member]{class: classLocal},
+		id:      func(r *entity.Member) []string { return []string{r.ID} },
+		display: func(r *entity.Member) (string, string) { return "node", r.Name },
+		material: &keyMaterial[entity.Member]{
 			totalNeeds: countDiskNeeds,
 			// The record holds no key, and each node re-encrypts its own disk.
 			none: noInventory | noKeysUnder | noReseal,
@@ -98,26 +98,26 @@ func memberKind() recordKind[directory.Member] {
 	}
 }
 
-func joinInvitationKind() recordKind[directory.JoinInvitation] {
-	return recordKind[directory.JoinInvitation]{
-		number: 19, name: tableJoinCodes, recovery: recovery[directory.JoinInvitation]{class: classLocal},
-		id: func(r *directory.JoinInvitation) []string { return []string{r.ID} },
-		indexes: secondaryIndexes[directory.JoinInvitation]{
-			indexCode: {unique: true, of: func(r *directory.JoinInvitation) []string {
+func joinInvitationKind() recordKind[entity.JoinInvitation] {
+	return recordKind[entity.JoinInvitation]{
+		number: 19, name: tableJoinCodes, recovery: recovery[entity.JoinInvitation]{class: classLocal},
+		id: func(r *entity.JoinInvitation) []string { return []string{r.ID} },
+		indexes: secondaryIndexes[entity.JoinInvitation]{
+			indexCode: {unique: true, of: func(r *entity.JoinInvitation) []string {
 				return []string{string(r.Hash[:])}
 			}},
 		},
-		display: func(r *directory.JoinInvitation) (string, string) { return "join invitation", r.ID },
+		display: func(r *entity.JoinInvitation) (string, string) { return "join invitation", r.ID },
 		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
 
-func joinKind() recordKind[directory.Join] {
-	return recordKind[directory.Join]{
-		number: 20, name: tableJoins, recovery: recovery[directory.Join]{class: classLocal},
-		id:      func(r *directory.Join) []string { return []string{r.ID} },
-		display: func(r *directory.Join) (string, string) { return "join request", r.ID },
-		material: &keyMaterial[directory.Join]{
+func joinKind() recordKind[entity.Join] {
+	return recordKind[entity.Join]{
+		number: 20, name: tableJoins, recovery: recovery[entity.Join]{class: classLocal},
+		id:      func(r *entity.Join) []string { return []string{r.ID} },
+		display: func(r *entity.Join) (string, string) { return "join request", r.ID },
+		material: &keyMaterial[entity.Join]{
 			// The transfer is wrapped for the HSM of the joining node.
 			underOtherKeys: transferFields("Transfer"),
 			none:           noNeeds | noInventory | noKeysUnder | noReseal,
@@ -126,11 +126,11 @@ func joinKind() recordKind[directory.Join] {
 	}
 }
 
-func backupRunKind() recordKind[directory.BackupRun] {
-	return recordKind[directory.BackupRun]{
-		number: 21, name: tableBackupRuns, recovery: recovery[directory.BackupRun]{class: classLocal},
-		id:      func(r *directory.BackupRun) []string { return []string{r.ID} },
-		display: func(r *directory.BackupRun) (string, string) { return "backup run", r.ID },
+func backupRunKind() recordKind[entity.BackupRun] {
+	return recordKind[entity.BackupRun]{
+		number: 21, name: tableBackupRuns, recovery: recovery[entity.BackupRun]{class: classLocal},
+		id:      func(r *entity.BackupRun) []string { return []string{r.ID} },
+		display: func(r *entity.BackupRun) (string, string) { return "backup run", r.ID },
 		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
@@ -149,19 +149,19 @@ func outcomeKind() recordKind[StoredOutcome] {
 	}
 }
 
-func masterKeyKind() recordKind[directory.MasterKey] {
-	return recordKind[directory.MasterKey]{
+func masterKeyKind() recordKind[entity.MasterKey] {
+	return recordKind[entity.MasterKey]{
 		number: 24, name: tableMasterKeys, recovery: masterKeyRecovery(),
-		id: func(r *directory.MasterKey) []string { return []string{numberKey(r.Generation)} },
-		display: func(r *directory.MasterKey) (string, string) {
+		id: func(r *entity.MasterKey) []string { return []string{numberKey(r.Generation)} },
+		display: func(r *entity.MasterKey) (string, string) {
 			return "master key generation", fmt.Sprint(r.Generation)
 		},
-		owner:          func(r *directory.MasterKey) (string, string) { return r.Tenant, "" },
+		owner:          func(r *entity.MasterKey) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{kept: "the key stays in the HSMs until an operator retires it"},
-		material: &keyMaterial[directory.MasterKey]{
+		material: &keyMaterial[entity.MasterKey]{
 			// Each transfer is wrapped for the HSM of one node.
 			underOtherKeys: transferFields("Holders.Transfer"),
-			inventory: inventoryOf(tableMasterKeys, func(r *directory.MasterKey, found keys.Inventory) {
+			inventory: inventoryOf(tableMasterKeys, func(r *entity.MasterKey, found keys.Inventory) {
 				if r.ActiveAt != 0 && r.RetiredAt == 0 {
 					found[keys.MasterKeyName(r.Generation)] = keys.InventoryEntry{Count: 1}
 				}
@@ -172,15 +172,15 @@ func masterKeyKind() recordKind[directory.MasterKey] {
 	}
 }
 
-func custodiansKind() recordKind[directory.Custodians] {
-	return recordKind[directory.Custodians]{
+func custodiansKind() recordKind[entity.Custodians] {
+	return recordKind[entity.Custodians]{
 		number: 25, name: tableCustodians, recovery: custodiansRecovery(),
-		id:      func(*directory.Custodians) []string { return []string{""} },
-		display: func(r *directory.Custodians) (string, string) { return "custodian ceremony", r.ID },
-		material: &keyMaterial[directory.Custodians]{
+		id:      func(*entity.Custodians) []string { return []string{""} },
+		display: func(r *entity.Custodians) (string, string) { return "custodian ceremony", r.ID },
+		material: &keyMaterial[entity.Custodians]{
 			// The transfers are wrapped under the recovery key, whose private key is sealed under the shared secret.
 			underOtherKeys: append(transferFields("Keys.Transfer"), "PrivateKey"),
-			inventory: inventoryOf(tableCustodians, func(r *directory.Custodians, found keys.Inventory) {
+			inventory: inventoryOf(tableCustodians, func(r *entity.Custodians, found keys.Inventory) {
 				// A ceremony's shares decrypt only the backups created after it.
 				found["custodians/"+r.ID] = keys.InventoryEntry{Count: 1}
 			}),
@@ -190,27 +190,27 @@ func custodiansKind() recordKind[directory.Custodians] {
 	}
 }
 
-func auditLogKind() recordKind[directory.AuditLog] {
-	return recordKind[directory.AuditLog]{
-		number: 26, name: tableAuditLogs, recovery: recovery[directory.AuditLog]{class: classLocal},
-		id:      func(r *directory.AuditLog) []string { return []string{r.Origin} },
-		display: func(r *directory.AuditLog) (string, string) { return "audit log", r.Origin },
+func auditLogKind() recordKind[entity.AuditLog] {
+	return recordKind[entity.AuditLog]{
+		number: 26, name: tableAuditLogs, recovery: recovery[entity.AuditLog]{class: classLocal},
+		id:      func(r *entity.AuditLog) []string { return []string{r.Origin} },
+		display: func(r *entity.AuditLog) (string, string) { return "audit log", r.Origin },
 		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
 
-func auditMembershipKind() recordKind[directory.AuditMembership] {
-	return recordKind[directory.AuditMembership]{
-		number: 35, name: tableAuditMemberships, recovery: recovery[directory.AuditMembership]{class: classLocal},
-		id: func(r *directory.AuditMembership) []string { return []string{numberKey(r.Number)} },
-		display: func(r *directory.AuditMembership) (string, string) {
+func auditMembershipKind() recordKind[entity.AuditMembership] {
+	return recordKind[entity.AuditMembership]{
+		number: 35, name: tableAuditMemberships, recovery: recovery[entity.AuditMembership]{class: classLocal},
+		id: func(r *entity.AuditMembership) []string { return []string{numberKey(r.Number)} },
+		display: func(r *entity.AuditMembership) (string, string) {
 			return "audit membership", fmt.Sprint(r.Number)
 		},
 		none: noOwner | noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
 
-// transferFields returns the paths of the wrapped keys in the directory.KeyTransfer at the given path.
+// transferFields returns the paths of the wrapped keys in the entity.KeyTransfer at the given path.
 func transferFields(path string) []string {
 	return []string{path + ".Master", path + ".WrapPrivate", path + ".WrapSecret"}
 }

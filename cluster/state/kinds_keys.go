@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -21,13 +21,13 @@ func init() {
 	declare(keyDeletionKind())
 }
 
-func contextKind() recordKind[directory.Context] {
-	return recordKind[directory.Context]{
+func contextKind() recordKind[entity.Context] {
+	return recordKind[entity.Context]{
 		number: 3, name: tableContexts, recovery: contextRecovery(),
-		id:             func(r *directory.Context) []string { return []string{r.Tenant, r.Name} },
-		indexes:        secondaryIndexes[directory.Context]{indexOwner: {optional: true, unique: true, of: creatorKey}},
-		display:        func(r *directory.Context) (string, string) { return "context", r.Name },
-		owner:          func(r *directory.Context) (string, string) { return r.Tenant, "" },
+		id:             func(r *entity.Context) []string { return []string{r.Tenant, r.Name} },
+		indexes:        secondaryIndexes[entity.Context]{indexOwner: {optional: true, unique: true, of: creatorKey}},
+		display:        func(r *entity.Context) (string, string) { return "context", r.Name },
+		owner:          func(r *entity.Context) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{noun: "contexts"},
 		check:          (*consistencyChecker).checkContext,

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -16,15 +16,15 @@ func init() {
 	declare(secretVersionKind())
 }
 
-func storeKind() recordKind[directory.SecretStore] {
-	return recordKind[directory.SecretStore]{
+func storeKind() recordKind[entity.SecretStore] {
+	return recordKind[entity.SecretStore]{
 		number: 38, name: tableSecretStores, recovery: storeRecovery(),
-		id:             func(r *directory.SecretStore) []string { return []string{r.Tenant, r.Name} },
-		display:        func(r *directory.SecretStore) (string, string) { return "secret store", r.Name },
-		owner:          func(r *directory.SecretStore) (string, string) { return r.Tenant, r.CreatedBy },
+		id:             func(r *entity.SecretStore) []string { return []string{r.Tenant, r.Name} },
+		display:        func(r *entity.SecretStore) (string, string) { return "secret store", r.Name },
+		owner:          func(r *entity.SecretStore) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{noun: "stores"},
-		check: func(c *consistencyChecker, r *directory.SecretStore) {
+		check: func(c *consistencyChecker, r *entity.SecretStore) {
 			c.requireTenant(r.Tenant, "secret store "+r.Name)
 			if other := overlappingStore(c.view.txn, r); other != nil {
 				c.problem("the names of the secret stores %s and %s overlap", r.Name, other.Name)
@@ -35,11 +35,11 @@ func storeKind() recordKind[directory.SecretStore] {
 }
 
 // secretKind declares the metadata of secrets and KMIP objects.
-func secretKind() recordKind[directory.Secret] {
-	return recordKind[directory.Secret]{
+func secretKind() recordKind[entity.Secret] {
+	return recordKind[entity.Secret]{
 		number: 39, name: tableSecrets, recovery: secretRecovery(),
-		id: func(r *directory.Secret) []string { return []string{r.Tenant, r.Store, r.Path} },
-		indexes: secondaryIndexes[directory.Secret]{
+		id: func(r *entity.Secret) []string { return []string{r.Tenant, r.Store, r.Path} },
+		indexes: secondaryIndexes[entity.Secret]{
 			indexDestruction: {optional: true, of: tombstoneKey},
 			indexName:        {optional: true, custom: objectNameIndexer{}},
 			indexLocks:       {optional: true, of: lockKey},
@@ -47,67 +47,67 @@ func secretKind() recordKind[directory.Secret] {
 			indexMoved:       {optional: true, of: movedSecretKey},
 			indexErased:      {optional: true, of: erasedKey},
 		},
-		display: func(r *directory.Secret) (string, string) {
+		display: func(r *entity.Secret) (string, string) {
 			if r.Object != nil {
 				return "KMIP object", r.Name()
 			}
 			return "secret", r.Name()
 		},
-		owner:          func(r *directory.Secret) (string, string) { return r.Tenant, r.CreatedBy },
+		owner:          func(r *entity.Secret) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{count: countSecret},
 		check:          (*consistencyChecker).checkSecret,
-		deadline: &deadline[directory.Secret]{
-			at:         func(r *directory.Secret) *int64 { return &r.LocksDueAt },
+		deadline: &deadline[entity.Secret]{
+			at:         func(r *entity.Secret) *int64 { return &r.LocksDueAt },
 			index:      indexLocks,
-			candidates: func(t *TenantView, _ int64) []*directory.Secret { return listOf(nextLockDue(t.view.txn, t.id)) },
+			candidates: func(t *TenantView, _ int64) []*entity.Secret { return listOf(nextLockDue(t.view.txn, t.id)) },
 		},
 		none: noMaterial, // it is in the secret's versions
 	}
 }
 
 // secretVersionKind declares the values of secrets and the material of KMIP objects.
-func secretVersionKind() recordKind[directory.SecretVersion] {
-	return recordKind[directory.SecretVersion]{
+func secretVersionKind() recordKind[entity.SecretVersion] {
+	return recordKind[entity.SecretVersion]{
 		number: 40, name: tableSecretVersions, recovery: secretVersionRecovery(),
-		id: func(r *directory.SecretVersion) []string {
+		id: func(r *entity.SecretVersion) []string {
 			return []string{r.Tenant, r.Store, r.Path, numberKey(r.Number)}
 		},
-		indexes: secondaryIndexes[directory.SecretVersion]{
+		indexes: secondaryIndexes[entity.SecretVersion]{
 			indexDestruction: {optional: true, of: destructionKey},
 			indexMoved:       {optional: true, of: movedVersionKey},
 			indexUnpruned:    {optional: true, of: unprunedKey},
 		},
-		display: func(r *directory.SecretVersion) (string, string) {
+		display: func(r *entity.SecretVersion) (string, string) {
 			if r.KMIP {
 				return "material of KMIP object", r.Name()
 			}
 			return "secret version", fmt.Sprintf("%s v%d", r.Name(), r.Number)
 		},
-		owner:          func(r *directory.SecretVersion) (string, string) { return r.Tenant, r.CreatedBy },
+		owner:          func(r *entity.SecretVersion) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{count: countSecretVersion},
-		check: func(c *consistencyChecker, r *directory.SecretVersion) {
+		check: func(c *consistencyChecker, r *entity.SecretVersion) {
 			if s := secretOf(c.view.txn, r.SecretRef); s == nil || r.Number > s.Versions || r.KMIP != (s.Object != nil) {
 				c.problem("version %d of secret %s is unknown to its secret", r.Number, r.Name())
 			}
 		},
 		material: secretMaterial(),
-		deadline: &deadline[directory.SecretVersion]{
-			at:         func(r *directory.SecretVersion) *int64 { return &r.DestroyAt },
+		deadline: &deadline[entity.SecretVersion]{
+			at:         func(r *entity.SecretVersion) *int64 { return &r.DestroyAt },
 			index:      indexDestruction,
-			candidates: func(t *TenantView, _ int64) []*directory.SecretVersion { return listOf(t.NextSecretDestruction()) },
+			candidates: func(t *TenantView, _ int64) []*entity.SecretVersion { return listOf(t.NextSecretDestruction()) },
 		},
 	}
 }
 
-func secretMaterial() *keyMaterial[directory.SecretVersion] {
-	return &keyMaterial[directory.SecretVersion]{
+func secretMaterial() *keyMaterial[entity.SecretVersion] {
+	return &keyMaterial[entity.SecretVersion]{
 		fields: []string{"Sealed"},
-		needs: func(r *directory.SecretVersion, count needCounter) {
+		needs: func(r *entity.SecretVersion, count needCounter) {
 			count.sealed(r.Sealed, keys.NeedSecret, keys.StateUnknown)
 		},
-		inventory: inventoryOf(tableSecretVersions, func(r *directory.SecretVersion, found keys.Inventory) {
+		inventory: inventoryOf(tableSecretVersions, func(r *entity.SecretVersion, found keys.Inventory) {
 			generation, _ := keys.SealedUnder(r.Sealed)
 			name := fmt.Sprintf("secret/%s/%s/%d/%s", r.Tenant, sealedRef(r).Name(), r.Number, birthKey(r.Stamps))
 			found[name] = keys.InventoryEntry{Count: 1, Generation: generation}
@@ -130,15 +130,15 @@ func secretMaterial() *keyMaterial[directory.SecretVersion] {
 				add("%d secret versions", secrets)
 			}
 		},
-		reseal: &resealing[directory.SecretVersion]{
+		reseal: &resealing[entity.SecretVersion]{
 			in:    command.InSecret, // no secret exists before protocol version 4
-			id:    (*directory.SecretVersion).ID,
-			field: func(r *directory.SecretVersion) *[]byte { return &r.Sealed },
-			find: func(txn *memdb.Txn, tenant, id string) *directory.SecretVersion {
-				ref, number := directory.ParseSecretVersionID(tenant, id)
+			id:    (*entity.SecretVersion).ID,
+			field: func(r *entity.SecretVersion) *[]byte { return &r.Sealed },
+			find: func(txn *memdb.Txn, tenant, id string) *entity.SecretVersion {
+				ref, number := entity.ParseSecretVersionID(tenant, id)
 				return secretVersionOf(txn, resolveStore(txn, ref), number)
 			},
-			candidates: func(t *TenantView, _ func(uint32) bool) iter.Seq[*directory.SecretVersion] {
+			candidates: func(t *TenantView, _ func(uint32) bool) iter.Seq[*entity.SecretVersion] {
 				return t.SecretVersionsIn("")
 			},
 		},

@@ -2,7 +2,7 @@ package state
 
 import (
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -18,105 +18,105 @@ func init() {
 	declare(auditHoldKind())
 }
 
-func tenantKind() recordKind[directory.Tenant] {
-	return recordKind[directory.Tenant]{
+func tenantKind() recordKind[entity.Tenant] {
+	return recordKind[entity.Tenant]{
 		number: 2, name: tableTenants, recovery: tenantRecovery(),
-		id: func(r *directory.Tenant) []string { return []string{r.ID} },
-		indexes: secondaryIndexes[directory.Tenant]{
-			indexName: {unique: true, of: func(r *directory.Tenant) []string { return []string{r.Name} }},
+		id: func(r *entity.Tenant) []string { return []string{r.ID} },
+		indexes: secondaryIndexes[entity.Tenant]{
+			indexName: {unique: true, of: func(r *entity.Tenant) []string { return []string{r.Name} }},
 		},
-		display:        func(r *directory.Tenant) (string, string) { return "tenant", r.Name },
-		owner:          func(r *directory.Tenant) (string, string) { return r.ID, "" },
+		display:        func(r *entity.Tenant) (string, string) { return "tenant", r.Name },
+		owner:          func(r *entity.Tenant) (string, string) { return r.ID, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{noun: "tenants"},
-		deadline: &deadline[directory.Tenant]{
-			at:         func(r *directory.Tenant) *int64 { return &r.DeleteAt },
+		deadline: &deadline[entity.Tenant]{
+			at:         func(r *entity.Tenant) *int64 { return &r.DeleteAt },
 			index:      indexID,
-			candidates: func(t *TenantView, _ int64) []*directory.Tenant { return listOf(t.Record()) },
+			candidates: func(t *TenantView, _ int64) []*entity.Tenant { return listOf(t.Record()) },
 		},
 		none: noCheck | noMaterial,
 	}
 }
 
-func userKind() recordKind[directory.User] {
-	return recordKind[directory.User]{
+func userKind() recordKind[entity.User] {
+	return recordKind[entity.User]{
 		number: 6, name: tableUsers, recovery: userRecovery(),
-		id: func(r *directory.User) []string { return []string{r.ID} },
-		indexes: secondaryIndexes[directory.User]{
-			indexName: {unique: true, of: func(r *directory.User) []string { return []string{r.Tenant, r.Name} }},
-			indexIdentity: {optional: true, unique: true, of: func(r *directory.User) []string {
+		id: func(r *entity.User) []string { return []string{r.ID} },
+		indexes: secondaryIndexes[entity.User]{
+			indexName: {unique: true, of: func(r *entity.User) []string { return []string{r.Tenant, r.Name} }},
+			indexIdentity: {optional: true, unique: true, of: func(r *entity.User) []string {
 				return []string{r.Issuer, r.Tenant, r.Subject}
 			}},
-			indexTime:       {of: func(r *directory.User) []string { return []string{r.Tenant, signedKey(r.CreatedAt)} }},
+			indexTime:       {of: func(r *entity.User) []string { return []string{r.Tenant, signedKey(r.CreatedAt)} }},
 			indexPrivileged: {optional: true, of: privilegedKey},
-			indexOperator:   {optional: true, of: func(r *directory.User) []string { return keyIf(r.Has(directory.Operator), r.ID) }},
+			indexOperator:   {optional: true, of: func(r *entity.User) []string { return keyIf(r.Has(entity.Operator), r.ID) }},
 			indexLocal:      {optional: true, of: localNameKey},
 		},
-		display: func(r *directory.User) (string, string) { return "user", r.Name },
-		owner:   func(r *directory.User) (string, string) { return r.Tenant, "" },
+		display: func(r *entity.User) (string, string) { return "user", r.Name },
+		owner:   func(r *entity.User) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{cascade: func(txn *memdb.Txn, tenant string) {
-			for _, r := range all[directory.User](txn, tableUsers, indexName+"_prefix", tenant) {
+			for _, r := range all[entity.User](txn, tableUsers, indexName+"_prefix", tenant) {
 				dropUser(txn, r)
 			}
 		}},
 		quota: &quota{noun: "users"},
-		check: func(c *consistencyChecker, r *directory.User) {
+		check: func(c *consistencyChecker, r *entity.User) {
 			c.requireTenant(r.Tenant, "user "+r.ID)
 		},
 		none: noMaterial | noDeadline,
 	}
 }
 
-func deletedUserKind() recordKind[directory.DeletedUser] {
-	return recordKind[directory.DeletedUser]{
+func deletedUserKind() recordKind[entity.DeletedUser] {
+	return recordKind[entity.DeletedUser]{
 		number: 42, name: tableDeletedUsers, recovery: deletedUserRecovery(),
-		id: func(r *directory.DeletedUser) []string { return []string{r.Tenant, r.ID} },
-		indexes: secondaryIndexes[directory.DeletedUser]{
-			indexOwner: {of: func(r *directory.DeletedUser) []string { return []string{r.ID} }},
+		id: func(r *entity.DeletedUser) []string { return []string{r.Tenant, r.ID} },
+		indexes: secondaryIndexes[entity.DeletedUser]{
+			indexOwner: {of: func(r *entity.DeletedUser) []string { return []string{r.ID} }},
 		},
-		display:        func(r *directory.DeletedUser) (string, string) { return "deleted user", r.Name },
-		owner:          func(r *directory.DeletedUser) (string, string) { return r.Tenant, "" },
+		display:        func(r *entity.DeletedUser) (string, string) { return "deleted user", r.Name },
+		owner:          func(r *entity.DeletedUser) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
-		check: func(c *consistencyChecker, r *directory.DeletedUser) {
+		check: func(c *consistencyChecker, r *entity.DeletedUser) {
 			c.requireTenant(r.Tenant, "deleted user "+r.ID)
 		},
 		none: noQuota | noMaterial | noDeadline, // rememberUser limits their number
 	}
 }
 
-func sessionKind() recordKind[directory.Session] {
-	return recordKind[directory.Session]{
+func sessionKind() recordKind[entity.Session] {
+	return recordKind[entity.Session]{
 		number: 7, name: tableSessions,
-		recovery: signInRecovery(tableSessions, func(r *directory.Session) *stamp.Set { return &r.Stamps }),
-		id:       func(r *directory.Session) []string { return []string{string(r.Hash[:])} },
-		indexes: secondaryIndexes[directory.Session]{
-			indexOwner: {of: func(r *directory.Session) []string { return []string{r.User} }},
+		recovery: signInRecovery(tableSessions, func(r *entity.Session) *stamp.Set { return &r.Stamps }),
+		id:       func(r *entity.Session) []string { return []string{string(r.Hash[:])} },
+		indexes: secondaryIndexes[entity.Session]{
+			indexOwner: {of: func(r *entity.Session) []string { return []string{r.User} }},
 		},
-		display:        func(r *directory.Session) (string, string) { return "session of user", r.User },
-		owner:          func(r *directory.Session) (string, string) { return r.Tenant, "" },
+		display:        func(r *entity.Session) (string, string) { return "session of user", r.User },
+		owner:          func(r *entity.Session) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{with: tableUsers},
-		check: func(c *consistencyChecker, r *directory.Session) {
+		check: func(c *consistencyChecker, r *entity.Session) {
 			c.checkUser(r.Tenant, r.User, "a session")
 		},
 		none: noQuota | noMaterial | noDeadline,
 	}
 }
 
-func invitationKind() recordKind[directory.Invitation] {
-	return recordKind[directory.Invitation]{
+func invitationKind() recordKind[entity.Invitation] {
+	return recordKind[entity.Invitation]{
 		number: 13, name: tableInvitations,
-		recovery: signInRecovery(tableInvitations, func(r *directory.Invitation) *stamp.Set { return &r.Stamps }),
-		id:       func(r *directory.Invitation) []string { return []string{r.Tenant, r.ID} },
-		indexes: secondaryIndexes[directory.Invitation]{
-			indexOwner: {optional: true, of: func(r *directory.Invitation) []string { return []string{r.CreatedBy} }},
-			indexCode: {unique: true, of: func(r *directory.Invitation) []string {
+		recovery: signInRecovery(tableInvitations, func(r *entity.Invitation) *stamp.Set { return &r.Stamps }),
+		id:       func(r *entity.Invitation) []string { return []string{r.Tenant, r.ID} },
+		indexes: secondaryIndexes[entity.Invitation]{
+			indexOwner: {optional: true, of: func(r *entity.Invitation) []string { return []string{r.CreatedBy} }},
+			indexCode: {unique: true, of: func(r *entity.Invitation) []string {
 				return []string{string(r.Hash[:])}
 			}},
 		},
-		display:        func(r *directory.Invitation) (string, string) { return "invitation", r.ID },
-		owner:          func(r *directory.Invitation) (string, string) { return r.Tenant, r.CreatedBy },
+		display:        func(r *entity.Invitation) (string, string) { return "invitation", r.ID },
+		owner:          func(r *entity.Invitation) (string, string) { return r.Tenant, r.CreatedBy },
 		tenantDeletion: tenantDeletion{index: indexID},
-		check: func(c *consistencyChecker, r *directory.Invitation) {
+		check: func(c *consistencyChecker, r *entity.Invitation) {
 			c.requireTenant(r.Tenant, "invitation "+r.ID)
 		},
 		none: noQuota | noMaterial | noDeadline,
@@ -124,21 +124,21 @@ func invitationKind() recordKind[directory.Invitation] {
 }
 
 // deviceKind declares device logins. One has no tenant until a user approves or denies it.
-func deviceKind() recordKind[directory.Device] {
-	return recordKind[directory.Device]{
-		number: 14, name: tableDevices, recovery: recovery[directory.Device]{class: classEphemeral},
-		id: func(r *directory.Device) []string { return []string{string(r.Hash[:])} },
-		indexes: secondaryIndexes[directory.Device]{
-			indexCode:  {unique: true, of: func(r *directory.Device) []string { return []string{r.UserCode} }},
-			indexOwner: {optional: true, of: func(r *directory.Device) []string { return []string{r.User} }},
-			indexTime:  {of: func(r *directory.Device) []string { return []string{signedKey(r.ExpiresAt)} }},
+func deviceKind() recordKind[entity.Device] {
+	return recordKind[entity.Device]{
+		number: 14, name: tableDevices, recovery: recovery[entity.Device]{class: classEphemeral},
+		id: func(r *entity.Device) []string { return []string{string(r.Hash[:])} },
+		indexes: secondaryIndexes[entity.Device]{
+			indexCode:  {unique: true, of: func(r *entity.Device) []string { return []string{r.UserCode} }},
+			indexOwner: {optional: true, of: func(r *entity.Device) []string { return []string{r.User} }},
+			indexTime:  {of: func(r *entity.Device) []string { return []string{signedKey(r.ExpiresAt)} }},
 		},
-		display: func(r *directory.Device) (string, string) { return "device login from", r.Source },
-		owner:   func(r *directory.Device) (string, string) { return r.Tenant, "" },
+		display: func(r *entity.Device) (string, string) { return "device login from", r.Source },
+		owner:   func(r *entity.Device) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{cascade: func(txn *memdb.Txn, tenant string) {
-			dropWhere(txn, tableDevices, func(r *directory.Device) bool { return r.Tenant == tenant }, indexID)
+			dropWhere(txn, tableDevices, func(r *entity.Device) bool { return r.Tenant == tenant }, indexID)
 		}},
-		check: func(c *consistencyChecker, r *directory.Device) {
+		check: func(c *consistencyChecker, r *entity.Device) {
 			if r.User != "" {
 				c.checkUser(r.Tenant, r.User, "a device login")
 			}
@@ -148,48 +148,48 @@ func deviceKind() recordKind[directory.Device] {
 	}
 }
 
-func policyKind() recordKind[directory.Policy] {
-	return recordKind[directory.Policy]{
+func policyKind() recordKind[entity.Policy] {
+	return recordKind[entity.Policy]{
 		number: 15, name: tablePolicies, recovery: policyRecovery(),
-		id:             func(r *directory.Policy) []string { return []string{r.Tenant, r.Name} },
-		display:        func(r *directory.Policy) (string, string) { return "policy", r.Name },
-		owner:          func(r *directory.Policy) (string, string) { return r.Tenant, "" },
+		id:             func(r *entity.Policy) []string { return []string{r.Tenant, r.Name} },
+		display:        func(r *entity.Policy) (string, string) { return "policy", r.Name },
+		owner:          func(r *entity.Policy) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
-		check: func(c *consistencyChecker, r *directory.Policy) {
+		check: func(c *consistencyChecker, r *entity.Policy) {
 			c.requireTenant(r.Tenant, "policy "+r.Name)
 		},
 		none: noQuota | noMaterial | noDeadline,
 	}
 }
 
-func approvalKind() recordKind[directory.Approval] {
-	return recordKind[directory.Approval]{
+func approvalKind() recordKind[entity.Approval] {
+	return recordKind[entity.Approval]{
 		number: 17, name: tableApprovals, recovery: approvalRecovery(),
-		id: func(r *directory.Approval) []string { return []string{r.Tenant, r.ID} },
-		indexes: secondaryIndexes[directory.Approval]{
-			indexPending: {optional: true, of: func(r *directory.Approval) []string {
-				return keyIf(r.State == directory.ApprovalPending, r.Tenant)
+		id: func(r *entity.Approval) []string { return []string{r.Tenant, r.ID} },
+		indexes: secondaryIndexes[entity.Approval]{
+			indexPending: {optional: true, of: func(r *entity.Approval) []string {
+				return keyIf(r.State == entity.ApprovalPending, r.Tenant)
 			}},
 		},
-		display:        func(r *directory.Approval) (string, string) { return "approval request", r.ID },
-		owner:          func(r *directory.Approval) (string, string) { return r.Tenant, r.Requester },
+		display:        func(r *entity.Approval) (string, string) { return "approval request", r.ID },
+		owner:          func(r *entity.Approval) (string, string) { return r.Tenant, r.Requester },
 		tenantDeletion: tenantDeletion{index: indexID},
-		check: func(c *consistencyChecker, r *directory.Approval) {
+		check: func(c *consistencyChecker, r *entity.Approval) {
 			c.requireTenant(r.Tenant, "approval "+r.ID)
 		},
 		none: noQuota | noMaterial | noDeadline,
 	}
 }
 
-func auditHoldKind() recordKind[directory.AuditHold] {
-	return recordKind[directory.AuditHold]{
+func auditHoldKind() recordKind[entity.AuditHold] {
+	return recordKind[entity.AuditHold]{
 		number: 27, name: tableAuditHolds, recovery: auditHoldRecovery(),
-		id: func(r *directory.AuditHold) []string { return []string{r.ID} },
-		indexes: secondaryIndexes[directory.AuditHold]{
-			indexName: {unique: true, of: func(r *directory.AuditHold) []string { return []string{r.Tenant, r.Name} }},
+		id: func(r *entity.AuditHold) []string { return []string{r.ID} },
+		indexes: secondaryIndexes[entity.AuditHold]{
+			indexName: {unique: true, of: func(r *entity.AuditHold) []string { return []string{r.Tenant, r.Name} }},
 		},
-		display:        func(r *directory.AuditHold) (string, string) { return "legal hold", r.Name },
-		owner:          func(r *directory.AuditHold) (string, string) { return r.Tenant, r.By },
+		display:        func(r *entity.AuditHold) (string, string) { return "legal hold", r.Name },
+		owner:          func(r *entity.AuditHold) (string, string) { return r.Tenant, r.By },
 		tenantDeletion: tenantDeletion{index: indexName},
 		none:           noQuota | noCheck | noMaterial | noDeadline,
 	}

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -214,10 +214,10 @@ func TestIncompleteDeclarationsAreRejected(t *testing.T) {
 
 func TestCheckOfOneRecord(t *testing.T) {
 	view, policies := NewView(world(t), 0), tableNamed(tablePolicies)
-	if got := policies.check(view, nil, &directory.Policy{Tenant: "ten-a", Name: "hours"}); len(got) != 0 {
+	if got := policies.check(view, nil, &entity.Policy{Tenant: "ten-a", Name: "hours"}); len(got) != 0 {
 		t.Errorf("a valid policy has the problems %q", got)
 	}
-	orphan := &directory.Policy{Tenant: "ten-z", Name: "hours"}
+	orphan := &entity.Policy{Tenant: "ten-z", Name: "hours"}
 	for _, visible := range []bool{true, false} {
 		got := policies.check(view, func(string) bool { return visible }, orphan)
 		if len(got) != 1 || strings.Contains(got[0], "hours") != visible {

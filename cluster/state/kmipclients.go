@@ -6,15 +6,15 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var invalidKMIPClient = rejection(fault.Malformed, "the KMIP client is not valid")
 
 // validKMIPCertificate reports whether a certificate, which may be nil, can be stored for the given key hash. The state
 // machine does not parse it, because the result could differ between Go versions.
-func validKMIPCertificate(txn *memdb.Txn, c *directory.KMIPCertificate, key []byte) bool {
-	return c == nil || since4(txn) && len(key) > 0 && len(c.DER) > 0 && len(c.DER) <= directory.MaxKMIPCertificateBytes
+func validKMIPCertificate(txn *memdb.Txn, c *entity.KMIPCertificate, key []byte) bool {
+	return c == nil || since4(txn) && len(key) > 0 && len(c.DER) > 0 && len(c.DER) <= entity.MaxKMIPCertificateBytes
 }
 
 func enrollKMIPClient(txn *memdb.Txn, c command.EnrollKMIPClient) command.Outcome {
@@ -54,5 +54,5 @@ func renewKMIPCertificate(txn *memdb.Txn, c command.RenewKMIPCertificate) comman
 	case !bytes.Equal(a.Certificate, c.Key):
 		return rejection(fault.Conflict, "the key of the KMIP client was replaced concurrently")
 	}
-	return replace(txn, tableApplications, a, func(n *directory.Application) { n.KMIPCertificate = &c.Certificate })
+	return replace(txn, tableApplications, a, func(n *entity.Application) { n.KMIPCertificate = &c.Certificate })
 }

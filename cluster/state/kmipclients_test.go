@@ -8,19 +8,19 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func kmipCertificate(n byte) *directory.KMIPCertificate {
-	return &directory.KMIPCertificate{DER: statetest.Fill(40, n), NotAfter: int64(n)}
+func kmipCertificate(n byte) *entity.KMIPCertificate {
+	return &entity.KMIPCertificate{DER: statetest.Fill(40, n), NotAfter: int64(n)}
 }
 
 func enrollment(change func(*command.EnrollKMIPClient)) command.Command {
 	a := statetest.NewApplication("ten-a", "app-array").Application
 	a.Certificate, a.KMIPCertificate = statetest.Fill(32, 70), kmipCertificate(1)
-	a.SecretGrants = []directory.SecretGrant{{Store: "array", Path: "*", Read: true}}
+	a.SecretGrants = []entity.SecretGrant{{Store: "array", Path: "*", Read: true}}
 	c := command.EnrollKMIPClient{
-		Application: a, Store: &directory.SecretStore{Tenant: "ten-a", Name: "array", ID: "store-array", KMIP: true},
+		Application: a, Store: &entity.SecretStore{Tenant: "ten-a", Name: "array", ID: "store-array", KMIP: true},
 	}
 	change(&c)
 	return c
@@ -54,7 +54,7 @@ func TestKMIPClientRejections(t *testing.T) {
 			c.Store, c.Application.SecretGrants[0].Store = nil, statetest.Cellar
 		}), fault.Malformed, "KMIP client is not valid", empty},
 		"large certificate": {enrollment(func(c *command.EnrollKMIPClient) {
-			c.Application.KMIPCertificate.DER = make([]byte, directory.MaxKMIPCertificateBytes+1)
+			c.Application.KMIPCertificate.DER = make([]byte, entity.MaxKMIPCertificateBytes+1)
 		}), fault.Malformed, "KMIP client is not valid", empty},
 		"renewal for a replaced key": {renewal(71), fault.Conflict, "replaced concurrently", enrolled},
 	})
@@ -66,7 +66,7 @@ func TestKMIPClientRejections(t *testing.T) {
 }
 
 func TestRestoreKeepsTheCurrentKMIPCertificate(t *testing.T) {
-	rekey := func(c *directory.KMIPCertificate) command.Command {
+	rekey := func(c *entity.KMIPCertificate) command.Command {
 		return command.SetApplicationKey{
 			Tenant: "ten-a", Application: "app-array", KeyID: "kid-2", Certificate: statetest.Fill(32, 71), KMIPCertificate: c,
 		}
@@ -75,7 +75,7 @@ func TestRestoreKeepsTheCurrentKMIPCertificate(t *testing.T) {
 	reuse := enrollment(func(c *command.EnrollKMIPClient) { c.Application.ID, c.Store = "app-next", nil })
 	for name, c := range map[string]struct {
 		since []command.Command
-		want  *directory.KMIPCertificate
+		want  *entity.KMIPCertificate
 	}{
 		"renewed": {[]command.Command{renewal(70)}, kmipCertificate(2)}, "new key": {[]command.Command{rekey(kmipCertificate(3))}, kmipCertificate(3)},
 		"no certificate": {[]command.Command{rekey(nil)}, nil},
@@ -106,7 +106,7 @@ func TestRestoreReportsThatAnApplicationKeepsItsKey(t *testing.T) {
 		mustApply(t, db, afterVersion4(t, enrollArray, c.since)...)
 		mustApply(t, earlier, afterVersion4(t, enrollment(func(e *command.EnrollKMIPClient) { e.Application.Description = c.description }))...)
 		b := takeBackup(t, earlier)
-		mustApply(t, db, command.RecordBackup{Run: directory.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}})
+		mustApply(t, db, command.RecordBackup{Run: entity.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}})
 		if lost, _ := changedBy(b, NewView(db, 60)); (len(lost) == 0) != (c.want == "") || !strings.HasSuffix(strings.Join(lost, ""), c.want) {
 			t.Errorf("%T: got %q, want %q", c.since, lost, c.want)
 		}

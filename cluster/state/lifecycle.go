@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -28,7 +28,7 @@ func activeKey(txn *memdb.Txn, v *keys.Version) string {
 		}
 		return ""
 	}
-	if c := first[directory.Context](txn, tableContexts, indexID, v.Tenant, v.Context); c != nil {
+	if c := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context); c != nil {
 		return c.ActiveKey
 	}
 	return ""
@@ -107,14 +107,14 @@ func setMinimumVersion(txn *memdb.Txn, c command.SetMinimumVersion) command.Outc
 		}
 		return replace(txn, tableObjects, o, func(n *keys.Object) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
 	}
-	before := first[directory.Context](txn, tableContexts, indexID, c.Tenant, c.Context)
+	before := first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Context)
 	switch {
 	case before == nil:
 		return contextNotFound
 	case c.Minimum > before.Versions:
 		return rejection(fault.Conflict, "the context has no such version")
 	}
-	return replace(txn, tableContexts, before, func(n *directory.Context) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
+	return replace(txn, tableContexts, before, func(n *entity.Context) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
 }
 
 func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
 )
@@ -35,7 +35,7 @@ var noApprovals = statetest.Settings(2)
 
 func TestLifecycleRefuses(t *testing.T) {
 	old, active, object := statetest.OrchardKey(1, 1), statetest.OrchardKey(1, 2), statetest.OrchardKey(1, 3)
-	long := strings.Repeat("r", directory.ReasonMax+1)
+	long := strings.Repeat("r", entity.ReasonMax+1)
 	schedule := func(f func(*command.ScheduleDestruction)) command.Command {
 		return statetest.Changed(statetest.Destruction("ten-a", old), f)
 	}
@@ -227,7 +227,7 @@ func TestDestructionLooksAtTheState(t *testing.T) {
 // record.
 func TestDestructionOfEachKind(t *testing.T) {
 	deterministic := statetest.Changed(statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), func(c *command.CreateContext) {
-		c.Context.Derivation, c.Version.Salt = directory.Deterministic, nil
+		c.Context.Derivation, c.Version.Salt = entity.Deterministic, nil
 	})
 	wrapped := statetest.NewKey("ten-a", statetest.Orchard, "wrapped", statetest.OrchardKey(1, 8))
 	wrapped.Object.Protection, wrapped.Version.Wrapped, wrapped.Version.Sealed = keys.HSM, wrapped.Version.Sealed, nil

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -25,29 +25,29 @@ func TestLookupsEqualScans(t *testing.T) {
 			for _, n := range names.Draw(t, "records") {
 				a := statetest.NewApplication(tenant, tenant+n, names.Draw(t, "grants")...).Application
 				for _, p := range rapid.SliceOfN(prefix, 0, 2).Draw(t, "prefixes") {
-					a.PrefixGrants = append(a.PrefixGrants, directory.PrefixGrant{Prefix: p})
+					a.PrefixGrants = append(a.PrefixGrants, entity.PrefixGrant{Prefix: p})
 				}
 				creator := rapid.SampledFrom([]string{"", "x", "xx"}).Draw(t, "creator")
 				insert(txn, tableApplications, &a)
-				insert(txn, tableContexts, &directory.Context{Tenant: tenant, Name: n, Transit: &directory.TransitKey{CreatedBy: creator}})
-				insert(txn, tableUsers, &directory.User{ID: a.ID, Tenant: tenant, Name: n, CreatedAt: rapid.Int64Range(-2, 2).Draw(t, "at")})
+				insert(txn, tableContexts, &entity.Context{Tenant: tenant, Name: n, Transit: &entity.TransitKey{CreatedBy: creator}})
+				insert(txn, tableUsers, &entity.User{ID: a.ID, Tenant: tenant, Name: n, CreatedAt: rapid.Int64Range(-2, 2).Draw(t, "at")})
 			}
-			insert(txn, tableTenants, &directory.Tenant{ID: tenant, Name: tenant})
+			insert(txn, tableTenants, &entity.Tenant{ID: tenant, Name: tenant})
 		}
-		v, span := ViewInTxn(txn, 0).Tenant("t"), directory.Span{Prefix: prefix.Draw(t, "prefix"), After: prefix.Draw(t, "after")}
-		ungranted := func(a *directory.Application, c *directory.Context) bool {
+		v, span := ViewInTxn(txn, 0).Tenant("t"), entity.Span{Prefix: prefix.Draw(t, "prefix"), After: prefix.Draw(t, "after")}
+		ungranted := func(a *entity.Application, c *entity.Context) bool {
 			_, granted := a.EffectiveGrant(c.Name)
 			return !granted
 		}
 		for _, a := range v.Applications() {
-			want := slices.DeleteFunc(slices.Collect(v.ContextsIn(span)), func(c *directory.Context) bool { return ungranted(a, c) })
+			want := slices.DeleteFunc(slices.Collect(v.ContextsIn(span)), func(c *entity.Context) bool { return ungranted(a, c) })
 			if !slices.Equal(slices.Collect(v.ContextsGrantedTo(a, span)), want) {
 				t.Errorf("wrong contexts for %s", a.ID)
 			}
 		}
 		var created uint32
 		for _, c := range v.Contexts() {
-			want := slices.DeleteFunc(v.Applications(), func(a *directory.Application) bool { return ungranted(a, c) })
+			want := slices.DeleteFunc(v.Applications(), func(a *entity.Application) bool { return ungranted(a, c) })
 			if !slices.Equal(v.ContextGrantees(c.Name), want) || v.ContextGranteeCount(c.Name) != len(want) {
 				t.Errorf("wrong grantees for %s", c.Name)
 			}
@@ -56,8 +56,8 @@ func TestLookupsEqualScans(t *testing.T) {
 			}
 		}
 		for _, limit := range []uint32{created, created + 1} {
-			grants := []directory.PrefixGrant{{Prefix: span.Prefix, Manage: true, MaxKeys: limit}}
-			if belowKeyQuota(txn, &directory.Application{ID: "x", Tenant: "t", PrefixGrants: grants}, span.Prefix+"c") != (created < limit) {
+			grants := []entity.PrefixGrant{{Prefix: span.Prefix, Manage: true, MaxKeys: limit}}
+			if belowKeyQuota(txn, &entity.Application{ID: "x", Tenant: "t", PrefixGrants: grants}, span.Prefix+"c") != (created < limit) {
 				t.Errorf("wrong verdict for %d of %d keys", created, limit)
 			}
 		}
@@ -73,19 +73,19 @@ func TestBulkReadsEqualLookups(t *testing.T) {
 		txn := New().Txn(true)
 		for _, n := range rapid.SliceOfNDistinct(name, 1, 6, rapid.ID).Draw(t, "records") {
 			tenant := rapid.SampledFrom([]string{"t", "tt"}).Draw(t, "tenant")
-			insert(txn, tableApplications, &directory.Application{ID: n, Tenant: tenant, Name: n, CreatedBy: "u"})
-			insert(txn, tableRefresh, &directory.RefreshFamily{ID: n, Tenant: tenant, Application: name.Draw(t, "application")})
+			insert(txn, tableApplications, &entity.Application{ID: n, Tenant: tenant, Name: n, CreatedBy: "u"})
+			insert(txn, tableRefresh, &entity.RefreshFamily{ID: n, Tenant: tenant, Application: name.Draw(t, "application")})
 			insert(txn, tableObjects, &keys.Object{Tenant: tenant, Name: n, Context: name.Draw(t, "context")})
 			insert(txn, tableUsage, &keys.Usage{Key: n, Tenant: tenant, Protected: 7})
 		}
 		v, asked := ViewInTxn(txn, 0).Tenant("t"), name.Draw(t, "asked")
-		var got, want []*directory.RefreshFamily
+		var got, want []*entity.RefreshFamily
 		for _, a := range v.Applications() {
 			want = append(want, v.RefreshFamilies(a.ID)...)
 		}
-		response := credential.ForUser(credentialsIn(txn), &directory.User{ID: "u", Tenant: "t"}, credential.Options{Applications: true})
+		response := credential.ForUser(credentialsIn(txn), &entity.User{ID: "u", Tenant: "t"}, credential.Options{Applications: true})
 		for _, c := range response.Selected(credential.RefreshToken) {
-			got = append(got, c.Record.(*directory.RefreshFamily))
+			got = append(got, c.Record.(*entity.RefreshFamily))
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("selected %v, want %v", got, want)
@@ -106,7 +106,7 @@ func TestDueByVisitsNoUnscheduledRecord(t *testing.T) {
 		db, n := New(), new(atomic.Int64)
 		edit(db, func(txn *memdb.Txn) { statetest.Padding{Tenant: "t", Records: records, KMIPStore: "k"}.Insert(t, txn) })
 		db.CountVisits(n)
-		NewView(db, 0).DueBy("t", directory.NoExpiry)
+		NewView(db, 0).DueBy("t", entity.NoExpiry)
 		return n.Load()
 	}
 	if few, many := visits(1), visits(50); few != many {
@@ -121,11 +121,11 @@ func TestCandidatesIncludeEveryMatch(t *testing.T) {
 		txn := New().Txn(true)
 		for _, n := range rapid.SliceOfNDistinct(name, 1, 10, rapid.ID).Draw(t, "records") {
 			insert(txn, tableObjects, &keys.Object{Tenant: "t", Name: n, Context: name.Draw(t, "context")})
-			insert(txn, tableBindings, &directory.WorkloadBinding{Tenant: "t", ID: n, Issuer: "i", Subject: subject.Draw(t, "bound")})
+			insert(txn, tableBindings, &entity.WorkloadBinding{Tenant: "t", ID: n, Issuer: "i", Subject: subject.Draw(t, "bound")})
 		}
-		v, span := ViewInTxn(txn, 0).Tenant("t"), directory.Span{Prefix: prefix.Draw(t, "prefix"), After: prefix.Draw(t, "after")}
+		v, span := ViewInTxn(txn, 0).Tenant("t"), entity.Span{Prefix: prefix.Draw(t, "prefix"), After: prefix.Draw(t, "after")}
 		a := statetest.NewApplication("t", "app", name.Draw(t, "grant")).Application
-		a.PrefixGrants = []directory.PrefixGrant{{Prefix: prefix.Draw(t, "granted prefix")}}
+		a.PrefixGrants = []entity.PrefixGrant{{Prefix: prefix.Draw(t, "granted prefix")}}
 		ungranted := func(o *keys.Object) bool {
 			_, granted := a.EffectiveGrant(o.Context)
 			return !granted
@@ -134,12 +134,12 @@ func TestCandidatesIncludeEveryMatch(t *testing.T) {
 		if !slices.Equal(slices.DeleteFunc(got, ungranted), slices.DeleteFunc(want, ungranted)) {
 			t.Error("wrong named keys")
 		}
-		b := &directory.WorkloadBinding{Tenant: "t", Issuer: "i", Subject: subject.Draw(t, "subject")}
-		misses := func(other *directory.WorkloadBinding) bool { return !other.MatchesSubject(b.Subject) }
+		b := &entity.WorkloadBinding{Tenant: "t", Issuer: "i", Subject: subject.Draw(t, "subject")}
+		misses := func(other *entity.WorkloadBinding) bool { return !other.MatchesSubject(b.Subject) }
 		if !slices.Equal(slices.DeleteFunc(v.BindingCandidates("i", b.Subject), misses), slices.DeleteFunc(v.IssuerBindings("i"), misses)) {
 			t.Error("wrong matching bindings")
 		}
-		disjoint := func(other *directory.WorkloadBinding) bool { return !other.Overlaps(b) }
+		disjoint := func(other *entity.WorkloadBinding) bool { return !other.Overlaps(b) }
 		if !slices.Equal(slices.DeleteFunc(mayOverlap(txn, b), disjoint), slices.DeleteFunc(v.IssuerBindings("i"), disjoint)) {
 			t.Error("wrong overlapping bindings")
 		}
@@ -152,10 +152,10 @@ func TestLoginLookupsVisitNoUnrelatedRecord(t *testing.T) {
 		edit(db, func(txn *memdb.Txn) {
 			for i := range records {
 				id := "A" + strings.Repeat("x", i)
-				insert(txn, tableUsers, &directory.User{Tenant: "t", ID: id, Name: id})
-				insert(txn, tableBindings, &directory.WorkloadBinding{Tenant: "t", ID: id, Issuer: "i", Subject: id + ":*"})
+				insert(txn, tableUsers, &entity.User{Tenant: "t", ID: id, Name: id})
+				insert(txn, tableBindings, &entity.WorkloadBinding{Tenant: "t", ID: id, Issuer: "i", Subject: id + ":*"})
 			}
-			insert(txn, tableUsers, &directory.User{Tenant: "t", ID: "federated", Name: "a", Issuer: "i"})
+			insert(txn, tableUsers, &entity.User{Tenant: "t", ID: "federated", Name: "a", Issuer: "i"})
 		})
 		db.CountVisits(n)
 		v := NewView(db, 0).Tenant("t")

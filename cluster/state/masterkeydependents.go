@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -75,7 +75,7 @@ func (k *recordKind[R]) generationsOf(record any) (generations []uint32) {
 
 // countDiskNeeds counts the master key generations under which the members' disks are encrypted.
 func countDiskNeeds(txn *memdb.Txn, count needCounter) {
-	later := all[directory.MasterKey](txn, tableMasterKeys, indexID)
+	later := all[entity.MasterKey](txn, tableMasterKeys, indexID)
 	for _, member := range activeMembers(txn) {
 		count(1, keys.Need{What: keys.NeedStorage}, 1)
 		// After a rotation, each node re-encrypts its disk under the cluster's new master key. Until it finishes, a

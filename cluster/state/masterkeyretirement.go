@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -15,7 +15,7 @@ import (
 // abandoned as lost, it also deletes the copy that is wrapped under the custodians' recovery key. Backups created under
 // that generation still contain their own copy.
 func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome {
-	m, by := masterKeyOf(txn, c.Generation), first[directory.User](txn, tableUsers, indexID, c.By)
+	m, by := masterKeyOf(txn, c.Generation), first[entity.User](txn, tableUsers, indexID, c.By)
 	switch {
 	case m == nil:
 		return masterKeyNotFound
@@ -40,27 +40,27 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		}
 		return rejection(fault.Conflict, fmt.Sprintf("%d records need this master key still: 'cryptoserve cluster master-key' says which", count))
 	}
-	var asked *directory.User
+	var asked *entity.User
 	if id := m.RetireRequester(c.At, c.Abandon); id != "" {
-		asked = first[directory.User](txn, tableUsers, indexID, id)
+		asked = first[entity.User](txn, tableUsers, indexID, id)
 	}
 	if !dualControl(txn, c.At).Satisfied(asked, by) {
-		return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) {
+		return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
 			n.RetireBy, n.RetireAskedAt, n.Abandon = c.By, c.At, c.Abandon
 		})
 	}
 	if !c.Abandon { // the custodians' copy of a lost key may be the last one
 		dropCustodianCopy(txn, m.Generation)
 	}
-	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) {
+	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
 		n.RetiredAt, n.RetireBy, n.RetireAskedAt, n.Abandon = c.At, "", 0, c.Abandon
 	})
 }
 
 func dropCustodianCopy(txn *memdb.Txn, generation uint32) {
 	if now := custodiansOf(txn); now != nil && now.Wrapped(generation) != nil {
-		replace(txn, tableCustodians, now, func(n *directory.Custodians) {
-			n.Keys = slices.DeleteFunc(slices.Clone(now.Keys), func(k directory.CustodianKeys) bool {
+		replace(txn, tableCustodians, now, func(n *entity.Custodians) {
+			n.Keys = slices.DeleteFunc(slices.Clone(now.Keys), func(k entity.CustodianKeys) bool {
 				return k.Generation == generation
 			})
 		})
@@ -73,7 +73,7 @@ const masterKeyDrainMillis = 10 * 60 * 1000
 
 // recentlyReplaced reports whether master key m was replaced so recently that a request in flight may still create a
 // record under it. A replacement time far in the future was written by a wrong clock and is ignored.
-func recentlyReplaced(txn *memdb.Txn, m *directory.MasterKey, now int64) bool {
+func recentlyReplaced(txn *memdb.Txn, m *entity.MasterKey, now int64) bool {
 	at := replacedAt(txn, m)
 	return at != 0 && now < at+masterKeyDrainMillis && (at <= now+masterKeyDrainMillis || !since4(txn))
 }
@@ -81,8 +81,8 @@ func recentlyReplaced(txn *memdb.Txn, m *directory.MasterKey, now int64) bool {
 // replacedAt returns when the given master key was replaced: the activation time of the next generation with the same
 // owner (the cluster or a tenant). It returns 0 if there is no such generation, for example because the tenant was
 // deleted.
-func replacedAt(txn *memdb.Txn, before *directory.MasterKey) int64 {
-	for _, m := range all[directory.MasterKey](txn, tableMasterKeys, indexID) {
+func replacedAt(txn *memdb.Txn, before *entity.MasterKey) int64 {
+	for _, m := range all[entity.MasterKey](txn, tableMasterKeys, indexID) {
 		if m.Tenant == before.Tenant && m.Generation > before.Generation && m.ActiveAt != 0 {
 			return m.ActiveAt
 		}

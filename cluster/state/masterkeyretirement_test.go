@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -50,7 +50,7 @@ func TestNeededMasterKeyStays(t *testing.T) {
 	with := func(generation uint32, at int64) command.RetireMasterKey {
 		return command.RetireMasterKey{Generation: generation, By: retireSecond.By, At: at}
 	}
-	ca := command.PrepareAuthority{Next: directory.Authority{Certificate: []byte("certificate"), Key: append(keys.Mark(2), statetest.Fill(48, 1)...)}}
+	ca := command.PrepareAuthority{Next: entity.Authority{Certificate: []byte("certificate"), Key: append(keys.Mark(2), statetest.Fill(48, 1)...)}}
 	assertRejections(t, map[string]rejectionCase{
 		"the first":      {with(1, retireSecond.At), fault.NotFound, "no master key", replaced},
 		"the active one": {with(3, retireSecond.At), fault.Conflict, "replace it first", replaced},
@@ -68,7 +68,7 @@ func TestFutureDatedReplacementDoesNotBlockRetirement(t *testing.T) {
 	}{{4, masterKeyDrainMillis, fault.Conflict}, {4, masterKeyDrainMillis + 1, 0}, {3, masterKeyDrainMillis + 1, fault.Conflict}} {
 		db := world(t)
 		txn := db.Txn(true)
-		replace(txn, tableCluster, NewView(db, 0).Cluster(), func(n *directory.Cluster) { n.CommandVersion = c.version })
+		replace(txn, tableCluster, NewView(db, 0).Cluster(), func(n *entity.Cluster) { n.CommandVersion = c.version })
 		txn.Commit()
 		commands := secondReplaced()
 		commands[5] = command.ActivateMasterKey{Generation: 3, At: retireSecond.At + c.ahead}
@@ -102,7 +102,7 @@ func TestRetirementNeedsDualControl(t *testing.T) {
 		at      int64
 		retired bool
 	}{
-		{1, 1, false}, {1, 2, false}, {2, 3 + directory.RetireRequestLifetime, false}, {1, 4 + directory.RetireRequestLifetime, true},
+		{1, 1, false}, {1, 2, false}, {2, 3 + entity.RetireRequestLifetime, false}, {1, 4 + entity.RetireRequestLifetime, true},
 	} {
 		mustApply(t, db, command.RetireMasterKey{Generation: 2, By: statetest.UserID("ten-a", c.by), At: retireSecond.At + c.at})
 		if m := NewView(db, 0).MasterKeys()[0]; (m.RetiredAt != 0) != c.retired {

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -26,13 +26,13 @@ const (
 
 var masterKeyNotFound = rejection(fault.NotFound, "there is no master key of this generation")
 
-func masterKeyOf(txn *memdb.Txn, generation uint32) *directory.MasterKey {
-	return first[directory.MasterKey](txn, tableMasterKeys, indexID, numberKey(generation))
+func masterKeyOf(txn *memdb.Txn, generation uint32) *entity.MasterKey {
+	return first[entity.MasterKey](txn, tableMasterKeys, indexID, numberKey(generation))
 }
 
 // MasterKeys returns the master key generations in order. Generation 1 has no record.
-func (v *View) MasterKeys() []*directory.MasterKey {
-	return all[directory.MasterKey](v.txn, tableMasterKeys, indexID)
+func (v *View) MasterKeys() []*entity.MasterKey {
+	return all[entity.MasterKey](v.txn, tableMasterKeys, indexID)
 }
 
 // Generation returns the master key generation that protects a tenant's new keys. This is the newest active generation
@@ -41,7 +41,7 @@ func (v *View) Generation(tenant string) uint32 { return activeGeneration(v.txn,
 
 func activeGeneration(txn *memdb.Txn, tenant string) uint32 {
 	cluster := uint32(1)
-	for _, m := range slices.Backward(all[directory.MasterKey](txn, tableMasterKeys, indexID)) {
+	for _, m := range slices.Backward(all[entity.MasterKey](txn, tableMasterKeys, indexID)) {
 		switch {
 		case m.ActiveAt == 0 || m.RetiredAt != 0:
 		case m.Tenant == tenant:
@@ -55,14 +55,14 @@ func activeGeneration(txn *memdb.Txn, tenant string) uint32 {
 
 // Protects reports whether master key m is the one that protects new keys, either for the cluster or for a tenant that
 // still exists.
-func (v *View) Protects(m *directory.MasterKey) bool { return protects(v.txn, m) }
+func (v *View) Protects(m *entity.MasterKey) bool { return protects(v.txn, m) }
 
-func protects(txn *memdb.Txn, m *directory.MasterKey) bool {
+func protects(txn *memdb.Txn, m *entity.MasterKey) bool {
 	return (m.Tenant == "" || tenantExists(txn, m.Tenant)) && m.Generation == activeGeneration(txn, m.Tenant)
 }
 
 func tenantExists(txn *memdb.Txn, id string) bool {
-	return first[directory.Tenant](txn, tableTenants, indexID, id) != nil
+	return first[entity.Tenant](txn, tableTenants, indexID, id) != nil
 }
 
 // mayProtect reports whether a tenant's keys may be protected by a master key generation. The generation must be
@@ -77,7 +77,7 @@ func mayProtect(txn *memdb.Txn, tenant string, generation uint32) bool {
 
 func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 	next, kept, firstOwn := uint32(2), 1, c.Tenant != ""
-	list := all[directory.MasterKey](txn, tableMasterKeys, indexID)
+	list := all[entity.MasterKey](txn, tableMasterKeys, indexID)
 	for _, m := range list {
 		if m.RetiredAt == 0 && m.ActiveAt != 0 {
 			kept++
@@ -113,13 +113,13 @@ func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 		return tenantNotFound
 	}
 	outdatePlans(txn)
-	put(txn, tableMasterKeys, &directory.MasterKey{Generation: next, Maker: c.Maker, BeganAt: c.At, RotateKeys: c.RotateKeys, Tenant: c.Tenant})
+	put(txn, tableMasterKeys, &entity.MasterKey{Generation: next, Maker: c.Maker, BeganAt: c.At, RotateKeys: c.RotateKeys, Tenant: c.Tenant})
 	return accepted
 }
 
 func isActiveMember(txn *memdb.Txn, node string) bool {
-	m := first[directory.Member](txn, tableMembers, indexID, node)
-	return m != nil && m.Status == directory.MemberActive
+	m := first[entity.Member](txn, tableMembers, indexID, node)
+	return m != nil && m.Status == entity.MemberActive
 }
 
 func askMasterKey(txn *memdb.Txn, c command.AskMasterKey) command.Outcome {
@@ -130,11 +130,11 @@ func askMasterKey(txn *memdb.Txn, c command.AskMasterKey) command.Outcome {
 	case !isActiveMember(txn, c.Node):
 		return memberNotFound
 	case len(r.NodeKey) == 0 || len(r.NodeKey) > maxNodeKey || len(r.JoinKey) == 0 || len(r.JoinKey) > maxJoinKey ||
-		r.OAEP == "" || len(r.OAEP) > directory.NodeNameMax || len(r.Signature) == 0 || len(r.Signature) > maxNodeKey:
+		r.OAEP == "" || len(r.OAEP) > entity.NodeNameMax || len(r.Signature) == 0 || len(r.Signature) > maxNodeKey:
 		return rejection(fault.Malformed, "the request for the master key is not whole")
 	}
 	// A node that already held this master key may request it again, for example after its HSM was rolled back.
-	put(txn, tableMasterKeys, m.With(directory.MasterHolder{Node: c.Node, Request: &r}))
+	put(txn, tableMasterKeys, m.With(entity.MasterHolder{Node: c.Node, Request: &r}))
 	return accepted
 }
 
@@ -154,7 +154,7 @@ func giveMasterKey(txn *memdb.Txn, c command.GiveMasterKey) command.Outcome {
 	case !validGenerationTransfer(txn, &c.Transfer) || !atGeneration && !c.Transfer.Check.Equal(&m.Check):
 		return rejection(fault.Malformed, "the key transfer is not whole, or of other keys")
 	}
-	put(txn, tableMasterKeys, m.With(directory.MasterHolder{Node: c.Node, Request: h.Request, Transfer: &c.Transfer}))
+	put(txn, tableMasterKeys, m.With(entity.MasterHolder{Node: c.Node, Request: h.Request, Transfer: &c.Transfer}))
 	return accepted
 }
 
@@ -174,7 +174,7 @@ func holdMasterKey(txn *memdb.Txn, c command.HoldMasterKey) command.Outcome {
 	case m.Held(c.Node):
 		return accepted
 	}
-	next := m.With(directory.MasterHolder{Node: c.Node, HeldAt: c.At})
+	next := m.With(entity.MasterHolder{Node: c.Node, HeldAt: c.At})
 	next.Check = c.Check
 	put(txn, tableMasterKeys, next)
 	return accepted
@@ -198,7 +198,7 @@ func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outc
 	if c := custodiansOf(txn); c != nil && !c.Has(m) {
 		return rejection(fault.Conflict, "the master key is not wrapped for the custodians yet")
 	}
-	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.ActiveAt = c.At })
+	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) { n.ActiveAt = c.At })
 }
 
 // cancelRotation cancels a pending master key rotation. If no HSM has generated the new master key yet, it deletes the
@@ -217,7 +217,7 @@ func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
 		drop(txn, tableMasterKeys, m)
 		return accepted
 	}
-	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.RetiredAt = c.At })
+	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) { n.RetiredAt = c.At })
 }
 
 func loseMasterKey(txn *memdb.Txn, c command.LoseMasterKey) command.Outcome {
@@ -230,8 +230,8 @@ func loseMasterKey(txn *memdb.Txn, c command.LoseMasterKey) command.Outcome {
 }
 
 // heldByMember reports whether the HSM of any active member holds master key m.
-func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
-	return slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
+func heldByMember(txn *memdb.Txn, m *entity.MasterKey) bool {
+	return slices.ContainsFunc(m.Holders, func(h entity.MasterHolder) bool {
 		return h.HeldAt != 0 && isActiveMember(txn, h.Node)
 	})
 }
@@ -240,18 +240,18 @@ func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
 const maxAuthority = 4096
 
 func prepareAuthority(txn *memdb.Txn, c command.PrepareAuthority) command.Outcome {
-	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
+	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
 	switch {
 	case len(c.Next.Certificate) == 0 || len(c.Next.Certificate) > maxAuthority || len(c.Next.Key) == 0 || len(c.Next.Key) > maxAuthority:
 		return rejection(fault.Malformed, "the new CA is not whole")
 	case cluster.NextAuthority != nil:
 		return rejection(fault.Conflict, "another new CA was made in between")
 	}
-	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.NextAuthority = &c.Next })
+	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.NextAuthority = &c.Next })
 }
 
 func useAuthority(txn *memdb.Txn, c command.UseAuthority) command.Outcome {
-	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
+	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
 	switch {
 	case c.At <= 0:
 		return rejection(fault.Malformed, "the new CA has no time")
@@ -260,5 +260,5 @@ func useAuthority(txn *memdb.Txn, c command.UseAuthority) command.Outcome {
 	case awaitsStandby(txn, keys.AuthorityUnder(cluster.NextAuthority.Key)):
 		return standbyLacksMasterKey
 	}
-	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.APIAuthority, n.NextAuthority = n.NextAuthority, nil })
+	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.APIAuthority, n.NextAuthority = n.NextAuthority, nil })
 }

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -16,7 +16,7 @@ import (
 var (
 	beginSecond = command.BeginMasterKey{Generation: 2, Maker: joinedMember(), At: 60}
 	makeSecond  = command.HoldMasterKey{Generation: 2, Node: joinedMember(), Check: statetest.JoinCheckValues(), At: 61}
-	askSecond   = command.AskMasterKey{Generation: 2, Node: statetest.JoinNodeID(3), Request: directory.MasterRequest{
+	askSecond   = command.AskMasterKey{Generation: 2, Node: statetest.JoinNodeID(3), Request: entity.MasterRequest{
 		NodeKey: statetest.Fill(91, 1), JoinKey: statetest.Fill(550, 2), OAEP: "SHA-256", Signature: statetest.Fill(71, 3),
 	}}
 	giveSecond = command.GiveMasterKey{
@@ -27,7 +27,7 @@ var (
 )
 
 // withSecond returns a SetCustodians command with second-generation keys that have the given check values.
-func withSecond(check directory.KeyCheckValues) command.SetCustodians {
+func withSecond(check entity.KeyCheckValues) command.SetCustodians {
 	c := statetest.NewCustodians("00000001", "")
 	second := c.Custodians.Keys[0]
 	second.Generation, second.Transfer.Check = 2, check
@@ -95,7 +95,7 @@ func TestMasterKeysLeaveRoomToReplaceThem(t *testing.T) {
 		db := world(t)
 		edit(db, func(txn *memdb.Txn) {
 			for n := 2; n <= count; n++ { // generation 1 has no record
-				put(txn, tableMasterKeys, &directory.MasterKey{Generation: uint32(n), ActiveAt: 1, Tenant: map[bool]string{true: "ten-a"}[n == 2]})
+				put(txn, tableMasterKeys, &entity.MasterKey{Generation: uint32(n), ActiveAt: 1, Tenant: map[bool]string{true: "ten-a"}[n == 2]})
 			}
 		})
 		return applyAll(t, db, command.BeginMasterKey{Generation: uint32(count + 1), Maker: joinedMember(), At: 60, Tenant: tenant})[0]
@@ -159,7 +159,7 @@ func TestRestoreBringsMasterKeys(t *testing.T) {
 
 func TestAuthorityIsReplacedInTwoSteps(t *testing.T) {
 	db := world(t)
-	next := command.PrepareAuthority{Next: directory.Authority{Certificate: []byte("certificate"), Key: []byte("key")}}
+	next := command.PrepareAuthority{Next: entity.Authority{Certificate: []byte("certificate"), Key: []byte("key")}}
 	for _, c := range []command.Command{command.UseAuthority{At: 1}, command.UseAuthority{}, command.PrepareAuthority{}} {
 		if out := applyAll(t, db, c)[0]; out.Refused == 0 {
 			t.Errorf("%+v was done", c)

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var (
@@ -20,39 +20,39 @@ var (
 // tooLongBeforeVersion3 enforces the text length limit of protocol versions 1 and 2. It reports whether any of the
 // texts exceeds that limit, and is always false once version 3 is finalized.
 func tooLongBeforeVersion3(txn *memdb.Txn, texts ...string) bool {
-	return slices.ContainsFunc(texts, func(s string) bool { return len(s) > directory.TextBytesBefore3 }) && !since3(txn)
+	return slices.ContainsFunc(texts, func(s string) bool { return len(s) > entity.TextBytesBefore3 }) && !since3(txn)
 }
 
-// validReason reports whether a reason is within directory.ReasonMax. The limit counts characters from protocol version
+// validReason reports whether a reason is within entity.ReasonMax. The limit counts characters from protocol version
 // 3 on, and bytes before that.
 func validReason(txn *memdb.Txn, reason string) bool {
-	return len(reason) <= directory.ReasonMax || utf8.RuneCountInString(reason) <= directory.ReasonMax && since3(txn)
+	return len(reason) <= entity.ReasonMax || utf8.RuneCountInString(reason) <= entity.ReasonMax && since3(txn)
 }
 
 // finalizedVersion returns the finalized cluster protocol version.
 func finalizedVersion(txn *memdb.Txn) uint32 {
-	return first[directory.Cluster](txn, tableCluster, indexID, "").ProtocolVersion()
+	return first[entity.Cluster](txn, tableCluster, indexID, "").ProtocolVersion()
 }
 
 // since3 reports whether the rules and fields of cluster protocol version 3 apply.
 func since3(txn *memdb.Txn) bool {
-	return first[directory.Cluster](txn, tableCluster, indexID, "").Since3()
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since3()
 }
 
 // since4 reports whether the rules and fields of cluster protocol version 4 apply.
 func since4(txn *memdb.Txn) bool {
-	return first[directory.Cluster](txn, tableCluster, indexID, "").Since4()
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since4()
 }
 
 // since5 reports whether the rules and fields of cluster protocol version 5 apply.
 func since5(txn *memdb.Txn) bool {
-	return first[directory.Cluster](txn, tableCluster, indexID, "").Since5()
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since5()
 }
 
 // checkMemberInfo validates the addresses and versions that a member reports.
 func checkMemberInfo(txn *memdb.Txn, address, api, program string, version uint32) command.Outcome {
 	switch {
-	case !directory.ValidNodeAddress(address) || api != "" && !directory.ValidNodeAddress(api) || len(program) > directory.NodeNameMax:
+	case !entity.ValidNodeAddress(address) || api != "" && !entity.ValidNodeAddress(api) || len(program) > entity.NodeNameMax:
 		return rejection(fault.Malformed, "the member has no valid address or program")
 	case version < finalizedVersion(txn):
 		return nodeVersionTooOld
@@ -63,11 +63,11 @@ func checkMemberInfo(txn *memdb.Txn, address, api, program string, version uint3
 func addMember(txn *memdb.Txn, c command.AddMember) command.Outcome {
 	m := c.Member
 	switch {
-	case !directory.ValidNodeID(m.ID) || !directory.ValidNodeName(m.Name):
+	case !entity.ValidNodeID(m.ID) || !entity.ValidNodeName(m.Name):
 		return rejection(fault.Malformed, "the member has no valid id or name")
-	case m.Status != directory.MemberActive || m.RemovedAt != 0 || m.Key == [32]byte{}:
+	case m.Status != entity.MemberActive || m.RemovedAt != 0 || m.Key == [32]byte{}:
 		return rejection(fault.Malformed, "the member is not active, or has no key")
-	case len(all[directory.Member](txn, tableMembers, indexID)) > 0:
+	case len(all[entity.Member](txn, tableMembers, indexID)) > 0:
 		return rejection(fault.Conflict, "the cluster has members already: others join it")
 	}
 	if out := checkMemberInfo(txn, m.Address, m.API, m.Program, m.CommandVersion); out.Refused != 0 {
@@ -78,11 +78,11 @@ func addMember(txn *memdb.Txn, c command.AddMember) command.Outcome {
 }
 
 func updateMember(txn *memdb.Txn, c command.UpdateMember) command.Outcome {
-	m := first[directory.Member](txn, tableMembers, indexID, c.ID)
+	m := first[entity.Member](txn, tableMembers, indexID, c.ID)
 	switch {
 	case m == nil:
 		return memberNotFound
-	case m.Status != directory.MemberActive:
+	case m.Status != entity.MemberActive:
 		return removedMember
 	}
 	if out := checkMemberInfo(txn, c.Address, c.API, c.Program, c.CommandVersion); out.Refused != 0 {
@@ -96,21 +96,21 @@ func updateMember(txn *memdb.Txn, c command.UpdateMember) command.Outcome {
 			return rejection(fault.Conflict, "the cluster has a node with this name: choose another")
 		}
 	}
-	if c.Name != "" && (!since4(txn) || !directory.ValidNodeName(c.Name)) {
+	if c.Name != "" && (!since4(txn) || !entity.ValidNodeName(c.Name)) {
 		return rejection(fault.Malformed, "the member has no valid id or name")
 	}
-	return replace(txn, tableMembers, m, func(n *directory.Member) {
+	return replace(txn, tableMembers, m, func(n *entity.Member) {
 		n.Address, n.API, n.CommandVersion, n.Program = c.Address, c.API, c.CommandVersion, c.Program
 		n.Name = cmp.Or(c.Name, n.Name)
 	})
 }
 
 func removeMember(txn *memdb.Txn, c command.RemoveMember) command.Outcome {
-	m := first[directory.Member](txn, tableMembers, indexID, c.ID)
+	m := first[entity.Member](txn, tableMembers, indexID, c.ID)
 	switch {
 	case m == nil:
 		return memberNotFound
-	case m.Status != directory.MemberActive:
+	case m.Status != entity.MemberActive:
 		return rejection(fault.Conflict, "the member was removed before")
 	case c.At <= 0:
 		return rejection(fault.Malformed, "the removal has no time")
@@ -119,20 +119,20 @@ func removeMember(txn *memdb.Txn, c command.RemoveMember) command.Outcome {
 	case !primaryRemains(txn, c.ID):
 		return onlyStandbysRemain
 	}
-	endAuditMembership(txn, c.At, func(m *directory.Member) bool { return m.ID == c.ID })
+	endAuditMembership(txn, c.At, func(m *entity.Member) bool { return m.ID == c.ID })
 	markMemberRemoved(txn, m, c.At)
 	return accepted
 }
 
 // markMemberRemoved marks a member as removed. The record is kept so that the node's certificate stays rejected.
-func markMemberRemoved(txn *memdb.Txn, m *directory.Member, at int64) {
-	replace(txn, tableMembers, m, func(n *directory.Member) { n.Status, n.RemovedAt = directory.MemberRemoved, at })
+func markMemberRemoved(txn *memdb.Txn, m *entity.Member, at int64) {
+	replace(txn, tableMembers, m, func(n *entity.Member) { n.Status, n.RemovedAt = entity.MemberRemoved, at })
 }
 
-func activeMembers(txn *memdb.Txn) []*directory.Member {
-	var active []*directory.Member
-	for _, m := range all[directory.Member](txn, tableMembers, indexID) {
-		if m.Status == directory.MemberActive {
+func activeMembers(txn *memdb.Txn) []*entity.Member {
+	var active []*entity.Member
+	for _, m := range all[entity.Member](txn, tableMembers, indexID) {
+		if m.Status == entity.MemberActive {
 			active = append(active, m)
 		}
 	}
@@ -164,7 +164,7 @@ func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome 
 
 func setProtocolVersion(txn *memdb.Txn, version uint32) {
 	began := !since3(txn) && version >= 3
-	replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""), func(n *directory.Cluster) {
+	replace(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""), func(n *entity.Cluster) {
 		n.CommandVersion = version
 		if began { // for finalization by an access recovery; applyGuarded covers users' commands
 			n.LegacyUsesSince = lastRecovery(txn)
@@ -175,7 +175,7 @@ func setProtocolVersion(txn *memdb.Txn, version uint32) {
 // lastRecovery returns the time of the latest access recovery, or 0. An access recovery is recognized by its
 // invitation, which the appliance issues itself and which therefore has no creator.
 func lastRecovery(txn *memdb.Txn) (at int64) {
-	for _, i := range all[directory.Invitation](txn, tableInvitations, indexID) {
+	for _, i := range all[entity.Invitation](txn, tableInvitations, indexID) {
 		if i.CreatedBy == "" {
 			at = max(at, i.CreatedAt)
 		}
@@ -184,32 +184,32 @@ func lastRecovery(txn *memdb.Txn) (at int64) {
 }
 
 func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
-	survivor := first[directory.Member](txn, tableMembers, indexID, c.Survivor)
+	survivor := first[entity.Member](txn, tableMembers, indexID, c.Survivor)
 	switch {
 	case survivor == nil:
 		return memberNotFound
-	case survivor.Status != directory.MemberActive:
+	case survivor.Status != entity.MemberActive:
 		return removedMember
 	case c.At <= 0:
 		return rejection(fault.Malformed, "the removal has no time")
 	}
 	if c.History != 0 {
-		before := cmp.Or(historyOf(txn), historyBefore5(first[directory.Cluster](txn, tableCluster, indexID, ""), c.Index))
+		before := cmp.Or(historyOf(txn), historyBefore5(first[entity.Cluster](txn, tableCluster, indexID, ""), c.Index))
 		setProtocolVersion(txn, max(finalizedVersion(txn), 5))
 		forkHistory(txn, before, c.History, c.At)
 	}
-	endAuditMembership(txn, c.At, func(m *directory.Member) bool { return m.ID != c.Survivor })
+	endAuditMembership(txn, c.At, func(m *entity.Member) bool { return m.ID != c.Survivor })
 	for _, m := range activeMembers(txn) {
 		if m.ID != c.Survivor {
 			markMemberRemoved(txn, m, c.At)
 		}
 	}
 	if survivor.Standby {
-		replace(txn, tableMembers, survivor, func(n *directory.Member) { n.Standby, n.Demoted = false, false })
+		replace(txn, tableMembers, survivor, func(n *entity.Member) { n.Standby, n.Demoted = false, false })
 	}
 	if since4(txn) {
-		cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
-		return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.TimesForced++ })
+		cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
+		return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.TimesForced++ })
 	}
 	return accepted
 }

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // joinedMember returns the ID of the cluster member in world.
@@ -21,24 +21,24 @@ func TestAddMember(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster(), statetest.NewMember("node-1"))
 	m := NewView(db, 0).Member("node-1")
-	if m == nil || m.Status != directory.MemberActive || m.Address != "node-1.example.com:8444" {
+	if m == nil || m.Status != entity.MemberActive || m.Address != "node-1.example.com:8444" {
 		t.Fatalf("%+v", m)
 	}
 	for name, c := range map[string]struct {
-		change func(*directory.Member)
+		change func(*entity.Member)
 		want   fault.Kind
 	}{
-		"no id":        {func(m *directory.Member) { m.ID = "" }, fault.Malformed},
-		"bad id":       {func(m *directory.Member) { m.ID = "a b" }, fault.Malformed},
-		"no name":      {func(m *directory.Member) { m.Name = "" }, fault.Malformed},
-		"no address":   {func(m *directory.Member) { m.Address = "host" }, fault.Malformed},
-		"no port":      {func(m *directory.Member) { m.Address = "host:" }, fault.Malformed},
-		"bad API":      {func(m *directory.Member) { m.API = "x" }, fault.Malformed},
-		"no key":       {func(m *directory.Member) { m.Key = [32]byte{} }, fault.Malformed},
-		"removed":      {func(m *directory.Member) { m.Status = directory.MemberRemoved }, fault.Malformed},
-		"was removed":  {func(m *directory.Member) { m.RemovedAt = 5 }, fault.Malformed},
-		"no version":   {func(m *directory.Member) { m.CommandVersion = 0 }, fault.Conflict},
-		"long program": {func(m *directory.Member) { m.Program = string(statetest.Fill(300, 'x')) }, fault.Malformed},
+		"no id":        {func(m *entity.Member) { m.ID = "" }, fault.Malformed},
+		"bad id":       {func(m *entity.Member) { m.ID = "a b" }, fault.Malformed},
+		"no name":      {func(m *entity.Member) { m.Name = "" }, fault.Malformed},
+		"no address":   {func(m *entity.Member) { m.Address = "host" }, fault.Malformed},
+		"no port":      {func(m *entity.Member) { m.Address = "host:" }, fault.Malformed},
+		"bad API":      {func(m *entity.Member) { m.API = "x" }, fault.Malformed},
+		"no key":       {func(m *entity.Member) { m.Key = [32]byte{} }, fault.Malformed},
+		"removed":      {func(m *entity.Member) { m.Status = entity.MemberRemoved }, fault.Malformed},
+		"was removed":  {func(m *entity.Member) { m.RemovedAt = 5 }, fault.Malformed},
+		"no version":   {func(m *entity.Member) { m.CommandVersion = 0 }, fault.Conflict},
+		"long program": {func(m *entity.Member) { m.Program = string(statetest.Fill(300, 'x')) }, fault.Malformed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := New()
@@ -94,7 +94,7 @@ func TestMembersLive(t *testing.T) {
 		command.RemoveMember{ID: statetest.JoinNodeID(3), At: 60}, command.FinaliseVersion{Version: 2})
 	v := NewView(db, 0)
 	m, gone := v.Member(joinedMember()), v.Member(statetest.JoinNodeID(3))
-	if m.Address != "192.0.2.9:8444" || m.CommandVersion != 2 || m.Name == "" || gone.Status != directory.MemberRemoved || gone.RemovedAt != 60 ||
+	if m.Address != "192.0.2.9:8444" || m.CommandVersion != 2 || m.Name == "" || gone.Status != entity.MemberRemoved || gone.RemovedAt != 60 ||
 		v.Cluster().CommandVersion != 2 {
 		t.Fatalf("%+v, %+v, %+v", m, gone, v.Cluster())
 	}
@@ -110,7 +110,7 @@ func TestResetMembers(t *testing.T) {
 	mustApply(t, db, joinRemainingNodes()...)
 	mustApply(t, db, command.ResetMembers{Survivor: statetest.JoinNodeID(3), At: 60})
 	v := NewView(db, 0)
-	if m := v.Member(joinedMember()); m.Status != directory.MemberRemoved || m.RemovedAt != 60 || v.Member(statetest.JoinNodeID(3)).Status != directory.MemberActive {
+	if m := v.Member(joinedMember()); m.Status != entity.MemberRemoved || m.RemovedAt != 60 || v.Member(statetest.JoinNodeID(3)).Status != entity.MemberActive {
 		t.Fatalf("%+v", m)
 	}
 }
@@ -119,7 +119,7 @@ func TestResetMembersIsCountedSinceVersion4(t *testing.T) {
 	for version, want := range map[uint32]uint32{3: 0, 4: 1} {
 		db := finalizedAt(t, version)
 		txn := db.Txn(true)
-		put(txn, tableMembers, &directory.Member{ID: "survivor", Status: directory.MemberActive})
+		put(txn, tableMembers, &entity.Member{ID: "survivor", Status: entity.MemberActive})
 		txn.Commit()
 		mustApply(t, db, command.ResetMembers{Survivor: "survivor", At: 60})
 		if got := NewView(db, 0).Cluster().TimesForced; got != want {

@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestDestroyingAMigratedLegacyMasterDeletesItsObject(t *testing.T) {
@@ -13,8 +13,8 @@ func TestDestroyingAMigratedLegacyMasterDeletesItsObject(t *testing.T) {
 		db, master := worldAtProtocol(t, 4), statetest.NewMaster("ten-a", 9)
 		master.Wrapped = statetest.Fill(40, 0x99)
 		edit(db, func(txn *memdb.Txn) {
-			replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""),
-				func(n *directory.Cluster) { n.Migrated = migrated })
+			replace(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""),
+				func(n *entity.Cluster) { n.Migrated = migrated })
 			put(txn, tableMasters, &master)
 			eraseLegacyMaster(txn, &master, "ten-a")
 		})

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func destroyKMIPObject(txn *memdb.Txn, c command.DestroyKMIPObject) command.Outcome {
@@ -29,8 +29,8 @@ func destroyKMIPObjects(txn *memdb.Txn, c command.DestroyKMIPObjects) command.Ou
 	if !validObjectDestruction(txn, c.At, c.Wait, c.Reason) {
 		return kmipObjectInvalid
 	}
-	var live []*directory.Secret
-	for s := range scan[directory.Secret](txn, tableSecrets, indexID, directory.Span{}, c.Tenant, c.Store) {
+	var live []*entity.Secret
+	for s := range scan[entity.Secret](txn, tableSecrets, indexID, entity.Span{}, c.Tenant, c.Store) {
 		if s.Object != nil && !s.Object.Destroyed() && s.CreatedAt <= c.CreatedThrough {
 			if live = append(live, s); len(live) == command.MaxDestroyedObjects {
 				break
@@ -51,7 +51,7 @@ func validObjectDestruction(txn *memdb.Txn, at, wait int64, reason string) bool 
 }
 
 // scheduleErasure destroys a live object. The destruction changes no quota count.
-func scheduleErasure(txn *memdb.Txn, s *directory.Secret, at, wait int64, reason string) {
+func scheduleErasure(txn *memdb.Txn, s *entity.Secret, at, wait int64, reason string) {
 	next, v := withObject(s, s.Object, at), *secretVersionOf(txn, s.SecretRef, 1)
 	next.Object.DestroyedAt, v.DestroyAt, v.Reason = at, at+wait, reason
 	put(txn, tableSecrets, next)
@@ -70,7 +70,7 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 		return rejection(fault.Conflict, "the KMIP object is not scheduled for erasure")
 	}
 	next := withObject(s, s.Object, c.At)
-	taken := func(name directory.ObjectName) bool { return nameTaken(txn, s, name) }
+	taken := func(name entity.ObjectName) bool { return nameTaken(txn, s, name) }
 	if c.Unlock {
 		next.Object = next.Unlocked()
 		next.SetLocks(locksOfTakenNames(s, taken))
@@ -88,11 +88,11 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 		return accepted
 	}
 	v := secretVersionOf(txn, s.SecretRef, 1)
-	return replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DestroyAt, n.Reason = 0, "" })
+	return replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) { n.DestroyAt, n.Reason = 0, "" })
 }
 
 // tombstoneKey is the index key that orders a tenant's erased KMIP objects by the time of their destruction.
-func tombstoneKey(s *directory.Secret) []string {
+func tombstoneKey(s *entity.Secret) []string {
 	if s.Object == nil || !s.Object.Erased {
 		return []string{""}
 	}
@@ -100,7 +100,7 @@ func tombstoneKey(s *directory.Secret) []string {
 }
 
 // erasedObject returns what remains of a destroyed object. It keeps a restore from bringing the material back.
-func erasedObject(s *directory.Secret) *directory.Secret {
+func erasedObject(s *entity.Secret) *entity.Secret {
 	next := withObject(s, s.Object.Tombstone(), s.UpdatedAt)
 	next.SetLocks(nil)
 	return next
@@ -108,15 +108,15 @@ func erasedObject(s *directory.Secret) *directory.Secret {
 
 // buryKMIPObject replaces an object whose material was just erased with a tombstone. Over the limit, it drops the
 // tenant's own oldest tombstones, so tombstones never block a write or displace those of another tenant.
-func buryKMIPObject(txn *memdb.Txn, s *directory.Secret) {
+func buryKMIPObject(txn *memdb.Txn, s *entity.Secret) {
 	recount(txn, tableSecrets, s, erasedObject(s))
 	for range 2 { // one more than was added, because a restore can exceed the limit
-		oldest := first[directory.Secret](txn, tableSecrets, indexDestruction+"_prefix", s.Tenant)
+		oldest := first[entity.Secret](txn, tableSecrets, indexDestruction+"_prefix", s.Tenant)
 		if oldest == nil || !tooManyTombstones(txn, s.Tenant) {
 			return
 		}
 		drop(txn, tableSecrets, oldest)
-		replace(txn, tableSecretStores, secretStoreOf(txn, oldest.Tenant, oldest.Store), func(n *directory.SecretStore) {
+		replace(txn, tableSecretStores, secretStoreOf(txn, oldest.Tenant, oldest.Store), func(n *entity.SecretStore) {
 			n.PrunedThrough = max(n.PrunedThrough, oldest.CreatedAt)
 		})
 	}

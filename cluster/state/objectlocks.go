@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // A client's change that makes a KMIP object unobtainable has the effect of a destruction, so it gets the same waiting
@@ -19,18 +19,18 @@ const maxExpiredObjects = 1000
 // undoDeadline returns the end of the waiting period of a new lock. A client cannot request an approval, so if
 // destructions need one, the period never ends. That would keep every outdated attribute forever, although a client can
 // still fetch the object by its identifier and write the attribute again.
-func undoDeadline(txn *memdb.Txn, tenant string, cause directory.LockCause, at, least int64) int64 {
-	settings := first[directory.Tenant](txn, tableTenants, indexID, tenant).EffectiveSettings()
-	if settings.Approvers(directory.ActionDestroyKey) > 0 && cause != directory.LockAttributes {
+func undoDeadline(txn *memdb.Txn, tenant string, cause entity.LockCause, at, least int64) int64 {
+	settings := first[entity.Tenant](txn, tableTenants, indexID, tenant).EffectiveSettings()
+	if settings.Approvers(entity.ActionDestroyKey) > 0 && cause != entity.LockAttributes {
 		return 0
 	}
 	return max(least, at+settings.DestructionDelay())
 }
 
 // recordLocks sets the locks of the record that an update writes.
-func recordLocks(txn *memdb.Txn, old, next *directory.Secret, c command.UpdateKMIPObject) {
+func recordLocks(txn *memdb.Txn, old, next *entity.Secret, c command.UpdateKMIPObject) {
 	if since5(txn) {
-		next.SetLocks(old.LocksAfter(next.Object, c.At, func(cause directory.LockCause) (int64, bool) {
+		next.SetLocks(old.LocksAfter(next.Object, c.At, func(cause entity.LockCause) (int64, bool) {
 			return undoDeadline(txn, old.Tenant, cause, c.At, c.UndoUntil), true
 		}))
 	}
@@ -38,10 +38,10 @@ func recordLocks(txn *memdb.Txn, old, next *directory.Secret, c command.UpdateKM
 
 // locksOfTakenNames returns what an undo leaves of an object's locks: the previous names that other objects have. An
 // owner can then free them and repeat the undo.
-func locksOfTakenNames(s *directory.Secret, taken func(directory.ObjectName) bool) (locks []directory.ObjectLock) {
+func locksOfTakenNames(s *entity.Secret, taken func(entity.ObjectName) bool) (locks []entity.ObjectLock) {
 	for _, l := range s.CurrentLocks() {
-		if names := slices.DeleteFunc(slices.Clone(l.Names), func(n directory.ObjectName) bool { return !taken(n) }); len(names) > 0 {
-			locks = append(locks, directory.ObjectLock{Cause: l.Cause, At: l.At, Until: l.Until, Names: names})
+		if names := slices.DeleteFunc(slices.Clone(l.Names), func(n entity.ObjectName) bool { return !taken(n) }); len(names) > 0 {
+			locks = append(locks, entity.ObjectLock{Cause: l.Cause, At: l.At, Until: l.Until, Names: names})
 		}
 	}
 	return locks
@@ -49,13 +49,13 @@ func locksOfTakenNames(s *directory.Secret, taken func(directory.ObjectName) boo
 
 // mergeLocks sets the locks of the record that a restore writes. The cluster may be using the object, so a lost
 // restriction gets a new waiting period, even if it was permanent in the backup.
-func (p *planner) mergeLocks(current, backup, merged *directory.Secret) {
-	merged.SetLocks(current.LocksAfter(merged.Object, p.At, func(cause directory.LockCause) (int64, bool) {
-		i := slices.IndexFunc(backup.Locks, func(l directory.ObjectLock) bool { return l.Cause == cause })
+func (p *planner) mergeLocks(current, backup, merged *entity.Secret) {
+	merged.SetLocks(current.LocksAfter(merged.Object, p.At, func(cause entity.LockCause) (int64, bool) {
+		i := slices.IndexFunc(backup.Locks, func(l entity.ObjectLock) bool { return l.Cause == cause })
 		if i >= 0 && backup.Locks[i].Until == 0 {
 			return 0, true
 		}
-		return undoDeadline(p.txn, current.Tenant, cause, p.At, p.deadline(current.Tenant)), i >= 0 || cause != directory.LockAttributes
+		return undoDeadline(p.txn, current.Tenant, cause, p.At, p.deadline(current.Tenant)), i >= 0 || cause != entity.LockAttributes
 	}))
 	if !p.differs(merged.Locks, current.CurrentLocks()) { // keep the encoding of postponed locks
 		merged.Locks, merged.LocksDueAt = current.Locks, current.LocksDueAt
@@ -63,15 +63,15 @@ func (p *planner) mergeLocks(current, backup, merged *directory.Secret) {
 }
 
 // lockKey is the index key that orders a tenant's KMIP objects by the time at which their next lock expires.
-func lockKey(s *directory.Secret) []string {
+func lockKey(s *entity.Secret) []string {
 	if s.LocksDueAt == 0 {
 		return []string{""}
 	}
 	return []string{s.Tenant, fmt.Sprintf("%019d", s.LocksDueAt)}
 }
 
-func nextLockDue(txn *memdb.Txn, tenant string) *directory.Secret {
-	return first[directory.Secret](txn, tableSecrets, indexLocks+"_prefix", tenant)
+func nextLockDue(txn *memdb.Txn, tenant string) *entity.Secret {
+	return first[entity.Secret](txn, tableSecrets, indexLocks+"_prefix", tenant)
 }
 
 func expireKMIPLocks(txn *memdb.Txn, c command.ExpireKMIPLocks) command.Outcome {
@@ -82,7 +82,7 @@ func expireKMIPLocks(txn *memdb.Txn, c command.ExpireKMIPLocks) command.Outcome 
 			break
 		}
 		next := *s
-		next.SetLocks(slices.DeleteFunc(s.CurrentLocks(), func(l directory.ObjectLock) bool { return l.Until != 0 && l.Until <= c.At }))
+		next.SetLocks(slices.DeleteFunc(s.CurrentLocks(), func(l entity.ObjectLock) bool { return l.Until != 0 && l.Until <= c.At }))
 		swap(txn, tableSecrets, s, &next) // no user changed the object, so it keeps its stamps
 		out = accepted
 	}

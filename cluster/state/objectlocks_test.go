@@ -7,10 +7,10 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-const lockWait = directory.DefaultDestroyWait
+const lockWait = entity.DefaultDestroyWait
 
 var unlockA = command.RecoverKMIPObject{Secret: inShed("a"), At: 40, Unlock: true}
 
@@ -20,17 +20,17 @@ func lockWorld(t *testing.T) *memdb.MemDB {
 }
 
 // changeA updates the object "a" at the given time.
-func changeA(t *testing.T, db *memdb.MemDB, at int64, change func(*directory.Object)) {
+func changeA(t *testing.T, db *memdb.MemDB, at int64, change func(*entity.Object)) {
 	t.Helper()
 	o := tenantA(db).KMIPObject("a").Object.Clone()
 	change(o)
 	mustApply(t, db, command.UpdateKMIPObject{Secret: inShed("a"), Object: *o, At: at})
 }
 
-func makeSensitive(o *directory.Object) { o.Sensitive = true }
+func makeSensitive(o *entity.Object) { o.Sensitive = true }
 
-func renameTo(names ...string) func(*directory.Object) {
-	return func(o *directory.Object) { o.Names = createObject("a", names...).Objects[0].Object.Names }
+func renameTo(names ...string) func(*entity.Object) {
+	return func(o *entity.Object) { o.Names = createObject("a", names...).Objects[0].Object.Names }
 }
 
 // requireLocks compares the locks of "a", each as its cause and the start of its waiting period.
@@ -75,10 +75,10 @@ func TestInvariant17FurtherChangesDoNotDisplaceWhatALockKeeps(t *testing.T) {
 	db := lockWorld(t)
 	bytes := func() int { return countRecords(db.Txn(false), countKMIPBytes, "ten-a", "") }
 	before := bytes()
-	for i := range 2 * directory.MaxObjectNames {
+	for i := range 2 * entity.MaxObjectNames {
 		changeA(t, db, 100, renameTo(fmt.Sprint("junk", i)))
 	}
-	if bytes() < before+directory.MaxObjectNames*listEntryBytes {
+	if bytes() < before+entity.MaxObjectNames*listEntryBytes {
 		t.Error("the previous names do not count against the quota")
 	}
 	mustApply(t, db, unlockA)

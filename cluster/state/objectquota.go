@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // These take the place of a table name in the record counts of KMIP objects, and the store that of the creator.
@@ -27,7 +27,7 @@ const listEntryBytes = 32
 
 // objectBytes returns the number of bytes that an object's metadata counts against the quotas. It omits the revocation
 // message, so that a full store cannot prevent a revocation.
-func objectBytes(s *directory.Secret) int {
+func objectBytes(s *entity.Secret) int {
 	n := listBytes(s.Object)
 	for i := range s.Locks {
 		n += listBytes(s.Locks[i].Lists())
@@ -35,17 +35,17 @@ func objectBytes(s *directory.Secret) int {
 	return n
 }
 
-func listBytes(o *directory.Object) int {
+func listBytes(o *entity.Object) int {
 	return o.ListBytes() + listEntryBytes*(len(o.Names)+len(o.Links)+len(o.Attributes))
 }
 
 // adjustObjectCounts is the part of countSecret for KMIP objects. It returns false for any other record.
 func adjustObjectCounts(txn *memdb.Txn, record any, by int) bool {
-	if v, ok := record.(*directory.SecretVersion); ok && v.KMIP {
+	if v, ok := record.(*entity.SecretVersion); ok && v.KMIP {
 		addToCounts(txn, countKMIPBytes, v.Tenant, v.Store, by*v.Size)
 		return true
 	}
-	s, ok := record.(*directory.Secret)
+	s, ok := record.(*entity.Secret)
 	switch {
 	case !ok || s.Object == nil:
 		return false
@@ -60,9 +60,9 @@ func adjustObjectCounts(txn *memdb.Txn, record any, by int) bool {
 
 // checkObjectQuota rejects a write that would grow the objects of the store, the tenant or the cluster beyond a quota.
 // Destroyed objects count until they are erased.
-func checkObjectQuota(txn *memdb.Txn, in directory.SecretRef, objects, bytes int) command.Outcome {
-	scope, limit, unit := exceededQuota(txn, in.Tenant, directory.PerStore, in.Store, []quotaGrowth{
-		{directory.QuotaKMIPObjects, "objects", objects}, {directory.QuotaKMIPBytes, "bytes", bytes},
+func checkObjectQuota(txn *memdb.Txn, in entity.SecretRef, objects, bytes int) command.Outcome {
+	scope, limit, unit := exceededQuota(txn, in.Tenant, entity.PerStore, in.Store, []quotaGrowth{
+		{entity.QuotaKMIPObjects, "objects", objects}, {entity.QuotaKMIPBytes, "bytes", bytes},
 	})
 	if scope == "" {
 		return accepted

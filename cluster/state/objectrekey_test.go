@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestRejectedRekeyChangesNothing(t *testing.T) {
@@ -18,12 +18,12 @@ func TestRejectedRekeyChangesNothing(t *testing.T) {
 		fault.Conflict: {
 			func(c *rekey) { c.Replaced.Object.Revision++ },
 			func(c *rekey) { c.Replacement.Version.Path = "a" },
-			func(c *rekey) { c.Replacement.Object.Names = []directory.ObjectName{{Value: "tape"}} },
+			func(c *rekey) { c.Replacement.Object.Names = []entity.ObjectName{{Value: "tape"}} },
 		},
 		fault.Malformed: {
 			func(c *rekey) { c.Replaced.Object.Names = c.Replacement.Object.Names },
 			func(c *rekey) { c.Replacement.Version.Tenant = "ten-b" },
-			func(c *rekey) { c.Replacement.Object.Type = directory.ObjectOpaque },
+			func(c *rekey) { c.Replacement.Object.Type = entity.ObjectOpaque },
 		},
 	} {
 		for _, change := range changes {
@@ -31,9 +31,9 @@ func TestRejectedRekeyChangesNothing(t *testing.T) {
 		}
 	}
 	for _, only := range []string{"a", "c"} {
-		grant := directory.SecretGrant{Store: statetest.Shed, Path: only, Write: true}
-		mustApply(t, db, setPatterns(directory.PatternGrants{Secrets: []directory.SecretGrant{grant}}))
-		requireRefused(t, db, byApplication(directory.Target{Store: statetest.Shed, Path: only}, valid), fault.Forbidden)
+		grant := entity.SecretGrant{Store: statetest.Shed, Path: only, Write: true}
+		mustApply(t, db, setPatterns(entity.PatternGrants{Secrets: []entity.SecretGrant{grant}}))
+		requireRefused(t, db, byApplication(entity.Target{Store: statetest.Shed, Path: only}, valid), fault.Forbidden)
 	}
 	requireShed(t, db, "a active disk, b active tape")
 	for count, limit := range map[string]int{countKMIPObjects: 125_000, countKMIPBytes: 128 << 20} {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -18,7 +18,7 @@ var (
 )
 
 // kmipObjectOf returns the secret of a KMIP object, even if it is a tombstone, or nil.
-func kmipObjectOf(txn *memdb.Txn, r directory.SecretRef) *directory.Secret {
+func kmipObjectOf(txn *memdb.Txn, r entity.SecretRef) *entity.Secret {
 	if s := secretOf(txn, r); s != nil && s.Object != nil {
 		return s
 	}
@@ -26,7 +26,7 @@ func kmipObjectOf(txn *memdb.Txn, r directory.SecretRef) *directory.Secret {
 }
 
 // withObject returns a copy of a secret that holds the next revision of its object.
-func withObject(s *directory.Secret, o *directory.Object, at int64) *directory.Secret {
+func withObject(s *entity.Secret, o *entity.Object, at int64) *entity.Secret {
 	next, object := *s, *o
 	object.Revision = s.Object.Revision + 1
 	next.Object, next.UpdatedAt = &object, at
@@ -43,7 +43,7 @@ func createKMIPObjects(txn *memdb.Txn, c command.CreateKMIPObjects) command.Outc
 		return kmipObjectInvalid
 	}
 	var (
-		records []*directory.Secret
+		records []*entity.Secret
 		bytes   int
 	)
 	for _, n := range c.Objects {
@@ -65,21 +65,21 @@ func createKMIPObjects(txn *memdb.Txn, c command.CreateKMIPObjects) command.Outc
 	return accepted
 }
 
-func newKMIPObject(n command.NewKMIPObject) *directory.Secret {
+func newKMIPObject(n command.NewKMIPObject) *entity.Secret {
 	v, o := n.Version, n.Object
 	o.Revision = 1
-	return &directory.Secret{
+	return &entity.Secret{
 		SecretRef: v.SecretRef, Versions: 1, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, UpdatedAt: v.CreatedAt, Object: &o,
 	}
 }
 
-func putKMIPObject(txn *memdb.Txn, s *directory.Secret, material directory.SecretVersion) {
+func putKMIPObject(txn *memdb.Txn, s *entity.Secret, material entity.SecretVersion) {
 	material.KMIP = true
 	put(txn, tableSecrets, s)
 	put(txn, tableSecretVersions, &material)
 }
 
-func checkNewKMIPObject(txn *memdb.Txn, s *directory.Secret, v *directory.SecretVersion) command.Outcome {
+func checkNewKMIPObject(txn *memdb.Txn, s *entity.Secret, v *entity.SecretVersion) command.Outcome {
 	store := secretStoreOf(txn, s.Tenant, s.Store)
 	generation, _ := keys.SealedUnder(v.Sealed)
 	switch {
@@ -87,7 +87,7 @@ func checkNewKMIPObject(txn *memdb.Txn, s *directory.Secret, v *directory.Secret
 		return secretStoreNotFound
 	case !store.KMIP:
 		return secretStoreKind
-	case directory.CheckSecretPath(s.Store, s.Path) != nil || !validKey(s.CreatedBy) || s.CreatedAt <= 0,
+	case entity.CheckSecretPath(s.Store, s.Path) != nil || !validKey(s.CreatedBy) || s.CreatedAt <= 0,
 		v.Number != 1 || !validNewSecretVersion(v), s.Object.Check() != nil || s.Object.Destroyed() || s.Object.Erased:
 		return kmipObjectInvalid
 	case secretOf(txn, s.SecretRef) != nil || !mayProtect(txn, s.Tenant, generation):
@@ -109,7 +109,7 @@ func updateKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) command.Outcom
 }
 
 // updatedKMIPObject returns an object's record before and after an update. It checks everything but the quotas.
-func updatedKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) (s, next *directory.Secret, _ command.Outcome) {
+func updatedKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) (s, next *entity.Secret, _ command.Outcome) {
 	s, o := kmipObjectOf(txn, c.Secret), &c.Object
 	switch {
 	case s == nil:
@@ -118,7 +118,7 @@ func updatedKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) (s, next *dir
 		return nil, nil, kmipObjectChanged
 	case c.At <= 0 || o.Check() != nil || o.State < s.Object.State || !reflect.DeepEqual(o.ObjectMaterial, s.Object.ObjectMaterial),
 		o.DestroyedAt != s.Object.DestroyedAt || o.Erased != s.Object.Erased,
-		o.Destroyed() && o.State != directory.ObjectCompromised:
+		o.Destroyed() && o.State != entity.ObjectCompromised:
 		return nil, nil, kmipObjectInvalid
 	case o.Erased:
 		o = o.Tombstone()
@@ -138,12 +138,12 @@ func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome 
 	}
 	s, material := newKMIPObject(c.Replacement), c.Replacement.Version
 	if s.Tenant != old.Tenant || s.Store != old.Store || old.Object.Destroyed() || len(replaced.Object.Names) > 0 ||
-		old.Object.Type != directory.ObjectSymmetricKey || s.Object.Type != directory.ObjectSymmetricKey {
+		old.Object.Type != entity.ObjectSymmetricKey || s.Object.Type != entity.ObjectSymmetricKey {
 		return kmipObjectInvalid
 	}
 	for _, out := range []command.Outcome{
 		checkNewKMIPObject(txn, s, &material),
-		checkObjectNames(txn, &directory.Secret{SecretRef: old.SecretRef, Object: s.Object}), // the old key's names are free
+		checkObjectNames(txn, &entity.Secret{SecretRef: old.SecretRef, Object: s.Object}), // the old key's names are free
 		checkObjectQuota(txn, s.SecretRef, 1, objectBytes(s)+material.Size+objectBytes(replaced)-objectBytes(old)),
 	} {
 		if out.Refused != 0 {
@@ -156,7 +156,7 @@ func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome 
 }
 
 // withRevocationOf returns a copy of o with the state of another revision, and with the dates and reason of that state.
-func withRevocationOf(o, other *directory.Object) *directory.Object {
+func withRevocationOf(o, other *entity.Object) *entity.Object {
 	next := *o
 	next.State, next.ActivationAt, next.DeactivationAt = other.State, other.ActivationAt, other.DeactivationAt
 	next.CompromisedAt, next.CompromiseOccurredAt = other.CompromisedAt, other.CompromiseOccurredAt
@@ -171,13 +171,13 @@ func markKMIPObjectRead(txn *memdb.Txn, c command.MarkKMIPObjectRead) command.Ou
 	}
 	o := *s.Object
 	o.Fresh = false
-	return amend(txn, tableSecrets, s, func(n *directory.Secret) { n.Object = &o })
+	return amend(txn, tableSecrets, s, func(n *entity.Secret) { n.Object = &o })
 }
 
 // mayWriteObjects reports whether an application's grants cover all KMIP objects that a command writes. The target of a
 // guarded command names only one.
-func mayWriteObjects(app *directory.Application, c command.Command) bool {
-	denied := func(r directory.SecretRef) bool {
+func mayWriteObjects(app *entity.Application, c command.Command) bool {
+	denied := func(r entity.SecretRef) bool {
 		_, write := app.SecretAccess(r.Store, r.Path)
 		return !write || r.Tenant != app.Tenant
 	}

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -21,8 +21,8 @@ var (
 	deleteShed = command.DeleteSecretStore{Tenant: "ten-a", Name: statetest.Shed, At: statetest.ExpiryTime}
 )
 
-func inShed(id string) directory.SecretRef {
-	return directory.SecretRef{Tenant: "ten-a", Store: statetest.Shed, Path: id}
+func inShed(id string) entity.SecretRef {
+	return entity.SecretRef{Tenant: "ten-a", Store: statetest.Shed, Path: id}
 }
 
 func createObject(id string, names ...string) command.CreateKMIPObjects {
@@ -38,22 +38,22 @@ func changedObject(id string, change func(*command.NewKMIPObject), names ...stri
 // createPair returns the creation of the objects "priv" and "pub" with the given names.
 func createPair(private, public string) command.CreateKMIPObjects {
 	c := command.CreateKMIPObjects{Objects: append(createObject("priv", private).Objects, createObject("pub", public).Objects...)}
-	c.Objects[0].Object.Type, c.Objects[1].Object.Type = directory.ObjectPrivateKey, directory.ObjectPublicKey
+	c.Objects[0].Object.Type, c.Objects[1].Object.Type = entity.ObjectPrivateKey, entity.ObjectPublicKey
 	return c
 }
 
 // updateObject replaces a revision of an object with a changed form of createObject(id, names...).
-func updateObject(id string, revision uint64, change func(*directory.Object), names ...string) command.UpdateKMIPObject {
+func updateObject(id string, revision uint64, change func(*entity.Object), names ...string) command.UpdateKMIPObject {
 	o := createObject(id, names...).Objects[0].Object
 	o.Revision = revision
 	change(&o)
 	return command.UpdateKMIPObject{Secret: inShed(id), Object: o, At: 25}
 }
 
-func unchangedObject(*directory.Object) {}
+func unchangedObject(*entity.Object) {}
 
-func compromiseObject(o *directory.Object) {
-	o.State, o.CompromisedAt = directory.ObjectCompromised, 25
+func compromiseObject(o *entity.Object) {
+	o.State, o.CompromisedAt = entity.ObjectCompromised, 25
 }
 
 func destroyObject(id string) command.DestroyKMIPObject {
@@ -76,7 +76,7 @@ func objectWorld(t *testing.T) *memdb.MemDB {
 func describeShed(v *View) string {
 	var list []string
 	tenant := v.Tenant("ten-a")
-	for s := range tenant.SecretsIn(statetest.Shed, directory.Span{}) {
+	for s := range tenant.SecretsIn(statetest.Shed, entity.Span{}) {
 		if s.Object == nil {
 			list = append(list, s.Path+" secret")
 			continue
@@ -97,8 +97,8 @@ func describeShed(v *View) string {
 
 func TestKMIPObjectCommands(t *testing.T) {
 	shared := func(n *command.NewKMIPObject) { n.Object.Names[0].Shared = true }
-	lateCompromise := func(o *directory.Object) { compromiseObject(o); o.DestroyedAt = 30 }
-	longName := strings.Repeat("n", directory.MaxObjectText)
+	lateCompromise := func(o *entity.Object) { compromiseObject(o); o.DestroyedAt = 30 }
+	longName := strings.Repeat("n", entity.MaxObjectText)
 	for want, commands := range map[string][]command.Command{
 		"a active disk, priv active tls, pub active tls": {createPair("tls", "tls")},
 		"a active disk, b active Key, c active Key":      {changedObject("b", shared, "Key"), changedObject("c", shared, "Key")},
@@ -135,7 +135,7 @@ func TestKMIPObjectRejections(t *testing.T) {
 	with := func(more ...command.Command) []command.Command {
 		return append([]command.Command{noApprovals, createShed, createObject("a", "disk")}, more...)
 	}
-	update := func(change func(*directory.Object)) command.Command { return updateObject("a", 1, change) }
+	update := func(change func(*entity.Object)) command.Command { return updateObject("a", 1, change) }
 	create := func(change func(*command.NewKMIPObject)) command.Command { return changedObject("b", change) }
 	intoShed := statetest.Changed(writeDB(1), func(c *command.PutSecret) { c.Version.Store = statetest.Shed })
 	stale := statetest.Changed(destroyObject("a"), func(c *command.DestroyKMIPObject) { c.Revision = 1 })
@@ -162,12 +162,12 @@ func TestKMIPObjectRejections(t *testing.T) {
 		"unknown master key": {create(func(n *command.NewKMIPObject) {
 			n.Version.Sealed = append(keys.Mark(7), n.Version.Sealed...)
 		}), fault.Conflict, "concurrently", with()},
-		"large attribute": {update(func(o *directory.Object) {
-			o.Attributes = []directory.ObjectAttribute{{Name: "x", Value: make([]byte, directory.MaxObjectAttributeBytes)}}
+		"large attribute": {update(func(o *entity.Object) {
+			o.Attributes = []entity.ObjectAttribute{{Name: "x", Value: make([]byte, entity.MaxObjectAttributeBytes)}}
 		}), fault.Malformed, "not valid", with()},
 		"stale update":     {update(compromiseObject), fault.Conflict, "concurrently", with(update(unchangedObject))},
 		"stale destroy":    {stale, fault.Conflict, "concurrently", with(update(unchangedObject))},
-		"material changed": {update(func(o *directory.Object) { o.Length = 128 }), fault.Malformed, "not valid", with()},
+		"material changed": {update(func(o *entity.Object) { o.Length = 128 }), fault.Malformed, "not valid", with()},
 		"state reverted":   {updateObject("a", 2, unchangedObject), fault.Malformed, "not valid", with(update(compromiseObject))},
 		"update recovers":  {updateObject("a", 2, compromiseObject), fault.Malformed, "not valid", with(destroyObject("a"))},
 		"destroyed twice":  {destroyObject("a"), fault.KeyState, "already", with(destroyObject("a"))},
@@ -191,8 +191,8 @@ func TestReadOfKMIPObjectSurvivesAnUpdate(t *testing.T) {
 
 func TestGrantsCoverEveryKMIPObjectOfACommand(t *testing.T) {
 	db := objectWorld(t)
-	mustApply(t, db, setPatterns(directory.PatternGrants{Secrets: []directory.SecretGrant{{Store: statetest.Shed, Path: "pr*", Write: true}}}))
-	target := directory.Target{Store: statetest.Shed, Path: "priv"}
+	mustApply(t, db, setPatterns(entity.PatternGrants{Secrets: []entity.SecretGrant{{Store: statetest.Shed, Path: "pr*", Write: true}}}))
+	target := entity.Target{Store: statetest.Shed, Path: "priv"}
 	mustApply(t, db, byApplication(target, createObject("press")), byApplication(target, destroyObject("press")))
 	for _, c := range []command.Command{
 		createPair("x", "y"), updateObject("a", 1, compromiseObject), destroyObject("a"), recoverObject("press"),
@@ -211,7 +211,7 @@ func TestKMIPObjectQuotas(t *testing.T) {
 			db := objectWorld(t)
 			setRecordCount(db, count, scope.tenant, scope.store, room)
 			mustApply(t, db, createObject("b"))
-			mustApply(t, db, updateObject("b", 1, func(o *directory.Object) { compromiseObject(o); o.RevocationMessage = "leaked" }))
+			mustApply(t, db, updateObject("b", 1, func(o *entity.Object) { compromiseObject(o); o.RevocationMessage = "leaked" }))
 			mustApply(t, db, destroyObject("b"), recoverObject("b"), destroyObject("b"))
 			if out := applyAll(t, db, createObject("c"))[0]; out.Cause != command.CauseQuota || !strings.HasPrefix(out.Detail, "the "+scope.name) {
 				t.Errorf("%s of the %s: %+v", count, scope.name, out)
@@ -307,7 +307,7 @@ func TestRestoreOfKMIPObjects(t *testing.T) {
 
 func TestRestoreNeverMakesAKMIPObjectExportable(t *testing.T) {
 	here, there := objectWorld(t), objectWorld(t)
-	mustApply(t, here, updateObject("a", 1, func(o *directory.Object) { o.Sensitive, o.NotExtractable = true, true }))
+	mustApply(t, here, updateObject("a", 1, func(o *entity.Object) { o.Sensitive, o.NotExtractable = true, true }))
 	mustApply(t, there, updateObject("a", 1, unchangedObject), updateObject("a", 2, unchangedObject))
 	o := restoreConsistently(t, takeBackup(t, there), NewView(here, 60)).Tenant("ten-a").KMIPObject("a").Object
 	if !o.Sensitive || !o.NotExtractable {
@@ -317,7 +317,7 @@ func TestRestoreNeverMakesAKMIPObjectExportable(t *testing.T) {
 
 func TestRestoreOmitsAStoreOfAnotherKind(t *testing.T) {
 	there, here := objectWorld(t), secretWorld(t, 0)
-	mustApply(t, there, setPatterns(directory.PatternGrants{Secrets: []directory.SecretGrant{{Store: statetest.Shed, Path: "*", Read: true}}}))
+	mustApply(t, there, setPatterns(entity.PatternGrants{Secrets: []entity.SecretGrant{{Store: statetest.Shed, Path: "*", Read: true}}}))
 	mustApply(t, here, statetest.Changed(statetest.NewKMIPStore("ten-a", "store-2"), func(c *command.CreateSecretStore) { c.Store.KMIP = false }),
 		command.DeleteApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a")})
 	backup := takeBackup(t, there)
@@ -333,7 +333,7 @@ func TestRestoreOmitsAStoreOfAnotherKind(t *testing.T) {
 func TestRestoreOfAKMIPObjectUnderARetiredMasterKey(t *testing.T) {
 	there, here := objectWorld(t), secretWorld(t, 0)
 	edit(here, func(txn *memdb.Txn) {
-		put(txn, tableMasterKeys, &directory.MasterKey{Generation: 1, ActiveAt: 1, RetiredAt: 2})
+		put(txn, tableMasterKeys, &entity.MasterKey{Generation: 1, ActiveAt: 1, RetiredAt: 2})
 	})
 	if got := describeShed(restoreConsistently(t, takeBackup(t, there), NewView(here, 60))); got != "" {
 		t.Errorf("got %q, want no object", got)

@@ -3,12 +3,12 @@ package state
 import (
 	"iter"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // KMIPObject returns the KMIP object with the given identifier from any store, even if it is a tombstone, or nil.
-func (t *TenantView) KMIPObject(id string) *directory.Secret {
-	for store := range t.SecretStoresIn(directory.Span{}) {
+func (t *TenantView) KMIPObject(id string) *entity.Secret {
+	for store := range t.SecretStoresIn(entity.Span{}) {
 		if s := kmipObjectOf(t.view.txn, t.secretRef(store.Name, id)); s != nil {
 			return s
 		}
@@ -17,7 +17,7 @@ func (t *TenantView) KMIPObject(id string) *directory.Secret {
 }
 
 // KMIPObjectsNamed iterates over the objects of a store that have the given name and are not destroyed.
-func (t *TenantView) KMIPObjectsNamed(store, name string) iter.Seq[*directory.Secret] {
+func (t *TenantView) KMIPObjectsNamed(store, name string) iter.Seq[*entity.Secret] {
 	return kmipObjectsNamed(t.view.txn, t.id, store, name)
 }
 

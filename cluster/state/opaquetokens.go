@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var (
@@ -16,35 +16,35 @@ var (
 )
 
 // OpaqueToken returns the opaque token with the given hash, in any tenant, or nil.
-func (v *View) OpaqueToken(hash [32]byte) *directory.OpaqueToken { return tokenByHash(v.txn, hash) }
+func (v *View) OpaqueToken(hash [32]byte) *entity.OpaqueToken { return tokenByHash(v.txn, hash) }
 
 // OpaqueToken returns one of an application's opaque tokens by ID, or nil.
-func (t *TenantView) OpaqueToken(application, id string) *directory.OpaqueToken {
-	return first[directory.OpaqueToken](t.view.txn, tableTokens, indexOwner, t.id, application, id)
+func (t *TenantView) OpaqueToken(application, id string) *entity.OpaqueToken {
+	return first[entity.OpaqueToken](t.view.txn, tableTokens, indexOwner, t.id, application, id)
 }
 
 // OpaqueTokensIn iterates over an application's opaque tokens in order of ID.
-func (t *TenantView) OpaqueTokensIn(application string, s directory.Span) iter.Seq[*directory.OpaqueToken] {
-	return scan[directory.OpaqueToken](t.view.txn, tableTokens, indexOwner, s, t.id, application)
+func (t *TenantView) OpaqueTokensIn(application string, s entity.Span) iter.Seq[*entity.OpaqueToken] {
+	return scan[entity.OpaqueToken](t.view.txn, tableTokens, indexOwner, s, t.id, application)
 }
 
 // OpaqueTokens iterates over the opaque tokens of all of the tenant's applications.
-func (t *TenantView) OpaqueTokens() iter.Seq[*directory.OpaqueToken] {
-	return scanTenant[directory.OpaqueToken](t.view.txn, tableTokens, indexOwner, t.id)
+func (t *TenantView) OpaqueTokens() iter.Seq[*entity.OpaqueToken] {
+	return scanTenant[entity.OpaqueToken](t.view.txn, tableTokens, indexOwner, t.id)
 }
 
 // FirstExpiringToken returns the tenant's opaque token with the earliest expiry, or nil.
-func (t *TenantView) FirstExpiringToken() *directory.OpaqueToken {
-	token := first[directory.OpaqueToken](t.view.txn, tableTokens, indexTokenExpiry+"_prefix", t.id)
-	child := first[directory.OpaqueToken](t.view.txn, tableTokens, indexChildExpiry+"_prefix", t.id)
+func (t *TenantView) FirstExpiringToken() *entity.OpaqueToken {
+	token := first[entity.OpaqueToken](t.view.txn, tableTokens, indexTokenExpiry+"_prefix", t.id)
+	child := first[entity.OpaqueToken](t.view.txn, tableTokens, indexChildExpiry+"_prefix", t.id)
 	if token == nil || child != nil && child.ExpiresAt < token.ExpiresAt {
 		return child
 	}
 	return token
 }
 
-func tokenByHash(txn *memdb.Txn, hash [32]byte) *directory.OpaqueToken {
-	return first[directory.OpaqueToken](txn, tableTokens, indexID, string(hash[:]))
+func tokenByHash(txn *memdb.Txn, hash [32]byte) *entity.OpaqueToken {
+	return first[entity.OpaqueToken](txn, tableTokens, indexID, string(hash[:]))
 }
 
 func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outcome {
@@ -60,7 +60,7 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 		return tokenInvalid
 	case t.Child != nil:
 		return createChildToken(txn, app, &t)
-	case t.Kind.FromLogin() && (t.Orphaned(tenant) || app.Status != directory.Enabled):
+	case t.Kind.FromLogin() && (t.Orphaned(tenant) || app.Status != entity.Enabled):
 		return tokenRevoked
 	case t.Orphaned(tenant):
 		return rejection(fault.Conflict, "the application requires its own key or certificate")
@@ -74,7 +74,7 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	}
 	if t.Serial = 0; !t.Kind.FromLogin() && historyOf(txn) == nil {
 		t.Serial = app.TokensIssued + 1
-		amend(txn, tableApplications, app, func(n *directory.Application) { n.TokensIssued = t.Serial })
+		amend(txn, tableApplications, app, func(n *entity.Application) { n.TokensIssued = t.Serial })
 	}
 	put(txn, tableTokens, &t)
 	return accepted
@@ -85,7 +85,7 @@ func renewOpaqueToken(txn *memdb.Txn, c command.RenewOpaqueToken) command.Outcom
 	if t == nil || t.TTL == 0 || t.ExpiresAt <= c.At || t.Orphaned((&View{txn: txn}).Tenant(t.Tenant)) {
 		return tokenRevoked
 	}
-	return replace(txn, tableTokens, t, func(n *directory.OpaqueToken) {
+	return replace(txn, tableTokens, t, func(n *entity.OpaqueToken) {
 		n.RenewedAt, n.ExpiresAt = c.At, max(t.ExpiresAt, min(c.ExpiresAt, c.At+t.TTL, t.NotAfter))
 	})
 }
@@ -109,6 +109,6 @@ func purgeOpaqueTokens(txn *memdb.Txn, c command.PurgeOpaqueTokens) command.Outc
 }
 
 // dropTokens deletes all opaque tokens and secret IDs of an application.
-func dropTokens(txn *memdb.Txn, a *directory.Application) {
+func dropTokens(txn *memdb.Txn, a *entity.Application) {
 	dropAll(txn, tableTokens, indexOwner+"_prefix", a.Tenant, a.ID)
 }

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // tokenWorld returns a world whose application in ten-a has no tokens and a key that the appliance manages.
@@ -34,13 +34,13 @@ func issuedToken(name string) command.CreateOpaqueToken {
 
 func secretIDToken(name string) command.CreateOpaqueToken {
 	c := issuedToken(name)
-	c.Token.Kind = directory.TokenSecretID
+	c.Token.Kind = entity.TokenSecretID
 	return c
 }
 
 // appRoleToken returns a token that was obtained with secretIDToken("secret").
 func appRoleToken(name string) command.CreateOpaqueToken {
-	return statetest.NewLoginToken("ten-a", name, directory.TokenAppRole, "token-secret")
+	return statetest.NewLoginToken("ten-a", name, entity.TokenAppRole, "token-secret")
 }
 
 func revokeToken(name string) command.Command {
@@ -88,7 +88,7 @@ func TestTokenRevocation(t *testing.T) {
 		db := tokenWorld(t)
 		secret := secretIDToken("secret")
 		secret.Token.CreatedBy = statetest.UserID("ten-a", 3)
-		jwt := statetest.NewLoginToken("ten-a", "jwt", directory.TokenWorkload, "binding-one")
+		jwt := statetest.NewLoginToken("ten-a", "jwt", entity.TokenWorkload, "binding-one")
 		jwt.Token.IssuerKey = &issuer.Keys[0]
 		mustApply(t, db, issuedToken("plain"), secret, appRoleToken("approle"), jwt, tt.command)
 		if got := usableTokens(NewView(db, 0)); got != tt.left {
@@ -100,10 +100,10 @@ func TestTokenRevocation(t *testing.T) {
 func TestTokenRejections(t *testing.T) {
 	managed := []command.Command{managedKey("managed", false)}
 	full := slices.Clone(managed)
-	for i := range directory.IssuedTokensMax {
+	for i := range entity.IssuedTokensMax {
 		full = append(full, issuedToken(fmt.Sprint(i)))
 	}
-	login := statetest.NewLoginToken("ten-a", "one", directory.TokenCertificate, "kid")
+	login := statetest.NewLoginToken("ten-a", "one", entity.TokenCertificate, "kid")
 	assertRejections(t, map[string]rejectionCase{
 		"application with its own key": {issuedToken("a"), fault.Conflict, "requires its own key", nil},
 		"duplicate":                    {login, fault.Malformed, "not valid", nil},
@@ -130,7 +130,7 @@ func TestLoginQuotaEvicts(t *testing.T) {
 		secretIDToken("secret"), login("elsewhere", "b", 1), login("renewed", "a", 2),
 		command.RenewOpaqueToken{Hash: appRoleToken("renewed").Token.Hash, At: 3, ExpiresAt: statetest.ExpiryTime},
 	}
-	for i := range directory.LoginTokensMax {
+	for i := range entity.LoginTokensMax {
 		commands = append(commands, login(fmt.Sprint(i), "a", 10+i))
 	}
 	mustApply(t, db, append(commands, issuedToken("plain"))...)

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var (
@@ -28,14 +28,14 @@ func addPasskey(txn *memdb.Txn, c command.AddPasskey) command.Outcome {
 		return rejection(fault.Conflict, "the passkey is there already")
 	case c.First && u.HasPasskeyFor(k.RelyingParty):
 		return passkeyRequired
-	case len(u.Passkeys) >= directory.PasskeysMax:
+	case len(u.Passkeys) >= entity.PasskeysMax:
 		return rejection(fault.Conflict, "the user has as many passkeys as one can have: remove one first")
 	}
-	if s := first[directory.Session](txn, tableSessions, indexID, string(c.Session[:])); s != nil && s.User == u.ID {
-		replace(txn, tableSessions, s, func(n *directory.Session) { n.Passkey = k.ID })
+	if s := first[entity.Session](txn, tableSessions, indexID, string(c.Session[:])); s != nil && s.User == u.ID {
+		replace(txn, tableSessions, s, func(n *entity.Session) { n.Passkey = k.ID })
 	}
 	k.Born = newStamp(txn)
-	return replace(txn, tableUsers, u, func(n *directory.User) { n.Passkeys = append(slices.Clone(u.Passkeys), k) })
+	return replace(txn, tableUsers, u, func(n *entity.User) { n.Passkeys = append(slices.Clone(u.Passkeys), k) })
 }
 
 func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
@@ -62,7 +62,7 @@ func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
 	if out := createSession(txn, command.CreateSession{Session: s}); out.Refused != 0 {
 		return out
 	}
-	return amend(txn, tableUsers, u, func(n *directory.User) {
+	return amend(txn, tableUsers, u, func(n *entity.User) {
 		n.Passkeys = slices.Clone(u.Passkeys)
 		*n.Passkey(k.ID) = *next
 	})
@@ -77,17 +77,17 @@ func removePasskey(txn *memdb.Txn, c command.RemovePasskey) command.Outcome {
 		return passkeyNotFound
 	}
 	isRemoved := func(id string) bool { return id != "" && (c.Passkey == "" || id == c.Passkey) }
-	dropWhere(txn, tableDevices, func(d *directory.Device) bool { return isRemoved(d.Passkey) }, indexOwner, u.ID)
-	for _, s := range all[directory.Session](txn, tableSessions, indexOwner, u.ID) {
+	dropWhere(txn, tableDevices, func(d *entity.Device) bool { return isRemoved(d.Passkey) }, indexOwner, u.ID)
+	for _, s := range all[entity.Session](txn, tableSessions, indexOwner, u.ID) {
 		switch {
 		case !isRemoved(s.Passkey):
 		case s.Hash == c.Keep:
-			replace(txn, tableSessions, s, func(n *directory.Session) { n.Passkey = "" })
+			replace(txn, tableSessions, s, func(n *entity.Session) { n.Passkey = "" })
 		default:
 			drop(txn, tableSessions, s)
 		}
 	}
-	return replace(txn, tableUsers, u, func(n *directory.User) {
-		n.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k directory.Passkey) bool { return isRemoved(k.ID) })
+	return replace(txn, tableUsers, u, func(n *entity.User) {
+		n.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k entity.Passkey) bool { return isRemoved(k.ID) })
 	})
 }

@@ -8,12 +8,12 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // newPasskey returns a command that adds a passkey for user n of ten-a.
 func newPasskey(n int, id string) command.AddPasskey {
-	return command.AddPasskey{Tenant: "ten-a", User: statetest.UserID("ten-a", n), Passkey: directory.Passkey{
+	return command.AddPasskey{Tenant: "ten-a", User: statetest.UserID("ten-a", n), Passkey: entity.Passkey{
 		ID: id, Name: id, RelyingParty: "keys.example.org", Credential: []byte("credential " + id), PublicKey: []byte("key"), Algorithm: algs.ECDSAP256, CreatedAt: 50,
 	}}
 }
@@ -26,8 +26,8 @@ func noPasskeys(n int) command.RemovePasskey {
 func showPasskey(n int, id string, challenge byte, counter uint32) command.UsePasskey {
 	return command.UsePasskey{
 		Tenant: "ten-a", User: statetest.UserID("ten-a", n), Passkey: id, Counter: counter,
-		Answer:  directory.PasskeyAssertion{Challenge: [32]byte{challenge}, At: 200},
-		Session: directory.Session{Hash: [32]byte{0xee, challenge}, CreatedAt: 200, ExpiresAt: statetest.ExpiryTime},
+		Answer:  entity.PasskeyAssertion{Challenge: [32]byte{challenge}, At: 200},
+		Session: entity.Session{Hash: [32]byte{0xee, challenge}, CreatedAt: 200, ExpiresAt: statetest.ExpiryTime},
 	}
 }
 
@@ -38,7 +38,7 @@ func TestPasskeysRefuse(t *testing.T) {
 	one := []command.Command{newPasskey(3, "first")}
 	shown := append(one, showPasskey(3, "first", 1, 5))
 	many := []command.Command{}
-	for n := range directory.PasskeysMax {
+	for n := range entity.PasskeysMax {
 		many = append(many, newPasskey(3, string(rune('a'+n))))
 	}
 	often := append([]command.Command{}, one...)
@@ -49,7 +49,7 @@ func TestPasskeysRefuse(t *testing.T) {
 		"add: unknown user":        {newPasskey(99, "x"), fault.NotFound, "user does not exist", nil},
 		"add: user of ten-b":       {with(func(c *command.AddPasskey) { c.User = statetest.UserID("ten-b", 1) }), fault.NotFound, "user does not exist", nil},
 		"add: no credential":       {with(func(c *command.AddPasskey) { c.Passkey.Credential = nil }), fault.Malformed, "not valid", nil},
-		"add: answered before":     {with(func(c *command.AddPasskey) { c.Passkey.Answers = make([]directory.PasskeyAssertion, 1) }), fault.Malformed, "not valid", nil},
+		"add: answered before":     {with(func(c *command.AddPasskey) { c.Passkey.Answers = make([]entity.PasskeyAssertion, 1) }), fault.Malformed, "not valid", nil},
 		"add: the same credential": {with(func(c *command.AddPasskey) { c.Passkey.Credential = []byte("credential first") }), fault.Conflict, "there already", one},
 		"add: too many":            {newPasskey(3, "z"), fault.Conflict, "as many passkeys", many},
 		"add: first of two":        {with(func(c *command.AddPasskey) { c.First = true }), fault.Forbidden, "requires a passkey", one},
@@ -57,7 +57,7 @@ func TestPasskeysRefuse(t *testing.T) {
 		"use: passkey of another":  {showPasskey(4, "first", 1, 1), fault.NotFound, "passkey does not exist", one},
 		"use: answered before":     {showPasskey(3, "first", 1, 9), fault.Unauthenticated, "used before", shown},
 		"use: counter goes back":   {showPasskey(3, "first", 2, 5), fault.Unauthenticated, "more often", shown},
-		"use: disabled user":       {showPasskey(3, "first", 1, 1), fault.Unauthenticated, "is disabled", append(one, statusOf(3, directory.Disabled))},
+		"use: disabled user":       {showPasskey(3, "first", 1, 1), fault.Unauthenticated, "is disabled", append(one, statusOf(3, entity.Disabled))},
 		"use: too often":           {showPasskey(3, "first", 99, 99), fault.RateLimited, "too many sign-ins", often},
 		"remove: unknown":          {command.RemovePasskey{Tenant: "ten-a", User: statetest.UserID("ten-a", 3), Passkey: "x"}, fault.NotFound, "passkey does not exist", one},
 		"remove: unknown user":     {command.RemovePasskey{Tenant: "ten-a", User: statetest.UserID("ten-b", 3)}, fault.NotFound, "user does not exist", one},
@@ -95,8 +95,8 @@ func TestWeakSessionsEndWithTheRule(t *testing.T) {
 		t.Fatalf("without the rule: %+v", out)
 	}
 	edit(db, func(txn *memdb.Txn) {
-		tenant := *first[directory.Tenant](txn, tableTenants, indexID, "ten-a")
-		tenant.Settings = &directory.Settings{PasskeyRoles: []directory.Role{directory.Owner}}
+		tenant := *first[entity.Tenant](txn, tableTenants, indexID, "ten-a")
+		tenant.Settings = &entity.Settings{PasskeyRoles: []entity.Role{entity.Owner}}
 		put(txn, tableTenants, &tenant)
 	})
 	if out := applyAll(t, db, weak)[0]; out.Refused != fault.Forbidden {

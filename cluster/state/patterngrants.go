@@ -6,13 +6,13 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // checkPatternGrants rejects prefix grants and secret grants that the cluster cannot store.
-func checkPatternGrants(txn *memdb.Txn, tenant string, p directory.PatternGrants) command.Outcome {
-	invalidBudget := func(g directory.PrefixGrant) bool { return g.Budget != nil && g.Budget.Validate() != nil }
-	if !p.Empty() && !since4(txn) || max(len(p.Prefixes), len(p.Secrets)) > directory.MaxPatternGrants ||
+func checkPatternGrants(txn *memdb.Txn, tenant string, p entity.PatternGrants) command.Outcome {
+	invalidBudget := func(g entity.PrefixGrant) bool { return g.Budget != nil && g.Budget.Validate() != nil }
+	if !p.Empty() && !since4(txn) || max(len(p.Prefixes), len(p.Secrets)) > entity.MaxPatternGrants ||
 		slices.ContainsFunc(p.Prefixes, invalidBudget) {
 		return rejection(fault.Malformed, "the prefix grants or secret grants are not valid")
 	}
@@ -26,9 +26,9 @@ func checkPatternGrants(txn *memdb.Txn, tenant string, p directory.PatternGrants
 
 // dropSecretGrants revokes all grants in a secret store, so that they do not apply to a later store with the same name.
 func dropSecretGrants(txn *memdb.Txn, tenant, store string) {
-	inStore := func(g directory.SecretGrant) bool { return g.Store == store }
-	for _, a := range all[directory.Application](txn, tableApplications, indexGrant, tenant, grantedStore, store) {
-		replace(txn, tableApplications, a, func(n *directory.Application) {
+	inStore := func(g entity.SecretGrant) bool { return g.Store == store }
+	for _, a := range all[entity.Application](txn, tableApplications, indexGrant, tenant, grantedStore, store) {
+		replace(txn, tableApplications, a, func(n *entity.Application) {
 			n.SecretGrants = slices.DeleteFunc(slices.Clone(a.SecretGrants), inStore)
 		})
 	}

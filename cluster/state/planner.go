@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
@@ -16,7 +16,7 @@ import (
 // planner computes the steps of an in-place restore. It tries each step on a private copy of the cluster's state, with
 // the code that the state machine runs.
 type planner struct {
-	directory.RestoreOptions
+	entity.RestoreOptions
 	cluster, backup *side // the two states before this plan; they decide what was lost or deleted
 	source          *Backup
 	txn             *memdb.Txn // the cluster's state after the steps so far; it decides what is left to write
@@ -24,7 +24,7 @@ type planner struct {
 	fork            *fork
 	now             stamp.Stamp // stamps the changes that the restore makes
 
-	plan directory.RestorePlan
+	plan entity.RestorePlan
 	emit func(step command.RestoreStep, size int) error // nil for a rehearsal
 	err  error
 
@@ -34,11 +34,11 @@ type planner struct {
 	retry   func()   // plans the current record again; nil during the retries
 	last    []func() // plans the steps that must follow all others
 
-	gone    map[recordKey]bool                        // owners of keys that are in the backup and do not come back
-	blocked map[string]bool                           // versions that noteLostBlocks has reported
-	spared  map[string]bool                           // caches spares
-	erased  map[directory.SecretRef]directory.Numbers // caches the backup's erasedVersions
-	masters map[uint32]uint32                         // maps the numbers of the backup's imported master keys to the cluster's
+	gone    map[recordKey]bool                  // owners of keys that are in the backup and do not come back
+	blocked map[string]bool                     // versions that noteLostBlocks has reported
+	spared  map[string]bool                     // caches spares
+	erased  map[entity.SecretRef]entity.Numbers // caches the backup's erasedVersions
+	masters map[uint32]uint32                   // maps the numbers of the backup's imported master keys to the cluster's
 
 	replaced map[string]*keys.LegacyKey // the replaced imported key versions that the plan adds; txn does not show them
 	orphaned map[recordKey]bool         // caches disableHolder
@@ -48,9 +48,9 @@ type planner struct {
 
 // plan plans the restore that has begun in a state. txn must be a private copy of that state.
 func (b *Backup) plan(
-	current *View, txn *memdb.Txn, o directory.RestoreOptions, emit func(command.RestoreStep, int) error,
-) (directory.RestorePlan, error) {
-	here, there, shared := historyOf(txn), b.history(), map[directory.SecretRef]uint32{}
+	current *View, txn *memdb.Txn, o entity.RestoreOptions, emit func(command.RestoreStep, int) error,
+) (entity.RestorePlan, error) {
+	here, there, shared := historyOf(txn), b.history(), map[entity.SecretRef]uint32{}
 	p := &planner{
 		RestoreOptions: o, source: b, txn: txn, result: &View{txn: txn}, emit: emit,
 		cluster: &side{View: current, seen: here.vector(), unstamped: here.Unstamped, shared: shared},
@@ -58,7 +58,7 @@ func (b *Backup) plan(
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     here.restoreStamp(),
 		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{}, orphaned: map[recordKey]bool{},
-		erased: map[directory.SecretRef]directory.Numbers{}, blocked: map[string]bool{}, replaced: map[string]*keys.LegacyKey{},
+		erased: map[entity.SecretRef]entity.Numbers{}, blocked: map[string]bool{}, replaced: map[string]*keys.LegacyKey{},
 	}
 	p.cluster.other, p.backup.other, p.cluster.sawAll = p.backup, p.cluster, here.vector().Covers(there.vector()...)
 	if there.vector().Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {
@@ -358,11 +358,11 @@ func dropRevoked[R any](table string) func(*planner, *R) {
 }
 
 // note adds a line about a record to a list of the plan, unless the text is empty. The text must contain no names.
-func (p *planner) note(list *directory.Listing, t *table, record any, text string) {
+func (p *planner) note(list *entity.Listing, t *table, record any, text string) {
 	if text == "" {
 		return
 	}
-	if list.Count++; list.Count > directory.ListingMax {
+	if list.Count++; list.Count > entity.ListingMax {
 		return
 	}
 	tenant, noun, name := t.describe(record)
@@ -373,10 +373,10 @@ func (p *planner) note(list *directory.Listing, t *table, record any, text strin
 }
 
 // warn is note for a line that must be shown however long the list is.
-func (p *planner) warn(list *directory.Listing, t *table, record any, text string) {
-	var first directory.Listing
+func (p *planner) warn(list *entity.Listing, t *table, record any, text string) {
+	var first entity.Listing
 	p.note(&first, t, record, text)
-	list.Lines = slices.Concat(first.Lines, list.Lines[:min(len(list.Lines), directory.ListingMax-1)])
+	list.Lines = slices.Concat(first.Lines, list.Lines[:min(len(list.Lines), entity.ListingMax-1)])
 	list.Count++
 }
 

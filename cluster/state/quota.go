@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxVersions is the maximum number of versions that a key can have since its creation or the latest recovery.
@@ -16,7 +16,7 @@ const maxVersions = 100_000
 // quota limits the number of records in one table. If a table is already above the limit, its records can still be used
 // and deleted.
 type quota struct {
-	// noun is the resource in directory.Quotas, if checkQuota limits the table. It is part of the rejection texts, so it
+	// noun is the resource in entity.Quotas, if checkQuota limits the table. It is part of the rejection texts, so it
 	// must not change.
 	noun string
 	// count, if set, updates the record counts in place of the default, which counts each record once in each scope.
@@ -35,8 +35,8 @@ func checkQuota(txn *memdb.Txn, table, tenant, creator string) command.Outcome {
 // checkQuotaShare is like checkQuota for a caller that may fill only a percentage of each quota, rounded up.
 func checkQuotaShare(txn *memdb.Txn, table, tenant, creator string, percent int) command.Outcome {
 	noun, settings := tablesByName[table].quota.noun, clusterSettingsOf(txn)
-	limit := func(scope directory.QuotaScope) int { return (settings.Quota(noun, scope)*percent + 99) / 100 }
-	perCluster, perTenant, perCreator := limit(directory.PerCluster), limit(directory.PerTenant), limit(directory.PerDeveloper)
+	limit := func(scope entity.QuotaScope) int { return (settings.Quota(noun, scope)*percent + 99) / 100 }
+	perCluster, perTenant, perCreator := limit(entity.PerCluster), limit(entity.PerTenant), limit(entity.PerDeveloper)
 	switch {
 	case countRecords(txn, table, "", "") >= perCluster:
 		return rejection(fault.Conflict, fmt.Sprintf("the cluster has %d %s, as many as it can have: delete those that nobody needs", perCluster, noun))
@@ -60,13 +60,13 @@ type quotaGrowth struct {
 // exceededQuota returns the first quota that a write would exceed, or an empty scope. It checks the holder, which is a
 // writer or a store, then the tenant and then the cluster.
 func exceededQuota(
-	txn *memdb.Txn, tenant string, holderScope directory.QuotaScope, holder string, growth []quotaGrowth,
-) (scope directory.QuotaScope, limit int, unit string) {
+	txn *memdb.Txn, tenant string, holderScope entity.QuotaScope, holder string, growth []quotaGrowth,
+) (scope entity.QuotaScope, limit int, unit string) {
 	settings := clusterSettingsOf(txn)
 	for _, in := range []struct {
-		scope          directory.QuotaScope
+		scope          entity.QuotaScope
 		tenant, holder string
-	}{{holderScope, tenant, holder}, {directory.PerTenant, tenant, ""}, {directory.PerCluster, "", ""}} {
+	}{{holderScope, tenant, holder}, {entity.PerTenant, tenant, ""}, {entity.PerCluster, "", ""}} {
 		for _, g := range growth {
 			limit = settings.Quota(g.resource, in.scope)
 			if g.by > 0 && countRecords(txn, resourceCounts[g.resource], in.tenant, in.holder)+g.by > limit {
@@ -79,8 +79,8 @@ func exceededQuota(
 
 // isTenantAdmin reports whether a user administers their tenant.
 func isTenantAdmin(txn *memdb.Txn, id string) bool {
-	u := first[directory.User](txn, tableUsers, indexID, id)
-	return u != nil && (u.Has(directory.Admin) || u.Has(directory.Owner))
+	u := first[entity.User](txn, tableUsers, indexID, id)
+	return u != nil && (u.Has(entity.Admin) || u.Has(entity.Owner))
 }
 
 // pendingRecord is a pending key import or device login that pickEviction may evict, with its creator and creation time.

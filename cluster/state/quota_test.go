@@ -9,14 +9,14 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // atVersion sets the cluster protocol version of db.
 func atVersion(db *memdb.MemDB, version uint32) *memdb.MemDB {
 	edit(db, func(txn *memdb.Txn) {
-		c := *first[directory.Cluster](txn, tableCluster, indexID, "")
+		c := *first[entity.Cluster](txn, tableCluster, indexID, "")
 		c.CommandVersion = version
 		put(txn, tableCluster, &c)
 	})
@@ -37,14 +37,14 @@ func setRecordCount(db *memdb.MemDB, table, tenant, creator string, n int) {
 func TestQuotas(t *testing.T) {
 	creator, admin := statetest.UserID("ten-a", 1), statetest.UserID("ten-a", 2)
 	application := func(tenant, by string) command.CreateApplication {
-		return command.CreateApplication{Application: directory.Application{
-			ID: "app_new", Tenant: tenant, Name: "new", Status: directory.Enabled, CreatedBy: by,
+		return command.CreateApplication{Application: entity.Application{
+			ID: "app_new", Tenant: tenant, Name: "new", Status: entity.Enabled, CreatedBy: by,
 		}}
 	}
-	setRole := func(db *memdb.MemDB, id string, role directory.Role) {
+	setRole := func(db *memdb.MemDB, id string, role entity.Role) {
 		edit(db, func(txn *memdb.Txn) {
-			u := *first[directory.User](txn, tableUsers, indexID, id)
-			u.Roles = []directory.Role{role}
+			u := *first[entity.User](txn, tableUsers, indexID, id)
+			u.Roles = []entity.Role{role}
 			put(txn, tableUsers, &u)
 		})
 	}
@@ -65,8 +65,8 @@ func TestQuotas(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := atVersion(world(t), tt.version)
-			setRole(db, creator, directory.Developer)
-			setRole(db, admin, directory.Admin)
+			setRole(db, creator, entity.Developer)
+			setRole(db, admin, entity.Admin)
 			setRecordCount(db, tableApplications, tt.tenant, tt.creator, tt.most)
 			out := applyAll(t, db, tt.make)[0]
 			if (out.Refused != 0) != (tt.says != "") || !strings.Contains(out.Detail, tt.says) {
@@ -84,11 +84,11 @@ func TestRecordCounts(t *testing.T) {
 		want := map[recordCount]int{}
 		eachRecord(t, db, func(table string, record any, _ []byte) {
 			tenant, creator := tableNamed(table).ownerOf(record)
-			if token, ok := record.(*directory.OpaqueToken); ok && token.Kind.FromLogin() {
+			if token, ok := record.(*entity.OpaqueToken); ok && token.Kind.FromLogin() {
 				want[recordCount{table: countLoginTokens, tenant: tenant, creator: token.Application}]++
 				want[recordCount{table: countLoginNetworks, tenant: token.Application, creator: token.Name}]++
 			}
-			if v, ok := record.(*directory.SecretVersion); ok {
+			if v, ok := record.(*entity.SecretVersion); ok {
 				want[recordCount{table: countStoreBytes, tenant: tenant, creator: v.Store}] += v.Size
 			}
 			switch table {

@@ -2,18 +2,18 @@ package state
 
 import (
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // resourceCounts maps the resources that are not a table's quota noun to their record counts.
 var resourceCounts = map[string]string{
-	directory.QuotaKeyVersions:    tableVersions,
-	directory.QuotaLoginTokens:    countLoginTokens,
-	directory.QuotaSecretPaths:    tableSecrets,
-	directory.QuotaSecretVersions: tableSecretVersions,
-	directory.QuotaSecretBytes:    countSecretBytes,
-	directory.QuotaKMIPObjects:    countKMIPObjects,
-	directory.QuotaKMIPBytes:      countKMIPBytes,
+	entity.QuotaKeyVersions:    tableVersions,
+	entity.QuotaLoginTokens:    countLoginTokens,
+	entity.QuotaSecretPaths:    tableSecrets,
+	entity.QuotaSecretVersions: tableSecretVersions,
+	entity.QuotaSecretBytes:    countSecretBytes,
+	entity.QuotaKMIPObjects:    countKMIPObjects,
+	entity.QuotaKMIPBytes:      countKMIPBytes,
 }
 
 // countOfResource returns the name of the record count that a resource's quotas limit.
@@ -26,12 +26,12 @@ func countOfResource(resource string) string {
 	return resourceCounts[resource]
 }
 
-// QuotaUsage returns the usage of each of directory.Quotas. Its cost does not grow with the state.
-func (v *View) QuotaUsage() []directory.QuotaUsage {
-	list, settings := make([]directory.QuotaUsage, len(directory.Quotas)), clusterSettingsOf(v.txn)
-	for i, q := range directory.Quotas {
+// QuotaUsage returns the usage of each of entity.Quotas. Its cost does not grow with the state.
+func (v *View) QuotaUsage() []entity.QuotaUsage {
+	list, settings := make([]entity.QuotaUsage, len(entity.Quotas)), clusterSettingsOf(v.txn)
+	for i, q := range entity.Quotas {
 		u := &list[i]
-		if u.Quota, u.Limit = q, settings.Quota(q.Resource, q.Scope); q.Resource == directory.QuotaLoginTokens {
+		if u.Quota, u.Limit = q, settings.Quota(q.Resource, q.Scope); q.Resource == entity.QuotaLoginTokens {
 			u.Limit = loginTokenLimit(v.txn)
 		}
 		largest := largestCount(v.txn, countOfResource(q.Resource), q.Scope)
@@ -42,7 +42,7 @@ func (v *View) QuotaUsage() []directory.QuotaUsage {
 		if t := v.Tenant(largest.tenant).Record(); t != nil {
 			u.Tenant = t.Name
 		}
-		if q.Scope != directory.PerStore { // operators do not see the names of a tenant's stores
+		if q.Scope != entity.PerStore { // operators do not see the names of a tenant's stores
 			u.Subject = largest.creator
 		}
 	}
@@ -53,17 +53,17 @@ func (v *View) QuotaUsage() []directory.QuotaUsage {
 const maxExemptCreators = 100
 
 // largestCount returns the count that is closest to a quota of the given scope, or nil.
-func largestCount(txn *memdb.Txn, table string, scope directory.QuotaScope) *recordCount {
+func largestCount(txn *memdb.Txn, table string, scope entity.QuotaScope) *recordCount {
 	switch scope {
-	case directory.PerCluster:
+	case entity.PerCluster:
 		return first[recordCount](txn, tableRecordCounts, indexID, table, "", "")
-	case directory.PerTenant:
+	case entity.PerTenant:
 		return first[recordCount](txn, tableRecordCounts, indexLargest+"_prefix", table, groupTenants)
-	case directory.PerDeveloper:
+	case entity.PerDeveloper:
 		counts, _ := txn.Get(tableRecordCounts, indexLargest+"_prefix", table, groupCreators) // the schema is fixed
 		for range maxExemptCreators {
 			c, _ := counts.Next().(*recordCount)
-			if c == nil || first[directory.User](txn, tableUsers, indexID, c.creator) != nil && !isTenantAdmin(txn, c.creator) {
+			if c == nil || first[entity.User](txn, tableUsers, indexID, c.creator) != nil && !isTenantAdmin(txn, c.creator) {
 				return c
 			}
 		}

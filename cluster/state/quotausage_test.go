@@ -9,33 +9,33 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // setQuota replaces the cluster settings with one quota.
-func setQuota(db *memdb.MemDB, resource string, scope directory.QuotaScope, limit int) {
+func setQuota(db *memdb.MemDB, resource string, scope entity.QuotaScope, limit int) {
 	s := statetest.NewClusterSettings(1, "").Settings
-	s.Quotas = []directory.QuotaLimit{{Resource: resource, Scope: scope, Limit: limit}}
+	s.Quotas = []entity.QuotaLimit{{Resource: resource, Scope: scope, Limit: limit}}
 	edit(db, func(txn *memdb.Txn) { put(txn, tableClusterSettings, &s) })
 }
 
 // TestEveryQuotaIsASetting doubles each quota, and checks its usage, its warning and the error that names it.
 func TestEveryQuotaIsASetting(t *testing.T) {
 	base, user := worldAtProtocol(t, 5), statetest.UserID("ten-a", 1)
-	setRoles := func(db *memdb.MemDB, roles ...directory.Role) {
+	setRoles := func(db *memdb.MemDB, roles ...entity.Role) {
 		edit(db, func(txn *memdb.Txn) {
-			amend(txn, tableUsers, first[directory.User](txn, tableUsers, indexID, user), func(u *directory.User) { u.Roles = roles })
+			amend(txn, tableUsers, first[entity.User](txn, tableUsers, indexID, user), func(u *entity.User) { u.Roles = roles })
 		})
 	}
-	setRoles(base, directory.Developer)
-	for i, q := range directory.Quotas {
+	setRoles(base, entity.Developer)
+	for i, q := range entity.Quotas {
 		db, count, limit := base.Snapshot(), countOfResource(q.Resource), 2*q.Default
 		setQuota(db, q.Resource, q.Scope, limit)
 		var tenant, name, holder string
-		if q.Scope != directory.PerCluster {
+		if q.Scope != entity.PerCluster {
 			tenant, name = "ten-a", tenantA(db).Record().Name
 		}
-		if tenant != "" && q.Scope != directory.PerTenant {
+		if tenant != "" && q.Scope != entity.PerTenant {
 			holder = user
 		}
 		for step, used := range []int{limit/2 + 1, limit - limit/5, limit - 1, limit} {
@@ -45,12 +45,12 @@ func TestEveryQuotaIsASetting(t *testing.T) {
 			}
 			var out command.Outcome
 			switch txn := db.Txn(false); {
-			case q.Resource == directory.QuotaKeyVersions, q.Resource == directory.QuotaLoginTokens:
+			case q.Resource == entity.QuotaKeyVersions, q.Resource == entity.QuotaLoginTokens:
 				continue // the state machine rejects neither
 			case strings.HasPrefix(q.Resource, "secret_"):
 				out = checkSecretQuota(txn, "ten-a", user, secretUsage{1, 1, 1})
 			case strings.HasPrefix(q.Resource, "kmip_"):
-				out = checkObjectQuota(txn, directory.SecretRef{Tenant: "ten-a", Store: user}, 1, 1)
+				out = checkObjectQuota(txn, entity.SecretRef{Tenant: "ten-a", Store: user}, 1, 1)
 			default:
 				out = checkQuota(txn, count, "ten-a", user)
 			}
@@ -60,11 +60,11 @@ func TestEveryQuotaIsASetting(t *testing.T) {
 				t.Errorf("%s at %d: %q", q.Setting(), used, message)
 			}
 		}
-		if setRoles(db, directory.Admin); q.Scope == directory.PerDeveloper && NewView(db, 0).QuotaUsage()[i].NearlyFull() {
+		if setRoles(db, entity.Admin); q.Scope == entity.PerDeveloper && NewView(db, 0).QuotaUsage()[i].NearlyFull() {
 			t.Errorf("%s warns of an administrator", q.Setting())
 		}
 	}
-	if slices.ContainsFunc(NewView(New(), 0).QuotaUsage(), func(u directory.QuotaUsage) bool { return u.NearlyFull() }) {
+	if slices.ContainsFunc(NewView(New(), 0).QuotaUsage(), func(u entity.QuotaUsage) bool { return u.NearlyFull() }) {
 		t.Error("an empty state is nearly full")
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // recordCount is the number of records in a table: in total, per tenant or per creator. Counts are derived data and are
@@ -61,10 +61,10 @@ func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
 		t.quota.count(txn, table, record, by)
 	default:
 		tenant, creator := t.ownerOf(record)
-		if directory.DefaultQuota(t.quota.noun, directory.PerTenant) == 0 {
+		if entity.DefaultQuota(t.quota.noun, entity.PerTenant) == 0 {
 			tenant = ""
 		}
-		if creator != "" && directory.DefaultQuota(t.quota.noun, directory.PerDeveloper) == 0 {
+		if creator != "" && entity.DefaultQuota(t.quota.noun, entity.PerDeveloper) == 0 {
 			creator = ""
 		}
 		addToCounts(txn, table, tenant, creator, by)

@@ -7,12 +7,12 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestLastOperatorStays checks that no command can leave the appliance without an operator.
 func TestLastOperatorStays(t *testing.T) {
-	own := func(change func(*directory.User)) func(*memdb.Txn) {
+	own := func(change func(*entity.User)) func(*memdb.Txn) {
 		return func(txn *memdb.Txn) {
 			u := *userOf(txn, "ten-a", statetest.UserID("ten-a", 2))
 			change(&u)
@@ -24,16 +24,16 @@ func TestLastOperatorStays(t *testing.T) {
 		stays  bool
 	}{
 		"another operator": {func(*memdb.Txn) {}, false},
-		"none":             {own(func(u *directory.User) { u.Roles = []directory.Role{directory.Owner} }), true},
-		"a disabled one":   {own(func(u *directory.User) { u.Status = directory.Disabled }), true},
+		"none":             {own(func(u *entity.User) { u.Roles = []entity.Role{entity.Owner} }), true},
+		"a disabled one":   {own(func(u *entity.User) { u.Status = entity.Disabled }), true},
 		"before version 3 is used": {func(txn *memdb.Txn) {
-			own(func(u *directory.User) { u.Status = directory.Disabled })(txn)
+			own(func(u *entity.User) { u.Status = entity.Disabled })(txn)
 			setVersion(txn, 2)
 		}, false},
 	}
 	ways := map[string]command.Command{
-		"gives the role away": rolesOf(1, directory.Owner),
-		"is disabled":         statusOf(1, directory.Disabled),
+		"gives the role away": rolesOf(1, entity.Owner),
+		"is disabled":         statusOf(1, entity.Disabled),
 		"is deleted":          deletionOf(1),
 		"has left":            command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Left: true},
 	}
@@ -45,7 +45,7 @@ func TestLastOperatorStays(t *testing.T) {
 					for n := 1; n <= 4; n++ {
 						u := *userOf(txn, "ten-a", statetest.UserID("ten-a", n))
 						if n > 2 { // the tenant keeps owners
-							u.Roles = []directory.Role{directory.Owner}
+							u.Roles = []entity.Role{entity.Owner}
 						}
 						put(txn, tableUsers, &u)
 					}
@@ -61,7 +61,7 @@ func TestLastOperatorStays(t *testing.T) {
 }
 
 func setVersion(txn *memdb.Txn, version uint32) {
-	cluster := *first[directory.Cluster](txn, tableCluster, indexID, "")
+	cluster := *first[entity.Cluster](txn, tableCluster, indexID, "")
 	cluster.CommandVersion = version
 	put(txn, tableCluster, &cluster)
 }
@@ -69,12 +69,12 @@ func setVersion(txn *memdb.Txn, version uint32) {
 // TestRecoveryIsSeen checks that an account created through access recovery, and any account that it admits, is flagged
 // for a week regardless of later changes. A flagged account cannot be a second approver.
 func TestRecoveryIsSeen(t *testing.T) {
-	const at, week = 100, directory.RecoveryNoticePeriod
+	const at, week = 100, entity.RecoveryNoticePeriod
 	db := withOperators(t)
 	invitation := statetest.NewInvitation("ten-a", "invite-back", statetest.CodeHash(1, 9), at, at+1000)
 	invitation.Invitation.CreatedBy = ""
-	invitation.Invitation.Roles = []directory.Role{directory.Owner, directory.Operator}
-	back := directory.User{ID: "usr-back", Name: "back", CreatedAt: at, Password: "$x"}
+	invitation.Invitation.Roles = []entity.Role{entity.Owner, entity.Operator}
+	back := entity.User{ID: "usr-back", Name: "back", CreatedAt: at, Password: "$x"}
 	mustApply(t, db, invitation, command.AcceptInvitation{Hash: statetest.CodeHash(1, 9), User: back, At: at + 1})
 	recovered := func(when string) {
 		t.Helper()
@@ -90,7 +90,7 @@ func TestRecoveryIsSeen(t *testing.T) {
 		hash := statetest.CodeHash(1, byte(len(name)))
 		next := statetest.NewInvitation("ten-a", "invite-"+name, hash, at+1, at+1000)
 		next.Invitation.CreatedBy = back.ID
-		friend := directory.User{ID: "usr-" + name, Name: name, CreatedAt: at + 1, Issuer: issuer}
+		friend := entity.User{ID: "usr-" + name, Name: name, CreatedAt: at + 1, Issuer: issuer}
 		if friend.Subject = name; issuer == "" {
 			friend.Subject, friend.Password = "", "$x"
 		}
@@ -111,7 +111,7 @@ func TestRecoveryIsSeen(t *testing.T) {
 	if end(statetest.UserID("ten-a", 1), at+2).Refused == 0 || end(back.ID, at+week).Refused == 0 {
 		t.Error("somebody else is ended as if they had come in by a recovery, or long after one")
 	}
-	if out := end(back.ID, at+2); out.Refused != 0 || tenantA(db).User(back.ID).Status != directory.Disabled {
+	if out := end(back.ID, at+2); out.Refused != 0 || tenantA(db).User(back.ID).Status != entity.Disabled {
 		t.Errorf("not ended: %+v", out)
 	}
 }
@@ -120,22 +120,22 @@ func TestRecoveryIsSeen(t *testing.T) {
 // sign in. Otherwise the accounts that it creates never qualify as second approvers.
 func TestRecoveredIsFirst(t *testing.T) {
 	const at = 100
-	owner := []directory.Role{directory.Owner, directory.Operator}
+	owner := []entity.Role{entity.Owner, entity.Operator}
 	for name, c := range map[string]struct {
-		roles []directory.Role
-		left  func(*directory.User)
+		roles []entity.Role
+		left  func(*entity.User)
 		first bool
 	}{
-		"another owner":            {owner, func(*directory.User) {}, false},
-		"nobody":                   {owner, func(u *directory.User) { u.Status = directory.Disabled }, true},
-		"an owner who never came":  {owner, func(u *directory.User) { u.Password, u.Issuer, u.Subject = "", "", "" }, true},
-		"nobody, and is no owner":  {owner[1:], func(u *directory.User) { u.Status = directory.Disabled }, false},
-		"people who are no owners": {owner, func(u *directory.User) { u.Roles = []directory.Role{directory.Admin} }, true},
+		"another owner":            {owner, func(*entity.User) {}, false},
+		"nobody":                   {owner, func(u *entity.User) { u.Status = entity.Disabled }, true},
+		"an owner who never came":  {owner, func(u *entity.User) { u.Password, u.Issuer, u.Subject = "", "", "" }, true},
+		"nobody, and is no owner":  {owner[1:], func(u *entity.User) { u.Status = entity.Disabled }, false},
+		"people who are no owners": {owner, func(u *entity.User) { u.Roles = []entity.Role{entity.Admin} }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := withOperators(t)
 			edit(db, func(txn *memdb.Txn) {
-				for _, old := range all[directory.User](txn, tableUsers, indexName+"_prefix", "ten-a") {
+				for _, old := range all[entity.User](txn, tableUsers, indexName+"_prefix", "ten-a") {
 					u := *old
 					if u.Password == "" && u.Issuer == "" {
 						u.Password = "$x"
@@ -146,17 +146,17 @@ func TestRecoveredIsFirst(t *testing.T) {
 			})
 			invitation := statetest.NewInvitation("ten-a", "invite-back", statetest.CodeHash(1, 9), at, at+1000)
 			invitation.Invitation.CreatedBy, invitation.Invitation.Roles = "", c.roles
-			back := directory.User{ID: "usr-back", Name: "back", CreatedAt: at, Password: "$x"}
+			back := entity.User{ID: "usr-back", Name: "back", CreatedAt: at, Password: "$x"}
 			next := statetest.NewInvitation("ten-a", "invite-next", statetest.CodeHash(1, 8), at, at+1000)
 			next.Invitation.CreatedBy = back.ID
-			second := directory.User{ID: "usr-second", Name: "second", CreatedAt: at, Password: "$x"}
+			second := entity.User{ID: "usr-second", Name: "second", CreatedAt: at, Password: "$x"}
 			mustApply(t, db, invitation, command.AcceptInvitation{Hash: statetest.CodeHash(1, 9), User: back, At: at + 1},
 				next, command.AcceptInvitation{Hash: statetest.CodeHash(1, 8), User: second, At: at + 1})
 			first := tenantA(db).Record().FirstUser
 			if (first == back.ID) != c.first {
 				t.Errorf("the first user is %s", first)
 			}
-			both := directory.CommonController(tenantA(db).User(back.ID), tenantA(db).User(second.ID), first)
+			both := entity.CommonController(tenantA(db).User(back.ID), tenantA(db).User(second.ID), first)
 			if (both == "") != c.first {
 				t.Errorf("%q could act as both", both)
 			}

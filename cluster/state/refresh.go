@@ -6,12 +6,12 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func createRefresh(txn *memdb.Txn, c command.CreateRefresh) command.Outcome {
 	f := c.Family
-	app := first[directory.Application](txn, tableApplications, indexID, f.Application)
+	app := first[entity.Application](txn, tableApplications, indexID, f.Application)
 	switch {
 	case !validKey(f.ID):
 		return rejection(fault.Malformed, "the family of refresh tokens has no valid id")
@@ -21,18 +21,18 @@ func createRefresh(txn *memdb.Txn, c command.CreateRefresh) command.Outcome {
 		return rejection(fault.Malformed, "the refresh token ends before it begins")
 	case app == nil || app.Tenant != f.Tenant:
 		return rejection(fault.NotFound, "the application does not exist")
-	case first[directory.RefreshFamily](txn, tableRefresh, indexID, f.ID) != nil:
+	case first[entity.RefreshFamily](txn, tableRefresh, indexID, f.ID) != nil:
 		return rejection(fault.Conflict, "the family of refresh tokens exists already")
 	case f.ClientKey != "" && app.ClientKey(f.ClientKey) == nil: // removed while the tokens were being issued
 		return clientKeyNotFound
 	}
-	dropWhere(txn, tableRefresh, func(old *directory.RefreshFamily) bool { return old.ExpiresAt < f.CreatedAt }, indexOwner, f.Application)
+	dropWhere(txn, tableRefresh, func(old *entity.RefreshFamily) bool { return old.ExpiresAt < f.CreatedAt }, indexOwner, f.Application)
 	put(txn, tableRefresh, &f)
 	return accepted
 }
 
 func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
-	before := first[directory.RefreshFamily](txn, tableRefresh, indexID, c.Family)
+	before := first[entity.RefreshFamily](txn, tableRefresh, indexID, c.Family)
 	switch {
 	case before == nil:
 		return unauthenticated("refresh-unknown", "the refresh token is not known")
@@ -41,9 +41,9 @@ func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
 	case before.ExpiresAt < c.At:
 		return unauthenticated("expired", "the refresh token has expired")
 	}
-	app := first[directory.Application](txn, tableApplications, indexID, before.Application)
-	tenant := first[directory.Tenant](txn, tableTenants, indexID, before.Tenant)
-	if app == nil || app.Status != directory.Enabled || tenant == nil || tenant.Status != directory.Enabled {
+	app := first[entity.Application](txn, tableApplications, indexID, before.Application)
+	tenant := first[entity.Tenant](txn, tableTenants, indexID, before.Tenant)
+	if app == nil || app.Status != entity.Enabled || tenant == nil || tenant.Status != entity.Enabled {
 		return unauthenticated("application", "the application or its tenant is disabled")
 	}
 	next := *before
@@ -79,9 +79,9 @@ func revokeFamilies(txn *memdb.Txn, application string) {
 }
 
 func revokeRefresh(txn *memdb.Txn, c command.RevokeRefresh) command.Outcome {
-	f := first[directory.RefreshFamily](txn, tableRefresh, indexID, c.Family)
+	f := first[entity.RefreshFamily](txn, tableRefresh, indexID, c.Family)
 	if f == nil || f.Tenant != c.Tenant {
 		return accepted
 	}
-	return replace(txn, tableRefresh, f, func(n *directory.RefreshFamily) { n.Revoked = true })
+	return replace(txn, tableRefresh, f, func(n *entity.RefreshFamily) { n.Revoked = true })
 }

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -146,7 +146,7 @@ func interpolatedWords() []string {
 	for s := keys.StateUnknown; s <= keys.Destroyed; s++ {
 		lines = append(lines, fmt.Sprintf("word for key state %d: %s", s, s))
 	}
-	for s := directory.ApprovalUnknown; s <= directory.ApprovalFailed; s++ {
+	for s := entity.ApprovalUnknown; s <= entity.ApprovalFailed; s++ {
 		lines = append(lines, fmt.Sprintf("word for approval state %d: %s", s, s))
 	}
 	return lines

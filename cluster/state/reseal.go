@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -34,9 +34,9 @@ func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	for _, set := range change {
 		set()
 	}
-	for _, m := range all[directory.MasterKey](txn, tableMasterKeys, indexID) {
+	for _, m := range all[entity.MasterKey](txn, tableMasterKeys, indexID) {
 		if left[m.Generation] {
-			replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.LeftAt = max(n.LeftAt, c.At) })
+			replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) { n.LeftAt = max(n.LeftAt, c.At) })
 		}
 	}
 	return accepted

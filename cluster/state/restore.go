@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // An in-place restore compares a backup with the cluster and applies the differences through log commands:
@@ -38,7 +38,7 @@ var (
 )
 
 // Plan returns what restoring the backup would do to a state. It changes neither.
-func (b *Backup) Plan(current *View, o directory.RestoreOptions) (directory.RestorePlan, error) {
+func (b *Backup) Plan(current *View, o entity.RestoreOptions) (entity.RestorePlan, error) {
 	txn := current.fork()
 	if historyOf(txn) == nil {
 		startHistory(txn)
@@ -54,7 +54,7 @@ func (b *Backup) Plan(current *View, o directory.RestoreOptions) (directory.Rest
 // include every command that "propose" has committed. After an error, the state is consistent and a new call
 // completes the restore.
 func (b *Backup) Restore(
-	current func() *View, o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error),
+	current func() *View, o entity.RestoreOptions, propose func(command.Command) (command.Outcome, error),
 ) error {
 	begun, err := propose(b.begin())
 	if err != nil {
@@ -62,7 +62,7 @@ func (b *Backup) Restore(
 	}
 	for range restorePasses {
 		view := current()
-		if directory.ConflictingGeneration(view.MasterKeys(), b.MasterKeys()) != 0 {
+		if entity.ConflictingGeneration(view.MasterKeys(), b.MasterKeys()) != 0 {
 			return errRestoreRotation
 		}
 		batch := &restoreBatch{propose: propose}

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -72,17 +72,17 @@ func TestInvariant16TwoRestoresReviveNothing(t *testing.T) {
 	db := stampedWorld(t)
 	older := takeBackup(t, db)
 	mustApply(t, db, keylessApplication("deleted"), keylessApplication("disabled"), keylessApplication("contained"),
-		tokenOf("deleted", "a"), tokenOf("contained", "b"), statetest.User("ten-a", 30, directory.Admin))
+		tokenOf("deleted", "a"), tokenOf("contained", "b"), statetest.User("ten-a", 30, entity.Admin))
 	newer := takeBackup(t, db)
 	mustApply(t, db, command.DeleteApplication{Tenant: "ten-a", Application: "deleted"},
-		command.SetApplicationStatus{Tenant: "ten-a", Application: "disabled", Status: directory.Disabled},
+		command.SetApplicationStatus{Tenant: "ten-a", Application: "disabled", Status: entity.Disabled},
 		command.ContainApplication{Tenant: "ten-a", Application: "contained", NotBefore: 70},
 		command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 30), Left: true, NotBefore: 70},
 		command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Heir: statetest.UserID("ten-a", 2)})
 	db = restoredDB(t, newer, restoredDB(t, older, db))
 	tenant := tenantA(db)
-	if tenant.Application("deleted").Status == directory.Enabled || tenant.Application("disabled").Status == directory.Enabled ||
-		tenant.User(statetest.UserID("ten-a", 30)).Status == directory.Enabled {
+	if tenant.Application("deleted").Status == entity.Enabled || tenant.Application("disabled").Status == entity.Enabled ||
+		tenant.User(statetest.UserID("ten-a", 30)).Status == entity.Enabled {
 		t.Error("a deleted or disabled identity is enabled again")
 	}
 	if hasToken(db, "a") || hasToken(db, "b") {
@@ -115,7 +115,7 @@ func TestInvariant16NewerBackupDestroysOnlyAfterAWaitingPeriod(t *testing.T) {
 	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
 	mustApply(t, db, rotateOrchard(db, 77), statetest.Destruction("ten-a", first), command.DestroyVersion{Tenant: "ten-a", Key: first, At: 1100})
 	tenant := tenantA(restoredDB(t, takeBackup(t, db), site))
-	if v := tenant.Version(first); len(v.Salt) == 0 || v.DestroyAt < directory.DefaultDestroyWait {
+	if v := tenant.Version(first); len(v.Salt) == 0 || v.DestroyAt < entity.DefaultDestroyWait {
 		t.Errorf("the version that the rebuilt site used is %s and due at %d", v.State, v.DestroyAt)
 	}
 	if active := tenant.Version(tenant.Context(statetest.Orchard).ActiveKey); !active.Allows(keys.Protect, false) {
@@ -155,15 +155,15 @@ func TestInvariant16ANumberNeverNamesTwoValues(t *testing.T) {
 
 func TestInvariant16RestoreKeepsKeysWorking(t *testing.T) {
 	db := stampedWorld(t)
-	change := func(id int, edit func(*directory.Context)) command.Command {
+	change := func(id int, edit func(*entity.Context)) command.Command {
 		c, v := *tenantA(db).Context(statetest.Orchard), rotateOrchard(db, id).Version
 		edit(&c)
 		c.Revision, v.Algorithm = c.Revision+1, c.Algorithm
 		return command.ChangeContext{Context: c, Version: &v}
 	}
-	mustApply(t, db, change(76, func(c *directory.Context) { c.MinimumBits = 256 }))
+	mustApply(t, db, change(76, func(c *entity.Context) { c.MinimumBits = 256 }))
 	b := takeBackup(t, db)
-	mustApply(t, db, change(77, func(c *directory.Context) { c.MinimumBits, c.Algorithm = 0, algs.AES128GCM }),
+	mustApply(t, db, change(77, func(c *entity.Context) { c.MinimumBits, c.Algorithm = 0, algs.AES128GCM }),
 		command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 4},
 		statetest.Destruction("ten-a", statetest.KeyID(statetest.Orchard, 76)))
 	before := tenantA(db).Context(statetest.Orchard)
@@ -198,23 +198,23 @@ func TestInvariant16RecoveryChargesTheBudgetInsteadOfRotating(t *testing.T) {
 func TestRestoreIsUndoneByTheBackupBeforeIt(t *testing.T) {
 	db := stampedWorld(t)
 	b := takeBackup(t, db)
-	grant := directory.PatternGrants{Secrets: []directory.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}}
+	grant := entity.PatternGrants{Secrets: []entity.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}}
 	mustApply(t, db, setPatterns(grant), keylessApplication("newer"), tokenOf("newer", "a"), keylessApplication("revoked"),
-		statetest.NewBinding("ten-a", "two", "ns:other:*"), rolesOf(5, directory.Admin))
+		statetest.NewBinding("ten-a", "two", "ns:other:*"), rolesOf(5, entity.Admin))
 	before := takeBackup(t, db)
 	db = restoredDB(t, b, db)
-	if tenant := tenantA(db); len(tenant.Application(appA).SecretGrants) > 0 || tenant.Application("newer").Status == directory.Enabled ||
+	if tenant := tenantA(db); len(tenant.Application(appA).SecretGrants) > 0 || tenant.Application("newer").Status == entity.Enabled ||
 		tenant.User(statetest.UserID("ten-a", 5)).Administers() {
 		t.Fatal("the forced restore left newer access in place")
 	}
-	mustApply(t, db, command.SetApplicationStatus{Tenant: "ten-a", Application: "revoked", Status: directory.Disabled})
+	mustApply(t, db, command.SetApplicationStatus{Tenant: "ten-a", Application: "revoked", Status: entity.Disabled})
 	db = restoredDB(t, before, db)
 	tenant := tenantA(db)
-	if len(tenant.Application(appA).SecretGrants) != 1 || tenant.Application("newer").Status != directory.Enabled || !hasToken(db, "a") ||
+	if len(tenant.Application(appA).SecretGrants) != 1 || tenant.Application("newer").Status != entity.Enabled || !hasToken(db, "a") ||
 		tenant.Binding("binding-two") == nil || !tenant.User(statetest.UserID("ten-a", 5)).Administers() {
 		t.Error("the undo did not bring all access back")
 	}
-	if tenant.Application("revoked").Status == directory.Enabled {
+	if tenant.Application("revoked").Status == entity.Enabled {
 		t.Error("the undo enabled an application that was disabled in between")
 	}
 }
@@ -224,7 +224,7 @@ func TestInterruptedRestoreRevivesNothingWhenRepeated(t *testing.T) {
 	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
 	mustApply(t, db, tokenOf("app-keyless", "lost"))
 	b, interrupted := takeBackup(t, db), errors.New("interrupted")
-	err := b.Restore(func() *View { return NewView(site, 0) }, directory.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
+	err := b.Restore(func() *View { return NewView(site, 0) }, entity.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
 		if _, last := c.(command.FinishRestore); last {
 			return command.Outcome{}, interrupted
 		}
@@ -250,7 +250,7 @@ func TestRestoreYieldsToConcurrentWrites(t *testing.T) {
 		fault.Conflict: older.begin(),
 	} {
 		site := rebuiltFrom(t, older, "cls_new")
-		err := b.Restore(func() *View { return NewView(site, 0) }, directory.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
+		err := b.Restore(func() *View { return NewView(site, 0) }, entity.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
 			if _, planned := c.(command.RestoreRecords); planned && concurrent != nil {
 				mustApply(t, site, concurrent)
 				concurrent = nil
@@ -317,7 +317,7 @@ func TestInterruptedRestoreOfAnOldTenantIsCompleted(t *testing.T) {
 	cluster.Cluster.ID = "cls_new"
 	mustApply(t, own, cluster, statetest.NewTenant("ten-own"))
 	db, interrupted := finalized(NewView(own, 2)), errors.New("interrupted")
-	err := b.Restore(func() *View { return NewView(db, 0) }, directory.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
+	err := b.Restore(func() *View { return NewView(db, 0) }, entity.RestoreOptions{At: 99}, func(c command.Command) (command.Outcome, error) {
 		records, ok := c.(command.RestoreRecords)
 		if !ok {
 			return proposeTo(db)(c)
@@ -332,7 +332,7 @@ func TestInterruptedRestoreOfAnOldTenantIsCompleted(t *testing.T) {
 		t.Fatalf("the restore did not stop after the first tenant: %v", err)
 	}
 	tenant := tenantA(restoredDB(t, b, db))
-	if tenant.Application(appA).Status != directory.Enabled || tenant.Binding("binding-one") == nil {
+	if tenant.Application(appA).Status != entity.Enabled || tenant.Binding("binding-one") == nil {
 		t.Error("the repeated restore took the tenant's lost records for deleted")
 	}
 }

@@ -6,33 +6,33 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
-func applicationRecovery() recovery[directory.Application] {
-	return recovery[directory.Application]{
+func applicationRecovery() recovery[entity.Application] {
+	return recovery[entity.Application]{
 		class:  classAccess,
-		stamps: func(r *directory.Application) *stamp.Set { return &r.Stamps },
-		lost: func(p *planner, r *directory.Application) {
+		stamps: func(r *entity.Application) *stamp.Set { return &r.Stamps },
+		lost: func(p *planner, r *entity.Application) {
 			if p.containedHere(r.CreatedBy) {
 				p.addDisabled(r, "is restored as disabled, because its creator's access was revoked")
 				return
 			}
 			next := p.withValidReferences(r)
-			p.removeRevokedKeys(next, &directory.Application{})
-			next.ClientKeys = slices.DeleteFunc(slices.Clone(r.ClientKeys), func(k directory.ClientKey) bool { return p.containedHere(k.CreatedBy) })
+			p.removeRevokedKeys(next, &entity.Application{})
+			next.ClientKeys = slices.DeleteFunc(slices.Clone(r.ClientKeys), func(k entity.ClientKey) bool { return p.containedHere(k.CreatedBy) })
 			p.add(tableApplications, next)
 		},
-		deleted: func(p *planner, r *directory.Application) {
+		deleted: func(p *planner, r *entity.Application) {
 			next := *r
 			note := p.removeReplacedKeys(&next, p.cluster.View)
 			p.addDisabled(&next, "was deleted after the backup and is restored as disabled"+note)
 		},
 		both: mergeApplication,
-		revoked: func(p *planner, r *directory.Application) {
+		revoked: func(p *planner, r *entity.Application) {
 			next, note := disabledApplication(r), ""
-			if len(r.ClientKeys) > 0 || r.Status == directory.Enabled {
+			if len(r.ClientKeys) > 0 || r.Status == entity.Enabled {
 				next.ClientKeys, next.Contained, next.NotBefore, next.OnlyRestored = nil, p.now, max(r.NotBefore, p.At), false
 			}
 			if p.backup.saw(r.Rekeyed) {
@@ -40,14 +40,14 @@ func applicationRecovery() recovery[directory.Application] {
 			}
 			p.revoke(tableApplications, r, next, "is disabled"+note)
 		},
-		newer: func(p *planner, r *directory.Application) {
+		newer: func(p *planner, r *entity.Application) {
 			if p.RollBack && !p.usesOnlyNewerKMIPStores(r) {
 				p.change("is newer than the backup and is disabled",
 					p.changing(tableApplications, r, disabledApplication(r), stamp.Set{}, backupOlder))
 			}
 		},
-		rename: func(r *directory.Application, n int) { r.Name = fmt.Sprintf("%.240s-%d", r.Name, n) },
-		copied: func(r *directory.Application, at int64) bool {
+		rename: func(r *entity.Application, n int) { r.Name = fmt.Sprintf("%.240s-%d", r.Name, n) },
+		copied: func(r *entity.Application, at int64) bool {
 			r.OnlyRestored = !r.WasRevoked()
 			r.NotBefore = max(r.NotBefore, at) // its access tokens may have been revoked since the backup
 			return true
@@ -55,18 +55,18 @@ func applicationRecovery() recovery[directory.Application] {
 	}
 }
 
-func disabledApplication(a *directory.Application) *directory.Application {
+func disabledApplication(a *entity.Application) *entity.Application {
 	next := *a
-	if a.Status == directory.Enabled {
-		next.Status, next.DisabledByAdmin = directory.Disabled, true
+	if a.Status == entity.Enabled {
+		next.Status, next.DisabledByAdmin = entity.Disabled, true
 	}
 	return &next
 }
 
 // addDisabled restores an application as disabled. Its client keys, tokens and bindings do not come back.
-func (p *planner) addDisabled(a *directory.Application, text string) {
+func (p *planner) addDisabled(a *entity.Application, text string) {
 	next := disabledApplication(p.withValidReferences(a))
-	p.removeRevokedKeys(next, &directory.Application{})
+	p.removeRevokedKeys(next, &entity.Application{})
 	next.ClientKeys, next.Contained, next.Stamps = nil, p.now, stamp.Set{Born: a.Stamps.Born, Changed: p.now}
 	next.NotBefore, next.OnlyRestored = max(a.NotBefore, p.At), false
 	p.addAs(text, p.adding(tableApplications, next))
@@ -74,12 +74,12 @@ func (p *planner) addDisabled(a *directory.Application, text string) {
 
 // withValidReferences returns a copy of an application of the backup without grants for deleted contexts and stores,
 // whose names may have been used again, and without a certificate that another application has now.
-func (p *planner) withValidReferences(a *directory.Application) *directory.Application {
+func (p *planner) withValidReferences(a *entity.Application) *entity.Application {
 	next := *a
-	next.Grants = slices.DeleteFunc(slices.Clone(a.Grants), func(g directory.Grant) bool {
+	next.Grants = slices.DeleteFunc(slices.Clone(a.Grants), func(g entity.Grant) bool {
 		return p.isGone(tableContexts, a.Tenant, g.Context) || p.result.Tenant(a.Tenant).Context(g.Context) == nil
 	})
-	next.SecretGrants = slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g directory.SecretGrant) bool {
+	next.SecretGrants = slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g entity.SecretGrant) bool {
 		return p.isGone(tableSecretStores, a.Tenant, g.Store) || secretStoreOf(p.txn, a.Tenant, g.Store) == nil
 	})
 	if certificateInUse(p.txn, a.Certificate, a, true) {
@@ -90,7 +90,7 @@ func (p *planner) withValidReferences(a *directory.Application) *directory.Appli
 
 // removeRevokedKeys removes a self-managed key or certificate that a restore would add to the current version of an
 // application, if the cluster has since revoked what its issuer issued.
-func (p *planner) removeRevokedKeys(next, current *directory.Application) {
+func (p *planner) removeRevokedKeys(next, current *entity.Application) {
 	key := len(next.SealedKey) == 0 && !bytes.Equal(next.PublicKey, current.PublicKey) && p.containedHere(next.KeyIssuedBy)
 	certificate := !bytes.Equal(next.Certificate, current.Certificate) && p.containedHere(next.CertificateIssuedBy)
 	if key {
@@ -107,9 +107,9 @@ func (p *planner) removeRevokedKeys(next, current *directory.Application) {
 
 // usesOnlyNewerKMIPStores reports whether an application is a KMIP client without access to anything in the backup.
 // Disabling it would protect nothing, and would make its data unreadable.
-func (p *planner) usesOnlyNewerKMIPStores(a *directory.Application) bool {
+func (p *planner) usesOnlyNewerKMIPStores(a *entity.Application) bool {
 	return a.KMIPCertificate != nil && len(a.SecretGrants) > 0 && len(a.Grants)+len(a.PrefixGrants) == 0 &&
-		!slices.ContainsFunc(a.SecretGrants, func(g directory.SecretGrant) bool {
+		!slices.ContainsFunc(a.SecretGrants, func(g entity.SecretGrant) bool {
 			s := secretStoreOf(p.txn, a.Tenant, g.Store)
 			return s == nil || !s.KMIP || !p.newerThanBackup(tableSecretStores, s)
 		})
@@ -125,7 +125,7 @@ func (p *planner) newerThanBackup(table string, record any) bool {
 	return !deleted
 }
 
-func mergeApplication(p *planner, current, backup *directory.Application, o order) {
+func mergeApplication(p *planner, current, backup *entity.Application, o order) {
 	if !p.applies(o) {
 		return
 	}
@@ -137,7 +137,7 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 		next.Status, next.DisabledByAdmin, next.RevokedByAdmin = backup.Status, backup.DisabledByAdmin, backup.RevokedByAdmin
 		next.Grants, next.PrefixGrants, next.SecretGrants = then.Grants, then.PrefixGrants, then.SecretGrants
 	} else {
-		if backup.Status != directory.Enabled {
+		if backup.Status != entity.Enabled {
 			next.Status, next.DisabledByAdmin = backup.Status, current.DisabledByAdmin || backup.DisabledByAdmin
 		}
 		p.narrowGrants(&next, then)
@@ -146,8 +146,8 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 		p.mergeCredentials(&next, then, o)
 	}
 	if !p.merged(tableApplications, current, &next, backup, o) { // its new owner may have another application of its name
-		for _, instead := range []directory.Application{next, *current} { // the merged record may also be too large
-			instead.CreatedBy, instead.Status, instead.DisabledByAdmin = current.CreatedBy, directory.Disabled, true
+		for _, instead := range []entity.Application{next, *current} { // the merged record may also be too large
+			instead.CreatedBy, instead.Status, instead.DisabledByAdmin = current.CreatedBy, entity.Disabled, true
 			if p.change("is disabled instead", p.changing(tableApplications, current, &instead, backup.Stamps, o.partial())) {
 				break
 			}
@@ -158,7 +158,7 @@ func mergeApplication(p *planner, current, backup *directory.Application, o orde
 const losesKey = "loses its key or certificate, because the backup shows an incident that may concern its issuer; register a new one"
 
 // mergeCredentials applies the lost revocations and replacements of an application's credentials.
-func (p *planner) mergeCredentials(next, backup *directory.Application, o order) {
+func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 	rekeyed := p.rekeyOrder(next.Tenant, next.ID, next.Rekeyed, backup.Rekeyed)
 	diverges := "keeps the current key, although the backup has another that may be newer; rotate it"
 	// If the backup's state revoked the key, the current one may be from the same intruder.
@@ -183,10 +183,10 @@ func (p *planner) mergeCredentials(next, backup *directory.Application, o order)
 		p.removeRevokedKeys(next, &current)
 	}
 	next.ClientKeys = mergeMembers(p, next.Tenant, next.ID, next.ClientKeys, backup.ClientKeys, o,
-		func(k directory.ClientKey) (member, bool) {
+		func(k entity.ClientKey) (member, bool) {
 			return clientKeyMember(k), k.Serial <= backup.ClientKeysAdded
 		})
-	next.ClientKeys = slices.DeleteFunc(next.ClientKeys, func(k directory.ClientKey) bool {
+	next.ClientKeys = slices.DeleteFunc(next.ClientKeys, func(k entity.ClientKey) bool {
 		return p.cluster.Application(next.ID).ClientKey(k.ID) == nil && p.containedHere(k.CreatedBy)
 	})
 	revoked := next.WasRevoked() || backup.WasRevoked()
@@ -200,7 +200,7 @@ func (p *planner) mergeCredentials(next, backup *directory.Application, o order)
 	case o == backupNewer:
 		next.CreatedBy = backup.CreatedBy
 	case next.CreatedBy != backup.CreatedBy && (!p.containedHere(backup.CreatedBy) || p.containedThere(next.CreatedBy)):
-		next.Status, next.DisabledByAdmin = directory.Disabled, true // the former owner must not regain it
+		next.Status, next.DisabledByAdmin = entity.Disabled, true // the former owner must not regain it
 	}
 }
 
@@ -211,7 +211,7 @@ func (p *planner) containedThere(user string) bool {
 }
 
 // sealedKeyOf returns the sealed form of the backup's key, preferring a copy that the cluster has re-encrypted.
-func sealedKeyOf(current, backup *directory.Application) []byte {
+func sealedKeyOf(current, backup *entity.Application) []byte {
 	if current.KeyID == backup.KeyID {
 		return current.SealedKey
 	}
@@ -220,7 +220,7 @@ func sealedKeyOf(current, backup *directory.Application) []byte {
 
 // narrowGrants restricts an application to what its version in the backup also allows, except in contexts that are
 // newer than the backup and have none of its keys.
-func (p *planner) narrowGrants(next, backup *directory.Application) {
+func (p *planner) narrowGrants(next, backup *entity.Application) {
 	before, tenant := *next, p.result.Tenant(next.Tenant)
 	// A grant without a budget has the tenant's default, which a budget from the backup would replace.
 	hasDefault := tenant.Record().EffectiveSettings().Budget != nil
@@ -235,7 +235,7 @@ func (p *planner) narrowGrants(next, backup *directory.Application) {
 			next.PrefixGrants, next.SecretGrants = patterns.Prefixes, patterns.Secrets
 		}
 	}
-	grants := []directory.Grant{}
+	grants := []entity.Grant{}
 	for _, g := range before.Grants {
 		shared := p.backupContext(next.Tenant, g.Context) != nil && !p.isGone(tableContexts, next.Tenant, g.Context)
 		if c := tenant.Context(g.Context); c != nil && (shared || !p.newerThanBackup(tableContexts, c)) {
@@ -271,35 +271,35 @@ func (p *planner) mayRestoreCredential(t *table, record any, application, issuer
 	return false
 }
 
-func tokenRecovery() recovery[directory.OpaqueToken] {
-	issued := func(r *directory.OpaqueToken, _ int64) bool { return !r.Kind.Derived() }
-	return recovery[directory.OpaqueToken]{
+func tokenRecovery() recovery[entity.OpaqueToken] {
+	issued := func(r *entity.OpaqueToken, _ int64) bool { return !r.Kind.Derived() }
+	return recovery[entity.OpaqueToken]{
 		class:  classCredential,
-		stamps: func(r *directory.OpaqueToken) *stamp.Set { return &r.Stamps },
-		trace: func(in *side, r *directory.OpaqueToken) bool {
+		stamps: func(r *entity.OpaqueToken) *stamp.Set { return &r.Stamps },
+		trace: func(in *side, r *entity.OpaqueToken) bool {
 			a := in.Application(r.Application)
 			return a != nil && issued(r, 0) && r.Serial <= a.TokensIssued
 		},
-		lost: func(p *planner, r *directory.OpaqueToken) {
+		lost: func(p *planner, r *entity.OpaqueToken) {
 			if issued(r, 0) && p.mayRestoreCredential(tablesByName[tableTokens], r, r.Application, r.CreatedBy) {
 				p.add(tableTokens, r)
 			}
 		},
-		both:    keepCurrent[directory.OpaqueToken],
-		revoked: dropRevoked[directory.OpaqueToken](tableTokens),
+		both:    keepCurrent[entity.OpaqueToken],
+		revoked: dropRevoked[entity.OpaqueToken](tableTokens),
 		copied:  issued, // some clients cannot obtain another token, unless they obtained it themselves
 	}
 }
 
-func refreshRecovery() recovery[directory.RefreshFamily] {
-	r := signInRecovery(tableRefresh, func(r *directory.RefreshFamily) *stamp.Set { return &r.Stamps })
-	revoke := func(p *planner, current *directory.RefreshFamily) { // the mark also revokes the family's access tokens
+func refreshRecovery() recovery[entity.RefreshFamily] {
+	r := signInRecovery(tableRefresh, func(r *entity.RefreshFamily) *stamp.Set { return &r.Stamps })
+	revoke := func(p *planner, current *entity.RefreshFamily) { // the mark also revokes the family's access tokens
 		next := *current
 		next.Revoked = true
 		p.revoke(tableRefresh, current, &next, "is revoked")
 	}
 	r.revoked = revoke
-	r.both = func(p *planner, current, backup *directory.RefreshFamily, _ order) {
+	r.both = func(p *planner, current, backup *entity.RefreshFamily, _ order) {
 		if backup.Revoked {
 			revoke(p, current)
 		}
@@ -307,71 +307,71 @@ func refreshRecovery() recovery[directory.RefreshFamily] {
 	return r
 }
 
-func revokedTokenRecovery() recovery[directory.RevokedToken] {
-	return recovery[directory.RevokedToken]{
+func revokedTokenRecovery() recovery[entity.RevokedToken] {
+	return recovery[entity.RevokedToken]{
 		class: classTombstone,
-		lost: func(p *planner, r *directory.RevokedToken) {
+		lost: func(p *planner, r *entity.RevokedToken) {
 			if r.ExpiresAt > p.At && p.result.Application(r.Application) != nil {
 				p.addAs("", p.adding(tableRevoked, r))
 			}
 		},
-		both: keepCurrent[directory.RevokedToken],
+		both: keepCurrent[entity.RevokedToken],
 	}
 }
 
-func bindingRecovery() recovery[directory.WorkloadBinding] {
-	return recovery[directory.WorkloadBinding]{
+func bindingRecovery() recovery[entity.WorkloadBinding] {
+	return recovery[entity.WorkloadBinding]{
 		class:  classCredential,
-		stamps: func(r *directory.WorkloadBinding) *stamp.Set { return &r.Stamps },
-		lost: func(p *planner, r *directory.WorkloadBinding) {
+		stamps: func(r *entity.WorkloadBinding) *stamp.Set { return &r.Stamps },
+		lost: func(p *planner, r *entity.WorkloadBinding) {
 			if p.mayRestoreCredential(tablesByName[tableBindings], r, r.Application, r.CreatedBy) {
 				p.add(tableBindings, r)
 			}
 		},
-		both:    keepCurrent[directory.WorkloadBinding],
-		revoked: dropRevoked[directory.WorkloadBinding](tableBindings),
-		admits: func(txn *memdb.Txn, _, next *directory.WorkloadBinding) bool {
-			return !slices.ContainsFunc(all[directory.WorkloadBinding](txn, tableBindings, indexIssuer, next.Tenant, next.Issuer),
-				func(other *directory.WorkloadBinding) bool {
+		both:    keepCurrent[entity.WorkloadBinding],
+		revoked: dropRevoked[entity.WorkloadBinding](tableBindings),
+		admits: func(txn *memdb.Txn, _, next *entity.WorkloadBinding) bool {
+			return !slices.ContainsFunc(all[entity.WorkloadBinding](txn, tableBindings, indexIssuer, next.Tenant, next.Issuer),
+				func(other *entity.WorkloadBinding) bool {
 					return other.Application != next.Application && other.Overlaps(next)
 				})
 		},
 	}
 }
 
-func issuerRecovery() recovery[directory.WorkloadIssuer] {
-	withKeys := func(i *directory.WorkloadIssuer, keys []directory.IssuerKey) *directory.WorkloadIssuer {
+func issuerRecovery() recovery[entity.WorkloadIssuer] {
+	withKeys := func(i *entity.WorkloadIssuer, keys []entity.IssuerKey) *entity.WorkloadIssuer {
 		next := *i
 		next.Keys, next.KeysRevoked = keys, len(keys) == 0
 		return &next
 	}
-	trusted := func(p *planner, i *directory.WorkloadIssuer) *directory.WorkloadIssuer {
+	trusted := func(p *planner, i *entity.WorkloadIssuer) *entity.WorkloadIssuer {
 		if i.HasKeysFrom(i.UpdatedBy) && p.containedHere(i.UpdatedBy) {
 			return withKeys(i, nil)
 		}
 		return i
 	}
-	return recovery[directory.WorkloadIssuer]{
+	return recovery[entity.WorkloadIssuer]{
 		class:  classAccess,
-		stamps: func(r *directory.WorkloadIssuer) *stamp.Set { return &r.Stamps },
-		lost:   func(p *planner, r *directory.WorkloadIssuer) { p.add(tableIssuers, trusted(p, r)) },
-		both: func(p *planner, current, backup *directory.WorkloadIssuer, o order) {
+		stamps: func(r *entity.WorkloadIssuer) *stamp.Set { return &r.Stamps },
+		lost:   func(p *planner, r *entity.WorkloadIssuer) { p.add(tableIssuers, trusted(p, r)) },
+		both: func(p *planner, current, backup *entity.WorkloadIssuer, o order) {
 			next := current
 			switch {
 			case o == backupNewer:
 				next = trusted(p, backup)
 			case o != diverged || current.UsesDiscovery() && backup.UsesDiscovery():
 			case backup.Stamps.Last().IsZero():
-				if current.UsesDiscovery() || slices.ContainsFunc(current.Keys, func(k directory.IssuerKey) bool { return !backup.Trusts(&k) }) {
+				if current.UsesDiscovery() || slices.ContainsFunc(current.Keys, func(k entity.IssuerKey) bool { return !backup.Trusts(&k) }) {
 					p.note(&p.plan.Skipped, tablesByName[tableIssuers], current, "keeps the current keys, although the backup "+
 						"has others that may be newer; check them")
 				}
 			default:
-				next = withKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), func(k directory.IssuerKey) bool { return !backup.Trusts(&k) }))
+				next = withKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), func(k entity.IssuerKey) bool { return !backup.Trusts(&k) }))
 			}
 			p.merged(tableIssuers, current, next, backup, o.forward())
 		},
-		revoked: func(p *planner, r *directory.WorkloadIssuer) {
+		revoked: func(p *planner, r *entity.WorkloadIssuer) {
 			p.revoke(tableIssuers, r, withKeys(r, nil), "loses its keys")
 		},
 	}

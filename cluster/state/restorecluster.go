@@ -1,30 +1,30 @@
 package state
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
-func masterKeyRecovery() recovery[directory.MasterKey] {
-	return recovery[directory.MasterKey]{
+func masterKeyRecovery() recovery[entity.MasterKey] {
+	return recovery[entity.MasterKey]{
 		class: classMasterKey,
-		lost: func(p *planner, r *directory.MasterKey) {
+		lost: func(p *planner, r *entity.MasterKey) {
 			p.addAs("is restored", p.adding(tableMasterKeys, p.source.withCheckValues(r)))
 		},
-		both: func(p *planner, current, backup *directory.MasterKey, _ order) {
+		both: func(p *planner, current, backup *entity.MasterKey, _ order) {
 			// Lost keys may depend on it, so its rotation can no longer be canceled.
 			if next := *current; current.Pending() && current.Generated() && backup.ActiveAt != 0 {
 				next.ActiveAt = backup.ActiveAt
 				p.change("was activated before the backup and is activated", write{tablesByName[tableMasterKeys], current, &next})
 			}
 		},
-		copied: func(r *directory.MasterKey, _ int64) bool {
+		copied: func(r *entity.MasterKey, _ int64) bool {
 			r.Holders, r.RotateKeys = nil, false // the holders are members of the backup's cluster
 			return r.ActiveAt != 0
 		},
 	}
 }
 
-func custodiansRecovery() recovery[directory.Custodians] {
-	return recovery[directory.Custodians]{
-		class: classMasterKey, lost: addLost[directory.Custodians](tableCustodians), both: keepCurrent[directory.Custodians],
+func custodiansRecovery() recovery[entity.Custodians] {
+	return recovery[entity.Custodians]{
+		class: classMasterKey, lost: addLost[entity.Custodians](tableCustodians), both: keepCurrent[entity.Custodians],
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -55,7 +55,7 @@ func mustRestore(b *Backup, current *View, at int64) *View {
 		}
 		return rebuilt
 	}
-	if err := b.Restore(view, directory.RestoreOptions{At: at, RollBack: true}, proposeTo(db)); err != nil {
+	if err := b.Restore(view, entity.RestoreOptions{At: at, RollBack: true}, proposeTo(db)); err != nil {
 		panic(err)
 	}
 	return view()
@@ -80,8 +80,8 @@ func encodedContents(v *View, table string) (encoded []byte) {
 	return encoded
 }
 
-func mustPlan(b *Backup, current *View) directory.RestorePlan {
-	plan, err := b.Plan(current, directory.RestoreOptions{At: 5000, RollBack: true})
+func mustPlan(b *Backup, current *View) entity.RestorePlan {
+	plan, err := b.Plan(current, entity.RestoreOptions{At: 5000, RollBack: true})
 	if err != nil {
 		panic(err)
 	}

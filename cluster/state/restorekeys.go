@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
@@ -15,17 +15,17 @@ import (
 // A restore never rolls a key back. It adds lost versions for decryption, and applies the restrictions that were lost.
 // The active version changes only if such a restriction makes it unusable.
 
-func contextRecovery() recovery[directory.Context] {
-	return recovery[directory.Context]{
+func contextRecovery() recovery[entity.Context] {
+	return recovery[entity.Context]{
 		class:     classKeyOwner,
-		stamps:    func(r *directory.Context) *stamp.Set { return &r.Stamps },
-		createdAt: func(r *directory.Context) int64 { return r.CreatedAt },
+		stamps:    func(r *entity.Context) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *entity.Context) int64 { return r.CreatedAt },
 		same:      sameContext,
-		unmove:    func(r *directory.Context) { r.Name = r.FirstName() },
-		trace: func(in *side, r *directory.Context) bool {
+		unmove:    func(r *entity.Context) { r.Name = r.FirstName() },
+		trace: func(in *side, r *entity.Context) bool {
 			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Name))
 		},
-		lost: func(p *planner, r *directory.Context) {
+		lost: func(p *planner, r *entity.Context) {
 			current := p.result.Tenant(r.Tenant).Context(r.Name)
 			if current == nil {
 				p.addKey(tableContexts, r, r.Tenant, r.ActiveKey)
@@ -46,7 +46,7 @@ func contextRecovery() recovery[directory.Context] {
 		},
 		both:    mergeContext,
 		revoked: revokeContext,
-		forked:  func(f *fork, r *directory.Context) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
+		forked:  func(f *fork, r *entity.Context) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
 	}
 }
 
@@ -123,7 +123,7 @@ func (n keyNumbers) raiseFloor(minimum uint32) {
 	}
 }
 
-func contextNumbers(c *directory.Context) keyNumbers {
+func contextNumbers(c *entity.Context) keyNumbers {
 	return keyNumbers{c.Tenant, &c.ActiveKey, &c.Versions, &c.Reserved, &c.MinimumVersion, &c.MinimumFloor}
 }
 
@@ -263,7 +263,7 @@ func (p *planner) mergedKey(table string, current, numbered, next, backup any, o
 	p.merged(table, p.amend(table, current, numbered), next, backup, o)
 }
 
-func mergeContext(p *planner, current, backup *directory.Context, o order) {
+func mergeContext(p *planner, current, backup *entity.Context, o order) {
 	numbered, next := *current, *current
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
 	switched := *current
@@ -284,7 +284,7 @@ func mergeContext(p *planner, current, backup *directory.Context, o order) {
 
 // restrictContext applies a backup's settings to a context. It leaves the rotation settings alone, because a shorter
 // period could cause a rotation.
-func (p *planner) restrictContext(next, backup *directory.Context, o order) {
+func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 	before := *next
 	if o != diverged {
 		next.Description = backup.Description // but not the classification, which policies read
@@ -313,7 +313,7 @@ func (p *planner) restrictContext(next, backup *directory.Context, o order) {
 }
 
 // activeNumber returns the number of a transit key's active version, which the current step may be adding.
-func (p *planner) activeNumber(c *directory.Context) uint32 {
+func (p *planner) activeNumber(c *entity.Context) uint32 {
 	tenant, id := p.result.Tenant(c.Tenant), c.ActiveKey
 	if o := tenant.Object(c.Name); o != nil && !c.Transit.Type.Symmetric() {
 		id = o.ActiveKey
@@ -326,7 +326,7 @@ func (p *planner) activeNumber(c *directory.Context) uint32 {
 
 // keepsVersionOf reports whether the restore leaves any version of a transit key without a deadline. The key must then
 // not count as deleted.
-func (p *planner) keepsVersionOf(c *directory.Context) bool {
+func (p *planner) keepsVersionOf(c *entity.Context) bool {
 	return slices.ContainsFunc(all[keys.Version](p.txn, tableVersions, indexContext, c.Tenant, c.Name), func(v *keys.Version) bool {
 		if then := p.backup.Tenant(c.Tenant).Version(v.ID); then != nil {
 			v = p.restrictedVersion(v, then)
@@ -405,7 +405,7 @@ const (
 
 func blocksOf(in *View, v *keys.Version) (found blocks) {
 	c, o := in.Tenant(v.Tenant).Context(v.Context), in.Tenant(v.Tenant).Object(v.Object)
-	if c != nil && c.Status != directory.Enabled {
+	if c != nil && c.Status != entity.Enabled {
 		found |= contextDisabled
 	}
 	if o != nil && o.Disabled {
@@ -509,8 +509,8 @@ func versionCondition(v *keys.Version) string {
 }
 
 // stricterStatus returns Enabled only if both statuses are Enabled.
-func stricterStatus(a, b directory.Status) directory.Status {
-	if a == directory.Enabled {
+func stricterStatus(a, b entity.Status) entity.Status {
+	if a == entity.Enabled {
 		return b
 	}
 	return a

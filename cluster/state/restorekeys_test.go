@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -76,12 +76,12 @@ func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 
 // TestRestoreKeepsGrantsOfNewerContexts checks that a restore keeps the grants on contexts created after the backup.
 func TestRestoreKeepsGrantsOfNewerContexts(t *testing.T) {
-	app := func(v *View) *directory.Application { return v.Application(statetest.AppID("ten-a")) }
+	app := func(v *View) *entity.Application { return v.Application(statetest.AppID("ten-a")) }
 	db := world(t)
 	backup := backupOf(db)
 	grants := app(NewView(db, 0)).Grants
 	mustApply(t, db, statetest.NewContext("ten-a", "newer", statetest.KeyID("newer", 1)), command.ChangeApplication{
-		Tenant: "ten-a", Application: statetest.AppID("ten-a"), Before: grants, Grants: append(grants[:len(grants):len(grants)], directory.Grant{Context: "newer", Decrypt: true}),
+		Tenant: "ten-a", Application: statetest.AppID("ten-a"), Before: grants, Grants: append(grants[:len(grants):len(grants)], entity.Grant{Context: "newer", Decrypt: true}),
 	})
 	after := mustRestore(backup, NewView(db, 60), 5000)
 	if g, ok := app(after).Grant("newer"); !ok || !g.Decrypt || g.Encrypt {

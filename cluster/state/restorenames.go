@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // nameFilter reports whether a report on a backup may include the names in a tenant. A nil filter allows all.
@@ -28,7 +28,7 @@ func (f nameFilter) describe(tenant, tenantName, format string, args ...any) str
 		if text, ok := arg.(string); ok && text == tenant {
 			args[i] = tenantName
 		} else if ok {
-			args[i] = directory.Withheld
+			args[i] = entity.Withheld
 		}
 	}
 	line := fmt.Sprintf(format, args...)

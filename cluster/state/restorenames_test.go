@@ -9,7 +9,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestBackupReportsWithholdNames compares states in which a tenant has a record in every table or in none, so that the
@@ -46,8 +46,8 @@ func TestBackupReportsWithholdNames(t *testing.T) {
 }
 
 func TestOperatorAuditScopeSurvivesRestore(t *testing.T) {
-	restrict := command.ChangeSettings{Tenant: "ten-c", Settings: directory.Settings{
-		Revision: 1, OperatorAuditScope: directory.ApplianceScope,
+	restrict := command.ChangeSettings{Tenant: "ten-c", Settings: entity.Settings{
+		Revision: 1, OperatorAuditScope: entity.ApplianceScope,
 	}}
 	old := hsmWorld(t, 3)
 	mustApply(t, old, statetest.NewTenant("ten-c"))
@@ -58,7 +58,7 @@ func TestOperatorAuditScopeSurvivesRestore(t *testing.T) {
 	before := backupOf(db)
 	mustApply(t, db, restrict)
 	after := mustRestore(before, NewView(db, 60), 5000)
-	if got := after.Tenant("ten-c").Record().EffectiveSettings().OperatorScope(); got != directory.ApplianceScope {
+	if got := after.Tenant("ten-c").Record().EffectiveSettings().OperatorScope(); got != entity.ApplianceScope {
 		t.Errorf("the restore reset the scope to %s", got)
 	}
 }

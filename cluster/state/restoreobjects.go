@@ -3,19 +3,19 @@ package state
 import (
 	"slices"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
 // A KMIP object is a secret and its only version, which a restore always writes together.
 
 // pruned reports whether a state may have dropped the tombstone of a KMIP object.
-func pruned(in *View, s *directory.Secret) bool {
+func pruned(in *View, s *entity.Secret) bool {
 	store := secretStoreOf(in.txn, s.Tenant, s.Store)
 	return s.Object != nil && store != nil && s.CreatedAt <= store.PrunedThrough
 }
 
-func (p *planner) restoreObject(backup *directory.Secret) {
+func (p *planner) restoreObject(backup *entity.Secret) {
 	t, text := tablesByName[tableSecretVersions], "is restored"
 	v := secretVersionOf(p.backup.txn, backup.SecretRef, 1)
 	switch {
@@ -41,8 +41,8 @@ func (p *planner) restoreObject(backup *directory.Secret) {
 }
 
 // withFreeNames returns an object whose names no other current object has.
-func (p *planner) withFreeNames(s *directory.Secret) *directory.Secret {
-	taken := func(name directory.ObjectName) bool { return nameTaken(p.txn, s, name) }
+func (p *planner) withFreeNames(s *entity.Secret) *entity.Secret {
+	taken := func(name entity.ObjectName) bool { return nameTaken(p.txn, s, name) }
 	if !slices.ContainsFunc(liveNames(s), taken) {
 		return s
 	}
@@ -52,7 +52,7 @@ func (p *planner) withFreeNames(s *directory.Secret) *directory.Secret {
 }
 
 // destroyedObject returns an object as destroyed, and schedules the erasure of its material.
-func (p *planner) destroyedObject(s *directory.Secret, material *directory.SecretVersion) *directory.Secret {
+func (p *planner) destroyedObject(s *entity.Secret, material *entity.SecretVersion) *entity.Secret {
 	if s.Object.Destroyed() {
 		return s
 	}
@@ -64,7 +64,7 @@ func (p *planner) destroyedObject(s *directory.Secret, material *directory.Secre
 
 // mergeObject applies the lost changes of an object. It never undoes a revocation, a destruction or an export
 // restriction.
-func (p *planner) mergeObject(current, backup *directory.Secret, o order) {
+func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
 	now, then := current.Object, backup.Object
 	if current.Stamps.Last().IsZero() && backup.Stamps.Last().IsZero() && o == diverged { // revisions predate stamps
 		if o = backupOlder; then.Revision > now.Revision {
@@ -111,13 +111,13 @@ func (p *planner) mergeObject(current, backup *directory.Secret, o order) {
 
 // keepObject reports an object that only the cluster has, if the backup's state may have erased it without a trace. Other
 // secrets are reported by version.
-func (p *planner) keepObject(current *directory.Secret) {
+func (p *planner) keepObject(current *entity.Secret) {
 	if pruned(p.backup.View, current) && !current.Object.Destroyed() && current.Stamps.Born.IsZero() && !p.cluster.saw(current.Stamps.Born) {
 		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, "is kept, although it may have been erased before the backup")
 	}
 }
 
-func (p *planner) revokeObject(current *directory.Secret) {
+func (p *planner) revokeObject(current *entity.Secret) {
 	if current.Object != nil && !current.Object.Destroyed() {
 		p.destroyObject(current, current)
 	}
@@ -125,7 +125,7 @@ func (p *planner) revokeObject(current *directory.Secret) {
 
 // destroyObject destroys an object that the backup's state has destroyed. The cluster may be using it, so it gets a new
 // waiting period.
-func (p *planner) destroyObject(current, next *directory.Secret) {
+func (p *planner) destroyObject(current, next *entity.Secret) {
 	v := secretVersionOf(p.txn, current.SecretRef, 1)
 	if v == nil {
 		return

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func requireShed(t *testing.T, db *memdb.MemDB, want string) {
@@ -27,7 +27,7 @@ func TestInvariant06RestoreOmitsAnObjectWithAnEvictedTombstone(t *testing.T) {
 	db := objectWorld(t)
 	b := takeBackup(t, db)
 	evictTombstones(db)
-	run := directory.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}
+	run := entity.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}
 	mustApply(t, db, command.RecordBackup{Run: run}, destroyObject("a"), shredDue)
 	requireShed(t, restoredDB(t, b, db), "")
 }
@@ -66,13 +66,13 @@ func TestObjectThatARestoreDestroysKeepsItsDates(t *testing.T) {
 	mustApply(t, there, updateObject("a", 1, compromiseObject), destroyObject("a"), shredDue)
 	db := restoredDB(t, takeBackup(t, there), here)
 	mustApply(t, db, recoverObject("a"))
-	if o := tenantA(db).KMIPObject("a").Object; o.State != directory.ObjectCompromised || o.ActivationAt == 0 {
+	if o := tenantA(db).KMIPObject("a").Object; o.State != entity.ObjectCompromised || o.ActivationAt == 0 {
 		t.Errorf("recovered %+v", o)
 	}
 }
 
 func TestRestoreOfANewerKMIPClient(t *testing.T) {
-	enroll := func(id string, store *directory.SecretStore, more ...directory.Grant) command.Command {
+	enroll := func(id string, store *entity.SecretStore, more ...entity.Grant) command.Command {
 		return enrollment(func(c *command.EnrollKMIPClient) {
 			a := &c.Application
 			c.Store, a.SecretGrants[0].Store = store, statetest.Shed
@@ -91,7 +91,7 @@ func TestRestoreOfANewerKMIPClient(t *testing.T) {
 		"backed-up store":  {commands{createShed}, commands{join}, "array disabled"},
 		"replaced client":  {commands{old}, commands{removeOld, join}, "array disabled"},
 		"recreated store":  {commands{old}, commands{removeOld, deleteShed, create}, "array enabled"},
-		"grant in context": {nil, commands{enroll("app-new", &createShed.Store, directory.Grant{Context: statetest.Orchard, Decrypt: true})}, "array disabled"},
+		"grant in context": {nil, commands{enroll("app-new", &createShed.Store, entity.Grant{Context: statetest.Orchard, Decrypt: true})}, "array disabled"},
 	} {
 		db := secretWorld(t, 0)
 		mustApply(t, db, c.before...)
@@ -99,7 +99,7 @@ func TestRestoreOfANewerKMIPClient(t *testing.T) {
 		mustApply(t, db, c.since...)
 		got := ""
 		if a := restoreConsistently(t, b, NewView(db, 60)).ApplicationByCertificate([32]byte(statetest.Fill(32, 70))); a != nil {
-			got = a.Name + map[bool]string{true: " enabled", false: " disabled"}[a.Status == directory.Enabled]
+			got = a.Name + map[bool]string{true: " enabled", false: " disabled"}[a.Status == entity.Enabled]
 			if a.ID != "app-new" || len(a.SecretGrants) != 1 {
 				t.Errorf("%s: restored %+v", name, a)
 			}
@@ -118,11 +118,11 @@ func TestDeletedKMIPClientStaysRevokedWhenARestoreIsUndone(t *testing.T) {
 	mustApply(t, db, enrollArray)
 	b := takeBackup(t, db)
 	edit(db, func(txn *memdb.Txn) {
-		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-2", Backup: "older", At: 1})
-		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-3", Backup: "older", At: 9, Restore: true})
+		put(txn, tableBackupRuns, &entity.BackupRun{ID: "run-2", Backup: "older", At: 1})
+		put(txn, tableBackupRuns, &entity.BackupRun{ID: "run-3", Backup: "older", At: 9, Restore: true})
 	})
 	mustApply(t, db, command.DeleteApplication{Tenant: "ten-a", Application: "app-array"})
-	if tenantA(restoredDB(t, b, db)).Application("app-array").Status == directory.Enabled {
+	if tenantA(restoredDB(t, b, db)).Application("app-array").Status == entity.Enabled {
 		t.Error("the deleted client is enabled again")
 	}
 }

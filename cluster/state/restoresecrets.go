@@ -5,20 +5,20 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
 // A restore never rolls a secret back, because data may be encrypted with any of its versions.
 
-func storeRecovery() recovery[directory.SecretStore] {
-	return recovery[directory.SecretStore]{
+func storeRecovery() recovery[entity.SecretStore] {
+	return recovery[entity.SecretStore]{
 		class:     classKeyOwner,
-		stamps:    func(r *directory.SecretStore) *stamp.Set { return &r.Stamps },
-		createdAt: func(r *directory.SecretStore) int64 { return r.CreatedAt },
+		stamps:    func(r *entity.SecretStore) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *entity.SecretStore) int64 { return r.CreatedAt },
 		same:      sameStore,
-		trace:     func(in *side, r *directory.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
-		lost: func(p *planner, r *directory.SecretStore) {
+		trace:     func(in *side, r *entity.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
+		lost: func(p *planner, r *entity.SecretStore) {
 			t := tablesByName[tableSecretStores]
 			switch current, other := secretStoreOf(p.txn, r.Tenant, r.Name), overlappingStore(p.txn, r); {
 			case other != nil:
@@ -37,12 +37,12 @@ func storeRecovery() recovery[directory.SecretStore] {
 			}
 		},
 		both:    mergeStore,
-		revoked: ignore[directory.SecretStore], // its values are scheduled for destruction
-		admits:  func(txn *memdb.Txn, _, next *directory.SecretStore) bool { return overlappingStore(txn, next) == nil },
+		revoked: ignore[entity.SecretStore], // its values are scheduled for destruction
+		admits:  func(txn *memdb.Txn, _, next *entity.SecretStore) bool { return overlappingStore(txn, next) == nil },
 	}
 }
 
-func sameStore(a, b *directory.SecretStore) bool {
+func sameStore(a, b *entity.SecretStore) bool {
 	return slices.Contains(storeIDs(a), b.ID) || slices.Contains(storeIDs(b), a.ID)
 }
 
@@ -55,7 +55,7 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 
 // deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
 // is exempt if a state has kept using the store, unless the cluster has seen the record.
-func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) bool {
+func deletedWithStore(in *side, r entity.SecretRef, stamps stamp.Set, createdAt int64) bool {
 	own := secretStoreOf(in.txn, r.Tenant, r.Store)
 	return slices.ContainsFunc(storeDeletions(in, r, stamps, createdAt), func(id string) bool {
 		outlived := own != nil && slices.Contains(storeIDs(own), id) || !in.isBackup && markedDeleted(in.other.txn, r.Tenant, id)
@@ -65,7 +65,7 @@ func deletedWithStore(in *side, r directory.SecretRef, stamps stamp.Set, created
 
 // storeDeletions returns the IDs of a record's store that a state has deleted. If the record has no stamps, it omits the
 // deletions from before the record was created, on a site that kept using the store.
-func storeDeletions(in *side, r directory.SecretRef, stamps stamp.Set, createdAt int64) []string {
+func storeDeletions(in *side, r entity.SecretRef, stamps stamp.Set, createdAt int64) []string {
 	s := secretStoreOf(in.other.txn, r.Tenant, r.Store)
 	if s == nil {
 		return nil
@@ -78,11 +78,11 @@ func storeDeletions(in *side, r directory.SecretRef, stamps stamp.Set, createdAt
 
 // mayBeErasedWithStore reports whether a state may have erased a version that deletedWithStore exempts. Such a version
 // comes back from a backup with a deadline, so that it is neither usable nor lost. If the cluster has it, it is reported.
-func mayBeErasedWithStore(in *side, v *directory.SecretVersion) bool {
+func mayBeErasedWithStore(in *side, v *entity.SecretVersion) bool {
 	return v.Stamps.Born.IsZero() && len(storeDeletions(in, v.SecretRef, v.Stamps, v.CreatedAt)) > 0
 }
 
-func mergeStore(p *planner, current, backup *directory.SecretStore, o order) {
+func mergeStore(p *planner, current, backup *entity.SecretStore, o order) {
 	if next := *current; o.lostChanges() && current.Unversioned == backup.Unversioned {
 		if next.RequireCAS = current.RequireCAS || backup.RequireCAS; o == backupNewer {
 			next.Retention = backup.Retention
@@ -101,7 +101,7 @@ func mergeStore(p *planner, current, backup *directory.SecretStore, o order) {
 
 // takePruningLast takes a store's PrunedThrough after its objects. If the restore is interrupted, the objects that are
 // still missing would otherwise seem to have been erased.
-func (p *planner) takePruningLast(backup *directory.SecretStore) {
+func (p *planner) takePruningLast(backup *entity.SecretStore) {
 	p.last = append(p.last, func() {
 		if current := secretStoreOf(p.txn, backup.Tenant, backup.Name); current != nil {
 			next := *current
@@ -111,19 +111,19 @@ func (p *planner) takePruningLast(backup *directory.SecretStore) {
 	})
 }
 
-func secretRecovery() recovery[directory.Secret] {
-	return recovery[directory.Secret]{
+func secretRecovery() recovery[entity.Secret] {
+	return recovery[entity.Secret]{
 		class:     classKeyOwner,
-		stamps:    func(r *directory.Secret) *stamp.Set { return &r.Stamps },
-		createdAt: func(r *directory.Secret) int64 { return r.CreatedAt },
+		stamps:    func(r *entity.Secret) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *entity.Secret) int64 { return r.CreatedAt },
 		same:      sameSecret,
 		moved:     movedSecret,
-		unmove:    func(r *directory.Secret) { r.SecretRef = firstRef(r) },
-		trace: func(in *side, r *directory.Secret) bool {
+		unmove:    func(r *entity.Secret) { r.SecretRef = firstRef(r) },
+		trace: func(in *side, r *entity.Secret) bool {
 			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || secretEvicted(in, r) ||
 				pruned(in.View, r) && in.saw(r.Stamps.Born) // see restoreObject and keepObject
 		},
-		lost: func(p *planner, r *directory.Secret) {
+		lost: func(p *planner, r *entity.Secret) {
 			switch {
 			case p.isGone(tableSecretStores, r.Tenant, r.Store):
 			case r.Object != nil:
@@ -137,7 +137,7 @@ func secretRecovery() recovery[directory.Secret] {
 				p.last = append(p.last, func() { p.returnPath(r) })
 			}
 		},
-		both: func(p *planner, current, backup *directory.Secret, o order) {
+		both: func(p *planner, current, backup *entity.Secret, o order) {
 			switch {
 			case p.isGone(tableSecretStores, backup.Tenant, backup.Store):
 			case current.Object != nil:
@@ -146,14 +146,14 @@ func secretRecovery() recovery[directory.Secret] {
 				p.mergeSecret(current, backup, o)
 			}
 		},
-		revoked: func(p *planner, r *directory.Secret) {
+		revoked: func(p *planner, r *entity.Secret) {
 			if secretEvicted(p.backup, r) && !restoredBeside(r) {
 				p.mark(r.Tenant, evictionID(r))
 			}
 			p.revokeObject(r) // the versions of other secrets are scheduled for destruction
 		},
 		newer: (*planner).keepObject,
-		forked: func(f *fork, r *directory.Secret) {
+		forked: func(f *fork, r *entity.Secret) {
 			if r.Object == nil {
 				r.Erasures = erasedVersions(f.from.txn, r)
 				r.Reserved = f.reserve(r.Versions, r.Reserved)
@@ -163,13 +163,13 @@ func secretRecovery() recovery[directory.Secret] {
 	}
 }
 
-func sameSecret(a, b *directory.Secret) bool {
+func sameSecret(a, b *entity.Secret) bool {
 	return a.Stamps.Born == b.Stamps.Born && (a.Object == nil) == (b.Object == nil)
 }
 
 // addingNewest returns the write that adds a secret's newest version, if that was lost. It must be applied with the
 // secret's record, or readers would find the secret destroyed.
-func (p *planner) addingNewest(s, backup *directory.Secret) []write {
+func (p *planner) addingNewest(s, backup *entity.Secret) []write {
 	t, v := tablesByName[tableSecretVersions], secretVersionOf(p.backup.txn, backup.SecretRef, s.Versions)
 	if v == nil || secretVersionOf(p.txn, s.SecretRef, s.Versions) != nil || movedSecretVersion(p.txn, v) != nil ||
 		p.deletedHere(t, v) || underRetiredMasterKey(p.txn, t, v) {
@@ -182,7 +182,7 @@ func (p *planner) addingNewest(s, backup *directory.Secret) []write {
 
 // addingSecretVersion returns the write that adds a lost version to a secret. If the secret has been removed since, the
 // version goes the way of the others.
-func (p *planner) addingSecretVersion(v *directory.SecretVersion, s *directory.Secret) write {
+func (p *planner) addingSecretVersion(v *entity.SecretVersion, s *entity.Secret) write {
 	next := *versionAt(v, s.SecretRef)
 	if v.DestroyAt == 0 && (v.Number <= s.RemovedThrough || mayBeErasedWithStore(p.cluster, v)) {
 		p.scheduleSecretVersion(&next)
@@ -191,7 +191,7 @@ func (p *planner) addingSecretVersion(v *directory.SecretVersion, s *directory.S
 	return p.adding(tableSecretVersions, &next)
 }
 
-func (p *planner) scheduleSecretVersion(v *directory.SecretVersion) {
+func (p *planner) scheduleSecretVersion(v *entity.SecretVersion) {
 	if v.DestroyAt == 0 {
 		v.DestroyAt, v.Reason = p.deadline(v.Tenant), restoredDestruction
 	}
@@ -199,7 +199,7 @@ func (p *planner) scheduleSecretVersion(v *directory.SecretVersion) {
 
 // withNumbersOf returns a copy of a secret that makes room for the versions of a secret in the backup, and knows which of
 // them were erased.
-func (p *planner) withNumbersOf(current, backup *directory.Secret) *directory.Secret {
+func (p *planner) withNumbersOf(current, backup *entity.Secret) *entity.Secret {
 	next := *current
 	if p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved); next.Reserved != 0 {
 		next.Erasures = current.ErasedNumbers().With(p.erasedThere(backup)...)
@@ -212,7 +212,7 @@ func (p *planner) withNumbersOf(current, backup *directory.Secret) *directory.Se
 	return &next
 }
 
-func (p *planner) erasedThere(backup *directory.Secret) directory.Numbers {
+func (p *planner) erasedThere(backup *entity.Secret) entity.Numbers {
 	if _, known := p.erased[backup.SecretRef]; !known {
 		p.erased[backup.SecretRef] = erasedVersions(p.backup.txn, backup)
 	}
@@ -221,7 +221,7 @@ func (p *planner) erasedThere(backup *directory.Secret) directory.Numbers {
 
 // removedThrough returns how far a secret follows its removal in the backup. A removal hides versions, so it must end below
 // the first one that stays usable.
-func (p *planner) removedThrough(current, backup *directory.Secret) uint32 {
+func (p *planner) removedThrough(current, backup *entity.Secret) uint32 {
 	if backup.RemovedThrough <= current.RemovedThrough {
 		return current.RemovedThrough
 	}
@@ -234,7 +234,7 @@ func (p *planner) removedThrough(current, backup *directory.Secret) uint32 {
 }
 
 // schedules reports whether the restore will schedule the destruction of a version that the cluster has.
-func (p *planner) schedules(v *directory.SecretVersion) bool {
+func (p *planner) schedules(v *entity.SecretVersion) bool {
 	if then := movedSecretVersion(p.backup.txn, v); then != nil {
 		return then.DestroyAt != 0 && p.orderOf(v.Stamps, then.Stamps).lostChanges()
 	}
@@ -242,7 +242,7 @@ func (p *planner) schedules(v *directory.SecretVersion) bool {
 	return deleted
 }
 
-func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
+func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 	next := *current
 	if o == backupNewer {
 		next.Labels, next.Retention, next.Removed = backup.Labels, backup.Retention, false
@@ -274,21 +274,21 @@ func (p *planner) mergeSecret(current, backup *directory.Secret, o order) {
 	p.change(text, w, newest...)
 }
 
-func secretVersionRecovery() recovery[directory.SecretVersion] {
-	return recovery[directory.SecretVersion]{
+func secretVersionRecovery() recovery[entity.SecretVersion] {
+	return recovery[entity.SecretVersion]{
 		class:     classKey,
-		stamps:    func(r *directory.SecretVersion) *stamp.Set { return &r.Stamps },
-		createdAt: func(r *directory.SecretVersion) int64 { return r.CreatedAt },
+		stamps:    func(r *entity.SecretVersion) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *entity.SecretVersion) int64 { return r.CreatedAt },
 		same:      sameSecretVersion,
 		moved:     movedSecretVersion,
-		unmove:    func(r *directory.SecretVersion) { r.Path = cmp.Or(r.SealedPath, r.Path) },
-		trace: func(in *side, r *directory.SecretVersion) bool {
+		unmove:    func(r *entity.SecretVersion) { r.Path = cmp.Or(r.SealedPath, r.Path) },
+		trace: func(in *side, r *entity.SecretVersion) bool {
 			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || secretEvicted(in, secretOf(in.other.txn, r.SecretRef)) ||
 				numberErased(in, r) && (!erasureInDoubt(in, r) || !in.isBackup && beganInOneStore(in, r))
 		},
 		newer: keepSecretVersion,
 		lost:  restoreSecretVersion,
-		deleted: func(p *planner, r *directory.SecretVersion) {
+		deleted: func(p *planner, r *entity.SecretVersion) {
 			if t := tablesByName[tableSecretVersions]; erasureInDoubt(p.cluster, r) {
 				p.note(&p.plan.Skipped, t, r, "is not restored, because the cluster has erased a version with its number")
 				p.mark(r.Tenant, doubtID(r))
@@ -296,7 +296,7 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 				p.staysDeleted(t, r)
 			}
 		},
-		both: func(p *planner, current, backup *directory.SecretVersion, o order) {
+		both: func(p *planner, current, backup *entity.SecretVersion, o order) {
 			if next := *current; o.lostChanges() && !current.KMIP {
 				p.noteCancellation(tableSecretVersions, current, backup, o)
 				next.ExpiresAt = min(cmp.Or(current.ExpiresAt, backup.ExpiresAt), cmp.Or(backup.ExpiresAt, current.ExpiresAt))
@@ -311,7 +311,7 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 				}
 			}
 		},
-		revoked: func(p *planner, r *directory.SecretVersion) {
+		revoked: func(p *planner, r *entity.SecretVersion) {
 			if next := *r; !r.KMIP {
 				p.scheduleSecretVersion(&next)
 				p.revoke(tableSecretVersions, r, &next, "is scheduled for destruction")
@@ -320,7 +320,7 @@ func secretVersionRecovery() recovery[directory.SecretVersion] {
 	}
 }
 
-func sameSecretVersion(a, b *directory.SecretVersion) bool {
+func sameSecretVersion(a, b *entity.SecretVersion) bool {
 	return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt && a.KMIP == b.KMIP &&
 		cmp.Or(a.SealedPath, a.Path) == cmp.Or(b.SealedPath, b.Path)
 }
@@ -329,16 +329,16 @@ func sameSecretVersion(a, b *directory.SecretVersion) bool {
 const restoredSuffix = ".restored-"
 
 // numberErased reports whether a state has erased the version with the number of one of the other state's versions.
-func numberErased(in *side, v *directory.SecretVersion) bool {
+func numberErased(in *side, v *entity.SecretVersion) bool {
 	of := secretOf(in.other.txn, v.SecretRef)
-	return of != nil && !storeMarkedDeleted(in, v.Tenant, v.Store) && slices.ContainsFunc(homesOf(in.txn, v, of), func(s *directory.Secret) bool {
+	return of != nil && !storeMarkedDeleted(in, v.Tenant, v.Store) && slices.ContainsFunc(homesOf(in.txn, v, of), func(s *entity.Secret) bool {
 		return sameSecret(s, of) && s.ErasedNumbers().Contains(v.Number) && secretVersionOf(in.txn, s.SecretRef, v.Number) == nil
 	})
 }
 
 // erasureInDoubt reports whether only its number suggests that a state has erased a version. Before protocol version 5,
 // two sites could give one number to different values. In doubt, the cluster stays as it is, and the plan says so.
-func erasureInDoubt(in *side, v *directory.SecretVersion) bool {
+func erasureInDoubt(in *side, v *entity.SecretVersion) bool {
 	return v.Stamps.Born.IsZero() && (!in.saw(v.Stamps.Born) || markedDeleted(in.txn, v.Tenant, doubtID(v))) &&
 		numberErased(in, v) && v.Number > in.sharedThrough(v.SecretRef) &&
 		!markedDeleted(in.txn, v.Tenant, tombstoneID(tablesByName[tableSecretVersions], v))
@@ -346,20 +346,20 @@ func erasureInDoubt(in *side, v *directory.SecretVersion) bool {
 
 // doubtID marks, in the table of tombstones, a version that a restore has left out in doubt. The state has seen the
 // version since, but never had it.
-func doubtID(v *directory.SecretVersion) string {
+func doubtID(v *entity.SecretVersion) string {
 	return "?" + tombstoneID(tablesByName[tableSecretVersions], v)
 }
 
 // beganInOneStore reports whether a version's store was created by the same write in both states. Secrets without stamps
 // cannot be told from those of an earlier store with the same name.
-func beganInOneStore(in *side, v *directory.SecretVersion) bool {
+func beganInOneStore(in *side, v *entity.SecretVersion) bool {
 	here, there := secretStoreOf(in.txn, v.Tenant, v.Store), secretStoreOf(in.other.txn, v.Tenant, v.Store)
 	return here != nil && there != nil && here.ID == there.ID
 }
 
 // sharedThrough returns the number of the newest version of a secret that both states have, or 0. They then had the same
 // earlier versions too, unless a recovery has combined two histories in the secret.
-func (s *side) sharedThrough(r directory.SecretRef) uint32 {
+func (s *side) sharedThrough(r entity.SecretRef) uint32 {
 	through, known := s.shared[r]
 	there := secretOf(s.other.txn, r)
 	if known || there == nil || there.Reserved != 0 {
@@ -378,7 +378,7 @@ func (s *side) sharedThrough(r directory.SecretRef) uint32 {
 	return through
 }
 
-func keepSecretVersion(p *planner, v *directory.SecretVersion) {
+func keepSecretVersion(p *planner, v *entity.SecretVersion) {
 	switch t := tablesByName[tableSecretVersions]; {
 	case p.cluster.saw(v.Stamps.Born):
 		p.keepNewer(t, v)
@@ -391,9 +391,9 @@ func keepSecretVersion(p *planner, v *directory.SecretVersion) {
 	}
 }
 
-func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
+func restoreSecretVersion(p *planner, v *entity.SecretVersion) {
 	t := tablesByName[tableSecretVersions]
-	var s *directory.Secret
+	var s *entity.Secret
 	of := secretOf(p.backup.txn, v.SecretRef)
 	if of != nil {
 		s = movedSecret(p.txn, of)
@@ -413,9 +413,9 @@ func restoreSecretVersion(p *planner, v *directory.SecretVersion) {
 
 // restoreBeside restores a version under another path, because the cluster has given its name or number to another
 // value. "of" is its secret in the backup.
-func (p *planner) restoreBeside(v *directory.SecretVersion, of *directory.Secret) {
+func (p *planner) restoreBeside(v *entity.SecretVersion, of *entity.Secret) {
 	t, w := tablesByName[tableSecretVersions], p.besideSecret(of)
-	secret, _ := w.next.(*directory.Secret)
+	secret, _ := w.next.(*entity.Secret)
 	if secret == nil || secretVersionOf(p.txn, secret.SecretRef, v.Number) != nil {
 		p.note(&p.plan.Skipped, t, v, "is not restored, because another value has its name and number")
 		return
@@ -425,15 +425,15 @@ func (p *planner) restoreBeside(v *directory.SecretVersion, of *directory.Secret
 
 // besideSecret returns the write that creates or updates a secret of the backup under another path. Its "next" is nil if
 // that path cannot be used.
-func (p *planner) besideSecret(of *directory.Secret) write {
+func (p *planner) besideSecret(of *entity.Secret) write {
 	ref, w := besideRef(of), write{table: tablesByName[tableSecrets]}
 	switch current := secretBornAt(p.txn, ref, of); {
-	case directory.CheckSecretPath(ref.Store, ref.Path) != nil:
+	case entity.CheckSecretPath(ref.Store, ref.Path) != nil:
 	case current != nil:
 		w.old, w.next = current, p.withNumbersOf(current, of)
 	case secretOf(p.txn, ref) == nil:
 		w = p.adding(tableSecrets, of)
-		next := w.next.(*directory.Secret)
+		next := w.next.(*entity.Secret)
 		next.SecretRef, next.FirstPath = ref, ""
 	}
 	return w
@@ -441,12 +441,12 @@ func (p *planner) besideSecret(of *directory.Secret) write {
 
 // returnPath moves a live secret of the backup from beside its path to that path, if the secret there is removed. A client
 // that finds nothing at the path might generate a new key.
-func (p *planner) returnPath(r *directory.Secret) {
+func (p *planner) returnPath(r *entity.Secret) {
 	t, holder, lost := tablesByName[tableSecrets], secretOf(p.txn, r.SecretRef), secretOf(p.txn, besideRef(r))
 	if r.Removed || r.FirstPath != "" || holder == nil || lost == nil || lost.Removed || !sameSecret(lost, r) || !p.vacates(holder) {
 		return
 	}
-	writtenThere := func(v *directory.SecretVersion) bool { return v.SealedPath != r.Path }
+	writtenThere := func(v *entity.SecretVersion) bool { return v.SealedPath != r.Path }
 	inUse := lost.Versions > r.Versions || movedSecret(p.backup.txn, lost) != nil ||
 		slices.ContainsFunc(secretVersionsNumbered(p.txn, lost.SecretRef, nil), writtenThere)
 	writes := []write{{t, holder, holder}, {t, lost, lost}}
@@ -462,11 +462,11 @@ func (p *planner) returnPath(r *directory.Secret) {
 }
 
 // vacates reports whether a secret is removed, or has no usable version and was erased in the backup.
-func (p *planner) vacates(s *directory.Secret) bool {
+func (p *planner) vacates(s *entity.Secret) bool {
 	if s.Removed || movedSecret(p.backup.txn, s) != nil {
 		return s.Removed
 	}
 	erased, _ := p.backup.deleted(tablesByName[tableSecrets], s)
-	usable := func(v *directory.SecretVersion) bool { return v.DestroyAt == 0 }
+	usable := func(v *entity.SecretVersion) bool { return v.DestroyAt == 0 }
 	return erased && !slices.ContainsFunc(secretVersionsNumbered(p.txn, s.SecretRef, nil), usable)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -17,17 +17,17 @@ import (
 
 var errCannotMergeSettings = errors.New("cluster: RestoreOptions.MergeSettings is required")
 
-func clusterSettingsRecovery() recovery[directory.ClusterSettings] {
-	return recovery[directory.ClusterSettings]{
+func clusterSettingsRecovery() recovery[entity.ClusterSettings] {
+	return recovery[entity.ClusterSettings]{
 		class: classAccess,
 		// Both come last, because they depend on the restored operators.
-		lost: func(p *planner, backup *directory.ClusterSettings) {
+		lost: func(p *planner, backup *entity.ClusterSettings) {
 			p.last = append(p.last, func() { p.mergeSettings(nil, backup) })
 		},
-		both: func(p *planner, current, backup *directory.ClusterSettings, _ order) {
+		both: func(p *planner, current, backup *entity.ClusterSettings, _ order) {
 			p.last = append(p.last, func() { p.mergeSettings(current, backup) })
 		},
-		replaced: func(txn *memdb.Txn, old, next *directory.ClusterSettings) {
+		replaced: func(txn *memdb.Txn, old, next *entity.ClusterSettings) {
 			if old.Revision != next.Revision {
 				dropAll(txn, tableSettingsRequests, indexID)
 			}
@@ -36,11 +36,11 @@ func clusterSettingsRecovery() recovery[directory.ClusterSettings] {
 }
 
 // mergeSettings applies the restrictions among the changes that only the backup has seen. current may be nil.
-func (p *planner) mergeSettings(current, backup *directory.ClusterSettings) {
+func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
 	t, stamps := tablesByName[tableClusterSettings], partStamps(current)
-	lost := directory.LostSettings{
+	lost := entity.LostSettings{
 		Current: current, Backup: backup, Parts: map[string]bool{}, Operators: operators(p.txn),
-		Tenant: func(id string) *directory.Tenant { return p.result.Tenant(id).Record() },
+		Tenant: func(id string) *entity.Tenant { return p.result.Tenant(id).Record() },
 	}
 	for _, part := range backup.Parts {
 		here, changed := stamps[part.Name]
@@ -65,7 +65,7 @@ func (p *planner) mergeSettings(current, backup *directory.ClusterSettings) {
 	}
 }
 
-func (p *planner) applyLostSettings(lost directory.LostSettings, stamps map[string]stamp.Stamp) {
+func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]stamp.Stamp) {
 	merged, err := p.MergeSettings(lost)
 	if err != nil {
 		p.err = err
@@ -91,7 +91,7 @@ func (p *planner) applyLostSettings(lost directory.LostSettings, stamps map[stri
 }
 
 // partStamps returns the stamps of the settings, which may be nil, by part.
-func partStamps(s *directory.ClusterSettings) map[string]stamp.Stamp {
+func partStamps(s *entity.ClusterSettings) map[string]stamp.Stamp {
 	stamps := map[string]stamp.Stamp{}
 	if s != nil {
 		for _, part := range s.Parts {
@@ -101,11 +101,11 @@ func partStamps(s *directory.ClusterSettings) map[string]stamp.Stamp {
 	return stamps
 }
 
-func withPartStamps(s *directory.ClusterSettings, stamps map[string]stamp.Stamp) *directory.ClusterSettings {
+func withPartStamps(s *entity.ClusterSettings, stamps map[string]stamp.Stamp) *entity.ClusterSettings {
 	next := *s
 	next.Parts = nil
 	for _, name := range slices.Sorted(maps.Keys(stamps)) {
-		next.Parts = append(next.Parts, directory.SettingsPart{Name: name, Changed: stamps[name]})
+		next.Parts = append(next.Parts, entity.SettingsPart{Name: name, Changed: stamps[name]})
 	}
 	return &next
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -13,12 +13,12 @@ import (
 // planner therefore works on a copy of the backup in which each key has the name that it has in the cluster, and a lost
 // key whose name is in use is set aside. At the end, such a key takes its name back from a key that is deleted.
 
-func sameContext(a, b *directory.Context) bool {
+func sameContext(a, b *entity.Context) bool {
 	return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt
 }
 
 // nameInCluster returns the name of the cluster's context that is a context of the backup or has its versions, or "".
-func (p *planner) nameInCluster(c *directory.Context) string {
+func (p *planner) nameInCluster(c *entity.Context) string {
 	tenant := p.cluster.Tenant(c.Tenant)
 	if here := tenant.Context(c.FirstName()); here != nil && sameContext(here, c) {
 		return here.Name
@@ -36,7 +36,7 @@ func (p *planner) nameInCluster(c *directory.Context) string {
 
 // staysApart reports whether a context that only the backup has must not be combined with the cluster's context of that
 // name, because the name has passed from one transit key to another.
-func (p *planner) staysApart(c *directory.Context) bool {
+func (p *planner) staysApart(c *entity.Context) bool {
 	t, here := tablesByName[tableContexts], p.cluster.Tenant(c.Tenant).Context(c.Name)
 	if here == nil || here.Transit == nil || c.Transit == nil {
 		return false
@@ -50,9 +50,9 @@ func (p *planner) staysApart(c *directory.Context) bool {
 
 // alignKeyNames replaces the planner's view of the backup with the copy, if any name differs. It returns the contexts
 // that have left their first name.
-func (p *planner) alignKeyNames() (displaced []*directory.Context) {
+func (p *planner) alignKeyNames() (displaced []*entity.Context) {
 	var txn *memdb.Txn
-	rename := func(c *directory.Context, name string) {
+	rename := func(c *entity.Context, name string) {
 		if txn == nil {
 			txn = p.backup.fork()
 		}
@@ -64,9 +64,9 @@ func (p *planner) alignKeyNames() (displaced []*directory.Context) {
 			displaced = append(displaced, moved)
 		}
 	}
-	var returning []*directory.Context
+	var returning []*entity.Context
 	for record := range allRecords(p.backup.txn, tableContexts) {
-		c := record.(*directory.Context)
+		c := record.(*entity.Context)
 		switch name := p.nameInCluster(c); {
 		case name == "" && p.staysApart(c):
 			rename(c, c.AsideName())
@@ -89,14 +89,14 @@ func (p *planner) alignKeyNames() (displaced []*directory.Context) {
 	for _, c := range displaced { // the grants for a transit key do not pass to a native context
 		here := p.cluster.Tenant(c.Tenant).Context(c.FormerName)
 		if (here == nil || here.Transit == nil) && p.backup.Tenant(c.Tenant).Context(c.FormerName) == nil {
-			p.leaveOut(tablesByName[tableContexts], &directory.Context{Tenant: c.Tenant, Name: c.FormerName})
+			p.leaveOut(tablesByName[tableContexts], &entity.Context{Tenant: c.Tenant, Name: c.FormerName})
 		}
 	}
 	return displaced
 }
 
 // backupContext returns the context that has a name in the backup, after or else before alignKeyNames.
-func (p *planner) backupContext(tenant, name string) *directory.Context {
+func (p *planner) backupContext(tenant, name string) *entity.Context {
 	return cmp.Or(p.backup.Tenant(tenant).Context(name), p.source.view.Tenant(tenant).Context(name))
 }
 
@@ -107,7 +107,7 @@ func (p *planner) blocksInBackup(v *keys.Version) blocks {
 }
 
 // revokeContext marks a transit key that the backup's state has erased as deleted, once the plan has scheduled its versions.
-func revokeContext(p *planner, r *directory.Context) {
+func revokeContext(p *planner, r *entity.Context) {
 	p.last = append(p.last, func() {
 		if c := p.result.Tenant(r.Tenant).Context(r.Name); c.Transit != nil && !c.Transit.Deleted && !p.keepsVersionOf(c) {
 			next := *c
@@ -119,7 +119,7 @@ func revokeContext(p *planner, r *directory.Context) {
 
 // returnName gives a lost key that was restored aside its first name, if the key that has the name is deleted, or was
 // recovered under another name in the backup.
-func (p *planner) returnName(c *directory.Context) {
+func (p *planner) returnName(c *entity.Context) {
 	t, tenant := tablesByName[tableContexts], p.result.Tenant(c.Tenant)
 	holder, lost := tenant.Context(c.FormerName), tenant.Context(c.Name)
 	if holder == nil || lost == nil || !sameContext(lost, c) || p.cluster.saw(c.Stamps.Born) {
@@ -139,7 +139,7 @@ func (p *planner) returnName(c *directory.Context) {
 }
 
 // restrictSuccessor applies the lost restrictions of a displaced key to a re-created key that only the cluster has.
-func (p *planner) restrictSuccessor(c *directory.Context) {
+func (p *planner) restrictSuccessor(c *entity.Context) {
 	holder := p.result.Tenant(c.Tenant).Context(c.FormerName)
 	if holder == nil || holder.Transit == nil || !holder.Transit.Recreated || sameContext(holder, c) ||
 		p.backup.Tenant(c.Tenant).Context(holder.Name) != nil {
@@ -151,14 +151,14 @@ func (p *planner) restrictSuccessor(c *directory.Context) {
 	if o := ownNamedKey(p.backup.txn, c); o != nil && o.Disabled && !p.cluster.saw(o.Stamps.Last()) {
 		holder = p.result.Tenant(c.Tenant).Context(c.FormerName)
 		next := *holder
-		next.Status = stricterStatus(next.Status, directory.Disabled) // the new key may have no named key
+		next.Status = stricterStatus(next.Status, entity.Disabled) // the new key may have no named key
 		p.change("is disabled, because the key that it replaced is disabled in the backup",
 			p.changing(tableContexts, holder, &next, holder.Stamps, diverged))
 	}
 }
 
 // besideTransitKey reports whether a named key only shares the context c, which may be nil, with a transit key.
-func besideTransitKey(c *directory.Context, object string) bool {
+func besideTransitKey(c *entity.Context, object string) bool {
 	return c != nil && c.Transit != nil && !ofTransitKey(c, &keys.Version{Object: object})
 }
 
@@ -213,14 +213,14 @@ func (p *planner) addOrphanedImport(k *keys.LegacyKey) bool {
 }
 
 // disableHolder disables the context, if any, that has the name of a lost one, and reports whether it could.
-func (p *planner) disableHolder(lost, holder *directory.Context) bool {
+func (p *planner) disableHolder(lost, holder *entity.Context) bool {
 	t := tablesByName[tableContexts]
 	if holder == nil {
 		p.warn(&p.plan.Skipped, t, lost, "is gone, so its imported keys are not restored; create a context with the same name, and repeat the restore")
 		return false
 	}
 	next := *holder
-	next.Status = stricterStatus(next.Status, directory.Disabled)
+	next.Status = stricterStatus(next.Status, entity.Disabled)
 	if !p.change("", p.changing(tableContexts, holder, &next, holder.Stamps, diverged)) {
 		return false
 	}
@@ -230,7 +230,7 @@ func (p *planner) disableHolder(lost, holder *directory.Context) bool {
 }
 
 // inheriting returns the write that adds the administrative restrictions of another key of the same name to a context.
-func (p *planner) inheriting(c, other *directory.Context) write {
+func (p *planner) inheriting(c, other *entity.Context) write {
 	next, restrictions := *c, *other
 	restrictions.Transit = nil
 	if p.restrictContext(&next, &restrictions, diverged); !p.differs(c, &next) {
@@ -248,8 +248,8 @@ func exchangeNames(txn *memdb.Txn, writes []write) bool {
 	if writes[0].table.name == tableSecrets {
 		return exchangePaths(txn, writes)
 	}
-	holder, _ := writes[0].old.(*directory.Context)
-	lost, _ := writes[1].next.(*directory.Context)
+	holder, _ := writes[0].old.(*entity.Context)
+	lost, _ := writes[1].next.(*entity.Context)
 	if holder == nil || lost == nil || lost.Tenant != holder.Tenant || lost.FormerName != holder.Name || holder.Transit == nil {
 		return false
 	}
@@ -266,7 +266,7 @@ func exchangeNames(txn *memdb.Txn, writes []write) bool {
 // contextCreatedAt returns the sum of the creation times of the contexts for which a write adds a key, version or grant.
 func contextCreatedAt(txn *memdb.Txn, w write) (sum int64) {
 	for _, name := range newReferences(w) {
-		if c := first[directory.Context](txn, tableContexts, indexID, w.table.tenantOf(w.next), name); c != nil {
+		if c := first[entity.Context](txn, tableContexts, indexID, w.table.tenantOf(w.next), name); c != nil {
 			sum += c.CreatedAt
 		}
 	}
@@ -275,7 +275,7 @@ func contextCreatedAt(txn *memdb.Txn, w write) (sum int64) {
 
 // newReferences returns the names of the contexts that a record refers to only after a write.
 func newReferences(w write) (names []string) {
-	old, _ := w.old.(*directory.Application)
+	old, _ := w.old.(*entity.Application)
 	if w.old != nil && old == nil {
 		return nil
 	}
@@ -286,8 +286,8 @@ func newReferences(w write) (names []string) {
 		return []string{r.Context}
 	case *keys.LegacyKey:
 		return []string{r.Context}
-	case *directory.Application:
-		old = cmp.Or(old, &directory.Application{})
+	case *entity.Application:
+		old = cmp.Or(old, &entity.Application{})
 		for _, g := range r.Grants {
 			if _, had := old.Grant(g.Context); !had {
 				names = append(names, g.Context)

@@ -6,29 +6,29 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
 // Where the cluster and the backup disagree about access, the stricter one wins. The exception is an undo, which lifts
 // only what an earlier restore imposed; see stamp.Set.
 
-func tenantRecovery() recovery[directory.Tenant] {
-	return recovery[directory.Tenant]{
+func tenantRecovery() recovery[entity.Tenant] {
+	return recovery[entity.Tenant]{
 		class:  classKeyOwner,
-		stamps: func(r *directory.Tenant) *stamp.Set { return &r.Stamps },
-		trace:  func(in *side, r *directory.Tenant) bool { return markedDeleted(in.txn, r.ID, "") },
+		stamps: func(r *entity.Tenant) *stamp.Set { return &r.Stamps },
+		trace:  func(in *side, r *entity.Tenant) bool { return markedDeleted(in.txn, r.ID, "") },
 		lost:   restoreTenant,
 		both:   mergeTenant,
-		revoked: func(p *planner, r *directory.Tenant) {
+		revoked: func(p *planner, r *entity.Tenant) {
 			next := *r
-			next.Status, next.DeleteAt = directory.Disabled, cmp.Or(r.DeleteAt, p.deadline(r.ID))
+			next.Status, next.DeleteAt = entity.Disabled, cmp.Or(r.DeleteAt, p.deadline(r.ID))
 			p.revoke(tableTenants, r, &next, "is disabled and scheduled for deletion")
 		},
-		rename: func(r *directory.Tenant, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
-		admits: func(txn *memdb.Txn, old, next *directory.Tenant) bool {
-			elsewhere := func(u *directory.User) bool { return u.Tenant != next.ID && !u.Service }
-			return old == nil || old.Status != directory.Enabled || next.Status == directory.Enabled ||
+		rename: func(r *entity.Tenant, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
+		admits: func(txn *memdb.Txn, old, next *entity.Tenant) bool {
+			elsewhere := func(u *entity.User) bool { return u.Tenant != next.ID && !u.Service }
+			return old == nil || old.Status != entity.Enabled || next.Status == entity.Enabled ||
 				len(operators(txn)) == 0 || slices.ContainsFunc(operators(txn), elsewhere)
 		},
 	}
@@ -36,10 +36,10 @@ func tenantRecovery() recovery[directory.Tenant] {
 
 // restoreTenant gives a lost tenant its name back, because its users log in with it. A replacement cluster usually has a
 // first tenant of the same name.
-func restoreTenant(p *planner, r *directory.Tenant) {
+func restoreTenant(p *planner, r *entity.Tenant) {
 	t, other := tablesByName[tableTenants], p.result.TenantNamed(r.Name)
 	for n := 2; other != nil && p.backup.Tenant(other.ID).Record() == nil; n++ {
-		if next := t.renamed(other, n).(*directory.Tenant); p.result.TenantNamed(next.Name) == nil && p.backup.TenantNamed(next.Name) == nil {
+		if next := t.renamed(other, n).(*entity.Tenant); p.result.TenantNamed(next.Name) == nil && p.backup.TenantNamed(next.Name) == nil {
 			p.change("has this new name, because a tenant in the backup has its name", write{t, other, next})
 			break
 		}
@@ -50,11 +50,11 @@ func restoreTenant(p *planner, r *directory.Tenant) {
 	p.add(tableTenants, r)
 }
 
-func mergeTenant(p *planner, current, backup *directory.Tenant, o order) {
+func mergeTenant(p *planner, current, backup *entity.Tenant, o order) {
 	if current.DefaultPending && !backup.DefaultPending {
 		cleared := *current
 		cleared.DefaultPending = false
-		current = p.amend(tableTenants, current, &cleared).(*directory.Tenant)
+		current = p.amend(tableTenants, current, &cleared).(*entity.Tenant)
 	}
 	if !p.applies(o) {
 		return
@@ -78,40 +78,40 @@ func mergeTenant(p *planner, current, backup *directory.Tenant, o order) {
 	}
 }
 
-func withRevision(s *directory.Settings, revision uint32) *directory.Settings {
+func withRevision(s *entity.Settings, revision uint32) *entity.Settings {
 	s.Revision = revision
 	return s
 }
 
-func userRecovery() recovery[directory.User] {
-	return recovery[directory.User]{
+func userRecovery() recovery[entity.User] {
+	return recovery[entity.User]{
 		class:   classAccess,
-		stamps:  func(r *directory.User) *stamp.Set { return &r.Stamps },
-		lost:    addLost[directory.User](tableUsers),
+		stamps:  func(r *entity.User) *stamp.Set { return &r.Stamps },
+		lost:    addLost[entity.User](tableUsers),
 		deleted: restoreDeletedUser,
 		both:    mergeUser,
 		revoked: disableDeletedUser,
-		newer: func(p *planner, r *directory.User) {
+		newer: func(p *planner, r *entity.User) {
 			if p.RollBack {
 				p.change("is newer than the backup and is disabled", p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
 			}
 		},
-		rename: func(r *directory.User, n int) { r.Name = fmt.Sprintf("%.15s-restored-%d", r.Name, n) },
-		admits: func(txn *memdb.Txn, old, next *directory.User) bool {
+		rename: func(r *entity.User, n int) { r.Name = fmt.Sprintf("%.15s-restored-%d", r.Name, n) },
+		admits: func(txn *memdb.Txn, old, next *entity.User) bool {
 			roles := next.Roles
-			if next.Status != directory.Enabled {
+			if next.Status != entity.Enabled {
 				roles = nil
 			}
 			return old == nil || checkLastRoleHolder(txn, old, roles...).Refused == 0
 		},
-		replaced: func(txn *memdb.Txn, old, next *directory.User) {
+		replaced: func(txn *memdb.Txn, old, next *entity.User) {
 			if next.Revision != old.Revision {
 				withdrawApprovals(txn, old)
 				dropInvitationsOf(txn, old)
 				revokeAllPending(txn, old)
 			}
 			// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
-			if next.Password != old.Password || next.Contained != old.Contained || next.Status != directory.Enabled && !next.Stamps.RolledBack {
+			if next.Password != old.Password || next.Contained != old.Contained || next.Status != entity.Enabled && !next.Stamps.RolledBack {
 				revokeSessions(txn, old.ID, [32]byte{})
 			}
 		},
@@ -119,15 +119,15 @@ func userRecovery() recovery[directory.User] {
 }
 
 // restoreDeletedUser restores a user whom the cluster has deleted as disabled.
-func restoreDeletedUser(p *planner, r *directory.User) {
+func restoreDeletedUser(p *planner, r *entity.User) {
 	next := *r
-	next.Status, next.Contained, next.Stamps = directory.Disabled, p.now, stamp.Set{Born: r.Stamps.Born, Changed: p.now}
+	next.Status, next.Contained, next.Stamps = entity.Disabled, p.now, stamp.Set{Born: r.Stamps.Born, Changed: p.now}
 	note := p.removeRevokedLogins(&next, p.cluster.View, func(stamp.Stamp) bool { return true })
 	p.addAs("was deleted after the backup and is restored as disabled"+note, p.adding(tableUsers, &next))
 }
 
 // disableDeletedUser disables a user whom the backup's state has deleted.
-func disableDeletedUser(p *planner, r *directory.User) {
+func disableDeletedUser(p *planner, r *entity.User) {
 	next := disabledCopy(r)
 	note := p.removeRevokedLogins(next, p.backup.View, p.backup.saw)
 	p.revoke(tableUsers, r, next, "is disabled"+note)
@@ -135,10 +135,10 @@ func disableDeletedUser(p *planner, r *directory.User) {
 
 // removeRevokedLogins removes the password and passkeys that the state which deleted a user may have revoked or replaced,
 // among those for which "known" holds. It returns an addition to the plan's text.
-func (p *planner) removeRevokedLogins(u *directory.User, deletedIn *View, known func(stamp.Stamp) bool) (note string) {
+func (p *planner) removeRevokedLogins(u *entity.User, deletedIn *View, known func(stamp.Stamp) bool) (note string) {
 	d := deletedUserOf(deletedIn.txn, u.Tenant, u.ID)
 	contained := d == nil || !d.Contained.IsZero() // without a record, nothing shows which were the last ones
-	if u.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k directory.Passkey) bool {
+	if u.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k entity.Passkey) bool {
 		return known(k.Born) && (contained || !slices.Contains(d.Passkeys, k.ID))
 	}); len(u.Passkeys) == 0 {
 		u.Passkeys = nil
@@ -150,15 +150,15 @@ func (p *planner) removeRevokedLogins(u *directory.User, deletedIn *View, known 
 	return "; its password may have been revoked or replaced, so reset it"
 }
 
-func deletedUserRecovery() recovery[directory.DeletedUser] {
-	return recovery[directory.DeletedUser]{
+func deletedUserRecovery() recovery[entity.DeletedUser] {
+	return recovery[entity.DeletedUser]{
 		class: classTombstone,
-		lost: func(p *planner, r *directory.DeletedUser) {
+		lost: func(p *planner, r *entity.DeletedUser) {
 			if p.result.Tenant(r.Tenant).Record() != nil {
 				p.addAs("", p.adding(tableDeletedUsers, r))
 			}
 		},
-		both: func(p *planner, current, backup *directory.DeletedUser, _ order) {
+		both: func(p *planner, current, backup *entity.DeletedUser, _ order) {
 			next := *current
 			next.Contained = p.laterContainment(current.Contained, backup.Contained)
 			if !backup.Rekeyed.IsZero() && backup.Rekeyed != current.Rekeyed && !p.cluster.saw(backup.Rekeyed) {
@@ -174,15 +174,15 @@ func deletedUserRecovery() recovery[directory.DeletedUser] {
 	}
 }
 
-func disabledCopy(u *directory.User) *directory.User {
+func disabledCopy(u *entity.User) *entity.User {
 	next := *u
-	if u.Status == directory.Enabled {
-		next.Status, next.Revision = directory.Disabled, u.Revision+1
+	if u.Status == entity.Enabled {
+		next.Status, next.Revision = entity.Disabled, u.Revision+1
 	}
 	return &next
 }
 
-func mergeUser(p *planner, current, backup *directory.User, o order) {
+func mergeUser(p *planner, current, backup *entity.User, o order) {
 	if !p.applies(o) {
 		return
 	}
@@ -198,9 +198,9 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 			p.note(&p.plan.Skipped, tablesByName[tableUsers], current, "keeps the current password, although the backup "+
 				"has another that may be newer; reset it")
 		}
-		next.Contained, next.Controls = p.laterContainment(current.Contained, backup.Contained), directory.AddControls(current.Controls, backup.Controls)
+		next.Contained, next.Controls = p.laterContainment(current.Contained, backup.Contained), entity.AddControls(current.Controls, backup.Controls)
 		next.Passkeys = mergeMembers(p, current.Tenant, current.ID, current.Passkeys, backup.Passkeys, o,
-			func(k directory.Passkey) (member, bool) {
+			func(k entity.Passkey) (member, bool) {
 				return passkeyMember(k), o == backupNewer || p.backup.saw(stamp.Stamp{})
 			})
 	}
@@ -208,12 +208,12 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 		next.Departed, next.Revision = true, next.Revision+1
 	}
 	credentials := next
-	next.Status, next.Roles = stricterStatus(current.Status, backup.Status), directory.WeakerRoles(current.Roles, backup.Roles)
+	next.Status, next.Roles = stricterStatus(current.Status, backup.Status), entity.WeakerRoles(current.Roles, backup.Roles)
 	switch {
 	case o == rolledBack:
 		next.Status, next.Roles = backup.Status, backup.Roles
 	case len(next.Roles) == 0:
-		next.Status, next.Roles = directory.Disabled, current.Roles
+		next.Status, next.Roles = entity.Disabled, current.Roles
 	}
 	if next.Status != current.Status || !slices.Equal(next.Roles, current.Roles) {
 		next.Revision++
@@ -232,12 +232,12 @@ func mergeUser(p *planner, current, backup *directory.User, o order) {
 
 // departLastHolder writes the lost departure of the last owner or operator, and returns the resulting user. A departed
 // user does not count as the last one, so the other restrictions then apply.
-func (p *planner) departLastHolder(current *directory.User) *directory.User {
+func (p *planner) departLastHolder(current *entity.User) *entity.User {
 	p.warn(&p.plan.Changed, tablesByName[tableUsers], current, "is the last owner or operator, but has left the "+
 		"directory and can no longer log in; see runbooks/locked-out.md")
 	departed := *current
 	departed.Departed, departed.Revision = true, current.Revision+1
-	return p.amend(tableUsers, current, &departed).(*directory.User)
+	return p.amend(tableUsers, current, &departed).(*entity.User)
 }
 
 // rekeyOrder compares the Rekeyed stamps of two versions of a user or application. A lost replacement takes precedence
@@ -291,7 +291,7 @@ func mergeMembers[M any](p *planner, tenant, record string, current, backup []M,
 
 // containedHere reports whether the cluster has deleted a user, or revoked what they issued, since the backup's state.
 func (p *planner) containedHere(user string) bool {
-	if d := first[directory.DeletedUser](p.cluster.txn, tableDeletedUsers, indexOwner, user); d != nil && !d.Contained.IsZero() {
+	if d := first[entity.DeletedUser](p.cluster.txn, tableDeletedUsers, indexOwner, user); d != nil && !d.Contained.IsZero() {
 		then := deletedUserOf(p.backup.txn, d.Tenant, user)
 		if (then == nil || then.Contained != d.Contained) && !p.backup.sawChange(d.Contained) {
 			return true
@@ -314,23 +314,23 @@ func signInRecovery[R any](table string, stamps func(*R) *stamp.Set) recovery[R]
 	}
 }
 
-func policyRecovery() recovery[directory.Policy] {
-	add := func(p *planner, r *directory.Policy) {
+func policyRecovery() recovery[entity.Policy] {
+	add := func(p *planner, r *entity.Policy) {
 		if current := p.result.Tenant(r.Tenant).Policy(r.Name); current == nil {
 			p.add(tablePolicies, r)
 		} else if !p.deletedHere(tablesByName[tablePolicies], r) {
 			p.addBesidePolicy(current, r)
 		}
 	}
-	return recovery[directory.Policy]{
+	return recovery[entity.Policy]{
 		class:  classAccess,
-		stamps: func(r *directory.Policy) *stamp.Set { return &r.Stamps },
-		same:   func(a, b *directory.Policy) bool { return a.Stamps.Born == b.Stamps.Born },
+		stamps: func(r *entity.Policy) *stamp.Set { return &r.Stamps },
+		same:   func(a, b *entity.Policy) bool { return a.Stamps.Born == b.Stamps.Born },
 		lost:   add, deleted: add, // a policy only restricts
-		both: func(p *planner, current, backup *directory.Policy, o order) {
+		both: func(p *planner, current, backup *entity.Policy, o order) {
 			switch next := *backup; {
 			case !p.applies(o):
-			case o == rolledBack, current.Status != directory.Enabled && backup.Status == directory.Enabled:
+			case o == rolledBack, current.Status != entity.Enabled && backup.Status == entity.Enabled:
 				p.merged(tablePolicies, current, &next, backup, o)
 			case o.lostChanges():
 				p.addBesidePolicy(current, backup)
@@ -338,7 +338,7 @@ func policyRecovery() recovery[directory.Policy] {
 				p.note(&p.plan.Kept, tablesByName[tablePolicies], current, "keeps its current definition")
 			}
 		},
-		revoked: func(p *planner, r *directory.Policy) {
+		revoked: func(p *planner, r *entity.Policy) {
 			p.note(&p.plan.Kept, tablesByName[tablePolicies], r, "was deleted before the backup, but is kept")
 		},
 	}
@@ -346,46 +346,46 @@ func policyRecovery() recovery[directory.Policy] {
 
 // addBesidePolicy puts a lost definition of a policy in force beside the current one, because neither is known to be the
 // stricter.
-func (p *planner) addBesidePolicy(current, lost *directory.Policy) {
+func (p *planner) addBesidePolicy(current, lost *entity.Policy) {
 	next, sameRule := *lost, *lost
 	sameRule.Stamps, sameRule.CreatedAt, sameRule.UpdatedAt = current.Stamps, current.CreatedAt, current.UpdatedAt
 	next.Name = fmt.Sprintf("%.40s-restored-%d", lost.Name, lost.UpdatedAt)
-	if lost.Status == directory.Enabled && p.differs(&sameRule, current) && p.result.Tenant(lost.Tenant).Policy(next.Name) == nil {
+	if lost.Status == entity.Enabled && p.differs(&sameRule, current) && p.result.Tenant(lost.Tenant).Policy(next.Name) == nil {
 		p.addAs("is restored under this name, because the current policy differs", p.adding(tablePolicies, &next))
 	}
 }
 
-func auditHoldRecovery() recovery[directory.AuditHold] {
-	return recovery[directory.AuditHold]{
+func auditHoldRecovery() recovery[entity.AuditHold] {
+	return recovery[entity.AuditHold]{
 		class:  classAccess,
-		stamps: func(r *directory.AuditHold) *stamp.Set { return &r.Stamps },
-		lost:   addLost[directory.AuditHold](tableAuditHolds),
-		deleted: func(p *planner, r *directory.AuditHold) {
+		stamps: func(r *entity.AuditHold) *stamp.Set { return &r.Stamps },
+		lost:   addLost[entity.AuditHold](tableAuditHolds),
+		deleted: func(p *planner, r *entity.AuditHold) {
 			if t := tablesByName[tableAuditHolds]; p.certainlyDeletedHere(t, r) {
 				p.staysDeleted(t, r)
 			} else { // in doubt, the audit records are kept
 				p.add(tableAuditHolds, r)
 			}
 		},
-		both: keepCurrent[directory.AuditHold],
-		revoked: func(p *planner, r *directory.AuditHold) {
+		both: keepCurrent[entity.AuditHold],
+		revoked: func(p *planner, r *entity.AuditHold) {
 			p.note(&p.plan.Kept, tablesByName[tableAuditHolds], r, "was released before the backup, but is kept")
 		},
-		rename: func(r *directory.AuditHold, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
+		rename: func(r *entity.AuditHold, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
 	}
 }
 
 // approvalRecovery takes only decided requests from a backup. A pending one may have been decided since.
-func approvalRecovery() recovery[directory.Approval] {
-	decided := func(r *directory.Approval, _ int64) bool { return r.State != directory.ApprovalPending }
-	return recovery[directory.Approval]{
+func approvalRecovery() recovery[entity.Approval] {
+	decided := func(r *entity.Approval, _ int64) bool { return r.State != entity.ApprovalPending }
+	return recovery[entity.Approval]{
 		class: classAccess,
-		lost: func(p *planner, r *directory.Approval) {
+		lost: func(p *planner, r *entity.Approval) {
 			if p.cluster.Tenant(r.Tenant).Record() == nil { // otherwise, the cluster has evicted it or has its own history
 				p.addAs("", p.adding(tableApprovals, r))
 			}
 		},
-		both: func(p *planner, current, backup *directory.Approval, _ order) {
+		both: func(p *planner, current, backup *entity.Approval, _ order) {
 			if !decided(current, 0) && decided(backup, 0) {
 				p.change("was decided before the backup", write{tablesByName[tableApprovals], current, backup})
 			}

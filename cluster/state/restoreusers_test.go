@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -31,38 +31,38 @@ func restoredAfter(t *testing.T, before, since []command.Command) (*View, []stri
 // reports what it preserves.
 func TestRestoreKeepsTheStricter(t *testing.T) {
 	grants := func(encrypt, decrypt bool) command.Command {
-		return command.ChangeApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Before: []directory.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true}}, Grants: []directory.Grant{{Context: statetest.Orchard, Encrypt: encrypt, Decrypt: decrypt}}}
+		return command.ChangeApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Before: []entity.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true}}, Grants: []entity.Grant{{Context: statetest.Orchard, Encrypt: encrypt, Decrypt: decrypt}}}
 	}
-	user := func(n int) func(*TenantView) *directory.User {
-		return func(v *TenantView) *directory.User { return v.User(statetest.UserID("ten-a", n)) }
+	user := func(n int) func(*TenantView) *entity.User {
+		return func(v *TenantView) *entity.User { return v.User(statetest.UserID("ten-a", n)) }
 	}
-	app := func(v *TenantView) *directory.Application { return v.Application(statetest.AppID("ten-a")) }
+	app := func(v *TenantView) *entity.Application { return v.Application(statetest.AppID("ten-a")) }
 	for name, c := range map[string]struct {
 		before, since []command.Command
 		holds         func(*TenantView) bool
 		tells         string
 	}{
-		"approval rules": {[]command.Command{noApprovals}, []command.Command{statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2))}, func(v *TenantView) bool {
-			return v.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) == 2
+		"approval rules": {[]command.Command{noApprovals}, []command.Command{statetest.Settings(3, statetest.Rule(entity.ActionDestroyKey, 2))}, func(v *TenantView) bool {
+			return v.Record().EffectiveSettings().Approvers(entity.ActionDestroyKey) == 2
 		}, "keeps its current state"},
 		"approval rules of the backup": {nil, []command.Command{noApprovals}, func(v *TenantView) bool {
-			return v.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) == 2
+			return v.Record().EffectiveSettings().Approvers(entity.ActionDestroyKey) == 2
 		}, ""},
-		"a user who was disabled":     {nil, []command.Command{statusOf(3, directory.Disabled)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "keeps its current state"},
-		"a user who was deleted":      {nil, []command.Command{deletionOf(3)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "restored as disabled"},
-		"a role that was taken away":  {nil, []command.Command{rolesOf(2, directory.Viewer)}, func(v *TenantView) bool { return slices.Equal(user(2)(v).Roles, []directory.Role{directory.Viewer}) }, "keeps its current state"},
-		"a role that was given":       {[]command.Command{rolesOf(3, directory.Viewer)}, []command.Command{rolesOf(3, directory.Owner)}, func(v *TenantView) bool { return slices.Equal(user(3)(v).Roles, []directory.Role{directory.Viewer}) }, ""},
+		"a user who was disabled":     {nil, []command.Command{statusOf(3, entity.Disabled)}, func(v *TenantView) bool { return user(3)(v).Status == entity.Disabled }, "keeps its current state"},
+		"a user who was deleted":      {nil, []command.Command{deletionOf(3)}, func(v *TenantView) bool { return user(3)(v).Status == entity.Disabled }, "restored as disabled"},
+		"a role that was taken away":  {nil, []command.Command{rolesOf(2, entity.Viewer)}, func(v *TenantView) bool { return slices.Equal(user(2)(v).Roles, []entity.Role{entity.Viewer}) }, "keeps its current state"},
+		"a role that was given":       {[]command.Command{rolesOf(3, entity.Viewer)}, []command.Command{rolesOf(3, entity.Owner)}, func(v *TenantView) bool { return slices.Equal(user(3)(v).Roles, []entity.Role{entity.Viewer}) }, ""},
 		"a password that was changed": {nil, []command.Command{ownPassword(3)}, func(v *TenantView) bool { return user(3)(v).Password == "$own" }, ""},
-		"an application that was disabled": {nil, []command.Command{command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled}},
-			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "keeps its current state"},
+		"an application that was disabled": {nil, []command.Command{command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: entity.Disabled}},
+			func(v *TenantView) bool { return app(v).Status == entity.Disabled }, "keeps its current state"},
 		"an application that was deleted": {nil, []command.Command{command.DeleteApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a")}},
-			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "restored as disabled"},
+			func(v *TenantView) bool { return app(v).Status == entity.Disabled }, "restored as disabled"},
 		"a grant that was taken away": {nil, []command.Command{grants(true, false)}, func(v *TenantView) bool {
 			g, _ := app(v).Grant(statetest.Orchard)
 			return g.Encrypt && !g.Decrypt
 		}, "keeps its current state"},
-		"a context that was disabled": {nil, []command.Command{command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: directory.Disabled}},
-			func(v *TenantView) bool { return v.Context(statetest.Orchard).Status == directory.Disabled }, "context " + statetest.Orchard},
+		"a context that was disabled": {nil, []command.Command{command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: entity.Disabled}},
+			func(v *TenantView) bool { return v.Context(statetest.Orchard).Status == entity.Disabled }, "context " + statetest.Orchard},
 		"a version that was compromised": {nil, []command.Command{command.SetVersionState{Tenant: "ten-a", Key: statetest.OrchardKey(1, 1), State: keys.Compromised, At: 60}},
 			func(v *TenantView) bool { return v.Version(statetest.OrchardKey(1, 1)).State == keys.Compromised }, "remains compromised"},
 		"an imported master key that was destroyed": {nil, []command.Command{noApprovals, command.DestroyLegacy{Tenant: "ten-a", Master: 1, At: 60, Reason: "over"}},
@@ -112,16 +112,16 @@ func TestRestoreKeepsNothingByItself(t *testing.T) {
 func TestRestoreLocksNobodyOut(t *testing.T) {
 	var owners []int
 	for n := 1; n <= 5; n++ {
-		if u := tenantA(world(t)).User(statetest.UserID("ten-a", n)); u != nil && u.Has(directory.Owner) {
+		if u := tenantA(world(t)).User(statetest.UserID("ten-a", n)); u != nil && u.Has(entity.Owner) {
 			owners = append(owners, n)
 		}
 	}
-	since := []command.Command{statetest.User("ten-a", 30, directory.Owner)}
+	since := []command.Command{statetest.User("ten-a", 30, entity.Owner)}
 	for _, n := range owners {
-		since = append(since, statusOf(n, directory.Disabled))
+		since = append(since, statusOf(n, entity.Disabled))
 	}
 	after, kept := restoredAfter(t, nil, since)
-	if u := after.Tenant("ten-a").User(statetest.UserID("ten-a", 30)); u == nil || u.Status != directory.Enabled || len(owners) == 0 {
+	if u := after.Tenant("ten-a").User(statetest.UserID("ten-a", 30)); u == nil || u.Status != entity.Enabled || len(owners) == 0 {
 		t.Errorf("no owner is left: %+v, %q", u, kept)
 	}
 }

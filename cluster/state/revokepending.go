@@ -5,29 +5,29 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // revokePending revokes the invitations, join invitations, approvals and approval requests that a user created at or
 // after the given time, in Unix milliseconds. An attacker with the user's credentials could have created them to gain
 // access later. Applications, users and keys that are already in service are left for an administrator to review.
-func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
-	dropWhere(txn, tableInvitations, func(i *directory.Invitation) bool { return i.CreatedAt >= since }, indexOwner, u.ID)
-	dropWhere(txn, tableJoinCodes, func(i *directory.JoinInvitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
+func revokePending(txn *memdb.Txn, u *entity.User, since int64) {
+	dropWhere(txn, tableInvitations, func(i *entity.Invitation) bool { return i.CreatedAt >= since }, indexOwner, u.ID)
+	dropWhere(txn, tableJoinCodes, func(i *entity.JoinInvitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
 	if r := settingsRequestOf(txn); r != nil && r.Settings.ChangedBy == u.ID && r.Settings.ChangedAt >= since {
 		drop(txn, tableSettingsRequests, r)
 	}
-	for _, j := range all[directory.Join](txn, tableJoins, indexID) {
-		if j.State == directory.JoinApproved && j.DecidedBy == u.ID && j.DecidedAt >= since {
+	for _, j := range all[entity.Join](txn, tableJoins, indexID) {
+		if j.State == entity.JoinApproved && j.DecidedBy == u.ID && j.DecidedAt >= since {
 			denyJoin(txn, j)
 		}
 	}
-	byUser := func(d directory.Decision) bool { return d.User == u.ID && d.At >= since }
-	for _, a := range all[directory.Approval](txn, tableApprovals, indexPending) {
+	byUser := func(d entity.Decision) bool { return d.User == u.ID && d.At >= since }
+	for _, a := range all[entity.Approval](txn, tableApprovals, indexPending) {
 		next := *a
 		switch {
 		case a.Requester == u.ID && a.CreatedAt >= since:
-			next.State = directory.ApprovalCanceled // DecidedAt stays 0: the command may have no timestamp
+			next.State = entity.ApprovalCanceled // DecidedAt stays 0: the command may have no timestamp
 		case slices.ContainsFunc(a.Decisions, byUser):
 			next.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), byUser)
 		default:
@@ -39,7 +39,7 @@ func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 
 // revokeAllPending revokes all pending invitations, approvals and approval requests that a user created. It does
 // nothing until protocol version 3 is finalized.
-func revokeAllPending(txn *memdb.Txn, u *directory.User) {
+func revokeAllPending(txn *memdb.Txn, u *entity.User) {
 	if since3(txn) {
 		revokePending(txn, u, 0)
 	}
@@ -49,7 +49,7 @@ func revokeAllPending(txn *memdb.Txn, u *directory.User) {
 // compromise. It revokes the pending invitations and approvals that the user created since the ended session began. An
 // ordinary sign-out revokes nothing.
 func revokePendingOfSession(txn *memdb.Txn, g command.Guarded, c command.EndSession) {
-	s := first[directory.Session](txn, tableSessions, indexID, string(c.Hash[:]))
+	s := first[entity.Session](txn, tableSessions, indexID, string(c.Hash[:]))
 	u := userOf(txn, g.Tenant, g.User)
 	if !since3(txn) || c.Hash == g.Session || s == nil || u == nil || s.User != u.ID {
 		return
@@ -63,8 +63,8 @@ func isEnabledOperator(txn *memdb.Txn, user string) bool {
 	if !since3(txn) || user == "" || user == applianceActor {
 		return true
 	}
-	u := first[directory.User](txn, tableUsers, indexID, user)
-	return u != nil && u.Has(directory.Operator) && maySignIn(txn, u)
+	u := first[entity.User](txn, tableUsers, indexID, user)
+	return u != nil && u.Has(entity.Operator) && maySignIn(txn, u)
 }
 
 // applianceActor is the actor recorded for automatic decisions.

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // permissionsByTable maps each table to the entries of residualPermissions that its records represent, or explains why
@@ -56,7 +56,7 @@ func finalizedWorld(t testing.TB) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
-		c := *first[directory.Cluster](txn, tableCluster, indexID, "")
+		c := *first[entity.Cluster](txn, tableCluster, indexID, "")
 		c.CommandVersion = command.LatestVersion()
 		put(txn, tableCluster, &c)
 	})
@@ -65,8 +65,8 @@ func finalizedWorld(t testing.TB) *memdb.MemDB {
 
 func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 	db := finalizedWorld(t)
-	mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: revokedUser, Roles: []directory.Role{directory.Owner, directory.Operator}},
-		command.SetUserRoles{Tenant: "ten-b", User: statetest.UserID("ten-b", 3), Roles: []directory.Role{directory.Operator}},
+	mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: revokedUser, Roles: []entity.Role{entity.Owner, entity.Operator}},
+		command.SetUserRoles{Tenant: "ten-b", User: statetest.UserID("ten-b", 3), Roles: []entity.Role{entity.Operator}},
 		command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$hers"}, newPasskey(2, "hers"),
 		statetest.Changed(statetest.NewSession("ten-a", revokedUser, 0, 10, statetest.ExpiryTime), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 5) }),
 		statetest.Changed(statetest.NewSession("ten-a", revokedUser, 0, 50, statetest.ExpiryTime), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 6) }),
@@ -77,15 +77,15 @@ func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 	edit(db, func(txn *memdb.Txn) { // add a node, and leave ten-b ownerless so that an operator may invite an owner
 		other := statetest.NewMember("node-other").Member
 		put(txn, tableMembers, &other)
-		for _, u := range all[directory.User](txn, tableUsers, indexName+"_prefix", "ten-b") {
-			if u.Has(directory.Owner) {
+		for _, u := range all[entity.User](txn, tableUsers, indexName+"_prefix", "ten-b") {
+			if u.Has(entity.Owner) {
 				n := *u
-				n.Roles = []directory.Role{directory.Viewer}
+				n.Roles = []entity.Role{entity.Viewer}
 				put(txn, tableUsers, &n)
 			}
 		}
 	})
-	request := statetest.NewRequest("ten-a", herRequest, revokedUser, 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	request := statetest.NewRequest("ten-a", herRequest, revokedUser, 2, entity.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	request.Approval.Revision = NewView(db, 0).Tenant("ten-a").User(revokedUser).Revision
 	three := currentVersionJoin(8, 70)
 	decision := statetest.JoinDecision(&three.Join, true, 80)
@@ -98,7 +98,7 @@ func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 		statetest.NewDevice(herDevice, statetest.CodeHash(1, 9), 60, statetest.ExpiryTime),
 		command.DecideDevice{UserCode: herDevice, Tenant: "ten-a", User: revokedUser, Approve: true, At: 61},
 		request,
-		command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{User: revokedUser, At: 110, Approve: true}},
+		command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: entity.Decision{User: revokedUser, At: 110, Approve: true}},
 		code(7), code(8), three, decision,
 		statetest.NewSettingsRequest(1, tenantA(db).User(revokedUser)),
 	)
@@ -117,7 +117,7 @@ func currentVersionJoin(n int, at int64) command.RequestJoin {
 var residualPermissions = map[string]func(db *memdb.MemDB) bool{
 	"password": func(db *memdb.MemDB) bool {
 		u := tenantA(db).User(revokedUser)
-		return u != nil && u.Status == directory.Enabled && u.Password == "$hers"
+		return u != nil && u.Status == entity.Enabled && u.Password == "$hers"
 	},
 	"passkey": func(db *memdb.MemDB) bool { return wouldSucceed(db, showPasskey(2, "hers", 1, 1)) },
 	"session": func(db *memdb.MemDB) bool { return sessionCanWrite(db, statetest.CodeHash(1, 5)) },
@@ -133,20 +133,20 @@ var residualPermissions = map[string]func(db *memdb.MemDB) bool{
 		return wouldSucceed(db, command.AcceptInvitation{Hash: statetest.CodeHash(1, 8), User: statetest.NewUser("ten-b", "usr-thief").User, At: 200})
 	},
 	"approval given": func(db *memdb.MemDB) bool {
-		return wouldSucceed(db, command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{
+		return wouldSucceed(db, command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: entity.Decision{
 			User: statetest.UserID("ten-a", 3), At: 200, Approve: true,
-		}}, directory.ApprovalExecuted)
+		}}, entity.ApprovalExecuted)
 	},
 	"approval asked for": func(db *memdb.MemDB) bool {
 		txn := db.Txn(true)
 		defer txn.Abort()
 		var out command.Outcome
 		for _, n := range []int{3, 4} {
-			out = apply(txn, command.DecideApproval{Tenant: "ten-a", ID: herRequest, Decision: directory.Decision{
+			out = apply(txn, command.DecideApproval{Tenant: "ten-a", ID: herRequest, Decision: entity.Decision{
 				User: statetest.UserID("ten-a", n), At: 200, Approve: true,
 			}})
 		}
-		return out.Approval == directory.ApprovalExecuted
+		return out.Approval == entity.ApprovalExecuted
 	},
 	"settings request": func(db *memdb.MemDB) bool {
 		return wouldSucceed(db, command.DecideClusterSettings{
@@ -161,7 +161,7 @@ var residualPermissions = map[string]func(db *memdb.MemDB) bool{
 
 // wouldSucceed reports whether c would succeed and, if state is given, result in that approval state. It does not
 // modify db.
-func wouldSucceed(db *memdb.MemDB, c command.Command, state ...directory.ApprovalState) bool {
+func wouldSucceed(db *memdb.MemDB, c command.Command, state ...entity.ApprovalState) bool {
 	txn := db.Txn(true)
 	defer txn.Abort()
 	out := apply(txn, c)
@@ -200,12 +200,12 @@ func TestInvariant04NothingIsLeftBehind(t *testing.T) {
 		"her sessions are ended":              {command.EndSessions{Tenant: "ten-a", User: revokedUser}, []string{"password", "passkey"}},
 		"she ends a session that is not hers": {herOwn(command.EndSession{Hash: statetest.CodeHash(1, 5)}), []string{"password", "passkey"}},
 		"she signs out":                       {herOwn(command.EndSession{Hash: statetest.CodeHash(1, 6)}), slices.DeleteFunc(slices.Clone(everything), func(n string) bool { return n == "sign-in of a program" })},
-		"she is disabled":                     {command.SetUserStatus{Tenant: "ten-a", User: revokedUser, Status: directory.Disabled}, nil},
+		"she is disabled":                     {command.SetUserStatus{Tenant: "ten-a", User: revokedUser, Status: entity.Disabled}, nil},
 		"she is deleted":                      {command.DeleteUser{Tenant: "ten-a", User: revokedUser}, nil},
-		"her role is taken":                   {command.SetUserRoles{Tenant: "ten-a", User: revokedUser, Roles: []directory.Role{directory.Viewer}}, []string{"password", "passkey", "session", "sign-in of a program"}},
+		"her role is taken":                   {command.SetUserRoles{Tenant: "ten-a", User: revokedUser, Roles: []entity.Role{entity.Viewer}}, []string{"password", "passkey", "session", "sign-in of a program"}},
 		"her device was lost":                 {command.ContainPerson{Tenant: "ten-a", User: revokedUser}, nil},
 		"she has left":                        {command.ContainPerson{Tenant: "ten-a", User: revokedUser, Left: true}, nil},
-		"her tenant is disabled":              {command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled}, []string{"password"}},
+		"her tenant is disabled":              {command.SetTenantStatus{Tenant: "ten-a", Status: entity.Disabled}, []string{"password"}},
 		"a node was in somebody else's hands": {command.ContainNode{Member: statetest.JoinNodeID(4), At: 150}, []string{"password", "passkey", "approval given", "approval asked for"}},
 		"the same password is stored anew":    {command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$hers", RehashOf: "$hers"}, everything},
 	} {

@@ -2,7 +2,7 @@ package state
 
 import (
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -17,7 +17,7 @@ func (v *View) RoomForNamedKey(tenant string) error {
 }
 
 // RoomForTransitKey checks that an application may create the context of a transit key.
-func (v *View) RoomForTransitKey(app *directory.Application, name string) error {
+func (v *View) RoomForTransitKey(app *entity.Application, name string) error {
 	if !belowKeyQuota(v.txn, app, name) {
 		return keyQuotaReached.Err(opRoom)
 	}
@@ -30,10 +30,10 @@ func (v *View) RoomForTransitKey(app *directory.Application, name string) error 
 }
 
 // RoomForUser checks that a user, who need not have a password yet, may be added.
-func (v *View) RoomForUser(u *directory.User) error { return checkNewUser(v.txn, u).Err(opRoom) }
+func (v *View) RoomForUser(u *entity.User) error { return checkNewUser(v.txn, u).Err(opRoom) }
 
 // RoomForKMIPObjects checks that objects of one store, which need not have material yet, may be added.
-func (v *View) RoomForKMIPObjects(records []*directory.Secret) error {
+func (v *View) RoomForKMIPObjects(records []*entity.Secret) error {
 	bytes := 0
 	for _, s := range records {
 		if out := checkObjectNames(v.txn, s); out.Refused != 0 {

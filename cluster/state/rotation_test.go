@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestCanceledRotationNeverActivates(t *testing.T) {
@@ -31,7 +31,7 @@ func TestSkippingAndAbandoningRequireVersion4(t *testing.T) {
 		for version, want := range map[uint32]fault.Kind{3: fault.Conflict, 4: 0} {
 			db := world(t)
 			txn := db.Txn(true)
-			replace(txn, tableCluster, NewView(db, 0).Cluster(), func(n *directory.Cluster) { n.CommandVersion = version })
+			replace(txn, tableCluster, NewView(db, 0).Cluster(), func(n *entity.Cluster) { n.CommandVersion = version })
 			txn.Commit()
 			mustApply(t, db, secondReplaced()...)
 			if out := applyAll(t, db, c)[0]; out.Refused != want {

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -249,13 +249,13 @@ func RevokesPermissions(c command.Command) bool {
 	case command.SetKeyDisabled:
 		return c.Disabled
 	case command.SetTenantStatus:
-		return c.Status != directory.Enabled
+		return c.Status != entity.Enabled
 	case command.SetApplicationStatus:
-		return c.Status != directory.Enabled
+		return c.Status != entity.Enabled
 	case command.SetUserStatus:
-		return c.Status != directory.Enabled
+		return c.Status != entity.Enabled
 	case command.SetContextStatus:
-		return c.Status != directory.Enabled
+		return c.Status != entity.Enabled
 	case command.SetVersionState:
 		return c.State != keys.Active
 	case command.CreateApplication:

@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestRevokesPermissions checks that exactly the commands that revoke access are classified as having to wait for the
@@ -24,10 +24,10 @@ func TestRevokesPermissions(t *testing.T) {
 		}
 	}
 	for _, c := range []command.Command{
-		command.SetKeyDisabled{Disabled: true}, command.SetTenantStatus{Status: directory.Disabled},
-		command.SetApplicationStatus{Status: directory.Disabled}, command.SetUserStatus{Status: directory.Disabled},
-		command.SetContextStatus{Status: directory.Disabled}, command.SetVersionState{}, command.ScheduleTenantDeletion{},
-		command.ScheduleDestruction{}, command.DecideApproval{Decision: directory.Decision{Approve: true}}, command.DeleteTenant{},
+		command.SetKeyDisabled{Disabled: true}, command.SetTenantStatus{Status: entity.Disabled},
+		command.SetApplicationStatus{Status: entity.Disabled}, command.SetUserStatus{Status: entity.Disabled},
+		command.SetContextStatus{Status: entity.Disabled}, command.SetVersionState{}, command.ScheduleTenantDeletion{},
+		command.ScheduleDestruction{}, command.DecideApproval{Decision: entity.Decision{Approve: true}}, command.DeleteTenant{},
 		command.ChangeSettings{}, command.ChangeApplication{}, command.SetApplicationKey{}, command.RevokeApplicationTokens{},
 		command.DeleteApplication{}, command.RevokeRefresh{}, command.SetUserRoles{}, command.DeleteUser{}, command.SetPassword{},
 		command.EndSession{}, command.EndSessions{}, command.PutPolicy{}, command.DeletePolicy{}, command.ChangeContext{},
@@ -44,7 +44,7 @@ func TestRevokesPermissions(t *testing.T) {
 		t.Error("what cannot be read is taken for harmless")
 	}
 	for _, c := range []command.Command{
-		command.SetKeyDisabled{}, command.SetTenantStatus{Status: directory.Enabled}, statetest.LeaseOne, command.RotateContext{}, command.Tick{},
+		command.SetKeyDisabled{}, command.SetTenantStatus{Status: entity.Enabled}, statetest.LeaseOne, command.RotateContext{}, command.Tick{},
 		command.ScheduleDestruction{Cancel: true}, command.DecideApproval{}, command.CreateUser{}, command.UpdateMember{},
 	} {
 		if RevokesPermissions(c) {

@@ -6,14 +6,14 @@ import (
 	"iter"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // scan iterates in order over part of an index. Each index key consists of several strings. The "within" arguments fix
 // the leading strings, such as the tenant ID, and "span" selects a range for the string that follows them. The scan
 // seeks to the first match, so its cost does not depend on the preceding records.
-func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, within ...any) iter.Seq[*R] {
-	if span == (directory.Span{}) && len(within) > 0 {
+func scan[R any](txn *memdb.Txn, table, index string, span entity.Span, within ...any) iter.Seq[*R] {
+	if span == (entity.Span{}) && len(within) > 0 {
 		return scanTenant[R](txn, table, index, within...)
 	}
 	return func(yield func(*R) bool) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -20,8 +20,8 @@ func TestScanSpans(t *testing.T) {
 	for _, tenant := range []string{"ten", "ten-a", "ten-b"} {
 		for _, name := range names {
 			id := fmt.Sprintf("%s-%x", tenant, name)
-			put(txn, tableUsers, &directory.User{ID: id, Tenant: tenant, Name: name})
-			put(txn, tableApplications, &directory.Application{ID: id, Tenant: tenant, Name: name})
+			put(txn, tableUsers, &entity.User{ID: id, Tenant: tenant, Name: name})
+			put(txn, tableApplications, &entity.Application{ID: id, Tenant: tenant, Name: name})
 		}
 	}
 	txn.Commit()
@@ -30,7 +30,7 @@ func TestScanSpans(t *testing.T) {
 		for _, after := range append([]string{"", "aa", "c", "zz"}, names...) {
 			for _, prefix := range []string{"", "a", "ab", "b", "c", "zz"} {
 				want := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n <= after || !strings.HasPrefix(n, prefix) })
-				got := namesIn(view.UsersIn(directory.Span{After: after, Prefix: prefix}))
+				got := namesIn(view.UsersIn(entity.Span{After: after, Prefix: prefix}))
 				if !slices.Equal(got, want) {
 					t.Errorf("%s: behind %q, with %q: %q, want %q", tenant, after, prefix, got, want)
 				}
@@ -38,17 +38,17 @@ func TestScanSpans(t *testing.T) {
 		}
 		all := view.Applications()
 		for i, a := range all {
-			if got := slices.Collect(view.ApplicationsIn(directory.Span{After: a.ID})); !slices.Equal(got, all[i+1:]) {
+			if got := slices.Collect(view.ApplicationsIn(entity.Span{After: a.ID})); !slices.Equal(got, all[i+1:]) {
 				t.Errorf("%s: behind %s there are %d applications, want %d", tenant, a.ID, len(got), len(all)-i-1)
 			}
 		}
 	}
-	if got := len(slices.Collect(NewView(db, 0).TenantsIn(directory.Span{}))); got != 0 {
+	if got := len(slices.Collect(NewView(db, 0).TenantsIn(entity.Span{}))); got != 0 {
 		t.Errorf("%d tenants", got)
 	}
 }
 
-func namesIn(users iter.Seq[*directory.User]) []string {
+func namesIn(users iter.Seq[*entity.User]) []string {
 	list := []string{}
 	for u := range users {
 		list = append(list, u.Name)

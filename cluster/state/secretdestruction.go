@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxShreddedSecrets is the number of versions that one ShredSecrets command erases.
@@ -15,7 +15,7 @@ const maxShreddedSecrets = 1000
 var noSecretDestruction = rejection(fault.Conflict, "no such secret version is scheduled for destruction")
 
 // destructionKey is the index key that orders a tenant's secret versions by the time of their scheduled destruction.
-func destructionKey(v *directory.SecretVersion) []string {
+func destructionKey(v *entity.SecretVersion) []string {
 	if v.DestroyAt == 0 {
 		return []string{""}
 	}
@@ -23,8 +23,8 @@ func destructionKey(v *directory.SecretVersion) []string {
 }
 
 // nextSecretDue returns the secret version whose destruction is most overdue at the given time, or nil.
-func nextSecretDue(txn *memdb.Txn, tenant string, at int64) *directory.SecretVersion {
-	v := first[directory.SecretVersion](txn, tableSecretVersions, indexDestruction+"_prefix", tenant)
+func nextSecretDue(txn *memdb.Txn, tenant string, at int64) *entity.SecretVersion {
+	v := first[entity.SecretVersion](txn, tableSecretVersions, indexDestruction+"_prefix", tenant)
 	if v == nil || v.DestroyAt > at {
 		return nil
 	}
@@ -45,7 +45,7 @@ func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestructi
 	}
 	for _, v := range secretVersionsNumbered(txn, c.Secret, c.Versions) {
 		if v.DestroyAt == 0 {
-			replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DestroyAt, n.Reason = c.At+c.Wait, c.Reason })
+			replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) { n.DestroyAt, n.Reason = c.At+c.Wait, c.Reason })
 		}
 	}
 	if whole {
@@ -64,7 +64,7 @@ func predatesSecret(txn *memdb.Txn, c command.ScheduleSecretDestruction) bool {
 	return c.SecretCreatedAt == 0 && s != nil && !s.Stamps.Born.IsZero()
 }
 
-func cancelSecretDestruction(txn *memdb.Txn, s *directory.Secret, numbers []uint32) command.Outcome {
+func cancelSecretDestruction(txn *memdb.Txn, s *entity.Secret, numbers []uint32) command.Outcome {
 	next, canceled := *s, false
 	store := secretStoreOf(txn, s.Tenant, s.Store)
 	for _, v := range secretVersionsNumbered(txn, s.SecretRef, numbers) {
@@ -105,16 +105,16 @@ func shredSecrets(txn *memdb.Txn, c command.ShredSecrets) command.Outcome {
 }
 
 // recordErasure adds a version to its secret's erased numbers, if a recovery has made the secret keep them.
-func recordErasure(txn *memdb.Txn, v *directory.SecretVersion) {
+func recordErasure(txn *memdb.Txn, v *entity.SecretVersion) {
 	if s := secretOf(txn, v.SecretRef); s != nil && s.Reserved != 0 {
-		amend(txn, tableSecrets, s, func(n *directory.Secret) {
-			n.Erasures = s.Erasures.With(directory.NumberRange{First: v.Number, Last: v.Number})
+		amend(txn, tableSecrets, s, func(n *entity.Secret) {
+			n.Erasures = s.Erasures.With(entity.NumberRange{First: v.Number, Last: v.Number})
 		})
 	}
 }
 
 // erasedVersions returns the numbers of a secret's versions that the state knows to be erased.
-func erasedVersions(txn *memdb.Txn, s *directory.Secret) directory.Numbers {
+func erasedVersions(txn *memdb.Txn, s *entity.Secret) entity.Numbers {
 	var present []uint32
 	for _, v := range secretVersionsNumbered(txn, s.SecretRef, nil) {
 		present = append(present, v.Number)
@@ -123,7 +123,7 @@ func erasedVersions(txn *memdb.Txn, s *directory.Secret) directory.Numbers {
 }
 
 // trimRemovedSecret reduces a removed secret to a tombstone once no version is left whose destruction could be canceled.
-func trimRemovedSecret(txn *memdb.Txn, r directory.SecretRef) {
+func trimRemovedSecret(txn *memdb.Txn, r entity.SecretRef) {
 	s := secretOf(txn, r)
 	if s == nil || !s.Removed {
 		return
@@ -139,6 +139,6 @@ func trimRemovedSecret(txn *memdb.Txn, r directory.SecretRef) {
 	}
 }
 
-func hasSecretVersions(txn *memdb.Txn, r directory.SecretRef) bool {
-	return first[directory.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", r.Tenant, r.Store, r.Path) != nil
+func hasSecretVersions(txn *memdb.Txn, r entity.SecretRef) bool {
+	return first[entity.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", r.Tenant, r.Store, r.Path) != nil
 }

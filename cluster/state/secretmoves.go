@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -20,37 +20,37 @@ const indexMoved = "moved"
 
 func birthKey(s stamp.Set) string { return fmt.Sprintf("%x.%x", s.Born.History, s.Born.Count) }
 
-func movedSecretKey(s *directory.Secret) []string {
+func movedSecretKey(s *entity.Secret) []string {
 	if s.FirstPath == "" {
 		return notIndexed
 	}
 	return []string{s.Tenant, s.Store, birthKey(s.Stamps), s.FirstPath}
 }
 
-func movedVersionKey(v *directory.SecretVersion) []string {
+func movedVersionKey(v *entity.SecretVersion) []string {
 	if v.SealedPath == "" {
 		return notIndexed
 	}
 	return []string{v.Tenant, v.Store, birthKey(v.Stamps), v.SealedPath, numberKey(v.Number)}
 }
 
-func firstRef(s *directory.Secret) directory.SecretRef {
-	return directory.SecretRef{Tenant: s.Tenant, Store: s.Store, Path: cmp.Or(s.FirstPath, s.Path)}
+func firstRef(s *entity.Secret) entity.SecretRef {
+	return entity.SecretRef{Tenant: s.Tenant, Store: s.Store, Path: cmp.Or(s.FirstPath, s.Path)}
 }
 
-func sealedRef(v *directory.SecretVersion) directory.SecretRef {
-	return directory.SecretRef{Tenant: v.Tenant, Store: v.Store, Path: cmp.Or(v.SealedPath, v.Path)}
+func sealedRef(v *entity.SecretVersion) entity.SecretRef {
+	return entity.SecretRef{Tenant: v.Tenant, Store: v.Store, Path: cmp.Or(v.SealedPath, v.Path)}
 }
 
 // withSuffix appends to a secret's path, which it shortens if the result would be too long.
-func withSuffix(r directory.SecretRef, suffix string) directory.SecretRef {
-	room := directory.MaxSecretName - len(r.Store) - 1 - len(suffix)
+func withSuffix(r entity.SecretRef, suffix string) entity.SecretRef {
+	room := entity.MaxSecretName - len(r.Store) - 1 - len(suffix)
 	r.Path = strings.ToValidUTF8(r.Path[:min(len(r.Path), room)], "") + suffix
 	return r
 }
 
 // asideRef returns where a removed secret moves if its path is taken at the given time.
-func asideRef(s *directory.Secret, at int64) directory.SecretRef {
+func asideRef(s *entity.Secret, at int64) entity.SecretRef {
 	unique := hashedID("%q %s %d", s.Path, birthKey(s.Stamps), at)[1:9]
 	return withSuffix(firstRef(s), ".deleted-"+time.UnixMilli(s.UpdatedAt).UTC().Format("20060102T150405")+"-"+unique)
 }
@@ -58,16 +58,16 @@ func asideRef(s *directory.Secret, at int64) directory.SecretRef {
 const besideTime = "20060102T150405.000"
 
 // besideRef returns where a restore puts a secret whose path or version numbers are taken.
-func besideRef(s *directory.Secret) directory.SecretRef {
+func besideRef(s *entity.Secret) entity.SecretRef {
 	r := firstRef(s)
 	r.Path = besidePrefix(r) + time.UnixMilli(s.CreatedAt).UTC().Format(besideTime)
 	return r
 }
 
 // besidePrefix returns the path of besideRef without the time. A hash keeps shortened paths distinct.
-func besidePrefix(r directory.SecretRef) string {
+func besidePrefix(r entity.SecretRef) string {
 	suffix := restoredSuffix + besideTime
-	if len(r.Name())+len(suffix) > directory.MaxSecretName {
+	if len(r.Name())+len(suffix) > entity.MaxSecretName {
 		suffix = "-" + hashedID("%q", r.Path)[1:9] + suffix
 	}
 	return strings.TrimSuffix(withSuffix(r, suffix).Path, besideTime)
@@ -75,8 +75,8 @@ func besidePrefix(r directory.SecretRef) string {
 
 // exchangePaths sets the secret of the first write aside and gives its path to that of the second, or reports that it cannot.
 func exchangePaths(txn *memdb.Txn, writes []write) bool {
-	holder, _ := writes[0].old.(*directory.Secret)
-	lost, _ := writes[1].old.(*directory.Secret)
+	holder, _ := writes[0].old.(*entity.Secret)
+	lost, _ := writes[1].old.(*entity.Secret)
 	if holder == nil || lost == nil || holder.Object != nil || lost.Tenant != holder.Tenant || lost.Store != holder.Store {
 		return false
 	}
@@ -91,14 +91,14 @@ func exchangePaths(txn *memdb.Txn, writes []write) bool {
 }
 
 // saveSecret stores a record that secretForWrite returned.
-func saveSecret(txn *memdb.Txn, old, next *directory.Secret) {
+func saveSecret(txn *memdb.Txn, old, next *entity.Secret) {
 	if removed := secretOf(txn, next.SecretRef); old == nil && removed != nil {
 		moveSecret(txn, removed, asideRef(removed, next.UpdatedAt), firstRef(removed).Path)
 	}
 	recount(txn, tableSecrets, old, next)
 }
 
-func moveSecret(txn *memdb.Txn, s *directory.Secret, to directory.SecretRef, firstPath string) {
+func moveSecret(txn *memdb.Txn, s *entity.Secret, to entity.SecretRef, firstPath string) {
 	defer batchCounts(txn)()
 	for _, v := range secretVersionsNumbered(txn, s.SecretRef, nil) {
 		swap(txn, tableSecretVersions, v, versionAt(v, to))
@@ -109,7 +109,7 @@ func moveSecret(txn *memdb.Txn, s *directory.Secret, to directory.SecretRef, fir
 }
 
 // versionAt returns a copy of a version that belongs to the secret at the given path.
-func versionAt(v *directory.SecretVersion, to directory.SecretRef) *directory.SecretVersion {
+func versionAt(v *entity.SecretVersion, to entity.SecretRef) *entity.SecretVersion {
 	next := *v
 	if next.SecretRef, next.SealedPath = to, sealedRef(v).Path; next.SealedPath == to.Path {
 		next.SealedPath = ""
@@ -118,28 +118,28 @@ func versionAt(v *directory.SecretVersion, to directory.SecretRef) *directory.Se
 }
 
 // movedSecret returns a state's record of a secret from another state, under any path, or nil.
-func movedSecret(txn *memdb.Txn, s *directory.Secret) *directory.Secret {
+func movedSecret(txn *memdb.Txn, s *entity.Secret) *entity.Secret {
 	return secretBornAt(txn, firstRef(s), s)
 }
 
 // secretBornAt returns the secret that has the given first path and the same birth as s, or nil.
-func secretBornAt(txn *memdb.Txn, r directory.SecretRef, s *directory.Secret) *directory.Secret {
+func secretBornAt(txn *memdb.Txn, r entity.SecretRef, s *entity.Secret) *entity.Secret {
 	if found := secretOf(txn, r); found != nil && sameSecret(found, s) {
 		return found
 	}
 	if s.Object != nil {
 		return nil
 	}
-	return first[directory.Secret](txn, tableSecrets, indexMoved+"_prefix", r.Tenant, r.Store, birthKey(s.Stamps), r.Path)
+	return first[entity.Secret](txn, tableSecrets, indexMoved+"_prefix", r.Tenant, r.Store, birthKey(s.Stamps), r.Path)
 }
 
 // movedSecretVersion is like movedSecret for a version.
-func movedSecretVersion(txn *memdb.Txn, v *directory.SecretVersion) *directory.SecretVersion {
+func movedSecretVersion(txn *memdb.Txn, v *entity.SecretVersion) *entity.SecretVersion {
 	r := sealedRef(v)
 	if found := secretVersionOf(txn, r, v.Number); found != nil && sameSecretVersion(found, v) {
 		return found
 	}
-	for _, found := range all[directory.SecretVersion](txn, tableSecretVersions, indexMoved+"_prefix",
+	for _, found := range all[entity.SecretVersion](txn, tableSecretVersions, indexMoved+"_prefix",
 		r.Tenant, r.Store, birthKey(v.Stamps), r.Path, numberKey(v.Number)) {
 		if sameSecretVersion(found, v) {
 			return found
@@ -150,16 +150,16 @@ func movedSecretVersion(txn *memdb.Txn, v *directory.SecretVersion) *directory.S
 
 // homesOf returns the secrets that a version can belong to: the one that it was written to, and those that a restore has
 // put beside that one. "of" is the version's secret in the other state.
-func homesOf(txn *memdb.Txn, v *directory.SecretVersion, of *directory.Secret) []*directory.Secret {
+func homesOf(txn *memdb.Txn, v *entity.SecretVersion, of *entity.Secret) []*entity.Secret {
 	r, origin := sealedRef(v), firstRef(of)
 	if !strings.HasPrefix(origin.Path, r.Path) && !strings.HasPrefix(origin.Path, besidePrefix(r)) { // it was written after a move
 		r.Path, _, _ = strings.Cut(origin.Path, restoredSuffix)
 	}
 	homes := listOf(secretBornAt(txn, r, of))
 	for _, prefix := range slices.Compact([]string{besidePrefix(r), besidePrefix(origin)}) {
-		beside := directory.Span{Prefix: prefix}
-		homes = slices.AppendSeq(homes, scan[directory.Secret](txn, tableSecrets, indexID, beside, r.Tenant, r.Store))
-		homes = slices.AppendSeq(homes, scan[directory.Secret](txn, tableSecrets, indexMoved, beside, r.Tenant, r.Store, birthKey(of.Stamps)))
+		beside := entity.Span{Prefix: prefix}
+		homes = slices.AppendSeq(homes, scan[entity.Secret](txn, tableSecrets, indexID, beside, r.Tenant, r.Store))
+		homes = slices.AppendSeq(homes, scan[entity.Secret](txn, tableSecrets, indexMoved, beside, r.Tenant, r.Store, birthKey(of.Stamps)))
 	}
 	return homes
 }

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // countSecretBytes takes the place of a table name in the record counts that hold the total size of secrets.
@@ -26,9 +26,9 @@ type secretUsage struct{ secrets, versions, bytes int }
 // secretBytes returns the number of bytes that a record counts against the quotas for secrets.
 func secretBytes(record any) int {
 	switch r := record.(type) {
-	case *directory.Secret:
-		return len(r.Path) + directory.LabelBytes(r.Labels)
-	case *directory.SecretVersion:
+	case *entity.Secret:
+		return len(r.Path) + entity.LabelBytes(r.Labels)
+	case *entity.SecretVersion:
 		return len(r.Path) + r.Size
 	default:
 		return 0
@@ -37,14 +37,14 @@ func secretBytes(record any) int {
 
 // countSecret updates the record counts for a secret or a secret version. KMIP objects have their own counts.
 func countSecret(txn *memdb.Txn, table string, record any, by int) {
-	if s, ok := record.(*directory.Secret); ok && isSecretTombstone(s) || adjustObjectCounts(txn, record, by) {
+	if s, ok := record.(*entity.Secret); ok && isSecretTombstone(s) || adjustObjectCounts(txn, record, by) {
 		return
 	}
 	tenant, creator := tablesByName[table].ownerOf(record)
-	if v, ok := record.(*directory.SecretVersion); ok && v.Pruned {
+	if v, ok := record.(*entity.SecretVersion); ok && v.Pruned {
 		batch := openCountBatch(txn)
-		batch.add(txn, countPruned+directory.QuotaSecretVersions, tenant, creator, by)
-		batch.add(txn, countPruned+directory.QuotaSecretBytes, tenant, creator, by*secretBytes(v))
+		batch.add(txn, countPruned+entity.QuotaSecretVersions, tenant, creator, by)
+		batch.add(txn, countPruned+entity.QuotaSecretBytes, tenant, creator, by*secretBytes(v))
 		creator = ""
 	}
 	addToCounts(txn, table, tenant, creator, by)
@@ -54,7 +54,7 @@ func countSecret(txn *memdb.Txn, table string, record any, by int) {
 }
 
 // plus adds the growth from replacing a secret's record. The old record is nil for a new secret.
-func (u secretUsage) plus(old, next *directory.Secret) secretUsage {
+func (u secretUsage) plus(old, next *entity.Secret) secretUsage {
 	if u.bytes += secretBytes(next); old == nil {
 		u.secrets++
 	} else {
@@ -65,24 +65,24 @@ func (u secretUsage) plus(old, next *directory.Secret) secretUsage {
 
 func (u secretUsage) growth() []quotaGrowth {
 	return []quotaGrowth{
-		{directory.QuotaSecretPaths, "paths", u.secrets},
-		{directory.QuotaSecretVersions, "versions", u.versions},
-		{directory.QuotaSecretBytes, "bytes", u.bytes},
+		{entity.QuotaSecretPaths, "paths", u.secrets},
+		{entity.QuotaSecretVersions, "versions", u.versions},
+		{entity.QuotaSecretBytes, "bytes", u.bytes},
 	}
 }
 
 // checkSecretQuota rejects a write that would grow the secrets of the writer, the tenant or the cluster beyond a quota.
 // The versions that the write prunes stop counting for their writer, but not for the tenant or the cluster.
-func checkSecretQuota(txn *memdb.Txn, tenant, writer string, added secretUsage, pruned ...*directory.SecretVersion) command.Outcome {
+func checkSecretQuota(txn *memdb.Txn, tenant, writer string, added secretUsage, pruned ...*entity.SecretVersion) command.Outcome {
 	own := added
 	for _, v := range pruned {
 		if v.CreatedBy == writer {
 			own.versions, own.bytes = own.versions-1, own.bytes-secretBytes(v)
 		}
 	}
-	scope, limit, unit := exceededQuota(txn, tenant, directory.PerWriter, writer, own.growth())
+	scope, limit, unit := exceededQuota(txn, tenant, entity.PerWriter, writer, own.growth())
 	if scope == "" && own != added {
-		scope, limit, unit = exceededQuota(txn, tenant, directory.PerTenant, "", added.growth())
+		scope, limit, unit = exceededQuota(txn, tenant, entity.PerTenant, "", added.growth())
 	}
 	if scope == "" {
 		scope, limit, unit = exceededWithPruned(txn, tenant, writer, added)
@@ -97,15 +97,15 @@ func checkSecretQuota(txn *memdb.Txn, tenant, writer string, added secretUsage, 
 
 // exceededWithPruned counts pruned versions toward their writer's quota once the tenant is nearly full. Otherwise, one
 // application that keeps rewriting a secret would block all others for the whole waiting period.
-func exceededWithPruned(txn *memdb.Txn, tenant, writer string, added secretUsage) (scope directory.QuotaScope, limit int, unit string) {
+func exceededWithPruned(txn *memdb.Txn, tenant, writer string, added secretUsage) (scope entity.QuotaScope, limit int, unit string) {
 	settings := clusterSettingsOf(txn)
 	for _, g := range added.growth() {
 		count := resourceCounts[g.resource]
 		held := countRecords(txn, count, tenant, writer) + countRecords(txn, countPruned+g.resource, tenant, writer)
-		limit = settings.Quota(g.resource, directory.PerWriter)
+		limit = settings.Quota(g.resource, entity.PerWriter)
 		if g.by > 0 && held+g.by > limit &&
-			countRecords(txn, count, tenant, "")+g.by > settings.Quota(g.resource, directory.PerTenant)*prunedPercent/100 {
-			return directory.PerWriter, limit, g.unit
+			countRecords(txn, count, tenant, "")+g.by > settings.Quota(g.resource, entity.PerTenant)*prunedPercent/100 {
+			return entity.PerWriter, limit, g.unit
 		}
 	}
 	return "", 0, ""

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -16,7 +16,7 @@ const (
 	maxPrunedVersions = 1000
 )
 
-func unprunedKey(v *directory.SecretVersion) []string {
+func unprunedKey(v *entity.SecretVersion) []string {
 	if v.KMIP || v.Pruned {
 		return notIndexed
 	}
@@ -33,7 +33,7 @@ func configureSecretStore(txn *memdb.Txn, c command.ConfigureSecretStore) comman
 	case !s.Retention.With(c.Retention).Valid():
 		return secretInvalid
 	}
-	return replace(txn, tableSecretStores, s, func(n *directory.SecretStore) {
+	return replace(txn, tableSecretStores, s, func(n *entity.SecretStore) {
 		if n.Retention = s.Retention.With(c.Retention); c.RequireCAS != nil {
 			n.RequireCAS = *c.RequireCAS
 		}
@@ -42,16 +42,16 @@ func configureSecretStore(txn *memdb.Txn, c command.ConfigureSecretStore) comman
 
 // displacedVersions returns the versions that a write to a secret prunes, in their state afterward. It counts records,
 // because a recovery leaves gaps in the numbers.
-func displacedVersions(txn *memdb.Txn, s *directory.Secret, c command.PutSecret, limit uint32) (displaced []*directory.SecretVersion) {
+func displacedVersions(txn *memdb.Txn, s *entity.Secret, c command.PutSecret, limit uint32) (displaced []*entity.SecretVersion) {
 	if limit == 0 || c.ErasePrunedAt == 0 || s.Versions == 0 {
 		return nil
 	}
-	settings := first[directory.Tenant](txn, tableTenants, indexID, s.Tenant).EffectiveSettings()
-	if settings.Approvers(directory.ActionDestroyKey) > 0 {
+	settings := first[entity.Tenant](txn, tableTenants, indexID, s.Tenant).EffectiveSettings()
+	if settings.Approvers(entity.ActionDestroyKey) > 0 {
 		return nil
 	}
 	excess := countKeys(txn, tableSecretVersions, indexUnpruned, "", s.Tenant, s.Store, s.Path) + 1 - int(limit)
-	for v := range scan[directory.SecretVersion](txn, tableSecretVersions, indexUnpruned, directory.Span{}, s.Tenant, s.Store, s.Path) {
+	for v := range scan[entity.SecretVersion](txn, tableSecretVersions, indexUnpruned, entity.Span{}, s.Tenant, s.Store, s.Path) {
 		if len(displaced) >= min(excess, maxPrunedVersions) {
 			break
 		}
@@ -66,7 +66,7 @@ func displacedVersions(txn *memdb.Txn, s *directory.Secret, c command.PutSecret,
 
 // raiseVersionLimit applies the backup's limit if it keeps more versions than the current one, so that the next write
 // does not prune what a restore has brought back. It never sets 0, which would defer to the store's or secret's limit.
-func raiseVersionLimit(next *directory.SecretRetention, current, backup directory.SecretRetention) {
+func raiseVersionLimit(next *entity.SecretRetention, current, backup entity.SecretRetention) {
 	if limit := cmp.Or(backup.MaxVersions, math.MaxInt32); current.MaxVersions != 0 && limit > current.MaxVersions {
 		next.MaxVersions, next.MaxVersionsSet = limit, true
 	}

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -19,27 +19,27 @@ var (
 	secretChanged       = rejection(fault.Conflict, "the secret was changed concurrently")
 )
 
-func secretStoreOf(txn *memdb.Txn, tenant, name string) *directory.SecretStore {
-	return first[directory.SecretStore](txn, tableSecretStores, indexID, tenant, name)
+func secretStoreOf(txn *memdb.Txn, tenant, name string) *entity.SecretStore {
+	return first[entity.SecretStore](txn, tableSecretStores, indexID, tenant, name)
 }
 
 // storeIDs returns every ID under which a backup may hold the contents of a store.
-func storeIDs(s *directory.SecretStore) []string { return append([]string{s.ID}, s.MergedIDs...) }
+func storeIDs(s *entity.SecretStore) []string { return append([]string{s.ID}, s.MergedIDs...) }
 
-func secretOf(txn *memdb.Txn, r directory.SecretRef) *directory.Secret {
-	return first[directory.Secret](txn, tableSecrets, indexID, r.Tenant, r.Store, r.Path)
+func secretOf(txn *memdb.Txn, r entity.SecretRef) *entity.Secret {
+	return first[entity.Secret](txn, tableSecrets, indexID, r.Tenant, r.Store, r.Path)
 }
 
-func secretVersionOf(txn *memdb.Txn, r directory.SecretRef, number uint32) *directory.SecretVersion {
-	return first[directory.SecretVersion](txn, tableSecretVersions, indexID, r.Tenant, r.Store, r.Path, numberKey(number))
+func secretVersionOf(txn *memdb.Txn, r entity.SecretRef, number uint32) *entity.SecretVersion {
+	return first[entity.SecretVersion](txn, tableSecretVersions, indexID, r.Tenant, r.Store, r.Path, numberKey(number))
 }
 
 func createSecretStore(txn *memdb.Txn, c command.CreateSecretStore) command.Outcome {
 	s := c.Store
 	switch {
-	case first[directory.Tenant](txn, tableTenants, indexID, s.Tenant) == nil:
+	case first[entity.Tenant](txn, tableTenants, indexID, s.Tenant) == nil:
 		return tenantNotFound
-	case !validKey(s.ID) || directory.CheckSecretStoreName(s.Name) != nil || s.PrunedThrough != 0 || len(s.MergedIDs) > 0,
+	case !validKey(s.ID) || entity.CheckSecretStoreName(s.Name) != nil || s.PrunedThrough != 0 || len(s.MergedIDs) > 0,
 		s.NeedsVersion5() && (s.KMIP || !since5(txn)):
 		return rejection(fault.Malformed, "the secret store is not valid")
 	case secretStoreOf(txn, s.Tenant, s.Name) != nil:
@@ -59,7 +59,7 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 	switch {
 	case s == nil:
 		return secretStoreNotFound
-	case first[directory.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", s.Tenant, s.Name) != nil:
+	case first[entity.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", s.Tenant, s.Name) != nil:
 		return rejection(fault.Conflict, "the secret store is not empty")
 	}
 	dropAll(txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name)
@@ -75,17 +75,17 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 // secretForWrite returns a secret's current record, which may be nil, and a copy for the caller to modify. It
 // starts a new secret if the secret is missing or was removed. Store it with saveSecret.
 func secretForWrite(
-	txn *memdb.Txn, r directory.SecretRef, by string, at int64,
-) (old, next *directory.Secret, out command.Outcome) {
+	txn *memdb.Txn, r entity.SecretRef, by string, at int64,
+) (old, next *entity.Secret, out command.Outcome) {
 	switch store := secretStoreOf(txn, r.Tenant, r.Store); {
 	case store == nil:
 		return nil, nil, secretStoreNotFound
 	case store.KMIP:
 		return nil, nil, secretStoreKind
-	case directory.CheckSecretPath(r.Store, r.Path) != nil || !validKey(by) || at <= 0:
+	case entity.CheckSecretPath(r.Store, r.Path) != nil || !validKey(by) || at <= 0:
 		return nil, nil, secretInvalid
 	}
-	next = &directory.Secret{SecretRef: r, CreatedAt: at, CreatedBy: by}
+	next = &entity.Secret{SecretRef: r, CreatedAt: at, CreatedBy: by}
 	switch old = secretOf(txn, r); {
 	case old == nil:
 	case !old.Removed:
@@ -101,8 +101,8 @@ func secretForWrite(
 	return old, next, accepted
 }
 
-func validNewSecretVersion(v *directory.SecretVersion) bool {
-	return v.Number > 0 && v.Size >= 0 && v.Size <= directory.MaxSecretBytes && len(v.Sealed) > v.Size &&
+func validNewSecretVersion(v *entity.SecretVersion) bool {
+	return v.Number > 0 && v.Size >= 0 && v.Size <= entity.MaxSecretBytes && len(v.Sealed) > v.Size &&
 		v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == "" && v.ExpiresAt == 0 && !v.Pruned && !v.Recovered
 }
 
@@ -148,7 +148,7 @@ func setSecretMetadata(txn *memdb.Txn, c command.SetSecretMetadata) command.Outc
 		delete(labels, name)
 	}
 	maps.Copy(labels, c.Labels)
-	if directory.CheckSecretLabels(labels) != nil {
+	if entity.CheckSecretLabels(labels) != nil {
 		return rejection(fault.Malformed, "the labels of the secret are not valid")
 	}
 	if next.Labels = labels; len(labels) == 0 {
@@ -184,16 +184,16 @@ func setSecretDeleted(txn *memdb.Txn, c command.SetSecretDeleted) command.Outcom
 	}
 	for _, v := range secretVersionsNumbered(txn, c.Secret, numbers) {
 		if v.DestroyAt == 0 && (c.Deleted == (v.DeletedAt == 0) || v.ExpiresAt != 0) {
-			replace(txn, tableSecretVersions, v, func(n *directory.SecretVersion) { n.DeletedAt, n.ExpiresAt = at, expiry })
+			replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) { n.DeletedAt, n.ExpiresAt = at, expiry })
 		}
 	}
 	return accepted
 }
 
 // secretVersionsNumbered returns the existing versions with the given numbers, or all versions if there are no numbers.
-func secretVersionsNumbered(txn *memdb.Txn, r directory.SecretRef, numbers []uint32) (found []*directory.SecretVersion) {
+func secretVersionsNumbered(txn *memdb.Txn, r entity.SecretRef, numbers []uint32) (found []*entity.SecretVersion) {
 	if len(numbers) == 0 {
-		return all[directory.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", r.Tenant, r.Store, r.Path)
+		return all[entity.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", r.Tenant, r.Store, r.Path)
 	}
 	for _, number := range slices.Compact(slices.Sorted(slices.Values(numbers))) {
 		if v := secretVersionOf(txn, r, number); v != nil {

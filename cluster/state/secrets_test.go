@@ -10,7 +10,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -168,7 +168,7 @@ func TestRestoreOfAStoreThatOutlivedItsDeletion(t *testing.T) {
 func TestSecretsNeedTheirMasterKey(t *testing.T) {
 	db := secretWorld(t, 1)
 	edit(db, func(txn *memdb.Txn) {
-		put(txn, tableMasterKeys, &directory.MasterKey{Generation: 2, ActiveAt: 1})
+		put(txn, tableMasterKeys, &entity.MasterKey{Generation: 2, ActiveAt: 1})
 	})
 	without := NewView(db, 50)
 	mustApply(t, db, statetest.Changed(writeDB(2), func(c *command.PutSecret) {

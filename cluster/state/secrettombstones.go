@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // The record of an erased secret is a tombstone, which tells a restore exactly which versions were erased. It counts toward
@@ -17,10 +17,10 @@ const (
 	pathsPerTombstone = 5
 )
 
-func isSecretTombstone(s *directory.Secret) bool { return s.Removed && s.Erased }
+func isSecretTombstone(s *entity.Secret) bool { return s.Removed && s.Erased }
 
 // erasedKey omits the secrets from before protocol version 5. They have no stamps, and their number cannot grow.
-func erasedKey(s *directory.Secret) []string {
+func erasedKey(s *entity.Secret) []string {
 	if !isSecretTombstone(s) || s.Stamps.Born.IsZero() {
 		return notIndexed
 	}
@@ -28,7 +28,7 @@ func erasedKey(s *directory.Secret) []string {
 }
 
 // markErased brings the Erased field of a removed secret up to date. A restore does not regard that as a change.
-func markErased(txn *memdb.Txn, s *directory.Secret) {
+func markErased(txn *memdb.Txn, s *entity.Secret) {
 	next := *s
 	if next.Erased = !hasSecretVersions(txn, s.SecretRef); next.Erased != s.Erased {
 		swap(txn, tableSecrets, s, &next)
@@ -38,24 +38,24 @@ func markErased(txn *memdb.Txn, s *directory.Secret) {
 // releaseErasedPaths frees the quota of the secrets that were erased before protocol version 5. It runs once.
 func releaseErasedPaths(txn *memdb.Txn) {
 	defer batchCounts(txn)()
-	for _, s := range all[directory.Secret](txn, tableSecrets, indexRemoved) {
+	for _, s := range all[entity.Secret](txn, tableSecrets, indexRemoved) {
 		markErased(txn, s)
 	}
 }
 
 // evictSecretTombstone drops a tenant's oldest tombstone if the tenant or the cluster has too many.
 func evictSecretTombstone(txn *memdb.Txn, tenant string) {
-	over := func(scope directory.QuotaScope, within ...any) bool {
-		limit := clusterSettingsOf(txn).Quota(directory.QuotaSecretPaths, scope) / pathsPerTombstone
+	over := func(scope entity.QuotaScope, within ...any) bool {
+		limit := clusterSettingsOf(txn).Quota(entity.QuotaSecretPaths, scope) / pathsPerTombstone
 		return countKeys(txn, tableSecrets, indexErased, "", within...) > limit
 	}
-	switch s := first[directory.Secret](txn, tableSecrets, indexErased+"_prefix", tenant); {
-	case s == nil || !over(directory.PerTenant, tenant) && !over(directory.PerCluster):
+	switch s := first[entity.Secret](txn, tableSecrets, indexErased+"_prefix", tenant); {
+	case s == nil || !over(entity.PerTenant, tenant) && !over(entity.PerCluster):
 	case hasSecretVersions(txn, s.SecretRef): // a restore has added one
 		markErased(txn, s)
 	default:
 		drop(txn, tableSecrets, s)
-		amend(txn, tableSecretStores, secretStoreOf(txn, tenant, s.Store), func(n *directory.SecretStore) {
+		amend(txn, tableSecretStores, secretStoreOf(txn, tenant, s.Store), func(n *entity.SecretStore) {
 			n.PrunedThrough = max(n.PrunedThrough, s.CreatedAt)
 		})
 	}
@@ -63,7 +63,7 @@ func evictSecretTombstone(txn *memdb.Txn, tenant string) {
 
 // secretEvicted reports whether a state has erased one of the other state's secrets, which may be nil, and kept no
 // tombstone. Every version of the secret that the state has seen and lacks is then erased.
-func secretEvicted(in *side, s *directory.Secret) bool {
+func secretEvicted(in *side, s *entity.Secret) bool {
 	if s == nil || s.Object != nil || s.Stamps.Born.IsZero() || !in.saw(s.Stamps.Born) {
 		return false
 	}
@@ -74,10 +74,10 @@ func secretEvicted(in *side, s *directory.Secret) bool {
 
 // restoredBeside reports whether a restore created a secret. It has the birth of its original, so the stamps do not show
 // which states have had it.
-func restoredBeside(s *directory.Secret) bool {
+func restoredBeside(s *entity.Secret) bool {
 	return strings.Contains(firstRef(s).Path, restoredSuffix)
 }
 
 // evictionID marks, in the table of tombstones, a secret that a restored backup has evicted. The cluster's record of the
 // secret does not know all the erased numbers.
-func evictionID(s *directory.Secret) string { return "~" + tombstoneID(tablesByName[tableSecrets], s) }
+func evictionID(s *entity.Secret) string { return "~" + tombstoneID(tablesByName[tableSecrets], s) }

@@ -4,7 +4,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var notInteractive = rejection(fault.Forbidden,
@@ -34,30 +34,30 @@ func issueCredential(txn *memdb.Txn, c command.IssueCredential) command.Outcome 
 		return userNotFound
 	case !u.Service || !maySignIn(txn, u):
 		return rejection(fault.Conflict, "only an enabled service user can be issued a credential")
-	case s.IssuedBy == u.ID || s.Passkey != "" || len(s.Label) > directory.CredentialLabelMax:
+	case s.IssuedBy == u.ID || s.Passkey != "" || len(s.Label) > entity.CredentialLabelMax:
 		return rejection(fault.Malformed, "the credential is invalid")
 	}
 	valid := 0
-	for _, old := range all[directory.Session](txn, tableSessions, indexOwner, u.ID) {
+	for _, old := range all[entity.Session](txn, tableSessions, indexOwner, u.ID) {
 		if old.ExpiresAt >= s.CreatedAt {
 			valid++
 		}
 	}
-	if valid >= directory.CredentialsMax {
+	if valid >= entity.CredentialsMax {
 		return rejection(fault.Conflict, "the service user has the maximum number of credentials; revoke one first")
 	}
 	if out := addSession(txn, &s); out.Refused != 0 {
 		return out
 	}
-	return replace(txn, tableUsers, u, func(n *directory.User) {
-		n.Controls = directory.AddControls(u.Controls, controlBy(txn, s.IssuedBy, u.ID, false))
+	return replace(txn, tableUsers, u, func(n *entity.User) {
+		n.Controls = entity.AddControls(u.Controls, controlBy(txn, s.IssuedBy, u.ID, false))
 	})
 }
 
 // revokeCredential revokes one credential. The service user's pending requests stay, so that routine rotation does not
 // cancel them.
 func revokeCredential(txn *memdb.Txn, c command.RevokeCredential) command.Outcome {
-	s := first[directory.Session](txn, tableSessions, indexID, string(c.Hash[:]))
+	s := first[entity.Session](txn, tableSessions, indexID, string(c.Hash[:]))
 	if s == nil || !s.IsCredential() || s.Tenant != c.Tenant || s.User != c.User {
 		return rejection(fault.NotFound, "credential not found")
 	}

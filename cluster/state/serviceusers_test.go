@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // robot is the number of the service user in these tests.
@@ -15,7 +15,7 @@ const robot = 9
 func userA(n int) string { return statetest.UserID("ten-a", n) }
 
 func createRobot(by int) command.Command {
-	u := statetest.User("ten-a", robot, directory.Owner, directory.Operator).User
+	u := statetest.User("ten-a", robot, entity.Owner, entity.Operator).User
 	u.Password = ""
 	return command.CreateServiceUser{User: u, By: userA(by)}
 }
@@ -23,8 +23,8 @@ func createRobot(by int) command.Command {
 func credentialHash(n byte) [32]byte { return [32]byte{0xcc, n} }
 
 func issueToRobot(by int, n byte) command.Command {
-	return command.IssueCredential{Credential: directory.Session{
-		Hash: credentialHash(n), User: userA(robot), Tenant: "ten-a", CreatedAt: 10, ExpiresAt: directory.NoExpiry,
+	return command.IssueCredential{Credential: entity.Session{
+		Hash: credentialHash(n), User: userA(robot), Tenant: "ten-a", CreatedAt: 10, ExpiresAt: entity.NoExpiry,
 		IssuedBy: userA(by),
 	}}
 }
@@ -56,7 +56,7 @@ func TestServiceUserRequestsCountAsItsHolders(t *testing.T) {
 	const id = "approval_2"
 	for user, eligible := range map[int]bool{2: false, 3: false, 4: true} {
 		db := worldWithRobot(t)
-		mustApply(t, db, statetest.NewRequest("ten-a", id, userA(robot), 2, directory.ActionDestroyKey,
+		mustApply(t, db, statetest.NewRequest("ten-a", id, userA(robot), 2, entity.ActionDestroyKey,
 			statetest.Destruction("ten-a", statetest.OrchardKey(1, 1))),
 			command.RevokeCredential{Tenant: "ten-a", User: userA(robot), Hash: credentialHash(1)})
 		out := applyAll(t, db, vote(user, 200, func(c *command.DecideApproval) { c.ID = id }))[0]
@@ -69,26 +69,26 @@ func TestServiceUserRequestsCountAsItsHolders(t *testing.T) {
 // A service user can begin an operation that an operator completes, unless a holder of its credentials could have
 // logged in as that operator.
 func TestServiceUserUnderDualControl(t *testing.T) {
-	founder, peer := &directory.User{ID: "founder"}, &directory.User{ID: "peer"}
-	service := &directory.User{ID: "service", Service: true, Controls: directory.ControlBy(founder, false)}
-	invited := &directory.User{ID: "invited", Controls: directory.ControlBy(founder, true)}
-	p := directory.DualControl{
-		Cluster: &directory.Cluster{TwoPeople: true, CommandVersion: 4}, First: func(string) string { return founder.ID },
-		Operators: []*directory.User{founder, peer, service, invited},
+	founder, peer := &entity.User{ID: "founder"}, &entity.User{ID: "peer"}
+	service := &entity.User{ID: "service", Service: true, Controls: entity.ControlBy(founder, false)}
+	invited := &entity.User{ID: "invited", Controls: entity.ControlBy(founder, true)}
+	p := entity.DualControl{
+		Cluster: &entity.Cluster{TwoPeople: true, CommandVersion: 4}, First: func(string) string { return founder.ID },
+		Operators: []*entity.User{founder, peer, service, invited},
 	}
-	for approver, want := range map[*directory.User]bool{founder: false, invited: true, peer: true} {
+	for approver, want := range map[*entity.User]bool{founder: false, invited: true, peer: true} {
 		if got := p.Satisfied(service, approver); got != want {
 			t.Errorf("completed by %s: %t", approver.ID, got)
 		}
 	}
-	ofPeer := &directory.User{ID: "of-peer", Service: true, Controls: directory.ControlBy(peer, false)}
-	if p.Satisfied(ofPeer, &directory.User{ID: "puppet", Controls: directory.ControlBy(peer, true)}) {
+	ofPeer := &entity.User{ID: "of-peer", Service: true, Controls: entity.ControlBy(peer, false)}
+	if p.Satisfied(ofPeer, &entity.User{ID: "puppet", Controls: entity.ControlBy(peer, true)}) {
 		t.Error("an account that the credential's issuer invited completed an operation")
 	}
-	if p.Operators = []*directory.User{founder, service}; p.Satisfied(peer, service) || p.Satisfied(nil, service) {
+	if p.Operators = []*entity.User{founder, service}; p.Satisfied(peer, service) || p.Satisfied(nil, service) {
 		t.Error("a service user completed an operation")
 	}
-	if invited.PasswordBy = founder.ID; directory.CommonController(service, invited, founder.ID) == "" {
+	if invited.PasswordBy = founder.ID; entity.CommonController(service, invited, founder.ID) == "" {
 		t.Error("the credential's issuer may approve with an account whose password they set")
 	}
 }
@@ -105,7 +105,7 @@ func TestServiceUserIsNotTheLastOwner(t *testing.T) {
 func TestServiceUserIsExemptFromPasskeys(t *testing.T) {
 	db := worldWithRobot(t)
 	settings := statetest.Settings(2)
-	settings.Settings.PasskeyRoles = []directory.Role{directory.Owner}
+	settings.Settings.PasskeyRoles = []entity.Role{entity.Owner}
 	mustApply(t, db, settings, statetest.ByOwner(statetest.NewPolicy("ten-a", "other"), func(g *command.Guarded) {
 		g.User, g.Session, g.NoPasskey = userA(robot), credentialHash(1), true
 	}))
@@ -119,7 +119,7 @@ func TestCredentialRevocation(t *testing.T) {
 		"revoke":          {command.RevokeCredential{Tenant: "ten-a", User: userA(robot), Hash: credentialHash(1)}, true},
 		"issuer incident": {command.ContainPerson{Tenant: "ten-a", User: userA(3)}, true},
 		"own incident":    {command.ContainPerson{Tenant: "ten-a", User: userA(robot)}, false},
-		"disable":         {command.SetUserStatus{Tenant: "ten-a", User: userA(robot), Status: directory.Disabled}, false},
+		"disable":         {command.SetUserStatus{Tenant: "ten-a", User: userA(robot), Status: entity.Disabled}, false},
 	} {
 		db := worldWithRobot(t)
 		mustApply(t, db, issueToRobot(4, 2))
@@ -137,7 +137,7 @@ func TestCredentialRevocation(t *testing.T) {
 func TestIncidentRevokesIndirectCredentials(t *testing.T) {
 	for _, deleted := range []bool{false, true} {
 		db := worldWithRobot(t)
-		second := statetest.User("ten-a", robot-1, directory.Admin).User
+		second := statetest.User("ten-a", robot-1, entity.Admin).User
 		second.Password = ""
 		credential := issueToRobot(robot, 2).(command.IssueCredential)
 		credential.Credential.User = second.ID
@@ -158,11 +158,11 @@ func TestIncidentRevokesIndirectCredentials(t *testing.T) {
 func TestIncidentWithdrawsApprovalsBeforeItClosesRequests(t *testing.T) {
 	const id = "approval_2"
 	db := worldWithRobot(t)
-	mustApply(t, db, statetest.NewRequest("ten-a", id, userA(robot), 2, directory.ActionDestroyKey,
+	mustApply(t, db, statetest.NewRequest("ten-a", id, userA(robot), 2, entity.ActionDestroyKey,
 		statetest.Destruction("ten-a", statetest.OrchardKey(1, 1))),
 		vote(4, 200, func(c *command.DecideApproval) { c.ID = id }), issueToRobot(4, 2),
 		command.ContainPerson{Tenant: "ten-a", User: userA(4)})
-	if a := tenantA(db).Approval(id); a.State != directory.ApprovalCanceled || len(a.Decisions) > 0 {
+	if a := tenantA(db).Approval(id); a.State != entity.ApprovalCanceled || len(a.Decisions) > 0 {
 		t.Errorf("%+v", a)
 	}
 }

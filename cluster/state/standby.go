@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var (
@@ -24,13 +24,13 @@ func setStandby(txn *memdb.Txn, c command.SetStandby) command.Outcome {
 	if c.Standby && !primaryRemains(txn, c.Members...) {
 		return onlyStandbysRemain
 	}
-	changes := func(m *directory.Member) bool { return m.Standby != c.Standby && slices.Contains(c.Members, m.ID) }
+	changes := func(m *entity.Member) bool { return m.Standby != c.Standby && slices.Contains(c.Members, m.ID) }
 	if slices.ContainsFunc(activeMembers(txn), changes) {
 		endAuditMembership(txn, c.At, nil)
 	}
 	for _, id := range c.Members {
-		if m := first[directory.Member](txn, tableMembers, indexID, id); changes(m) {
-			replace(txn, tableMembers, m, func(n *directory.Member) { n.Standby, n.Demoted = c.Standby, c.Standby })
+		if m := first[entity.Member](txn, tableMembers, indexID, id); changes(m) {
+			replace(txn, tableMembers, m, func(n *entity.Member) { n.Standby, n.Demoted = c.Standby, c.Standby })
 		}
 	}
 	return accepted
@@ -38,7 +38,7 @@ func setStandby(txn *memdb.Txn, c command.SetStandby) command.Outcome {
 
 // primaryRemains reports whether an active member other than the given ones is not a standby.
 func primaryRemains(txn *memdb.Txn, without ...string) bool {
-	return slices.ContainsFunc(activeMembers(txn), func(m *directory.Member) bool {
+	return slices.ContainsFunc(activeMembers(txn), func(m *entity.Member) bool {
 		return !m.Standby && !slices.Contains(without, m.ID)
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -44,5 +44,5 @@ func waiveStandbys(txn *memdb.Txn, c command.WaiveStandbys) command.Outcome {
 		}
 	}
 	slices.Sort(waived)
-	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.WaivedStandbys = waived })
+	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) { n.WaivedStandbys = waived })
 }

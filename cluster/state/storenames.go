@@ -3,14 +3,14 @@ package state
 import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var storeOverlaps = rejection(fault.Conflict, "one store's name cannot be a path prefix of another's; list the "+
 	"secret stores and choose another name")
 
 // overlappingStore returns another store whose name is above or under that of s, or nil.
-func overlappingStore(txn *memdb.Txn, s *directory.SecretStore) *directory.SecretStore {
+func overlappingStore(txn *memdb.Txn, s *entity.SecretStore) *entity.SecretStore {
 	for end, c := range s.Name {
 		if c != '/' {
 			continue
@@ -19,15 +19,15 @@ func overlappingStore(txn *memdb.Txn, s *directory.SecretStore) *directory.Secre
 			return above
 		}
 	}
-	for under := range scan[directory.SecretStore](txn, tableSecretStores, indexID, directory.Span{Prefix: s.Name + "/"}, s.Tenant) {
+	for under := range scan[entity.SecretStore](txn, tableSecretStores, indexID, entity.Span{Prefix: s.Name + "/"}, s.Tenant) {
 		return under
 	}
 	return nil
 }
 
 // resolveStore corrects a reference that was split at its first slash, for a store with a nested name.
-func resolveStore(txn *memdb.Txn, r directory.SecretRef) directory.SecretRef {
-	r.Store, r.Path = directory.SplitSecretName(r.Name(), func(name string) *directory.SecretStore {
+func resolveStore(txn *memdb.Txn, r entity.SecretRef) entity.SecretRef {
+	r.Store, r.Path = entity.SplitSecretName(r.Name(), func(name string) *entity.SecretStore {
 		return secretStoreOf(txn, r.Tenant, name)
 	})
 	return r

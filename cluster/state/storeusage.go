@@ -2,7 +2,7 @@ package state
 
 import (
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // countStoreBytes takes the place of a table name in the record counts that hold the size of a store's values, and the
@@ -11,12 +11,12 @@ const countStoreBytes = "storebytes"
 
 func countSecretVersion(txn *memdb.Txn, table string, record any, by int) {
 	countSecret(txn, table, record, by)
-	if v := record.(*directory.SecretVersion); !v.KMIP {
+	if v := record.(*entity.SecretVersion); !v.KMIP {
 		openCountBatch(txn).add(txn, countStoreBytes, v.Tenant, v.Store, by*v.Size)
 	}
 }
 
-func removedKey(s *directory.Secret) []string {
+func removedKey(s *entity.Secret) []string {
 	if !s.Removed {
 		return notIndexed
 	}

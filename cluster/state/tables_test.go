@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // FuzzItems fuzzes plaintext records, bypassing decryption so that inputs reach the parser.
@@ -17,8 +17,8 @@ func FuzzItems(f *testing.F) {
 		copyAuditMemberships(txn, txn, 50, nil)
 		startHistory(txn)
 		addClusterSettings(txn)
-		rememberUser(txn, *directory.ForgottenUser("ten-a", "usr-gone"))
-		rememberUser(txn, *directory.ForgottenUser("ten-b", "usr-left"))
+		rememberUser(txn, *entity.ForgottenUser("ten-a", "usr-gone"))
+		rememberUser(txn, *entity.ForgottenUser("ten-b", "usr-left"))
 	})
 	err := NewView(db, 0).EncodeItems(func(encoded []byte) error {
 		f.Add(encoded)

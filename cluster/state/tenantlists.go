@@ -4,50 +4,50 @@ import (
 	"fmt"
 	"iter"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // This file has iterators for a tenant's lists that can grow long. Each seeks directly to the first record of the
-// requested range (a directory.Span).
+// requested range (a entity.Span).
 
 // ContextsIn iterates over the tenant's contexts in order of name.
-func (t *TenantView) ContextsIn(s directory.Span) iter.Seq[*directory.Context] {
-	return scan[directory.Context](t.view.txn, tableContexts, indexID, s, t.id)
+func (t *TenantView) ContextsIn(s entity.Span) iter.Seq[*entity.Context] {
+	return scan[entity.Context](t.view.txn, tableContexts, indexID, s, t.id)
 }
 
 // ObjectsIn iterates over the tenant's named keys in order of name.
-func (t *TenantView) ObjectsIn(s directory.Span) iter.Seq[*keys.Object] {
+func (t *TenantView) ObjectsIn(s entity.Span) iter.Seq[*keys.Object] {
 	return scan[keys.Object](t.view.txn, tableObjects, indexID, s, t.id)
 }
 
 // ApplicationsIn iterates over the tenant's applications in order of ID.
-func (t *TenantView) ApplicationsIn(s directory.Span) iter.Seq[*directory.Application] {
-	return scan[directory.Application](t.view.txn, tableApplications, indexTenant, s, t.id)
+func (t *TenantView) ApplicationsIn(s entity.Span) iter.Seq[*entity.Application] {
+	return scan[entity.Application](t.view.txn, tableApplications, indexTenant, s, t.id)
 }
 
 // UsersIn iterates over the tenant's users in order of name.
-func (t *TenantView) UsersIn(s directory.Span) iter.Seq[*directory.User] {
-	return scan[directory.User](t.view.txn, tableUsers, indexName, s, t.id)
+func (t *TenantView) UsersIn(s entity.Span) iter.Seq[*entity.User] {
+	return scan[entity.User](t.view.txn, tableUsers, indexName, s, t.id)
 }
 
 // PoliciesIn iterates over the tenant's policies in order of name.
-func (t *TenantView) PoliciesIn(s directory.Span) iter.Seq[*directory.Policy] {
-	return scan[directory.Policy](t.view.txn, tablePolicies, indexID, s, t.id)
+func (t *TenantView) PoliciesIn(s entity.Span) iter.Seq[*entity.Policy] {
+	return scan[entity.Policy](t.view.txn, tablePolicies, indexID, s, t.id)
 }
 
 // InvitationsIn iterates over the tenant's invitations in order of ID.
-func (t *TenantView) InvitationsIn(s directory.Span) iter.Seq[*directory.Invitation] {
-	return scan[directory.Invitation](t.view.txn, tableInvitations, indexID, s, t.id)
+func (t *TenantView) InvitationsIn(s entity.Span) iter.Seq[*entity.Invitation] {
+	return scan[entity.Invitation](t.view.txn, tableInvitations, indexID, s, t.id)
 }
 
 // ApprovalsIn iterates over the tenant's approval requests in order of ID.
-func (t *TenantView) ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval] {
-	return scan[directory.Approval](t.view.txn, tableApprovals, indexID, s, t.id)
+func (t *TenantView) ApprovalsIn(s entity.Span) iter.Seq[*entity.Approval] {
+	return scan[entity.Approval](t.view.txn, tableApprovals, indexID, s, t.id)
 }
 
 // ImportsIn iterates over the tenant's pending imports in order of ID.
-func (t *TenantView) ImportsIn(s directory.Span) iter.Seq[*keys.Import] {
+func (t *TenantView) ImportsIn(s entity.Span) iter.Seq[*keys.Import] {
 	return scan[keys.Import](t.view.txn, tableImports, indexID, s, t.id)
 }
 

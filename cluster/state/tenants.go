@@ -4,7 +4,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -22,9 +22,9 @@ func createTenant(txn *memdb.Txn, c command.CreateTenant) command.Outcome {
 		return rejection(fault.Malformed, "the tenant has an unknown status")
 	case t.DeleteAt != 0 || t.Settings != nil && t.Settings.Validate() != nil:
 		return rejection(fault.Malformed, "the tenant begins with its deletion, or with settings that are not valid")
-	case first[directory.Tenant](txn, tableTenants, indexID, t.ID) != nil:
+	case first[entity.Tenant](txn, tableTenants, indexID, t.ID) != nil:
 		return rejection(fault.Conflict, "a tenant with this id exists already")
-	case first[directory.Tenant](txn, tableTenants, indexName, t.Name) != nil:
+	case first[entity.Tenant](txn, tableTenants, indexName, t.Name) != nil:
 		return rejection(fault.Conflict, "a tenant with this name exists already")
 	}
 	if out := checkQuota(txn, tableTenants, "", ""); out.Refused != 0 {
@@ -35,20 +35,20 @@ func createTenant(txn *memdb.Txn, c command.CreateTenant) command.Outcome {
 }
 
 func setTenantStatus(txn *memdb.Txn, c command.SetTenantStatus) command.Outcome {
-	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
+	t := first[entity.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {
 	case t == nil:
 		return tenantNotFound
 	case !validStatus(c.Status):
 		return rejection(fault.Malformed, "the tenant's status is unknown")
-	case t.DeleteAt != 0 && c.Status == directory.Enabled:
+	case t.DeleteAt != 0 && c.Status == entity.Enabled:
 		return rejection(fault.Conflict, "the tenant waits for its deletion: cancel that first")
 	}
-	return replace(txn, tableTenants, t, func(n *directory.Tenant) { n.Status = c.Status })
+	return replace(txn, tableTenants, t, func(n *entity.Tenant) { n.Status = c.Status })
 }
 
 func scheduleTenantDeletion(txn *memdb.Txn, c command.ScheduleTenantDeletion) command.Outcome {
-	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
+	t := first[entity.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {
 	case t == nil:
 		return tenantNotFound
@@ -58,7 +58,7 @@ func scheduleTenantDeletion(txn *memdb.Txn, c command.ScheduleTenantDeletion) co
 		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
 	next := *t
-	next.Status, next.DeleteAt = directory.Disabled, 0
+	next.Status, next.DeleteAt = entity.Disabled, 0
 	if !c.Cancel {
 		next.DeleteAt = c.At + c.Wait
 	}
@@ -69,7 +69,7 @@ func scheduleTenantDeletion(txn *memdb.Txn, c command.ScheduleTenantDeletion) co
 // deleteTenant deletes a tenant and all its records. The numbers of its imported master keys are never reused, because
 // they appear in HSM object labels.
 func deleteTenant(txn *memdb.Txn, c command.DeleteTenant) command.Outcome {
-	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
+	t := first[entity.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {
 	case t == nil:
 		return tenantNotFound
@@ -97,7 +97,7 @@ type tenantDeletion struct {
 }
 
 // dropTenant deletes a tenant's records as their kinds declare, and then the tenant.
-func dropTenant(txn *memdb.Txn, tenant *directory.Tenant) {
+func dropTenant(txn *memdb.Txn, tenant *entity.Tenant) {
 	for _, t := range tables {
 		if cascade := t.tenantDeletion.cascade; cascade != nil {
 			cascade(txn, tenant.ID)
@@ -112,11 +112,11 @@ func dropTenant(txn *memdb.Txn, tenant *directory.Tenant) {
 }
 
 func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
-	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
+	t := first[entity.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {
 	case t == nil:
 		return tenantNotFound
-	case c.Settings.Validate() != nil, c.Settings.Approvers(directory.ActionEnrollKMIPClient) > 0 && !since5(txn):
+	case c.Settings.Validate() != nil, c.Settings.Approvers(entity.ActionEnrollKMIPClient) > 0 && !since5(txn):
 		return rejection(fault.Malformed, "the settings are not valid")
 	case c.Settings.ResidentKeyLimit != 0 && !since4(txn):
 		return rejection(fault.Conflict, "a resident key limit requires cluster protocol version 4")
@@ -127,5 +127,5 @@ func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
 	case c.Settings.Revision != t.EffectiveSettings().Revision+1:
 		return rejection(fault.Conflict, "the settings were changed in between: read them again")
 	}
-	return replace(txn, tableTenants, t, func(n *directory.Tenant) { n.Settings = &c.Settings })
+	return replace(txn, tableTenants, t, func(n *entity.Tenant) { n.Settings = &c.Settings })
 }

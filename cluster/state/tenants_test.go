@@ -10,7 +10,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -26,14 +26,14 @@ func TestTenantsRefuse(t *testing.T) {
 			statetest.Changed(statetest.NewTenant("ten-z"), func(c *command.CreateTenant) { c.Tenant.DeleteAt = 1 }), fault.Malformed, "begins with its deletion", nil,
 		},
 		"create: bad settings": {
-			statetest.Changed(statetest.NewTenant("ten-z"), func(c *command.CreateTenant) { c.Tenant.Settings = &directory.Settings{DestroyWait: -1} }),
+			statetest.Changed(statetest.NewTenant("ten-z"), func(c *command.CreateTenant) { c.Tenant.Settings = &entity.Settings{DestroyWait: -1} }),
 			fault.Malformed, "settings that are not valid", nil,
 		},
 
-		"status: unknown tenant":  {command.SetTenantStatus{Tenant: "ten-z", Status: directory.Enabled}, fault.NotFound, "tenant does not exist", nil},
+		"status: unknown tenant":  {command.SetTenantStatus{Tenant: "ten-z", Status: entity.Enabled}, fault.NotFound, "tenant does not exist", nil},
 		"status: none":            {command.SetTenantStatus{Tenant: "ten-a"}, fault.Malformed, "status is unknown", nil},
 		"status: of later":        {command.SetTenantStatus{Tenant: "ten-a", Status: 3}, fault.Malformed, "status is unknown", nil},
-		"status: waits for death": {command.SetTenantStatus{Tenant: "ten-a", Status: directory.Enabled}, fault.Conflict, "cancel that first", []command.Command{deletion(1, 5)}},
+		"status: waits for death": {command.SetTenantStatus{Tenant: "ten-a", Status: entity.Enabled}, fault.Conflict, "cancel that first", []command.Command{deletion(1, 5)}},
 
 		"schedule: unknown tenant": {command.ScheduleTenantDeletion{Tenant: "ten-z", At: 1}, fault.NotFound, "tenant does not exist", nil},
 		"schedule: twice":          {deletion(1, 5), fault.Conflict, "already as asked", []command.Command{deletion(1, 5)}},
@@ -57,20 +57,20 @@ func TestTenantsRefuse(t *testing.T) {
 
 func TestTenantStatusAndDeletion(t *testing.T) {
 	db := world(t)
-	record := func() directory.Tenant { return *tenantA(db).Record() }
-	mustApply(t, db, command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled})
-	if record().Status != directory.Disabled {
+	record := func() entity.Tenant { return *tenantA(db).Record() }
+	mustApply(t, db, command.SetTenantStatus{Tenant: "ten-a", Status: entity.Disabled})
+	if record().Status != entity.Disabled {
 		t.Fatal("it is not disabled")
 	}
-	mustApply(t, db, command.SetTenantStatus{Tenant: "ten-a", Status: directory.Enabled}, deletion(10, 5))
-	if r := record(); r.Status != directory.Disabled || r.DeleteAt != 15 {
+	mustApply(t, db, command.SetTenantStatus{Tenant: "ten-a", Status: entity.Enabled}, deletion(10, 5))
+	if r := record(); r.Status != entity.Disabled || r.DeleteAt != 15 {
 		t.Fatalf("scheduled: %+v", r)
 	}
-	mustApply(t, db, command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled}, cancelDeletion)
-	if r := record(); r.Status != directory.Disabled || r.DeleteAt != 0 || r.Settings == nil {
+	mustApply(t, db, command.SetTenantStatus{Tenant: "ten-a", Status: entity.Disabled}, cancelDeletion)
+	if r := record(); r.Status != entity.Disabled || r.DeleteAt != 0 || r.Settings == nil {
 		t.Fatalf("cancelled: %+v", r)
 	}
-	mustApply(t, db, command.SetTenantStatus{Tenant: "ten-a", Status: directory.Enabled}, deletion(1, math.MaxInt64-1))
+	mustApply(t, db, command.SetTenantStatus{Tenant: "ten-a", Status: entity.Enabled}, deletion(1, math.MaxInt64-1))
 	if r := record(); r.DeleteAt != math.MaxInt64 {
 		t.Fatalf("the longest wait: %+v", r)
 	}
@@ -78,10 +78,10 @@ func TestTenantStatusAndDeletion(t *testing.T) {
 
 func TestSettingsChange(t *testing.T) {
 	db := world(t)
-	fresh := statetest.Changed(statetest.NewTenant("ten-z"), func(c *command.CreateTenant) { c.Tenant.Settings = &directory.Settings{DestroyWait: 5, Revision: 4} })
-	mustApply(t, db, statetest.Settings(2, statetest.Rule(directory.ActionChangeSettings, 1)), fresh,
-		command.ChangeSettings{Tenant: "ten-z", Settings: directory.Settings{DestroyWait: 7, Revision: 5}})
-	if s := tenantA(db).Record().EffectiveSettings(); s.Revision != 2 || s.Approvers(directory.ActionDestroyKey) != 0 || s.Approvers(directory.ActionChangeSettings) != 1 {
+	fresh := statetest.Changed(statetest.NewTenant("ten-z"), func(c *command.CreateTenant) { c.Tenant.Settings = &entity.Settings{DestroyWait: 5, Revision: 4} })
+	mustApply(t, db, statetest.Settings(2, statetest.Rule(entity.ActionChangeSettings, 1)), fresh,
+		command.ChangeSettings{Tenant: "ten-z", Settings: entity.Settings{DestroyWait: 7, Revision: 5}})
+	if s := tenantA(db).Record().EffectiveSettings(); s.Revision != 2 || s.Approvers(entity.ActionDestroyKey) != 0 || s.Approvers(entity.ActionChangeSettings) != 1 {
 		t.Fatalf("%+v", s)
 	}
 	if s := NewView(db, 0).Tenant("ten-z").Record().EffectiveSettings(); s.DestructionDelay() != 7 {
@@ -94,7 +94,7 @@ func TestSettingsChange(t *testing.T) {
 func TestDeleteTenantLeavesNothing(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, deletion(10, 5))
-	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *directory.ForgottenUser("ten-a", "usr-gone")) })
+	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *entity.ForgottenUser("ten-a", "usr-gone")) })
 	before := countRecordsContaining(t, db, "ten-a")
 	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableOutcomes, tableMasterKeys, tableCustodians, tableAuditLogs, tableAuditMemberships, tableDeleted, tableKeyDeletions, tableHistory, tableClusterSettings, tableSettingsRequests}
 	for _, table := range tables {
@@ -149,7 +149,7 @@ func TestUsageOfDeletedVersionsIsDropped(t *testing.T) {
 
 // TestActionsNeedApproval checks that no command bypasses the approvals that a tenant's settings require.
 func TestActionsNeedApproval(t *testing.T) {
-	wanted := statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 1), statetest.Rule(directory.ActionDeleteTenant, 1), statetest.Rule(directory.ActionChangeSettings, 1))
+	wanted := statetest.Settings(2, statetest.Rule(entity.ActionDestroyKey, 1), statetest.Rule(entity.ActionDeleteTenant, 1), statetest.Rule(entity.ActionChangeSettings, 1))
 	for name, c := range map[string]struct{ act, cancel command.Command }{
 		"destroy key":     {statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), command.ScheduleDestruction{Tenant: "ten-a", Key: statetest.OrchardKey(1, 1), At: 1, Cancel: true}},
 		"delete tenant":   {deletion(1, 5), cancelDeletion},

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -15,18 +15,18 @@ type TenantView struct {
 }
 
 // Record returns the tenant record, or nil.
-func (t *TenantView) Record() *directory.Tenant {
-	return first[directory.Tenant](t.view.txn, tableTenants, indexID, t.id)
+func (t *TenantView) Record() *entity.Tenant {
+	return first[entity.Tenant](t.view.txn, tableTenants, indexID, t.id)
 }
 
 // Context returns a context by its name.
-func (t *TenantView) Context(name string) *directory.Context {
-	return first[directory.Context](t.view.txn, tableContexts, indexID, t.id, name)
+func (t *TenantView) Context(name string) *entity.Context {
+	return first[entity.Context](t.view.txn, tableContexts, indexID, t.id, name)
 }
 
 // Contexts returns the tenant's contexts in order of name.
-func (t *TenantView) Contexts() []*directory.Context {
-	return all[directory.Context](t.view.txn, tableContexts, indexID+"_prefix", t.id)
+func (t *TenantView) Contexts() []*entity.Context {
+	return all[entity.Context](t.view.txn, tableContexts, indexID+"_prefix", t.id)
 }
 
 // Version returns one of the tenant's key versions by ID, or nil.
@@ -39,8 +39,8 @@ func (t *TenantView) Version(keyID string) *keys.Version {
 }
 
 // User returns one of the tenant's users by ID, or nil.
-func (t *TenantView) User(id string) *directory.User {
-	u := first[directory.User](t.view.txn, tableUsers, indexID, id)
+func (t *TenantView) User(id string) *entity.User {
+	u := first[entity.User](t.view.txn, tableUsers, indexID, id)
 	if u == nil || u.Tenant != t.id {
 		return nil
 	}
@@ -48,13 +48,13 @@ func (t *TenantView) User(id string) *directory.User {
 }
 
 // Users returns the tenant's users in order of name.
-func (t *TenantView) Users() []*directory.User {
-	return all[directory.User](t.view.txn, tableUsers, indexName+"_prefix", t.id)
+func (t *TenantView) Users() []*entity.User {
+	return all[entity.User](t.view.txn, tableUsers, indexName+"_prefix", t.id)
 }
 
 // Applications returns the tenant's applications in order of ID.
-func (t *TenantView) Applications() []*directory.Application {
-	return all[directory.Application](t.view.txn, tableApplications, indexTenant, t.id)
+func (t *TenantView) Applications() []*entity.Application {
+	return all[entity.Application](t.view.txn, tableApplications, indexTenant, t.id)
 }
 
 // Object returns a named key, or nil.
@@ -119,21 +119,21 @@ func (t *TenantView) LegacyMaster(number uint32) *keys.LegacyMaster {
 }
 
 // Application returns one of the tenant's applications by ID, or nil.
-func (t *TenantView) Application(id string) *directory.Application {
+func (t *TenantView) Application(id string) *entity.Application {
 	return applicationOf(t.view.txn, t.id, id)
 }
 
 // ApplicationOf returns the application with the given creator, name and environment, or nil.
-func (t *TenantView) ApplicationOf(user, name, environment string) *directory.Application {
-	return first[directory.Application](t.view.txn, tableApplications, indexOwner, user, t.id, name, environment)
+func (t *TenantView) ApplicationOf(user, name, environment string) *entity.Application {
+	return first[entity.Application](t.view.txn, tableApplications, indexOwner, user, t.id, name, environment)
 }
 
 // RefreshFamilies returns an application's refresh token families in unspecified order.
-func (t *TenantView) RefreshFamilies(application string) []*directory.RefreshFamily {
+func (t *TenantView) RefreshFamilies(application string) []*entity.RefreshFamily {
 	if t.Application(application) == nil {
 		return nil
 	}
-	return all[directory.RefreshFamily](t.view.txn, tableRefresh, indexOwner, application)
+	return all[entity.RefreshFamily](t.view.txn, tableRefresh, indexOwner, application)
 }
 
 // ContextVersions returns the versions of a context's own key, newest first.
@@ -156,44 +156,44 @@ func (t *TenantView) Usage(keyID string) *keys.Usage {
 }
 
 // UserNamed returns a user by name.
-func (t *TenantView) UserNamed(name string) *directory.User {
-	return first[directory.User](t.view.txn, tableUsers, indexName, t.id, name)
+func (t *TenantView) UserNamed(name string) *entity.User {
+	return first[entity.User](t.view.txn, tableUsers, indexName, t.id, name)
 }
 
 // UserIdentified returns the user with the given identity provider issuer and subject, or nil.
-func (t *TenantView) UserIdentified(issuer, subject string) *directory.User {
-	return first[directory.User](t.view.txn, tableUsers, indexIdentity, issuer, t.id, subject)
+func (t *TenantView) UserIdentified(issuer, subject string) *entity.User {
+	return first[entity.User](t.view.txn, tableUsers, indexIdentity, issuer, t.id, subject)
 }
 
 // Sessions returns a user's sessions in unspecified order.
-func (t *TenantView) Sessions(user string) []*directory.Session {
+func (t *TenantView) Sessions(user string) []*entity.Session {
 	if t.User(user) == nil {
 		return nil
 	}
-	return all[directory.Session](t.view.txn, tableSessions, indexOwner, user)
+	return all[entity.Session](t.view.txn, tableSessions, indexOwner, user)
 }
 
 // Invitations returns the tenant's invitations in order of ID.
-func (t *TenantView) Invitations() []*directory.Invitation {
-	return all[directory.Invitation](t.view.txn, tableInvitations, indexID+"_prefix", t.id)
+func (t *TenantView) Invitations() []*entity.Invitation {
+	return all[entity.Invitation](t.view.txn, tableInvitations, indexID+"_prefix", t.id)
 }
 
 // Policy returns a policy by name.
-func (t *TenantView) Policy(name string) *directory.Policy {
-	return first[directory.Policy](t.view.txn, tablePolicies, indexID, t.id, name)
+func (t *TenantView) Policy(name string) *entity.Policy {
+	return first[entity.Policy](t.view.txn, tablePolicies, indexID, t.id, name)
 }
 
 // Policies returns the tenant's policies in order of name.
-func (t *TenantView) Policies() []*directory.Policy {
-	return all[directory.Policy](t.view.txn, tablePolicies, indexID+"_prefix", t.id)
+func (t *TenantView) Policies() []*entity.Policy {
+	return all[entity.Policy](t.view.txn, tablePolicies, indexID+"_prefix", t.id)
 }
 
 // Approval returns an approval request by ID, or nil.
-func (t *TenantView) Approval(id string) *directory.Approval {
-	return first[directory.Approval](t.view.txn, tableApprovals, indexID, t.id, id)
+func (t *TenantView) Approval(id string) *entity.Approval {
+	return first[entity.Approval](t.view.txn, tableApprovals, indexID, t.id, id)
 }
 
 // Approvals returns the tenant's approval requests in order of ID.
-func (t *TenantView) Approvals() []*directory.Approval {
-	return all[directory.Approval](t.view.txn, tableApprovals, indexID+"_prefix", t.id)
+func (t *TenantView) Approvals() []*entity.Approval {
+	return all[entity.Approval](t.view.txn, tableApprovals, indexID+"_prefix", t.id)
 }

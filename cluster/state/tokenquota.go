@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Indexes of opaque tokens.
@@ -34,7 +34,7 @@ const (
 // every application can obtain its first one. Beyond that part, a login replaces one of its application's tokens.
 const (
 	loginPercent = 80
-	// fewLoginsPercent applies, from protocol version 5, to an application with fewer than directory.LoginTokensMax, so
+	// fewLoginsPercent applies, from protocol version 5, to an application with fewer than entity.LoginTokensMax, so
 	// that a few large applications cannot make it evict its tokens.
 	fewLoginsPercent = 95
 )
@@ -42,7 +42,7 @@ const (
 // expiredTokensPerCommand limits the expired tokens of each origin that a new token deletes, from protocol version 5.
 const expiredTokensPerCommand = 8
 
-func tokenOriginKey(t *directory.OpaqueToken) []string {
+func tokenOriginKey(t *entity.OpaqueToken) []string {
 	if t.Child != nil {
 		return []string{t.Application, originChild, signedKey(t.ExpiresAt)}
 	}
@@ -52,7 +52,7 @@ func tokenOriginKey(t *directory.OpaqueToken) []string {
 	return []string{t.Application, originIssued, signedKey(t.ExpiresAt)}
 }
 
-func tokenEvictionKey(t *directory.OpaqueToken) []string {
+func tokenEvictionKey(t *entity.OpaqueToken) []string {
 	if !t.Kind.FromLogin() {
 		return []string{""}
 	}
@@ -60,15 +60,15 @@ func tokenEvictionKey(t *directory.OpaqueToken) []string {
 }
 
 // evictionRank orders tokens by age, starting with those that were never renewed.
-func evictionRank(t *directory.OpaqueToken) int64 {
+func evictionRank(t *entity.OpaqueToken) int64 {
 	if t.RenewedAt != 0 {
-		return directory.NoExpiry + t.RenewedAt
+		return entity.NoExpiry + t.RenewedAt
 	}
 	return t.CreatedAt
 }
 
 func countToken(txn *memdb.Txn, table string, record any, by int) {
-	t := record.(*directory.OpaqueToken)
+	t := record.(*entity.OpaqueToken)
 	if t.Child != nil {
 		addToCounts(txn, countChildTokens, t.Tenant, t.Application, by)
 		return
@@ -82,14 +82,14 @@ func countToken(txn *memdb.Txn, table string, record any, by int) {
 
 func loginTokenLimit(txn *memdb.Txn) int {
 	if !since5(txn) {
-		return directory.LoginTokensMax
+		return entity.LoginTokensMax
 	}
-	return clusterSettingsOf(txn).Quota(directory.QuotaLoginTokens, directory.PerApplication)
+	return clusterSettingsOf(txn).Quota(entity.QuotaLoginTokens, entity.PerApplication)
 }
 
 // expiredTokens returns up to limit tokens that have expired at the given time, from an index that ends in the expiry.
-func expiredTokens(txn *memdb.Txn, at int64, limit int, index string, within ...any) (list []*directory.OpaqueToken) {
-	for t := range scan[directory.OpaqueToken](txn, tableTokens, index, directory.Span{}, within...) {
+func expiredTokens(txn *memdb.Txn, at int64, limit int, index string, within ...any) (list []*entity.OpaqueToken) {
+	for t := range scan[entity.OpaqueToken](txn, tableTokens, index, entity.Span{}, within...) {
 		if t.ExpiresAt > at || len(list) == limit {
 			break
 		}
@@ -99,7 +99,7 @@ func expiredTokens(txn *memdb.Txn, at int64, limit int, index string, within ...
 }
 
 // roomForToken returns the tokens to delete for a new one, or a rejection if a quota leaves no room.
-func roomForToken(txn *memdb.Txn, t *directory.OpaqueToken) ([]*directory.OpaqueToken, command.Outcome) {
+func roomForToken(txn *memdb.Txn, t *entity.OpaqueToken) ([]*entity.OpaqueToken, command.Outcome) {
 	v5, limit, percent := since5(txn), math.MaxInt, 100
 	if v5 {
 		limit = expiredTokensPerCommand
@@ -110,9 +110,9 @@ func roomForToken(txn *memdb.Txn, t *directory.OpaqueToken) ([]*directory.Opaque
 	full := logins >= loginTokenLimit(txn)
 	switch {
 	case !t.Kind.FromLogin():
-		issued := all[directory.OpaqueToken](txn, tableTokens, indexTokenOrigin+"_prefix", t.Application, originIssued)
-		issued = slices.DeleteFunc(issued, func(old *directory.OpaqueToken) bool { return old.ExpiresAt <= t.CreatedAt })
-		if len(issued) >= directory.IssuedTokensMax {
+		issued := all[entity.OpaqueToken](txn, tableTokens, indexTokenOrigin+"_prefix", t.Application, originIssued)
+		issued = slices.DeleteFunc(issued, func(old *entity.OpaqueToken) bool { return old.ExpiresAt <= t.CreatedAt })
+		if len(issued) >= entity.IssuedTokensMax {
 			return nil, rejection(fault.Conflict, "the application has too many opaque tokens")
 		}
 	case logins == 0:
@@ -122,7 +122,7 @@ func roomForToken(txn *memdb.Txn, t *directory.OpaqueToken) ([]*directory.Opaque
 		}
 	case full && len(expiredLogins) == 0:
 		obsolete = append(obsolete, tokenToEvict(txn, t.Application))
-	case logins >= directory.LoginTokensMax:
+	case logins >= entity.LoginTokensMax:
 		percent = loginPercent
 	default:
 		percent = fewLoginsPercent
@@ -134,7 +134,7 @@ func roomForToken(txn *memdb.Txn, t *directory.OpaqueToken) ([]*directory.Opaque
 }
 
 // roomInTokenQuotas is roomForToken for a token that may fill a percentage of the tenant's and the cluster's quotas.
-func roomInTokenQuotas(txn *memdb.Txn, t *directory.OpaqueToken, percent int) ([]*directory.OpaqueToken, command.Outcome) {
+func roomInTokenQuotas(txn *memdb.Txn, t *entity.OpaqueToken, percent int) ([]*entity.OpaqueToken, command.Outcome) {
 	out := checkQuotaShare(txn, tableTokens, t.Tenant, "", percent)
 	if out.Refused == 0 || !since5(txn) {
 		return nil, out
@@ -150,17 +150,17 @@ func roomInTokenQuotas(txn *memdb.Txn, t *directory.OpaqueToken, percent int) ([
 
 // tokenToEvict chooses a token of the client network that holds the most, so that a client that logs in repeatedly
 // displaces its own tokens. The application must have a login token.
-func tokenToEvict(txn *memdb.Txn, application string) *directory.OpaqueToken {
+func tokenToEvict(txn *memdb.Txn, application string) *entity.OpaqueToken {
 	network := first[recordCount](txn, tableRecordCounts, indexLargest+"_prefix", countLoginNetworks, application).creator
-	return first[directory.OpaqueToken](txn, tableTokens, indexTokenEviction+"_prefix", application, network)
+	return first[entity.OpaqueToken](txn, tableTokens, indexTokenEviction+"_prefix", application, network)
 }
 
 // tokenToEvictV4 is tokenToEvict for protocol version 4, which breaks ties by token ID.
-func tokenToEvictV4(txn *memdb.Txn, next *directory.OpaqueToken) *directory.OpaqueToken {
-	var candidates []pendingRecord[directory.OpaqueToken]
-	for _, t := range all[directory.OpaqueToken](txn, tableTokens, indexOwner+"_prefix", next.Tenant, next.Application) {
+func tokenToEvictV4(txn *memdb.Txn, next *entity.OpaqueToken) *entity.OpaqueToken {
+	var candidates []pendingRecord[entity.OpaqueToken]
+	for _, t := range all[entity.OpaqueToken](txn, tableTokens, indexOwner+"_prefix", next.Tenant, next.Application) {
 		if t.Kind.FromLogin() && t.ExpiresAt > next.CreatedAt {
-			candidates = append(candidates, pendingRecord[directory.OpaqueToken]{t, t.Name, evictionRank(t)})
+			candidates = append(candidates, pendingRecord[entity.OpaqueToken]{t, t.Name, evictionRank(t)})
 		}
 	}
 	return pickEviction(candidates, candidates[0].creator, len(candidates), len(candidates))

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // loginWorld returns a world at protocol version 5 whose application in ten-a has n login tokens from one network.
@@ -32,12 +32,12 @@ func loginFrom(network, name string, at int64) command.CreateOpaqueToken {
 }
 
 func TestLoginsNeitherEvictNorScan(t *testing.T) {
-	const n = directory.LoginTokensMax + 1
+	const n = entity.LoginTokensMax + 1
 	db := loginWorld(t, n)
 	if got := len(strings.Fields(usableTokens(NewView(db, 0)))); got != n+1 {
 		t.Fatalf("%d tokens remain of %d", got, n+1)
 	}
-	setQuota(db, directory.QuotaLoginTokens, directory.PerApplication, n+1)
+	setQuota(db, entity.QuotaLoginTokens, entity.PerApplication, n+1)
 	late := loginFrom("a", "after all have expired", statetest.ExpiryTime)
 	late.Token.ExpiresAt++
 	for i, c := range []command.Command{
@@ -57,7 +57,7 @@ func TestLoginsNeitherEvictNorScan(t *testing.T) {
 
 func TestEvictionOrder(t *testing.T) {
 	db := loginWorld(t, 0)
-	setQuota(db, directory.QuotaLoginTokens, directory.PerApplication, 5)
+	setQuota(db, entity.QuotaLoginTokens, entity.PerApplication, 5)
 	brief := loginFrom("c", "brief", 6)
 	brief.Token.ExpiresAt = 7
 	mustApply(t, db, loginFrom("a", "elsewhere", 1), loginFrom("b", "renewed", 2),
@@ -73,9 +73,9 @@ func TestEvictionOrder(t *testing.T) {
 
 // However many tokens other applications hold, an application that has a login token can replace it.
 func TestLoginsLeaveAReserve(t *testing.T) {
-	for held, share := range map[int]int{0: 10_000, 1: 9500, directory.LoginTokensMax: 8000} {
+	for held, share := range map[int]int{0: 10_000, 1: 9500, entity.LoginTokensMax: 8000} {
 		base := loginWorld(t, held)
-		for scope, tenant := range map[directory.QuotaScope]string{directory.PerTenant: "ten-a", directory.PerCluster: ""} {
+		for scope, tenant := range map[entity.QuotaScope]string{entity.PerTenant: "ten-a", entity.PerCluster: ""} {
 			for used, added := range map[int]int{share - 1: 1, share: 0, 10_001: 0} {
 				db := base.Snapshot()
 				setQuota(db, "tokens", scope, 10_000)
@@ -94,7 +94,7 @@ func TestLoginsReplaceExpiredTokensOfOthersFirst(t *testing.T) {
 	db, expired := loginWorld(t, 1), loginFrom("a", "expired", 1).Token
 	expired.Application, expired.ExpiresAt = "other", 2
 	edit(db, func(txn *memdb.Txn) { put(txn, tableTokens, &expired) })
-	setQuota(db, "tokens", directory.PerTenant, 3)
+	setQuota(db, "tokens", entity.PerTenant, 3)
 	mustApply(t, db, loginFrom("a", "new", 11))
 	if v := NewView(db, 0); usableTokens(v) != "0 new secret" || v.OpaqueToken(expired.Hash) != nil {
 		t.Errorf("usable tokens %q, expired token %v", usableTokens(v), v.OpaqueToken(expired.Hash))
@@ -104,7 +104,7 @@ func TestLoginsReplaceExpiredTokensOfOthersFirst(t *testing.T) {
 // The counts choose the token to evict, so a node that loaded a snapshot must have the same ones.
 func TestTokenCountsSurviveASnapshot(t *testing.T) {
 	db, loaded := loginWorld(t, 3), New()
-	setQuota(db, directory.QuotaLoginTokens, directory.PerApplication, 5)
+	setQuota(db, entity.QuotaLoginTokens, entity.PerApplication, 5)
 	mustApply(t, db, loginFrom("b", "revoked", 11), loginFrom("", "local", 12), loginFrom("c", "evicts", 13), revokeToken("revoked"))
 	edit(loaded, func(txn *memdb.Txn) {
 		if err := NewView(db, 0).EncodeItems(func(item []byte) error {

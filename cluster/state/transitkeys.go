@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -27,7 +27,7 @@ func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcom
 		ctx.Transit.DerivesKeyPairs() && !since5(txn) {
 		return transitKeyInvalid
 	}
-	if first[directory.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil {
+	if first[entity.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil {
 		return tenantNotFound
 	}
 	old := deletedTransitKey(txn, ctx.Tenant, ctx.Name)
@@ -48,7 +48,7 @@ func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcom
 }
 
 // addTransitKey validates and stores the records of a transit key whose name is free. ctx replaces c.Context.
-func addTransitKey(txn *memdb.Txn, ctx directory.Context, c command.CreateTransitKey) command.Outcome {
+func addTransitKey(txn *memdb.Txn, ctx entity.Context, c command.CreateTransitKey) command.Outcome {
 	o := c.Object
 	own := &c.Versions[len(c.Versions)-1]
 	if o != nil {
@@ -84,7 +84,7 @@ func addTransitKey(txn *memdb.Txn, ctx directory.Context, c command.CreateTransi
 }
 
 // checkTransitObject validates the named key of a new transit key.
-func checkTransitObject(txn *memdb.Txn, ctx *directory.Context, o *keys.Object, active *keys.Version) command.Outcome {
+func checkTransitObject(txn *memdb.Txn, ctx *entity.Context, o *keys.Object, active *keys.Version) command.Outcome {
 	if o.Validate() != nil || o.Tenant != ctx.Tenant || o.Name != ctx.Name || o.Context != ctx.Name ||
 		o.Algorithm != ctx.Transit.Type.Algorithm() || o.Protection != keys.Host || o.Disabled || o.Adopted ||
 		o.ActiveKey != active.ID || o.Versions != active.Number || o.MinimumVersion > active.Number {
@@ -96,7 +96,7 @@ func checkTransitObject(txn *memdb.Txn, ctx *directory.Context, o *keys.Object, 
 // checkTransitVersions validates consecutive new versions of a transit key, of which the first has the given number.
 // The named key o is nil for a symmetric key type.
 func checkTransitVersions(
-	txn *memdb.Txn, ctx *directory.Context, o *keys.Object, list []keys.Version, number uint32,
+	txn *memdb.Txn, ctx *entity.Context, o *keys.Object, list []keys.Version, number uint32,
 ) command.Outcome {
 	seen := map[string]bool{}
 	for i, v := range list {
@@ -111,7 +111,7 @@ func checkTransitVersions(
 		switch {
 		case o != nil:
 			out = checkNewObjectVersion(txn, o, &v, number)
-		case v.Imported && v.TransitFormat && ctx.Format == directory.FormatTransit:
+		case v.Imported && v.TransitFormat && ctx.Format == entity.FormatTransit:
 			out = checkNewActiveVersion(txn, &v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number)
 		default:
 			out = checkNewVersion(txn, ctx, &v, number)
@@ -132,8 +132,8 @@ func putVersions(txn *memdb.Txn, list []keys.Version) {
 
 // transitKeyOf returns the records of a transit key that has not been deleted. The named key is nil for a symmetric key
 // type.
-func transitKeyOf(txn *memdb.Txn, tenant, name string) (*directory.Context, *keys.Object, command.Outcome) {
-	ctx := first[directory.Context](txn, tableContexts, indexID, tenant, name)
+func transitKeyOf(txn *memdb.Txn, tenant, name string) (*entity.Context, *keys.Object, command.Outcome) {
+	ctx := first[entity.Context](txn, tableContexts, indexID, tenant, name)
 	switch {
 	case ctx == nil || ctx.Transit == nil || ctx.Transit.Deleted:
 		return nil, nil, transitKeyNotFound
@@ -179,7 +179,7 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 			namedKeyNumbers(n).raiseFloor(c.Minimum)
 		})
 	}
-	return replace(txn, tableContexts, ctx, func(n *directory.Context) {
+	return replace(txn, tableContexts, ctx, func(n *entity.Context) {
 		n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)
 		contextNumbers(n).raiseFloor(c.Minimum)
 	})
@@ -189,7 +189,7 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 // versions. The source of an import dictates the numbers, so such versions are added, but only for decryption. Numbers
 // are reserved only from protocol version 5 on.
 func checkGapVersions(
-	txn *memdb.Txn, ctx *directory.Context, o *keys.Object, list []keys.Version, newest uint32,
+	txn *memdb.Txn, ctx *entity.Context, o *keys.Object, list []keys.Version, newest uint32,
 ) ([]keys.Version, command.Outcome) {
 	tenant, previous := (&View{txn: txn}).Tenant(ctx.Tenant), uint32(0)
 	for ; len(list) > 0; list = list[1:] {
@@ -210,7 +210,7 @@ func checkGapVersions(
 }
 
 func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.Outcome {
-	before := first[directory.Context](txn, tableContexts, indexID, c.Tenant, c.Context)
+	before := first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Context)
 	if before == nil || before.TransitDeleted() {
 		return transitKeyNotFound
 	}
@@ -252,7 +252,7 @@ func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.
 }
 
 // configureTransitProperties applies the settings that are stored in ctx.Transit, and reports whether they are valid.
-func configureTransitProperties(ctx *directory.Context, c command.ConfigureTransitKey, newest uint32) bool {
+func configureTransitProperties(ctx *entity.Context, c command.ConfigureTransitKey, newest uint32) bool {
 	if ctx.Transit == nil {
 		return c.DeletionAllowed == nil && c.MinEncryption == nil && c.RotationSeconds == 0
 	}
@@ -270,7 +270,7 @@ func configureTransitProperties(ctx *directory.Context, c command.ConfigureTrans
 }
 
 // editTransitKey gives ctx its own copy of its transit properties and returns that copy.
-func editTransitKey(ctx *directory.Context) *directory.TransitKey {
+func editTransitKey(ctx *entity.Context) *entity.TransitKey {
 	t := *ctx.Transit
 	ctx.Transit = &t
 	return &t
@@ -299,11 +299,11 @@ func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcom
 			n.DestroyAt, n.Reason = c.At+c.Wait, cmp.Or(n.Reason, transitDeletionReason)
 		})
 	}
-	return replace(txn, tableContexts, ctx, func(n *directory.Context) { editTransitKey(n).Deleted = true })
+	return replace(txn, tableContexts, ctx, func(n *entity.Context) { editTransitKey(n).Deleted = true })
 }
 
 // trimTransitKey schedules the destruction of the versions below c.Below. The named key is nil for a symmetric key type.
-func trimTransitKey(txn *memdb.Txn, ctx *directory.Context, o *keys.Object, c command.DeleteTransitKey) command.Outcome {
+func trimTransitKey(txn *memdb.Txn, ctx *entity.Context, o *keys.Object, c command.DeleteTransitKey) command.Outcome {
 	minimum, object := ctx.MinimumVersion, ""
 	if o != nil {
 		minimum, object = o.MinimumVersion, o.Name
@@ -323,17 +323,17 @@ func trimTransitKey(txn *memdb.Txn, ctx *directory.Context, o *keys.Object, c co
 
 // ofTransitKey reports whether a version in the context of a transit key belongs to that key, and not to a named key that
 // only shares the context.
-func ofTransitKey(c *directory.Context, v *keys.Version) bool {
+func ofTransitKey(c *entity.Context, v *keys.Version) bool {
 	return v.Object == "" || v.Object == c.Name && !c.Transit.Type.Symmetric()
 }
 
 // undeleteTransitKey makes a deleted transit key visible again after the destruction of its version v was canceled.
 func undeleteTransitKey(txn *memdb.Txn, v *keys.Version) {
-	ctx := first[directory.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
+	ctx := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
 	if ctx == nil || !ctx.TransitDeleted() || v.Object != "" && v.Object != ctx.Name {
 		return
 	}
-	replace(txn, tableContexts, ctx, func(n *directory.Context) {
+	replace(txn, tableContexts, ctx, func(n *entity.Context) {
 		t := editTransitKey(n)
 		t.Deleted, t.DeletionAllowed = false, false
 	})
@@ -341,7 +341,7 @@ func undeleteTransitKey(txn *memdb.Txn, v *keys.Version) {
 
 // checkTransitVersion checks that a new version's transit properties fit its context.
 func checkTransitVersion(txn *memdb.Txn, v *keys.Version) command.Outcome {
-	ctx := first[directory.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
+	ctx := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
 	switch {
 	case v.NeedsVersion4() && !since4(txn):
 		return rejection(fault.Malformed, "the key version is not valid")

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -26,10 +26,10 @@ func importedVersions(from, to uint32) (list []keys.Version) {
 }
 
 func importedTransitKey(from, to uint32) command.CreateTransitKey {
-	return command.CreateTransitKey{Versions: importedVersions(from, to), Context: directory.Context{
-		Tenant: "ten-c", Name: "K", Algorithm: algs.AES256GCM, Format: directory.FormatTransit, Derivation: directory.Salted,
-		Status: directory.Enabled, ActiveKey: statetest.KeyID("K", int(to)), Versions: to,
-		Transit: &directory.TransitKey{Type: directory.TransitAES256, DeletionAllowed: true},
+	return command.CreateTransitKey{Versions: importedVersions(from, to), Context: entity.Context{
+		Tenant: "ten-c", Name: "K", Algorithm: algs.AES256GCM, Format: entity.FormatTransit, Derivation: entity.Salted,
+		Status: entity.Enabled, ActiveKey: statetest.KeyID("K", int(to)), Versions: to,
+		Transit: &entity.TransitKey{Type: entity.TransitAES256, DeletionAllowed: true},
 	}}
 }
 
@@ -81,7 +81,7 @@ func TestTransitFieldsNeedVersion4(t *testing.T) {
 		requireRefused(t, old, c, fault.Malformed)
 		mustApply(t, db, c)
 	}
-	requireRefused(t, old, command.ChangeSettings{Tenant: "ten-c", Settings: directory.Settings{Revision: 1, ForbidTransitFormat: true}}, fault.Conflict)
+	requireRefused(t, old, command.ChangeSettings{Tenant: "ten-c", Settings: entity.Settings{Revision: 1, ForbidTransitFormat: true}}, fault.Conflict)
 }
 
 func TestRestoreKeepsTransitRestrictions(t *testing.T) {
@@ -93,7 +93,7 @@ func TestRestoreKeepsTransitRestrictions(t *testing.T) {
 		t.Errorf("the restore changed a message count that it knows, or lost the HMAC key: %+v", v)
 	}
 	mustApply(t, db, command.DeleteTransitKey{Tenant: "ten-c", Name: "K", At: 100, Wait: 100},
-		command.ChangeSettings{Tenant: "ten-c", Settings: directory.Settings{Revision: 1, ForbidTransitFormat: true}})
+		command.ChangeSettings{Tenant: "ten-c", Settings: entity.Settings{Revision: 1, ForbidTransitFormat: true}})
 	restored = mustRestore(before, NewView(db, 60), 5000).Tenant("ten-c")
 	if !restored.Context("K").TransitDeleted() || restored.VersionNumbered("K", "", 5).DestroyAt != 200 ||
 		!restored.Record().EffectiveSettings().ForbidTransitFormat {
@@ -142,7 +142,7 @@ func TestApprovedTransitDeletionWaitsFromTheApprovalSinceVersion5(t *testing.T) 
 		for i := range key.Versions {
 			key.Versions[i].Tenant = "ten-a"
 		}
-		request := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey,
+		request := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, entity.ActionDestroyKey,
 			command.DeleteTransitKey{Tenant: "ten-a", Name: "K", At: 1, Wait: 100})
 		first, second := approveFirst(2), approveFirst(3)
 		first.ID, second.ID = "approval_2", "approval_2"

@@ -7,12 +7,12 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // From protocol version 5 on, a new transit key can take the name of a deleted one, which is then set aside: it moves to
-// its directory.Context.AsideName. Grants, other named keys and imported upstream keys stay with the name. Policies and
+// its entity.Context.AsideName. Grants, other named keys and imported upstream keys stay with the name. Policies and
 // budget limits apply to both keys.
 
 var (
@@ -21,15 +21,15 @@ var (
 )
 
 // deletedTransitKey returns the deleted transit key that a new key with the name would replace, or nil.
-func deletedTransitKey(txn *memdb.Txn, tenant, name string) *directory.Context {
-	if c := first[directory.Context](txn, tableContexts, indexID, tenant, name); c != nil && c.TransitDeleted() && since5(txn) {
+func deletedTransitKey(txn *memdb.Txn, tenant, name string) *entity.Context {
+	if c := first[entity.Context](txn, tableContexts, indexID, tenant, name); c != nil && c.TransitDeleted() && since5(txn) {
 		return c
 	}
 	return nil
 }
 
 // ownNamedKey returns the named key of a transit key whose type is not symmetric, and otherwise nil.
-func ownNamedKey(txn *memdb.Txn, c *directory.Context) *keys.Object {
+func ownNamedKey(txn *memdb.Txn, c *entity.Context) *keys.Object {
 	o := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Name)
 	if o == nil || o.Context != c.Name || c.Transit == nil || c.Transit.Type.Symmetric() {
 		return nil
@@ -38,7 +38,7 @@ func ownNamedKey(txn *memdb.Txn, c *directory.Context) *keys.Object {
 }
 
 // ownVersions returns the versions of a context's own key and of its ownNamedKey.
-func ownVersions(txn *memdb.Txn, c *directory.Context) []*keys.Version {
+func ownVersions(txn *memdb.Txn, c *entity.Context) []*keys.Version {
 	tenant := (&View{txn: txn}).Tenant(c.Tenant)
 	if ownNamedKey(txn, c) == nil {
 		return tenant.ContextVersions(c.Name)
@@ -52,14 +52,14 @@ func nameIsFree(txn *memdb.Txn, tenant, name string) bool {
 }
 
 // outOfService reports whether an administrator has disabled a transit key or suspended one of its versions.
-func outOfService(txn *memdb.Txn, c *directory.Context) bool {
+func outOfService(txn *memdb.Txn, c *entity.Context) bool {
 	o := ownNamedKey(txn, c)
-	return c.Status != directory.Enabled || o != nil && o.Disabled ||
+	return c.Status != entity.Enabled || o != nil && o.Disabled ||
 		slices.ContainsFunc(ownVersions(txn, c), func(v *keys.Version) bool { return v.State == keys.Suspended })
 }
 
 // checkSetAside checks that a transit key may leave its name to another.
-func checkSetAside(txn *memdb.Txn, c *directory.Context) command.Outcome {
+func checkSetAside(txn *memdb.Txn, c *entity.Context) command.Outcome {
 	switch {
 	case outOfService(txn, c):
 		return rejection(fault.KeyState, "the deleted key with this name is disabled or suspended; ask an administrator to lift that")
@@ -71,9 +71,9 @@ func checkSetAside(txn *memdb.Txn, c *directory.Context) command.Outcome {
 
 // claimTransitName checks that a new transit key can have its name. If it replaces the deleted key "old", claimTransitName
 // also gives it that key's administrative settings. It writes nothing.
-func claimTransitName(txn *memdb.Txn, c, old *directory.Context) command.Outcome {
+func claimTransitName(txn *memdb.Txn, c, old *entity.Context) command.Outcome {
 	switch {
-	case directory.IsAsideName(c.Name) && since5(txn):
+	case entity.IsAsideName(c.Name) && since5(txn):
 		return asideNameUsed
 	case old == nil && nameIsFree(txn, c.Tenant, c.Name):
 		return accepted
@@ -91,7 +91,7 @@ func claimTransitName(txn *memdb.Txn, c, old *directory.Context) command.Outcome
 
 // renameKey moves a context with its own named key and versions to a free name, and returns the new record. The stamps
 // stay, because a restore compares a key with itself under either name.
-func renameKey(txn *memdb.Txn, c *directory.Context, name string) *directory.Context {
+func renameKey(txn *memdb.Txn, c *entity.Context, name string) *entity.Context {
 	former := func(original string) string {
 		if original == name {
 			return ""
@@ -129,10 +129,10 @@ func releaseErasedKey(txn *memdb.Txn, tenant, name string) {
 			return
 		}
 	}
-	var settings directory.Context
+	var settings entity.Context
 	settings.InheritSettings(c)
-	customized := !bytes.Equal(encodedRecord(&settings), encodedRecord(&directory.Context{Status: directory.Enabled}))
+	customized := !bytes.Equal(encodedRecord(&settings), encodedRecord(&entity.Context{Status: entity.Enabled}))
 	if c.FormerName == "" && (customized || outOfService(txn, c)) || removeEmptyContext(txn, c).Refused != 0 {
-		amend(txn, tableContexts, c, func(n *directory.Context) { editTransitKey(n).CreatedBy = "" })
+		amend(txn, tableContexts, c, func(n *entity.Context) { editTransitKey(n).CreatedBy = "" })
 	}
 }

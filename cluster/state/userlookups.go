@@ -3,11 +3,11 @@ package state
 import (
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func privilegedKey(u *directory.User) []string {
-	if !u.Administers() && !u.Has(directory.Operator) && len(directory.Recoveries(u.Controls)) == 0 {
+func privilegedKey(u *entity.User) []string {
+	if !u.Administers() && !u.Has(entity.Operator) && len(entity.Recoveries(u.Controls)) == 0 {
 		return notIndexed
 	}
 	return []string{u.Tenant, u.Name}
@@ -15,24 +15,24 @@ func privilegedKey(u *directory.User) []string {
 
 // PrivilegedUsers returns the tenant's owners, administrators and operators, and the users whose accounts derive from an
 // access recovery, in order of name.
-func (t *TenantView) PrivilegedUsers() []*directory.User {
-	return all[directory.User](t.view.txn, tableUsers, indexPrivileged, t.id)
+func (t *TenantView) PrivilegedUsers() []*entity.User {
+	return all[entity.User](t.view.txn, tableUsers, indexPrivileged, t.id)
 }
 
-func localNameKey(u *directory.User) []string {
+func localNameKey(u *entity.User) []string {
 	if u.Issuer != "" {
 		return notIndexed
 	}
-	return []string{u.Tenant, directory.FoldName(u.Name)}
+	return []string{u.Tenant, entity.FoldName(u.Name)}
 }
 
 // LocalUsersNamed returns the tenant's users who have no account at an identity provider or directory, and whose names
-// equal the given one after directory.FoldName. Rules must not call it, because Unicode tables differ between releases.
-func (t *TenantView) LocalUsersNamed(name string) []*directory.User {
+// equal the given one after entity.FoldName. Rules must not call it, because Unicode tables differ between releases.
+func (t *TenantView) LocalUsersNamed(name string) []*entity.User {
 	if strings.Contains(name, "\x00") { // it could match the primary key that follows the name in the index
 		return nil
 	}
-	return all[directory.User](t.view.txn, tableUsers, indexLocal, t.id, directory.FoldName(name))
+	return all[entity.User](t.view.txn, tableUsers, indexLocal, t.id, entity.FoldName(name))
 }
 
 // UserCount returns the number of the tenant's users.

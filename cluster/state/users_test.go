@@ -9,14 +9,14 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func rolesOf(n int, roles ...directory.Role) command.SetUserRoles {
+func rolesOf(n int, roles ...entity.Role) command.SetUserRoles {
 	return command.SetUserRoles{Tenant: "ten-a", User: statetest.UserID("ten-a", n), Roles: roles}
 }
 
-func statusOf(n int, s directory.Status) command.SetUserStatus {
+func statusOf(n int, s entity.Status) command.SetUserStatus {
 	return command.SetUserStatus{Tenant: "ten-a", User: statetest.UserID("ten-a", n), Status: s}
 }
 
@@ -25,44 +25,44 @@ func deletionOf(n int) command.DeleteUser {
 }
 
 func TestUsersRefuse(t *testing.T) {
-	fresh := statetest.User("ten-a", 9, directory.Viewer)
-	with := func(f func(*directory.User)) command.Command {
+	fresh := statetest.User("ten-a", 9, entity.Viewer)
+	with := func(f func(*entity.User)) command.Command {
 		return statetest.Changed(fresh, func(c *command.CreateUser) { f(&c.User) })
 	}
 	const unknown, owner = "user does not exist", "no owner left"
 	one := []command.Command{deletionOf(2)} // one owner is left
-	disabled := []command.Command{statusOf(2, directory.Disabled)}
+	disabled := []command.Command{statusOf(2, entity.Disabled)}
 	hers := statetest.UserID("ten-b", 1)
 	password := func(user, password string) command.SetPassword {
 		return command.SetPassword{Tenant: "ten-a", User: user, Password: password}
 	}
 	assertRejections(t, map[string]rejectionCase{
-		"create: no roles":           {with(func(u *directory.User) { u.Roles = nil }), fault.Malformed, "roles are not valid", nil},
-		"create: unknown role":       {with(func(u *directory.User) { u.Roles = []directory.Role{"king"} }), fault.Malformed, "roles are not valid", nil},
-		"create: role twice":         {with(func(u *directory.User) { u.Roles = []directory.Role{directory.Viewer, directory.Viewer} }), fault.Malformed, "roles are not valid", nil},
-		"create: long name":          {with(func(u *directory.User) { u.Name = strings.Repeat("n", directory.UserNameMax+1) }), fault.Malformed, "too long", nil},
-		"create: long address":       {with(func(u *directory.User) { u.Email = strings.Repeat("n", directory.EmailMax+1) }), fault.Malformed, "too long", nil},
-		"create: issuer alone":       {with(func(u *directory.User) { u.Issuer = statetest.IssuerOne }), fault.Malformed, "at an identity provider", nil},
-		"create: subject alone":      {with(func(u *directory.User) { u.Subject = statetest.SubjectOne }), fault.Malformed, "at an identity provider", nil},
-		"create: zero in issuer":     {with(func(u *directory.User) { u.Issuer, u.Subject = "i\x00", "s" }), fault.Malformed, "at an identity provider", nil},
-		"create: zero in subject":    {with(func(u *directory.User) { u.Issuer, u.Subject = "i", "s\x00" }), fault.Malformed, "at an identity provider", nil},
-		"create: used identity":      {with(func(u *directory.User) { u.Issuer, u.Subject = statetest.IssuerOne, statetest.SubjectOne }), fault.Conflict, "name at the identity provider exists", nil},
-		"create: two ways in":        {with(func(u *directory.User) { u.Issuer, u.Subject, u.Password = statetest.IssuerOne, "s", "$x" }), fault.Malformed, "and has a password", nil},
-		"create: tenant, zero":       {with(func(u *directory.User) { u.Tenant = "t\x00" }), fault.NotFound, "tenant does not exist", nil},
-		"create: name, zero":         {with(func(u *directory.User) { u.Name = "n\x00" }), fault.Malformed, "no valid id or name", nil},
-		"roles: unknown user":        {rolesOf(99, directory.Owner), fault.NotFound, unknown, nil},
-		"roles: user of ten-b":       {command.SetUserRoles{Tenant: "ten-a", User: hers, Roles: []directory.Role{directory.Owner}}, fault.NotFound, unknown, nil},
+		"create: no roles":           {with(func(u *entity.User) { u.Roles = nil }), fault.Malformed, "roles are not valid", nil},
+		"create: unknown role":       {with(func(u *entity.User) { u.Roles = []entity.Role{"king"} }), fault.Malformed, "roles are not valid", nil},
+		"create: role twice":         {with(func(u *entity.User) { u.Roles = []entity.Role{entity.Viewer, entity.Viewer} }), fault.Malformed, "roles are not valid", nil},
+		"create: long name":          {with(func(u *entity.User) { u.Name = strings.Repeat("n", entity.UserNameMax+1) }), fault.Malformed, "too long", nil},
+		"create: long address":       {with(func(u *entity.User) { u.Email = strings.Repeat("n", entity.EmailMax+1) }), fault.Malformed, "too long", nil},
+		"create: issuer alone":       {with(func(u *entity.User) { u.Issuer = statetest.IssuerOne }), fault.Malformed, "at an identity provider", nil},
+		"create: subject alone":      {with(func(u *entity.User) { u.Subject = statetest.SubjectOne }), fault.Malformed, "at an identity provider", nil},
+		"create: zero in issuer":     {with(func(u *entity.User) { u.Issuer, u.Subject = "i\x00", "s" }), fault.Malformed, "at an identity provider", nil},
+		"create: zero in subject":    {with(func(u *entity.User) { u.Issuer, u.Subject = "i", "s\x00" }), fault.Malformed, "at an identity provider", nil},
+		"create: used identity":      {with(func(u *entity.User) { u.Issuer, u.Subject = statetest.IssuerOne, statetest.SubjectOne }), fault.Conflict, "name at the identity provider exists", nil},
+		"create: two ways in":        {with(func(u *entity.User) { u.Issuer, u.Subject, u.Password = statetest.IssuerOne, "s", "$x" }), fault.Malformed, "and has a password", nil},
+		"create: tenant, zero":       {with(func(u *entity.User) { u.Tenant = "t\x00" }), fault.NotFound, "tenant does not exist", nil},
+		"create: name, zero":         {with(func(u *entity.User) { u.Name = "n\x00" }), fault.Malformed, "no valid id or name", nil},
+		"roles: unknown user":        {rolesOf(99, entity.Owner), fault.NotFound, unknown, nil},
+		"roles: user of ten-b":       {command.SetUserRoles{Tenant: "ten-a", User: hers, Roles: []entity.Role{entity.Owner}}, fault.NotFound, unknown, nil},
 		"roles: none":                {rolesOf(3), fault.Malformed, "roles are not valid", nil},
 		"roles: unknown":             {rolesOf(3, "king"), fault.Malformed, "roles are not valid", nil},
-		"roles: twice":               {rolesOf(3, directory.Admin, directory.Admin), fault.Malformed, "roles are not valid", nil},
-		"roles: last owner":          {rolesOf(1, directory.Admin), fault.Conflict, owner, one},
-		"roles: last enabled owner":  {rolesOf(1, directory.Admin), fault.Conflict, owner, disabled},
-		"roles: both at once":        {rolesOf(1, directory.Admin), fault.Conflict, owner, []command.Command{rolesOf(2, directory.Admin)}},
-		"status: unknown user":       {statusOf(99, directory.Enabled), fault.NotFound, unknown, nil},
-		"status: user of ten-b":      {command.SetUserStatus{Tenant: "ten-a", User: hers, Status: directory.Disabled}, fault.NotFound, unknown, nil},
-		"status: none":               {statusOf(3, directory.StatusUnknown), fault.Malformed, "status is unknown", nil},
-		"status: last owner":         {statusOf(1, directory.Disabled), fault.Conflict, owner, one},
-		"status: last enabled owner": {statusOf(1, directory.Disabled), fault.Conflict, owner, disabled},
+		"roles: twice":               {rolesOf(3, entity.Admin, entity.Admin), fault.Malformed, "roles are not valid", nil},
+		"roles: last owner":          {rolesOf(1, entity.Admin), fault.Conflict, owner, one},
+		"roles: last enabled owner":  {rolesOf(1, entity.Admin), fault.Conflict, owner, disabled},
+		"roles: both at once":        {rolesOf(1, entity.Admin), fault.Conflict, owner, []command.Command{rolesOf(2, entity.Admin)}},
+		"status: unknown user":       {statusOf(99, entity.Enabled), fault.NotFound, unknown, nil},
+		"status: user of ten-b":      {command.SetUserStatus{Tenant: "ten-a", User: hers, Status: entity.Disabled}, fault.NotFound, unknown, nil},
+		"status: none":               {statusOf(3, entity.StatusUnknown), fault.Malformed, "status is unknown", nil},
+		"status: last owner":         {statusOf(1, entity.Disabled), fault.Conflict, owner, one},
+		"status: last enabled owner": {statusOf(1, entity.Disabled), fault.Conflict, owner, disabled},
 		"delete: unknown user":       {deletionOf(99), fault.NotFound, unknown, nil},
 		"delete: user of ten-b":      {command.DeleteUser{Tenant: "ten-a", User: hers}, fault.NotFound, unknown, nil},
 		"delete: last owner":         {deletionOf(1), fault.Conflict, owner, one},
@@ -74,8 +74,8 @@ func TestUsersRefuse(t *testing.T) {
 		"sessions: unknown user":     {command.EndSessions{Tenant: "ten-a", User: statetest.UserID("ten-a", 99)}, fault.NotFound, unknown, nil},
 		"sessions: user of ten-b":    {command.EndSessions{Tenant: "ten-a", User: hers}, fault.NotFound, unknown, nil},
 		"session: no hash":           {statetest.NewSession("ten-a", statetest.UserID("ten-a", 3), 0, 10, 20), fault.Malformed, "no hash", nil},
-		"session: user disabled":     {statetest.NewSession("ten-a", statetest.UserID("ten-a", 3), 99, 10, 20), fault.Unauthenticated, "is disabled", []command.Command{statusOf(3, directory.Disabled)}},
-		"session: tenant disabled":   {statetest.NewSession("ten-a", statetest.UserID("ten-a", 3), 99, 10, 20), fault.Unauthenticated, "is disabled", []command.Command{command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled}}},
+		"session: user disabled":     {statetest.NewSession("ten-a", statetest.UserID("ten-a", 3), 99, 10, 20), fault.Unauthenticated, "is disabled", []command.Command{statusOf(3, entity.Disabled)}},
+		"session: tenant disabled":   {statetest.NewSession("ten-a", statetest.UserID("ten-a", 3), 99, 10, 20), fault.Unauthenticated, "is disabled", []command.Command{command.SetTenantStatus{Tenant: "ten-a", Status: entity.Disabled}}},
 	})
 }
 
@@ -83,8 +83,8 @@ func TestUsersRefuse(t *testing.T) {
 // authorized earlier, so that one owner remains.
 func TestOwnersRace(t *testing.T) {
 	for name, each := range map[string]func(n int) command.Command{
-		"roles":  func(n int) command.Command { return rolesOf(n, directory.Viewer) },
-		"status": func(n int) command.Command { return statusOf(n, directory.Disabled) },
+		"roles":  func(n int) command.Command { return rolesOf(n, entity.Viewer) },
+		"status": func(n int) command.Command { return statusOf(n, entity.Disabled) },
 		"delete": func(n int) command.Command { return deletionOf(n) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -109,21 +109,21 @@ func TestOwnersRace(t *testing.T) {
 
 func TestUserRolesAndStatus(t *testing.T) {
 	db := world(t)
-	get := func(n int) directory.User { return *tenantA(db).User(statetest.UserID("ten-a", n)) }
+	get := func(n int) entity.User { return *tenantA(db).User(statetest.UserID("ten-a", n)) }
 	first := get(3)
-	mustApply(t, db, rolesOf(3, directory.Owner, directory.Auditor))
+	mustApply(t, db, rolesOf(3, entity.Owner, entity.Auditor))
 	want := first
-	want.Roles, want.Revision = []directory.Role{directory.Owner, directory.Auditor}, 1
+	want.Roles, want.Revision = []entity.Role{entity.Owner, entity.Auditor}, 1
 	if !reflect.DeepEqual(get(3), want) {
 		t.Fatalf("%+v", get(3))
 	}
 	// With a third owner, the others can be removed one by one, and the remaining owner's roles can change.
-	mustApply(t, db, statusOf(1, directory.Disabled), rolesOf(2, directory.Viewer), rolesOf(3, directory.Owner))
-	if u := get(1); u.Status != directory.Disabled || u.Revision != 1 {
+	mustApply(t, db, statusOf(1, entity.Disabled), rolesOf(2, entity.Viewer), rolesOf(3, entity.Owner))
+	if u := get(1); u.Status != entity.Disabled || u.Revision != 1 {
 		t.Fatalf("%+v", u)
 	}
 	// A disabled owner does not count as an owner, and can be demoted and deleted.
-	mustApply(t, db, rolesOf(1, directory.Viewer), statusOf(1, directory.Enabled), deletionOf(1))
+	mustApply(t, db, rolesOf(1, entity.Viewer), statusOf(1, entity.Enabled), deletionOf(1))
 	if tenantA(db).User(statetest.UserID("ten-a", 1)) != nil || tenantA(db).UserNamed(first.Name) == nil {
 		t.Fatal("the wrong user is gone")
 	}
@@ -138,16 +138,16 @@ func TestUserRolesAndStatus(t *testing.T) {
 func TestOwnersThatDoNotCount(t *testing.T) {
 	db := world(t)
 	sleeping := statetest.NewUser("ten-z", "usr-owner")
-	sleeping.User.Status = directory.Disabled
-	mustApply(t, db, statetest.NewTenant("ten-z"), sleeping, statetest.User("ten-z", 5, directory.Viewer),
-		command.SetUserRoles{Tenant: "ten-z", User: statetest.UserID("ten-z", 5), Roles: []directory.Role{directory.Admin}},
-		command.SetUserStatus{Tenant: "ten-z", User: statetest.UserID("ten-z", 5), Status: directory.Disabled},
+	sleeping.User.Status = entity.Disabled
+	mustApply(t, db, statetest.NewTenant("ten-z"), sleeping, statetest.User("ten-z", 5, entity.Viewer),
+		command.SetUserRoles{Tenant: "ten-z", User: statetest.UserID("ten-z", 5), Roles: []entity.Role{entity.Admin}},
+		command.SetUserStatus{Tenant: "ten-z", User: statetest.UserID("ten-z", 5), Status: entity.Disabled},
 		command.DeleteUser{Tenant: "ten-z", User: statetest.UserID("ten-z", 5)},
-		command.SetUserRoles{Tenant: "ten-z", User: "usr-owner", Roles: []directory.Role{directory.Admin}},
-		command.SetUserRoles{Tenant: "ten-z", User: "usr-owner", Roles: []directory.Role{directory.Owner}},
+		command.SetUserRoles{Tenant: "ten-z", User: "usr-owner", Roles: []entity.Role{entity.Admin}},
+		command.SetUserRoles{Tenant: "ten-z", User: "usr-owner", Roles: []entity.Role{entity.Owner}},
 		command.DeleteUser{Tenant: "ten-z", User: "usr-owner"},
-		deletionOf(2), statusOf(1, directory.Enabled), rolesOf(1, directory.Owner, directory.Auditor))
-	if len(NewView(db, 0).Tenant("ten-z").Users()) != 0 || !tenantA(db).User(statetest.UserID("ten-a", 1)).Has(directory.Auditor) {
+		deletionOf(2), statusOf(1, entity.Enabled), rolesOf(1, entity.Owner, entity.Auditor))
+	if len(NewView(db, 0).Tenant("ten-z").Users()) != 0 || !tenantA(db).User(statetest.UserID("ten-a", 1)).Has(entity.Auditor) {
 		t.Fatal("somebody stays who had to go, or has not the roles that he was given")
 	}
 }
@@ -161,7 +161,7 @@ func TestSessionsAreRevoked(t *testing.T) {
 		keeps   bool // the user's second session survives
 		enabled bool // the user can still redeem a device login
 	}{
-		"disabled":           {statusOf(1, directory.Disabled), false, false},
+		"disabled":           {statusOf(1, entity.Disabled), false, false},
 		"deleted":            {deletionOf(1), false, false},
 		"password":           {command.SetPassword{Tenant: "ten-a", User: own, Password: "$x"}, false, true},
 		"password, keep one": {command.SetPassword{Tenant: "ten-a", User: own, Password: "$x", Keep: statetest.CodeHash(9, 1)}, true, true},
@@ -187,7 +187,7 @@ func TestSessionsAreRevoked(t *testing.T) {
 		})
 	}
 	db := world(t)
-	mustApply(t, db, statusOf(1, directory.Enabled), rolesOf(1, directory.Owner), command.EndSession{Hash: statetest.CodeHash(1, 5)}, command.EndSession{Hash: statetest.CodeHash(1, 5)})
+	mustApply(t, db, statusOf(1, entity.Enabled), rolesOf(1, entity.Owner), command.EndSession{Hash: statetest.CodeHash(1, 5)}, command.EndSession{Hash: statetest.CodeHash(1, 5)})
 	v := NewView(db, 0)
 	if v.Session(statetest.CodeHash(1, 1)) == nil || v.Session(statetest.CodeHash(1, 5)) != nil || v.Device(statetest.CodeHash(1, 4)) == nil {
 		t.Fatal("a session ended that nothing ended, or one stays")
@@ -222,7 +222,7 @@ func TestTouchSession(t *testing.T) {
 func TestSessionOfAUserWithoutTenant(t *testing.T) {
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
-		drop(txn, tableTenants, first[directory.Tenant](txn, tableTenants, indexID, "ten-a"))
+		drop(txn, tableTenants, first[entity.Tenant](txn, tableTenants, indexID, "ten-a"))
 	})
 	if out := applyAll(t, db, statetest.NewSession("ten-a", statetest.UserID("ten-a", 3), 99, 10, 20))[0]; out.Refused != fault.Unauthenticated {
 		t.Fatalf("%+v", out)

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -41,23 +41,23 @@ func (v *View) CountVisits(n *atomic.Int64) { v.txn.CountVisits(n) }
 func (v *View) Applied() uint64 { return v.applied }
 
 // Cluster returns the cluster record, or nil before the cluster is created.
-func (v *View) Cluster() *directory.Cluster {
-	return first[directory.Cluster](v.txn, tableCluster, indexID, "")
+func (v *View) Cluster() *entity.Cluster {
+	return first[entity.Cluster](v.txn, tableCluster, indexID, "")
 }
 
 // Application returns an application of any tenant.
-func (v *View) Application(id string) *directory.Application {
-	return first[directory.Application](v.txn, tableApplications, indexID, id)
+func (v *View) Application(id string) *entity.Application {
+	return first[entity.Application](v.txn, tableApplications, indexID, id)
 }
 
 // RefreshFamily returns a refresh token family of any tenant.
-func (v *View) RefreshFamily(id string) *directory.RefreshFamily {
-	return first[directory.RefreshFamily](v.txn, tableRefresh, indexID, id)
+func (v *View) RefreshFamily(id string) *entity.RefreshFamily {
+	return first[entity.RefreshFamily](v.txn, tableRefresh, indexID, id)
 }
 
 // Session returns the session whose token has this SHA-256.
-func (v *View) Session(hash [32]byte) *directory.Session {
-	return first[directory.Session](v.txn, tableSessions, indexID, string(hash[:]))
+func (v *View) Session(hash [32]byte) *entity.Session {
+	return first[entity.Session](v.txn, tableSessions, indexID, string(hash[:]))
 }
 
 // LegacyMasters returns the number of imported master keys across all tenants. They are numbered from 1.
@@ -71,20 +71,20 @@ func (v *View) DestroyedLegacyMasters() []*keys.LegacyMaster {
 }
 
 // TenantNamed returns a tenant by its name.
-func (v *View) TenantNamed(name string) *directory.Tenant {
-	return first[directory.Tenant](v.txn, tableTenants, indexName, name)
+func (v *View) TenantNamed(name string) *entity.Tenant {
+	return first[entity.Tenant](v.txn, tableTenants, indexName, name)
 }
 
 // ApplicationByCertificate returns the application that authenticates with a client certificate, by the SHA-256 of its
 // SubjectPublicKeyInfo.
-func (v *View) ApplicationByCertificate(hash [32]byte) *directory.Application {
-	return first[directory.Application](v.txn, tableApplications, indexCertificate, string(hash[:]))
+func (v *View) ApplicationByCertificate(hash [32]byte) *entity.Application {
+	return first[entity.Application](v.txn, tableApplications, indexCertificate, string(hash[:]))
 }
 
 // AccessRevoked reports whether the access token with this SHA-256 was revoked, individually or through its refresh
 // token family. family may be empty.
 func (v *View) AccessRevoked(token [32]byte, family string) bool {
-	if first[directory.RevokedToken](v.txn, tableRevoked, indexID, string(token[:])) != nil {
+	if first[entity.RevokedToken](v.txn, tableRevoked, indexID, string(token[:])) != nil {
 		return true
 	}
 	f := v.RefreshFamily(family)
@@ -92,43 +92,43 @@ func (v *View) AccessRevoked(token [32]byte, family string) bool {
 }
 
 // Invitation returns the invitation whose code has this SHA-256.
-func (v *View) Invitation(hash [32]byte) *directory.Invitation {
-	return first[directory.Invitation](v.txn, tableInvitations, indexCode, string(hash[:]))
+func (v *View) Invitation(hash [32]byte) *entity.Invitation {
+	return first[entity.Invitation](v.txn, tableInvitations, indexCode, string(hash[:]))
 }
 
 // Device returns the device login whose device code has this SHA-256.
-func (v *View) Device(hash [32]byte) *directory.Device {
-	return first[directory.Device](v.txn, tableDevices, indexID, string(hash[:]))
+func (v *View) Device(hash [32]byte) *entity.Device {
+	return first[entity.Device](v.txn, tableDevices, indexID, string(hash[:]))
 }
 
 // DeviceByUserCode returns the device login with the given user code.
-func (v *View) DeviceByUserCode(code string) *directory.Device {
-	return first[directory.Device](v.txn, tableDevices, indexCode, code)
+func (v *View) DeviceByUserCode(code string) *entity.Device {
+	return first[entity.Device](v.txn, tableDevices, indexCode, code)
 }
 
 // User returns a user of any tenant.
-func (v *View) User(id string) *directory.User {
-	return first[directory.User](v.txn, tableUsers, indexID, id)
+func (v *View) User(id string) *entity.User {
+	return first[entity.User](v.txn, tableUsers, indexID, id)
 }
 
 // Tenants returns every tenant in order of ID.
-func (v *View) Tenants() []*directory.Tenant {
-	return all[directory.Tenant](v.txn, tableTenants, indexID)
+func (v *View) Tenants() []*entity.Tenant {
+	return all[entity.Tenant](v.txn, tableTenants, indexID)
 }
 
 // TenantsIn iterates over the tenants in order of ID.
-func (v *View) TenantsIn(s directory.Span) iter.Seq[*directory.Tenant] {
-	return scan[directory.Tenant](v.txn, tableTenants, indexID, s)
+func (v *View) TenantsIn(s entity.Span) iter.Seq[*entity.Tenant] {
+	return scan[entity.Tenant](v.txn, tableTenants, indexID, s)
 }
 
 // JoinInvitationsIn iterates over the join invitations in order of ID.
-func (v *View) JoinInvitationsIn(s directory.Span) iter.Seq[*directory.JoinInvitation] {
-	return scan[directory.JoinInvitation](v.txn, tableJoinCodes, indexID, s)
+func (v *View) JoinInvitationsIn(s entity.Span) iter.Seq[*entity.JoinInvitation] {
+	return scan[entity.JoinInvitation](v.txn, tableJoinCodes, indexID, s)
 }
 
 // JoinsIn iterates over the join requests in order of ID.
-func (v *View) JoinsIn(s directory.Span) iter.Seq[*directory.Join] {
-	return scan[directory.Join](v.txn, tableJoins, indexID, s)
+func (v *View) JoinsIn(s entity.Span) iter.Seq[*entity.Join] {
+	return scan[entity.Join](v.txn, tableJoins, indexID, s)
 }
 
 // Tenant returns the view restricted to one tenant. It never returns nil; the view of an unknown tenant is empty.
@@ -140,37 +140,37 @@ func (v *View) Tenant(id string) *TenantView {
 }
 
 // Members returns all members, including removed ones, in order of ID.
-func (v *View) Members() []*directory.Member {
-	return all[directory.Member](v.txn, tableMembers, indexID)
+func (v *View) Members() []*entity.Member {
+	return all[entity.Member](v.txn, tableMembers, indexID)
 }
 
 // Member returns a member by node ID.
-func (v *View) Member(id string) *directory.Member {
-	return first[directory.Member](v.txn, tableMembers, indexID, id)
+func (v *View) Member(id string) *entity.Member {
+	return first[entity.Member](v.txn, tableMembers, indexID, id)
 }
 
 // JoinInvitations returns the join invitations in order of ID.
-func (v *View) JoinInvitations() []*directory.JoinInvitation {
-	return all[directory.JoinInvitation](v.txn, tableJoinCodes, indexID)
+func (v *View) JoinInvitations() []*entity.JoinInvitation {
+	return all[entity.JoinInvitation](v.txn, tableJoinCodes, indexID)
 }
 
 // JoinInvitation returns the join invitation whose secret has this SHA-256.
-func (v *View) JoinInvitation(hash [32]byte) *directory.JoinInvitation {
-	return first[directory.JoinInvitation](v.txn, tableJoinCodes, indexCode, string(hash[:]))
+func (v *View) JoinInvitation(hash [32]byte) *entity.JoinInvitation {
+	return first[entity.JoinInvitation](v.txn, tableJoinCodes, indexCode, string(hash[:]))
 }
 
 // Joins returns the join requests in order of ID.
-func (v *View) Joins() []*directory.Join {
-	return all[directory.Join](v.txn, tableJoins, indexID)
+func (v *View) Joins() []*entity.Join {
+	return all[entity.Join](v.txn, tableJoins, indexID)
 }
 
 // Join returns a join request by ID.
-func (v *View) Join(id string) *directory.Join {
-	return first[directory.Join](v.txn, tableJoins, indexID, id)
+func (v *View) Join(id string) *entity.Join {
+	return first[entity.Join](v.txn, tableJoins, indexID, id)
 }
 
 // ActiveMembers returns the members that have not been removed, in order of ID.
-func (v *View) ActiveMembers() []*directory.Member { return activeMembers(v.txn) }
+func (v *View) ActiveMembers() []*entity.Member { return activeMembers(v.txn) }
 
 // StoredOutcome returns the outcome of the command.Once with this ID, or nil.
 func (v *View) StoredOutcome(id [16]byte) *StoredOutcome {
@@ -178,8 +178,8 @@ func (v *View) StoredOutcome(id [16]byte) *StoredOutcome {
 }
 
 // BackupRuns returns the most recent backup and rehearsal runs in order of ID.
-func (v *View) BackupRuns() []*directory.BackupRun {
-	return all[directory.BackupRun](v.txn, tableBackupRuns, indexID)
+func (v *View) BackupRuns() []*entity.BackupRun {
+	return all[entity.BackupRun](v.txn, tableBackupRuns, indexID)
 }
 
 // Records iterates over all records and their table names in snapshot order.

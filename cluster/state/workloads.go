@@ -7,7 +7,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var (
@@ -16,64 +16,64 @@ var (
 )
 
 // IssuerFor returns the record that trusts an issuer for an audience, in any tenant, or nil.
-func (v *View) IssuerFor(issuer, audience string) *directory.WorkloadIssuer {
+func (v *View) IssuerFor(issuer, audience string) *entity.WorkloadIssuer {
 	if !validKey(issuer) || !validKey(audience) {
 		return nil
 	}
-	return first[directory.WorkloadIssuer](v.txn, tableIssuers, indexIssuer, issuer, audience)
+	return first[entity.WorkloadIssuer](v.txn, tableIssuers, indexIssuer, issuer, audience)
 }
 
 // IssuersOf iterates over the records that trust an issuer, in all tenants, in order of audience.
-func (v *View) IssuersOf(issuer string) iter.Seq[*directory.WorkloadIssuer] {
-	return scan[directory.WorkloadIssuer](v.txn, tableIssuers, indexIssuer, directory.Span{}, issuer)
+func (v *View) IssuersOf(issuer string) iter.Seq[*entity.WorkloadIssuer] {
+	return scan[entity.WorkloadIssuer](v.txn, tableIssuers, indexIssuer, entity.Span{}, issuer)
 }
 
 // Issuer returns one of the tenant's trusted issuers by ID, or nil.
-func (t *TenantView) Issuer(id string) *directory.WorkloadIssuer {
+func (t *TenantView) Issuer(id string) *entity.WorkloadIssuer {
 	return issuerOf(t.view.txn, t.id, id)
 }
 
 // IssuerNamed returns one of the tenant's trusted issuers by name, or nil.
-func (t *TenantView) IssuerNamed(name string) *directory.WorkloadIssuer {
-	return first[directory.WorkloadIssuer](t.view.txn, tableIssuers, indexName, t.id, name)
+func (t *TenantView) IssuerNamed(name string) *entity.WorkloadIssuer {
+	return first[entity.WorkloadIssuer](t.view.txn, tableIssuers, indexName, t.id, name)
 }
 
 // IssuersIn iterates over the tenant's trusted issuers in order of name.
-func (t *TenantView) IssuersIn(s directory.Span) iter.Seq[*directory.WorkloadIssuer] {
-	return scan[directory.WorkloadIssuer](t.view.txn, tableIssuers, indexName, s, t.id)
+func (t *TenantView) IssuersIn(s entity.Span) iter.Seq[*entity.WorkloadIssuer] {
+	return scan[entity.WorkloadIssuer](t.view.txn, tableIssuers, indexName, s, t.id)
 }
 
 // Binding returns one of the tenant's workload bindings, or nil.
-func (t *TenantView) Binding(id string) *directory.WorkloadBinding {
-	return first[directory.WorkloadBinding](t.view.txn, tableBindings, indexID, t.id, id)
+func (t *TenantView) Binding(id string) *entity.WorkloadBinding {
+	return first[entity.WorkloadBinding](t.view.txn, tableBindings, indexID, t.id, id)
 }
 
 // ApplicationBindings returns an application's workload bindings in order of ID.
-func (t *TenantView) ApplicationBindings(application string) []*directory.WorkloadBinding {
-	return all[directory.WorkloadBinding](t.view.txn, tableBindings, indexOwner, t.id, application)
+func (t *TenantView) ApplicationBindings(application string) []*entity.WorkloadBinding {
+	return all[entity.WorkloadBinding](t.view.txn, tableBindings, indexOwner, t.id, application)
 }
 
 // IssuerBindings returns the workload bindings of a trusted issuer in order of ID.
-func (t *TenantView) IssuerBindings(issuer string) []*directory.WorkloadBinding {
-	return all[directory.WorkloadBinding](t.view.txn, tableBindings, indexIssuer, t.id, issuer)
+func (t *TenantView) IssuerBindings(issuer string) []*entity.WorkloadBinding {
+	return all[entity.WorkloadBinding](t.view.txn, tableBindings, indexIssuer, t.id, issuer)
 }
 
-func issuerOf(txn *memdb.Txn, tenant, id string) *directory.WorkloadIssuer {
-	return first[directory.WorkloadIssuer](txn, tableIssuers, indexID, tenant, id)
+func issuerOf(txn *memdb.Txn, tenant, id string) *entity.WorkloadIssuer {
+	return first[entity.WorkloadIssuer](txn, tableIssuers, indexID, tenant, id)
 }
 
 func createIssuer(txn *memdb.Txn, c command.CreateIssuer) command.Outcome {
 	i := c.Issuer
 	switch {
 	case !validKey(i.ID) || !validKey(i.Name) || !validKey(i.Issuer) || !validKey(i.Audience),
-		len(i.Keys) > directory.IssuerKeysMax:
+		len(i.Keys) > entity.IssuerKeysMax:
 		return issuerInvalid
-	case first[directory.Tenant](txn, tableTenants, indexID, i.Tenant) == nil:
+	case first[entity.Tenant](txn, tableTenants, indexID, i.Tenant) == nil:
 		return tenantNotFound
 	case issuerOf(txn, i.Tenant, i.ID) != nil,
-		first[directory.WorkloadIssuer](txn, tableIssuers, indexName, i.Tenant, i.Name) != nil:
+		first[entity.WorkloadIssuer](txn, tableIssuers, indexName, i.Tenant, i.Name) != nil:
 		return rejection(fault.Conflict, "an issuer with this name already exists")
-	case first[directory.WorkloadIssuer](txn, tableIssuers, indexIssuer, i.Issuer, i.Audience) != nil:
+	case first[entity.WorkloadIssuer](txn, tableIssuers, indexIssuer, i.Issuer, i.Audience) != nil:
 		return rejection(fault.Conflict, "the audience is already in use for this issuer")
 	}
 	if out := checkQuota(txn, tableIssuers, i.Tenant, ""); out.Refused != 0 {
@@ -88,10 +88,10 @@ func setIssuerKeys(txn *memdb.Txn, c command.SetIssuerKeys) command.Outcome {
 	switch {
 	case i == nil:
 		return issuerNotFound
-	case len(c.Keys) > directory.IssuerKeysMax:
+	case len(c.Keys) > entity.IssuerKeysMax:
 		return issuerInvalid
 	}
-	return replace(txn, tableIssuers, i, func(n *directory.WorkloadIssuer) {
+	return replace(txn, tableIssuers, i, func(n *entity.WorkloadIssuer) {
 		n.Keys, n.KeysRevoked, n.UpdatedBy, n.UpdatedAt = c.Keys, false, c.By, c.At
 	})
 }
@@ -109,8 +109,8 @@ func deleteIssuer(txn *memdb.Txn, c command.DeleteIssuer) command.Outcome {
 func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 	b := c.Binding
 	switch {
-	case !validKey(b.ID) || b.Subject == "" || b.Subject == "*" || len(b.Claims) > directory.ClaimsMax,
-		first[directory.WorkloadBinding](txn, tableBindings, indexID, b.Tenant, b.ID) != nil:
+	case !validKey(b.ID) || b.Subject == "" || b.Subject == "*" || len(b.Claims) > entity.ClaimsMax,
+		first[entity.WorkloadBinding](txn, tableBindings, indexID, b.Tenant, b.ID) != nil:
 		return rejection(fault.Malformed, "the binding is not valid")
 	case applicationOf(txn, b.Tenant, b.Application) == nil:
 		return applicationNotFound
@@ -118,8 +118,8 @@ func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 		return bypassesCertificate
 	case issuerOf(txn, b.Tenant, b.Issuer) == nil:
 		return issuerNotFound
-	case len(all[directory.WorkloadBinding](txn, tableBindings, indexOwner, b.Tenant, b.Application)) >=
-		directory.BindingsMax:
+	case len(all[entity.WorkloadBinding](txn, tableBindings, indexOwner, b.Tenant, b.Application)) >=
+		entity.BindingsMax:
 		return rejection(fault.Conflict, "the application has too many bindings")
 	}
 	// An overlap would make the tokens of the other application ambiguous, and so lock its workloads out.
@@ -139,7 +139,7 @@ func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 }
 
 func deleteBinding(txn *memdb.Txn, c command.DeleteBinding) command.Outcome {
-	b := first[directory.WorkloadBinding](txn, tableBindings, indexID, c.Tenant, c.Binding)
+	b := first[entity.WorkloadBinding](txn, tableBindings, indexID, c.Tenant, c.Binding)
 	if b == nil {
 		return rejection(fault.NotFound, "the binding does not exist")
 	}
@@ -148,6 +148,6 @@ func deleteBinding(txn *memdb.Txn, c command.DeleteBinding) command.Outcome {
 }
 
 // dropBindings deletes an application's workload bindings.
-func dropBindings(txn *memdb.Txn, a *directory.Application) {
+func dropBindings(txn *memdb.Txn, a *entity.Application) {
 	dropAll(txn, tableBindings, indexOwner, a.Tenant, a.ID)
 }

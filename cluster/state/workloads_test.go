@@ -8,16 +8,16 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // In the world state, the issuer of each tenant has the binding "binding-one" with subject "ns:shop:*".
 
-var secondApplication = command.CreateApplication{Application: directory.Application{
-	ID: "app-second", Tenant: "ten-a", Name: "second", Status: directory.Enabled,
+var secondApplication = command.CreateApplication{Application: entity.Application{
+	ID: "app-second", Tenant: "ten-a", Name: "second", Status: entity.Enabled,
 }}
 
-func bindSecond(name, subject string, claims ...directory.ClaimCondition) command.CreateBinding {
+func bindSecond(name, subject string, claims ...entity.ClaimCondition) command.CreateBinding {
 	c := statetest.NewBinding("ten-a", name, subject)
 	c.Binding.Application, c.Binding.Claims = "app-second", claims
 	return c
@@ -29,14 +29,14 @@ func TestWorkloadRejections(t *testing.T) {
 		c.Issuer.ID, c.Issuer.Name, c.Issuer.Audience = "issuer-new", name, audience
 		return c
 	}
-	binding := func(edit func(*directory.WorkloadBinding)) command.Command {
+	binding := func(edit func(*entity.WorkloadBinding)) command.Command {
 		c := statetest.NewBinding("ten-a", "new", "other")
 		edit(&c.Binding)
 		return c
 	}
 	second := []command.Command{secondApplication}
 	var full []command.Command
-	for i := range directory.BindingsMax - 1 {
+	for i := range entity.BindingsMax - 1 {
 		full = append(full, statetest.NewBinding("ten-a", fmt.Sprint(i), fmt.Sprint(i)))
 	}
 	assertRejections(t, map[string]rejectionCase{
@@ -50,10 +50,10 @@ func TestWorkloadRejections(t *testing.T) {
 			command.DeleteIssuer{Tenant: "ten-a", Issuer: "issuer-ten-b"}, fault.NotFound, "issuer", nil,
 		},
 		"bind another tenant's issuer": {
-			binding(func(b *directory.WorkloadBinding) { b.Issuer = "issuer-ten-b" }), fault.NotFound, "issuer", nil,
+			binding(func(b *entity.WorkloadBinding) { b.Issuer = "issuer-ten-b" }), fault.NotFound, "issuer", nil,
 		},
 		"bind another tenant's application": {
-			binding(func(b *directory.WorkloadBinding) { b.Application = statetest.AppID("ten-b") }),
+			binding(func(b *entity.WorkloadBinding) { b.Application = statetest.AppID("ten-b") }),
 			fault.NotFound, "application", nil,
 		},
 		"any subject":       {statetest.NewBinding("ten-a", "new", "*"), fault.Malformed, "not valid", nil},
@@ -62,22 +62,22 @@ func TestWorkloadRejections(t *testing.T) {
 		"narrower subject":  {bindSecond("new", "ns:shop:api"), fault.Conflict, "overlaps", second},
 		"wider subject":     {bindSecond("new", "ns:*"), fault.Conflict, "overlaps", second},
 		"claim on one side": {
-			bindSecond("new", "ns:shop:*", directory.ClaimCondition{Pointer: "/a", Value: "1"}),
+			bindSecond("new", "ns:shop:*", entity.ClaimCondition{Pointer: "/a", Value: "1"}),
 			fault.Conflict, "overlaps", second,
 		},
 	})
 
 	production := statetest.NewBinding("ten-a", "production", "ci")
-	production.Binding.Claims = []directory.ClaimCondition{{Pointer: "/env", Value: "production"}}
+	production.Binding.Claims = []entity.ClaimCondition{{Pointer: "/env", Value: "production"}}
 	mustApply(t, world(t), secondApplication, bindSecond("sibling", "ns:shop2:*"), production,
-		bindSecond("test", "ci", directory.ClaimCondition{Pointer: "/env", Value: "test"}))
+		bindSecond("test", "ci", entity.ClaimCondition{Pointer: "/env", Value: "test"}))
 }
 
 func TestContainUserRemovesBindings(t *testing.T) {
 	db, user := world(t), statetest.UserID("ten-a", 9)
 	binding := statetest.NewBinding("ten-a", "by-user", "other")
 	binding.Binding.CreatedBy = user
-	mustApply(t, db, statetest.User("ten-a", 9, directory.Admin), binding,
+	mustApply(t, db, statetest.User("ten-a", 9, entity.Admin), binding,
 		command.ContainPerson{Tenant: "ten-a", User: user, NotBefore: 100})
 	if left := NewView(db, 0).Tenant("ten-a").IssuerBindings("issuer-ten-a"); len(left) != 1 || left[0].CreatedBy != "" {
 		t.Errorf("remaining bindings: %+v", left)
@@ -97,7 +97,7 @@ func TestRestoreOfWorkloads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	newKeys := []directory.IssuerKey{{ID: "k2", PublicKey: statetest.Fill(44, 2)}}
+	newKeys := []entity.IssuerKey{{ID: "k2", PublicKey: statetest.Fill(44, 2)}}
 	for name, revocation := range map[string]command.Command{
 		"binding":     command.DeleteBinding{Tenant: "ten-a", Binding: "binding-one"},
 		"issuer":      command.DeleteIssuer{Tenant: "ten-a", Issuer: "issuer-ten-a"},

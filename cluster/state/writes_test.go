@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestApplyTracedInOneTransaction checks that each command of a batch gets only its own writes, even if it undoes
@@ -14,20 +14,20 @@ func TestApplyTracedInOneTransaction(t *testing.T) {
 	db := New()
 	statetest.MustApply(t, db, Apply, statetest.World()...)
 	before, txn := NewView(db, 0), db.Txn(true)
-	apply := func(c command.Command) (old, next *directory.User) {
+	apply := func(c command.Command) (old, next *entity.User) {
 		t.Helper()
 		var trace command.Trace
 		if out := ApplyTraced(txn, 7, c, &trace); out.Refused != 0 || trace.Index != 7 || len(trace.Writes) != 1 {
 			t.Fatalf("%T: %+v, %+v", c, out, trace)
 		}
-		old, _ = trace.Writes[0].Old.(*directory.User)
-		next, _ = trace.Writes[0].New.(*directory.User)
+		old, _ = trace.Writes[0].Old.(*entity.User)
+		next, _ = trace.Writes[0].New.(*entity.User)
 		return old, next
 	}
 	id := statetest.UserID("ten-a", 9)
-	none, created := apply(statetest.User("ten-a", 9, directory.Viewer))
-	old, promoted := apply(command.SetUserRoles{Tenant: "ten-a", User: id, Roles: []directory.Role{directory.Developer}})
-	if none != nil || old != created || !old.Has(directory.Viewer) || !promoted.Has(directory.Developer) {
+	none, created := apply(statetest.User("ten-a", 9, entity.Viewer))
+	old, promoted := apply(command.SetUserRoles{Tenant: "ten-a", User: id, Roles: []entity.Role{entity.Developer}})
+	if none != nil || old != created || !old.Has(entity.Viewer) || !promoted.Has(entity.Developer) {
 		t.Errorf("created %v from %v, then changed %v to %v", created, none, old, promoted)
 	}
 	var removed []any

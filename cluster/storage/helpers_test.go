@@ -11,12 +11,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 func testKeys(t testing.TB, cluster string) *Keys {
 	t.Helper()
-	k, err := NewKeys(secret.New(bytes.Repeat([]byte{7}, 32)), cluster)
+	k, err := NewKeys(sensitive.New(bytes.Repeat([]byte{7}, 32)), cluster)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/engine/format/lp"
 	"cryptoserve/engine/format/seal"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // macBytes is the size of an untruncated HMAC-SHA256 (FIPS 198-1).
@@ -32,7 +32,7 @@ type Keys struct {
 
 // NewKeys derives the MAC key as HKDF-Expand-SHA256(storage key, lp("cryptoserve/log-mac/1"), 32), where lp prefixes a
 // string with its length. storageKey must not be modified while the Keys are in use.
-func NewKeys(storageKey secret.Bytes, cluster string) (*Keys, error) {
+func NewKeys(storageKey sensitive.Bytes, cluster string) (*Keys, error) {
 	sealing, err := seal.New(storageKey)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cryptoserve/engine/format/seal"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // Commands and snapshots are replicated encrypted under the storage key of the first master key, because a joining node
@@ -52,7 +52,7 @@ type outerKeys struct {
 
 // AddOuterKey registers the storage key of a master key generation after the first, for use in the outer encryption
 // layer. storageKey must not be modified while the Keys are in use.
-func (k *Keys) AddOuterKey(generation uint32, storageKey secret.Bytes) error {
+func (k *Keys) AddOuterKey(generation uint32, storageKey sensitive.Bytes) error {
 	key, err := seal.New(storageKey)
 	if err != nil {
 		return err

@@ -8,14 +8,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // withOuterKeys adds outer keys for master key generations 2 and 3.
 func withOuterKeys(t testing.TB, k *Keys) *Keys {
 	t.Helper()
 	for generation := uint32(2); generation <= 3; generation++ {
-		if err := k.AddOuterKey(generation, secret.New(bytes.Repeat([]byte{byte(generation)}, 32))); err != nil {
+		if err := k.AddOuterKey(generation, sensitive.New(bytes.Repeat([]byte{byte(generation)}, 32))); err != nil {
 			t.Fatal(err)
 		}
 	}

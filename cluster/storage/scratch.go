@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"cryptoserve/engine/format/seal"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // Scratch is temporary storage for data that does not fit in memory. It writes chunks (frames) to an unlinked file,
@@ -34,7 +34,7 @@ func NewScratch(dir string) (*Scratch, error) {
 	random := make([]byte, seal.KeyBytes)
 	_, _ = rand.Read(random) // never returns an error
 	s := &Scratch{file: file, end: seal.StreamIDBytes}
-	if s.key, err = seal.New(secret.New(random)); err == nil {
+	if s.key, err = seal.New(sensitive.New(random)); err == nil {
 		s.writer, err = seal.NewFrameWriter(file, s.key, nil)
 	}
 	if err != nil {

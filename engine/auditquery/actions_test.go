@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { enginetest.Main(m) }
 
 func TestActionFilterCoversVariants(t *testing.T) {
 	n, ctx := enginetest.New(t), t.Context()
-	n.AddUser(directory.User{ID: "user_ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+	n.AddUser(entity.User{ID: "user_ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
 	for _, action := range rbac.KeyActions() {
 		_, err := n.Audit.Append(&audit.Record{Tenant: enginetest.TenantID, Action: string(action), Context: "c", Result: audit.Success})
 		n.Check(err)

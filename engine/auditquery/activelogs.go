@@ -2,14 +2,14 @@ package auditquery
 
 import (
 	"cryptoserve/engine/audit/checkpoint"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // ActiveLogs returns the audit log that each node is currently writing, keyed by node ID. A node has several logs if it
 // had to start a new one after losing records. The current log is the one with the highest first sequence number, so
 // the result does not depend on node clocks.
-func ActiveLogs(known []*directory.AuditLog) map[string]*directory.AuditLog {
-	logs, begins := map[string]*directory.AuditLog{}, map[string]uint64{}
+func ActiveLogs(known []*entity.AuditLog) map[string]*entity.AuditLog {
+	logs, begins := map[string]*entity.AuditLog{}, map[string]uint64{}
 	for _, l := range known {
 		// ParseOrigin is not expected to fail, because the state machine validates every origin before it stores the
 		// log.

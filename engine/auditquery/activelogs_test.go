@@ -3,12 +3,12 @@ package auditquery
 import (
 	"testing"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestActiveLogs has a node begin another log after its clock was set back.
 func TestActiveLogs(t *testing.T) {
-	logs := ActiveLogs([]*directory.AuditLog{
+	logs := ActiveLogs([]*entity.AuditLog{
 		{Node: "node_1", Origin: "cryptoserve/bank/node_1", At: 9000},
 		{Node: "node_1", Origin: "cryptoserve/bank/node_1/7", At: 10},
 		{Node: "node_1", Origin: "cryptoserve/bank/node_1/5", At: 5000},

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/checkpoint"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -101,7 +101,7 @@ func expiredLogs(p *audit.Attestation) (gaps []audit.AttestedGap) {
 // formerLogs returns the logs that can no longer be read although they were written during or after the period: those
 // of former members, and those that a member replaced after it lost records. A period with an open start
 // begins with this cluster, not with a cluster that it was restored from.
-func formerLogs(known []*directory.AuditLog, p *audit.Attestation) (gaps []audit.AttestedGap) {
+func formerLogs(known []*entity.AuditLog, p *audit.Attestation) (gaps []audit.AttestedGap) {
 	active, cluster := ActiveLogs(known), ""
 	for _, l := range p.Logs {
 		if current := active[l.Node]; current != nil {

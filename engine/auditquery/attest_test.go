@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/checkpoint"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func nodesOf(gaps []audit.AttestedGap) (nodes []string) {
@@ -21,10 +21,10 @@ func nodesOf(gaps []audit.AttestedGap) (nodes []string) {
 
 func TestFormerLogsAreGaps(t *testing.T) {
 	t.Parallel()
-	log := func(cluster, node string, first uint64, at int64) *directory.AuditLog {
-		return &directory.AuditLog{Node: node, Origin: checkpoint.OriginFrom(cluster, node, first), Size: 1, At: at}
+	log := func(cluster, node string, first uint64, at int64) *entity.AuditLog {
+		return &entity.AuditLog{Node: node, Origin: checkpoint.OriginFrom(cluster, node, first), Size: 1, At: at}
 	}
-	known := []*directory.AuditLog{
+	known := []*entity.AuditLog{
 		log("lost", "restored", 1, 10), log("c", "left", 1, 20), log("c", "restarted", 1, 30), log("c", "restarted", 9, 50),
 		log("c", "idle", 1, 5),
 	}

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -54,14 +54,14 @@ func coverVariants(q *audit.Query) {
 
 // resolveFilters replaces a subject's name in q with the IDs of all users and applications that have or had that name,
 // and adds the versions of a named key. It returns a warning if there may be more such subjects.
-func (s *Queries) resolveFilters(ctx context.Context, user *directory.User, q *audit.Query) (warnings []string) {
+func (s *Queries) resolveFilters(ctx context.Context, user *entity.User, q *audit.Query) (warnings []string) {
 	tenant := s.base.Store.View().Tenant(q.Tenant)
 	if q.KeyID != "" && tenant.Object(q.KeyID) != nil {
 		for _, v := range tenant.ObjectVersions(q.KeyID) {
 			q.KeyVersions = append(q.KeyVersions, v.ID)
 		}
 	}
-	if q.Subject == "" || directory.LooksLikeID(q.Subject) || isSubject(tenant, q.Subject) {
+	if q.Subject == "" || entity.LooksLikeID(q.Subject) || isSubject(tenant, q.Subject) {
 		return nil
 	}
 	name := norm.NFC.String(q.Subject)
@@ -141,7 +141,7 @@ func (s *Queries) lookUp(ctx context.Context, in *audit.Query, q audit.Query) (f
 func (s *Queries) rejectUnknown(ctx context.Context, q *audit.Query) error {
 	tenant := s.base.Store.View().Tenant(q.Tenant)
 	knownSubject := isSubject(tenant, q.Subject)
-	if !knownSubject && directory.LooksLikeID(q.Subject) { // a deleted account that never acted is only ever a resource
+	if !knownSubject && entity.LooksLikeID(q.Subject) { // a deleted account that never acted is only ever a resource
 		found, _ := s.lookUp(ctx, q, audit.Query{KeyID: q.Subject, Result: audit.Success.String(), Limit: 1})
 		knownSubject = len(found) > 0
 	}
@@ -187,7 +187,7 @@ func unsearched(view usecase.View, q *audit.Query) (warnings []string) {
 		q.Result == audit.Denied.String() || q.Result == audit.Failed.String()
 	for _, m := range view.Members() {
 		switch {
-		case m.Status == directory.MemberRemoved:
+		case m.Status == entity.MemberRemoved:
 			if q.From.IsZero() || q.From.UnixMilli() <= m.RemovedAt {
 				warnings = append(warnings, fmt.Sprintf("the log of %s was not searched because the node was removed; "+
 					"read its audit directory with 'cryptoserved audit print'", m.ID))

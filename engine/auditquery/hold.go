@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -27,16 +27,16 @@ const opHold = "engine.hold"
 // tenants' holds, because a hold may concern the operator.
 func (s *Queries) AuditHolds(
 	_ context.Context, c *usecase.Call, part usecase.Range,
-) (usecase.List[*directory.AuditHold], error) {
+) (usecase.List[*entity.AuditHold], error) {
 	r := c.Begin(rbac.ListAuditHolds)
 	user, err := s.base.AuthorizeUser(c, rbac.ListAuditHolds)
-	var list []*directory.AuditHold
+	var list []*entity.AuditHold
 	if err == nil {
 		list = s.holds(c, canSeeApplianceRecords(user))
 		for i, h := range list {
-			if !s.base.NamesVisible(user, h.Tenant) && !user.Has(directory.Auditor) {
+			if !s.base.NamesVisible(user, h.Tenant) && !user.Has(entity.Auditor) {
 				withheld := *h
-				withheld.Name, withheld.Reason = directory.Withheld, directory.Withheld
+				withheld.Name, withheld.Reason = entity.Withheld, entity.Withheld
 				list[i] = &withheld
 			}
 		}
@@ -44,20 +44,20 @@ func (s *Queries) AuditHolds(
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
-	return usecase.SortedList(list, part.After, func(h *directory.AuditHold) string { return h.Name + "/" + h.ID }), nil
+	return usecase.SortedList(list, part.After, func(h *entity.AuditHold) string { return h.Name + "/" + h.ID }), nil
 }
 
 // holds returns the legal holds of the caller's tenant. If the boolean argument is true, it returns those of every
 // tenant.
-func (s *Queries) holds(c *usecase.Call, all bool) []*directory.AuditHold {
-	return slices.DeleteFunc(s.base.Store.View().AuditHolds(), func(h *directory.AuditHold) bool {
+func (s *Queries) holds(c *usecase.Call, all bool) []*entity.AuditHold {
+	return slices.DeleteFunc(s.base.Store.View().AuditHolds(), func(h *entity.AuditHold) bool {
 		return !all && h.Tenant != c.Tenant()
 	})
 }
 
 // SetAuditHold places a legal hold. Once it returns, no node removes a record that the hold covers.
-func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldSpec) (*directory.AuditHold, error) {
-	h := &directory.AuditHold{
+func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldSpec) (*entity.AuditHold, error) {
+	h := &entity.AuditHold{
 		ID: "hold_" + usecase.RandomID(), Tenant: c.Tenant(), Name: spec.Name, Reason: spec.Reason,
 		From: spec.From.UnixMilli(), At: s.base.Now().UnixMilli(),
 	}
@@ -66,11 +66,11 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 	}
 	r := c.Begin(rbac.SetAuditHold)
 	r.Resource = spec.Name
-	err := s.base.ChangeAs(ctx, c, &r, rbac.SetAuditHold, func(user *directory.User) (command.Command, error) {
+	err := s.base.ChangeAs(ctx, c, &r, rbac.SetAuditHold, func(user *entity.User) (command.Command, error) {
 		if spec.From.IsZero() {
 			return nil, fault.BadField("from", "is required; set it to the time of the earliest record to preserve")
 		}
-		if directory.LooksLikeID(spec.Name) {
+		if entity.LooksLikeID(spec.Name) {
 			return nil, usecase.ErrNameIsID
 		}
 		if err := s.base.CheckReason(spec.Reason); err != nil {
@@ -94,9 +94,9 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref string) error {
 	r := c.Begin(rbac.ReleaseAuditHold)
 	r.Resource = ref
-	return s.base.ChangeAs(ctx, c, &r, rbac.ReleaseAuditHold, func(user *directory.User) (command.Command, error) {
-		var found *directory.AuditHold
-		for _, h := range s.holds(c, user.Has(directory.Auditor)) {
+	return s.base.ChangeAs(ctx, c, &r, rbac.ReleaseAuditHold, func(user *entity.User) (command.Command, error) {
+		var found *entity.AuditHold
+		for _, h := range s.holds(c, user.Has(entity.Auditor)) {
 			if h.ID == ref || found == nil && h.Name == ref && h.Tenant == c.Tenant() {
 				found = h
 			}
@@ -115,7 +115,7 @@ func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref str
 
 // HoldOn returns a legal hold that covers records in the given audit segment, or nil if there is none. It returns
 // fault.StaleReplica if this node's replica is missing or stale; the caller must then not remove the segment.
-func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
+func (s *Queries) HoldOn(span *audit.Span) (*entity.AuditHold, error) {
 	c := s.base.PeriodicCall("")
 	if err := s.base.RequireLease(c); err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 	if err := s.base.ConfirmLease(c); err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(holds, func(h *directory.AuditHold) bool { return h.Covers(span.From, span.To) }); i >= 0 {
+	if i := slices.IndexFunc(holds, func(h *entity.AuditHold) bool { return h.Covers(span.From, span.To) }); i >= 0 {
 		return holds[i], nil
 	}
 	return nil, nil //nolint:nilnil // no hold applies
@@ -136,7 +136,7 @@ func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 
 // holdResource describes a legal hold for an audit record. It includes the time range, because nothing else records
 // that range once the hold is released.
-func holdResource(h *directory.AuditHold) string {
+func holdResource(h *entity.AuditHold) string {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	end := "on"
 	if h.To != 0 {

@@ -3,7 +3,7 @@ package auditquery
 import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -14,7 +14,7 @@ type scope struct {
 }
 
 // scopeOf returns the scope of a caller who has search permission. A nil user is the appliance itself.
-func (s *Queries) scopeOf(c *usecase.Call, user *directory.User) scope {
+func (s *Queries) scopeOf(c *usecase.Call, user *entity.User) scope {
 	in := scope{Tenant: c.Tenant(), Appliance: canSeeApplianceRecords(user)}
 	if !s.base.NamesVisible(user, in.Tenant) {
 		in.Tenant = audit.NoTenant
@@ -36,6 +36,6 @@ func (s *Queries) recheckScope(c *usecase.Call, had scope) error {
 }
 
 // canSeeApplianceRecords reports whether a user may see appliance-level records. A nil user is the appliance itself.
-func canSeeApplianceRecords(user *directory.User) bool {
-	return user == nil || user.Has(directory.Operator) || user.Has(directory.Auditor)
+func canSeeApplianceRecords(user *entity.User) bool {
+	return user == nil || user.Has(entity.Operator) || user.Has(entity.Auditor)
 }

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit/checkpoint"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // SigningHistory is the part of the replicated state that says who signed the audit logs.
 type SigningHistory interface {
-	AuditLogs() []*directory.AuditLog
-	AuditMemberships() []*directory.AuditMembership
+	AuditLogs() []*entity.AuditLog
+	AuditMemberships() []*entity.AuditMembership
 }
 
 // TrustPolicy builds the trust policy for the audit logs, which covers the current and all past memberships. It lists
@@ -20,7 +20,7 @@ type SigningHistory interface {
 // other and may use different witnesses, so the auditor decides there (see checkpoint.RequireWitness).
 func TrustPolicy(view SigningHistory, witnesses []string) ([]byte, error) {
 	logs := slices.Clone(view.AuditLogs())
-	slices.SortStableFunc(logs, func(a, b *directory.AuditLog) int { return cmp.Compare(b.At, a.At) }) // newest first
+	slices.SortStableFunc(logs, func(a, b *entity.AuditLog) int { return cmp.Compare(b.At, a.At) }) // newest first
 	memberships := view.AuditMemberships()
 	var voters []string
 	for _, n := range memberships[len(memberships)-1].Nodes {
@@ -65,7 +65,7 @@ func TrustPolicy(view SigningHistory, witnesses []string) ([]byte, error) {
 }
 
 // policyMembership converts a membership to the form in which a trust policy lists it.
-func policyMembership(m *directory.AuditMembership) checkpoint.Membership {
+func policyMembership(m *entity.AuditMembership) checkpoint.Membership {
 	listed := checkpoint.Membership{
 		Cluster: m.Cluster, Threshold: m.Threshold(), Nodes: map[string]string{}, Sizes: map[string]int64{},
 	}
@@ -73,7 +73,7 @@ func policyMembership(m *directory.AuditMembership) checkpoint.Membership {
 		listed.Until = time.UnixMilli(m.Until)
 	}
 	for _, n := range m.Nodes {
-		var logs []*directory.AuditLog
+		var logs []*entity.AuditLog
 		for _, l := range n.Logs {
 			logs = append(logs, &l)
 			switch {

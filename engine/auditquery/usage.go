@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -147,7 +147,7 @@ var errTenantRecords = fault.New(fault.Forbidden, "engine.audit", "permission de
 
 // authorizeUsage checks the request's permission with the given function, and that the caller may see the subjects.
 func (s *Queries) authorizeUsage(
-	c *usecase.Call, req *UsageRequest, authorize func(*usecase.Call, rbac.Action) (*directory.User, error),
+	c *usecase.Call, req *UsageRequest, authorize func(*usecase.Call, rbac.Action) (*entity.User, error),
 ) error {
 	user, err := authorize(c, req.requiredAction())
 	if err == nil && !req.Tenants && !s.base.NamesVisible(user, c.Tenant()) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/format/seal"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // frameBytes is the number of plaintext bytes in one frame. The body of a backup is a sequence of separately encrypted
@@ -22,7 +22,7 @@ const frameBytes = 64 << 10
 // Write writes a backup to w in constant memory. It calls body to produce the plaintext. The key must be 32 uniformly
 // random bytes. Write returns m with the computed fields filled in. After an error, the data written to w is not a
 // valid backup.
-func Write(w io.Writer, key secret.Bytes, m Manifest, body func(io.Writer) error) (Manifest, error) {
+func Write(w io.Writer, key sensitive.Bytes, m Manifest, body func(io.Writer) error) (Manifest, error) {
 	written, err := write(w, key, m, body)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("backup: write: %w", err)
@@ -30,7 +30,7 @@ func Write(w io.Writer, key secret.Bytes, m Manifest, body func(io.Writer) error
 	return written, nil
 }
 
-func write(w io.Writer, key secret.Bytes, m Manifest, body func(io.Writer) error) (Manifest, error) {
+func write(w io.Writer, key sensitive.Bytes, m Manifest, body func(io.Writer) error) (Manifest, error) {
 	k, check, err := sealKey(key)
 	if err != nil {
 		return m, err
@@ -115,7 +115,7 @@ type Reader struct {
 //
 // Open and the Reader return ErrNotBackup, ErrNewer, ErrWrongKey or ErrDamaged, wrapped with a suggested fix, or an
 // error from r.
-func Open(r io.Reader, keys ...secret.Bytes) (Manifest, *Reader, error) {
+func Open(r io.Reader, keys ...sensitive.Bytes) (Manifest, *Reader, error) {
 	m, body, err := open(r, keys)
 	if err != nil {
 		return Manifest{}, nil, fmt.Errorf("backup: open: %w", err)
@@ -123,7 +123,7 @@ func Open(r io.Reader, keys ...secret.Bytes) (Manifest, *Reader, error) {
 	return m, body, nil
 }
 
-func open(r io.Reader, keys []secret.Bytes) (Manifest, *Reader, error) {
+func open(r io.Reader, keys []sensitive.Bytes) (Manifest, *Reader, error) {
 	source := newTrailerReader(r)
 	m, head, err := readHead(source)
 	if err != nil {

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"cryptoserve/engine/format/seal"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
-func testKey(fill byte) secret.Bytes { return secret.New(bytes.Repeat([]byte{fill}, 32)) }
+func testKey(fill byte) sensitive.Bytes { return sensitive.New(bytes.Repeat([]byte{fill}, 32)) }
 
 func testManifest() Manifest {
 	at := time.Date(2026, 3, 4, 5, 6, 7, 89e6, time.UTC)
@@ -50,7 +50,7 @@ func mustWrite(t testing.TB, m Manifest, body []byte) ([]byte, Manifest) {
 }
 
 // readAll opens a backup and reads it to its end.
-func readAll(r io.Reader, key secret.Bytes) (Manifest, []byte, error) {
+func readAll(r io.Reader, key sensitive.Bytes) (Manifest, []byte, error) {
 	m, body, err := Open(r, key)
 	if err != nil {
 		return m, nil, err
@@ -261,7 +261,7 @@ func TestWrongKeyIsNamed(t *testing.T) {
 		!strings.Contains(err.Error(), "0606060606060606") {
 		t.Fatal(err)
 	}
-	if _, _, err := Open(bytes.NewReader(file), secret.New(make([]byte, 16))); err == nil || errors.Is(err, ErrWrongKey) {
+	if _, _, err := Open(bytes.NewReader(file), sensitive.New(make([]byte, 16))); err == nil || errors.Is(err, ErrWrongKey) {
 		t.Fatalf("a key of 16 bytes: %v", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 	"cryptoserve/engine/format/lp"
 	"cryptoserve/engine/format/seal"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // Format is the backup file format version. It is the only version that this package reads or writes.
@@ -292,7 +292,7 @@ func newerFormatError(format int, text []byte) error {
 }
 
 // sealKey converts key to a seal.Key and computes its check value.
-func sealKey(key secret.Bytes) (*seal.Key, Hex, error) {
+func sealKey(key sensitive.Bytes) (*seal.Key, Hex, error) {
 	k, err := seal.New(key)
 	if err != nil {
 		return nil, nil, err

@@ -19,7 +19,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 const (
@@ -44,7 +44,7 @@ type S3Config struct {
 	Prefix   string // optional object key prefix
 	// AccessKey and SecretKey sign requests. The target copies them.
 	AccessKey string
-	SecretKey secret.Bytes
+	SecretKey sensitive.Bytes
 	// CurrentSecretKey, if set, is called for each request and replaces SecretKey, so that the key can be rotated.
 	CurrentSecretKey func() string
 	PathStyle        bool           // use https://host/bucket instead of https://bucket.host

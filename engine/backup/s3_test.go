@@ -24,7 +24,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	"github.com/minio/minio-go/v7"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -88,7 +88,7 @@ func (s *store) during(fits func(*http.Request) bool, do http.HandlerFunc) {
 func (s *store) config() S3Config {
 	return S3Config{
 		Endpoint: s.server.URL, Bucket: testBucket, Prefix: "site-1/", AccessKey: testAccessKey,
-		SecretKey: secret.New([]byte(testSecretKey)), PathStyle: true,
+		SecretKey: sensitive.New([]byte(testSecretKey)), PathStyle: true,
 	}
 }
 
@@ -211,7 +211,7 @@ func TestS3ConfigRefuses(t *testing.T) {
 		"prefix":        func(c *S3Config) { c.Prefix = "../" },
 		"prefix, open":  func(c *S3Config) { c.Prefix = "site-1" },
 		"no access key": func(c *S3Config) { c.AccessKey = "" },
-		"no secret key": func(c *S3Config) { c.SecretKey = secret.Bytes{} },
+		"no secret key": func(c *S3Config) { c.SecretKey = sensitive.Bytes{} },
 	} {
 		c := s.config()
 		change(&c)
@@ -234,7 +234,7 @@ func eachCall(ctx context.Context, s *S3) map[string]error {
 func TestS3WrongCredentials(t *testing.T) {
 	s := newStore(t, false)
 	for name, change := range map[string]func(*S3Config){
-		"secret key": func(c *S3Config) { c.SecretKey = secret.New([]byte("zebra-secret-key")) },
+		"secret key": func(c *S3Config) { c.SecretKey = sensitive.New([]byte("zebra-secret-key")) },
 		"access key": func(c *S3Config) { c.AccessKey = "AKIDOTHER" },
 	} {
 		for call, err := range eachCall(t.Context(), s.target(t, change)) {

@@ -19,14 +19,14 @@ import (
 	"cryptoserve/engine/format/lp"
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 )
 
 const (
 	// MaxShares is the maximum number of shares into which a key ceremony can split the secret that protects the
 	// recovery key.
-	MaxShares = directory.MaxCustodians
+	MaxShares = entity.MaxCustodians
 
 	keyBits         = 4096
 	sealingKeyLabel = "cryptoserve/recovery-key/1"
@@ -47,7 +47,7 @@ func CheckThreshold(needed, shares int) error {
 // New generates a recovery key and the given number of shares. The "needed" argument is the threshold: any set of that
 // many shares can decrypt the recovery key. The returned Custodians value holds the recovery key only in encrypted
 // form.
-func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, error) {
+func New(needed, shares int, now time.Time) (*entity.Custodians, []Share, error) {
 	if err := CheckThreshold(needed, shares); err != nil {
 		return nil, nil, err
 	}
@@ -59,7 +59,7 @@ func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, err
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &directory.Custodians{
+	c := &entity.Custodians{
 		ID: ceremonyID(public), MadeAt: now.UnixMilli(), Needed: uint8(needed), Shares: uint8(shares), PublicKey: public, // #nosec G115 -- at most MaxShares
 	}
 	sharedSecret := sharingGroup.RandomNonZeroScalar(rand.Reader)
@@ -103,10 +103,10 @@ func sealingKey(sharedSecret group.Scalar) (*seal.Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	return seal.New(secret.New(key))
+	return seal.New(sensitive.New(key))
 }
 
-func sealKey(sharedSecret group.Scalar, c *directory.Custodians, key *rsa.PrivateKey) ([]byte, error) {
+func sealKey(sharedSecret group.Scalar, c *entity.Custodians, key *rsa.PrivateKey) ([]byte, error) {
 	k, err := sealingKey(sharedSecret)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func sealKey(sharedSecret group.Scalar, c *directory.Custodians, key *rsa.Privat
 
 // Verify checks that a single share belongs to the key ceremony c, using the ceremony's public Feldman commitments. No
 // other share is needed.
-func Verify(c *directory.Custodians, s *Share) error {
+func Verify(c *entity.Custodians, s *Share) error {
 	if s.Ceremony != c.ID {
 		return fmt.Errorf("share %d belongs to ceremony %s, but ceremony %s (created %s) is required", s.Number, s.Ceremony, c.ID, ceremonyDate(c))
 	}
@@ -140,7 +140,7 @@ func Verify(c *directory.Custodians, s *Share) error {
 	return nil
 }
 
-func ceremonyDate(c *directory.Custodians) string {
+func ceremonyDate(c *entity.Custodians) string {
 	return time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly)
 }
 
@@ -150,7 +150,7 @@ func (s *Share) part() (p secretsharing.Share, err error) {
 }
 
 // Open verifies the shares and returns the recovery key. It requires at least c.Needed distinct shares.
-func Open(c *directory.Custodians, shares []Share) (*rsa.PrivateKey, error) {
+func Open(c *entity.Custodians, shares []Share) (*rsa.PrivateKey, error) {
 	var parts []secretsharing.Share
 	var numbers []int
 	for i := range shares {
@@ -196,7 +196,7 @@ func Open(c *directory.Custodians, shares []Share) (*rsa.PrivateKey, error) {
 }
 
 // Encode returns a ceremony description as PEM, for transfer to a node.
-func Encode(c *directory.Custodians) ([]byte, error) {
+func Encode(c *entity.Custodians) ([]byte, error) {
 	b, err := command.Marshal(c)
 	if err != nil {
 		return nil, err
@@ -205,7 +205,7 @@ func Encode(c *directory.Custodians) ([]byte, error) {
 }
 
 // Decode parses the output of Encode.
-func Decode(text []byte) (*directory.Custodians, error) {
+func Decode(text []byte) (*entity.Custodians, error) {
 	block, _ := pem.Decode(text)
 	if block == nil || block.Type != pemBlock {
 		return nil, errors.New("not a ceremony description; use the file written by 'cryptoserved custodians new'")
@@ -214,8 +214,8 @@ func Decode(text []byte) (*directory.Custodians, error) {
 }
 
 // Parse parses a ceremony description in the binary form stored in backups.
-func Parse(b []byte) (*directory.Custodians, error) {
-	var c directory.Custodians
+func Parse(b []byte) (*entity.Custodians, error) {
+	var c entity.Custodians
 	if err := command.Unmarshal(b, &c); err != nil {
 		return nil, fmt.Errorf("failed to parse the ceremony description: %w", err)
 	}

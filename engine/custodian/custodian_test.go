@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
 type ceremony struct {
-	*directory.Custodians
+	*entity.Custodians
 	shares []Share
 }
 
@@ -31,7 +31,7 @@ var threeOfFive = sync.OnceValue(func() ceremony {
 
 // otherCeremony returns the ceremony of enginetest.Ceremony without its shares, to avoid generating a second RSA-4096
 // key. It reads the file, because enginetest imports this package.
-func otherCeremony(t *testing.T) *directory.Custodians {
+func otherCeremony(t *testing.T) *entity.Custodians {
 	t.Helper()
 	text, err := os.ReadFile("../enginetest/testdata/ceremony.pem")
 	if err != nil {

@@ -2,7 +2,7 @@
 //
 // The recovery key is an RSA-4096 key pair. The HSM wraps the cluster's keys under its public key. Its private key is
 // encrypted (package seal) under a key derived from a random secret. That secret is split with Feldman's verifiable
-// secret sharing over ristretto255 (github.com/cloudflare/circl/secretsharing). A directory.Custodians holds the
+// secret sharing over ristretto255 (github.com/cloudflare/circl/secretsharing). A entity.Custodians holds the
 // encrypted private key, the public key and the commitments that verify shares. It contains no secrets and is included
 // in every backup.
 //

@@ -15,8 +15,8 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 )
 
 // Rewrap decrypts the master and wrapping keys of the previous ceremony with its recovery key, and stores them in
@@ -24,7 +24,7 @@ import (
 // node whose HSM cannot wrap keys can verify where the copies came from.
 //
 // The plaintext keys pass through this process's memory, so Rewrap must run only on an offline host.
-func Rewrap(ctx context.Context, previous *directory.Custodians, key *rsa.PrivateKey, next *directory.Custodians) error {
+func Rewrap(ctx context.Context, previous *entity.Custodians, key *rsa.PrivateKey, next *entity.Custodians) error {
 	parsed, err := x509.ParsePKIXPublicKey(next.PublicKey)
 	public, ok := parsed.(*rsa.PublicKey)
 	if err != nil || !ok {
@@ -39,7 +39,7 @@ func Rewrap(ctx context.Context, previous *directory.Custodians, key *rsa.Privat
 		return corruptCopy(1)
 	}
 	defer clear(master)
-	var list []directory.CustodianKeys
+	var list []entity.CustodianKeys
 	for _, k := range previous.Keys {
 		if k.Generation > 1 {
 			proof, err := derive.CustodianProof(ctx, hostMaster(master), k.Generation, previous.ProofInput(&k)...)
@@ -67,7 +67,7 @@ func corruptCopy(generation uint32) error {
 }
 
 // rewrapTransfer re-encrypts the keys in t under another RSA key, and verifies the master key's check value.
-func rewrapTransfer(from *rsa.PrivateKey, t *directory.KeyTransfer, to *rsa.PublicKey) (directory.KeyTransfer, error) {
+func rewrapTransfer(from *rsa.PrivateKey, t *entity.KeyTransfer, to *rsa.PublicKey) (entity.KeyTransfer, error) {
 	next := *t
 	next.OAEP = string(algs.SHA256)
 	for _, wrapped := range []*[]byte{&next.Master, &next.WrapPrivate, &next.WrapSecret} {
@@ -89,7 +89,7 @@ func rewrapTransfer(from *rsa.PrivateKey, t *directory.KeyTransfer, to *rsa.Publ
 	return next, nil
 }
 
-func decryptKey(key *rsa.PrivateKey, t *directory.KeyTransfer, wrapped []byte) ([]byte, error) {
+func decryptKey(key *rsa.PrivateKey, t *entity.KeyTransfer, wrapped []byte) ([]byte, error) {
 	if t.OAEP == string(algs.SHA256) {
 		return rsa.DecryptOAEP(sha256.New(), nil, key, wrapped, nil)
 	}
@@ -106,9 +106,9 @@ func masterCheckValue(master []byte) []byte {
 // hostMaster implements derive.HSM with the first master key in host memory.
 type hostMaster []byte
 
-func (m hostMaster) ExpandWith(_ context.Context, _ uint32, info []byte, n int) (secret.Bytes, error) {
+func (m hostMaster) ExpandWith(_ context.Context, _ uint32, info []byte, n int) (sensitive.Bytes, error) {
 	key, err := hkdf.Expand(sha256.New, []byte(m), string(info), n)
-	return secret.New(key), err
+	return sensitive.New(key), err
 }
 
 func (hostMaster) Generation(string) uint32 { return 1 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 	"cryptoserve/tools/testkeys"
 )
@@ -32,21 +32,21 @@ func TestRewrap(t *testing.T) {
 	wrap := func(b byte) []byte {
 		return must(rsa.EncryptOAEP(sha256.New(), rand.Reader, &keys[0].PublicKey, value(b), nil))
 	}
-	check := func(master, wrapping byte) directory.KeyCheckValues {
-		return directory.KeyCheckValues{
+	check := func(master, wrapping byte) entity.KeyCheckValues {
+		return entity.KeyCheckValues{
 			Master: masterCheckValue(value(master)), WrapPrivate: value(wrapping)[:8], WrapSecret: value(wrapping)[:8],
 		}
 	}
-	previous := &directory.Custodians{Keys: []directory.CustodianKeys{
-		{Generation: 1, Transfer: directory.KeyTransfer{
+	previous := &entity.Custodians{Keys: []entity.CustodianKeys{
+		{Generation: 1, Transfer: entity.KeyTransfer{
 			OAEP: "SHA-256", Master: wrap(1), WrapPrivate: wrap(2), WrapSecret: wrap(3), Check: check(1, 9),
 		}},
-		{Generation: 2, Transfer: directory.KeyTransfer{OAEP: "SHA-256", Master: wrap(4), Check: check(4, 0)}},
+		{Generation: 2, Transfer: entity.KeyTransfer{OAEP: "SHA-256", Master: wrap(4), Check: check(4, 0)}},
 	}}
 	second := &previous.Keys[1]
 	second.Proof = must(derive.CustodianProof(t.Context(), hostMaster(value(1)), 2, previous.ProofInput(second)...))
 
-	next := &directory.Custodians{PublicKey: must(x509.MarshalPKIXPublicKey(&keys[1].PublicKey))}
+	next := &entity.Custodians{PublicKey: must(x509.MarshalPKIXPublicKey(&keys[1].PublicKey))}
 	if err := Rewrap(t.Context(), previous, keys[0], next); err != nil {
 		t.Fatal(err)
 	}
@@ -63,12 +63,12 @@ func TestRewrap(t *testing.T) {
 		}
 	}
 
-	for name, modify := range map[string]func(k []directory.CustodianKeys){
-		"another first master key": func(k []directory.CustodianKeys) { k[0].Transfer.Master = wrap(5) },
-		"another check value":      func(k []directory.CustodianKeys) { k[0].Transfer.Check = check(5, 9) },
-		"another later master key": func(k []directory.CustodianKeys) { k[1].Transfer.Master, k[1].Transfer.Check = wrap(5), check(5, 0) },
+	for name, modify := range map[string]func(k []entity.CustodianKeys){
+		"another first master key": func(k []entity.CustodianKeys) { k[0].Transfer.Master = wrap(5) },
+		"another check value":      func(k []entity.CustodianKeys) { k[0].Transfer.Check = check(5, 9) },
+		"another later master key": func(k []entity.CustodianKeys) { k[1].Transfer.Master, k[1].Transfer.Check = wrap(5), check(5, 0) },
 	} {
-		modified := &directory.Custodians{Keys: slices.Clone(previous.Keys)}
+		modified := &entity.Custodians{Keys: slices.Clone(previous.Keys)}
 		modify(modified.Keys)
 		if err := Rewrap(t.Context(), modified, keys[0], next); err == nil {
 			t.Errorf("accepted %s", name)

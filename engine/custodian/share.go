@@ -29,7 +29,7 @@ const (
 
 // Share is one custodian's share of the secret that decrypts the recovery key.
 type Share struct {
-	Ceremony string // directory.Custodians.ID
+	Ceremony string // entity.Custodians.ID
 	Number   int    // starts at 1
 	Needed   int    // the threshold
 	value    [valueBytes]byte

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/format/lp"
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // Purposes of keys derived from the master key. The purpose is part of the HKDF info.
@@ -47,7 +47,7 @@ func Info(purpose string, parts ...string) []byte {
 // HSM computes HKDF-Expand-SHA256 (RFC 5869 section 2.3) with a master key as the PRK. Master keys are identified by a
 // generation number, which starts at 1 and increases with each rotation. Generation 0 is an alias for 1.
 type HSM interface {
-	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
+	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (sensitive.Bytes, error)
 	// Generation returns the generation number of the master key that protects a tenant's new keys. If tenant is empty,
 	// it returns the generation number of the cluster's master key.
 	//
@@ -57,7 +57,7 @@ type HSM interface {
 }
 
 // Key derives the 32-byte key for a purpose from the master key with the given generation number.
-func Key(ctx context.Context, t HSM, generation uint32, purpose string, parts ...string) (secret.Bytes, error) {
+func Key(ctx context.Context, t HSM, generation uint32, purpose string, parts ...string) (sensitive.Bytes, error) {
 	return t.ExpandWith(ctx, generation, Info(purpose, parts...), keyBytes)
 }
 
@@ -81,7 +81,7 @@ func CustodianProof(ctx context.Context, t HSM, generation uint32, wrapped ...[]
 // DEK derives the data key of a version. With lp(x) for x prefixed by its length, the HKDF info is
 //
 //	lp("cryptoserve/1/dek") || lp(tenant ID) || lp(context name) || uint32(version) || uint16(bits) || lp(salt)
-func DEK(ctx context.Context, t HSM, v *keys.Version) (secret.Bytes, error) {
+func DEK(ctx context.Context, t HSM, v *keys.Version) (sensitive.Bytes, error) {
 	return t.ExpandWith(ctx, v.Generation, dekInfo(v), int(v.Bits)/8)
 }
 
@@ -120,14 +120,14 @@ func Seal(ctx context.Context, t HSM, owner Owner, private []byte) ([]byte, erro
 }
 
 // Unseal decrypts a private key that Seal encrypted.
-func Unseal(ctx context.Context, t HSM, owner Owner, sealed []byte) (secret.Bytes, error) {
+func Unseal(ctx context.Context, t HSM, owner Owner, sealed []byte) (sensitive.Bytes, error) {
 	generation, sealed := keys.SealedUnder(sealed)
 	private, err := underTenantKey(ctx, t, generation, owner,
 		func(k *seal.Key) ([]byte, error) { return k.Open(nil, owner.associatedData(), sealed) })
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
-	return secret.New(private), nil
+	return sensitive.New(private), nil
 }
 
 // Reseal re-encrypts a private key that Seal encrypted earlier, using the tenant's active master key. It verifies that

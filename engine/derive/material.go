@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/lp"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 const purposeHMAC = "transit-hmac"
@@ -19,7 +19,7 @@ var ErrNoHMACKey = fault.New(fault.Malformed, "engine.hmac",
 	"this key has no HMAC key; use a key that was created or imported through the Vault-compatible API")
 
 // Material returns the key of a version that is derived or sealed: a data key, a secret key or an encoded private key.
-func Material(ctx context.Context, t HSM, v *keys.Version) (secret.Bytes, error) {
+func Material(ctx context.Context, t HSM, v *keys.Version) (sensitive.Bytes, error) {
 	switch {
 	case v.Derived():
 		return DEK(ctx, t, v)
@@ -34,10 +34,10 @@ func Material(ctx context.Context, t HSM, v *keys.Version) (secret.Bytes, error)
 // is stored, so is its HMAC key. Otherwise it is derived, and the HKDF info is
 //
 //	lp("cryptoserve/1/transit-hmac") || lp(tenant ID) || lp(context name) || uint32(version) || lp(salt)
-func HMACKey(ctx context.Context, t HSM, v *keys.Version) (secret.Bytes, error) {
+func HMACKey(ctx context.Context, t HSM, v *keys.Version) (sensitive.Bytes, error) {
 	switch {
 	case !v.HasHMACKey():
-		return secret.Bytes{}, ErrNoHMACKey
+		return sensitive.Bytes{}, ErrNoHMACKey
 	case v.WithHMACKey:
 		return unsealPart(ctx, t, v, func(both []byte) []byte { return both[:keys.HMACKeyBytes] })
 	}
@@ -68,14 +68,14 @@ func SealMaterial(ctx context.Context, t HSM, v *keys.Version, key, hmacKey []by
 	return nil
 }
 
-func unsealPart(ctx context.Context, t HSM, v *keys.Version, part func(both []byte) []byte) (secret.Bytes, error) {
+func unsealPart(ctx context.Context, t HSM, v *keys.Version, part func(both []byte) []byte) (sensitive.Bytes, error) {
 	both, err := Unseal(ctx, t, OwnerOf(v), v.Sealed)
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
 	defer both.Destroy()
 	if len(both.Reveal()) <= keys.HMACKeyBytes {
-		return secret.Bytes{}, fault.New(fault.Internal, "engine.seal", "the stored key is too short")
+		return sensitive.Bytes{}, fault.New(fault.Internal, "engine.seal", "the stored key is too short")
 	}
-	return secret.New(bytes.Clone(part(both.Reveal()))), nil
+	return sensitive.New(bytes.Clone(part(both.Reveal()))), nil
 }

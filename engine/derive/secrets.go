@@ -1,6 +1,6 @@
 package derive
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 const (
 	// purposeSecretSeal is the purpose of the per-tenant key that encrypts stored secrets. Nodes cache this key, so it
@@ -12,7 +12,7 @@ const (
 
 // SecretOwner returns the Owner under which a secret version is encrypted. Store names never overlap, so the name of
 // the secret is unambiguous.
-func SecretOwner(v *directory.SecretVersion) Owner {
+func SecretOwner(v *entity.SecretVersion) Owner {
 	ref := v.SecretRef
 	if v.SealedPath != "" {
 		ref.Path = v.SealedPath

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/custodian"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // The result of one key ceremony, as written by custodian.Encode and Share.Digits.
@@ -19,7 +19,7 @@ var (
 
 // Ceremony returns a fixed key ceremony with two shares, both of which are required. It replaces custodian.New, which
 // generates an RSA-4096 key.
-func Ceremony(tb testing.TB) (*directory.Custodians, []custodian.Share) {
+func Ceremony(tb testing.TB) (*entity.Custodians, []custodian.Share) {
 	tb.Helper()
 	check := func(err error) {
 		if err != nil {

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -62,12 +62,12 @@ type Node struct {
 func New(tb testing.TB, options ...func(*engine.Config)) *Node {
 	tb.Helper()
 	n := Open(tb, Snapshot{}, options...)
-	cluster := directory.Cluster{
+	cluster := entity.Cluster{
 		ID: ClusterID, MasterKCV: n.Peers.KeyCheckValues().Master, CACertificate: []byte("CA"), CAKey: []byte("CA key"),
 	}
 	n.Check(n.Engine.CreateCluster(tb.Context(), n.Engine.ApplianceCall("setup", ""), cluster))
-	n.Apply(command.CreateTenant{Tenant: directory.Tenant{
-		ID: TenantID, Name: iam.DefaultTenant, Status: directory.Enabled, CreatedAt: Start,
+	n.Apply(command.CreateTenant{Tenant: entity.Tenant{
+		ID: TenantID, Name: iam.DefaultTenant, Status: entity.Enabled, CreatedAt: Start,
 	}})
 	n.AddMember(1)
 	return n
@@ -128,13 +128,13 @@ func (n *Node) Apply(commands ...command.Command) {
 
 // CreateApplication creates an application in a tenant. It also creates the given contexts and grants the application
 // access to them.
-func (n *Node) CreateApplication(tenant, name string, contexts ...engine.ContextSpec) *directory.Application {
+func (n *Node) CreateApplication(tenant, name string, contexts ...engine.ContextSpec) *entity.Application {
 	n.tb.Helper()
 	call, spec := n.Engine.ApplianceCall("setup", tenant), iam.ApplicationSpec{Name: name}
 	for _, c := range contexts {
 		_, err := n.Engine.CreateContext(n.tb.Context(), call, c)
 		n.Check(err)
-		spec.Grants = append(spec.Grants, directory.Grant{Context: c.Name, Encrypt: true, Decrypt: true})
+		spec.Grants = append(spec.Grants, entity.Grant{Context: c.Name, Encrypt: true, Decrypt: true})
 	}
 	app, err := n.Engine.CreateApplication(n.tb.Context(), call, spec)
 	n.Check(err)
@@ -142,10 +142,10 @@ func (n *Node) CreateApplication(tenant, name string, contexts ...engine.Context
 }
 
 // AddUser stores an enabled user of the default tenant with one session, whose token is SessionToken(u.ID).
-func (n *Node) AddUser(u directory.User) {
+func (n *Node) AddUser(u entity.User) {
 	n.tb.Helper()
-	u.Tenant, u.Status, u.CreatedAt = TenantID, directory.Enabled, Start
-	n.Apply(command.CreateUser{User: u}, command.CreateSession{Session: directory.Session{
+	u.Tenant, u.Status, u.CreatedAt = TenantID, entity.Enabled, Start
+	n.Apply(command.CreateUser{User: u}, command.CreateSession{Session: entity.Session{
 		Hash: SessionHash(u.ID), User: u.ID, Tenant: u.Tenant, Provider: "password", Source: "192.0.2.1",
 		CreatedAt: Start, ExpiresAt: Start + usecase.SessionLifetime.Milliseconds(),
 	}})

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 	"cryptoserve/softhsm/softhsmtest"
@@ -38,7 +38,7 @@ type softHSM struct {
 
 // ExpandWith calls the HSM from a goroutine that is outside any testing/synctest bubble. The HSM client pools its
 // timers and channels, and using a timer or channel outside the bubble that created it is a fatal error.
-func (h *softHSM) ExpandWith(_ context.Context, generation uint32, info []byte, n int) (key secret.Bytes, err error) {
+func (h *softHSM) ExpandWith(_ context.Context, generation uint32, info []byte, n int) (key sensitive.Bytes, err error) {
 	var done sync.Mutex // unlike a channel or a WaitGroup, a mutex does not belong to a bubble
 	done.Lock()
 	h.work <- func() {
@@ -69,10 +69,10 @@ var sharedHSM = sync.OnceValues(func() (*softHSM, error) {
 	}
 	ctx := context.Background()
 	config := hsm.Config{
-		Module: library, TokenLabel: "enginetest", PIN: secret.Copy([]byte("123456")), Env: store.Env(),
+		Module: library, TokenLabel: "enginetest", PIN: sensitive.Copy([]byte("123456")), Env: store.Env(),
 		Wait: 5 * time.Minute, // parallel tests queue behind RSA-2048 key generation, whose duration is random
 	}
-	if err := hsm.InitTokenWith(config, secret.Copy([]byte("12345678"))); err != nil {
+	if err := hsm.InitTokenWith(config, sensitive.Copy([]byte("12345678"))); err != nil {
 		return nil, err
 	}
 	token, err := hsm.Open(ctx, config)

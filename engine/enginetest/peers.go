@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -73,8 +73,8 @@ func (p *Peers) configure(c *engine.Config) {
 		p.record("restart %s by %s", id, by)
 		return nil
 	}
-	c.NewAuthority = func(context.Context) (directory.Authority, error) {
-		return directory.Authority{Certificate: []byte("next CA"), Key: []byte("next CA key")}, nil
+	c.NewAuthority = func(context.Context) (entity.Authority, error) {
+		return entity.Authority{Certificate: []byte("next CA"), Key: []byte("next CA key")}, nil
 	}
 }
 
@@ -90,19 +90,19 @@ func (p *Peers) broadcast(operation string) func(context.Context, []string, stri
 }
 
 // Nodes implements fleet.Nodes.
-func (p *Peers) Nodes(context.Context) []directory.NodeStatus {
+func (p *Peers) Nodes(context.Context) []entity.NodeStatus {
 	version := command.LatestVersion()
 	if p.Outdated.Load() {
 		version = 1
 	}
-	var list []directory.NodeStatus
+	var list []entity.NodeStatus
 	for _, m := range p.state.View().Members() {
 		switch {
-		case m.Status != directory.MemberActive:
+		case m.Status != entity.MemberActive:
 		case m.ID == unreachableNode:
-			list = append(list, directory.NodeStatus{ID: m.ID, Voter: !m.Standby, Reason: errUnreachable.Error()})
+			list = append(list, entity.NodeStatus{ID: m.ID, Voter: !m.Standby, Reason: errUnreachable.Error()})
 		default:
-			list = append(list, directory.NodeStatus{
+			list = append(list, entity.NodeStatus{
 				ID: m.ID, Reachable: true, Healthy: true, Voter: !m.Standby, Standby: m.Standby, Leader: m.ID == NodeID,
 				Applied: 7, LastIndex: 8, Term: 9,
 				Lease: 1500, Skew: -3, LogWrite: 400, Program: "1.0.1", CommandVersion: version,
@@ -113,10 +113,10 @@ func (p *Peers) Nodes(context.Context) []directory.NodeStatus {
 }
 
 // Digests implements fleet.Nodes.
-func (p *Peers) Digests(ctx context.Context) []directory.NodeDigest {
-	var list []directory.NodeDigest
+func (p *Peers) Digests(ctx context.Context) []entity.NodeDigest {
+	var list []entity.NodeDigest
 	for _, n := range p.Nodes(ctx) {
-		list = append(list, directory.NodeDigest{ID: n.ID, Applied: n.Applied, Digest: [32]byte{0xab},
+		list = append(list, entity.NodeDigest{ID: n.ID, Applied: n.Applied, Digest: [32]byte{0xab},
 			Reason: n.Reason})
 	}
 	return list
@@ -146,15 +146,15 @@ func (p *Peers) facts(context.Context) []fleet.NodeInfo {
 }
 
 // KeyCheckValues implements fleet.KeyExporter.
-func (p *Peers) KeyCheckValues() directory.KeyCheckValues {
-	return directory.KeyCheckValues{Master: p.masterKCV, WrapPrivate: []byte("private!"),
+func (p *Peers) KeyCheckValues() entity.KeyCheckValues {
+	return entity.KeyCheckValues{Master: p.masterKCV, WrapPrivate: []byte("private!"),
 		WrapSecret: []byte("secret!!")}
 }
 
 // TransferKeys implements fleet.KeyExporter. The result has the right form, but no HSM can unwrap it.
-func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (directory.KeyTransfer, error) {
+func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (entity.KeyTransfer, error) {
 	wrapped := func(b byte) []byte { return bytes.Repeat([]byte{b}, 512) }
-	return directory.KeyTransfer{
+	return entity.KeyTransfer{
 		Master: wrapped(1), WrapPrivate: wrapped(2), WrapSecret: wrapped(3), Check: p.KeyCheckValues(),
 	}, nil
 }
@@ -167,8 +167,8 @@ type masterKeys struct {
 	peers *Peers
 }
 
-func (m masterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
-	return map[uint32]directory.KeyCheckValues{1: m.peers.KeyCheckValues()}
+func (m masterKeys) MasterKeys() map[uint32]entity.KeyCheckValues {
+	return map[uint32]entity.KeyCheckValues{1: m.peers.KeyCheckValues()}
 }
 
 func (masterKeys) MasterKeyCreator(context.Context, uint32) (keys.Creator, error) {
@@ -190,9 +190,9 @@ func (n *Node) NodeKey(id string) (key *ecdsa.PrivateKey, spki []byte) {
 }
 
 // InviteNode stores a join invitation with the ID joincode_<number> and the given secret hash.
-func (n *Node) InviteNode(number int, hash [32]byte) directory.JoinInvitation {
+func (n *Node) InviteNode(number int, hash [32]byte) entity.JoinInvitation {
 	n.tb.Helper()
-	i := directory.JoinInvitation{
+	i := entity.JoinInvitation{
 		ID: fmt.Sprint("joincode_", number), Hash: hash, CreatedAt: Start, ExpiresAt: Start + time.Hour.Milliseconds(),
 	}
 	n.Apply(command.CreateJoinInvitation{Invitation: i})
@@ -201,17 +201,17 @@ func (n *Node) InviteNode(number int, hash [32]byte) directory.JoinInvitation {
 
 // RequestJoin stores an invitation with the given secret hash, and a pending join request for node_<number>. The
 // request has the ID join_<number>.
-func (n *Node) RequestJoin(number int, hash [32]byte, method directory.JoinMethod) directory.Join {
+func (n *Node) RequestJoin(number int, hash [32]byte, method entity.JoinMethod) entity.Join {
 	n.tb.Helper()
 	i := n.InviteNode(number, hash)
-	j := directory.Join{
+	j := entity.Join{
 		ID: fmt.Sprint("join_", number), Invitation: i.ID, Hash: hash, Node: fmt.Sprint("node_", number),
 		Name: fmt.Sprint("host-", number), Address: fmt.Sprintf("192.0.2.%d:8444", number),
 		API: fmt.Sprintf("192.0.2.%d:8443", number), Method: method, CommandVersion: command.LatestVersion(), Program: "1.0",
-		State: directory.JoinWaiting, CreatedAt: i.CreatedAt, ExpiresAt: i.ExpiresAt,
+		State: entity.JoinWaiting, CreatedAt: i.CreatedAt, ExpiresAt: i.ExpiresAt,
 	}
 	_, j.NodeKey = n.NodeKey(j.Node)
-	if method == directory.JoinWrap {
+	if method == entity.JoinWrap {
 		j.JoinKey, j.OAEP = bytes.Repeat([]byte{4}, 550), string(algs.SHA256)
 	} else {
 		j.Check = n.Peers.KeyCheckValues()
@@ -223,7 +223,7 @@ func (n *Node) RequestJoin(number int, hash [32]byte, method directory.JoinMetho
 // AddMember makes node_NUMBER a member of the cluster.
 func (n *Node) AddMember(number int) {
 	n.tb.Helper()
-	j := n.RequestJoin(number, sha256.Sum256(fmt.Append(nil, number)), directory.JoinShared)
+	j := n.RequestJoin(number, sha256.Sum256(fmt.Append(nil, number)), entity.JoinShared)
 	n.Apply(
 		command.DecideJoin{ID: j.ID, Approve: true, Fingerprint: j.Fingerprint(), By: "appliance", At: Start},
 		command.CompleteJoin{ID: j.ID, At: Start},

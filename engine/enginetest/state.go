@@ -13,7 +13,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -169,9 +169,9 @@ type loadedBackup struct {
 	onto   *State
 }
 
-func (b *loadedBackup) Cluster() *directory.Cluster        { return b.view.Cluster() }
-func (b *loadedBackup) MasterKeys() []*directory.MasterKey { return b.view.MasterKeys() }
-func (b *loadedBackup) KeyInventory() keys.Inventory       { return b.view.KeyInventory() }
+func (b *loadedBackup) Cluster() *entity.Cluster        { return b.view.Cluster() }
+func (b *loadedBackup) MasterKeys() []*entity.MasterKey { return b.view.MasterKeys() }
+func (b *loadedBackup) KeyInventory() keys.Inventory    { return b.view.KeyInventory() }
 
 func (b *loadedBackup) LimitNames(visible func(tenant string) bool) { b.backup.LimitNames(visible) }
 
@@ -181,7 +181,7 @@ func (b *loadedBackup) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
 	return b.view.MasterNeeds(at)
 }
 
-func (b *loadedBackup) Dependents(m *directory.MasterKey) (tenant string, names []string) {
+func (b *loadedBackup) Dependents(m *entity.MasterKey) (tenant string, names []string) {
 	return m.Tenant, b.backup.KeysUnder(m.Generation)
 }
 
@@ -197,11 +197,11 @@ func (b *loadedBackup) Report() fleet.StateReport {
 	return report
 }
 
-func (b *loadedBackup) Plan(o directory.RestoreOptions) (directory.RestorePlan, error) {
+func (b *loadedBackup) Plan(o entity.RestoreOptions) (entity.RestorePlan, error) {
 	return b.backup.Plan(b.onto.view.Load(), o)
 }
 
-func (b *loadedBackup) Restore(o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
+func (b *loadedBackup) Restore(o entity.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error {
 	return b.backup.Restore(b.onto.view.Load, o, propose)
 }
 

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -16,7 +16,7 @@ import (
 // other node updates its existing record. If the record is already up to date, nothing is written to the Raft log.
 // The node keeps its recorded name if CheckMemberName rejects the new one.
 // AnnounceMember returns fault.Forbidden if the node was removed or never joined.
-func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self directory.Member) error {
+func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self entity.Member) error {
 	view := f.replica.View()
 	before := view.Member(self.ID)
 	rename := ""
@@ -24,7 +24,7 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 		rename = self.Name
 	}
 	switch {
-	case before == nil && len(view.Members()) > 0, before != nil && before.Status != directory.MemberActive:
+	case before == nil && len(view.Members()) > 0, before != nil && before.Status != entity.MemberActive:
 		return fault.New(fault.Forbidden, "engine.AnnounceMember", "this node is not a cluster member: it was removed or never joined")
 	case before != nil && before.Address == self.Address && before.API == self.API &&
 		before.CommandVersion == self.CommandVersion && before.Program == self.Program && rename == "":
@@ -34,7 +34,7 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 	r.Resource = self.ID
 	return f.base.Change(ctx, c, &r, rbac.UpdateMember, func() (command.Command, error) {
 		if before == nil {
-			self.Status, self.JoinedAt = directory.MemberActive, f.now().UnixMilli()
+			self.Status, self.JoinedAt = entity.MemberActive, f.now().UnixMilli()
 			return command.AddMember{Member: self}, nil
 		}
 		return command.UpdateMember{
@@ -47,11 +47,11 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 // CheckMemberName returns why a member cannot be renamed, or nil if it can be or already has the name.
 func (f *Fleet) CheckMemberName(id, name string) error {
 	view := f.replica.View()
-	taken := func(m *directory.Member) bool { return m.Status == directory.MemberActive && m.Name == name }
+	taken := func(m *entity.Member) bool { return m.Status == entity.MemberActive && m.Name == name }
 	switch m := view.Member(id); {
 	case m == nil || m.Name == name:
 		return nil
-	case !directory.ValidNodeName(name):
+	case !entity.ValidNodeName(name):
 		return errors.New("the new name is invalid; see 'cryptoserved config check'")
 	case slices.ContainsFunc(view.Members(), taken):
 		return errors.New("another member has the new name")

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -35,24 +35,24 @@ type LoadedState interface {
 	// Report checks the consistency of all records and summarizes the backup.
 	Report() StateReport
 	// Plan returns what restoring the backup in place would do to the current state.
-	Plan(directory.RestoreOptions) (directory.RestorePlan, error)
+	Plan(entity.RestoreOptions) (entity.RestorePlan, error)
 	// Cluster returns the record of the cluster that created the backup, or nil if the backup has none.
-	Cluster() *directory.Cluster
+	Cluster() *entity.Cluster
 	// MasterKeys returns the master key generations (numbered versions of the master key) recorded in the backup. Only
 	// generations created by a rotation have a record, so the list starts with generation 2.
-	MasterKeys() []*directory.MasterKey
+	MasterKeys() []*entity.MasterKey
 	// KeyInventory lists the key material in the backup.
 	KeyInventory() keys.Inventory
 	// HSMOnlyVersions lists the resident and adopted versions that have a record in the backup.
 	HSMOnlyVersions() []keys.TenantVersion
 	// Dependents returns the name of the tenant that owns master key generation m, if any, and the names of the keys
 	// that depend on m.
-	Dependents(m *directory.MasterKey) (tenant string, names []string)
+	Dependents(m *entity.MasterKey) (tenant string, names []string)
 	// MasterNeeds counts, by kind, the records that depend on each master key generation at the given time (Unix
 	// milliseconds).
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// Restore applies the plan through the given function, which must return once this node has applied the command.
-	Restore(o directory.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error
+	Restore(o entity.RestoreOptions, propose func(command.Command) (command.Outcome, error)) error
 	// Rebuild makes the backup the state of a new cluster at the given time, in Unix milliseconds.
 	Rebuild(ctx context.Context, at int64) error
 }
@@ -72,7 +72,7 @@ type StateReport struct {
 	// Excluded lists the keys that the backup does not contain, each tested on this node.
 	Excluded []ExcludedKey
 	// Plan is what a forced in-place restore would do. It is empty for a site restore.
-	Plan directory.RestorePlan
+	Plan entity.RestorePlan
 	// Finalizes is the cluster protocol version that an in-place restore would finalize first, or 0.
 	Finalizes uint32
 }

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -29,10 +29,10 @@ const (
 
 // checkResult is the result of this node's most recent check of the backup targets. It is immutable.
 type checkResult struct {
-	expected *directory.BackupRun // the latest backup according to the recorded runs
-	problem  error                // why the expected backup cannot be retrieved
-	latest   *directory.BackupRun // the latest backup that can be retrieved; nil if there is none
-	keys     keys.Inventory       // the keys in the latest retrievable backup
+	expected *entity.BackupRun // the latest backup according to the recorded runs
+	problem  error             // why the expected backup cannot be retrieved
+	latest   *entity.BackupRun // the latest backup that can be retrieved; nil if there is none
+	keys     keys.Inventory    // the keys in the latest retrievable backup
 	// skipped is set if only other nodes can reach the backup target. onHost is set if the target is a directory on
 	// this host's own disk.
 	skipped, onHost bool
@@ -77,8 +77,8 @@ type backupChecker struct {
 // expectedBackups returns the records of the successful backup runs, newest first. Their backups should be retrievable.
 // If a schedule is active, only runs that used the schedule's target are included. Backups that this cluster was
 // restored from come last.
-func (f *Fleet) expectedBackups() []*directory.BackupRun {
-	var created, restored []*directory.BackupRun
+func (f *Fleet) expectedBackups() []*entity.BackupRun {
+	var created, restored []*entity.BackupRun
 	s := f.activeSchedule()
 	for _, r := range slices.Backward(f.replica.View().BackupRuns()) {
 		switch {
@@ -201,7 +201,7 @@ func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
 
 // retrieve returns the inventory of keys in the backup of the given run. It looks in this node's target first, and then
 // in the backup directory of the node that wrote the backup.
-func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (keys.Inventory, error) {
+func (p *checkPass) retrieve(ctx context.Context, run *entity.BackupRun) (keys.Inventory, error) {
 	var failed error
 	own, err := p.f.target(run.Target)
 	known := err == nil
@@ -213,7 +213,7 @@ func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (key
 		failed = l.err
 	}
 	writer := p.f.replica.View().Member(run.Node)
-	if run.Node == p.f.config.NodeID || writer == nil || writer.Status != directory.MemberActive {
+	if run.Node == p.f.config.NodeID || writer == nil || writer.Status != entity.MemberActive {
 		return nil, cmp.Or(failed, errBackupMissing)
 	}
 	for _, t := range p.remoteTargets() {

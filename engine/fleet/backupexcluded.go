@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -48,7 +48,7 @@ func excludedKey(tv keys.TenantVersion, visible func(tenant string) bool) Exclud
 	v := tv.Version
 	k := ExcludedKey{Tenant: tv.TenantName, Key: v.Object, KeyID: v.ID, Version: v.Number}
 	if !visible(v.Tenant) {
-		k.Key, k.KeyID = directory.Withheld, usecase.WithholdIDNames(v.ID)
+		k.Key, k.KeyID = entity.Withheld, usecase.WithholdIDNames(v.ID)
 	}
 	if adopted, ok := keys.ParseAdopted(v.Wrapped); ok {
 		k.Store, k.URI = adopted.Store, adopted.URI

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/backup"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -20,7 +20,7 @@ const (
 
 // newRun returns the record of a backup, rehearsal or restore that starts now. Its ID sorts after the IDs of all
 // recorded runs even if the clock has stepped back, so sorting by ID gives the order in which the runs started.
-func (f *Fleet) newRun(dest *BackupTarget) *directory.BackupRun {
+func (f *Fleet) newRun(dest *BackupTarget) *entity.BackupRun {
 	now := f.now().UTC()
 	stamp := now.Truncate(time.Millisecond)
 	if runs := f.replica.View().BackupRuns(); len(runs) > 0 {
@@ -29,14 +29,14 @@ func (f *Fleet) newRun(dest *BackupTarget) *directory.BackupRun {
 			stamp = last.Add(time.Millisecond)
 		}
 	}
-	return &directory.BackupRun{
+	return &entity.BackupRun{
 		ID: "run_" + stamp.Format(runTimeLayout) + "_" + usecase.RandomID(), Target: dest.Name, Node: f.config.NodeID,
 		At: now.UnixMilli(),
 	}
 }
 
 // isRun reports whether r is a rehearsal (if rehearse is true) or a backup (if it is false). Restores match neither.
-func isRun(r *directory.BackupRun, rehearse bool) bool { return r.Rehearse == rehearse && !r.Restore }
+func isRun(r *entity.BackupRun, rehearse bool) bool { return r.Rehearse == rehearse && !r.Restore }
 
 // runHistory summarizes the recorded backup runs or rehearsal runs. Times are Unix milliseconds; 0 means never.
 type runHistory struct {
@@ -47,7 +47,7 @@ type runHistory struct {
 	pending     int64 // last run still in progress
 	// failed is the last automatic run if that run failed and none has succeeded since. The retryDelay field is the
 	// backoff before the next attempt.
-	failed     *directory.BackupRun
+	failed     *entity.BackupRun
 	retryDelay time.Duration
 }
 
@@ -119,7 +119,7 @@ func (f *Fleet) triggerDue(h runHistory, now time.Time) bool {
 
 // claimDirectory checks the marker file of a directory target before a backup is written to it. The marker
 // distinguishes the real target from the empty mount point of an unmounted share.
-func (f *Fleet) claimDirectory(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) error {
+func (f *Fleet) claimDirectory(ctx context.Context, dest *BackupTarget, run *entity.BackupRun) error {
 	d, ok := dest.Storage.(*backup.Directory)
 	view := f.replica.View()
 	cluster := view.Cluster()
@@ -128,7 +128,7 @@ func (f *Fleet) claimDirectory(ctx context.Context, dest *BackupTarget, run *dir
 	}
 	created, err := d.Claim(ctx, backup.History{
 		Mounted: slices.Contains(cluster.MountedTargets, dest.Name),
-		UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *directory.BackupRun) bool {
+		UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *entity.BackupRun) bool {
 			return isRun(r, false) && r.Succeeded() && r.Target == dest.Name && r.Node == f.config.NodeID
 		}),
 	})

@@ -11,8 +11,8 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -26,7 +26,7 @@ type BackupInfo struct {
 	Manifest *backup.Manifest // nil if unreadable; verified only if Manifest.Authentic is set
 	Problem  string           // why this node cannot restore the backup
 	// Rehearsed is the most recent restore rehearsal (a trial restore that changes nothing) of the backup.
-	Rehearsed *directory.BackupRun
+	Rehearsed *entity.BackupRun
 }
 
 // TargetInfo describes a backup target. Problem is set if the target could not be listed.
@@ -38,9 +38,9 @@ type TargetInfo struct {
 type BackupList struct {
 	Targets  []TargetInfo
 	Backups  []BackupInfo // newest first
-	Runs     []*directory.BackupRun
-	Schedule *directory.BackupSchedule // nil if there is no schedule
-	Problem  *Problem                  // see Fleet.BackupProblem
+	Runs     []*entity.BackupRun
+	Schedule *entity.BackupSchedule // nil if there is no schedule
+	Problem  *Problem               // see Fleet.BackupProblem
 	// UnreadableNodes describes each other node whose backup directories could not be listed, with the reason.
 	UnreadableNodes []string
 }
@@ -115,7 +115,7 @@ func (u dedupedTarget) List(ctx context.Context) ([]backup.Item, error) {
 }
 
 // rehearsalOf returns the newest finished rehearsal of a backup, or nil.
-func rehearsalOf(runs []*directory.BackupRun, id string) (found *directory.BackupRun) {
+func rehearsalOf(runs []*entity.BackupRun, id string) (found *entity.BackupRun) {
 	for _, r := range runs {
 		if r.Rehearse && !r.Pending && r.Backup == id {
 			found = r
@@ -125,7 +125,7 @@ func rehearsalOf(runs []*directory.BackupRun, id string) (found *directory.Backu
 }
 
 // listTarget returns the backups in a target with their manifests, sorted by file name.
-func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.Bytes) ([]BackupInfo, error) {
+func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []sensitive.Bytes) ([]BackupInfo, error) {
 	items, err := t.Storage.List(ctx)
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.B
 
 // readManifest returns the authenticated manifest of a backup. If the backup was encrypted under a different key, it
 // returns the unauthenticated manifest along with an error.
-func readManifest(ctx context.Context, dest backup.Target, name string, keys []secret.Bytes) (m backup.Manifest, err error) {
+func readManifest(ctx context.Context, dest backup.Target, name string, keys []sensitive.Bytes) (m backup.Manifest, err error) {
 	m, err = withBackup(ctx, dest, name, func(from *backupFile) (backup.Manifest, error) {
 		m, _, err := backup.Open(from, keys...)
 		return m, err

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxKeysListed limits how many dependent keys are named in the report on a missing master key generation.
@@ -44,7 +44,7 @@ func (f *Fleet) missingMasterKeys(state LoadedState) (missing []string) {
 }
 
 // masterKeyProblem returns why this node's HSM cannot provide master key generation m, or "" if it can.
-func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
+func (f *Fleet) masterKeyProblem(m *entity.MasterKey) string {
 	if !slices.Contains(f.config.HSM.Held(), m.Generation) {
 		return "is missing from the HSM"
 	}
@@ -58,8 +58,8 @@ func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
 
 // retiredSinceBackup reports whether master key generation m was in use when the backup was created but has since been
 // retired by this cluster.
-func (f *Fleet) retiredSinceBackup(m *directory.MasterKey) bool {
-	return slices.ContainsFunc(f.replica.View().MasterKeys(), func(now *directory.MasterKey) bool {
+func (f *Fleet) retiredSinceBackup(m *entity.MasterKey) bool {
+	return slices.ContainsFunc(f.replica.View().MasterKeys(), func(now *entity.MasterKey) bool {
 		return now.Generation == m.Generation && now.RetiredAt != 0
 	})
 }

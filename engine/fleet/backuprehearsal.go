@@ -9,13 +9,13 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // Rehearsal is the result of a restore rehearsal.
 type Rehearsal struct {
-	Run           *directory.BackupRun
+	Run           *entity.BackupRun
 	Manifest      backup.Manifest
 	Report        StateReport
 	HSMRedundancy string // summary of which HSMs can decrypt the backups
@@ -52,7 +52,7 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 // the HSM lacks one of its master keys. The report has the names in the tenants that visible allows. The recorded result
 // has none, because the operators and auditors of all tenants can read it.
 func (f *Fleet) rehearse(
-	ctx context.Context, dest *BackupTarget, id string, run *directory.BackupRun, visible func(tenant string) bool,
+	ctx context.Context, dest *BackupTarget, id string, run *entity.BackupRun, visible func(tenant string) bool,
 ) (*Rehearsal, error) {
 	run.Rehearse, run.Backup = true, id
 	found := &Rehearsal{Run: run}
@@ -70,9 +70,9 @@ func (f *Fleet) rehearse(
 			report.MissingMasterKeys = f.missingMasterKeys(state)
 		}
 		if missing := report.MissingMasterKeys; len(missing) > 0 {
-			run.Failed = truncate(missing[0], directory.BackupTextMax)
+			run.Failed = truncate(missing[0], entity.BackupTextMax)
 		} else if report.ProblemCount > 0 {
-			run.Failed = truncate(fmt.Sprintf("the backup has %d inconsistent records (first: %s)", report.ProblemCount, report.Problems[0]), directory.BackupTextMax)
+			run.Failed = truncate(fmt.Sprintf("the backup has %d inconsistent records (first: %s)", report.ProblemCount, report.Problems[0]), entity.BackupTextMax)
 		}
 	}
 	return found, f.finishRun(ctx, run, err)

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -127,11 +127,11 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 	return out, f.finishRun(ctx, run, err)
 }
 
-func (f *Fleet) restoreOptions(ctx context.Context, rollBack bool) directory.RestoreOptions {
+func (f *Fleet) restoreOptions(ctx context.Context, rollBack bool) entity.RestoreOptions {
 	// A clock that is behind must not shorten a waiting period.
-	return directory.RestoreOptions{
+	return entity.RestoreOptions{
 		At: f.now().UnixMilli(), WaitFrom: f.base.Clock().Latest().UnixMilli(), RollBack: rollBack,
-		MergeSettings: func(lost directory.LostSettings) (directory.MergedSettings, error) { return f.mergeSettings(ctx, lost) },
+		MergeSettings: func(lost entity.LostSettings) (entity.MergedSettings, error) { return f.mergeSettings(ctx, lost) },
 	}
 }
 
@@ -151,7 +151,7 @@ func (f *Fleet) planRestore(ctx context.Context, state LoadedState, report *Stat
 func (f *Fleet) checkRestoreVersion(report StateReport) error {
 	var old []string
 	for _, m := range f.replica.View().Members() {
-		if m.Status == directory.MemberActive && m.CommandVersion < report.Finalizes && m.ID != f.config.NodeID {
+		if m.Status == entity.MemberActive && m.CommandVersion < report.Finalizes && m.ID != f.config.NodeID {
 			old = append(old, memberName(m, m.ID))
 		}
 	}
@@ -240,7 +240,7 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 // generation with the same number in this cluster. This happens if the cluster rotated its master key before the
 // restore. An HSM holds only one key per generation, so RestoreSpec.Force does not override this check.
 func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
-	if generation := directory.ConflictingGeneration(f.replica.View().MasterKeys(), state.MasterKeys()); generation != 0 {
+	if generation := entity.ConflictingGeneration(f.replica.View().MasterKeys(), state.MasterKeys()); generation != 0 {
 		return fault.New(fault.Conflict, opBackup, fmt.Sprintf("master key generation %d in the backup has a "+
 			"different key or tenant than in this cluster, because this cluster rotated its master key before "+
 			"the restore; recreate the cluster and restore the backup before rotating", generation))

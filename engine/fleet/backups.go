@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -80,7 +80,7 @@ func (w *backupState) acquire(wait time.Duration) bool {
 func (w *backupState) release() { <-w.busy }
 
 // CreateBackup writes a backup of the replicated state to a target.
-func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string) (*directory.BackupRun, error) {
+func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string) (*entity.BackupRun, error) {
 	r := c.Begin(rbac.CreateBackup)
 	_, err := f.base.AuthorizeUser(c, rbac.CreateBackup)
 	var dest *BackupTarget
@@ -91,7 +91,7 @@ func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string
 		return nil, f.base.Finish(c, &r, err)
 	}
 	r.Administrative = true
-	var run *directory.BackupRun
+	var run *entity.BackupRun
 	err = f.base.AuditBeforeAndAfter(c, &r, func() error {
 		return f.exclusively(func() (err error) {
 			run, err = f.backUp(ctx, dest, f.newRun(dest))
@@ -106,7 +106,7 @@ func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string
 }
 
 // backUp creates a backup and records the run.
-func (f *Fleet) backUp(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) (*directory.BackupRun, error) {
+func (f *Fleet) backUp(ctx context.Context, dest *BackupTarget, run *entity.BackupRun) (*entity.BackupRun, error) {
 	var random [8]byte
 	rand.Read(random[:])
 	run.Backup = backup.NewID(f.now(), random)
@@ -121,11 +121,11 @@ func (f *Fleet) backUp(ctx context.Context, dest *BackupTarget, run *directory.B
 
 // finishRun records the outcome of a backup, rehearsal or restore in the replicated state. If the outcome cannot be
 // recorded, finishRun logs the error but does not fail the run.
-func (f *Fleet) finishRun(ctx context.Context, run *directory.BackupRun, err error) error {
+func (f *Fleet) finishRun(ctx context.Context, run *entity.BackupRun, err error) error {
 	err = storageFault(err)
 	run.Pending, run.Took = false, max(1, f.now().UnixMilli()-run.At)
 	if err != nil {
-		run.Failed = truncate(errorDetail(err), directory.BackupTextMax)
+		run.Failed = truncate(errorDetail(err), entity.BackupTextMax)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
@@ -139,7 +139,7 @@ func (f *Fleet) finishRun(ctx context.Context, run *directory.BackupRun, err err
 }
 
 // backupKeys derives the backup encryption key of each master key generation in this node's HSM.
-func (f *Fleet) backupKeys(ctx context.Context) (list []secret.Bytes, err error) {
+func (f *Fleet) backupKeys(ctx context.Context) (list []sensitive.Bytes, err error) {
 	for _, generation := range f.config.HSM.Held() {
 		key, err := derive.Key(ctx, f.config.HSM, generation, derive.Backup)
 		if err != nil {
@@ -154,13 +154,13 @@ func (f *Fleet) backupKeys(ctx context.Context) (list []secret.Bytes, err error)
 	return list, nil
 }
 
-func destroyAll(list []secret.Bytes) {
+func destroyAll(list []sensitive.Bytes) {
 	for _, key := range list {
 		key.Destroy()
 	}
 }
 
-func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) (backup.Manifest, error) {
+func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *entity.BackupRun) (backup.Manifest, error) {
 	if err := f.claimDirectory(ctx, dest, run); err != nil {
 		return backup.Manifest{}, err
 	}

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -50,7 +50,7 @@ func (f *Fleet) RunBackupSchedule(now time.Time, leads bool) <-chan struct{} {
 	return done
 }
 
-func (f *Fleet) runSchedule(s *directory.BackupSchedule, now time.Time, leads bool) {
+func (f *Fleet) runSchedule(s *entity.BackupSchedule, now time.Time, leads bool) {
 	dest, err := f.target(s.Target)
 	backups, rehearsals := f.summarizeRuns(false, now), f.summarizeRuns(true, now)
 	scheduled := backups.due(s.EveryMinutes, now)
@@ -87,7 +87,7 @@ func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, 
 		f.backups.dueSince[rehearse] = now
 	}
 	delay := time.Duration(0)
-	if others := slices.ContainsFunc(view.Members(), func(m *directory.Member) bool {
+	if others := slices.ContainsFunc(view.Members(), func(m *entity.Member) bool {
 		return m.Primary() && m.ID != f.config.NodeID
 	}); others {
 		if !leads {
@@ -118,7 +118,7 @@ func (f *Fleet) recordMissingTarget(ctx context.Context, target string, rehearse
 
 // claimRun records the start of a scheduled run in the replicated state. It fails if another node has already started
 // the same run.
-func (f *Fleet) claimRun(ctx context.Context, run *directory.BackupRun) error {
+func (f *Fleet) claimRun(ctx context.Context, run *entity.BackupRun) error {
 	follows := ""
 	for _, r := range f.replica.View().BackupRuns() {
 		if r.Scheduled && r.Rehearse == run.Rehearse {
@@ -133,7 +133,7 @@ func (f *Fleet) claimRun(ctx context.Context, run *directory.BackupRun) error {
 
 // runScheduled executes a scheduled run and writes its audit records.
 func (f *Fleet) runScheduled(
-	ctx context.Context, action rbac.Action, run *directory.BackupRun, work func(r *audit.Record) error,
+	ctx context.Context, action rbac.Action, run *entity.BackupRun, work func(r *audit.Record) error,
 ) {
 	if err := f.claimRun(ctx, run); err != nil {
 		if !errors.Is(err, fault.Conflict) && !errors.Is(err, fault.NotLeader) {
@@ -150,7 +150,7 @@ func (f *Fleet) runScheduled(
 	}
 }
 
-func (f *Fleet) scheduledBackup(ctx context.Context, dest *BackupTarget, s *directory.BackupSchedule, triggered bool) {
+func (f *Fleet) scheduledBackup(ctx context.Context, dest *BackupTarget, s *entity.BackupSchedule, triggered bool) {
 	run := f.newRun(dest)
 	run.Triggered = triggered
 	f.runScheduled(ctx, rbac.CreateBackup, run, func(r *audit.Record) error {
@@ -180,7 +180,7 @@ func (f *Fleet) scheduledRehearsal(ctx context.Context, dest *BackupTarget) {
 
 // prune deletes the backups that have expired under the schedule's retention policy. Failed deletions are retried after
 // the next scheduled backup.
-func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.BackupSchedule) {
+func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *entity.BackupSchedule) {
 	if !f.base.Clock().Trusted() {
 		f.log.Warn("skipped pruning backups: clock is not trusted", "target", dest.Name)
 		return
@@ -217,7 +217,7 @@ func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.Back
 	}
 }
 
-func (f *Fleet) schedule() *directory.BackupSchedule {
+func (f *Fleet) schedule() *entity.BackupSchedule {
 	if c := f.replica.View().Cluster(); c != nil {
 		return c.Backups
 	}
@@ -225,7 +225,7 @@ func (f *Fleet) schedule() *directory.BackupSchedule {
 }
 
 // activeSchedule returns the backup schedule, or nil if there is none or its backup interval is zero.
-func (f *Fleet) activeSchedule() *directory.BackupSchedule {
+func (f *Fleet) activeSchedule() *entity.BackupSchedule {
 	if s := f.schedule(); s != nil && s.EveryMinutes > 0 {
 		return s
 	}
@@ -235,11 +235,11 @@ func (f *Fleet) activeSchedule() *directory.BackupSchedule {
 // SetBackupSchedule replaces the backup schedule and retention policy. The revision in s must match that of the current
 // schedule, or be 0 if there is no schedule.
 func (f *Fleet) SetBackupSchedule(
-	ctx context.Context, c *usecase.Call, s directory.BackupSchedule,
-) (*directory.BackupSchedule, error) {
+	ctx context.Context, c *usecase.Call, s entity.BackupSchedule,
+) (*entity.BackupSchedule, error) {
 	r := c.Begin(rbac.SetBackupSchedule)
 	r.Resource = s.Target
-	err := f.base.ChangeAs(ctx, c, &r, rbac.SetBackupSchedule, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.SetBackupSchedule, func(*entity.User) (command.Command, error) {
 		if targets := f.BackupTargets(); s.Target == "" && len(targets) == 1 {
 			s.Target = targets[0].Name
 		}
@@ -259,10 +259,10 @@ func (f *Fleet) SetBackupSchedule(
 }
 
 // BackupSchedule returns the backup schedule, or nil if there is none.
-func (f *Fleet) BackupSchedule(_ context.Context, c *usecase.Call) (*directory.BackupSchedule, error) {
+func (f *Fleet) BackupSchedule(_ context.Context, c *usecase.Call) (*entity.BackupSchedule, error) {
 	r := c.Begin(rbac.ListBackups)
 	_, err := f.base.AuthorizeUser(c, rbac.ListBackups)
-	var s *directory.BackupSchedule
+	var s *entity.BackupSchedule
 	if err == nil {
 		s = f.schedule()
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/backup"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -100,7 +100,7 @@ func (f *Fleet) missingBackup() *Problem {
 // keyCountCache caches the result of keysNotBackedUp for a large state.
 type keyCountCache struct {
 	mu      sync.Mutex
-	run     *directory.BackupRun
+	run     *entity.BackupRun
 	missing int
 	until   time.Time
 	// revision is the usecase.KeyRevision of the state, and backedUp the size of the backup's inventory.
@@ -142,7 +142,7 @@ func (f *Fleet) keysNotBackedUpWarning(n int) Problem {
 }
 
 // futureDatedWarning reports a backup with a timestamp in the future.
-func futureDatedWarning(runs []*directory.BackupRun, now time.Time) *Problem {
+func futureDatedWarning(runs []*entity.BackupRun, now time.Time) *Problem {
 	for _, r := range slices.Backward(runs) {
 		switch created := time.UnixMilli(r.At); {
 		case !isRun(r, false) || !r.Succeeded():

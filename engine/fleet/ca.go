@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -28,7 +28,7 @@ func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool)
 	if use {
 		r.Cause = "used"
 	}
-	err := f.base.ChangeAs(ctx, c, &r, rbac.RotateCA, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.RotateCA, func(*entity.User) (command.Command, error) {
 		record := f.replica.View().Cluster()
 		switch {
 		case f.config.NewAuthority == nil:

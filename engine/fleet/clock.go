@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -85,7 +85,7 @@ func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 
 // postponeDeletions delays scheduled deletions by the size of a forward jump of the system clock, so that they keep
 // their remaining waiting time.
-func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *directory.User, now clock.Reading) error {
+func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *entity.User, now clock.Reading) error {
 	if err := f.replica.Barrier(ctx); err != nil {
 		return err
 	}
@@ -107,5 +107,5 @@ func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *di
 
 // deletionDueBy reports whether any deletion is due at or before the given time, in Unix milliseconds.
 func deletionDueBy(view usecase.View, until int64) bool {
-	return slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool { return len(view.DueBy(t.ID, until)) > 0 })
+	return slices.ContainsFunc(view.Tenants(), func(t *entity.Tenant) bool { return len(view.DueBy(t.ID, until)) > 0 })
 }

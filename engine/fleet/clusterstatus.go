@@ -10,15 +10,15 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/latency"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // MemberInfo describes a cluster member as seen by the node that handles the request.
 type MemberInfo struct {
-	Record *directory.Member
+	Record *entity.Member
 	// Status is the node's health and Raft status. It is nil for a removed node.
-	Status *directory.NodeStatus
+	Status *entity.NodeStatus
 	// Certificates lists the certificates that the node presents or trusts. It is empty if the node is unreachable.
 	Certificates []Certificate
 	// Installed is the version installed on the node's host, or empty if unknown.
@@ -35,7 +35,7 @@ type MemberInfo struct {
 
 // ClusterStatus describes the cluster as seen by the node that handles the request.
 type ClusterStatus struct {
-	Record  *directory.Cluster
+	Record  *entity.Cluster
 	Trusted [][]byte     // DER CA certificates that clients must trust, active CA first
 	Node    string       // the node that handled the request
 	Process *Process     // of that node
@@ -131,13 +131,13 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	leads := -1
 	for _, m := range view.Members() {
 		info := MemberInfo{Record: m}
-		i := slices.IndexFunc(now, func(n directory.NodeStatus) bool { return n.ID == m.ID })
-		if i >= 0 && m.Status == directory.MemberActive {
+		i := slices.IndexFunc(now, func(n entity.NodeStatus) bool { return n.ID == m.ID })
+		if i >= 0 && m.Status == entity.MemberActive {
 			info.Status = &now[i]
-		} else if m.Status == directory.MemberActive {
-			info.Status = &directory.NodeStatus{ID: m.ID, Reason: "no status reported yet"}
+		} else if m.Status == entity.MemberActive {
+			info.Status = &entity.NodeStatus{ID: m.ID, Reason: "no status reported yet"}
 		}
-		if m.Standby && m.Status == directory.MemberActive {
+		if m.Standby && m.Status == entity.MemberActive {
 			info.MissingGenerations = missingGenerations(view, m.ID)
 		}
 		s.Members = append(s.Members, info)
@@ -216,13 +216,13 @@ const (
 
 // Digests returns each node's state digest and reports whether nodes at the same Raft index agree. A difference means
 // that the replicas have diverged, which must never happen.
-func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeDigest, Agreement, error) {
+func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]entity.NodeDigest, Agreement, error) {
 	r := c.Begin(rbac.ReadDigest)
 	_, err := f.base.AuthorizeUser(c, rbac.ReadDigest)
 	if err == nil && f.config.Nodes == nil {
 		err = errClusterUnavailable
 	}
-	var list []directory.NodeDigest
+	var list []entity.NodeDigest
 	verdict := Unknown
 	if err == nil {
 		list = f.config.Nodes.Digests(ctx)
@@ -239,7 +239,7 @@ func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeD
 	return list, verdict, nil
 }
 
-func compareDigests(list []directory.NodeDigest) Agreement {
+func compareDigests(list []entity.NodeDigest) Agreement {
 	at := map[uint64][32]byte{}
 	whole := true
 	for _, d := range list {

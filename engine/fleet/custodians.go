@@ -10,24 +10,24 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 const opCustodians = "engine.custodians"
 
 // RecoveryBlob is the name of the backup manifest entry that holds the master keys, wrapped under the key custodians'
-// recovery key. The entry's data is a directory.Custodians, encoded with command.Marshal.
+// recovery key. The entry's data is a entity.Custodians, encoded with command.Marshal.
 const RecoveryBlob = "custodians"
 
 // SetCustodians replaces the key custodians, who hold shares of the recovery key from a key ceremony. The HSM wraps the
 // cluster's keys under that recovery key, and every later backup includes the wrapped keys. Only the appliance itself
 // calls SetCustodians, during initial setup or on behalf of an operator on a node's host.
-func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *directory.Custodians) (*directory.Custodians, error) {
+func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *entity.Custodians) (*entity.Custodians, error) {
 	next := *in
 	r := c.Begin(rbac.SetCustodians)
 	r.Resource = in.ID
-	err := f.base.ChangeAs(ctx, c, &r, rbac.SetCustodians, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.SetCustodians, func(*entity.User) (command.Command, error) {
 		view := f.replica.View()
 		if !view.Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, opCustodians, "custodians require cluster protocol version 3; "+
@@ -52,7 +52,7 @@ func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *director
 
 // wrapForCustodians wraps the master keys under the custodians' public recovery key. It includes generation 1 and every
 // later generation that has been activated and not retired.
-func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians) ([]directory.CustodianKeys, error) {
+func (f *Fleet) wrapForCustodians(ctx context.Context, in *entity.Custodians) ([]entity.CustodianKeys, error) {
 	if f.escrow() != nil {
 		return f.acceptCustodianCopies(ctx, in)
 	}
@@ -67,12 +67,12 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	if err != nil {
 		return nil, err
 	}
-	list := []directory.CustodianKeys{{Generation: 1, Transfer: t}}
+	list := []entity.CustodianKeys{{Generation: 1, Transfer: t}}
 	for _, m := range f.replica.View().MasterKeys() {
 		if m.ActiveAt == 0 || m.RetiredAt != 0 {
 			continue // pending generations are wrapped before activation
 		}
-		t, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: in.PublicKey, OAEP: string(algs.SHA256)})
+		t, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, &entity.MasterRequest{JoinKey: in.PublicKey, OAEP: string(algs.SHA256)})
 		if err != nil {
 			return nil, err
 		}
@@ -88,13 +88,13 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 // addCustodianProof adds a proof to t, which holds the wrapped keys of master key generation m. The proof shows that
 // the wrapping node also holds the cluster's first master key. The call fails if the check values in t differ from
 // those that the cluster recorded for m.
-func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
+func (f *Fleet) addCustodianProof(ctx context.Context, m *entity.MasterKey, t entity.KeyTransfer) (entity.CustodianKeys, error) {
 	if !t.Check.Equal(&m.Check) {
-		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("master key generation %d in "+
+		return entity.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("master key generation %d in "+
 			"this node's HSM does not match the cluster's; restore a more recent copy of the HSM", m.Generation))
 	}
 	proof, err := derive.CustodianProof(ctx, f.config.HSM, m.Generation, t.Master, t.WrapPrivate, t.WrapSecret)
-	return directory.CustodianKeys{Generation: m.Generation, Transfer: t, Proof: proof}, err
+	return entity.CustodianKeys{Generation: m.Generation, Transfer: t, Proof: proof}, err
 }
 
 // recoveryBlobs returns the data that is stored outside a backup's encrypted body so that custodians can decrypt the

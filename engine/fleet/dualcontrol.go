@@ -6,24 +6,24 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // dualControl returns the dual-control rule for operations that expose the data of all tenants.
-func dualControl(view usecase.View, at int64) directory.DualControl {
-	p := directory.DualControl{At: at, Cluster: view.Cluster(), First: func(id string) string {
+func dualControl(view usecase.View, at int64) entity.DualControl {
+	p := entity.DualControl{At: at, Cluster: view.Cluster(), First: func(id string) string {
 		return view.Tenant(id).FirstUserID()
 	}}
 	if p.Cluster == nil || !p.Cluster.TwoPeople {
 		return p
 	}
 	for _, t := range view.Tenants() {
-		if t.Status != directory.Enabled {
+		if t.Status != entity.Enabled {
 			continue
 		}
 		for _, u := range view.Tenant(t.ID).PrivilegedUsers() {
-			if u.Active() && u.Has(directory.Operator) {
+			if u.Active() && u.Has(entity.Operator) {
 				p.Operators = append(p.Operators, u)
 			}
 		}
@@ -33,7 +33,7 @@ func dualControl(view usecase.View, at int64) directory.DualControl {
 
 // secondApproverError returns the error for an operation that needs a second approver. The error lists the operators
 // who can approve it.
-func secondApproverError(p directory.DualControl, u *directory.User, what, next string) error {
+func secondApproverError(p entity.DualControl, u *entity.User, what, next string) error {
 	var names []string
 	for _, o := range p.SecondApprovers(u) {
 		names = append(names, o.Name)
@@ -49,14 +49,14 @@ func secondApproverError(p directory.DualControl, u *directory.User, what, next 
 
 // requireRestoreApproval allows a restore if another operator requested the same restore within the last 24 hours.
 // Otherwise it records the request for a second approver and returns an error.
-func (f *Fleet) requireRestoreApproval(ctx context.Context, u *directory.User, run *directory.BackupRun, in RestoreSpec) error {
+func (f *Fleet) requireRestoreApproval(ctx context.Context, u *entity.User, run *entity.BackupRun, in RestoreSpec) error {
 	view := f.replica.View()
 	p := dualControl(view, run.At)
 	if u == nil || p.Satisfied(nil, u) {
 		return nil
 	}
 	forced, since := in.Force || in.NewCluster, run.At-(24*time.Hour).Milliseconds()
-	var asked []*directory.BackupRun
+	var asked []*entity.BackupRun
 	for _, r := range view.BackupRuns() {
 		switch {
 		case !r.Restore || r.Backup != run.Backup:

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -28,11 +28,11 @@ type EscrowStore interface {
 	// support it.
 	TryEscrow(ctx context.Context) error
 	// RequestEscrow is like RequestMasterKey, for a master key generation that has not been generated yet.
-	RequestEscrow(ctx context.Context, generation uint32) (directory.MasterRequest, error)
+	RequestEscrow(ctx context.Context, generation uint32) (entity.MasterRequest, error)
 	// EscrowMasterKey generates a master key generation, wraps it under the JoinKey of each recipient and passes the
 	// copies to save, in the same order. It stores the keys in the HSM only if save succeeds.
-	EscrowMasterKey(ctx context.Context, generation uint32, recipients []directory.MasterRequest,
-		save func([]directory.KeyTransfer) error) error
+	EscrowMasterKey(ctx context.Context, generation uint32, recipients []entity.MasterRequest,
+		save func([]entity.KeyTransfer) error) error
 }
 
 // escrow returns this node's EscrowStore, or nil if its HSM can wrap master keys at any time.
@@ -72,7 +72,7 @@ func notWrappable(generation uint32) string {
 // generateMasterKey generates master key generation m in this node's HSM. It returns false if it must first wait for
 // other nodes to submit their requests.
 func (f *Fleet) generateMasterKey(
-	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress,
+	ctx context.Context, view usecase.View, m *entity.MasterKey, s *generationProgress,
 ) (bool, error) {
 	store, escrow, custodians := f.config.MasterKeys, f.escrow(), view.Custodians()
 	if escrow == nil || !view.Cluster().Since4() && custodians == nil {
@@ -96,7 +96,7 @@ func (f *Fleet) generateMasterKey(
 	}
 	// The keys exist if a vendor utility created them, or if an earlier attempt stopped before it recorded them.
 	check, exists := store.MasterKeys()[m.Generation]
-	if exists && custodians != nil && !custodians.Has(&directory.MasterKey{Generation: m.Generation, Check: check}) {
+	if exists && custodians != nil && !custodians.Has(&entity.MasterKey{Generation: m.Generation, Check: check}) {
 		return false, fault.New(fault.Conflict, opMaster, notWrappable(m.Generation)+
 			"; cancel the rotation and start another with a higher --generation")
 	}
@@ -107,9 +107,9 @@ func (f *Fleet) generateMasterKey(
 	case exists || custodians == nil && len(nodes) == 0:
 		return true, store.GenerateMasterKey(ctx, m.Generation)
 	case custodians != nil:
-		recipients = append(recipients, directory.MasterRequest{JoinKey: custodians.PublicKey, OAEP: string(algs.SHA256)})
+		recipients = append(recipients, entity.MasterRequest{JoinKey: custodians.PublicKey, OAEP: string(algs.SHA256)})
 	}
-	return true, escrow.EscrowMasterKey(ctx, m.Generation, recipients, func(copies []directory.KeyTransfer) error {
+	return true, escrow.EscrowMasterKey(ctx, m.Generation, recipients, func(copies []entity.KeyTransfer) error {
 		if now := pendingRotation(f.replica.View()); now == nil || now.BeganAt != m.BeganAt || now.Generated() {
 			return errSuperseded
 		}
@@ -124,13 +124,13 @@ func (f *Fleet) generateMasterKey(
 		if custodians == nil {
 			return nil
 		}
-		made := &directory.MasterKey{Generation: m.Generation, Check: copies[len(nodes)].Check}
+		made := &entity.MasterKey{Generation: m.Generation, Check: copies[len(nodes)].Check}
 		return f.saveCustodianCopy(ctx, custodians.ID, made, copies[len(nodes)])
 	})
 }
 
 // requestOf returns a node's request for master key generation m, or nil.
-func requestOf(m *directory.MasterKey, node string) *directory.MasterRequest {
+func requestOf(m *entity.MasterKey, node string) *entity.MasterRequest {
 	if h := m.Holder(node); h != nil {
 		return h.Request
 	}
@@ -138,9 +138,9 @@ func requestOf(m *directory.MasterKey, node string) *directory.MasterRequest {
 }
 
 // escrowRequests returns the other members that have requested master key generation m, and their verified requests.
-func (f *Fleet) escrowRequests(view usecase.View, m *directory.MasterKey) ([]string, []directory.MasterRequest, error) {
+func (f *Fleet) escrowRequests(view usecase.View, m *entity.MasterKey) ([]string, []entity.MasterRequest, error) {
 	var nodes []string
-	var requests []directory.MasterRequest
+	var requests []entity.MasterRequest
 	for _, h := range m.Holders {
 		if h.Request == nil || h.Node == f.config.NodeID || !isActive(view, h.Node) {
 			continue
@@ -158,14 +158,14 @@ func (f *Fleet) escrowRequests(view usecase.View, m *directory.MasterKey) ([]str
 // unwrap the keys. known is false while a member or its HSM is unreachable. A standby is left out instead if it is
 // unreachable, or once the rotation has waited for rotationNodeWait.
 func (f *Fleet) escrowReceivers(
-	ctx context.Context, view usecase.View, m *directory.MasterKey,
+	ctx context.Context, view usecase.View, m *entity.MasterKey,
 ) (nodes []string, known bool) {
 	var members, standbys []string
 	for _, member := range view.Members() {
 		switch {
 		case member.Primary():
 			members = append(members, member.ID)
-		case member.Status == directory.MemberActive && f.now().Sub(time.UnixMilli(m.BeganAt)).Abs() < rotationNodeWait:
+		case member.Status == entity.MemberActive && f.now().Sub(time.UnixMilli(m.BeganAt)).Abs() < rotationNodeWait:
 			standbys = append(standbys, member.ID)
 		}
 	}
@@ -197,7 +197,7 @@ func (f *Fleet) escrowReceivers(
 // requestEscrow requests master key generation m before another node generates it, if this node's HSM could not
 // receive it afterward.
 func (f *Fleet) requestEscrow(
-	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress,
+	ctx context.Context, view usecase.View, m *entity.MasterKey, s *generationProgress,
 ) error {
 	escrow, self := f.escrow(), f.config.NodeID
 	if escrow == nil || !view.Cluster().Since4() || requestOf(m, self) != nil || f.withinRetryDelay(s.escrowRejectedAt) {
@@ -226,9 +226,9 @@ func (f *Fleet) requestEscrow(
 
 // awaitsEscrowCopy reports whether another node is about to unwrap master key generation m, possibly into an HSM that
 // this node shares.
-func (f *Fleet) awaitsEscrowCopy(view usecase.View, m *directory.MasterKey) bool {
+func (f *Fleet) awaitsEscrowCopy(view usecase.View, m *entity.MasterKey) bool {
 	return f.escrow() != nil && m.Pending() && requestOf(m, f.config.NodeID) == nil &&
-		slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
+		slices.ContainsFunc(m.Holders, func(h entity.MasterHolder) bool {
 			return h.Transfer != nil && isActive(view, h.Node)
 		})
 }
@@ -236,11 +236,11 @@ func (f *Fleet) awaitsEscrowCopy(view usecase.View, m *directory.MasterKey) bool
 // acceptCustodianCopies returns the wrapped keys that come with a key ceremony, for an HSM that cannot wrap them
 // itself. They come from initial setup, or from an offline ceremony with a quorum of the previous shares. Each copy has
 // a proof that only a holder of the first master key can compute.
-func (f *Fleet) acceptCustodianCopies(ctx context.Context, in *directory.Custodians) ([]directory.CustodianKeys, error) {
+func (f *Fleet) acceptCustodianCopies(ctx context.Context, in *entity.Custodians) ([]entity.CustodianKeys, error) {
 	const renew = "run 'cryptoserved custodians new --from BACKUP DIR' on an offline host, with a new backup and a " +
 		"quorum of the current shares"
 	view := f.replica.View()
-	switch first := slices.IndexFunc(in.Keys, func(k directory.CustodianKeys) bool { return k.Generation == 1 }); {
+	switch first := slices.IndexFunc(in.Keys, func(k entity.CustodianKeys) bool { return k.Generation == 1 }); {
 	case first >= 0 && len(in.Keys[first].Proof) > 0:
 	case view.Custodians() == nil:
 		return nil, fault.New(fault.AlgorithmDisallowed, opCustodians, "this HSM can wrap a master key only while "+
@@ -257,19 +257,19 @@ func (f *Fleet) acceptCustodianCopies(ctx context.Context, in *directory.Custodi
 		return nil, fault.New(fault.Conflict, opCustodians, "a master key rotation is in progress; cancel it with "+
 			"'cryptoserve cluster cancel-rotation', or let it finish and then "+renew)
 	}
-	needed := []*directory.MasterKey{{Generation: 1, Check: f.config.MasterKeys.MasterKeys()[1]}}
+	needed := []*entity.MasterKey{{Generation: 1, Check: f.config.MasterKeys.MasterKeys()[1]}}
 	for _, m := range view.MasterKeys() {
 		if m.Live() && (in.Has(m) || view.Custodians() == nil || view.Custodians().Has(m)) {
 			needed = append(needed, m)
 		}
 	}
-	var list []directory.CustodianKeys
+	var list []entity.CustodianKeys
 	for _, m := range needed {
 		if !in.Has(m) {
 			return nil, fault.New(fault.Conflict, opCustodians, fmt.Sprintf("the ceremony file lacks this cluster's "+
 				"master key generation %d; %s", m.Generation, renew))
 		}
-		k := in.Keys[slices.IndexFunc(in.Keys, func(k directory.CustodianKeys) bool { return k.Generation == m.Generation })]
+		k := in.Keys[slices.IndexFunc(in.Keys, func(k entity.CustodianKeys) bool { return k.Generation == m.Generation })]
 		proof, err := derive.CustodianProof(ctx, f.config.HSM, k.Generation, in.ProofInput(&k)...)
 		if err != nil {
 			return nil, err
@@ -284,7 +284,7 @@ func (f *Fleet) acceptCustodianCopies(ctx context.Context, in *directory.Custodi
 }
 
 // saveCustodianCopy records t, the keys of master key generation m wrapped under the recovery key of the given ceremony.
-func (f *Fleet) saveCustodianCopy(ctx context.Context, ceremony string, m *directory.MasterKey, t directory.KeyTransfer) error {
+func (f *Fleet) saveCustodianCopy(ctx context.Context, ceremony string, m *entity.MasterKey, t entity.KeyTransfer) error {
 	wrapped, err := f.addCustodianProof(ctx, m, t)
 	if err != nil {
 		return err
@@ -294,7 +294,7 @@ func (f *Fleet) saveCustodianCopy(ctx context.Context, ceremony string, m *direc
 		return errSuperseded
 	}
 	next := *now
-	next.Keys = append(slices.DeleteFunc(slices.Clone(now.Keys), func(k directory.CustodianKeys) bool {
+	next.Keys = append(slices.DeleteFunc(slices.Clone(now.Keys), func(k entity.CustodianKeys) bool {
 		return k.Generation == m.Generation
 	}), wrapped)
 	set := command.SetCustodians{Custodians: next, Replaces: ceremony}
@@ -303,7 +303,7 @@ func (f *Fleet) saveCustodianCopy(ctx context.Context, ceremony string, m *direc
 
 // notCovered returns the numbers of the master key generations in use that the custodians cannot recover, separated by
 // commas.
-func notCovered(view usecase.View, c *directory.Custodians) string {
+func notCovered(view usecase.View, c *entity.Custodians) string {
 	var list []string
 	for _, m := range view.MasterKeys() {
 		if m.Live() && !c.Has(m) {

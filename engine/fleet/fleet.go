@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -21,9 +21,9 @@ import (
 type Nodes interface {
 	// Nodes returns the current status of each active member, including this node, sorted by ID. A member that does not
 	// respond in time is reported as unreachable.
-	Nodes(ctx context.Context) []directory.NodeStatus
+	Nodes(ctx context.Context) []entity.NodeStatus
 	// Digests returns each member's state digest, at a common Raft index if all members reach one in time.
-	Digests(ctx context.Context) []directory.NodeDigest
+	Digests(ctx context.Context) []entity.NodeDigest
 	// TransferLeadership transfers leadership to the member with the given ID. An empty ID selects any up-to-date
 	// member.
 	TransferLeadership(ctx context.Context, to string) error
@@ -33,9 +33,9 @@ type Nodes interface {
 type KeyExporter interface {
 	// TransferKeys wraps the master key and the wrapping keys under joinKey, a DER SubjectPublicKeyInfo, using RSA-OAEP
 	// with the given hash.
-	TransferKeys(ctx context.Context, joinKey []byte, oaepHash algs.Name) (directory.KeyTransfer, error)
+	TransferKeys(ctx context.Context, joinKey []byte, oaepHash algs.Name) (entity.KeyTransfer, error)
 	// KeyCheckValues returns the check values of the keys in the HSM.
-	KeyCheckValues() directory.KeyCheckValues
+	KeyCheckValues() entity.KeyCheckValues
 }
 
 // Config holds the dependencies of a Fleet. Only HSM and NodeID are required.
@@ -47,7 +47,7 @@ type Config struct {
 	Keys  KeyExporter
 	// Standalone returns the member record of a standalone node, which has no port for peer connections. The field is
 	// nil on any other node.
-	Standalone func() directory.Member
+	Standalone func() entity.Member
 	// MasterKeys is required for master key rotation.
 	MasterKeys MasterKeyStore
 	// Archive and Targets are required for backups. Target names must be unique. Version is the software version
@@ -64,14 +64,14 @@ type Config struct {
 	FIPS algs.Policy
 	// CheckFIPS counts what would stop working in FIPS mode "enabled", and lists the checks that could not be completed.
 	// It is required with Settings.
-	CheckFIPS func(ctx context.Context, operator *directory.User, validatedOnly bool) (issues int, failed []string)
+	CheckFIPS func(ctx context.Context, operator *entity.User, validatedOnly bool) (issues int, failed []string)
 	// FIPSSetting returns a member's FIPS configuration, or "" if it is unknown. FIPSSetting may be nil.
 	FIPSSetting func(ctx context.Context, node string) string
 	// Authority returns the current DER certificate of the cluster CA. That certificate is renewed outside the Raft
 	// log, so the copy in the cluster record may be older. If Authority is nil, the copy in the cluster record is used.
 	Authority func() []byte
 	// NewAuthority creates a new CA for API certificates. It is required for CA rotation.
-	NewAuthority func(ctx context.Context) (directory.Authority, error)
+	NewAuthority func(ctx context.Context) (entity.Authority, error)
 	// RemoteTargets returns the backup directories of the other nodes as read-only targets. A node that could not be
 	// queried has an entry with Problem set. RemoteTargets may be nil.
 	RemoteTargets func(ctx context.Context) []BackupTarget

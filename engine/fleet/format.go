@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // errorDetail returns the caller-facing detail of a fault, or the full message of any other error.
@@ -43,7 +43,7 @@ func summarizeNames(names []string) string {
 }
 
 // memberName returns the display name of a node.
-func memberName(m *directory.Member, id string) string {
+func memberName(m *entity.Member, id string) string {
 	if m == nil || m.Name == "" {
 		return id
 	}

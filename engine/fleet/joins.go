@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -37,35 +37,35 @@ var errNoJoin = fault.New(fault.NotFound, "engine.join", "join request not found
 
 // JoinInfo is the operator's view of a join request.
 type JoinInfo struct {
-	Record *directory.Join
+	Record *entity.Join
 	// Fingerprint must match the fingerprint displayed by the joining node.
 	Fingerprint string
 }
 
-func joinInfo(j *directory.Join) JoinInfo {
-	return JoinInfo{Record: j, Fingerprint: directory.FormatFingerprint(j.Fingerprint())}
+func joinInfo(j *entity.Join) JoinInfo {
+	return JoinInfo{Record: j, Fingerprint: entity.FormatFingerprint(j.Fingerprint())}
 }
 
 // Joins lists the unexpired join requests, sorted by ID.
 func (f *Fleet) Joins(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[JoinInfo], error) {
 	now := f.now().UnixMilli()
 	return usecase.ListRecords(f.base, c, rbac.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[JoinInfo] {
-		return usecase.MapList(usecase.ListOf(view.JoinsIn(part), func(j *directory.Join) string { return usecase.UnexpiredCursor(j.ID, j.ExpiresAt, now) }), joinInfo)
+		return usecase.MapList(usecase.ListOf(view.JoinsIn(part), func(j *entity.Join) string { return usecase.UnexpiredCursor(j.ID, j.ExpiresAt, now) }), joinInfo)
 	})
 }
 
 // JoinRequest is a node's signed request to join the cluster.
 type JoinRequest struct {
 	// Join holds the joining node's identity, addresses and public keys, and the hash of its invitation code. All other
-	// fields of directory.Join are ignored.
-	Join directory.Join
+	// fields of entity.Join are ignored.
+	Join entity.Join
 	// Signature is the node key's ASN.1 DER ECDSA signature over Join.RequestDigest.
 	Signature []byte
 }
 
 // RequestJoin records a join request and consumes its invitation code. It is idempotent, because the node may not have
 // received the first response.
-func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequest) (*directory.Join, error) {
+func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequest) (*entity.Join, error) {
 	r := c.Begin(rbac.RequestJoin)
 	if joinRequestBytes(&in.Join) > maxJoinBytes {
 		return nil, f.base.FinishCoalesced(c, &r, fault.New(fault.TooLarge, "engine.join", "the join request is too large"))
@@ -86,7 +86,7 @@ func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinReques
 	}
 	i := view.JoinInvitation(in.Join.Hash)
 	now := f.now()
-	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, now.UnixMilli()) {
+	if i == nil || !entity.ValidAt(i.CreatedAt, i.ExpiresAt, now.UnixMilli()) {
 		return nil, f.base.FinishCoalesced(c, &r, f.badJoinCode(c))
 	}
 	r.Resource = i.ID
@@ -94,7 +94,7 @@ func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinReques
 		return nil, f.base.FinishCoalesced(c, &r, err)
 	}
 	j := in.Join
-	j.ID, j.Invitation, j.State = "join_"+usecase.RandomID(), i.ID, directory.JoinWaiting
+	j.ID, j.Invitation, j.State = "join_"+usecase.RandomID(), i.ID, entity.JoinWaiting
 	j.CreatedAt, j.ExpiresAt = now.UnixMilli(), now.Add(JoinLifetime).UnixMilli()
 	j.DecidedBy, j.DecidedAt, j.Transfer = "", 0, nil
 	if err := checkJoin(&j, in.Signature); err != nil {
@@ -114,7 +114,7 @@ func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinReques
 // maxJoinBytes limits the total size of the fields in a join request.
 const maxJoinBytes = 8 << 10
 
-func joinRequestBytes(j *directory.Join) int {
+func joinRequestBytes(j *entity.Join) int {
 	n := len(j.Node) + len(j.Name) + len(j.Address) + len(j.API) + len(j.Method) + len(j.NodeKey) + len(j.JoinKey) + len(j.OAEP)
 	return n + len(j.Check.Master) + len(j.Check.WrapPrivate) + len(j.Check.WrapSecret) + len(j.Program)
 }
@@ -131,7 +131,7 @@ func (f *Fleet) badJoinCode(c *usecase.Call) error {
 }
 
 // findJoin returns the unexpired join request whose invitation code has the given hash, or nil.
-func (f *Fleet) findJoin(view usecase.View, hash [32]byte) *directory.Join {
+func (f *Fleet) findJoin(view usecase.View, hash [32]byte) *entity.Join {
 	now := f.now().UnixMilli()
 	for _, j := range view.Joins() {
 		if j.Hash == hash && j.ExpiresAt > now {
@@ -142,28 +142,28 @@ func (f *Fleet) findJoin(view usecase.View, hash [32]byte) *directory.Join {
 }
 
 // isRepeatedJoin reports whether the incoming request is a retry of the stored request j.
-func (f *Fleet) isRepeatedJoin(j *directory.Join, in *JoinRequest) bool {
+func (f *Fleet) isRepeatedJoin(j *entity.Join, in *JoinRequest) bool {
 	return j.RequestDigest() == in.Join.RequestDigest() && signedBy(j, j.RequestDigest(), in.Signature)
 }
 
 // signedBy reports whether signature is a valid signature of digest by the joining node's key.
-func signedBy(j *directory.Join, digest [32]byte, signature []byte) bool {
-	key, err := directory.ParseNodeKey(j.NodeKey)
+func signedBy(j *entity.Join, digest [32]byte, signature []byte) bool {
+	key, err := entity.ParseNodeKey(j.NodeKey)
 	return err == nil && ecdsa.VerifyASN1(key, digest[:], signature)
 }
 
 // checkJoin validates the public keys and the signature of a join request. The state machine validates the other fields.
-func checkJoin(j *directory.Join, signature []byte) error {
-	if directory.LooksLikeID(j.Name) && j.Name != j.Node {
+func checkJoin(j *entity.Join, signature []byte) error {
+	if entity.LooksLikeID(j.Name) && j.Name != j.Node {
 		return usecase.ErrNameIsID
 	}
-	if _, err := directory.ParseNodeKey(j.NodeKey); err != nil {
+	if _, err := entity.ParseNodeKey(j.NodeKey); err != nil {
 		return fault.BadField("node_key", err.Error())
 	}
 	switch j.Method {
-	case directory.JoinShared, directory.JoinPreloaded:
-	case directory.JoinWrap:
-		if err := directory.CheckJoinKey(j.JoinKey); err != nil {
+	case entity.JoinShared, entity.JoinPreloaded:
+	case entity.JoinWrap:
+		if err := entity.CheckJoinKey(j.JoinKey); err != nil {
 			return fault.BadField("join_key", err.Error())
 		}
 		if j.OAEP != string(algs.SHA256) && j.OAEP != "SHA-1" {
@@ -181,12 +181,12 @@ func checkJoin(j *directory.Join, signature []byte) error {
 
 // JoinResponse is the status of a join request, as returned to the joining node.
 type JoinResponse struct {
-	Join *directory.Join
+	Join *entity.Join
 	// The remaining fields are set once the request is approved. Check holds the check values of the keys that the
 	// joining node's HSM must hold. The wrapped keys themselves are in Join.Transfer until the node becomes a member.
-	Cluster *directory.Cluster
-	Check   directory.KeyCheckValues
-	Members []*directory.Member // active members
+	Cluster *entity.Cluster
+	Check   entity.KeyCheckValues
+	Members []*entity.Member // active members
 }
 
 // JoinStatus returns the status of the join request identified by id and by the hash of its invitation code. Polls of a
@@ -207,15 +207,15 @@ func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash
 	}
 	status := &JoinResponse{Join: j}
 	switch j.State {
-	case directory.JoinApproved, directory.JoinDone:
-		status.Cluster, status.Members = f.clusterRecord(), slices.DeleteFunc(view.Members(), func(m *directory.Member) bool {
-			return m.Status != directory.MemberActive
+	case entity.JoinApproved, entity.JoinDone:
+		status.Cluster, status.Members = f.clusterRecord(), slices.DeleteFunc(view.Members(), func(m *entity.Member) bool {
+			return m.Status != entity.MemberActive
 		})
 		var err error
 		if status.Check, err = f.checkValues(); err != nil {
 			return nil, f.base.Finish(c, &r, err)
 		}
-	case directory.JoinWaiting:
+	case entity.JoinWaiting:
 		if err := f.base.ConfirmLease(c); err != nil {
 			return nil, f.base.Finish(c, &r, err)
 		}
@@ -229,9 +229,9 @@ func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash
 }
 
 // checkValues returns the check values of the keys in this node's HSM.
-func (f *Fleet) checkValues() (directory.KeyCheckValues, error) {
+func (f *Fleet) checkValues() (entity.KeyCheckValues, error) {
 	if f.config.Keys == nil {
-		return directory.KeyCheckValues{}, errNoClusterPort
+		return entity.KeyCheckValues{}, errNoClusterPort
 	}
 	check := f.config.Keys.KeyCheckValues()
 	if len(check.Master) == 0 {
@@ -246,7 +246,7 @@ func (f *Fleet) checkValues() (directory.KeyCheckValues, error) {
 func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprint string) (JoinInfo, error) {
 	r := c.Begin(rbac.DecideJoin)
 	r.Resource = id
-	err := f.base.ChangeAs(ctx, c, &r, rbac.DecideJoin, func(by *directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.DecideJoin, func(by *entity.User) (command.Command, error) {
 		j, err := f.waitingJoin(id)
 		if err != nil {
 			return nil, err
@@ -278,12 +278,12 @@ func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprin
 
 // transferKeys asks the HSM to wrap the cluster's keys for a joining node. If the node already has the keys, it
 // compares their check values instead.
-func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *command.DecideJoin) error {
+func (f *Fleet) transferKeys(ctx context.Context, j *entity.Join, decision *command.DecideJoin) error {
 	check, err := f.checkValues()
 	if err != nil {
 		return err
 	}
-	if j.Method != directory.JoinWrap {
+	if j.Method != entity.JoinWrap {
 		if !check.Equal(&j.Check) {
 			return fault.New(fault.Conflict, "engine.join", "the keys in the joining node's HSM do not match the "+
 				"cluster's; use the same HSM partition, load the cluster's keys into the HSM, or join with the "+
@@ -307,7 +307,7 @@ func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *c
 func (f *Fleet) DenyJoin(ctx context.Context, c *usecase.Call, id string) (JoinInfo, error) {
 	r := c.Begin(rbac.DecideJoin)
 	r.Resource = id
-	err := f.base.ChangeAs(ctx, c, &r, rbac.DecideJoin, func(by *directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.DecideJoin, func(by *entity.User) (command.Command, error) {
 		j, err := f.waitingJoin(id)
 		if err != nil {
 			return nil, err
@@ -318,7 +318,7 @@ func (f *Fleet) DenyJoin(ctx context.Context, c *usecase.Call, id string) (JoinI
 	return f.decidedJoin(id, err)
 }
 
-func deciderID(by *directory.User) string {
+func deciderID(by *entity.User) string {
 	if by == nil {
 		return "appliance"
 	}
@@ -337,12 +337,12 @@ func (f *Fleet) decidedJoin(id string, err error) (JoinInfo, error) {
 }
 
 // waitingJoin returns the join request with the given ID, or an error unless it is awaiting approval.
-func (f *Fleet) waitingJoin(id string) (*directory.Join, error) {
+func (f *Fleet) waitingJoin(id string) (*entity.Join, error) {
 	j := f.replica.View().Join(id)
 	switch {
 	case j == nil || j.ExpiresAt <= f.now().UnixMilli():
 		return nil, errNoJoin
-	case j.State != directory.JoinWaiting:
+	case j.State != entity.JoinWaiting:
 		return nil, fault.New(fault.Conflict, "engine.join", "the join request was already decided; its state is "+j.State.String())
 	default:
 		return j, nil
@@ -351,7 +351,7 @@ func (f *Fleet) waitingJoin(id string) (*directory.Join, error) {
 
 // matchesFingerprint compares the operator's input with the recorded fingerprint, ignoring case, spaces, colons and
 // hyphens.
-func matchesFingerprint(j *directory.Join, given string) error {
+func matchesFingerprint(j *entity.Join, given string) error {
 	digits := strings.ToLower(strings.NewReplacer(" ", "", ":", "", "-", "").Replace(given))
 	whole := j.Fingerprint()
 	switch {
@@ -371,8 +371,8 @@ type JoinProof struct {
 	ID   string
 	Hash [32]byte // hash of the invitation code
 	// Check holds the check values of the keys in the node's HSM.
-	Check directory.KeyCheckValues
-	// Signature is the node key's ASN.1 DER ECDSA signature over directory.JoinCompleteDigest.
+	Check entity.KeyCheckValues
+	// Signature is the node key's ASN.1 DER ECDSA signature over entity.JoinCompleteDigest.
 	Signature []byte
 }
 
@@ -400,25 +400,25 @@ func (f *Fleet) CompleteJoin(ctx context.Context, c *usecase.Call, in *JoinProof
 }
 
 // checkProof verifies a join proof and reports whether the node is already a member.
-func (f *Fleet) checkProof(view usecase.View, j *directory.Join, in *JoinProof) (done bool, err error) {
+func (f *Fleet) checkProof(view usecase.View, j *entity.Join, in *JoinProof) (done bool, err error) {
 	check, err := f.checkValues()
 	if err != nil {
 		return false, err
 	}
 	switch {
-	case j.State != directory.JoinApproved && j.State != directory.JoinDone:
+	case j.State != entity.JoinApproved && j.State != entity.JoinDone:
 		return false, fault.New(fault.Conflict, "engine.join", "the join request is not approved; its state is "+j.State.String())
 	case !check.Equal(&in.Check):
 		return false, fault.Wrap(fault.Conflict, "engine.join", "the keys in the joining node's HSM do not match "+
 			"the cluster's: their check values differ",
 			fault.Cause("check-values"))
-	case !signedBy(j, directory.JoinCompleteDigest(j.ID, &check), in.Signature):
+	case !signedBy(j, entity.JoinCompleteDigest(j.ID, &check), in.Signature):
 		return false, fault.Wrap(fault.Forbidden, "engine.join", "the join proof is not signed by the approved node key",
 			fault.Cause("signature"))
-	case j.State == directory.JoinApproved:
+	case j.State == entity.JoinApproved:
 		return false, nil
 	}
-	if m := view.Member(j.Node); m == nil || m.Status != directory.MemberActive {
+	if m := view.Member(j.Node); m == nil || m.Status != entity.MemberActive {
 		return false, fault.New(fault.Conflict, "engine.join", "the node was removed after it joined; request a new invitation")
 	}
 	return true, nil

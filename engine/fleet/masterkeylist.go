@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -90,9 +90,9 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 	if f.config.NodeInfo != nil {
 		facts = f.config.NodeInfo(ctx)
 	}
-	first := &directory.MasterKey{Generation: 1, BeganAt: view.Cluster().CreatedAt, ActiveAt: view.Cluster().CreatedAt}
+	first := &entity.MasterKey{Generation: 1, BeganAt: view.Cluster().CreatedAt, ActiveAt: view.Cluster().CreatedAt}
 	first.Check.Master = view.Cluster().MasterKCV
-	for _, m := range append([]*directory.MasterKey{first}, view.MasterKeys()...) {
+	for _, m := range append([]*entity.MasterKey{first}, view.MasterKeys()...) {
 		info := MasterKeyInfo{Generation: m.Generation, Check: m.Check.Master, BeganAt: m.BeganAt, ActiveAt: m.ActiveAt, RetiredAt: m.RetiredAt}
 		info.Needs, info.Versions = needsOf(needs[m.Generation])
 		info.Protects, info.Abandoned = view.Protects(m), m.Abandoned()
@@ -104,7 +104,7 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 		}
 		for _, member := range view.Members() {
 			name := memberName(member, member.ID)
-			if member.Status != directory.MemberActive {
+			if member.Status != entity.MemberActive {
 				if m == first || m.Holder(member.ID) != nil {
 					info.Removed = append(info.Removed, name)
 				}

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -36,7 +36,7 @@ func (f *Fleet) RetireMasterKey(
 	r := c.Begin(rbac.RetireMasterKey)
 	r.Resource = fmt.Sprint(generation)
 	var waiting error
-	err := f.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *entity.User) (command.Command, error) {
 		waiting = nil
 		m, err := f.checkRetirement(generation, in)
 		if err == nil && !in.Abandon && !in.DeleteInherited {
@@ -51,7 +51,7 @@ func (f *Fleet) RetireMasterKey(
 		r.Resource = masterResource(generation, m.Tenant)
 		c.Affect(m.Tenant)
 		view, at := f.replica.View(), f.now().UnixMilli()
-		var asked *directory.User
+		var asked *entity.User
 		if id := m.RetireRequester(at, in.Abandon); id != "" {
 			asked = view.User(id)
 		}
@@ -79,9 +79,9 @@ func (f *Fleet) RetireMasterKey(
 
 // checkRetirement returns an error if a master key generation cannot be retired. If records still depend on the
 // generation, the error lists them.
-func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*directory.MasterKey, error) {
+func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*entity.MasterKey, error) {
 	view := f.replica.View()
-	conflict := func(format string, args ...any) (*directory.MasterKey, error) {
+	conflict := func(format string, args ...any) (*entity.MasterKey, error) {
 		return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
 	if f.config.MasterKeys == nil {
@@ -140,7 +140,7 @@ func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*director
 
 // rejectInherited fails if retiring m would delete keys that this cluster cannot prove it created. If this cluster was
 // restored from another cluster's backup, the other cluster may share the HSM partition and still use those keys.
-func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) error {
+func (f *Fleet) rejectInherited(ctx context.Context, m *entity.MasterKey) error {
 	view := f.replica.View()
 	if len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m) {
 		return nil // there is nothing to delete
@@ -161,7 +161,7 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 // inherited reports whether master key generation m came from another cluster's backup. It checks whether the node that
 // created m is unknown to this cluster. This test is reliable because member records are never deleted and a restore
 // does not import them.
-func inherited(view usecase.View, m *directory.MasterKey) bool { return view.Member(m.Maker) == nil }
+func inherited(view usecase.View, m *entity.MasterKey) bool { return view.Member(m.Maker) == nil }
 
 // String returns the count and kind of the dependents, such as "3 data-key (active)".
 func (n MasterNeed) String() string {
@@ -175,7 +175,7 @@ func (n MasterNeed) String() string {
 // rejectIfBackupsNeed fails if a backup depends on master key generation m. It also fails if it cannot tell, because a
 // target, node or backup file is unreadable. A backup depends on the cluster master key that was active when the backup
 // was created, and on every generation that protects a key inside the backup.
-func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey) error {
+func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) error {
 	view := f.replica.View()
 	if m.Tenant != "" && view.Tenant(m.Tenant).Record() == nil {
 		return nil // a deleted tenant's key decrypts no backup, and its data is meant to be lost
@@ -239,7 +239,7 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 // timestampsInOrder reports whether the timestamps of the backups reliably show which of them were created while master
 // key generation m was active. The timestamps are unreliable if the clock was wrong when m was activated, when m was
 // replaced, or when a backup was created.
-func (f *Fleet) timestampsInOrder(m *directory.MasterKey, list BackupList) bool {
+func (f *Fleet) timestampsInOrder(m *entity.MasterKey, list BackupList) bool {
 	replaced := replacedAt(f.replica.View().MasterKeys(), m)
 	if replaced < m.ActiveAt || f.base.Clock().Future(time.UnixMilli(replaced)) {
 		return false
@@ -274,7 +274,7 @@ func (f *Fleet) backupNeeds(ctx context.Context, id string, generation uint32) (
 
 // replacedAt returns when the given master key generation was replaced, which is the activation time of the next
 // generation with the same owner (cluster or tenant). It returns 0 if there is no such generation.
-func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 {
+func replacedAt(list []*entity.MasterKey, before *entity.MasterKey) int64 {
 	for _, m := range list {
 		if m.Tenant == before.Tenant && m.Generation > before.Generation && m.ActiveAt != 0 {
 			return m.ActiveAt
@@ -286,7 +286,7 @@ func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 
 // dropMasterKey deletes a retired master key generation from this node's HSM. It deletes the keys again if they
 // reappear because the HSM was restored from an older copy. A generation inherited from another cluster is deleted only
 // if it was retired in this cluster, which requires an operator's explicit confirmation.
-func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) (err error) {
+func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *entity.MasterKey, s *generationProgress) (err error) {
 	known := m.Holder(f.config.NodeID) != nil
 	switch {
 	case m.Abandoned():

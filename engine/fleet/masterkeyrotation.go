@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -34,7 +34,7 @@ const maxSkipped = 1000
 // returns an error without starting it.
 func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rbac.RotateMasterKey)
-	err := f.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*entity.User) (command.Command, error) {
 		view := f.replica.View()
 		switch {
 		case f.config.MasterKeys == nil:
@@ -165,7 +165,7 @@ func needsVersion4(what string) error {
 // nodes delete its keys from their HSMs, provided that this cluster created them.
 func (f *Fleet) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
 	r := c.Begin(rbac.CancelRotation)
-	err := f.base.ChangeAs(ctx, c, &r, rbac.CancelRotation, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.CancelRotation, func(*entity.User) (command.Command, error) {
 		view := f.replica.View()
 		m := pendingRotation(view)
 		switch {

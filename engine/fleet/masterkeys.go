@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -24,17 +24,17 @@ import (
 type MasterKeyStore interface {
 	// MasterKeys returns the check values of every master key generation loaded from the HSM. FindMasterKeys searches
 	// the HSM for a generation that is not loaded yet, such as one added by another node or an operator.
-	MasterKeys() map[uint32]directory.KeyCheckValues
+	MasterKeys() map[uint32]entity.KeyCheckValues
 	FindMasterKeys(ctx context.Context, generation uint32) error
 	// GenerateMasterKey generates the keys of a master key generation in the HSM, reusing any that already exist.
 	GenerateMasterKey(ctx context.Context, generation uint32) error
 	// RequestMasterKey generates a transfer key pair and returns a request that is signed by the node key. The request
 	// asks another node to wrap the master key generation under the public transfer key.
-	RequestMasterKey(ctx context.Context, generation uint32) (directory.MasterRequest, error)
+	RequestMasterKey(ctx context.Context, generation uint32) (entity.MasterRequest, error)
 	// WrapMasterKey wraps the keys of a master key generation under the public key in a request. ReceiveMasterKey
 	// unwraps the result into the requesting node's HSM.
-	WrapMasterKey(ctx context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error)
-	ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error
+	WrapMasterKey(ctx context.Context, generation uint32, in *entity.MasterRequest) (entity.KeyTransfer, error)
+	ReceiveMasterKey(ctx context.Context, generation uint32, in *entity.KeyTransfer) error
 	// DropMasterKey deletes a retired master key generation from the HSM. DiscardMasterKey deletes the keys that this
 	// cluster created for a canceled rotation.
 	DropMasterKey(ctx context.Context, generation uint32) error
@@ -142,12 +142,12 @@ func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 }
 
 // awaitsTransfer reports whether this node lacks the unretired master key generation m and another member can send it.
-func (f *Fleet) awaitsTransfer(m *directory.MasterKey) bool {
+func (f *Fleet) awaitsTransfer(m *entity.MasterKey) bool {
 	return m.RetiredAt == 0 && !f.hasMasterKey(m) && f.heldByPeer(f.replica.View(), m)
 }
 
 func (f *Fleet) stepMasterKey(
-	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
+	ctx context.Context, view usecase.View, m *entity.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
 	if m.RetiredAt != 0 {
 		return f.dropMasterKey(ctx, view, m, s)
@@ -158,7 +158,7 @@ func (f *Fleet) stepMasterKey(
 	return f.distributeMasterKey(ctx, view, m, s)
 }
 
-func (f *Fleet) recordStepResult(m *directory.MasterKey, s *generationProgress, err error) {
+func (f *Fleet) recordStepResult(m *entity.MasterKey, s *generationProgress, err error) {
 	if err == nil || errors.Is(err, errSuperseded) {
 		s.failure = ""
 		return
@@ -198,11 +198,11 @@ func superseded(err error) error {
 
 func isActive(view usecase.View, node string) bool {
 	member := view.Member(node)
-	return member != nil && member.Status == directory.MemberActive
+	return member != nil && member.Status == entity.MemberActive
 }
 
 // holdersOf returns the IDs of the active members that hold master key generation m, in the order of m.Holders.
-func holdersOf(view usecase.View, m *directory.MasterKey) (ids []string) {
+func holdersOf(view usecase.View, m *entity.MasterKey) (ids []string) {
 	for _, h := range m.Holders {
 		if h.HeldAt != 0 && isActive(view, h.Node) {
 			ids = append(ids, h.Node)
@@ -212,13 +212,13 @@ func holdersOf(view usecase.View, m *directory.MasterKey) (ids []string) {
 }
 
 // heldByPeer reports whether another active member holds master key generation m.
-func (f *Fleet) heldByPeer(view usecase.View, m *directory.MasterKey) bool {
+func (f *Fleet) heldByPeer(view usecase.View, m *entity.MasterKey) bool {
 	return slices.ContainsFunc(holdersOf(view, m), func(id string) bool { return id != f.config.NodeID })
 }
 
 // hasMasterKey reports whether this node's HSM holds master key generation m, with the check values that the cluster
 // recorded.
-func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
+func (f *Fleet) hasMasterKey(m *entity.MasterKey) bool {
 	check, there := f.config.MasterKeys.MasterKeys()[m.Generation]
 	return there && check.Equal(&m.Check)
 }
@@ -226,7 +226,7 @@ func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
 // ensureMasterKey takes the next step to get master key generation m into this node's HSM, by generating or fetching
 // it. Once the HSM has the generation, it records this node as a holder.
 func (f *Fleet) ensureMasterKey(
-	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
+	ctx context.Context, view usecase.View, m *entity.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
 	store, self := f.config.MasterKeys, f.config.NodeID
 	switch {
@@ -266,7 +266,7 @@ func (f *Fleet) ensureMasterKey(
 // fetchMasterKey takes the next step to obtain master key generation m, which was already generated but is missing from
 // this node's HSM.
 func (f *Fleet) fetchMasterKey(
-	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
+	ctx context.Context, view usecase.View, m *entity.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
 	store, self := f.config.MasterKeys, f.config.NodeID
 	if !f.withinRetryDelay(s.searchedAt) { // nodes may share an HSM, and an operator may have copied the keys into it
@@ -304,7 +304,7 @@ func (f *Fleet) fetchMasterKey(
 	return f.requestMasterKey(ctx, m)
 }
 
-func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) error {
+func (f *Fleet) requestMasterKey(ctx context.Context, m *entity.MasterKey) error {
 	request, err := f.config.MasterKeys.RequestMasterKey(ctx, m.Generation)
 	if err != nil {
 		return err
@@ -315,13 +315,13 @@ func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) er
 
 // proposeTransferStep audits and proposes a command that updates a node's status for master key generation m. For
 // example, the command may record that the node has requested, received or deleted m.
-func (f *Fleet) proposeTransferStep(ctx context.Context, m *directory.MasterKey, node, cause string, cmd command.Command) error {
+func (f *Fleet) proposeTransferStep(ctx context.Context, m *entity.MasterKey, node, cause string, cmd command.Command) error {
 	return f.proposeStep(ctx, rbac.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), cause, cmd)
 }
 
 // distributeMasterKey wraps master key generation m for the nodes that have requested it, if this node is the
 // responsible sender. On the leader, it also activates the generation once every node but the standbys has it.
-func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) error {
+func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *entity.MasterKey, s *generationProgress) error {
 	if !m.Held(f.config.NodeID) || !f.hasMasterKey(m) {
 		return nil
 	}
@@ -329,7 +329,7 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 	wraps := f.shouldTakeOver(view, m, s) || f.isKeyDistributor(view, m, leads)
 	var rejected error // one invalid request must not block other nodes
 	for _, member := range view.Members() {
-		if member.Status != directory.MemberActive || m.Held(member.ID) {
+		if member.Status != entity.MemberActive || m.Held(member.ID) {
 			continue
 		}
 		missing = missing || !member.Standby
@@ -369,8 +369,8 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 // shouldTakeOver reports whether this node should answer other nodes' pending requests for an active master key
 // generation. The leader normally answers them, but it may lack the generation itself. While a request stays
 // unanswered, the nodes that hold the generation step in one after another, at intervals of masterKeyTakeoverDelay.
-func (f *Fleet) shouldTakeOver(view usecase.View, m *directory.MasterKey, s *generationProgress) bool {
-	unanswered := slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
+func (f *Fleet) shouldTakeOver(view usecase.View, m *entity.MasterKey, s *generationProgress) bool {
+	unanswered := slices.ContainsFunc(m.Holders, func(h entity.MasterHolder) bool {
 		return h.Request != nil && h.Transfer == nil && isActive(view, h.Node)
 	})
 	if !unanswered || m.Pending() {
@@ -386,7 +386,7 @@ func (f *Fleet) shouldTakeOver(view usecase.View, m *directory.MasterKey, s *gen
 
 // wrapMasterForCustodians wraps master key generation m for the key custodians, if there are any, so that they can also
 // recover backups that are encrypted under m.
-func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, m *directory.MasterKey, leads bool) error {
+func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, m *entity.MasterKey, leads bool) error {
 	now := view.Custodians()
 	if now == nil || now.Has(m) || !f.isKeyDistributor(view, m, leads) {
 		return nil
@@ -397,7 +397,7 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	if f.escrow() != nil {
 		return nil // HSMRedundancy reports that the custodians cannot recover this generation
 	}
-	recoveryKey := &directory.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)}
+	recoveryKey := &entity.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)}
 	t, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, recoveryKey)
 	if err != nil {
 		return err
@@ -408,7 +408,7 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 // isKeyDistributor reports whether this node is responsible for sending master key generation m to other nodes. Once m
 // is active, the leader is responsible. Until then, the node that created m is responsible. If that node was removed,
 // the first node that holds m takes its place.
-func (f *Fleet) isKeyDistributor(view usecase.View, m *directory.MasterKey, leads bool) bool {
+func (f *Fleet) isKeyDistributor(view usecase.View, m *entity.MasterKey, leads bool) bool {
 	switch {
 	case m.ActiveAt != 0:
 		return leads
@@ -420,8 +420,8 @@ func (f *Fleet) isKeyDistributor(view usecase.View, m *directory.MasterKey, lead
 
 // verifyMasterRequest rejects a request for a master key unless it is signed by the member's node key. An operator
 // verified the fingerprint of the node key when the node joined.
-func verifyMasterRequest(view usecase.View, member *directory.Member, generation uint32, in *directory.MasterRequest) error {
-	key, err := directory.ParseNodeKey(in.NodeKey)
+func verifyMasterRequest(view usecase.View, member *entity.Member, generation uint32, in *entity.MasterRequest) error {
+	key, err := entity.ParseNodeKey(in.NodeKey)
 	digest := in.Digest(view.Cluster().ID, member.ID, generation)
 	if err != nil || sha256.Sum256(in.NodeKey) != member.Key || !ecdsa.VerifyASN1(key, digest[:], in.Signature) {
 		return fault.New(fault.Forbidden, opMaster, "denied the master key request from node "+memberName(member, member.ID)+" because it is not signed by the node's "+

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -45,7 +45,7 @@ func (f *Fleet) MasterKeyProblem() string {
 
 // lacksMasterKey reports whether master key generation m is missing from this node's HSM. It returns false if no keys
 // have been loaded from the HSM yet.
-func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
+func (f *Fleet) lacksMasterKey(m *entity.MasterKey) bool {
 	return m.Generated() && m.Generation > 1 && f.config.MasterKeys != nil && !f.hasMasterKey(m) &&
 		len(f.config.MasterKeys.MasterKeys()) > 0
 }
@@ -55,7 +55,7 @@ func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
 // remain usable.
 func (f *Fleet) AwaitsMasterKey() bool {
 	view := f.replica.View()
-	return slices.ContainsFunc(view.MasterKeys(), func(m *directory.MasterKey) bool {
+	return slices.ContainsFunc(view.MasterKeys(), func(m *entity.MasterKey) bool {
 		return m.Live() && f.lacksMasterKey(m) && f.heldByPeer(view, m)
 	})
 }
@@ -96,7 +96,7 @@ func (f *Fleet) MissingMasterKey() *Problem {
 }
 
 // pendingRotation returns the new master key generation of the rotation in progress, or nil.
-func pendingRotation(view usecase.View) *directory.MasterKey {
+func pendingRotation(view usecase.View) *entity.MasterKey {
 	if list := view.MasterKeys(); len(list) > 0 && list[len(list)-1].Pending() {
 		return list[len(list)-1]
 	}

@@ -16,14 +16,14 @@ import (
 	"cryptoserve/engine/format/joincode"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // ContainNode removes a possibly compromised node and revokes the credentials that an attacker could have obtained from
 // it. If force is true, the node is removed even if the remaining nodes would have no quorum.
 func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, force bool, seen string) (*incident.Plan, error) {
-	return f.base.RunIncidentPlan(ctx, c, rbac.ContainNode, id, seen, func(*directory.User) (*incident.Plan, command.Command, error) {
+	return f.base.RunIncidentPlan(ctx, c, rbac.ContainNode, id, seen, func(*entity.User) (*incident.Plan, command.Command, error) {
 		status, err := f.clusterStatus(ctx)
 		if err != nil {
 			return nil, nil, err
@@ -32,7 +32,7 @@ func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, for
 		switch m := view.Member(id); {
 		case m == nil:
 			return nil, nil, errNoMember
-		case m.Status == directory.MemberActive:
+		case m.Status == entity.MemberActive:
 			if err := checkRemoval(status, id, force); err != nil {
 				return nil, nil, err
 			}
@@ -50,7 +50,7 @@ func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, for
 // Default and maximum lifetime of a join invitation.
 const (
 	JoinInvitationLifetime    = time.Hour
-	MaxJoinInvitationLifetime = directory.MaxJoinInvitationLifetime
+	MaxJoinInvitationLifetime = entity.MaxJoinInvitationLifetime
 )
 
 var (
@@ -64,24 +64,24 @@ var (
 // JoinInvitationLifetime. Only the hash of the code is stored, so the code cannot be retrieved later.
 func (f *Fleet) InviteMember(
 	ctx context.Context, c *usecase.Call, lifetime time.Duration,
-) (*directory.JoinInvitation, *joincode.Code, error) {
+) (*entity.JoinInvitation, *joincode.Code, error) {
 	return f.inviteMember(ctx, c, lifetime, "")
 }
 
 // InviteFirst is like InviteMember, but for initial setup. The invitation is attributed to the first operator, so that
 // under dual control a different operator must approve the join.
-func (f *Fleet) InviteFirst(ctx context.Context, c *usecase.Call, operator string) (*directory.JoinInvitation, *joincode.Code, error) {
+func (f *Fleet) InviteFirst(ctx context.Context, c *usecase.Call, operator string) (*entity.JoinInvitation, *joincode.Code, error) {
 	return f.inviteMember(ctx, c, MaxJoinInvitationLifetime, operator)
 }
 
 func (f *Fleet) inviteMember(
 	ctx context.Context, c *usecase.Call, lifetime time.Duration, onBehalfOf string,
-) (*directory.JoinInvitation, *joincode.Code, error) {
+) (*entity.JoinInvitation, *joincode.Code, error) {
 	r := c.Begin(rbac.InviteMember)
-	i := &directory.JoinInvitation{ID: "joincode_" + usecase.RandomID()}
+	i := &entity.JoinInvitation{ID: "joincode_" + usecase.RandomID()}
 	r.Resource = i.ID
 	var code *joincode.Code
-	err := f.base.ChangeAs(ctx, c, &r, rbac.InviteMember, func(by *directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.InviteMember, func(by *entity.User) (command.Command, error) {
 		if lifetime == 0 {
 			lifetime = JoinInvitationLifetime
 		}
@@ -130,10 +130,10 @@ func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 }
 
 // JoinInvitations lists the unused, unexpired join invitations, sorted by ID.
-func (f *Fleet) JoinInvitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.JoinInvitation], error) {
+func (f *Fleet) JoinInvitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.JoinInvitation], error) {
 	now := f.now().UnixMilli()
-	return usecase.ListRecords(f.base, c, rbac.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.JoinInvitation] {
-		return usecase.ListOf(view.JoinInvitationsIn(part), func(i *directory.JoinInvitation) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
+	return usecase.ListRecords(f.base, c, rbac.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[*entity.JoinInvitation] {
+		return usecase.ListOf(view.JoinInvitationsIn(part), func(i *entity.JoinInvitation) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
 	})
 }
 
@@ -141,8 +141,8 @@ func (f *Fleet) JoinInvitations(_ context.Context, c *usecase.Call, part usecase
 func (f *Fleet) DropJoinInvitation(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.DropJoinInvitation)
 	r.Resource = id
-	return f.base.ChangeAs(ctx, c, &r, rbac.DropJoinInvitation, func(*directory.User) (command.Command, error) {
-		if !slices.ContainsFunc(f.replica.View().JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.ID == id }) {
+	return f.base.ChangeAs(ctx, c, &r, rbac.DropJoinInvitation, func(*entity.User) (command.Command, error) {
+		if !slices.ContainsFunc(f.replica.View().JoinInvitations(), func(i *entity.JoinInvitation) bool { return i.ID == id }) {
 			return nil, fault.New(fault.NotFound, "engine.join", "join invitation not found")
 		}
 		return command.DropJoinInvitation{ID: id}, nil
@@ -158,10 +158,10 @@ type RemovalSpec struct {
 
 // RemoveMember permanently removes a node from the cluster. When it returns, the other nodes no longer accept the
 // removed node as a peer.
-func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in RemovalSpec) (*directory.Member, error) {
+func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in RemovalSpec) (*entity.Member, error) {
 	r := c.Begin(rbac.RemoveMember)
 	r.Resource = id
-	err := f.base.ChangeAs(ctx, c, &r, rbac.RemoveMember, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.RemoveMember, func(*entity.User) (command.Command, error) {
 		if err := f.base.CheckReason(in.Reason); err != nil {
 			return nil, err
 		}
@@ -197,14 +197,14 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 		}
 		if m.Record.Primary() {
 			active++
-		} else if m.Record.Status == directory.MemberActive {
+		} else if m.Record.Status == entity.MemberActive {
 			standbys = append(standbys, m.Record.Name)
 		}
 	}
 	switch {
 	case found == nil:
 		return errNoMember
-	case found.Record.Status != directory.MemberActive:
+	case found.Record.Status != entity.MemberActive:
 		return fault.New(fault.Conflict, "engine.cluster", "the node was already removed")
 	case found.Record.Standby && !found.Status.Voter:
 		return nil
@@ -282,7 +282,7 @@ func checkLeadershipTransfer(s *ClusterStatus, to string) error {
 	}
 	for _, m := range s.Members {
 		switch {
-		case m.Record.ID != to || m.Record.Status != directory.MemberActive:
+		case m.Record.ID != to || m.Record.Status != entity.MemberActive:
 		case !m.Status.Reachable || !m.Status.Healthy:
 			return fault.New(fault.Conflict, "engine.cluster", "the node is unreachable or unhealthy and cannot become the leader")
 		case m.Record.Standby:
@@ -297,7 +297,7 @@ func checkLeadershipTransfer(s *ClusterStatus, to string) error {
 }
 
 // CreateCluster records a new cluster. It is the first command in a cluster's Raft log.
-func (f *Fleet) CreateCluster(ctx context.Context, c *usecase.Call, cluster directory.Cluster) error {
+func (f *Fleet) CreateCluster(ctx context.Context, c *usecase.Call, cluster entity.Cluster) error {
 	cluster.CreatedAt = f.now().UnixMilli()
 	cluster.CommandVersion = command.LatestVersion() // a new cluster has no older members
 	return f.base.ChangeResource(ctx, c, rbac.CreateCluster, cluster.ID, func() (command.Command, error) {

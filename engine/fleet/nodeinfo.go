@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // NodeInfo is the node-local status that a node reports to its peers. It is not replicated.
@@ -17,7 +17,7 @@ type NodeInfo struct {
 	// HSMID identifies the node's HSM; nodes with the same HSMID share an HSM. Check holds the check values of the keys
 	// in that HSM.
 	HSMID        string
-	Check        directory.KeyCheckValues
+	Check        entity.KeyCheckValues
 	Certificates []Certificate
 	// MasterKeyProblem is why the node failed to obtain a master key or to send one to another node.
 	MasterKeyProblem string
@@ -66,7 +66,7 @@ type Certificate struct {
 
 // clusterRecord returns the cluster record with the most recent CA certificate filled in, or nil if the cluster has not
 // been created yet.
-func (f *Fleet) clusterRecord() *directory.Cluster {
+func (f *Fleet) clusterRecord() *entity.Cluster {
 	record := f.replica.View().Cluster()
 	if record == nil || f.config.Authority == nil {
 		return record

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -65,7 +65,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 	operators, recovered := 0, int64(0)
 	var alone, back, expiring []string
 	for _, t := range view.Tenants() {
-		if t.Status != directory.Enabled {
+		if t.Status != entity.Enabled {
 			continue
 		}
 		tenant := view.Tenant(t.ID)
@@ -79,7 +79,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 				if visible(t.ID) {
 					name = u.Name + " in " + t.Name
 				}
-				if u.Status != directory.Enabled {
+				if u.Status != entity.Enabled {
 					name += ", disabled"
 				}
 				recovered, back = max(recovered, at), append(back, name)
@@ -87,10 +87,10 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 			if !u.Active() || !u.HasCredential() {
 				continue
 			}
-			if u.Has(directory.Operator) {
+			if u.Has(entity.Operator) {
 				operators++
 			}
-			if u.Has(directory.Owner) {
+			if u.Has(entity.Owner) {
 				owners++
 			}
 		}
@@ -150,7 +150,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 
 func hasExpiringKMIPClient(tenant usecase.TenantView, now int64) bool {
 	for app := range tenant.EnrolledClients() {
-		if app.Status == directory.Enabled && app.KMIPCertificate.ExpiresSoon(now) {
+		if app.Status == entity.Enabled && app.KMIPCertificate.ExpiresSoon(now) {
 			return true
 		}
 	}

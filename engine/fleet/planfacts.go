@@ -3,7 +3,7 @@ package fleet
 import (
 	"context"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // The methods in this file supply package impact, which previews destructive operations, with the inputs that are not
@@ -13,7 +13,7 @@ import (
 func (f *Fleet) NodeID() string { return f.config.NodeID }
 
 // NodeStates returns the current status of each active node, or nil if it is unavailable.
-func (f *Fleet) NodeStates(ctx context.Context) []directory.NodeStatus {
+func (f *Fleet) NodeStates(ctx context.Context) []entity.NodeStatus {
 	if f.config.Nodes == nil {
 		return nil
 	}
@@ -22,6 +22,6 @@ func (f *Fleet) NodeStates(ctx context.Context) []directory.NodeStatus {
 
 // NeedsSecondApprover reports whether u needs a second approver for operations that expose or destroy the data of all
 // tenants.
-func (f *Fleet) NeedsSecondApprover(u *directory.User) bool {
+func (f *Fleet) NeedsSecondApprover(u *entity.User) bool {
 	return !dualControl(f.replica.View(), f.now().UnixMilli()).Satisfied(nil, u)
 }

@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -58,7 +58,7 @@ func (f *Fleet) nodesToSeal(id string, all bool) ([]SealedNode, error) {
 	}
 	var nodes []SealedNode
 	for _, m := range f.replica.View().Members() {
-		if m.Status == directory.MemberActive && (all || m.ID == id || id == "" && m.ID == f.config.NodeID) {
+		if m.Status == entity.MemberActive && (all || m.ID == id || id == "" && m.ID == f.config.NodeID) {
 			nodes = append(nodes, SealedNode{ID: m.ID, Name: m.Name})
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -20,7 +20,7 @@ type SettingsStatus struct {
 	Values    clustersettings.Values
 	ChangedBy string // a user's name, or "" for initial setup
 	ChangedAt int64
-	Quotas    []directory.QuotaUsage
+	Quotas    []entity.QuotaUsage
 	Nodes     []NodeSettings
 	// Differences lists the settings that affect clients and differ between the nodes that have a report.
 	Differences []clustersettings.Difference
@@ -51,7 +51,7 @@ func (f *Fleet) ClusterSettings(ctx context.Context, c *usecase.Call) (*Settings
 			return nil, err
 		}
 		view := f.replica.View()
-		record := cmp.Or(view.ClusterSettings(), &directory.ClusterSettings{})
+		record := cmp.Or(view.ClusterSettings(), &entity.ClusterSettings{})
 		values, err := clustersettings.Decode(record.Values)
 		if err != nil {
 			return nil, fault.Wrap(fault.Internal, opSettings, "", err)
@@ -75,7 +75,7 @@ func userName(view usecase.View, id string) string {
 // settingsMembers lists the active members without reports. A standalone node may have no member record.
 func (f *Fleet) settingsMembers() (nodes []NodeSettings) {
 	for _, m := range f.replica.View().Members() {
-		if m.Status == directory.MemberActive {
+		if m.Status == entity.MemberActive {
 			nodes = append(nodes, NodeSettings{ID: m.ID, Name: memberName(m, m.ID)})
 		}
 	}
@@ -120,7 +120,7 @@ func compareSettings(nodes []NodeSettings) []clustersettings.Difference {
 }
 
 // openSettingsRequest returns the change that awaits a second approver, or nil.
-func (f *Fleet) openSettingsRequest(view usecase.View) *directory.SettingsRequest {
+func (f *Fleet) openSettingsRequest(view usecase.View) *entity.SettingsRequest {
 	if r := view.SettingsRequest(); r != nil && r.Open(view.User(r.Settings.ChangedBy), f.now().UnixMilli()) {
 		return r
 	}
@@ -129,7 +129,7 @@ func (f *Fleet) openSettingsRequest(view usecase.View) *directory.SettingsReques
 
 // describeRequest compares a request with the current values, which are given without their secrets.
 func (f *Fleet) describeRequest(
-	view usecase.View, r *directory.SettingsRequest, current clustersettings.Values,
+	view usecase.View, r *entity.SettingsRequest, current clustersettings.Values,
 ) (*PendingSettings, error) {
 	next, err := clustersettings.Decode(r.Settings.Values)
 	if err != nil {
@@ -151,7 +151,7 @@ func (f *Fleet) describeRequest(
 	return p, nil
 }
 
-func (f *Fleet) secondApprovers(view usecase.View, u *directory.User) (names []string) {
+func (f *Fleet) secondApprovers(view usecase.View, u *entity.User) (names []string) {
 	for _, o := range dualControl(view, f.now().UnixMilli()).SecondApprovers(u) {
 		names = append(names, o.Name)
 	}

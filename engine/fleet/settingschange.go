@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -58,12 +58,12 @@ type SettingsChange struct {
 
 // settingsProposal is a change while it is being checked.
 type settingsProposal struct {
-	current      *directory.ClusterSettings // nil if there is none
-	before, next clustersettings.Values     // with secrets
-	keys         []string                   // those that differ
-	requester    *directory.User
+	current      *entity.ClusterSettings // nil if there is none
+	before, next clustersettings.Values  // with secrets
+	keys         []string                // those that differ
+	requester    *entity.User
 	// request is the pending request that the caller approves, if any.
-	request *directory.SettingsRequest
+	request *entity.SettingsRequest
 	SettingsChange
 }
 
@@ -123,7 +123,7 @@ func (f *Fleet) ApproveClusterSettings(
 // RejectClusterSettings drops a pending change. Any operator may do so, including the requester.
 func (f *Fleet) RejectClusterSettings(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.RejectClusterSettings)
-	return f.base.ChangeAs(ctx, c, &r, rbac.RejectClusterSettings, func(u *directory.User) (command.Command, error) {
+	return f.base.ChangeAs(ctx, c, &r, rbac.RejectClusterSettings, func(u *entity.User) (command.Command, error) {
 		if request := f.openSettingsRequest(f.replica.View()); request == nil || request.ID != id {
 			return nil, errNoSettingsRequest
 		}
@@ -219,7 +219,7 @@ func (f *Fleet) prepareSettings(
 
 // chooseApproval decides whether the change needs a second approver. As with other operations under dual control, an
 // operator who makes the same request as another approves it.
-func (f *Fleet) chooseApproval(ctx context.Context, p *settingsProposal, user *directory.User) error {
+func (f *Fleet) chooseApproval(ctx context.Context, p *settingsProposal, user *entity.User) error {
 	view := f.replica.View()
 	rule := dualControl(view, f.now().UnixMilli())
 	if p.request != nil || rule.Satisfied(nil, user) {
@@ -243,7 +243,7 @@ func (f *Fleet) chooseApproval(ctx context.Context, p *settingsProposal, user *d
 
 // commitSettings stores a valid proposal, as the next revision or as a request, and completes the audit record.
 func (f *Fleet) commitSettings(
-	ctx context.Context, c *usecase.Call, r *audit.Record, p *settingsProposal, user *directory.User,
+	ctx context.Context, c *usecase.Call, r *audit.Record, p *settingsProposal, user *entity.User,
 ) error {
 	cmd, err := f.settingsCommand(ctx, p, user)
 	if err == nil {
@@ -261,7 +261,7 @@ func (f *Fleet) commitSettings(
 }
 
 func (f *Fleet) settingsCommand(
-	ctx context.Context, p *settingsProposal, user *directory.User,
+	ctx context.Context, p *settingsProposal, user *entity.User,
 ) (command.Command, error) {
 	if p.request != nil {
 		return command.DecideClusterSettings{ID: p.request.ID, Approve: true, By: user.ID, At: f.now().UnixMilli()}, nil
@@ -274,7 +274,7 @@ func (f *Fleet) settingsCommand(
 		return command.SetClusterSettings{Settings: *s}, nil
 	}
 	p.Request = "settings_" + usecase.RandomID()
-	return command.RequestClusterSettings{Request: directory.SettingsRequest{
+	return command.RequestClusterSettings{Request: entity.SettingsRequest{
 		ID: p.Request, Settings: *s, UserRevision: user.Revision,
 		ExpiresAt: s.ChangedAt + settingsRequestLifetime.Milliseconds(),
 	}}, nil
@@ -288,7 +288,7 @@ func (p *settingsProposal) checkRoles() error {
 	i := slices.IndexFunc(p.keys, func(key string) bool {
 		return slices.Contains(ownerSections, clustersettings.Section(key))
 	})
-	if i < 0 || p.requester.Has(directory.Owner) {
+	if i < 0 || p.requester.Has(entity.Owner) {
 		return nil
 	}
 	return fault.New(fault.Forbidden, opSettings, "permission denied: changing "+p.keys[i]+" requires both the operator "+

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/inventory"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/engine/usecase"
 )
@@ -41,20 +41,20 @@ func (p *settingsProposal) affects(key string) bool {
 // changes.
 func (f *Fleet) checkLogins(p *settingsProposal) error {
 	view := f.replica.View()
-	var operators []*directory.User
+	var operators []*entity.User
 	var stranded []string
 	for _, t := range view.Tenants() {
 		admins, remaining := 0, 0
 		for _, u := range view.Tenant(t.ID).Users() {
 			u = f.withoutBlockedPassword(p.before, u)
-			if t.Status != directory.Enabled || !u.Active() || u.Service || !u.HasCredential() {
+			if t.Status != entity.Enabled || !u.Active() || u.Service || !u.HasCredential() {
 				continue
 			}
 			locked := p.lockout(t, u)
 			if locked != nil && (u.ID == p.requester.ID || p.invalidatesPasskeys(t, u)) {
 				return locked
 			}
-			if u.Has(directory.Operator) {
+			if u.Has(entity.Operator) {
 				operators = append(operators, u)
 			}
 			if u.Administers() {
@@ -77,7 +77,7 @@ func (f *Fleet) checkLogins(p *settingsProposal) error {
 
 // withoutBlockedPassword returns a user without their password if FIPS mode rejects its hash, now or after a restart
 // with the given settings.
-func (f *Fleet) withoutBlockedPassword(settings clustersettings.Values, u *directory.User) *directory.User {
+func (f *Fleet) withoutBlockedPassword(settings clustersettings.Values, u *entity.User) *entity.User {
 	_, now := inventory.BlockedPassword(f.config.FIPS, u)
 	if _, later := inventory.BlockedPassword(fipsPolicyOf(settings), u); !now && !later {
 		return u
@@ -87,7 +87,7 @@ func (f *Fleet) withoutBlockedPassword(settings clustersettings.Values, u *direc
 	return &without
 }
 
-func (p *settingsProposal) checkOperators(view usecase.View, operators []*directory.User) error {
+func (p *settingsProposal) checkOperators(view usecase.View, operators []*entity.User) error {
 	var locked error
 	unverified := false
 	for _, u := range operators {
@@ -109,7 +109,7 @@ func (p *settingsProposal) checkOperators(view usecase.View, operators []*direct
 }
 
 // lockout returns a fault.BadField if the proposal takes away a user's way to log in.
-func (p *settingsProposal) lockout(t *directory.Tenant, u *directory.User) error {
+func (p *settingsProposal) lockout(t *entity.Tenant, u *entity.User) error {
 	locks := "would lock out " + u.Name
 	sso := u.Issuer != "" && (!p.affects(keyProviders) || providerOf(p.next[keyProviders], t, u) != nil)
 	policy, restricts := p.fipsPolicy()
@@ -130,7 +130,7 @@ func (p *settingsProposal) lockout(t *directory.Tenant, u *directory.User) error
 
 // invalidatesPasskeys reports whether a user must use a passkey and is left without one. A password alone would then
 // be enough to enroll another.
-func (p *settingsProposal) invalidatesPasskeys(t *directory.Tenant, u *directory.User) bool {
+func (p *settingsProposal) invalidatesPasskeys(t *entity.Tenant, u *entity.User) bool {
 	return p.affects(keyBaseURL) && len(u.Passkeys) > 0 && t.EffectiveSettings().NeedsPasskey(u.Roles) &&
 		!u.HasPasskeyFor(hostOf(p.next[keyBaseURL]))
 }
@@ -145,7 +145,7 @@ func hostOf(baseURL any) string {
 }
 
 // changesLoginOf reports whether a wrong value in the proposal could keep a user from logging in.
-func (p *settingsProposal) changesLoginOf(t *directory.Tenant, u *directory.User) bool {
+func (p *settingsProposal) changesLoginOf(t *entity.Tenant, u *entity.User) bool {
 	moves := p.affects(keyBaseURL) // passkeys and redirects depend on the whole URL
 	if moves && len(u.Passkeys) > 0 && t.EffectiveSettings().NeedsPasskey(u.Roles) {
 		return true
@@ -156,7 +156,7 @@ func (p *settingsProposal) changesLoginOf(t *directory.Tenant, u *directory.User
 }
 
 // providerOf returns the entry of sign_in.providers through which a user logs in, or nil.
-func providerOf(providers any, t *directory.Tenant, u *directory.User) map[string]any {
+func providerOf(providers any, t *entity.Tenant, u *entity.User) map[string]any {
 	list, _ := providers.([]any)
 	for _, item := range list {
 		entry, _ := item.(map[string]any)
@@ -221,14 +221,14 @@ func (p *settingsProposal) warnOfUnknownTenants(view usecase.View) {
 	for _, item := range list {
 		entry, _ := item.(map[string]any)
 		name := fmt.Sprint(entry["tenant"])
-		if !slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool { return t.Name == name }) {
+		if !slices.ContainsFunc(view.Tenants(), func(t *entity.Tenant) bool { return t.Name == name }) {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("Nobody can log in through %v until the tenant %q exists.", entry["name"], name))
 		}
 	}
 }
 
 // checkBackupTarget rejects a proposal that removes the target of the scheduled backups or of the audit archive.
-func (p *settingsProposal) checkBackupTarget(schedule *directory.BackupSchedule) error {
+func (p *settingsProposal) checkBackupTarget(schedule *entity.BackupSchedule) error {
 	removes := func(target string) bool {
 		return p.affects(keyTargets) && slices.Contains(clustersettings.EntryNames(p.before[keyTargets]), target) &&
 			!slices.Contains(clustersettings.EntryNames(p.next[keyTargets]), target)
@@ -246,7 +246,7 @@ func (p *settingsProposal) checkBackupTarget(schedule *directory.BackupSchedule)
 
 // warnOfFullQuotas warns of each quota that the proposal lowers to its usage or below.
 func (p *settingsProposal) warnOfFullQuotas(view usecase.View) {
-	var next directory.ClusterSettings
+	var next entity.ClusterSettings
 	next.Quotas, _ = p.next.Quotas() // clustersettings.Parse has validated them
 	for _, u := range view.QuotaUsage() {
 		if limit := next.Quota(u.Resource, u.Scope); limit < u.Limit && limit <= u.Used {

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -31,7 +31,7 @@ func settingsKey(ctx context.Context, hsm derive.HSM) (*seal.Key, error) {
 
 // OpenSettings returns the values of a record with their secrets. A nil record has no values.
 func OpenSettings(
-	ctx context.Context, hsm derive.HSM, record *directory.ClusterSettings,
+	ctx context.Context, hsm derive.HSM, record *entity.ClusterSettings,
 ) (clustersettings.Values, error) {
 	if record == nil {
 		return clustersettings.Values{}, nil
@@ -51,14 +51,14 @@ func OpenSettings(
 
 // sealSettings returns the revision after current, which has the values "before" and may be nil.
 func (f *Fleet) sealSettings(
-	ctx context.Context, current *directory.ClusterSettings, before, next clustersettings.Values,
-) (*directory.ClusterSettings, error) {
+	ctx context.Context, current *entity.ClusterSettings, before, next clustersettings.Values,
+) (*entity.ClusterSettings, error) {
 	key, err := settingsKey(ctx, f.config.HSM)
 	if err != nil {
 		return nil, err
 	}
 	defer key.Destroy()
-	s := &directory.ClusterSettings{
+	s := &entity.ClusterSettings{
 		Revision: current.CurrentRevision() + 1, Values: next.Public().Encode(), ChangedAt: f.now().UnixMilli(),
 	}
 	if s.Quotas, err = next.Quotas(); err != nil {
@@ -70,17 +70,17 @@ func (f *Fleet) sealSettings(
 		return nil, fault.Wrap(fault.Internal, opSettings, "", err)
 	}
 	for _, part := range before.ChangedParts(next) {
-		s.Parts = append(s.Parts, directory.SettingsPart{Name: part})
+		s.Parts = append(s.Parts, entity.SettingsPart{Name: part})
 	}
 	changes := before.Diff(next)
 	if current != nil {
-		s.SecretRevisions = slices.DeleteFunc(slices.Clone(current.SecretRevisions), func(r directory.SecretRevision) bool {
+		s.SecretRevisions = slices.DeleteFunc(slices.Clone(current.SecretRevisions), func(r entity.SecretRevision) bool {
 			return slices.ContainsFunc(changes, func(c clustersettings.FieldChange) bool { return c.Field == r.Field })
 		})
 	}
 	for _, c := range changes {
 		if c.After == clustersettings.Redacted {
-			s.SecretRevisions = append(s.SecretRevisions, directory.SecretRevision{Field: c.Field, Revision: s.Revision})
+			s.SecretRevisions = append(s.SecretRevisions, entity.SecretRevision{Field: c.Field, Revision: s.Revision})
 		}
 	}
 	return s, nil

@@ -8,11 +8,11 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-// mergeSettings implements directory.RestoreOptions.MergeSettings.
-func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (out directory.MergedSettings, err error) {
+// mergeSettings implements entity.RestoreOptions.MergeSettings.
+func (f *Fleet) mergeSettings(ctx context.Context, in entity.LostSettings) (out entity.MergedSettings, err error) {
 	current, err := OpenSettings(ctx, f.config.HSM, in.Current)
 	if err != nil {
 		return out, err
@@ -46,7 +46,7 @@ func (f *Fleet) mergeSettings(ctx context.Context, in directory.LostSettings) (o
 
 // locksOutOperators reports whether no operator can log in with the restored login providers. The restore proceeds even
 // then: keeping a removed provider would revive access, and root on a node can recover it.
-func (f *Fleet) locksOutOperators(ctx context.Context, next clustersettings.Values, in directory.LostSettings) bool {
+func (f *Fleet) locksOutOperators(ctx context.Context, next clustersettings.Values, in entity.LostSettings) bool {
 	providers := next[keyProviders]
 	if providers == nil || f.config.Settings == nil {
 		return false
@@ -55,7 +55,7 @@ func (f *Fleet) locksOutOperators(ctx context.Context, next clustersettings.Valu
 	if e, ok := errors.AsType[*fault.Error](err); ok && len(e.Fields) > 0 && strings.HasPrefix(e.Fields[0].Name, "sign_in.") {
 		providers = nil // a node drops an invalid list whole
 	}
-	return !slices.Contains(check.Overridden, keyProviders) && !slices.ContainsFunc(in.Operators, func(u *directory.User) bool {
+	return !slices.Contains(check.Overridden, keyProviders) && !slices.ContainsFunc(in.Operators, func(u *entity.User) bool {
 		u = f.withoutBlockedPassword(next, u)
 		return !u.Service && (u.Password != "" || u.Issuer != "" && providerOf(providers, in.Tenant(u.Tenant), u) != nil)
 	})

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // fixedNode is a node that gives a fixed response to every check.
@@ -44,9 +44,9 @@ func TestRestoreDetectsProvidersThatLockOutAllOperators(t *testing.T) {
 		"FIPS mode pending":   {password: argon2, pending: "enabled", locked: true},
 	} {
 		f := &Fleet{config: Config{Settings: c.node, FIPS: algs.Policy{Mode: cmp.Or(c.running, algs.Disabled)}}}
-		got := f.locksOutOperators(t.Context(), clustersettings.Values{keyProviders: c.providers, keyFIPSMode: c.pending}, directory.LostSettings{
-			Operators: []*directory.User{{Issuer: "ldap:corp"}, {Password: c.password}},
-			Tenant:    func(string) *directory.Tenant { return &directory.Tenant{Name: "default"} },
+		got := f.locksOutOperators(t.Context(), clustersettings.Values{keyProviders: c.providers, keyFIPSMode: c.pending}, entity.LostSettings{
+			Operators: []*entity.User{{Issuer: "ldap:corp"}, {Password: c.password}},
+			Tenant:    func(string) *entity.Tenant { return &entity.Tenant{Name: "default"} },
 		})
 		if got != c.locked {
 			t.Errorf("%s: got %t, want %t", name, got, c.locked)

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -37,7 +37,7 @@ func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopped
 	ids := []string{f.config.NodeID} // a node without a cluster port may have no member record
 	view := f.replica.View()
 	for _, m := range view.Members() {
-		if m.Status == directory.MemberActive && m.ID != f.config.NodeID {
+		if m.Status == entity.MemberActive && m.ID != f.config.NodeID {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
-// maxAncestors limits the length of directory.Cluster.RestoredFrom, which lists the backups from which this cluster and
+// maxAncestors limits the length of entity.Cluster.RestoredFrom, which lists the backups from which this cluster and
 // its predecessors were rebuilt.
 const maxAncestors = 16
 
@@ -22,8 +22,8 @@ const maxAncestors = 16
 type SiteBackup struct {
 	Manifest backup.Manifest
 	Report   StateReport
-	Cluster  *directory.Cluster // the lost cluster
-	Target   string             // name of the target that holds the backup
+	Cluster  *entity.Cluster // the lost cluster
+	Target   string          // name of the target that holds the backup
 	state    LoadedState
 }
 
@@ -61,7 +61,7 @@ func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, dest *BackupTarge
 
 // RestoreSite creates a new cluster and restores the backup into it. The node must have no peers and no existing
 // cluster.
-func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup, cluster directory.Cluster) error {
+func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup, cluster entity.Cluster) error {
 	ancestors := append(slices.Clone(s.Cluster.RestoredFrom), s.Manifest.ID)
 	cluster.RestoredFrom, cluster.MountedTargets = ancestors[max(0, len(ancestors)-maxAncestors):], s.Cluster.MountedTargets
 	if err := f.CreateCluster(ctx, c, cluster); err != nil {

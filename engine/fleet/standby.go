@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -40,16 +40,16 @@ func (m *MemberInfo) MissingKeys() string {
 
 // standbysOnOldDisk returns the names of the standbys that may still need master key generation m to decrypt their data
 // directory, because they have not re-encrypted it under a later generation.
-func standbysOnOldDisk(view usecase.View, m *directory.MasterKey) (names []string) {
+func standbysOnOldDisk(view usecase.View, m *entity.MasterKey) (names []string) {
 	if m.Tenant != "" {
 		return nil
 	}
 	for _, member := range view.Members() {
-		moved := slices.ContainsFunc(view.MasterKeys(), func(later *directory.MasterKey) bool {
+		moved := slices.ContainsFunc(view.MasterKeys(), func(later *entity.MasterKey) bool {
 			h := later.Holder(member.ID)
 			return later.Generation > m.Generation && later.Tenant == "" && h != nil && h.Covers
 		})
-		if member.Standby && member.Status == directory.MemberActive && !moved {
+		if member.Standby && member.Status == entity.MemberActive && !moved {
 			names = append(names, memberName(member, member.ID))
 		}
 	}

@@ -8,12 +8,12 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // masterKeyOf returns the record of a master key generation, or nil. Generation 1 has none.
-func masterKeyOf(view usecase.View, generation uint32) *directory.MasterKey {
+func masterKeyOf(view usecase.View, generation uint32) *entity.MasterKey {
 	for _, m := range view.MasterKeys() {
 		if m.Generation == generation {
 			return m
@@ -42,7 +42,7 @@ func standbyWaitAdvice(generation uint32) string {
 func (f *Fleet) WaiveStandbys(ctx context.Context, c *usecase.Call, generation uint32) (*MasterKeys, error) {
 	r := c.Begin(rbac.WaiveStandbys)
 	r.Resource = fmt.Sprint(generation)
-	err := f.base.ChangeAs(ctx, c, &r, rbac.WaiveStandbys, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.WaiveStandbys, func(*entity.User) (command.Command, error) {
 		view := f.replica.View()
 		m := masterKeyOf(view, generation)
 		waive := command.WaiveStandbys{Generation: generation}

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -64,7 +64,7 @@ func (f *Fleet) SwitchOver(ctx context.Context, c *usecase.Call, to []string, ig
 		if err := setStandby(to, false); err != nil {
 			return err
 		}
-		voting := func(n directory.NodeStatus) bool { return n.Voter && n.Healthy }
+		voting := func(n entity.NodeStatus) bool { return n.Voter && n.Healthy }
 		if err := f.awaitNodes(ctx, to, "a healthy voter", voting); err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (f *Fleet) SwitchOver(ctx context.Context, c *usecase.Call, to []string, ig
 		if err := setStandby(others, true); err != nil {
 			return err
 		}
-		return f.awaitNodes(ctx, others, "a standby", func(n directory.NodeStatus) bool {
+		return f.awaitNodes(ctx, others, "a standby", func(n entity.NodeStatus) bool {
 			return !n.Voter && !n.Leader && (n.Standby || !n.Reachable)
 		})
 	})
@@ -85,7 +85,7 @@ func (f *Fleet) SwitchOver(ctx context.Context, c *usecase.Call, to []string, ig
 // otherMembers returns the IDs of the active members that are not in ids.
 func otherMembers(view usecase.View, ids []string) (others []string) {
 	for _, m := range view.Members() {
-		if m.Status == directory.MemberActive && !slices.Contains(ids, m.ID) {
+		if m.Status == entity.MemberActive && !slices.Contains(ids, m.ID) {
 			others = append(others, m.ID)
 		}
 	}
@@ -108,7 +108,7 @@ func (f *Fleet) checkSwitchover(ctx context.Context, to []string, ignoreSettings
 	var problems []string
 	for _, id := range to {
 		i := slices.IndexFunc(status.Members, func(m MemberInfo) bool { return m.Record.ID == id })
-		if i < 0 || status.Members[i].Record.Status != directory.MemberActive {
+		if i < 0 || status.Members[i].Record.Status != entity.MemberActive {
 			return errNoMember
 		}
 		if problem := f.takeoverProblem(ctx, &status.Members[i], facts); problem != "" {
@@ -159,17 +159,17 @@ func (f *Fleet) takeoverProblem(ctx context.Context, m *MemberInfo, facts []Node
 
 // awaitNodes waits until the cluster has a leader and the status of each given member satisfies hasRole.
 func (f *Fleet) awaitNodes(
-	ctx context.Context, ids []string, role string, hasRole func(directory.NodeStatus) bool,
+	ctx context.Context, ids []string, role string, hasRole func(entity.NodeStatus) bool,
 ) error {
 	for {
 		nodes := f.config.Nodes.Nodes(ctx)
 		i := slices.IndexFunc(ids, func(id string) bool {
-			return !slices.ContainsFunc(nodes, func(n directory.NodeStatus) bool { return n.ID == id && hasRole(n) })
+			return !slices.ContainsFunc(nodes, func(n entity.NodeStatus) bool { return n.ID == id && hasRole(n) })
 		})
 		waiting := "the cluster has no leader"
 		if i >= 0 {
 			waiting = "node " + memberName(f.replica.View().Member(ids[i]), ids[i]) + " is not yet " + role
-		} else if slices.ContainsFunc(nodes, func(n directory.NodeStatus) bool { return n.Leader && n.Healthy }) {
+		} else if slices.ContainsFunc(nodes, func(n entity.NodeStatus) bool { return n.Leader && n.Healthy }) {
 			return nil
 		}
 		select {

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -69,7 +69,7 @@ func (f *Fleet) checkRestart(action rbac.Action, id string) error {
 	if action == rbac.UpgradeNode && f.config.Upgrade == nil || action == rbac.RestartNode && f.config.Restart == nil {
 		return errClusterUnavailable
 	}
-	if m := f.replica.View().Member(id); id != f.config.NodeID && (m == nil || m.Status != directory.MemberActive) {
+	if m := f.replica.View().Member(id); id != f.config.NodeID && (m == nil || m.Status != entity.MemberActive) {
 		return errNoMember
 	}
 	return nil
@@ -174,10 +174,10 @@ func outdatedMembers(view usecase.View, version uint32) (old []string) {
 
 // FinaliseVersion switches the cluster to a protocol version, which every node must support. Afterward, releases that
 // do not support the version can no longer run in the cluster.
-func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version uint32) (*directory.Cluster, error) {
+func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version uint32) (*entity.Cluster, error) {
 	r := c.Begin(rbac.FinalizeVersion)
 	r.Resource = fmt.Sprint(version)
-	err := f.base.ChangeAs(ctx, c, &r, rbac.FinalizeVersion, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.FinalizeVersion, func(*entity.User) (command.Command, error) {
 		if err := f.registerStandalone(ctx); err != nil {
 			return nil, err
 		}

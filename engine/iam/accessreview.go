@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -32,7 +32,7 @@ type AccessQuery struct {
 // AccessEntry is an application that may use the reviewed object, or a context that the reviewed application may use.
 type AccessEntry struct {
 	ID, Name    string
-	Status      directory.Status
+	Status      entity.Status
 	Permissions []string
 	Grants      []string // the names and patterns that cover the object
 }
@@ -67,7 +67,7 @@ var (
 
 // permissionsOn returns the permissions that apply to a context or, if k is not nil, to one of its named keys. Only a
 // transit key can be managed, whatever the grant.
-func permissionsOn(c *directory.Context, k *keys.Object) []permission {
+func permissionsOn(c *entity.Context, k *keys.Object) []permission {
 	list, transit := contextPermissions, c != nil && c.Transit != nil && !c.TransitDeleted()
 	if k != nil {
 		list, transit = keyPermissions[k.Purpose], transit && k.Name == c.Name && !c.Transit.Type.Symmetric()
@@ -112,20 +112,20 @@ func (r *reviewer) review() bool {
 		if c == nil {
 			return false
 		}
-		r.addGrantees(r.tenant.ContextGrantees(q.Context), directory.Target{Context: q.Context}, permissionsOn(c, nil))
+		r.addGrantees(r.tenant.ContextGrantees(q.Context), entity.Target{Context: q.Context}, permissionsOn(c, nil))
 		r.Keys, r.KeyCount = r.tenant.ObjectNamesInContext(q.Context, q.Limit)
 	case q.Key != "":
 		k := r.tenant.Object(q.Key)
 		if k == nil {
 			return false
 		}
-		r.addGrantees(r.tenant.ContextGrantees(k.Context), directory.Target{Context: k.Context}, permissionsOn(r.tenant.Context(k.Context), k))
+		r.addGrantees(r.tenant.ContextGrantees(k.Context), entity.Target{Context: k.Context}, permissionsOn(r.tenant.Context(k.Context), k))
 	case q.Secret != "":
-		store, path := directory.SplitSecretName(q.Secret, r.tenant.SecretStore)
+		store, path := entity.SplitSecretName(q.Secret, r.tenant.SecretStore)
 		if r.tenant.SecretStore(store) == nil {
 			return false
 		}
-		r.addGrantees(r.tenant.StoreGrantees(store), directory.Target{Store: store, Path: path}, secretPermissions)
+		r.addGrantees(r.tenant.StoreGrantees(store), entity.Target{Store: store, Path: path}, secretPermissions)
 	case q.Application != "":
 		app := r.tenant.Application(q.Application)
 		if app == nil {
@@ -140,19 +140,19 @@ func (r *reviewer) review() bool {
 	return true
 }
 
-func (r *reviewer) addGrantees(candidates []*directory.Application, t directory.Target, asked []permission) {
+func (r *reviewer) addGrantees(candidates []*entity.Application, t entity.Target, asked []permission) {
 	for _, app := range candidates {
 		r.addIfAllowed(AccessEntry{ID: app.ID, Name: app.Name, Status: app.Status}, app, t, asked)
 	}
 }
 
-func (r *reviewer) addContexts(app *directory.Application) {
-	for c := range r.tenant.ContextsGrantedTo(app, directory.Span{}) {
-		r.addIfAllowed(AccessEntry{ID: c.Name, Name: c.Name, Status: c.Status}, app, directory.Target{Context: c.Name}, permissionsOn(c, nil))
+func (r *reviewer) addContexts(app *entity.Application) {
+	for c := range r.tenant.ContextsGrantedTo(app, entity.Span{}) {
+		r.addIfAllowed(AccessEntry{ID: c.Name, Name: c.Name, Status: c.Status}, app, entity.Target{Context: c.Name}, permissionsOn(c, nil))
 	}
 }
 
-func (r *reviewer) addIfAllowed(e AccessEntry, app *directory.Application, t directory.Target, asked []permission) {
+func (r *reviewer) addIfAllowed(e AccessEntry, app *entity.Application, t entity.Target, asked []permission) {
 	var unrestricted rbac.Subject
 	allowed := func(p permission) bool { return rbac.ApplicationMayTarget(&unrestricted, app, p.action, t) }
 	if !slices.ContainsFunc(asked, allowed) || !r.add(e) {
@@ -169,7 +169,7 @@ func (r *reviewer) addIfAllowed(e AccessEntry, app *directory.Application, t dir
 
 // add counts an entry and reports whether it is on the requested page.
 func (r *reviewer) add(e AccessEntry) bool {
-	if r.Total++; e.Status == directory.Enabled {
+	if r.Total++; e.Status == entity.Enabled {
 		r.Enabled++
 	}
 	if len(r.Entries) == r.query.Limit {
@@ -183,7 +183,7 @@ func (r *reviewer) add(e AccessEntry) bool {
 	return true
 }
 
-func coveringGrants(app *directory.Application, t directory.Target) (names []string) {
+func coveringGrants(app *entity.Application, t entity.Target) (names []string) {
 	if t.Store != "" {
 		for _, g := range app.SecretGrants {
 			if g.Covers(t.Store, t.Path) {

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -19,14 +19,14 @@ import (
 type UserSpec struct {
 	Name     string
 	Email    string
-	Roles    []directory.Role
+	Roles    []entity.Role
 	Password []byte // if empty, an administrator can set one later
 	Service  bool   // create a service user, which has no password
 }
 
 // RoleInfo is a role with the actions that it allows.
 type RoleInfo struct {
-	Role    directory.Role
+	Role    entity.Role
 	Actions []rbac.Action
 }
 
@@ -37,29 +37,29 @@ func (p *Manager) Roles(_ context.Context, c *usecase.Call) ([]RoleInfo, error) 
 	if err := p.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
-	list := make([]RoleInfo, 0, len(directory.Roles))
-	for _, role := range directory.Roles {
+	list := make([]RoleInfo, 0, len(entity.Roles))
+	for _, role := range entity.Roles {
 		list = append(list, RoleInfo{Role: role, Actions: rbac.Actions(role)})
 	}
 	return list, nil
 }
 
 // Users lists the users of the subject's tenant, sorted by name.
-func (p *Manager) Users(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.User], error) {
-	return usecase.ListRecords(p.base, c, rbac.ListUsers, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.User] {
-		return usecase.ListOf(tenant.UsersIn(part), func(u *directory.User) string { return u.Name })
+func (p *Manager) Users(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.User], error) {
+	return usecase.ListRecords(p.base, c, rbac.ListUsers, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.User] {
+		return usecase.ListOf(tenant.UsersIn(part), func(u *entity.User) string { return u.Name })
 	})
 }
 
 // User returns a user of the subject's tenant.
-func (p *Manager) User(_ context.Context, c *usecase.Call, id string) (*directory.User, error) {
-	return usecase.Read(p.base, c, rbac.ReadUser, id, func() (*directory.User, error) {
+func (p *Manager) User(_ context.Context, c *usecase.Call, id string) (*entity.User, error) {
+	return usecase.Read(p.base, c, rbac.ReadUser, id, func() (*entity.User, error) {
 		return p.userByID(c, id)
 	})
 }
 
 // userByID returns a user of the subject's tenant.
-func (p *Manager) userByID(c *usecase.Call, id string) (*directory.User, error) {
+func (p *Manager) userByID(c *usecase.Call, id string) (*entity.User, error) {
 	u := p.store.View().Tenant(c.Tenant()).User(id)
 	if u == nil {
 		return nil, fault.New(fault.NotFound, "engine.user", "user not found")
@@ -76,11 +76,11 @@ func validName(name string, maxValue int) bool {
 
 // ValidUserName reports whether name is acceptable for a new user.
 func ValidUserName(name string) bool {
-	return validName(name, directory.UserNameMax) && !directory.LooksLikeID(name)
+	return validName(name, entity.UserNameMax) && !entity.LooksLikeID(name)
 }
 
 // userNamed looks up a user by name. Names are stored in Unicode NFC, except in some older records.
-func userNamed(tenant usecase.TenantView, name string) *directory.User {
+func userNamed(tenant usecase.TenantView, name string) *entity.User {
 	if u := tenant.UserNamed(name); u != nil {
 		return u
 	}
@@ -91,19 +91,19 @@ func userNamed(tenant usecase.TenantView, name string) *directory.User {
 // part in access decisions.
 func validEmail(email string) bool {
 	local, domain, found := strings.Cut(email, "@")
-	return email == "" || found && local != "" && domain != "" && validName(email, directory.EmailMax) && !strings.Contains(domain, "@")
+	return email == "" || found && local != "" && domain != "" && validName(email, entity.EmailMax) && !strings.Contains(domain, "@")
 }
 
 // checkUser validates the fields of a user.
-func checkUser(name, email string, roles []directory.Role) error {
+func checkUser(name, email string, roles []entity.Role) error {
 	switch {
-	case directory.LooksLikeID(name):
+	case entity.LooksLikeID(name):
 		return usecase.ErrNameIsID
 	case !ValidUserName(name):
 		return fault.BadField("name", "must be 1 to 64 bytes, without control characters or surrounding spaces")
 	case !validEmail(email):
 		return fault.BadField("email", "must be an email address")
-	case !directory.ValidRoles(roles):
+	case !entity.ValidRoles(roles):
 		return fault.BadField("roles", "must list at least one valid role, without duplicates")
 	default:
 		return nil
@@ -113,7 +113,7 @@ func checkUser(name, email string, roles []directory.Role) error {
 // checkAssignable checks that actor may assign each of the roles, to prevent privilege escalation. When a user is
 // modified, callers also pass that user's current roles, so that an administrator cannot modify an owner. A nil actor
 // stands for the appliance itself, which may assign any role.
-func checkAssignable(actor *directory.User, roles ...directory.Role) error {
+func checkAssignable(actor *entity.User, roles ...entity.Role) error {
 	if actor == nil {
 		return nil
 	}
@@ -127,14 +127,14 @@ func checkAssignable(actor *directory.User, roles ...directory.Role) error {
 }
 
 // CreateUser creates a user in the caller's tenant.
-func (p *Manager) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec) (*directory.User, error) {
-	u := &directory.User{
+func (p *Manager) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec) (*entity.User, error) {
+	u := &entity.User{
 		ID: "user_" + usecase.RandomID(), Tenant: c.Tenant(), Name: norm.NFC.String(spec.Name), Email: spec.Email, Roles: spec.Roles,
-		Status: directory.Enabled, CreatedAt: p.now().UnixMilli(),
+		Status: entity.Enabled, CreatedAt: p.now().UnixMilli(),
 	}
 	r := c.Begin(rbac.CreateUser)
 	r.Resource = u.ID
-	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateUser, func(actor *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateUser, func(actor *entity.User) (command.Command, error) {
 		if err := checkUser(spec.Name, spec.Email, spec.Roles); err != nil {
 			return nil, err
 		}
@@ -164,11 +164,11 @@ func (p *Manager) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec
 // updated record, or nil if the user was deleted.
 func (p *Manager) changeUser(
 	ctx context.Context, c *usecase.Call, action rbac.Action, id string,
-	build func(actor, u *directory.User) (command.Command, error),
-) (*directory.User, error) {
+	build func(actor, u *entity.User) (command.Command, error),
+) (*entity.User, error) {
 	r := c.Begin(action)
 	r.Resource = id
-	err := p.base.ChangeAs(ctx, c, &r, action, func(actor *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, action, func(actor *entity.User) (command.Command, error) {
 		u, err := p.userByID(c, id)
 		if err != nil {
 			return nil, err
@@ -186,7 +186,7 @@ func (p *Manager) changeUser(
 
 // denySelf rejects an action on the caller's own account, so that users cannot lock themselves out and a stolen session
 // cannot take over the account.
-func denySelf(actor, u *directory.User, detail string) error {
+func denySelf(actor, u *entity.User, detail string) error {
 	if actor != nil && actor.ID == u.ID {
 		return fault.New(fault.Forbidden, "engine.user", detail)
 	}
@@ -195,9 +195,9 @@ func denySelf(actor, u *directory.User, detail string) error {
 
 // SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. A tenant's last
 // owner cannot lose that role.
-func (p *Manager) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []directory.Role) (*directory.User, error) {
-	return p.changeUser(ctx, c, rbac.ChangeRoles, id, func(actor, u *directory.User) (command.Command, error) {
-		if !directory.ValidRoles(roles) {
+func (p *Manager) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []entity.Role) (*entity.User, error) {
+	return p.changeUser(ctx, c, rbac.ChangeRoles, id, func(actor, u *entity.User) (command.Command, error) {
+		if !entity.ValidRoles(roles) {
 			return nil, fault.BadField("roles", "must list at least one valid role, without duplicates")
 		}
 		if err := checkAssignable(actor, roles...); err != nil {
@@ -208,12 +208,12 @@ func (p *Manager) SetUserRoles(ctx context.Context, c *usecase.Call, id string, 
 }
 
 // SetUserDisabled disables or enables a user. Disabling revokes the user's sessions.
-func (p *Manager) SetUserDisabled(ctx context.Context, c *usecase.Call, id string, disabled bool) (*directory.User, error) {
-	action, status := rbac.EnableUser, directory.Enabled
+func (p *Manager) SetUserDisabled(ctx context.Context, c *usecase.Call, id string, disabled bool) (*entity.User, error) {
+	action, status := rbac.EnableUser, entity.Enabled
 	if disabled {
-		action, status = rbac.DisableUser, directory.Disabled
+		action, status = rbac.DisableUser, entity.Disabled
 	}
-	return p.changeUser(ctx, c, action, id, func(actor, u *directory.User) (command.Command, error) {
+	return p.changeUser(ctx, c, action, id, func(actor, u *entity.User) (command.Command, error) {
 		if err := denySelf(actor, u, "you cannot disable or enable your own account"); err != nil {
 			return nil, err
 		}
@@ -223,7 +223,7 @@ func (p *Manager) SetUserDisabled(ctx context.Context, c *usecase.Call, id strin
 
 // DeleteUser deletes a user and their sessions.
 func (p *Manager) DeleteUser(ctx context.Context, c *usecase.Call, id string) error {
-	_, err := p.changeUser(ctx, c, rbac.DeleteUser, id, func(actor, u *directory.User) (command.Command, error) {
+	_, err := p.changeUser(ctx, c, rbac.DeleteUser, id, func(actor, u *entity.User) (command.Command, error) {
 		if err := denySelf(actor, u, "you cannot delete your own account"); err != nil {
 			return nil, err
 		}
@@ -234,7 +234,7 @@ func (p *Manager) DeleteUser(ctx context.Context, c *usecase.Call, id string) er
 
 // ResetPassword sets another user's password and revokes their sessions.
 func (p *Manager) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
-	_, err := p.changeUser(ctx, c, rbac.ResetPassword, id, func(actor, u *directory.User) (command.Command, error) {
+	_, err := p.changeUser(ctx, c, rbac.ResetPassword, id, func(actor, u *entity.User) (command.Command, error) {
 		if err := denySelf(actor, u, "you cannot reset your own password; change it with 'cryptoserve passwd'"); err != nil {
 			return nil, err
 		}
@@ -257,7 +257,7 @@ func (p *Manager) ResetPassword(ctx context.Context, c *usecase.Call, id string,
 
 // EndUserSessions revokes all sessions of a user.
 func (p *Manager) EndUserSessions(ctx context.Context, c *usecase.Call, id string) error {
-	_, err := p.changeUser(ctx, c, rbac.EndUserSessions, id, func(_, u *directory.User) (command.Command, error) {
+	_, err := p.changeUser(ctx, c, rbac.EndUserSessions, id, func(_, u *entity.User) (command.Command, error) {
 		return command.EndSessions{Tenant: u.Tenant, User: u.ID}, nil
 	})
 	return err

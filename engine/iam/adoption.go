@@ -6,22 +6,22 @@ import (
 
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
 // HasIndependentApprover reports whether another user of the requester's tenant could approve the requester's requests.
-func HasIndependentApprover(view usecase.View, requester *directory.User) bool {
-	request := &directory.Approval{Tenant: requester.Tenant, Requester: requester.ID}
-	return slices.ContainsFunc(approversOf(view.Tenant(request.Tenant)), func(u *directory.User) bool {
+func HasIndependentApprover(view usecase.View, requester *entity.User) bool {
+	request := &entity.Approval{Tenant: requester.Tenant, Requester: requester.ID}
+	return slices.ContainsFunc(approversOf(view.Tenant(request.Tenant)), func(u *entity.User) bool {
 		conflict, _ := conflictingApprover(view, request, u)
 		return u.ID != requester.ID && u.PasswordBy != requester.ID && conflict == nil
 	})
 }
 
 // adoptedVersion returns the key version that an approval request would adopt, or nil for any other request.
-func adoptedVersion(a *directory.Approval) *keys.Version {
+func adoptedVersion(a *entity.Approval) *keys.Version {
 	cmd, _ := command.Decode(a.Command) // nil if this node cannot decode it
 	return command.ImpactOf(cmd).Adopted
 }

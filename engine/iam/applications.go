@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -31,16 +31,16 @@ var (
 )
 
 // Applications lists the applications of the caller's tenant, sorted by ID.
-func (p *Manager) Applications(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Application], error) {
-	return usecase.ListRecords(p.base, c, rbac.ListApplications, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Application] {
-		return usecase.ListOf(tenant.ApplicationsIn(usecase.Range{After: part.After}), func(a *directory.Application) string {
+func (p *Manager) Applications(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Application], error) {
+	return usecase.ListRecords(p.base, c, rbac.ListApplications, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.Application] {
+		return usecase.ListOf(tenant.ApplicationsIn(usecase.Range{After: part.After}), func(a *entity.Application) string {
 			return usecase.IDCursor(a.ID, a.Name, part.Prefix)
 		})
 	})
 }
 
 // ReadApplication returns one application of the caller's tenant.
-func (p *Manager) ReadApplication(_ context.Context, c *usecase.Call, id string) (*directory.Application, error) {
+func (p *Manager) ReadApplication(_ context.Context, c *usecase.Call, id string) (*entity.Application, error) {
 	r := c.Begin(rbac.ReadApplication)
 	app, err := p.readApplication(c, &r, rbac.ReadApplication, id)
 	if err := p.base.Finish(c, &r, err); err != nil {
@@ -49,7 +49,7 @@ func (p *Manager) ReadApplication(_ context.Context, c *usecase.Call, id string)
 	return app, nil
 }
 
-func (p *Manager) readApplication(c *usecase.Call, r *audit.Record, action rbac.Action, id string) (*directory.Application, error) {
+func (p *Manager) readApplication(c *usecase.Call, r *audit.Record, action rbac.Action, id string) (*entity.Application, error) {
 	r.Resource = id
 	if _, err := p.base.AuthorizeUser(c, action); err != nil {
 		return nil, err
@@ -64,8 +64,8 @@ func (p *Manager) readApplication(c *usecase.Call, r *audit.Record, action rbac.
 // applicationFor returns an application in the subject's tenant if the user may perform the action on it. A nil user
 // stands for the appliance itself.
 func (p *Manager) applicationFor(
-	s *rbac.Subject, user *directory.User, action rbac.Action, id string,
-) (*directory.Application, error) {
+	s *rbac.Subject, user *entity.User, action rbac.Action, id string,
+) (*entity.Application, error) {
 	app := p.store.View().Tenant(s.Tenant).Application(id)
 	switch {
 	case app == nil:
@@ -82,10 +82,10 @@ type ApplicationSpec struct {
 	Team        string
 	Environment string
 	Description string
-	Grants      []directory.Grant
+	Grants      []entity.Grant
 	// PrefixGrants and SecretGrants require an administrator and cluster protocol version 4.
-	PrefixGrants []directory.PrefixGrant
-	SecretGrants []directory.SecretGrant
+	PrefixGrants []entity.PrefixGrant
+	SecretGrants []entity.SecretGrant
 	Key          ApplicationKey
 	// ClientKey, if not nil, is registered with the application. It is ignored before cluster protocol version 4.
 	ClientKey *ClientKeySpec
@@ -97,15 +97,15 @@ func (s *ApplicationSpec) check() error {
 	if s.Name == "" {
 		return fault.BadField("name", "must not be empty")
 	}
-	if directory.LooksLikeID(s.Name) {
+	if entity.LooksLikeID(s.Name) {
 		return usecase.ErrNameIsID
 	}
 	if s.Keyless && (s.Key.selfManaged() || s.ClientKey != nil) {
 		return fault.BadField("keyless", "cannot be combined with public_key, client_certificate or client_key")
 	}
 	return errors.Join(
-		usecase.CheckText("name", s.Name, directory.ApplicationNameMax), usecase.CheckText("team", s.Team, directory.TeamMax),
-		usecase.CheckText("environment", s.Environment, directory.EnvironmentMax), usecase.CheckText("description", s.Description, ApplicationDescriptionMax),
+		usecase.CheckText("name", s.Name, entity.ApplicationNameMax), usecase.CheckText("team", s.Team, entity.TeamMax),
+		usecase.CheckText("environment", s.Environment, entity.EnvironmentMax), usecase.CheckText("description", s.Description, ApplicationDescriptionMax),
 		s.Key.check(), s.ClientKey.check(),
 	)
 }
@@ -116,11 +116,11 @@ const ApplicationDescriptionMax = 1024
 var nonSlugChars = regexp.MustCompile(`[^a-z0-9]+`)
 
 // newApplication returns the record of a new application, without its key.
-func (p *Manager) newApplication(tenant string, user *directory.User, spec *ApplicationSpec) *directory.Application {
+func (p *Manager) newApplication(tenant string, user *entity.User, spec *ApplicationSpec) *entity.Application {
 	slug := strings.Trim(nonSlugChars.ReplaceAllString(strings.ToLower(spec.Name), "-"), "-")
-	app := &directory.Application{
+	app := &entity.Application{
 		ID: "app_" + strings.Trim(slug[:min(len(slug), 20)], "-") + "_" + usecase.RandomID(), Tenant: tenant, Name: norm.NFC.String(spec.Name), Team: spec.Team,
-		Environment: spec.Environment, Description: spec.Description, Status: directory.Enabled, Grants: spec.Grants,
+		Environment: spec.Environment, Description: spec.Description, Status: entity.Enabled, Grants: spec.Grants,
 		PrefixGrants: spec.PrefixGrants, SecretGrants: spec.SecretGrants, CreatedAt: p.now().UnixMilli(),
 	}
 	if user != nil {
@@ -131,7 +131,7 @@ func (p *Manager) newApplication(tenant string, user *directory.User, spec *Appl
 
 // setKey sets an application's credentials. If the "own" argument contains a public key or certificate, the application
 // uses it. Otherwise setKey generates an Ed25519 key, which the appliance stores encrypted.
-func (p *Manager) setKey(ctx context.Context, app *directory.Application, own ApplicationKey) error {
+func (p *Manager) setKey(ctx context.Context, app *entity.Application, own ApplicationKey) error {
 	app.KeyID, app.PublicKey, app.SealedKey, app.Certificate = "appkey_"+usecase.RandomID(), own.PublicKey, nil, own.Certificate
 	if own.selfManaged() {
 		return nil
@@ -150,18 +150,18 @@ func (p *Manager) setKey(ctx context.Context, app *directory.Application, own Ap
 
 // CreateApplication creates an application in the caller's tenant, with a self-managed key or one generated by the
 // appliance.
-func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec ApplicationSpec) (*directory.Application, error) {
+func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec ApplicationSpec) (*entity.Application, error) {
 	r := c.Begin(rbac.CreateApplication)
-	var app *directory.Application
-	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateApplication, func(user *directory.User) (command.Command, error) {
+	var app *entity.Application
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateApplication, func(user *entity.User) (command.Command, error) {
 		if err := spec.check(); err != nil {
 			return nil, err
 		}
 		if err := p.prepareGrants(ctx, c, user, spec.Grants, nil); err != nil {
 			return nil, err
 		}
-		patterns := directory.PatternGrants{Prefixes: spec.PrefixGrants, Secrets: spec.SecretGrants}
-		if err := p.checkPatternGrants(c.Subject, user, patterns, directory.PatternGrants{}); err != nil {
+		patterns := entity.PatternGrants{Prefixes: spec.PrefixGrants, Secrets: spec.SecretGrants}
+		if err := p.checkPatternGrants(c.Subject, user, patterns, entity.PatternGrants{}); err != nil {
 			return nil, err
 		}
 		if err := p.checkProofs(c, user, &spec.Key, spec.Name); err != nil {
@@ -189,14 +189,14 @@ func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 // checkGrants checks that the user may replace an application's current grants (the "before" argument) with new ones.
 // Keeping or narrowing an existing grant is allowed even if the user could not have created it. A nil user stands for
 // the appliance itself, which creates applications during initial setup.
-func checkGrants(contextNamed func(string) *directory.Context, user *directory.User, grants, before []directory.Grant) error {
+func checkGrants(contextNamed func(string) *entity.Context, user *entity.User, grants, before []entity.Grant) error {
 	if user == nil {
 		return nil
 	}
 	for i, g := range grants {
 		place := fmt.Sprintf("grants[%d]", i)
 		switch {
-		case !directory.ValidContextName(g.Context):
+		case !entity.ValidContextName(g.Context):
 			return fault.BadField(place+".context", "must be a valid context name")
 		case !g.Encrypt && !g.Decrypt:
 			return fault.BadField(place, "must allow encrypt, decrypt or both")
@@ -205,8 +205,8 @@ func checkGrants(contextNamed func(string) *directory.Context, user *directory.U
 		case g.Budget != nil && g.Budget.Validate() != nil:
 			return fault.BadField(place+".budget", g.Budget.Validate().Error())
 		}
-		old := directory.Grant{}
-		if j := slices.IndexFunc(before, func(b directory.Grant) bool { return b.Context == g.Context }); j >= 0 {
+		old := entity.Grant{}
+		if j := slices.IndexFunc(before, func(b entity.Grant) bool { return b.Context == g.Context }); j >= 0 {
 			old = before[j]
 		}
 		if err := checkGrantChange(user, contextNamed(g.Context), old, g); err != nil {
@@ -216,7 +216,7 @@ func checkGrants(contextNamed func(string) *directory.Context, user *directory.U
 	// Check removed grants too. Otherwise a user could get rid of a decryption budget by removing its grant and adding
 	// the grant again.
 	for _, b := range before {
-		kept := slices.ContainsFunc(grants, func(g directory.Grant) bool { return g.Context == b.Context })
+		kept := slices.ContainsFunc(grants, func(g entity.Grant) bool { return g.Context == b.Context })
 		if b.Budget != nil && !kept && !rbac.MayExempt(user.Roles) {
 			return fault.New(fault.Forbidden, "engine.application", "only administrators may remove a grant that "+
 				"has a decryption budget: context "+b.Context)
@@ -227,7 +227,7 @@ func checkGrants(contextNamed func(string) *directory.Context, user *directory.U
 
 // checkGrantChange checks that the user may replace one grant with another. If there was no previous grant, the "old"
 // argument is the zero value.
-func checkGrantChange(user *directory.User, context *directory.Context, old, next directory.Grant) error {
+func checkGrantChange(user *entity.User, context *entity.Context, old, next entity.Grant) error {
 	wider := next.Encrypt && !old.Encrypt || next.Decrypt && !old.Decrypt
 	sameBudget := (old.Budget == nil) == (next.Budget == nil) && (old.Budget == nil || *old.Budget == *next.Budget)
 	switch {
@@ -253,31 +253,31 @@ func notGrantableError(context string) error {
 type ApplicationChange struct {
 	Team        string
 	Description string
-	Grants      []directory.Grant
-	Before      []directory.Grant
+	Grants      []entity.Grant
+	Before      []entity.Grant
 	// PrefixGrants and SecretGrants are left unchanged if nil, so that a client that does not know them cannot drop them.
 	// PrefixGrantsBefore and SecretGrantsBefore correspond to Before.
-	PrefixGrants, PrefixGrantsBefore *[]directory.PrefixGrant
-	SecretGrants, SecretGrantsBefore *[]directory.SecretGrant
+	PrefixGrants, PrefixGrantsBefore *[]entity.PrefixGrant
+	SecretGrants, SecretGrantsBefore *[]entity.SecretGrant
 }
 
 // withLists returns p with each of its lists replaced by the corresponding argument, unless that argument is nil.
-func withLists(p directory.PatternGrants, prefixes *[]directory.PrefixGrant, secrets *[]directory.SecretGrant) directory.PatternGrants {
-	return directory.PatternGrants{Prefixes: *cmp.Or(prefixes, &p.Prefixes), Secrets: *cmp.Or(secrets, &p.Secrets)}
+func withLists(p entity.PatternGrants, prefixes *[]entity.PrefixGrant, secrets *[]entity.SecretGrant) entity.PatternGrants {
+	return entity.PatternGrants{Prefixes: *cmp.Or(prefixes, &p.Prefixes), Secrets: *cmp.Or(secrets, &p.Secrets)}
 }
 
 // ChangeApplication replaces the description and grants of an application.
-func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id string, change ApplicationChange) (*directory.Application, error) {
+func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id string, change ApplicationChange) (*entity.Application, error) {
 	r := c.Begin(rbac.ChangeApplication)
 	r.Resource = id
-	var next directory.Application
-	err := p.base.ChangeAs(ctx, c, &r, rbac.ChangeApplication, func(user *directory.User) (command.Command, error) {
+	var next entity.Application
+	err := p.base.ChangeAs(ctx, c, &r, rbac.ChangeApplication, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.ChangeApplication, id)
 		if err != nil {
 			return nil, err
 		}
 		if err := errors.Join(
-			usecase.CheckNewText("team", change.Team, app.Team, directory.TeamMax),
+			usecase.CheckNewText("team", change.Team, app.Team, entity.TeamMax),
 			usecase.CheckNewText("description", change.Description, app.Description, ApplicationDescriptionMax),
 		); err != nil {
 			return nil, err
@@ -325,15 +325,15 @@ func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 }
 
 // SetApplicationStatus disables or enables an application. A disabled application's tokens and certificate are rejected.
-func (p *Manager) SetApplicationStatus(ctx context.Context, c *usecase.Call, id string, status directory.Status) (*directory.Application, error) {
+func (p *Manager) SetApplicationStatus(ctx context.Context, c *usecase.Call, id string, status entity.Status) (*entity.Application, error) {
 	action := rbac.DisableApplication
-	if status == directory.Enabled {
+	if status == entity.Enabled {
 		action = rbac.EnableApplication
 	}
 	r := c.Begin(action)
 	r.Resource = id
-	var next directory.Application
-	err := p.base.ChangeAs(ctx, c, &r, action, func(user *directory.User) (command.Command, error) {
+	var next entity.Application
+	err := p.base.ChangeAs(ctx, c, &r, action, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, action, id)
 		if err != nil {
 			return nil, err
@@ -353,7 +353,7 @@ func (p *Manager) SetApplicationStatus(ctx context.Context, c *usecase.Call, id 
 func (p *Manager) DeleteApplication(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.DeleteApplication)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rbac.DeleteApplication, func(user *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.DeleteApplication, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.DeleteApplication, id)
 		if err != nil {
 			return nil, err

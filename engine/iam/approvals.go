@@ -8,13 +8,13 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
 // ApprovalDetails returns descriptions of an approval request's parameters, other than its operation and resource.
-func ApprovalDetails(a *directory.Approval) []string {
+func ApprovalDetails(a *entity.Approval) []string {
 	cmd, err := command.Decode(a.Command)
 	if err != nil {
 		return []string{"this node cannot decode the requested operation"}
@@ -34,7 +34,7 @@ func ApprovalDetails(a *directory.Approval) []string {
 }
 
 // settingsDetails describes new settings to their approver.
-func settingsDetails(s *directory.Settings) []string {
+func settingsDetails(s *entity.Settings) []string {
 	list := []string{
 		fmt.Sprintf("rate limit per address: %d requests/s, burst %d", s.AddressRate.PerSecond, s.AddressRate.Burst),
 		fmt.Sprintf("rate limit per subject: %d requests/s, burst %d", s.SubjectRate.PerSecond, s.SubjectRate.Burst),
@@ -71,9 +71,9 @@ func settingsDetails(s *directory.Settings) []string {
 }
 
 // Approvals lists the approval requests of the subject's tenant, sorted by ID.
-func (p *Manager) Approvals(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Approval], error) {
-	return usecase.ListRecords(p.base, c, rbac.ListApprovals, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Approval] {
-		return usecase.ListOf(tenant.ApprovalsIn(part), func(a *directory.Approval) string { return a.ID })
+func (p *Manager) Approvals(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Approval], error) {
+	return usecase.ListRecords(p.base, c, rbac.ListApprovals, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.Approval] {
+		return usecase.ListOf(tenant.ApprovalsIn(part), func(a *entity.Approval) string { return a.ID })
 	})
 }
 
@@ -82,10 +82,10 @@ var ErrNoApproval = fault.New(fault.NotFound, "engine.approval", "approval reque
 
 // DecideApproval approves or rejects an approval request. The last required approval also performs the requested
 // operation, and the returned approval request then holds the operation's result.
-func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string, approve bool, reason string) (*directory.Approval, error) {
+func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string, approve bool, reason string) (*entity.Approval, error) {
 	r := c.Begin(rbac.DecideApproval)
 	r.Resource = id
-	err := p.base.ChangeAs(ctx, c, &r, rbac.DecideApproval, func(user *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rbac.DecideApproval, func(user *entity.User) (command.Command, error) {
 		if err := p.base.CheckReason(reason); err != nil {
 			return nil, err
 		}
@@ -97,7 +97,7 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 			return nil, fault.New(fault.Forbidden, "engine.approval", "you cannot approve or reject your own "+
 				"request; ask another administrator")
 		}
-		if approve && found.State == directory.ApprovalPending {
+		if approve && found.State == entity.ApprovalPending {
 			if err := requireOtherApprover(p.store.View(), found, user); err != nil {
 				return nil, err
 			}
@@ -110,7 +110,7 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 		if r.Cause = string(found.Act); !approve {
 			r.Cause += ", rejected" // audited because the approval request is deleted later
 		}
-		return command.DecideApproval{Tenant: c.Subject.Tenant, ID: id, Decision: directory.Decision{
+		return command.DecideApproval{Tenant: c.Subject.Tenant, ID: id, Decision: entity.Decision{
 			// If this is the last required approval, the operation's waiting period is measured from At.
 			User: user.ID, At: p.base.Clock().Latest().UnixMilli(), Approve: approve, Reason: reason,
 		}}, nil
@@ -123,11 +123,11 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 }
 
 // CancelApproval withdraws one of the subject's own requests.
-func (p *Manager) CancelApproval(ctx context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
+func (p *Manager) CancelApproval(ctx context.Context, c *usecase.Call, id string) (*entity.Approval, error) {
 	r := c.Begin(rbac.CancelApproval)
 	r.Resource = id
 	var tenant string
-	err := p.base.ChangeAs(ctx, c, &r, rbac.CancelApproval, func(user *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CancelApproval, func(user *entity.User) (command.Command, error) {
 		view := p.store.View()
 		for _, t := range view.Tenants() {
 			if a := view.Tenant(t.ID).Approval(id); a != nil && user != nil && (a.Requester == user.ID || t.ID == user.Tenant) {

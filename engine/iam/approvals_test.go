@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestApproversSeeEveryWaitingPeriod(t *testing.T) {
@@ -21,7 +21,7 @@ func TestApproversSeeEveryWaitingPeriod(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ApprovalDetails(&directory.Approval{Command: encoded}); !slices.Contains(got, "waiting period: 1m30s after the final approval") {
+		if got := ApprovalDetails(&entity.Approval{Command: encoded}); !slices.Contains(got, "waiting period: 1m30s after the final approval") {
 			t.Errorf("%s: %q", kind.Name(), got)
 		}
 	}

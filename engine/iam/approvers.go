@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -16,7 +16,7 @@ import (
 //
 // If there is a conflict, it returns the account that conflicts with approver ("other") and the ID of the user who
 // could control the two accounts ("both"). Otherwise the returned account is nil.
-func conflictingApprover(view usecase.View, a *directory.Approval, approver *directory.User) (other *directory.User, both string) {
+func conflictingApprover(view usecase.View, a *entity.Approval, approver *entity.User) (other *entity.User, both string) {
 	tenant := view.Tenant(approver.Tenant)
 	first := tenant.FirstUserID()
 	others := []string{a.Requester}
@@ -27,7 +27,7 @@ func conflictingApprover(view usecase.View, a *directory.Approval, approver *dir
 	}
 	for _, id := range others {
 		if other := view.User(id); other != nil {
-			if both := directory.CommonController(other, approver, first); both != "" {
+			if both := entity.CommonController(other, approver, first); both != "" {
 				return other, both
 			}
 		}
@@ -37,7 +37,7 @@ func conflictingApprover(view usecase.View, a *directory.Approval, approver *dir
 
 // requireOtherApprover enforces dual control: it rejects an approver who is not independent of the requester and
 // earlier approvers. The error lists the eligible approvers.
-func requireOtherApprover(view usecase.View, a *directory.Approval, approver *directory.User) error {
+func requireOtherApprover(view usecase.View, a *entity.Approval, approver *entity.User) error {
 	if !view.Cluster().Since3() {
 		return nil // the rule applies only from cluster protocol version 3
 	}
@@ -68,7 +68,7 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 		if _, both := conflictingApprover(view, a, u); both == "" {
 			can = append(can, u.Name)
 		}
-		if directory.CommonController(other, u, "") == "" && u.PasswordBy != both {
+		if entity.CommonController(other, u, "") == "" && u.PasswordBy != both {
 			free = append(free, u.Name)
 		}
 	}
@@ -91,8 +91,8 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 }
 
 // approversOf returns the active users who may approve or reject a tenant's requests, sorted by name.
-func approversOf(tenant usecase.TenantView) []*directory.User {
-	return slices.DeleteFunc(tenant.PrivilegedUsers(), func(u *directory.User) bool {
+func approversOf(tenant usecase.TenantView) []*entity.User {
+	return slices.DeleteFunc(tenant.PrivilegedUsers(), func(u *entity.User) bool {
 		return !u.Active() || u.Service || !rbac.UserMay(u.Roles, rbac.DecideApproval)
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -28,8 +28,8 @@ type ClaimSpec struct{ Claim, Value string }
 
 // Binding is a workload binding with the issuer that it refers to.
 type Binding struct {
-	Record *directory.WorkloadBinding
-	Issuer *directory.WorkloadIssuer
+	Record *entity.WorkloadBinding
+	Issuer *entity.WorkloadIssuer
 }
 
 var (
@@ -52,7 +52,7 @@ func (s *BindingSpec) Validate() error {
 }
 
 // conditions validates the specification and returns its claim conditions, sorted by pointer.
-func (s *BindingSpec) conditions() ([]directory.ClaimCondition, error) {
+func (s *BindingSpec) conditions() ([]entity.ClaimCondition, error) {
 	if err := checkWorkloadText("subject", s.Subject); err != nil {
 		return nil, err
 	}
@@ -61,10 +61,10 @@ func (s *BindingSpec) conditions() ([]directory.ClaimCondition, error) {
 	if strings.Contains(prefix, "*") || wildcard && !strings.HasSuffix(prefix, ":") && !strings.HasSuffix(prefix, "/") {
 		return nil, fault.BadField("subject", "may contain * only at the end, directly after a colon or slash")
 	}
-	if len(s.Claims) > directory.ClaimsMax {
-		return nil, fault.BadField("claims", fmt.Sprintf("must have at most %d items", directory.ClaimsMax))
+	if len(s.Claims) > entity.ClaimsMax {
+		return nil, fault.BadField("claims", fmt.Sprintf("must have at most %d items", entity.ClaimsMax))
 	}
-	var list []directory.ClaimCondition
+	var list []entity.ClaimCondition
 	for i, c := range s.Claims {
 		place := fmt.Sprintf("claims[%d]", i)
 		err := cmp.Or(checkWorkloadText(place+".claim", c.Claim), checkWorkloadText(place+".value", c.Value))
@@ -76,12 +76,12 @@ func (s *BindingSpec) conditions() ([]directory.ClaimCondition, error) {
 		case !jsonPointer.MatchString(pointer):
 			return nil, fault.BadField(place+".claim", "must be a claim name or a JSON Pointer, such as "+
 				"/kubernetes.io/namespace")
-		case slices.ContainsFunc(list, func(o directory.ClaimCondition) bool { return o.Pointer == pointer }):
+		case slices.ContainsFunc(list, func(o entity.ClaimCondition) bool { return o.Pointer == pointer }):
 			return nil, fault.BadField(place+".claim", "is listed more than once")
 		}
-		list = append(list, directory.ClaimCondition{Pointer: pointer, Value: c.Value})
+		list = append(list, entity.ClaimCondition{Pointer: pointer, Value: c.Value})
 	}
-	slices.SortFunc(list, func(a, b directory.ClaimCondition) int { return cmp.Compare(a.Pointer, b.Pointer) })
+	slices.SortFunc(list, func(a, b entity.ClaimCondition) int { return cmp.Compare(a.Pointer, b.Pointer) })
 	return list, nil
 }
 
@@ -108,7 +108,7 @@ func (p *Manager) CreateBinding(
 	r := c.Begin(rbac.CreateBinding)
 	r.Resource = application
 	var created Binding
-	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateBinding, func(user *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateBinding, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.CreateBinding, application)
 		if err != nil {
 			return nil, err
@@ -121,7 +121,7 @@ func (p *Manager) CreateBinding(
 		if issuer == nil {
 			return nil, errNoIssuer
 		}
-		created = Binding{Issuer: issuer, Record: &directory.WorkloadBinding{
+		created = Binding{Issuer: issuer, Record: &entity.WorkloadBinding{
 			ID: "binding_" + usecase.RandomID(), Tenant: app.Tenant, Application: app.ID, Issuer: issuer.ID,
 			Subject: spec.Subject, Claims: claims, CreatedBy: c.Subject.ID, CreatedAt: p.now().UnixMilli(),
 		}}
@@ -138,7 +138,7 @@ func (p *Manager) CreateBinding(
 func (p *Manager) DeleteBinding(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.DeleteBinding)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rbac.DeleteBinding, func(user *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.DeleteBinding, func(user *entity.User) (command.Command, error) {
 		tenant := p.store.View().Tenant(c.Subject.Tenant)
 		b := tenant.Binding(id)
 		if b == nil {

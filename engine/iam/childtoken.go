@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -23,7 +23,7 @@ var (
 	errParentNotOpaque = fault.New(fault.Malformed, "engine.token", "a JWT cannot have child tokens; log in, use a token "+
 		"from 'cryptoserve app token create', or set skip_child_token in Terraform")
 	errChildTooDeep = fault.New(fault.Malformed, "engine.token", fmt.Sprintf("child tokens can be nested at most %d "+
-		"deep; create the token with one of this token's ancestors", directory.ChildTokenDepthMax))
+		"deep; create the token with one of this token's ancestors", entity.ChildTokenDepthMax))
 )
 
 // ChildTokenSpec describes a token that another token creates.
@@ -47,22 +47,22 @@ func (s *ChildTokenSpec) check() error {
 		return fault.BadField("ttl", "must be at least 1 second")
 	case s.MaxTTL != 0 && s.MaxTTL < time.Second:
 		return fault.BadField("explicit_max_ttl", "must be at least 1 second")
-	case len(s.Meta) > directory.ChildTokenMetaEntries || size > directory.ChildTokenMetaBytes:
+	case len(s.Meta) > entity.ChildTokenMetaEntries || size > entity.ChildTokenMetaBytes:
 		return fault.BadField("meta", fmt.Sprintf("must have at most %d entries and %d bytes",
-			directory.ChildTokenMetaEntries, directory.ChildTokenMetaBytes))
+			entity.ChildTokenMetaEntries, entity.ChildTokenMetaBytes))
 	}
-	return usecase.CheckText("display_name", s.Name, directory.TokenNameMax)
+	return usecase.CheckText("display_name", s.Name, entity.TokenNameMax)
 }
 
-func (s *ChildTokenSpec) token(parent OwnToken, now int64) *directory.OpaqueToken {
+func (s *ChildTokenSpec) token(parent OwnToken, now int64) *entity.OpaqueToken {
 	lifetime := min(cmp.Or(s.MaxTTL, childTokenLifetime), childTokenLifetime)
 	notAfter := min(now+lifetime.Milliseconds(), parent.Token.NotAfter)
 	t := newToken(parent.Application, s.Hash, now, min(cmp.Or(s.TTL, lifetime).Milliseconds(), notAfter-now), notAfter)
 	if !s.Renewable {
 		t.TTL, t.NotAfter = 0, t.ExpiresAt
 	}
-	t.Kind, t.Name, t.Parent = directory.TokenChild, s.Name, parent.Token.ID
-	t.Child = &directory.ChildToken{Ancestors: parent.Token.Lineage(), Meta: s.Meta, MaxTTL: s.MaxTTL.Milliseconds()}
+	t.Kind, t.Name, t.Parent = entity.TokenChild, s.Name, parent.Token.ID
+	t.Child = &entity.ChildToken{Ancestors: parent.Token.Lineage(), Meta: s.Meta, MaxTTL: s.MaxTTL.Milliseconds()}
 	return t
 }
 
@@ -76,7 +76,7 @@ func (p *Manager) CreateChildToken(ctx context.Context, c *usecase.Call, spec Ch
 		err = errParentNotOpaque
 	case !p.store.View().Cluster().Since5():
 		err = errChildNeedsVersion5
-	case len(parent.Token.Ancestors()) >= directory.ChildTokenDepthMax:
+	case len(parent.Token.Ancestors()) >= entity.ChildTokenDepthMax:
 		err = errChildTooDeep
 	default:
 		err = spec.check()

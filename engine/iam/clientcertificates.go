@@ -18,7 +18,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -182,14 +182,14 @@ func (p *Manager) issueClient(subject clientSubject, public crypto.PublicKey, li
 }
 
 // storedCertificate returns the record of a certificate, or nil if it is nil.
-func storedCertificate(c *x509.Certificate) *directory.KMIPCertificate {
+func storedCertificate(c *x509.Certificate) *entity.KMIPCertificate {
 	if c == nil {
 		return nil
 	}
-	return &directory.KMIPCertificate{DER: c.Raw, NotAfter: c.NotAfter.UnixMilli()}
+	return &entity.KMIPCertificate{DER: c.Raw, NotAfter: c.NotAfter.UnixMilli()}
 }
 
-// keyHash returns the value of directory.Application.Certificate for a certificate.
+// keyHash returns the value of entity.Application.Certificate for a certificate.
 func keyHash(c *x509.Certificate) []byte {
 	hash := sha256.Sum256(c.RawSubjectPublicKeyInfo)
 	return hash[:]

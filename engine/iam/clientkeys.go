@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -21,9 +21,9 @@ type ClientKeySpec struct {
 }
 
 // IDIn returns the key's ID if the application has the key. It returns "" otherwise, or if s is nil.
-func (s *ClientKeySpec) IDIn(app *directory.Application) string {
+func (s *ClientKeySpec) IDIn(app *entity.Application) string {
 	if s != nil {
-		if k := app.ClientKey(directory.ClientKeyID(s.PublicKey)); k != nil {
+		if k := app.ClientKey(entity.ClientKeyID(s.PublicKey)); k != nil {
 			return k.ID
 		}
 	}
@@ -37,17 +37,17 @@ func (s *ClientKeySpec) check() error {
 	if len(s.PublicKey) != ed25519.PublicKeySize {
 		return fault.BadField("client_key.public_key", "must be an Ed25519 public key")
 	}
-	return usecase.CheckText("client_key.name", s.Name, directory.ClientKeyNameMax)
+	return usecase.CheckText("client_key.name", s.Name, entity.ClientKeyNameMax)
 }
 
 // newClientKey returns the record for a validated spec. It returns nil if spec is nil or if the cluster cannot store
 // client keys yet. A nil user stands for the appliance itself.
-func (p *Manager) newClientKey(user *directory.User, spec *ClientKeySpec) *directory.ClientKey {
+func (p *Manager) newClientKey(user *entity.User, spec *ClientKeySpec) *entity.ClientKey {
 	if spec == nil || !p.store.View().Cluster().Since4() {
 		return nil
 	}
-	k := &directory.ClientKey{
-		ID: directory.ClientKeyID(spec.PublicKey), PublicKey: slices.Clone(spec.PublicKey), Name: spec.Name,
+	k := &entity.ClientKey{
+		ID: entity.ClientKeyID(spec.PublicKey), PublicKey: slices.Clone(spec.PublicKey), Name: spec.Name,
 		CreatedAt: p.now().UnixMilli(),
 	}
 	if user != nil {
@@ -58,7 +58,7 @@ func (p *Manager) newClientKey(user *directory.User, spec *ClientKeySpec) *direc
 
 // addClientKeyTo adds a client key to an application record that is not stored, and names the key in an audit record.
 // It does nothing if k is nil.
-func addClientKeyTo(app *directory.Application, k *directory.ClientKey, r *audit.Record) {
+func addClientKeyTo(app *entity.Application, k *entity.ClientKey, r *audit.Record) {
 	if k != nil {
 		app.AddClientKey(*k)
 		r.KeyID = k.ID
@@ -68,11 +68,11 @@ func addClientKeyTo(app *directory.Application, k *directory.ClientKey, r *audit
 // AddClientKey adds a client key to an application. The application's other credentials remain valid.
 func (p *Manager) AddClientKey(
 	ctx context.Context, c *usecase.Call, id string, spec ClientKeySpec,
-) (*directory.Application, error) {
+) (*entity.Application, error) {
 	r := c.Begin(rbac.AddClientKey)
 	r.Resource = id
-	var next directory.Application
-	err := p.base.ChangeAs(ctx, c, &r, rbac.AddClientKey, func(user *directory.User) (command.Command, error) {
+	var next entity.Application
+	err := p.base.ChangeAs(ctx, c, &r, rbac.AddClientKey, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.AddClientKey, id)
 		if err != nil {
 			return nil, err
@@ -106,7 +106,7 @@ func (p *Manager) AddClientKey(
 func (p *Manager) RemoveClientKey(ctx context.Context, c *usecase.Call, id, keyID string) error {
 	r := c.Begin(rbac.RemoveClientKey)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rbac.RemoveClientKey, func(user *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.RemoveClientKey, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.RemoveClientKey, id)
 		if err != nil {
 			return nil, err
@@ -122,8 +122,8 @@ func (p *Manager) RemoveClientKey(ctx context.Context, c *usecase.Call, id, keyI
 
 // OwnApplication is the identity of a calling application.
 type OwnApplication struct {
-	Application *directory.Application
-	Tenant      *directory.Tenant
+	Application *entity.Application
+	Tenant      *entity.Tenant
 }
 
 // ReadOwnApplication returns the calling application and its tenant.

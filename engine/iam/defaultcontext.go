@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -15,12 +15,12 @@ type CreateDefaultContext func(context.Context, *usecase.Call) error
 
 // prepareGrants calls checkGrants, and creates a new tenant's context "default" if valid grants name it. The context is
 // not created with the tenant, because provisioning scripts expect a new tenant to be empty.
-func (p *Manager) prepareGrants(ctx context.Context, c *usecase.Call, user *directory.User, grants, before []directory.Grant) error {
+func (p *Manager) prepareGrants(ctx context.Context, c *usecase.Call, user *entity.User, grants, before []entity.Grant) error {
 	tenant, create := p.store.View().Tenant(c.Tenant()), false
-	err := checkGrants(func(name string) *directory.Context {
+	err := checkGrants(func(name string) *entity.Context {
 		if name == classify.DefaultName && mayCreateDefault(tenant) {
 			create = true
-			return &directory.Context{Name: name, SelfService: true}
+			return &entity.Context{Name: name, SelfService: true}
 		}
 		return tenant.Context(name)
 	}, user, grants, before)
@@ -42,7 +42,7 @@ func mayCreateDefault(tenant usecase.TenantView) bool {
 	if t := tenant.Record(); t == nil || !t.DefaultPending || tenant.Context(name) != nil || tenant.Object(name) != nil {
 		return false
 	}
-	return !slices.ContainsFunc(tenant.ContextGrantees(name), func(a *directory.Application) bool {
-		return slices.ContainsFunc(a.PrefixGrants, func(g directory.PrefixGrant) bool { return g.Manage && g.Covers(name) })
+	return !slices.ContainsFunc(tenant.ContextGrantees(name), func(a *entity.Application) bool {
+		return slices.ContainsFunc(a.PrefixGrants, func(g entity.PrefixGrant) bool { return g.Manage && g.Covers(name) })
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -71,11 +71,11 @@ func parseUserCode(text string) (string, bool) {
 }
 
 // CreateDevice starts a device login. hash is the SHA-256 hash of its device code.
-func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byte, client string) (*directory.Device, error) {
+func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byte, client string) (*entity.Device, error) {
 	now := p.now()
-	d := &directory.Device{
+	d := &entity.Device{
 		Hash: hash, UserCode: newUserCode(), Client: client, Source: c.Source, CreatedAt: now.UnixMilli(),
-		ExpiresAt: now.Add(DeviceLifetime).UnixMilli(), State: directory.DevicePending,
+		ExpiresAt: now.Add(DeviceLifetime).UnixMilli(), State: entity.DevicePending,
 	}
 	r := c.Begin(rbac.CreateDevice)
 	r.Resource = SessionID(hash)
@@ -96,10 +96,10 @@ func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]by
 }
 
 // Device returns the pending device login for a user code, so that the user can review it.
-func (p *Manager) Device(_ context.Context, c *usecase.Call, code string) (*directory.Device, error) {
+func (p *Manager) Device(_ context.Context, c *usecase.Call, code string) (*entity.Device, error) {
 	r := c.Begin(rbac.DecideDevice)
 	u, err := p.callingUser(c, rbac.DecideDevice)
-	var d *directory.Device
+	var d *entity.Device
 	if err == nil {
 		d, err = p.pendingDevice(c, u, usecase.AttemptReadCode, code)
 	}
@@ -115,18 +115,18 @@ func (p *Manager) Device(_ context.Context, c *usecase.Call, code string) (*dire
 // pendingDevice returns the pending device login for a user code. Attempts are rate limited, because codes are short
 // enough to guess.
 func (p *Manager) pendingDevice(
-	c *usecase.Call, u *directory.User, kind usecase.AttemptKind, code string,
-) (*directory.Device, error) {
+	c *usecase.Call, u *entity.User, kind usecase.AttemptKind, code string,
+) (*entity.Device, error) {
 	principal := usecase.UserAttempter(kind, c.Source, u.ID)
 	if err := p.base.ReserveAttempt(principal); err != nil {
 		return nil, err
 	}
-	var d *directory.Device
+	var d *entity.Device
 	if code, ok := parseUserCode(code); ok {
 		d = p.store.View().DeviceByUserCode(code)
 	}
-	if d == nil || d.State != directory.DevicePending ||
-		!directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
+	if d == nil || d.State != entity.DevicePending ||
+		!entity.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		p.base.AttemptFailed(principal)
 		return nil, fault.New(fault.NotFound, "engine.device", "no pending device login has this code")
 	}
@@ -136,10 +136,10 @@ func (p *Manager) pendingDevice(
 
 // DecideDevice approves or denies a pending device login. If it is approved, the client gets a session as the calling
 // user.
-func (p *Manager) DecideDevice(ctx context.Context, c *usecase.Call, code string, approve bool) (*directory.Device, error) {
+func (p *Manager) DecideDevice(ctx context.Context, c *usecase.Call, code string, approve bool) (*entity.Device, error) {
 	r := c.Begin(rbac.DecideDevice)
-	var d *directory.Device
-	err := p.base.ChangeAs(ctx, c, &r, rbac.DecideDevice, func(u *directory.User) (command.Command, error) {
+	var d *entity.Device
+	err := p.base.ChangeAs(ctx, c, &r, rbac.DecideDevice, func(u *entity.User) (command.Command, error) {
 		var err error
 		if d, err = p.pendingDevice(c, u, usecase.AttemptDecideCode, code); err != nil {
 			return nil, err
@@ -191,7 +191,7 @@ func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessi
 			return err
 		}
 		now := p.now()
-		err := p.base.Commit(ctx, c, command.RedeemDevice{Hash: hash, Session: directory.Session{
+		err := p.base.Commit(ctx, c, command.RedeemDevice{Hash: hash, Session: entity.Session{
 			Hash: session, CreatedAt: now.UnixMilli(), ExpiresAt: ends, Provider: providerDevice,
 			Source: c.Source,
 		}})
@@ -214,7 +214,7 @@ func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessi
 //
 // Cluster protocol versions before 4 do not record the approving session's expiry. With those versions, the limit is
 // the latest expiry among the user's sessions.
-func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
+func (p *Manager) deviceSessionExpiry(d *entity.Device) int64 {
 	ends := d.SessionEnds
 	if ends == 0 {
 		for _, s := range p.store.View().Tenant(d.Tenant).Sessions(d.User) {
@@ -226,8 +226,8 @@ func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
 
 // checkRedeemable checks whether a device login can be exchanged for a session. A request with an unknown or expired
 // device code counts against the rate limit of the caller's address.
-func (p *Manager) checkRedeemable(c *usecase.Call, d *directory.Device) error {
-	if d == nil || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
+func (p *Manager) checkRedeemable(c *usecase.Call, d *entity.Device) error {
+	if d == nil || !entity.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		if err := p.base.ChargeAnonymous(c); err != nil {
 			return err
 		}
@@ -237,13 +237,13 @@ func (p *Manager) checkRedeemable(c *usecase.Call, d *directory.Device) error {
 		return ErrDeviceSlowDown
 	}
 	switch d.State {
-	case directory.DeviceApproved:
+	case entity.DeviceApproved:
 		return nil
-	case directory.DevicePending:
+	case entity.DevicePending:
 		return ErrDevicePending
-	case directory.DeviceDenied:
+	case entity.DeviceDenied:
 		return ErrDeviceDenied
-	case directory.DeviceUnknown:
+	case entity.DeviceUnknown:
 	}
 	return ErrDeviceExpired
 }

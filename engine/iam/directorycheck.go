@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -47,7 +47,7 @@ func (p *Manager) CheckDirectory(ctx context.Context, d *DirectoryProvider) erro
 	pending := usersWithPendingGrants(p.store.View())
 	for i, u := range users {
 		switch u = p.store.View().User(u.ID); {
-		case u == nil || u.Status != directory.Enabled:
+		case u == nil || u.Status != entity.Enabled:
 		case found[i].Unchecked:
 			errs = append(errs, p.endUnconfirmedSessions(ctx, u, d.checks[u.ID].confirmed, d.OutageGrace))
 		default:
@@ -58,7 +58,7 @@ func (p *Manager) CheckDirectory(ctx context.Context, d *DirectoryProvider) erro
 }
 
 // lookUpUsers returns one result for each user and records the state of the directory, unless ctx is canceled.
-func (p *Manager) lookUpUsers(ctx context.Context, d *DirectoryProvider, users []*directory.User) []DirectoryUser {
+func (p *Manager) lookUpUsers(ctx context.Context, d *DirectoryProvider, users []*entity.User) []DirectoryUser {
 	subjects := make([]string, len(users))
 	for i, u := range users {
 		subjects[i] = u.Subject
@@ -94,17 +94,17 @@ func (p *Manager) lookUpUsers(ctx context.Context, d *DirectoryProvider, users [
 
 // directoryUsers returns a provider's users. In case the lookup times out, those who have waited longest for a check
 // come first, and among them those with sessions.
-func directoryUsers(view usecase.View, d *DirectoryProvider) []*directory.User {
+func directoryUsers(view usecase.View, d *DirectoryProvider) []*entity.User {
 	t := view.TenantNamed(d.Tenant)
 	if t == nil {
 		return nil
 	}
 	tenant := view.Tenant(t.ID)
-	var active, idle, disabled []*directory.User
+	var active, idle, disabled []*entity.User
 	for _, u := range tenant.Users() {
 		switch {
 		case u.Issuer != d.issuer():
-		case u.Status != directory.Enabled:
+		case u.Status != entity.Enabled:
 			disabled = append(disabled, u)
 		case len(tenant.Sessions(u.ID)) > 0:
 			active = append(active, u)
@@ -113,7 +113,7 @@ func directoryUsers(view usecase.View, d *DirectoryProvider) []*directory.User {
 		}
 	}
 	users := slices.Concat(active, idle, disabled)
-	slices.SortStableFunc(users, func(a, b *directory.User) int {
+	slices.SortStableFunc(users, func(a, b *entity.User) int {
 		return d.checks[a.ID].checked.Compare(d.checks[b.ID].checked)
 	})
 	return users
@@ -133,8 +133,8 @@ func usersWithPendingGrants(view usecase.View) map[string]bool {
 		for _, i := range view.Tenant(t.ID).Invitations() {
 			ids[i.CreatedBy] = true
 		}
-		for a := range view.Tenant(t.ID).ApprovalsIn(directory.Span{}) {
-			if a.State == directory.ApprovalPending {
+		for a := range view.Tenant(t.ID).ApprovalsIn(entity.Span{}) {
+			if a.State == entity.ApprovalPending {
 				ids[a.Requester] = true
 				for _, decision := range a.Decisions {
 					ids[decision.User] = true
@@ -148,7 +148,7 @@ func usersWithPendingGrants(view usecase.View) map[string]bool {
 // applyDirectoryResult brings a user's roles and sessions in line with the directory. It leaves the user's status
 // alone, so that an account that is enabled again in the directory can log in without further steps.
 func (p *Manager) applyDirectoryResult(
-	ctx context.Context, u *directory.User, principal *Identity, denied fault.Cause, hasPendingGrants bool,
+	ctx context.Context, u *entity.User, principal *Identity, denied fault.Cause, hasPendingGrants bool,
 ) error {
 	c := p.base.PeriodicCall(u.Tenant)
 	switch {
@@ -173,7 +173,7 @@ func (d *DirectoryProvider) denial(u *DirectoryUser) fault.Cause {
 
 // storeVerdict marks a user as departed if denied is not empty, and otherwise clears the mark. It returns the current
 // record, or nil if the write failed or the user was deleted. It does nothing before cluster protocol version 5.
-func (p *Manager) storeVerdict(ctx context.Context, u *directory.User, denied fault.Cause) (*directory.User, error) {
+func (p *Manager) storeVerdict(ctx context.Context, u *entity.User, denied fault.Cause) (*entity.User, error) {
 	departed, action := denied != "", rbac.MarkReturned
 	if u.Departed == departed || !p.store.View().Cluster().Since5() {
 		return u, nil
@@ -194,7 +194,7 @@ func (p *Manager) storeVerdict(ctx context.Context, u *directory.User, denied fa
 // endUnconfirmedSessions revokes a user's sessions if neither a check nor a login has confirmed the user within the
 // grace period. An outage is no sign of a compromise, so the user's invitations and approvals stay.
 func (p *Manager) endUnconfirmedSessions(
-	ctx context.Context, u *directory.User, confirmed time.Time, grace time.Duration,
+	ctx context.Context, u *entity.User, confirmed time.Time, grace time.Duration,
 ) error {
 	sessions := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 	if len(sessions) == 0 || p.confirmedWithin(u, confirmed, grace) {
@@ -214,11 +214,11 @@ func (p *Manager) endUnconfirmedSessions(
 }
 
 // confirmedWithin reports whether the given time or one of the user's directory logins is within the grace period.
-func (p *Manager) confirmedWithin(u *directory.User, confirmed time.Time, grace time.Duration) bool {
+func (p *Manager) confirmedWithin(u *entity.User, confirmed time.Time, grace time.Duration) bool {
 	recent := func(at time.Time) bool { return p.now().Sub(at) < grace }
 	// A session from a device login or a passkey inherits the expiry of the session from the directory login. The
 	// expiry therefore gives the time of that login, which unlike the creation time a user cannot renew.
-	return recent(confirmed) || slices.ContainsFunc(p.store.View().Tenant(u.Tenant).Sessions(u.ID), func(s *directory.Session) bool {
+	return recent(confirmed) || slices.ContainsFunc(p.store.View().Tenant(u.Tenant).Sessions(u.ID), func(s *entity.Session) bool {
 		return recent(time.UnixMilli(s.ExpiresAt).Add(-usecase.SessionLifetime))
 	})
 }

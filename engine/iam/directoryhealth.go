@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Unavailable reports whether this node's last request to the directory failed, or the directory has lost all users.
@@ -67,7 +67,7 @@ func (p *Manager) noteProblems(d *DirectoryProvider) {
 
 // noteLoss detects that the directory has lost all users at once, which more likely means that the service account lost
 // its permissions than that everyone left. The loss lasts until the directory returns one of the users.
-func (p *Manager) noteLoss(d *DirectoryProvider, users []*directory.User, found []DirectoryUser) {
+func (p *Manager) noteLoss(d *DirectoryProvider, users []*entity.User, found []DirectoryUser) {
 	lost, present := 0, false
 	for i := range found {
 		switch {

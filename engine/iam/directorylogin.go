@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -46,7 +46,7 @@ type DirectoryUser struct {
 	// Subject is the entry's immutable ID.
 	Subject                  string
 	Name, DisplayName, Email string
-	Roles                    []directory.Role
+	Roles                    []entity.Role
 	// Presumed means that Roles includes those of a group that has become unreadable.
 	Presumed bool
 	// Unchecked means that a lookup has no result for the user. The other fields are then empty.
@@ -122,7 +122,7 @@ func (p *Manager) directoryOf(tenant string) *DirectoryProvider {
 }
 
 // FoldName returns the form in which directory user names are compared.
-func FoldName(name string) string { return directory.FoldName(name) }
+func FoldName(name string) string { return entity.FoldName(name) }
 
 // isLocalName reports whether a name is that of a local user, ignoring the differences that a directory ignores.
 func isLocalName(tenant usecase.TenantView, name string) bool {

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -32,19 +32,19 @@ type Identity struct {
 	Username string // the name with which a directory user logs in; empty for other providers
 	Email    string // empty unless the provider verified it
 	Name     string
-	Roles    []directory.Role
+	Roles    []entity.Role
 	// Invitation is the hash of the invitation code that started the login, if any.
 	Invitation *[32]byte
 	Rules      ProviderRules
 }
 
 // applianceRoles are the roles that apply to the whole appliance rather than one tenant.
-var applianceRoles = []directory.Role{directory.Operator, directory.Auditor, directory.Backup}
+var applianceRoles = []entity.Role{entity.Operator, entity.Auditor, entity.Backup}
 
 // roles returns the mapped roles that the provider is allowed to assign, without duplicates.
-func (i *Identity) roles() []directory.Role {
-	var list []directory.Role
-	for _, r := range directory.Roles {
+func (i *Identity) roles() []entity.Role {
+	var list []entity.Role
+	for _, r := range entity.Roles {
 		if slices.Contains(i.Roles, r) && (i.Rules.ApplianceRoles || !slices.Contains(applianceRoles, r)) {
 			list = append(list, r)
 		}
@@ -83,14 +83,14 @@ func (p *Manager) signIn(
 	if tenant != nil {
 		r.Tenant = tenant.ID // keeps the account's name from the operators of other tenants
 	}
-	if tenant == nil || tenant.Status != directory.Enabled || principal.Issuer == "" || principal.Subject == "" {
+	if tenant == nil || tenant.Status != entity.Enabled || principal.Issuer == "" || principal.Subject == "" {
 		return deny(signInDenied(causeTenant))
 	}
 	user := view.Tenant(tenant.ID).UserIdentified(principal.Issuer, principal.Subject)
 	if user != nil {
 		r.Subject, r.Kind = user.ID, rbac.KindUser.String()
 	}
-	if user != nil && user.Status != directory.Enabled {
+	if user != nil && user.Status != entity.Enabled {
 		return deny(signInDenied(causeDisabled))
 	}
 	if principal.Rules.ManagesRoles && len(principal.roles()) == 0 {
@@ -132,15 +132,15 @@ func (p *Manager) signIn(
 // newUserCommand returns the command that creates a user for an unknown identity. It returns an error if the identity
 // has neither a role nor a valid invitation.
 func (p *Manager) newUserCommand(
-	view usecase.View, tenant *directory.Tenant, principal *Identity,
+	view usecase.View, tenant *entity.Tenant, principal *Identity,
 ) (command.Command, error) {
-	u := directory.User{
+	u := entity.User{
 		ID: "user_" + usecase.RandomID(), Tenant: tenant.ID, Name: p.unusedName(view.Tenant(tenant.ID), principal),
 		Roles:  principal.roles(),
-		Status: directory.Enabled, CreatedAt: p.now().UnixMilli(), Email: principal.Email, Issuer: principal.Issuer,
+		Status: entity.Enabled, CreatedAt: p.now().UnixMilli(), Email: principal.Email, Issuer: principal.Issuer,
 		Subject: principal.Subject,
 	}
-	if validName(principal.Name, directory.UserNameMax) {
+	if validName(principal.Name, entity.UserNameMax) {
 		u.DisplayName = principal.Name
 	}
 	if principal.Invitation != nil && !principal.Rules.ManagesRoles {
@@ -174,21 +174,21 @@ func (p *Manager) unusedName(tenant usecase.TenantView, principal *Identity) str
 
 // soleHeldRoles returns the roles that u must keep because u is the tenant's last owner or the appliance's last
 // operator.
-func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role) {
-	if u.IsLastWithRole(directory.Owner, view.Tenant(u.Tenant).PrivilegedUsers()) {
-		roles = append(roles, directory.Owner)
+func soleHeldRoles(view usecase.View, u *entity.User) (roles []entity.Role) {
+	if u.IsLastWithRole(entity.Owner, view.Tenant(u.Tenant).PrivilegedUsers()) {
+		roles = append(roles, entity.Owner)
 	}
-	if !u.Has(directory.Operator) {
+	if !u.Has(entity.Operator) {
 		return roles
 	}
-	var all []*directory.User
+	var all []*entity.User
 	for _, t := range view.Tenants() {
-		if t.Status == directory.Enabled {
+		if t.Status == entity.Enabled {
 			all = append(all, view.Tenant(t.ID).PrivilegedUsers()...)
 		}
 	}
-	if u.IsLastWithRole(directory.Operator, all) {
-		roles = append(roles, directory.Operator)
+	if u.IsLastWithRole(entity.Operator, all) {
+		roles = append(roles, entity.Operator)
 	}
 	return roles
 }
@@ -197,17 +197,17 @@ func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role
 // The user keeps any appliance-wide roles that the provider may not manage. The last owner of a tenant and the last
 // operator also keep those roles.
 func (p *Manager) mapRoles(
-	ctx context.Context, c *usecase.Call, u *directory.User, principal *Identity,
-) (*directory.User, error) {
-	var roles []directory.Role
+	ctx context.Context, c *usecase.Call, u *entity.User, principal *Identity,
+) (*entity.User, error) {
+	var roles []entity.Role
 	given := append(principal.roles(), soleHeldRoles(p.store.View(), u)...)
-	for _, role := range directory.Roles {
+	for _, role := range entity.Roles {
 		kept := !principal.Rules.ApplianceRoles && slices.Contains(applianceRoles, role) && u.Has(role)
 		if slices.Contains(given, role) || kept {
 			roles = append(roles, role)
 		}
 	}
-	if len(roles) == len(u.Roles) && !slices.ContainsFunc(u.Roles, func(r directory.Role) bool { return !slices.Contains(roles, r) }) {
+	if len(roles) == len(u.Roles) && !slices.ContainsFunc(u.Roles, func(r entity.Role) bool { return !slices.Contains(roles, r) }) {
 		return u, nil
 	}
 	r := c.Begin(rbac.ChangeRoles)
@@ -224,7 +224,7 @@ func (p *Manager) mapRoles(
 
 // endSessions revokes a user's sessions after the identity provider's role mapping has left the user without roles. If
 // that fails, it logs the error, and the sessions stay valid until they expire.
-func (p *Manager) endSessions(ctx context.Context, c *usecase.Call, u *directory.User) {
+func (p *Manager) endSessions(ctx context.Context, c *usecase.Call, u *entity.User) {
 	r := c.Begin(rbac.EndUserSessions)
 	r.Tenant, r.Subject, r.Kind, r.Resource, r.Cause = u.Tenant, u.ID, rbac.KindUser.String(), u.ID, "role-mapping"
 	if err := p.base.CommitRecorded(ctx, c, &r, command.EndSessions{Tenant: u.Tenant, User: u.ID}); err != nil {

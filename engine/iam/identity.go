@@ -9,20 +9,20 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
 // Application returns the current record of an application, or nil, without checking permissions. Use it only to verify
 // a token's signature; each operation is authorized separately.
-func (p *Manager) Application(id string) *directory.Application {
+func (p *Manager) Application(id string) *entity.Application {
 	return p.store.View().Application(id)
 }
 
 // ApplicationByCertificate returns the application for a client certificate, given the SHA-256 hash of its
 // SubjectPublicKeyInfo, or nil.
-func (p *Manager) ApplicationByCertificate(hash [32]byte) *directory.Application {
+func (p *Manager) ApplicationByCertificate(hash [32]byte) *entity.Application {
 	return p.store.View().ApplicationByCertificate(hash)
 }
 
@@ -50,7 +50,7 @@ func (p *Manager) SessionSubject(hash [32]byte) *rbac.Subject {
 }
 
 // RefreshKey derives the 32-byte key that signs refresh tokens.
-func (p *Manager) RefreshKey(ctx context.Context) (secret.Bytes, error) {
+func (p *Manager) RefreshKey(ctx context.Context) (sensitive.Bytes, error) {
 	return derive.Key(ctx, p.hsm, 1, derive.RefreshToken)
 }
 
@@ -58,7 +58,7 @@ func (p *Manager) RefreshKey(ctx context.Context) (secret.Bytes, error) {
 // be enabled and have an appliance-managed key.
 func (p *Manager) AccessSigner(ctx context.Context, applicationID string) (crypto.Signer, string, error) {
 	app := p.store.View().Application(applicationID)
-	if app == nil || app.Status != directory.Enabled {
+	if app == nil || app.Status != entity.Enabled {
 		return nil, "", usecase.ErrNotAuthenticated
 	}
 	if len(app.SealedKey) == 0 {
@@ -74,7 +74,7 @@ func (p *Manager) AccessSigner(ctx context.Context, applicationID string) (crypt
 }
 
 // KeyOwner returns the associated data with which an application's signing key is encrypted for storage.
-func KeyOwner(a *directory.Application) derive.Owner {
+func KeyOwner(a *entity.Application) derive.Owner {
 	return derive.Owner{Tenant: a.Tenant, KeyID: a.KeyID, Version: applicationKeyVersion, Algorithm: applicationKeyAlgorithm}
 }
 

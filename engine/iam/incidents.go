@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -20,7 +20,7 @@ import (
 // nothing and returns a plan that describes what would be revoked. To carry out the plan, call it again and pass the
 // plan's digest in "seen".
 func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error) {
-	return p.base.RunIncidentPlan(ctx, c, rbac.ContainApplication, id, seen, func(user *directory.User) (*incident.Plan, command.Command, error) {
+	return p.base.RunIncidentPlan(ctx, c, rbac.ContainApplication, id, seen, func(user *entity.User) (*incident.Plan, command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.ContainApplication, id)
 		if err != nil {
 			return nil, nil, err
@@ -49,7 +49,7 @@ type UserIncident struct {
 // For a deleted user, "id" may also be the name.
 func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
-		func(actor *directory.User) (*incident.Plan, command.Command, error) {
+		func(actor *entity.User) (*incident.Plan, command.Command, error) {
 			view, now := p.store.View(), p.now()
 			u, deleted, err := findPerson(view, c.Tenant(), id, now.UnixMilli())
 			if err != nil {
@@ -87,7 +87,7 @@ var errResponseNeedsVersion5 = fault.New(fault.Conflict, "engine.incident", "a r
 	"individually, or upgrade all nodes and run 'cryptoserve cluster finalise 5'")
 
 // personOf returns the input for the plan of a command.
-func personOf(view usecase.View, u *directory.User, cmd *command.ContainPerson) *incident.Person {
+func personOf(view usecase.View, u *entity.User, cmd *command.ContainPerson) *incident.Person {
 	who := &incident.Person{
 		User: u, Deleted: cmd.Deleted, Cluster: view, Tenant: view.Tenant(u.Tenant),
 		Response: credential.ForUser(credential.In(view), u, credential.Options{Applications: cmd.NotBefore > 0, Keys: cmd.Keys}),
@@ -100,7 +100,7 @@ func personOf(view usecase.View, u *directory.User, cmd *command.ContainPerson) 
 
 // findPerson finds a user by ID, or a deleted user by ID or name. A deleted user whom the tenant does not remember is
 // found by ID, as long as a credential or an application refers to that ID.
-func findPerson(view usecase.View, tenant, ref string, now int64) (u *directory.User, deleted bool, err error) {
+func findPerson(view usecase.View, tenant, ref string, now int64) (u *entity.User, deleted bool, err error) {
 	t := view.Tenant(tenant)
 	if u = t.User(ref); u != nil {
 		return u, false, nil
@@ -118,7 +118,7 @@ func findPerson(view usecase.View, tenant, ref string, now int64) (u *directory.
 		return nil, false, fault.New(fault.Conflict, "engine.user", "more than one deleted user had this name; "+
 			"specify one of these IDs: "+strings.Join(ids, ", "))
 	case strings.HasPrefix(ref, "user_") && view.User(ref) == nil:
-		u = directory.ForgottenUser(tenant, ref).User()
+		u = entity.ForgottenUser(tenant, ref).User()
 		response := credential.ForUser(credential.In(view), u, credential.Options{})
 		if slices.ContainsFunc(t.Applications(), response.HoldsApplication) ||
 			slices.ContainsFunc(response.Report(now), func(g credential.Group) bool { return g.Verdict != credential.Unattributed }) {
@@ -137,7 +137,7 @@ func (p *Manager) ContainRecovered(
 	ctx context.Context, c *usecase.Call, principal, seen string,
 ) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainRecovered, principal, seen,
-		func(actor *directory.User) (*incident.Plan, command.Command, error) {
+		func(actor *entity.User) (*incident.Plan, command.Command, error) {
 			view, now := p.store.View(), p.now()
 			u, i, err := findRecovered(view, principal, now.UnixMilli())
 			if err != nil {
@@ -166,7 +166,7 @@ func (p *Manager) ContainRecovered(
 // findRecovered finds a user added by an access recovery in the last week, or an unused recovery invitation.
 func findRecovered(
 	view usecase.View, principal string, now int64,
-) (u *directory.User, i *directory.Invitation, err error) {
+) (u *entity.User, i *entity.Invitation, err error) {
 	found := 0
 	for _, t := range view.Tenants() {
 		tenant := view.Tenant(t.ID)
@@ -196,7 +196,7 @@ func findRecovered(
 }
 
 // newApplicationOwner returns the user with this ID if they are eligible to take over applications.
-func (p *Manager) newApplicationOwner(c *usecase.Call, id string) (*directory.User, error) {
+func (p *Manager) newApplicationOwner(c *usecase.Call, id string) (*entity.User, error) {
 	u := p.store.View().Tenant(c.Tenant()).User(id)
 	if u == nil || !u.Active() || !rbac.UserMay(u.Roles, rbac.CreateApplication) {
 		return nil, fault.BadField("hand_over_to", "must be an enabled user who may create applications")

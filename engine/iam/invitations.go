@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -24,32 +24,32 @@ var errNoInvitation = fault.Wrap(
 // InvitationSpec describes a new invitation. Hash is the SHA-256 hash of its code.
 type InvitationSpec struct {
 	Email string
-	Roles []directory.Role
+	Roles []entity.Role
 	Hash  [32]byte
 }
 
 // Invitations lists the invitations of the subject's tenant that can still be accepted.
-func (p *Manager) Invitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Invitation], error) {
+func (p *Manager) Invitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Invitation], error) {
 	now := p.now().UnixMilli()
-	return usecase.ListRecords(p.base, c, rbac.ListInvitations, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Invitation] {
-		return usecase.ListOf(tenant.InvitationsIn(part), func(i *directory.Invitation) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
+	return usecase.ListRecords(p.base, c, rbac.ListInvitations, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.Invitation] {
+		return usecase.ListOf(tenant.InvitationsIn(part), func(i *entity.Invitation) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
 	})
 }
 
 // CreateInvitation creates an invitation for a new user in the caller's tenant.
-func (p *Manager) CreateInvitation(ctx context.Context, c *usecase.Call, spec InvitationSpec) (*directory.Invitation, error) {
+func (p *Manager) CreateInvitation(ctx context.Context, c *usecase.Call, spec InvitationSpec) (*entity.Invitation, error) {
 	now := p.now()
-	i := &directory.Invitation{
+	i := &entity.Invitation{
 		ID: "invitation_" + usecase.RandomID(), Tenant: c.Tenant(), Hash: spec.Hash, Email: spec.Email, Roles: spec.Roles,
 		CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(InvitationLifetime).UnixMilli(),
 	}
 	r := c.Begin(rbac.CreateInvitation)
 	r.Resource = i.ID
-	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateInvitation, func(actor *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateInvitation, func(actor *entity.User) (command.Command, error) {
 		switch {
 		case !validEmail(spec.Email):
 			return nil, fault.BadField("email", "must be an email address")
-		case !directory.ValidRoles(spec.Roles):
+		case !entity.ValidRoles(spec.Roles):
 			return nil, fault.BadField("roles", "must list at least one valid role, without duplicates")
 		}
 		if err := checkAssignable(actor, spec.Roles...); err != nil {
@@ -68,9 +68,9 @@ func (p *Manager) CreateInvitation(ctx context.Context, c *usecase.Call, spec In
 func (p *Manager) DropInvitation(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.DropInvitation)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rbac.DropInvitation, func(actor *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.DropInvitation, func(actor *entity.User) (command.Command, error) {
 		list := p.store.View().Tenant(c.Tenant()).Invitations()
-		n := slices.IndexFunc(list, func(i *directory.Invitation) bool { return i.ID == id })
+		n := slices.IndexFunc(list, func(i *entity.Invitation) bool { return i.ID == id })
 		if n < 0 {
 			return nil, fault.New(fault.NotFound, "engine.invitation", "invitation not found")
 		}
@@ -84,13 +84,13 @@ func (p *Manager) DropInvitation(ctx context.Context, c *usecase.Call, id string
 // invitation returns the valid invitation whose code has the given hash. The inviter must still be allowed to assign
 // the invitation's roles. Otherwise an owner who is about to be demoted could create an invitation and use it later to
 // regain the role.
-func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invitation, error) {
+func (p *Manager) invitation(view usecase.View, hash [32]byte) (*entity.Invitation, error) {
 	i := view.Invitation(hash)
-	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, p.now().UnixMilli()) {
+	if i == nil || !entity.ValidAt(i.CreatedAt, i.ExpiresAt, p.now().UnixMilli()) {
 		return nil, errNoInvitation
 	}
 	tenant := view.Tenant(i.Tenant)
-	if t := tenant.Record(); t == nil || t.Status != directory.Enabled {
+	if t := tenant.Record(); t == nil || t.Status != entity.Enabled {
 		return nil, errNoInvitation
 	}
 	if i.CreatedBy == "" {
@@ -100,7 +100,7 @@ func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invit
 	if actor == nil && !hasOwner(tenant) {
 		return i, nil // an operator invited the first owner; the state machine checks this
 	}
-	if actor == nil || actor.Status != directory.Enabled || !rbac.UserMay(actor.Roles, rbac.CreateInvitation) ||
+	if actor == nil || actor.Status != entity.Enabled || !rbac.UserMay(actor.Roles, rbac.CreateInvitation) ||
 		checkAssignable(actor, i.Roles...) != nil {
 		return nil, fault.Wrap(fault.Unauthenticated, "engine.invitation", errNoInvitation.Detail, causeInviter)
 	}
@@ -109,7 +109,7 @@ func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invit
 
 // hasOwner reports whether a tenant has an owner, active or not.
 func hasOwner(tenant usecase.TenantView) bool {
-	return slices.ContainsFunc(tenant.PrivilegedUsers(), func(u *directory.User) bool { return u.Has(directory.Owner) })
+	return slices.ContainsFunc(tenant.PrivilegedUsers(), func(u *entity.User) bool { return u.Has(entity.Owner) })
 }
 
 // AcceptRequest holds the arguments of AcceptInvitation: the invitation code's hash, the new user's name and password,
@@ -128,7 +128,7 @@ func (p *Manager) AcceptInvitation(ctx context.Context, c *usecase.Call, in *Acc
 	if err := p.base.ChargeAnonymous(c); err != nil {
 		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
-	var i *directory.Invitation
+	var i *entity.Invitation
 	err := p.base.RequireUpToDate(ctx, c, nil)
 	if err == nil {
 		i, err = p.invitation(p.store.View(), in.Invitation)
@@ -137,8 +137,8 @@ func (p *Manager) AcceptInvitation(ctx context.Context, c *usecase.Call, in *Acc
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
 	r.Tenant, r.Resource = i.Tenant, i.ID
-	u := directory.User{
-		ID: "user_" + usecase.RandomID(), Tenant: i.Tenant, Name: norm.NFC.String(in.Name), Email: i.Email, Roles: i.Roles, Status: directory.Enabled,
+	u := entity.User{
+		ID: "user_" + usecase.RandomID(), Tenant: i.Tenant, Name: norm.NFC.String(in.Name), Email: i.Email, Roles: i.Roles, Status: entity.Enabled,
 		CreatedAt: p.now().UnixMilli(),
 	}
 	err = checkUser(u.Name, u.Email, u.Roles)

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -19,7 +19,7 @@ var errNoIssuer = fault.New(fault.NotFound, "engine.issuer", "issuer not found; 
 
 // KeySource selects where the keys of a trusted issuer come from: a static key set or discovery.
 type KeySource struct {
-	Static    []directory.IssuerKey
+	Static    []entity.IssuerKey
 	Discovery bool
 	// Discoverable reports whether the node's configuration allows discovery at an issuer.
 	Discoverable func(issuer string) bool
@@ -44,7 +44,7 @@ type IssuerSpec struct {
 
 func (s *IssuerSpec) check() error {
 	switch {
-	case !directory.ValidPlainName(s.Name):
+	case !entity.ValidPlainName(s.Name):
 		return fault.BadField("name", "must start with a lowercase letter and contain at most 64 lowercase letters, "+
 			"digits and hyphens")
 	case s.Issuer == TokenIssuer:
@@ -58,16 +58,16 @@ func checkWorkloadText(field, text string) error {
 	if text == "" {
 		return fault.BadField(field, "must not be empty")
 	}
-	return usecase.CheckText(field, text, directory.WorkloadTextMax)
+	return usecase.CheckText(field, text, entity.WorkloadTextMax)
 }
 
 // Issuers lists the trusted issuers of the caller's tenant, sorted by name.
 func (p *Manager) Issuers(
 	_ context.Context, c *usecase.Call, part usecase.Range,
-) (usecase.List[*directory.WorkloadIssuer], error) {
+) (usecase.List[*entity.WorkloadIssuer], error) {
 	return usecase.ListRecords(p.base, c, rbac.ListIssuers,
-		func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.WorkloadIssuer] {
-			return usecase.ListOf(tenant.IssuersIn(part), func(i *directory.WorkloadIssuer) string { return i.Name })
+		func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.WorkloadIssuer] {
+			return usecase.ListOf(tenant.IssuersIn(part), func(i *entity.WorkloadIssuer) string { return i.Name })
 		})
 }
 
@@ -75,17 +75,17 @@ func (p *Manager) Issuers(
 // access until a binding ties them to an application.
 func (p *Manager) CreateIssuer(
 	ctx context.Context, c *usecase.Call, spec IssuerSpec,
-) (*directory.WorkloadIssuer, error) {
+) (*entity.WorkloadIssuer, error) {
 	r := c.Begin(rbac.CreateIssuer)
 	r.Resource = spec.Name
-	var issuer directory.WorkloadIssuer
+	var issuer entity.WorkloadIssuer
 	err := p.base.Change(ctx, c, &r, rbac.CreateIssuer, func() (command.Command, error) {
 		if err := spec.check(); err != nil {
 			return nil, err
 		}
 		r.Resource += " (" + spec.Issuer + " for " + spec.Audience + ")"
 		now := p.now().UnixMilli()
-		issuer = directory.WorkloadIssuer{
+		issuer = entity.WorkloadIssuer{
 			ID: "issuer_" + usecase.RandomID(), Tenant: c.Subject.Tenant, Name: spec.Name, Issuer: spec.Issuer,
 			Audience: spec.Audience, Keys: spec.Keys.Static, CreatedAt: now, UpdatedBy: c.Subject.ID, UpdatedAt: now,
 		}
@@ -101,8 +101,8 @@ func (p *Manager) CreateIssuer(
 // removed key.
 func (p *Manager) SetIssuerKeys(
 	ctx context.Context, c *usecase.Call, name string, keys KeySource,
-) (*directory.WorkloadIssuer, error) {
-	var next directory.WorkloadIssuer
+) (*entity.WorkloadIssuer, error) {
+	var next entity.WorkloadIssuer
 	err := p.base.ChangeResource(ctx, c, rbac.SetIssuerKeys, name, func() (command.Command, error) {
 		issuer := p.store.View().Tenant(c.Subject.Tenant).IssuerNamed(name)
 		if issuer == nil {

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -26,7 +26,7 @@ const proofNameMax = 64
 // checkProofs requires proof of possession when an application registers its own public key or certificate. Without the
 // proof, one tenant could register another tenant's key before its owner does. If the appliance has only one tenant,
 // the proof is optional, but is verified if present.
-func (p *Manager) checkProofs(c *usecase.Call, user *directory.User, key *ApplicationKey, names ...string) error {
+func (p *Manager) checkProofs(c *usecase.Call, user *entity.User, key *ApplicationKey, names ...string) error {
 	tenants := p.store.View().Tenants()
 	if user == nil || !key.selfManaged() || len(key.Proofs) == 0 && len(tenants) < 2 {
 		return nil

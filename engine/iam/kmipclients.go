@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -33,15 +33,15 @@ var (
 
 // KMIPClient is an application that was enrolled for KMIP or has a grant for a KMIP store.
 type KMIPClient struct {
-	Application *directory.Application
-	Grants      []directory.SecretGrant // the grants for KMIP stores
-	Certificate *x509.Certificate       // nil if none is stored
+	Application *entity.Application
+	Grants      []entity.SecretGrant // the grants for KMIP stores
+	Certificate *x509.Certificate    // nil if none is stored
 	// Approval is set if an enrollment awaits approval. The application then does not exist yet.
-	Approval *directory.Approval
+	Approval *entity.Approval
 }
 
 // kmipClient returns nil if the application is not a KMIP client.
-func kmipClient(tenant usecase.TenantView, app *directory.Application) *KMIPClient {
+func kmipClient(tenant usecase.TenantView, app *entity.Application) *KMIPClient {
 	client := &KMIPClient{Application: app, Grants: kmipGrants(tenant, app)}
 	if app.KMIPCertificate != nil {
 		client.Certificate, _ = x509.ParseCertificate(app.KMIPCertificate.DER) // it was parsed before it was stored
@@ -51,7 +51,7 @@ func kmipClient(tenant usecase.TenantView, app *directory.Application) *KMIPClie
 	return client
 }
 
-func kmipGrants(tenant usecase.TenantView, app *directory.Application) (grants []directory.SecretGrant) {
+func kmipGrants(tenant usecase.TenantView, app *entity.Application) (grants []entity.SecretGrant) {
 	for _, g := range app.SecretGrants {
 		if store := tenant.SecretStore(g.Store); store != nil && store.KMIP {
 			grants = append(grants, g)
@@ -60,35 +60,35 @@ func kmipGrants(tenant usecase.TenantView, app *directory.Application) (grants [
 	return grants
 }
 
-func isKMIPClient(tenant usecase.TenantView, app *directory.Application) bool {
+func isKMIPClient(tenant usecase.TenantView, app *entity.Application) bool {
 	return app.KMIPCertificate != nil || len(kmipGrants(tenant, app)) > 0
 }
 
 // kmipApplications returns the applications with a KMIP certificate or a grant for a KMIP store, sorted by ID.
-func kmipApplications(tenant usecase.TenantView) []*directory.Application {
+func kmipApplications(tenant usecase.TenantView) []*entity.Application {
 	list := slices.Collect(tenant.EnrolledClients())
 	for store := range tenant.SecretStoresIn(usecase.Range{}) {
 		if store.KMIP {
 			list = append(list, tenant.StoreGrantees(store.Name)...)
 		}
 	}
-	slices.SortFunc(list, func(a, b *directory.Application) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(list, func(a, b *entity.Application) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)
 }
 
 // ListedKMIPClient is a KMIP client in a list.
-type ListedKMIPClient = usecase.Lazy[*directory.Application, *KMIPClient]
+type ListedKMIPClient = usecase.Lazy[*entity.Application, *KMIPClient]
 
 // KMIPClients lists the KMIP clients of the caller's tenant, sorted by ID.
 func (p *Manager) KMIPClients(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ListedKMIPClient], error) {
 	return usecase.ListRecords(p.base, c, rbac.ListKMIPClients, func(_ usecase.View, tenant usecase.TenantView) usecase.List[ListedKMIPClient] {
-		list := usecase.ListOf(slices.Values(kmipApplications(tenant)), func(a *directory.Application) string {
+		list := usecase.ListOf(slices.Values(kmipApplications(tenant)), func(a *entity.Application) string {
 			if a.ID <= part.After || !isKMIPClient(tenant, a) {
 				return ""
 			}
 			return usecase.IDCursor(a.ID, a.Name, part.Prefix)
 		})
-		return usecase.LazyList(list, func(a *directory.Application) *KMIPClient { return kmipClient(tenant, a) })
+		return usecase.LazyList(list, func(a *entity.Application) *KMIPClient { return kmipClient(tenant, a) })
 	})
 }
 
@@ -123,7 +123,7 @@ func (k *KMIPCredential) check() error {
 // checkProofs requires. Such a request could be a copy of another tenant's. It is accepted, but reported as unproved,
 // so that it cannot displace another application and does not lock out the key's real owner.
 func (p *Manager) certify(
-	c *usecase.Call, user *directory.User, app *directory.Application, current *x509.Certificate, k *KMIPCredential,
+	c *usecase.Call, user *entity.User, app *entity.Application, current *x509.Certificate, k *KMIPCredential,
 ) (certificate *x509.Certificate, unproved bool, err error) {
 	lifetime := cmp.Or(k.Lifetime, DefaultClientLifetime)
 	subject := namedSubject(app.Name)
@@ -174,9 +174,9 @@ func (p *Manager) EnrollKMIPClient(ctx context.Context, c *usecase.Call, in KMIP
 	var client *KMIPClient
 	about := usecase.Approvable{Tenant: c.Tenant(), Resource: "KMIP client " + in.Name + " in store " + in.Store, Reason: in.Reason}
 	if in.Store != "" {
-		about.Action = directory.ActionEnrollKMIPClient
+		about.Action = entity.ActionEnrollKMIPClient
 	}
-	approval, err := p.base.ChangeWithApproval(ctx, c, &r, rbac.EnrollKMIPClient, about, func(user *directory.User) (command.Command, error) {
+	approval, err := p.base.ChangeWithApproval(ctx, c, &r, rbac.EnrollKMIPClient, about, func(user *entity.User) (command.Command, error) {
 		spec := ApplicationSpec{Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description}
 		if err := cmp.Or(spec.check(), in.check()); err != nil {
 			return nil, err
@@ -200,12 +200,12 @@ func (p *Manager) EnrollKMIPClient(ctx context.Context, c *usecase.Call, in KMIP
 			return nil, err
 		}
 		if in.Store == "" {
-			cmd.Store = &directory.SecretStore{
+			cmd.Store = &entity.SecretStore{
 				Tenant: app.Tenant, Name: store, ID: "store_" + usecase.RandomID(), CreatedAt: app.CreatedAt,
 				CreatedBy: c.Subject.ID, KMIP: true,
 			}
 		}
-		app.SecretGrants = []directory.SecretGrant{{Store: store, Path: "*", Read: true, Write: !in.ReadOnly}}
+		app.SecretGrants = []entity.SecretGrant{{Store: store, Path: "*", Read: true, Write: !in.ReadOnly}}
 		client = &KMIPClient{Application: app, Grants: app.SecretGrants}
 		if client.Certificate, cmd.Unproved, err = p.certify(c, user, app, nil, &in.KMIPCredential); err != nil {
 			return nil, err
@@ -231,9 +231,9 @@ var nonStoreChars = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
 
 // storeFor returns the name of the store that a new client joins or creates. A client never joins a store only because
 // their names match, as that would give it another client's keys.
-func (p *Manager) storeFor(tenant usecase.TenantView, user *directory.User, in *KMIPEnrollment) (string, error) {
+func (p *Manager) storeFor(tenant usecase.TenantView, user *entity.User, in *KMIPEnrollment) (string, error) {
 	if in.Store != "" {
-		if err := directory.CheckSecretStoreName(in.Store); err != nil {
+		if err := entity.CheckSecretStoreName(in.Store); err != nil {
 			return "", fault.BadField("store", err.Error())
 		}
 		switch store := tenant.SecretStore(in.Store); {
@@ -249,7 +249,7 @@ func (p *Manager) storeFor(tenant usecase.TenantView, user *directory.User, in *
 	name := strings.Trim(nonStoreChars.ReplaceAllString(in.Name, "-"), "-.")
 	name = name[:min(len(name), longest)]
 	existing := tenant.SecretStore(name)
-	switch err := directory.CheckSecretStoreName(name); {
+	switch err := entity.CheckSecretStoreName(name); {
 	case in.ReadOnly:
 		return "", fault.BadField("read_only", "requires an existing store, because a new one would stay empty")
 	case err != nil:
@@ -272,7 +272,7 @@ func (p *Manager) RenewKMIPClient(ctx context.Context, c *usecase.Call, id strin
 	r := c.Begin(rbac.RenewKMIPClient)
 	r.Resource = id
 	var client *KMIPClient
-	err := p.base.ChangeAs(ctx, c, &r, rbac.RenewKMIPClient, func(user *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rbac.RenewKMIPClient, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.RenewKMIPClient, id)
 		if err = cmp.Or(err, in.check()); err != nil {
 			return nil, err

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -77,7 +77,7 @@ func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
 	view := p.store.View()
-	var user *directory.User
+	var user *entity.User
 	tenant := view.TenantNamed(name)
 	if tenant != nil {
 		r.Tenant = tenant.ID
@@ -96,7 +96,7 @@ func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	case check.cause != "":
 		err = signInDenied(check.cause)
-	case tenant.Status != directory.Enabled || user.Status != directory.Enabled:
+	case tenant.Status != entity.Enabled || user.Status != entity.Enabled:
 		err = signInDenied(causeDisabled)
 	}
 	if err != nil && provider != nil && tenant != nil {
@@ -132,7 +132,7 @@ type passwordCheck struct {
 
 // checkPassword verifies a user's password. If the user does not exist or has no password hash that this node may
 // verify, checkPassword verifies a dummy hash instead, so that the call takes the same time.
-func (p *Manager) checkPassword(ctx context.Context, u *directory.User, pass []byte) (passwordCheck, error) {
+func (p *Manager) checkPassword(ctx context.Context, u *entity.User, pass []byte) (passwordCheck, error) {
 	stored, cause := p.decoy, causeUser
 	switch {
 	case u == nil:
@@ -171,7 +171,7 @@ func (p *Manager) checkPassword(ctx context.Context, u *directory.User, pass []b
 
 // rehash stores a new hash of the password with the current algorithm and cost. Errors are only logged, because the
 // next login retries.
-func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
+func (p *Manager) rehash(ctx context.Context, u *entity.User, pass []byte) {
 	encoded, err := p.hashPassword(ctx, pass)
 	if err == nil {
 		_, err = p.store.Propose(ctx,
@@ -204,7 +204,7 @@ func (p *Manager) newPassword(ctx context.Context, field string, pass []byte) (s
 }
 
 // setFirstPassword hashes the password of a new user, unless the user would be rejected.
-func (p *Manager) setFirstPassword(ctx context.Context, u *directory.User, pass []byte) (err error) {
+func (p *Manager) setFirstPassword(ctx context.Context, u *entity.User, pass []byte) (err error) {
 	if err = p.store.View().RoomForUser(u); err == nil {
 		u.Password, err = p.newPassword(ctx, "password", pass)
 	}
@@ -215,7 +215,7 @@ func (p *Manager) setFirstPassword(ctx context.Context, u *directory.User, pass 
 // stolen session is not enough.
 func (p *Manager) ChangePassword(ctx context.Context, c *usecase.Call, current, next []byte) error {
 	r := c.Begin(rbac.ChangePassword)
-	return p.base.ChangeAs(ctx, c, &r, rbac.ChangePassword, func(u *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.ChangePassword, func(u *entity.User) (command.Command, error) {
 		if u.Password == "" {
 			return nil, fault.New(fault.Conflict, "engine.password", "your account has no local password")
 		}
@@ -234,7 +234,7 @@ func (p *Manager) ChangePassword(ctx context.Context, c *usecase.Call, current, 
 }
 
 // verifyCurrentPassword checks the password of a logged-in user. Attempts are rate limited.
-func (p *Manager) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *directory.User, current []byte) error {
+func (p *Manager) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *entity.User, current []byte) error {
 	principal := usecase.UserAttempter(usecase.AttemptPassword, c.Source, u.ID)
 	if err := p.base.ReserveAttempt(principal); err != nil {
 		return err

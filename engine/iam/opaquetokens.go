@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -45,12 +45,12 @@ func (s *OpaqueTokenSpec) check() error {
 	case s.LifetimeSeconds != 0 && s.TTLSeconds > s.LifetimeSeconds:
 		return fault.BadField("ttl_seconds", "must not exceed the lifetime")
 	}
-	return usecase.CheckText("name", s.Name, directory.TokenNameMax)
+	return usecase.CheckText("name", s.Name, entity.TokenNameMax)
 }
 
 // newToken returns a token that expires after ttl milliseconds, if that is not 0, and at notAfter at the latest.
-func newToken(app *directory.Application, hash [32]byte, now, ttl, notAfter int64) *directory.OpaqueToken {
-	t := &directory.OpaqueToken{
+func newToken(app *entity.Application, hash [32]byte, now, ttl, notAfter int64) *entity.OpaqueToken {
+	t := &entity.OpaqueToken{
 		Hash: hash, ID: "token_" + usecase.RandomID(), Tenant: app.Tenant, Application: app.ID, CreatedAt: now,
 		ExpiresAt: notAfter, TTL: ttl, NotAfter: notAfter,
 	}
@@ -63,11 +63,11 @@ func newToken(app *directory.Application, hash [32]byte, now, ttl, notAfter int6
 // IssueOpaqueToken issues an opaque token or an AppRole secret ID. The application's other credentials remain valid.
 func (p *Manager) IssueOpaqueToken(
 	ctx context.Context, c *usecase.Call, application string, spec OpaqueTokenSpec,
-) (*directory.OpaqueToken, error) {
+) (*entity.OpaqueToken, error) {
 	r := c.Begin(rbac.IssueOpaqueToken)
 	r.Resource = application
-	var t *directory.OpaqueToken
-	err := p.base.ChangeAs(ctx, c, &r, rbac.IssueOpaqueToken, func(user *directory.User) (command.Command, error) {
+	var t *entity.OpaqueToken
+	err := p.base.ChangeAs(ctx, c, &r, rbac.IssueOpaqueToken, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.IssueOpaqueToken, application)
 		if err != nil {
 			return nil, err
@@ -78,14 +78,14 @@ func (p *Manager) IssueOpaqueToken(
 		if !p.store.View().Cluster().Since4() {
 			return nil, errTokensNeedVersion4
 		}
-		now, notAfter := p.now().UnixMilli(), int64(directory.NoExpiry)
+		now, notAfter := p.now().UnixMilli(), int64(entity.NoExpiry)
 		if spec.LifetimeSeconds != 0 {
 			notAfter = now + int64(spec.LifetimeSeconds)*1000
 		}
 		t = newToken(app, spec.Hash, now, int64(spec.TTLSeconds)*1000, notAfter)
-		t.Kind, t.Name = directory.TokenIssued, spec.Name
+		t.Kind, t.Name = entity.TokenIssued, spec.Name
 		if spec.SecretID {
-			t.Kind = directory.TokenSecretID
+			t.Kind = entity.TokenSecretID
 		}
 		if user != nil {
 			t.CreatedBy = user.ID
@@ -99,19 +99,19 @@ func (p *Manager) IssueOpaqueToken(
 	return t, nil
 }
 
-func tokenResource(t *directory.OpaqueToken) string { return t.ID + " of " + t.Application }
+func tokenResource(t *entity.OpaqueToken) string { return t.ID + " of " + t.Application }
 
 // OpaqueTokens lists an application's unexpired opaque tokens and secret IDs, sorted by ID.
 func (p *Manager) OpaqueTokens(
 	_ context.Context, c *usecase.Call, application string, part usecase.Range,
-) (usecase.List[*directory.OpaqueToken], error) {
-	type list = usecase.List[*directory.OpaqueToken]
+) (usecase.List[*entity.OpaqueToken], error) {
+	type list = usecase.List[*entity.OpaqueToken]
 	return usecase.Read(p.base, c, rbac.ListOpaqueTokens, application, func() (list, error) {
 		tenant, now := p.store.View().Tenant(c.Subject.Tenant), p.now().UnixMilli()
 		if tenant.Application(application) == nil {
 			return nil, errNoApplication
 		}
-		return usecase.ListOf(tenant.OpaqueTokensIn(application, part), func(t *directory.OpaqueToken) string {
+		return usecase.ListOf(tenant.OpaqueTokensIn(application, part), func(t *entity.OpaqueToken) string {
 			if t.Orphaned(tenant) {
 				return ""
 			}
@@ -124,7 +124,7 @@ func (p *Manager) OpaqueTokens(
 func (p *Manager) RevokeOpaqueToken(ctx context.Context, c *usecase.Call, application, id string) error {
 	r := c.Begin(rbac.RevokeOpaqueToken)
 	r.Resource = application
-	return p.base.ChangeAs(ctx, c, &r, rbac.RevokeOpaqueToken, func(user *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.RevokeOpaqueToken, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.RevokeOpaqueToken, application)
 		if err != nil {
 			return nil, err

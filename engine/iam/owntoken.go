@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -18,10 +18,10 @@ const minRenewal = time.Second
 
 // OwnToken describes a token to the application that holds it.
 type OwnToken struct {
-	Application *directory.Application
+	Application *entity.Application
 	// Token is the stored record. For a JWT, which is not stored, it has only the ID of the signing key or binding and
 	// the times.
-	Token *directory.OpaqueToken
+	Token *entity.OpaqueToken
 	// ExpiresAt is the earliest expiry of the token and its ancestors.
 	ExpiresAt int64
 	// Remaining is the time until ExpiresAt, rounded up to whole seconds, or 0 if the token does not expire.
@@ -30,7 +30,7 @@ type OwnToken struct {
 	tenant usecase.TenantView // a state that has all of the token's ancestors
 }
 
-func ownToken(tenant usecase.TenantView, app *directory.Application, t *directory.OpaqueToken, now time.Time) OwnToken {
+func ownToken(tenant usecase.TenantView, app *entity.Application, t *entity.OpaqueToken, now time.Time) OwnToken {
 	own := OwnToken{Application: app, Token: t, ExpiresAt: t.EffectiveExpiry(tenant), tenant: tenant}
 	if t.Expires() {
 		own.Remaining = time.Duration(max(1, (own.ExpiresAt-now.UnixMilli()+999)/1000)) * time.Second
@@ -76,19 +76,19 @@ func (p *Manager) resolveToken(s *rbac.Subject, ref TokenRef) (OwnToken, error) 
 	view := p.store.View()
 	tenant := view.Tenant(s.Tenant)
 	app, err := usecase.CurrentApplication(view, tenant, s)
-	var t *directory.OpaqueToken
+	var t *entity.OpaqueToken
 	switch {
 	case err != nil:
 		return OwnToken{}, err
 	case ref.selectsCaller(s):
-		t = &directory.OpaqueToken{ID: s.Credential, CreatedAt: s.IssuedAt * 1000, ExpiresAt: s.Expires.UnixMilli()}
+		t = &entity.OpaqueToken{ID: s.Credential, CreatedAt: s.IssuedAt * 1000, ExpiresAt: s.Expires.UnixMilli()}
 		if s.Opaque {
 			t = view.OpaqueToken(s.Token)
 		}
 		return ownToken(tenant, app, t, p.now()), nil
 	case ref.Hash != nil:
 		t = view.OpaqueToken(*ref.Hash)
-	case usecase.CheckText("accessor", ref.ID, directory.TokenNameMax) == nil:
+	case usecase.CheckText("accessor", ref.ID, entity.TokenNameMax) == nil:
 		t = tenant.OpaqueToken(app.ID, ref.ID)
 	}
 	switch {
@@ -132,7 +132,7 @@ func (p *Manager) RenewOwnToken(
 	case err != nil:
 	case t.TTL == 0:
 		err = fault.New(fault.Malformed, "engine.token", "lease is not renewable: the token has no TTL to extend")
-	case t.Root(own.tenant).Kind == directory.TokenCertificate && (certified == nil || certified.ID != t.Application):
+	case t.Root(own.tenant).Kind == entity.TokenCertificate && (certified == nil || certified.ID != t.Application):
 		err = fault.New(fault.Forbidden, "engine.token", "permission denied: the token is from a certificate login; "+
 			"present the client certificate to renew it")
 	}
@@ -183,7 +183,7 @@ func (p *Manager) RevokeOwnToken(ctx context.Context, c *usecase.Call, ref Token
 			"cannot revoke itself; ask an administrator to remove the binding or replace the certificate"))
 	default:
 		r.Resource = s.ID
-		return p.base.CommitRecorded(ctx, c, &r, command.RevokeAccess{At: p.now().UnixMilli(), Token: directory.RevokedToken{
+		return p.base.CommitRecorded(ctx, c, &r, command.RevokeAccess{At: p.now().UnixMilli(), Token: entity.RevokedToken{
 			Token: s.Token, Tenant: s.Tenant, Application: s.ID, ExpiresAt: own.Token.ExpiresAt,
 		}})
 	}

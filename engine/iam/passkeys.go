@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -50,23 +50,23 @@ func (p *Manager) sessionPasskey(session [32]byte) string {
 }
 
 // Passkeys lists the calling user's passkeys, newest first.
-func (p *Manager) Passkeys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Passkey], error) {
+func (p *Manager) Passkeys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Passkey], error) {
 	r := c.Begin(rbac.ListPasskeys)
 	u, err := p.callingUser(c, rbac.ListPasskeys)
 	if err := p.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
-	list := make([]*directory.Passkey, len(u.Passkeys))
+	list := make([]*entity.Passkey, len(u.Passkeys))
 	for i := range u.Passkeys {
 		list[i] = &u.Passkeys[i]
 	}
 	return usecase.SortedList(list, part.After,
-		func(k *directory.Passkey) string { return newestFirstCursor(k.CreatedAt, k.ID) }), nil
+		func(k *entity.Passkey) string { return newestFirstCursor(k.CreatedAt, k.ID) }), nil
 }
 
 // PasskeyOwner holds the user and the allowed algorithms for a passkey registration.
 type PasskeyOwner struct {
-	User       *directory.User
+	User       *entity.User
 	Algorithms []algs.Name
 }
 
@@ -87,7 +87,7 @@ func (p *Manager) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte
 	return PasskeyOwner{User: u, Algorithms: slices.DeleteFunc(slices.Clone(passkeyAlgorithms), func(a algs.Name) bool { return !p.allowsPasskey(a) })}, nil
 }
 
-func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *directory.User, pass []byte) error {
+func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *entity.User, pass []byte) error {
 	if err := p.requirePasskeySupport(); err != nil {
 		return err
 	}
@@ -98,8 +98,8 @@ func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *direc
 		return usecase.ErrNotAuthenticated
 	case p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s) == usecase.PasskeyPresentNeeded:
 		return usecase.ErrPasskeyNotPresented
-	case len(u.Passkeys) >= directory.PasskeysMax:
-		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you already have the maximum of %d passkeys; remove one first", directory.PasskeysMax))
+	case len(u.Passkeys) >= entity.PasskeysMax:
+		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you already have the maximum of %d passkeys; remove one first", entity.PasskeysMax))
 	}
 	// A session from a device login never counts as a recent login. Otherwise an attacker could turn an old session
 	// into a recent one by approving a device login with it.
@@ -126,13 +126,13 @@ func (p *Manager) allowsPasskey(a algs.Name) bool {
 // AddPasskey completes a registration started by BeginPasskey. Once the caller is authorized, it calls verify to check
 // the authenticator's response, and then fills in the passkey's ID, name, relying party and creation time.
 func (p *Manager) AddPasskey(
-	ctx context.Context, c *usecase.Call, name string, verify func() (directory.Passkey, error),
-) (*directory.Passkey, error) {
+	ctx context.Context, c *usecase.Call, name string, verify func() (entity.Passkey, error),
+) (*entity.Passkey, error) {
 	id, name := "passkey_"+usecase.RandomID(), norm.NFC.String(name)
 	r := c.Begin(rbac.AddPasskey)
 	r.Resource = id
-	var k directory.Passkey
-	err := p.base.ChangeAs(ctx, c, &r, rbac.AddPasskey, func(u *directory.User) (command.Command, error) {
+	var k entity.Passkey
+	err := p.base.ChangeAs(ctx, c, &r, rbac.AddPasskey, func(u *entity.User) (command.Command, error) {
 		if err := p.requirePasskeySupport(); err != nil {
 			return nil, err
 		}
@@ -145,7 +145,7 @@ func (p *Manager) AddPasskey(
 		}
 		k.ID, k.Name, k.RelyingParty, k.CreatedAt = id, name, p.base.RelyingParty(), p.now().UnixMilli()
 		switch {
-		case !validName(k.Name, directory.PasskeyNameMax):
+		case !validName(k.Name, entity.PasskeyNameMax):
 			return nil, fault.BadField("name", "must be 1 to 64 bytes, without control characters or surrounding "+
 				"spaces")
 		case !p.allowsPasskey(k.Algorithm):
@@ -174,7 +174,7 @@ func (p *Manager) AddPasskey(
 func (p *Manager) RemovePasskey(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.RemovePasskey)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rbac.RemovePasskey, func(u *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.RemovePasskey, func(u *entity.User) (command.Command, error) {
 		if u == nil || u.Passkey(id) == nil {
 			return nil, fault.New(fault.NotFound, "engine.passkey", "passkey not found")
 		}
@@ -185,7 +185,7 @@ func (p *Manager) RemovePasskey(ctx context.Context, c *usecase.Call, id string)
 // RemovePasskeys removes all passkeys of another user, for example after a device is lost, and revokes the sessions
 // created with them.
 func (p *Manager) RemovePasskeys(ctx context.Context, c *usecase.Call, id string) error {
-	_, err := p.changeUser(ctx, c, rbac.RemovePasskeys, id, func(actor, u *directory.User) (command.Command, error) {
+	_, err := p.changeUser(ctx, c, rbac.RemovePasskeys, id, func(actor, u *entity.User) (command.Command, error) {
 		if err := denySelf(actor, u, "you cannot remove all of your own passkeys at once; remove them individually"); err != nil {
 			return nil, err
 		}
@@ -207,12 +207,12 @@ type PasskeyProof struct {
 	// Synced is the response's backup eligibility flag. It is authentic only if Verify succeeds.
 	Synced bool
 	// Verify checks the response against the stored passkey and returns the authenticator's signature counter.
-	Verify func(*directory.Passkey) (counter uint32, err error)
+	Verify func(*entity.Passkey) (counter uint32, err error)
 }
 
 // BeginPasskeyLogin starts a passkey login. It requires no credential. If a logged-in user is presenting a passkey as
 // an additional authentication step, it returns that user. Otherwise it returns nil.
-func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*directory.User, error) {
+func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*entity.User, error) {
 	r := c.Begin(rbac.BeginPasskeyLogin)
 	if err := p.base.ChargeAnonymous(c); err != nil { // the endpoint is unauthenticated, so no other limit applies
 		return nil, p.base.FinishCoalesced(c, &r, err)
@@ -221,7 +221,7 @@ func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*dire
 	if err == nil {
 		err = p.requirePasskeySupport()
 	}
-	var u *directory.User
+	var u *entity.User
 	if err == nil && c.Subject != nil {
 		if u, err = p.callingUser(c, rbac.WhoAmI); err == nil && !u.HasPasskeyFor(p.base.RelyingParty()) {
 			err = fault.New(fault.Conflict, "engine.passkey", "you have no passkey for this hostname; add one first")
@@ -265,8 +265,8 @@ func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 		err := p.base.Commit(ctx, c, command.UsePasskey{
 			Tenant: u.Tenant, User: u.ID, Passkey: k.ID, Counter: counter,
 			Synced:  in.Synced && !k.Synced && p.store.View().Cluster().Since4(),
-			Answer:  directory.PasskeyAssertion{Challenge: in.Challenge, At: now},
-			Session: directory.Session{Hash: session, CreatedAt: now, ExpiresAt: ends, Provider: providerPasskey, Source: c.Source},
+			Answer:  entity.PasskeyAssertion{Challenge: in.Challenge, At: now},
+			Session: entity.Session{Hash: session, CreatedAt: now, ExpiresAt: ends, Provider: providerPasskey, Source: c.Source},
 		})
 		switch kind := fault.Of(err); {
 		case kind == fault.Unauthenticated:
@@ -292,7 +292,7 @@ func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 // passkeySessionExpiry returns when a session created with a passkey expires. A federated user must first log in
 // through their identity provider, and the passkey session expires no later than the session from that login. A user
 // who is removed at the provider therefore cannot keep access with a passkey.
-func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64, error) {
+func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *entity.User) (int64, error) {
 	ends := p.now().Add(usecase.SessionLifetime).UnixMilli()
 	if u.Issuer == "" {
 		return ends, nil
@@ -308,7 +308,7 @@ func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int6
 
 // checkPasskey verifies a proof and returns its passkey and signature counter. Every verification failure returns the
 // same error.
-func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.Passkey, uint32, error) {
+func (p *Manager) checkPasskey(u *entity.User, in *PasskeyProof) (*entity.Passkey, uint32, error) {
 	if err := p.requirePasskeySupport(); err != nil {
 		return nil, 0, err
 	}
@@ -331,8 +331,8 @@ func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.
 	case k.Cloned(counter):
 		return nil, 0, signInDenied(causeCounter)
 	}
-	if t := p.store.View().Tenant(u.Tenant).Record(); t == nil || t.Status != directory.Enabled ||
-		u.Status != directory.Enabled {
+	if t := p.store.View().Tenant(u.Tenant).Record(); t == nil || t.Status != entity.Enabled ||
+		u.Status != entity.Enabled {
 		return nil, 0, signInDenied(causeDisabled)
 	}
 	return k, counter, nil

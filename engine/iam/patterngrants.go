@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var errPatternsNeedAdmin = fault.New(fault.Forbidden, "engine.application",
@@ -23,7 +23,7 @@ var errGrantsChanged = fault.New(fault.Conflict, "engine.application",
 // checkPatternGrants checks that the user may replace an application's prefix grants and secret grants (the "before"
 // argument) with new ones. A prefix can cover contexts that are not self-service, so a developer can change nothing. A
 // nil user stands for the appliance itself.
-func (p *Manager) checkPatternGrants(s *rbac.Subject, user *directory.User, next, before directory.PatternGrants) error {
+func (p *Manager) checkPatternGrants(s *rbac.Subject, user *entity.User, next, before entity.PatternGrants) error {
 	switch {
 	case next.Equal(before):
 		return nil
@@ -46,7 +46,7 @@ func (p *Manager) checkPatternGrants(s *rbac.Subject, user *directory.User, next
 }
 
 // CheckKMIPGrants returns an error for the first grant that covers only part of a KMIP store.
-func CheckKMIPGrants(grants []directory.SecretGrant, isKMIPStore func(name string) bool) error {
+func CheckKMIPGrants(grants []entity.SecretGrant, isKMIPStore func(name string) bool) error {
 	for i, g := range grants {
 		if g.Path != "*" && isKMIPStore(g.Store) {
 			return fault.BadField(fmt.Sprintf("secret_grants[%d].path", i),
@@ -57,17 +57,17 @@ func CheckKMIPGrants(grants []directory.SecretGrant, isKMIPStore func(name strin
 }
 
 // CheckPrefixGrants returns an error for the first invalid prefix grant.
-func CheckPrefixGrants(grants []directory.PrefixGrant) error {
-	if len(grants) > directory.MaxPatternGrants {
-		return fault.BadField("prefix_grants", fmt.Sprintf("must have at most %d entries", directory.MaxPatternGrants))
+func CheckPrefixGrants(grants []entity.PrefixGrant) error {
+	if len(grants) > entity.MaxPatternGrants {
+		return fault.BadField("prefix_grants", fmt.Sprintf("must have at most %d entries", entity.MaxPatternGrants))
 	}
 	for i, g := range grants {
 		place := fmt.Sprintf("prefix_grants[%d]", i)
 		switch {
-		case g.Prefix != "" && !directory.ValidContextName(g.Prefix):
+		case g.Prefix != "" && !entity.ValidContextName(g.Prefix):
 			return fault.BadField(place+".pattern", "must be the start of a context name followed by one asterisk, such "+
 				"as shop-*, or an asterisk alone")
-		case slices.ContainsFunc(grants[:i], func(o directory.PrefixGrant) bool { return o.Prefix == g.Prefix }):
+		case slices.ContainsFunc(grants[:i], func(o entity.PrefixGrant) bool { return o.Prefix == g.Prefix }):
 			return fault.BadField(place+".pattern", "is granted twice; merge the two entries")
 		case !g.Encrypt && !g.Decrypt && !g.Manage:
 			return fault.BadField(place, "must allow at least one of encrypt, decrypt and manage")
@@ -87,9 +87,9 @@ func CheckPrefixGrants(grants []directory.PrefixGrant) error {
 const maxSecretPattern = 240
 
 // CheckSecretGrants returns an error for the first invalid secret grant. It does not check that the stores exist.
-func CheckSecretGrants(grants []directory.SecretGrant) error {
-	if len(grants) > directory.MaxPatternGrants {
-		return fault.BadField("secret_grants", fmt.Sprintf("must have at most %d entries", directory.MaxPatternGrants))
+func CheckSecretGrants(grants []entity.SecretGrant) error {
+	if len(grants) > entity.MaxPatternGrants {
+		return fault.BadField("secret_grants", fmt.Sprintf("must have at most %d entries", entity.MaxPatternGrants))
 	}
 	for i, g := range grants {
 		place := fmt.Sprintf("secret_grants[%d]", i)
@@ -98,7 +98,7 @@ func CheckSecretGrants(grants []directory.SecretGrant) error {
 		if prefix, ok := strings.CutSuffix(path, "*"); ok {
 			path = prefix + "x"
 		}
-		storeErr, pathErr := directory.CheckSecretStoreName(g.Store), directory.CheckSecretPath(g.Store, path)
+		storeErr, pathErr := entity.CheckSecretStoreName(g.Store), entity.CheckSecretPath(g.Store, path)
 		switch {
 		case storeErr != nil:
 			return fault.BadField(place+".store", storeErr.Error())
@@ -111,7 +111,7 @@ func CheckSecretGrants(grants []directory.SecretGrant) error {
 			return fault.BadField(place+".path", pathErr.Error())
 		case strings.Contains(path, "*"):
 			return fault.BadField(place+".path", "may contain an asterisk only at the end")
-		case slices.ContainsFunc(grants[:i], func(o directory.SecretGrant) bool { return o.Store == g.Store && o.Path == g.Path }):
+		case slices.ContainsFunc(grants[:i], func(o entity.SecretGrant) bool { return o.Store == g.Store && o.Path == g.Path }):
 			return fault.BadField(place+".path", "is granted twice; merge the two entries")
 		case !g.Read && !g.Write:
 			return fault.BadField(place, "must allow read, write or both")
@@ -122,9 +122,9 @@ func CheckSecretGrants(grants []directory.SecretGrant) error {
 
 // UsableContexts returns the sorted names of the contexts in which an application may encrypt or decrypt. It does not
 // check the caller's permissions.
-func (p *Manager) UsableContexts(app *directory.Application) []string {
+func (p *Manager) UsableContexts(app *entity.Application) []string {
 	names := []string{}
-	for _, name := range app.GrantedContexts(p.store.View().Tenant(app.Tenant).ContextsGrantedTo(app, directory.Span{})) {
+	for _, name := range app.GrantedContexts(p.store.View().Tenant(app.Tenant).ContextsGrantedTo(app, entity.Span{})) {
 		if g, _ := app.EffectiveGrant(name); g.Encrypt || g.Decrypt {
 			names = append(names, name)
 		}

@@ -6,12 +6,12 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // PolicyIdentity returns the policy variables that describe an application, which may be nil.
-func PolicyIdentity(app *directory.Application) rules.Identity {
+func PolicyIdentity(app *entity.Application) rules.Identity {
 	identity := rules.Identity{Type: rbac.KindApplication.String()}
 	if app != nil {
 		identity.ID, identity.Name, identity.Team, identity.Environment = app.ID, app.Name, app.Team, app.Environment
@@ -21,7 +21,7 @@ func PolicyIdentity(app *directory.Application) rules.Identity {
 
 // checkPolicyInputs keeps a user who is not an administrator from changing what a policy reads about an application with
 // an administrator's grant. Every policy counts, because an administrator may enable it or widen its scope later.
-func checkPolicyInputs(tenant usecase.TenantView, user *directory.User, app, next *directory.Application) error {
+func checkPolicyInputs(tenant usecase.TenantView, user *entity.User, app, next *entity.Application) error {
 	before, after := PolicyIdentity(app), PolicyIdentity(next)
 	if before == after || !hasAdministratorGrant(tenant, user, next) {
 		return nil
@@ -37,8 +37,8 @@ func checkPolicyInputs(tenant usecase.TenantView, user *directory.User, app, nex
 
 // hasAdministratorGrant reports whether an application has a grant that the user could not issue. Without one, the user
 // could create an application with the same grants and any attributes.
-func hasAdministratorGrant(tenant usecase.TenantView, user *directory.User, app *directory.Application) bool {
-	return !app.PatternGrants().Empty() || slices.ContainsFunc(app.Grants, func(g directory.Grant) bool {
-		return checkGrantChange(user, tenant.Context(g.Context), directory.Grant{}, g) != nil
+func hasAdministratorGrant(tenant usecase.TenantView, user *entity.User, app *entity.Application) bool {
+	return !app.PatternGrants().Empty() || slices.ContainsFunc(app.Grants, func(g entity.Grant) bool {
+		return checkGrantChange(user, tenant.Context(g.Context), entity.Grant{}, g) != nil
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -18,7 +18,7 @@ import (
 const recoveryLifetime = 24 * time.Hour
 
 // RecoveryRoles are the roles that RecoverAccess can assign.
-var RecoveryRoles = []directory.Role{directory.Operator, directory.Owner}
+var RecoveryRoles = []entity.Role{entity.Operator, entity.Owner}
 
 // RecoverAccess invites a new operator or tenant owner when no existing user can send such an invitation. The request
 // comes from a command run on a node's host, so it is authorized as the appliance itself. The state machine marks the
@@ -27,23 +27,23 @@ var RecoveryRoles = []directory.Role{directory.Operator, directory.Owner}
 // Marking the user requires cluster protocol version 3. If the cluster is still on an older version, RecoverAccess
 // finalizes version 3 itself, because no operator is available to do so.
 func (p *Manager) RecoverAccess(
-	ctx context.Context, c *usecase.Call, tenant string, roles []directory.Role, hash [32]byte,
-) (*directory.Invitation, error) {
+	ctx context.Context, c *usecase.Call, tenant string, roles []entity.Role, hash [32]byte,
+) (*entity.Invitation, error) {
 	now := p.now()
-	i := &directory.Invitation{
+	i := &entity.Invitation{
 		ID: "invitation_" + usecase.RandomID(), Hash: hash, Roles: roles, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(recoveryLifetime).UnixMilli(),
 	}
 	r := c.Begin(rbac.RecoverAccess)
 	r.Resource = i.ID
-	err := p.base.ChangeAll(ctx, c, &r, rbac.RecoverAccess, func(*directory.User) ([]command.Command, error) {
-		if !directory.ValidRoles(roles) || slices.ContainsFunc(roles, func(r directory.Role) bool { return !slices.Contains(RecoveryRoles, r) }) {
+	err := p.base.ChangeAll(ctx, c, &r, rbac.RecoverAccess, func(*entity.User) ([]command.Command, error) {
+		if !entity.ValidRoles(roles) || slices.ContainsFunc(roles, func(r entity.Role) bool { return !slices.Contains(RecoveryRoles, r) }) {
 			return nil, fault.BadField("role", "must be operator, owner, or both")
 		}
 		t, view := p.findTenant(tenant), p.store.View()
 		switch {
 		case t == nil:
 			return nil, errNoTenant
-		case t.Status != directory.Enabled:
+		case t.Status != entity.Enabled:
 			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant is disabled, so its users cannot "+
 				"log in; recover an operator account in another tenant, then use that account to enable this tenant")
 		case view.Tenant(t.ID).FirstUserID() == "":
@@ -73,7 +73,7 @@ func (p *Manager) RecoverAccess(
 // membersBeforeVersion3 returns the names of active members that do not support cluster protocol version 3.
 func membersBeforeVersion3(view usecase.View) (names []string) {
 	for _, m := range view.Members() {
-		if m.Status == directory.MemberActive && m.CommandVersion < 3 {
+		if m.Status == entity.MemberActive && m.CommandVersion < 3 {
 			names = append(names, cmp.Or(m.Name, m.ID))
 		}
 	}

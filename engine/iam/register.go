@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -34,7 +34,7 @@ type RegisterSpec struct {
 // Registration is the result of RegisterApplication. If the application already existed, its grants are not changed,
 // and Missing lists the requested contexts for which it has no grant.
 type Registration struct {
-	Application *directory.Application
+	Application *entity.Application
 	New         bool
 	Missing     []string
 }
@@ -65,7 +65,7 @@ func (p *Manager) RegisterApplication(ctx context.Context, c *usecase.Call, spec
 }
 
 // checkRegistration fills in defaults and validates the request.
-func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) error {
+func (p *Manager) checkRegistration(user *entity.User, spec *RegisterSpec) error {
 	if retry, ok := p.registrations.Allow(user.ID, registrationRate, 1, p.now()); !ok {
 		denial := fault.New(fault.RateLimited, "engine.register", "registration is limited to 10 requests per "+
 			"minute per user; retry later")
@@ -83,7 +83,7 @@ func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) er
 		spec.Contexts = []string{"default"}
 	}
 	for _, name := range spec.Contexts {
-		if !directory.ValidContextName(name) {
+		if !entity.ValidContextName(name) {
 			return fault.BadField("contexts", "must contain only valid context names")
 		}
 	}
@@ -96,8 +96,8 @@ func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) er
 		field, text string
 		maxValue    int
 	}{
-		{"app_name", spec.Name, directory.ApplicationNameMax}, {"team", spec.Team, directory.TeamMax},
-		{"environment", spec.Environment, directory.EnvironmentMax}, {"description", spec.Description, ApplicationDescriptionMax},
+		{"app_name", spec.Name, entity.ApplicationNameMax}, {"team", spec.Team, entity.TeamMax},
+		{"environment", spec.Environment, entity.EnvironmentMax}, {"description", spec.Description, ApplicationDescriptionMax},
 	} {
 		if err := usecase.CheckText(t.field, t.text, t.maxValue); err != nil {
 			return err
@@ -106,7 +106,7 @@ func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) er
 	return spec.ClientKey.check()
 }
 
-func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *directory.Application {
+func (p *Manager) findRegistered(user *entity.User, spec *RegisterSpec) *entity.Application {
 	tenant := p.store.View().Tenant(user.Tenant)
 	if app := tenant.ApplicationOf(user.ID, spec.Name, spec.Environment); app != nil {
 		return app
@@ -116,7 +116,7 @@ func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *dire
 
 // registerExisting adds the requested client key to an existing application, without changing its grants.
 func (p *Manager) registerExisting(
-	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, app *directory.Application,
+	ctx context.Context, c *usecase.Call, r *audit.Record, user *entity.User, app *entity.Application,
 	spec *RegisterSpec,
 ) (Registration, error) {
 	r.Resource = app.ID
@@ -157,7 +157,7 @@ func (p *Manager) registerExisting(
 }
 
 func (p *Manager) registerNew(
-	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, spec *RegisterSpec,
+	ctx context.Context, c *usecase.Call, r *audit.Record, user *entity.User, spec *RegisterSpec,
 ) (Registration, error) {
 	app, cmd, err := p.buildRegistration(ctx, c, r, user, spec)
 	if err != nil {
@@ -209,7 +209,7 @@ func (p *Manager) ServerURLs(service string) (urls []string) {
 // apiAddresses returns the API addresses of either the standbys or the other active members.
 func (p *Manager) apiAddresses(standbys bool) (list []string) {
 	for _, m := range p.store.View().Members() {
-		if address := m.APIAddress(); m.Status == directory.MemberActive && m.Standby == standbys && address != "" {
+		if address := m.APIAddress(); m.Status == entity.MemberActive && m.Standby == standbys && address != "" {
 			list = append(list, address)
 		}
 	}
@@ -218,9 +218,9 @@ func (p *Manager) apiAddresses(standbys bool) (list []string) {
 
 // buildRegistration returns a new application and the command that creates it.
 func (p *Manager) buildRegistration(
-	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, spec *RegisterSpec,
-) (*directory.Application, command.Command, error) {
-	if directory.LooksLikeID(spec.Name) {
+	ctx context.Context, c *usecase.Call, r *audit.Record, user *entity.User, spec *RegisterSpec,
+) (*entity.Application, command.Command, error) {
+	if entity.LooksLikeID(spec.Name) {
 		return nil, nil, usecase.ErrNameIsID
 	}
 	if err := p.checkNoPredecessor(user, spec); err != nil {
@@ -228,7 +228,7 @@ func (p *Manager) buildRegistration(
 	}
 	of := ApplicationSpec{Name: spec.Name, Team: spec.Team, Environment: spec.Environment, Description: spec.Description}
 	for _, name := range spec.Contexts {
-		of.Grants = append(of.Grants, directory.Grant{Context: name, Encrypt: true, Decrypt: true})
+		of.Grants = append(of.Grants, entity.Grant{Context: name, Encrypt: true, Decrypt: true})
 	}
 	if err := p.prepareGrants(ctx, c, user, of.Grants, nil); err != nil {
 		return nil, nil, err

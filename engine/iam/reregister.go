@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -17,12 +17,12 @@ import (
 
 // checkNotRevoked returns an error if an application is disabled, or has had no new client key or refresh token since
 // its tokens were revoked. An explicit registration skips the second check.
-func (p *Manager) checkNotRevoked(app *directory.Application, explicit bool) error {
-	if app.Status != directory.Enabled {
+func (p *Manager) checkNotRevoked(app *entity.Application, explicit bool) error {
+	if app.Status != entity.Enabled {
 		return fault.New(fault.Conflict, "engine.register", "the application exists but is disabled; ask an "+
 			"administrator to run 'cryptoserve app enable "+app.ID+"'")
 	}
-	live := func(f *directory.RefreshFamily) bool { return !f.Revoked }
+	live := func(f *entity.RefreshFamily) bool { return !f.Revoked }
 	if app.WasRevoked() && !explicit && len(app.ClientKeys) == 0 &&
 		!slices.ContainsFunc(p.store.View().Tenant(app.Tenant).RefreshFamilies(app.ID), live) {
 		return fault.New(fault.Conflict, "engine.register", "the application's credentials were revoked; to restore "+
@@ -33,7 +33,7 @@ func (p *Manager) checkNotRevoked(app *directory.Application, explicit bool) err
 
 // checkNoPredecessor returns an error if an automatic registration would replace a revoked or deleted application. It
 // must precede the check of the grants, because the SDKs respond to a denial by creating the application without any.
-func (p *Manager) checkNoPredecessor(user *directory.User, spec *RegisterSpec) error {
+func (p *Manager) checkNoPredecessor(user *entity.User, spec *RegisterSpec) error {
 	if spec.Explicit {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (p *Manager) checkNoPredecessor(user *directory.User, spec *RegisterSpec) e
 }
 
 // createCommand returns the CLI command that creates an application with the contexts that the user may grant.
-func createCommand(tenant usecase.TenantView, user *directory.User, spec *RegisterSpec) string {
+func createCommand(tenant usecase.TenantView, user *entity.User, spec *RegisterSpec) string {
 	words := []string{
 		"cryptoserve app create", shellArgument(spec.Name, "NAME"), "--team", shellArgument(spec.Team, "TEAM"),
 		"--environment", shellArgument(spec.Environment, "ENVIRONMENT"),

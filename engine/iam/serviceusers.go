@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -23,7 +23,7 @@ var errNotService = fault.New(fault.Conflict, "engine.credential", "only service
 	"with 'cryptoserve user create NAME --service'")
 
 // createServiceUser returns the command that adds u as a service user.
-func createServiceUser(actor, u *directory.User, password []byte) (command.Command, error) {
+func createServiceUser(actor, u *entity.User, password []byte) (command.Command, error) {
 	switch {
 	case actor == nil:
 		return nil, usecase.ErrForbidden
@@ -45,11 +45,11 @@ type CredentialSpec struct {
 // allowed to assign all of the user's roles.
 func (p *Manager) IssueCredential(
 	ctx context.Context, c *usecase.Call, id string, spec CredentialSpec,
-) (*directory.Session, error) {
-	var s directory.Session
+) (*entity.Session, error) {
+	var s entity.Session
 	r := c.Begin(rbac.IssueCredential)
 	r.Resource = id + " " + SessionID(spec.Hash)
-	err := p.base.ChangeAs(ctx, c, &r, rbac.IssueCredential, func(actor *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rbac.IssueCredential, func(actor *entity.User) (command.Command, error) {
 		u, err := p.managedServiceUser(c, actor, id)
 		if err != nil {
 			return nil, err
@@ -59,13 +59,13 @@ func (p *Manager) IssueCredential(
 			return nil, err
 		}
 		switch {
-		case spec.Label != "" && !validName(spec.Label, directory.CredentialLabelMax):
+		case spec.Label != "" && !validName(spec.Label, entity.CredentialLabelMax):
 			return nil, fault.BadField("label", "must be at most 64 bytes, without control characters or surrounding spaces")
 		case spec.Seconds < 0 || spec.Seconds > int(maxCredentialLifetime/time.Second):
 			return nil, fault.BadField("lifetime_seconds", "must be between 1 second and 3650 days")
 		}
-		s = directory.Session{
-			Hash: spec.Hash, User: u.ID, Tenant: u.Tenant, CreatedAt: p.now().UnixMilli(), ExpiresAt: directory.NoExpiry,
+		s = entity.Session{
+			Hash: spec.Hash, User: u.ID, Tenant: u.Tenant, CreatedAt: p.now().UnixMilli(), ExpiresAt: entity.NoExpiry,
 			Provider: providerService, Source: c.Source, IssuedBy: actor.ID, Label: spec.Label,
 		}
 		if spec.Seconds > 0 {
@@ -80,7 +80,7 @@ func (p *Manager) IssueCredential(
 }
 
 // managedServiceUser returns a service user of the caller's tenant whose roles the actor may assign.
-func (p *Manager) managedServiceUser(c *usecase.Call, actor *directory.User, id string) (*directory.User, error) {
+func (p *Manager) managedServiceUser(c *usecase.Call, actor *entity.User, id string) (*entity.User, error) {
 	u, err := p.userByID(c, id)
 	if err != nil {
 		return nil, err
@@ -92,17 +92,17 @@ func (p *Manager) managedServiceUser(c *usecase.Call, actor *directory.User, id 
 }
 
 // Credentials lists a user's unexpired service credentials, oldest first. A person has none.
-func (p *Manager) Credentials(_ context.Context, c *usecase.Call, id string) ([]*directory.Session, error) {
-	return usecase.Read(p.base, c, rbac.ListCredentials, id, func() ([]*directory.Session, error) {
+func (p *Manager) Credentials(_ context.Context, c *usecase.Call, id string) ([]*entity.Session, error) {
+	return usecase.Read(p.base, c, rbac.ListCredentials, id, func() ([]*entity.Session, error) {
 		u, err := p.userByID(c, id)
 		if err != nil {
 			return nil, err
 		}
 		now := p.now().UnixMilli()
-		list := slices.DeleteFunc(p.store.View().Tenant(u.Tenant).Sessions(u.ID), func(s *directory.Session) bool {
+		list := slices.DeleteFunc(p.store.View().Tenant(u.Tenant).Sessions(u.ID), func(s *entity.Session) bool {
 			return !s.IsCredential() || sessionExpired(s, now)
 		})
-		slices.SortStableFunc(list, func(a, b *directory.Session) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
+		slices.SortStableFunc(list, func(a, b *entity.Session) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
 		return list, nil
 	})
 }
@@ -111,7 +111,7 @@ func (p *Manager) Credentials(_ context.Context, c *usecase.Call, id string) ([]
 func (p *Manager) RevokeCredential(ctx context.Context, c *usecase.Call, id, credential string) error {
 	r := c.Begin(rbac.RevokeCredential)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rbac.RevokeCredential, func(actor *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.RevokeCredential, func(actor *entity.User) (command.Command, error) {
 		u, err := p.managedServiceUser(c, actor, id)
 		if err != nil {
 			return nil, err

@@ -13,12 +13,12 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // StartSession stores a session for a user in the caller's tenant.
-func (p *Manager) StartSession(ctx context.Context, c *usecase.Call, session directory.Session) error {
+func (p *Manager) StartSession(ctx context.Context, c *usecase.Call, session entity.Session) error {
 	return p.base.ChangeResource(ctx, c, rbac.IssueToken, session.User, func() (command.Command, error) {
 		if session.Tenant != c.Subject.Tenant {
 			return nil, usecase.ErrForbidden
@@ -32,9 +32,9 @@ const maxSessions = 100
 
 // SessionInfo is a session with its user and tenant.
 type SessionInfo struct {
-	Record *directory.Session
-	User   *directory.User
-	Tenant *directory.Tenant
+	Record *entity.Session
+	User   *entity.User
+	Tenant *entity.Tenant
 	Needs  usecase.PasskeyNeed // passkey step required before the session is fully usable
 }
 
@@ -56,14 +56,14 @@ func signInDenied(cause fault.Cause) error {
 // startSession creates a session for a user who has just authenticated. It rechecks the user before returning, because
 // the password, roles or status may have changed concurrently.
 func (p *Manager) startSession(
-	ctx context.Context, c *usecase.Call, r *audit.Record, u *directory.User, provider string, hash [32]byte,
+	ctx context.Context, c *usecase.Call, r *audit.Record, u *entity.User, provider string, hash [32]byte,
 ) (SessionInfo, error) {
 	r.Tenant, r.Subject, r.Kind = u.Tenant, u.ID, rbac.KindUser.String()
 	if err := p.evictSessions(ctx, c, u); err != nil {
 		return SessionInfo{}, err
 	}
 	now := p.now()
-	s := directory.Session{
+	s := entity.Session{
 		Hash: hash, User: u.ID, Tenant: u.Tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(usecase.SessionLifetime).UnixMilli(),
 		Provider: provider, Source: c.Source,
 	}
@@ -79,12 +79,12 @@ func (p *Manager) startSession(
 //
 // It needs no read lease: this node has just applied the log entry that created the session, and therefore all earlier
 // entries.
-func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *directory.User, hash [32]byte) (SessionInfo, error) {
+func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *entity.User, hash [32]byte) (SessionInfo, error) {
 	view := p.store.View()
 	tenant := view.Tenant(before.Tenant)
 	info := SessionInfo{Record: view.Session(hash), User: tenant.User(before.ID), Tenant: tenant.Record()}
-	if info.Record != nil && info.User != nil && info.Tenant != nil && info.Tenant.Status == directory.Enabled &&
-		info.User.Status == directory.Enabled && info.User.Revision == before.Revision && info.User.Password == before.Password {
+	if info.Record != nil && info.User != nil && info.Tenant != nil && info.Tenant.Status == entity.Enabled &&
+		info.User.Status == entity.Enabled && info.User.Revision == before.Revision && info.User.Password == before.Password {
 		info.Needs = p.base.NeedsPasskey(info.Tenant, info.User, info.Record)
 		return info, nil
 	}
@@ -95,12 +95,12 @@ func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *d
 }
 
 // evictSessions revokes a user's least recently used sessions to make room for a new one.
-func (p *Manager) evictSessions(ctx context.Context, c *usecase.Call, u *directory.User) error {
+func (p *Manager) evictSessions(ctx context.Context, c *usecase.Call, u *entity.User) error {
 	list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 	if len(list) < maxSessions {
 		return nil
 	}
-	slices.SortFunc(list, func(a, b *directory.Session) int { return int(min(max(a.LastSeen()-b.LastSeen(), -1), 1)) })
+	slices.SortFunc(list, func(a, b *entity.Session) int { return int(min(max(a.LastSeen()-b.LastSeen(), -1), 1)) })
 	for _, s := range list[:len(list)-maxSessions+1] {
 		if err := p.base.Commit(ctx, c, command.EndSession{Hash: s.Hash}); err != nil {
 			return err
@@ -139,7 +139,7 @@ func (p *Manager) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
 
 // callingUser authorizes an action and returns the calling user. Unlike AuthorizeUser, it fails if the caller is the
 // appliance itself.
-func (p *Manager) callingUser(c *usecase.Call, action rbac.Action) (*directory.User, error) {
+func (p *Manager) callingUser(c *usecase.Call, action rbac.Action) (*entity.User, error) {
 	u, err := p.base.AuthorizeUser(c, action)
 	if err == nil && u == nil {
 		err = usecase.ErrForbidden
@@ -148,10 +148,10 @@ func (p *Manager) callingUser(c *usecase.Call, action rbac.Action) (*directory.U
 }
 
 // Sessions lists the user's own sessions that have not expired, newest first.
-func (p *Manager) Sessions(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Session], error) {
+func (p *Manager) Sessions(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Session], error) {
 	r := c.Begin(rbac.ListSessions)
 	u, err := p.callingUser(c, rbac.ListSessions)
-	var list []*directory.Session
+	var list []*entity.Session
 	if err == nil {
 		list = p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 	}
@@ -159,9 +159,9 @@ func (p *Manager) Sessions(_ context.Context, c *usecase.Call, part usecase.Rang
 		return nil, err
 	}
 	now := p.now().UnixMilli()
-	list = slices.DeleteFunc(list, func(s *directory.Session) bool { return sessionExpired(s, now) })
+	list = slices.DeleteFunc(list, func(s *entity.Session) bool { return sessionExpired(s, now) })
 	return usecase.SortedList(list, part.After,
-		func(s *directory.Session) string { return newestFirstCursor(s.CreatedAt, SessionID(s.Hash)) }), nil
+		func(s *entity.Session) string { return newestFirstCursor(s.CreatedAt, SessionID(s.Hash)) }), nil
 }
 
 // newestFirstCursor returns a cursor that sorts newer records first.
@@ -170,7 +170,7 @@ func newestFirstCursor(createdAt int64, id string) string {
 }
 
 // sessionExpired reports whether a session has reached its lifetime or idle limit.
-func sessionExpired(s *directory.Session, now int64) bool {
+func sessionExpired(s *entity.Session, now int64) bool {
 	return s.ExpiresAt <= now || !s.IsCredential() && s.LastSeen()+usecase.SessionIdle.Milliseconds() <= now
 }
 
@@ -178,9 +178,9 @@ func sessionExpired(s *directory.Session, now int64) bool {
 func (p *Manager) EndSession(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.EndSession)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rbac.EndSession, func(u *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.EndSession, func(u *entity.User) (command.Command, error) {
 		list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
-		i := slices.IndexFunc(list, func(s *directory.Session) bool { return SessionID(s.Hash) == id })
+		i := slices.IndexFunc(list, func(s *entity.Session) bool { return SessionID(s.Hash) == id })
 		if i < 0 {
 			return nil, fault.New(fault.NotFound, "engine.session", "session not found")
 		}
@@ -191,7 +191,7 @@ func (p *Manager) EndSession(ctx context.Context, c *usecase.Call, id string) er
 // Logout revokes the calling session.
 func (p *Manager) Logout(ctx context.Context, c *usecase.Call) error {
 	r := c.Begin(rbac.Logout)
-	return p.base.ChangeAs(ctx, c, &r, rbac.Logout, func(*directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.Logout, func(*entity.User) (command.Command, error) {
 		return command.EndSession{Hash: c.Subject.Session}, nil
 	})
 }
@@ -208,11 +208,11 @@ const (
 var touchRetry = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 
 // touch records the use of a session in the background. Errors are only logged.
-func (p *Manager) touch(s *directory.Session) {
+func (p *Manager) touch(s *entity.Session) {
 	now := p.now()
 	// If the recorded time of last use is in the future, the session would not time out when idle, so overwrite that
 	// time now.
-	wrong := directory.FutureDated(s.SeenAt, now.UnixMilli()) && p.store.View().Cluster().Since4()
+	wrong := entity.FutureDated(s.SeenAt, now.UnixMilli()) && p.store.View().Cluster().Since4()
 	firstUse := s.IsCredential() && s.SeenAt == 0 // shows an administrator that a new credential has been deployed
 	if now.UnixMilli()-s.LastSeen() < touchInterval.Milliseconds() && !wrong && !firstUse {
 		return

@@ -7,13 +7,13 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // Settings returns the settings of the subject's tenant.
-func (p *Manager) Settings(_ context.Context, c *usecase.Call) (*directory.Settings, error) {
-	return usecase.Read(p.base, c, rbac.ReadSettings, "", func() (*directory.Settings, error) {
+func (p *Manager) Settings(_ context.Context, c *usecase.Call) (*entity.Settings, error) {
+	return usecase.Read(p.base, c, rbac.ReadSettings, "", func() (*entity.Settings, error) {
 		return p.store.View().Tenant(c.Subject.Tenant).Record().EffectiveSettings(), nil
 	})
 }
@@ -29,16 +29,16 @@ const OmittedTransitFormat OmittedSetting = 1
 // s.PasskeyRoles is nil, as it is from older clients, the current value is kept. If the update requires approval,
 // ChangeSettings changes nothing and returns the approval request.
 func (p *Manager) ChangeSettings(
-	ctx context.Context, c *usecase.Call, s directory.Settings, reason string, omitted ...OmittedSetting,
-) (*directory.Approval, error) {
+	ctx context.Context, c *usecase.Call, s entity.Settings, reason string, omitted ...OmittedSetting,
+) (*entity.Approval, error) {
 	r := c.Begin(rbac.ChangeSettings)
 	r.Resource = c.Tenant()
-	about := usecase.Approvable{Action: directory.ActionChangeSettings, Tenant: c.Tenant(), Resource: c.Tenant(), Reason: reason}
-	return p.base.ChangeWithApproval(ctx, c, &r, rbac.ChangeSettings, about, func(u *directory.User) (command.Command, error) {
+	about := usecase.Approvable{Action: entity.ActionChangeSettings, Tenant: c.Tenant(), Resource: c.Tenant(), Reason: reason}
+	return p.base.ChangeWithApproval(ctx, c, &r, rbac.ChangeSettings, about, func(u *entity.User) (command.Command, error) {
 		if err := s.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, "engine.settings", err.Error())
 		}
-		if s.Approvers(directory.ActionEnrollKMIPClient) > 0 && !p.store.View().Cluster().Since5() {
+		if s.Approvers(entity.ActionEnrollKMIPClient) > 0 && !p.store.View().Cluster().Since5() {
 			return nil, fault.New(fault.Conflict, "engine.settings", "approval of KMIP enrollments requires cluster protocol "+
 				"version 5; upgrade all nodes, then run 'cryptoserve cluster finalise 5'")
 		}
@@ -74,15 +74,15 @@ func (p *Manager) ChangeSettings(
 // resolveResidentKeyLimit keeps the stored limit if the request omits the limit or repeats its effective value. Nodes
 // that predate cluster protocol version 4 could not decode a stored limit. All tenants share the HSM's capacity, so
 // only an operator may raise the limit above the default.
-func (p *Manager) resolveResidentKeyLimit(caller *directory.User, now, next *directory.Settings) error {
+func (p *Manager) resolveResidentKeyLimit(caller *entity.User, now, next *entity.Settings) error {
 	switch {
 	case next.ResidentKeyLimit == 0 || next.ResidentKeyLimit == now.MaxResidentKeys():
 		next.ResidentKeyLimit = now.ResidentKeyLimit
 	case !p.store.View().Cluster().Since4():
 		return fault.New(fault.Conflict, "engine.settings", "resident_key_limit requires cluster protocol version 4; "+
 			"upgrade every node and run 'cryptoserve cluster finalise 4'")
-	case next.ResidentKeyLimit > max(now.MaxResidentKeys(), directory.DefaultResidentKeyLimit) &&
-		(caller == nil || !caller.Has(directory.Operator)):
+	case next.ResidentKeyLimit > max(now.MaxResidentKeys(), entity.DefaultResidentKeyLimit) &&
+		(caller == nil || !caller.Has(entity.Operator)):
 		return fault.New(fault.Forbidden, "engine.settings", "raising resident_key_limit above the default also "+
 			"requires the operator role, because all tenants share the HSM")
 	}
@@ -91,11 +91,11 @@ func (p *Manager) resolveResidentKeyLimit(caller *directory.User, now, next *dir
 
 // resolveOperatorScope keeps the stored scope if the request omits it, so that an older client cannot reset it. The
 // default is stored as the empty string, which nodes that predate cluster protocol version 4 can decode.
-func (p *Manager) resolveOperatorScope(now, next *directory.Settings) error {
+func (p *Manager) resolveOperatorScope(now, next *entity.Settings) error {
 	switch {
 	case next.OperatorAuditScope == "":
 		next.OperatorAuditScope = now.OperatorAuditScope
-	case next.OperatorAuditScope == directory.TenantScope:
+	case next.OperatorAuditScope == entity.TenantScope:
 		next.OperatorAuditScope = ""
 	case !p.store.View().Cluster().Since4():
 		return fault.New(fault.Conflict, "engine.settings", "operator_audit_scope requires cluster protocol version 4; "+
@@ -107,11 +107,11 @@ func (p *Manager) resolveOperatorScope(now, next *directory.Settings) error {
 // checkPasskeyRoles lets the caller require passkeys for additional roles only if the caller logged in with a passkey.
 // Such a login shows that passkeys work with the appliance's DNS name and certificate, so the requirement will not lock
 // users out.
-func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settings) error {
+func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *entity.Settings) error {
 	if next.PasskeyRoles == nil {
 		next.PasskeyRoles = now.PasskeyRoles
 	}
-	if !slices.ContainsFunc(next.PasskeyRoles, func(r directory.Role) bool { return !slices.Contains(now.PasskeyRoles, r) }) {
+	if !slices.ContainsFunc(next.PasskeyRoles, func(r entity.Role) bool { return !slices.Contains(now.PasskeyRoles, r) }) {
 		return nil
 	}
 	if err := p.requirePasskeySupport(); err != nil {
@@ -126,10 +126,10 @@ func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settin
 
 // checkRates rejects a rate limit that has a burst but a rate of 0. That is contradictory: a rate of 0 means no limit,
 // but a token bucket with that rate would never refill.
-func checkRates(s *directory.Settings) error {
+func checkRates(s *entity.Settings) error {
 	for _, r := range []struct {
 		field string
-		rate  directory.Rate
+		rate  entity.Rate
 	}{{"address_rate", s.AddressRate}, {"subject_rate", s.SubjectRate}, {"context_rate", s.ContextRate}} {
 		if r.rate.PerSecond == 0 && r.rate.Burst > 0 {
 			return fault.BadField(r.field+".per_second", "must be at least 1 if burst is set; set both to 0 to "+
@@ -142,13 +142,13 @@ func checkRates(s *directory.Settings) error {
 // checkApproverCount rejects settings that require more approvers than the tenant has. It also rejects settings under
 // which a settings change needs fewer approvers than another operation. Otherwise a smaller group could bypass that
 // operation's approval rule by changing the rule.
-func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error {
+func checkApproverCount(tenant usecase.TenantView, s *entity.Settings) error {
 	maxValue := 0
 	for _, rule := range s.Approvals {
 		maxValue = max(maxValue, int(rule.Approvers))
 	}
-	if s.Approvers(directory.ActionChangeSettings) < maxValue {
-		return fault.New(fault.Conflict, "engine.settings", "the operation "+string(directory.ActionChangeSettings)+
+	if s.Approvers(entity.ActionChangeSettings) < maxValue {
+		return fault.New(fault.Conflict, "engine.settings", "the operation "+string(entity.ActionChangeSettings)+
 			" must require at least as many approvers as any other action, or the approval rules could be bypassed by "+
 			"changing them")
 	}

@@ -10,13 +10,13 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // CreateInitialTenant creates a tenant without inviting an owner.
-func (p *Manager) CreateInitialTenant(ctx context.Context, c *usecase.Call, name string) (*directory.Tenant, error) {
-	t := &directory.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: directory.Enabled, CreatedAt: p.now().UnixMilli()}
+func (p *Manager) CreateInitialTenant(ctx context.Context, c *usecase.Call, name string) (*entity.Tenant, error) {
+	t := &entity.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: entity.Enabled, CreatedAt: p.now().UnixMilli()}
 	return t, p.base.ChangeResource(ctx, c, rbac.CreateTenant, t.ID, func() (command.Command, error) {
 		return command.CreateTenant{Tenant: *t}, nil
 	})
@@ -41,10 +41,10 @@ var (
 
 // Tenants lists all tenants, sorted by ID. The returned records do not include any tenant's users, keys or other
 // contents.
-func (p *Manager) Tenants(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Tenant], error) {
-	return usecase.ListRecords(p.base, c, rbac.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.Tenant] {
+func (p *Manager) Tenants(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Tenant], error) {
+	return usecase.ListRecords(p.base, c, rbac.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*entity.Tenant] {
 		return usecase.ListOf(view.TenantsIn(usecase.Range{After: part.After}),
-			func(t *directory.Tenant) string { return usecase.IDCursor(t.ID, t.Name, part.Prefix) })
+			func(t *entity.Tenant) string { return usecase.IDCursor(t.ID, t.Name, part.Prefix) })
 	})
 }
 
@@ -59,15 +59,15 @@ type OwnerInvitation struct {
 // tenant remains, and InviteOwner can be used to retry the invitation.
 func (p *Manager) CreateTenant(
 	ctx context.Context, c *usecase.Call, name string, invite OwnerInvitation,
-) (*directory.Tenant, *directory.Invitation, error) {
+) (*entity.Tenant, *entity.Invitation, error) {
 	r := c.Begin(rbac.CreateTenant)
-	var tenant *directory.Tenant
-	var invitation *directory.Invitation
-	err := p.base.ChangeAll(ctx, c, &r, rbac.CreateTenant, func(user *directory.User) ([]command.Command, error) {
-		if !directory.ValidPlainName(name) {
+	var tenant *entity.Tenant
+	var invitation *entity.Invitation
+	err := p.base.ChangeAll(ctx, c, &r, rbac.CreateTenant, func(user *entity.User) ([]command.Command, error) {
+		if !entity.ValidPlainName(name) {
 			return nil, errTenantName
 		}
-		tenant = &directory.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: directory.Enabled, CreatedAt: p.now().UnixMilli()}
+		tenant = &entity.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: entity.Enabled, CreatedAt: p.now().UnixMilli()}
 		tenant.DefaultPending = p.store.View().Cluster().Since5()
 		r.Resource = tenant.ID
 		c.Affect(tenant.ID)
@@ -86,12 +86,12 @@ func (p *Manager) CreateTenant(
 // InviteOwner creates a new invitation for a tenant's first owner. It fails if the tenant already has an owner.
 func (p *Manager) InviteOwner(
 	ctx context.Context, c *usecase.Call, ref string, invite OwnerInvitation,
-) (*directory.Tenant, *directory.Invitation, error) {
+) (*entity.Tenant, *entity.Invitation, error) {
 	r := c.Begin(rbac.CreateTenant)
 	r.Resource = ref
-	var tenant *directory.Tenant
-	var invitation *directory.Invitation
-	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateTenant, func(user *directory.User) (command.Command, error) {
+	var tenant *entity.Tenant
+	var invitation *entity.Invitation
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateTenant, func(user *entity.User) (command.Command, error) {
 		if tenant = p.findTenant(ref); tenant == nil {
 			return nil, errNoTenant
 		}
@@ -113,17 +113,17 @@ func (p *Manager) InviteOwner(
 	return tenant, invitation, nil
 }
 
-func (p *Manager) ownerInvitation(user *directory.User, tenant string, invite OwnerInvitation) (*directory.Invitation, error) {
+func (p *Manager) ownerInvitation(user *entity.User, tenant string, invite OwnerInvitation) (*entity.Invitation, error) {
 	if invite.Email != "" {
 		address, err := mail.ParseAddress(invite.Email)
-		if err != nil || address.Address != invite.Email || len(invite.Email) > directory.EmailMax {
+		if err != nil || address.Address != invite.Email || len(invite.Email) > entity.EmailMax {
 			return nil, fault.BadField("owner_email", "must be an email address such as name@example.org")
 		}
 	}
 	now := p.now()
-	invitation := &directory.Invitation{
+	invitation := &entity.Invitation{
 		ID: "invitation_" + usecase.RandomID(), Tenant: tenant, Hash: invite.Hash, Email: invite.Email,
-		Roles: []directory.Role{directory.Owner}, CreatedAt: now.UnixMilli(),
+		Roles: []entity.Role{entity.Owner}, CreatedAt: now.UnixMilli(),
 		ExpiresAt: now.Add(ownerInvitationLifetime).UnixMilli(),
 	}
 	if user != nil {
@@ -132,13 +132,13 @@ func (p *Manager) ownerInvitation(user *directory.User, tenant string, invite Ow
 	return invitation, nil
 }
 
-func (p *Manager) findTenant(ref string) *directory.Tenant {
+func (p *Manager) findTenant(ref string) *entity.Tenant {
 	return usecase.FindTenant(p.store.View(), ref)
 }
 
 // otherTenant looks up a tenant to disable or delete. It rejects the operator's own tenant, because the operator would
 // be locked out and unable to undo the operation.
-func (p *Manager) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*directory.Tenant, error) {
+func (p *Manager) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*entity.Tenant, error) {
 	tenant := p.findTenant(ref)
 	if tenant == nil {
 		return nil, errNoTenant
@@ -152,14 +152,14 @@ func (p *Manager) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*di
 }
 
 // SetTenantStatus disables or enables a tenant. Users and applications of a disabled tenant lose all access.
-func (p *Manager) SetTenantStatus(ctx context.Context, c *usecase.Call, ref string, status directory.Status) (*directory.Tenant, error) {
+func (p *Manager) SetTenantStatus(ctx context.Context, c *usecase.Call, ref string, status entity.Status) (*entity.Tenant, error) {
 	action := rbac.DisableTenant
-	if status == directory.Enabled {
+	if status == entity.Enabled {
 		action = rbac.EnableTenant
 	}
 	r := c.Begin(action)
 	r.Resource = ref
-	var next directory.Tenant
+	var next entity.Tenant
 	err := p.base.Change(ctx, c, &r, action, func() (command.Command, error) {
 		tenant, err := p.otherTenant(c, &r, ref)
 		if err != nil {
@@ -185,15 +185,15 @@ type TenantDeletion struct {
 // require approval, DeleteTenant only creates an approval request and returns it.
 func (p *Manager) DeleteTenant(
 	ctx context.Context, c *usecase.Call, ref string, in TenantDeletion,
-) (*directory.Tenant, *directory.Approval, error) {
+) (*entity.Tenant, *entity.Approval, error) {
 	r := c.Begin(rbac.DeleteTenant)
 	r.Resource = ref
-	var next directory.Tenant
-	about := usecase.Approvable{Action: directory.ActionDeleteTenant, Reason: in.Reason}
+	var next entity.Tenant
+	about := usecase.Approvable{Action: entity.ActionDeleteTenant, Reason: in.Reason}
 	if tenant := p.findTenant(ref); tenant != nil {
 		about.Tenant, about.Resource = tenant.ID, tenant.ID
 	}
-	waiting, err := p.base.ChangeWithApproval(ctx, c, &r, rbac.DeleteTenant, about, func(*directory.User) (command.Command, error) {
+	waiting, err := p.base.ChangeWithApproval(ctx, c, &r, rbac.DeleteTenant, about, func(*entity.User) (command.Command, error) {
 		tenant, err := p.otherTenant(c, &r, ref)
 		if err != nil {
 			return nil, err
@@ -207,7 +207,7 @@ func (p *Manager) DeleteTenant(
 		}
 		now := p.base.Clock().Start(wait).UnixMilli()
 		next = *tenant
-		next.Status, next.DeleteAt = directory.Disabled, now+wait.Milliseconds()
+		next.Status, next.DeleteAt = entity.Disabled, now+wait.Milliseconds()
 		return command.ScheduleTenantDeletion{Tenant: tenant.ID, At: now, Wait: wait.Milliseconds()}, nil
 	})
 	switch {
@@ -221,7 +221,7 @@ func (p *Manager) DeleteTenant(
 
 // deletionWait returns the waiting period before a tenant is deleted. Deletion destroys the tenant's keys, so the
 // period is at least the tenant's waiting period for key destruction.
-func (p *Manager) deletionWait(s *directory.Settings, days *uint32) (time.Duration, error) {
+func (p *Manager) deletionWait(s *entity.Settings, days *uint32) (time.Duration, error) {
 	minWait := max(0, p.deletionMinimum, time.Duration(s.DestroyWait)*time.Millisecond)
 	wait := max(defaultDeletionWait, minWait)
 	if days != nil {
@@ -236,10 +236,10 @@ func (p *Manager) deletionWait(s *directory.Settings, days *uint32) (time.Durati
 
 // RestoreTenant cancels a scheduled deletion that is not yet due. The tenant stays disabled until SetTenantStatus
 // enables it.
-func (p *Manager) RestoreTenant(ctx context.Context, c *usecase.Call, ref string) (*directory.Tenant, error) {
+func (p *Manager) RestoreTenant(ctx context.Context, c *usecase.Call, ref string) (*entity.Tenant, error) {
 	r := c.Begin(rbac.RestoreTenant)
 	r.Resource = ref
-	var next directory.Tenant
+	var next entity.Tenant
 	err := p.base.Change(ctx, c, &r, rbac.RestoreTenant, func() (command.Command, error) {
 		tenant := p.findTenant(ref)
 		if tenant == nil {

@@ -4,7 +4,7 @@ import (
 	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -12,9 +12,9 @@ import (
 var evictionLogRate = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 
 // reportEvictions logs any unexpired token that the call evicts for the next one, and adds it to the audit record r.
-func (p *Manager) reportEvictions(c *usecase.Call, r *audit.Record, next *directory.OpaqueToken) {
+func (p *Manager) reportEvictions(c *usecase.Call, r *audit.Record, next *entity.OpaqueToken) {
 	c.TraceAlso(func(w command.Write) []audit.Change {
-		t, isToken := w.Old.(*directory.OpaqueToken)
+		t, isToken := w.Old.(*entity.OpaqueToken)
 		if !isToken || w.New != nil || t.Child != nil || t.ExpiresAt <= next.CreatedAt {
 			return nil
 		}

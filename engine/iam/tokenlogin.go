@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -31,7 +31,7 @@ const causeWrongRole fault.Cause = "wrong-role"
 
 // TokenLogin is a request to exchange a credential for an opaque token.
 type TokenLogin struct {
-	Kind directory.TokenKind
+	Kind entity.TokenKind
 	// Verify authenticates the credential: a secret ID, a client certificate or a workload's JWT, according to Kind. It
 	// is called once this node's state is current.
 	Verify func() (*rbac.Subject, error)
@@ -46,7 +46,7 @@ func (p *Manager) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLo
 	r.Resource = string(in.Kind)
 	network := quota.NetworkOf(c.Source)
 	var s *rbac.Subject
-	var app *directory.Application
+	var app *entity.Application
 	err := p.base.RequireUpToDate(ctx, c, nil)
 	if err == nil {
 		s, app, err = p.verifyLogin(in)
@@ -68,7 +68,7 @@ func (p *Manager) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLo
 	}
 	now := p.now()
 	notAfter := min(now.Add(loginTokenLifetime).UnixMilli(), s.Expires.UnixMilli())
-	var issuerKey *directory.IssuerKey
+	var issuerKey *entity.IssuerKey
 	if w := s.Workload; w != nil {
 		notAfter, issuerKey, r.Workload = now.Add(workloadTokenLifetime).UnixMilli(), w.StaticKey, w.Subject
 	}
@@ -82,7 +82,7 @@ func (p *Manager) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLo
 	return ownToken(p.store.View().Tenant(app.Tenant), app, t, now), nil
 }
 
-func (p *Manager) verifyLogin(in TokenLogin) (*rbac.Subject, *directory.Application, error) {
+func (p *Manager) verifyLogin(in TokenLogin) (*rbac.Subject, *entity.Application, error) {
 	s, err := in.Verify()
 	if err != nil {
 		return nil, nil, err
@@ -94,7 +94,7 @@ func (p *Manager) verifyLogin(in TokenLogin) (*rbac.Subject, *directory.Applicat
 		return nil, nil, credentialDenied(s, CauseTokenRevoked)
 	case in.Role == "", in.Role == app.ID, in.Role == app.Name, s.Workload != nil && in.Role == s.Credential:
 		return s, app, nil
-	case in.Kind == directory.TokenAppRole: // do not confirm that the secret ID is valid
+	case in.Kind == entity.TokenAppRole: // do not confirm that the secret ID is valid
 		return nil, nil, credentialDenied(s, causeWrongRole)
 	}
 	return nil, nil, fault.ForAccount(fault.Wrap(fault.Forbidden, "authenticate", "the role does not match the "+

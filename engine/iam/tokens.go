@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -26,14 +26,14 @@ const maxFamilies = 1000
 
 // StartRefresh stores a new refresh token family (a chain of rotated refresh tokens) for an application in the caller's
 // tenant. The caller must be the appliance or a user who may rotate the application's tokens.
-func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family directory.RefreshFamily) error {
+func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family entity.RefreshFamily) error {
 	r := c.Begin(rbac.IssueToken)
 	r.Resource = family.Application
 	action := rbac.IssueToken
 	if c.Subject != nil && c.Subject.Kind == rbac.KindUser {
 		action = rbac.RotateTokens
 	}
-	return p.base.ChangeAs(ctx, c, &r, action, func(user *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, action, func(user *entity.User) (command.Command, error) {
 		if family.Tenant != c.Subject.Tenant {
 			return nil, usecase.ErrForbidden
 		}
@@ -51,25 +51,25 @@ func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family dire
 
 // issuerID returns the value that records a user as the issuer of a credential, or "" if the cluster cannot store it yet.
 // A nil user stands for the appliance itself.
-func (p *Manager) issuerID(user *directory.User) string {
+func (p *Manager) issuerID(user *entity.User) string {
 	switch {
 	case !p.store.View().Cluster().Since5():
 		return ""
 	case user == nil:
-		return directory.ByAppliance
+		return entity.ByAppliance
 	default:
 		return user.ID
 	}
 }
 
 // liveFamilies returns an application's unexpired, unrevoked refresh token families, oldest first.
-func (p *Manager) liveFamilies(tenant, application string) []*directory.RefreshFamily {
+func (p *Manager) liveFamilies(tenant, application string) []*entity.RefreshFamily {
 	now := p.now().UnixMilli()
 	list := slices.DeleteFunc(p.store.View().Tenant(tenant).RefreshFamilies(application),
-		func(f *directory.RefreshFamily) bool {
+		func(f *entity.RefreshFamily) bool {
 			return f.Revoked || f.ExpiresAt <= now
 		})
-	slices.SortFunc(list, func(a, b *directory.RefreshFamily) int {
+	slices.SortFunc(list, func(a, b *entity.RefreshFamily) int {
 		return cmp.Or(cmp.Compare(a.CreatedAt, b.CreatedAt), cmp.Compare(a.ID, b.ID))
 	})
 	return list
@@ -119,17 +119,17 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	}
 	r.Tenant, r.Subject, r.Kind = family.Tenant, family.Application, rbac.KindApplication.String()
 	tenant := view.Tenant(family.Tenant).Record()
-	if tenant == nil || tenant.Status != directory.Enabled {
+	if tenant == nil || tenant.Status != entity.Enabled {
 		return usecase.ErrNotAuthenticated
 	}
 	app := view.Application(family.Application)
-	if app == nil || app.Status != directory.Enabled {
+	if app == nil || app.Status != entity.Enabled {
 		return usecase.ErrNotAuthenticated
 	}
 	// Do not issue a token while this node's clock is far behind, because the token could expire as soon as the clock
 	// is corrected.
 	if now := p.base.Clock(); now.Gap() < -clock.MaxGap &&
-		directory.FutureDated(family.ExpiresAt-directory.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
+		entity.FutureDated(family.ExpiresAt-entity.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
 		return fault.New(fault.Unavailable, "engine.refresh",
 			"this node's clock appears to be behind; correct it, or run 'cryptoserve cluster confirm-clock' if the time "+
 				"is accurate")
@@ -140,8 +140,8 @@ func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 // Revocation identifies what to revoke: a refresh token family, an access token, a session or an opaque token. The last
 // two are identified by their SHA-256 hashes. The zero value represents an unknown token.
 type Revocation struct {
-	Tenant, Family  string                  // from a verified refresh token
-	Access          *directory.RevokedToken // a verified access token
+	Tenant, Family  string               // from a verified refresh token
+	Access          *entity.RevokedToken // a verified access token
 	Session, Opaque [32]byte
 }
 
@@ -201,10 +201,10 @@ const causeUnknownToken = "unknown-token"
 // does not belong to the caller's tenant.
 func (p *Manager) VerifyToken(
 	ctx context.Context, c *usecase.Call, verified *rbac.Subject,
-) (*directory.Application, error) {
+) (*entity.Application, error) {
 	r := c.Begin(rbac.VerifyToken)
 	err := p.base.AuthorizeKeyless(ctx, c, rbac.VerifyToken)
-	var app *directory.Application
+	var app *entity.Application
 	if err == nil && verified != nil && verified.Tenant == c.Subject.Tenant {
 		view := p.store.View()
 		if found, err := usecase.CurrentApplication(view, view.Tenant(verified.Tenant), verified); err == nil {
@@ -222,8 +222,8 @@ func (p *Manager) VerifyToken(
 
 // TokensInfo describes an application's credentials and its valid refresh token families, oldest first.
 type TokensInfo struct {
-	Application *directory.Application
-	Families    []*directory.RefreshFamily
+	Application *entity.Application
+	Families    []*entity.RefreshFamily
 }
 
 // ApplicationTokens describes the tokens of an application of the caller's tenant.
@@ -277,12 +277,12 @@ func (k ApplicationKey) check() error {
 // By default it also removes the application's client keys and opaque tokens.
 func (p *Manager) RotateTokens(
 	ctx context.Context, c *usecase.Call, id string, in Rotation,
-) (*directory.Application, error) {
+) (*entity.Application, error) {
 	key := in.Key
 	r := c.Begin(rbac.RotateTokens)
 	r.Resource = id
-	var next directory.Application
-	err := p.base.ChangeAs(ctx, c, &r, rbac.RotateTokens, func(user *directory.User) (command.Command, error) {
+	var next entity.Application
+	err := p.base.ChangeAs(ctx, c, &r, rbac.RotateTokens, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.RotateTokens, id)
 		if err != nil {
 			return nil, err
@@ -331,7 +331,7 @@ func (p *Manager) RotateTokens(
 func (p *Manager) RevokeTokens(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.RevokeTokens)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rbac.RevokeTokens, func(user *directory.User) (command.Command, error) {
+	return p.base.ChangeAs(ctx, c, &r, rbac.RevokeTokens, func(user *entity.User) (command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rbac.RevokeTokens, id)
 		if err != nil {
 			return nil, err

@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -25,7 +25,7 @@ const maxCachedTokens = 10_000
 // per *rbac.Subject, so all requests with the same token must share one.
 type verifiedToken struct {
 	subject *rbac.Subject
-	record  *directory.OpaqueToken
+	record  *entity.OpaqueToken
 	epoch   uint64
 }
 
@@ -59,7 +59,7 @@ func (p *Manager) OpaqueSubject(hash [32]byte) (*rbac.Subject, error) {
 }
 
 // unexpired reports whether a token and all of its ancestors are unexpired.
-func (p *Manager) unexpired(view usecase.View, t *directory.OpaqueToken) bool {
+func (p *Manager) unexpired(view usecase.View, t *entity.OpaqueToken) bool {
 	now := p.now().UnixMilli()
 	return t.ValidAt(now) && (t.Child == nil || t.AncestorsValidAt(view.Tenant(t.Tenant), now))
 }
@@ -70,8 +70,8 @@ func (p *Manager) SecretIDSubject(hash [32]byte) (*rbac.Subject, error) {
 	return p.tokenSubject(view, view.OpaqueToken(hash), true)
 }
 
-func (p *Manager) tokenSubject(view usecase.View, t *directory.OpaqueToken, secretID bool) (*rbac.Subject, error) {
-	if t == nil || secretID != (t.Kind == directory.TokenSecretID) {
+func (p *Manager) tokenSubject(view usecase.View, t *entity.OpaqueToken, secretID bool) (*rbac.Subject, error) {
+	if t == nil || secretID != (t.Kind == entity.TokenSecretID) {
 		return nil, credentialDenied(nil, CauseTokenUnknown)
 	}
 	s := &rbac.Subject{

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -32,8 +32,8 @@ func Appliance(view usecase.View, self string, hsmWraps bool, after string) usec
 	if cluster == nil {
 		return sorted(found)
 	}
-	first := &directory.MasterKey{Generation: 1, BeganAt: cluster.CreatedAt, ActiveAt: 1}
-	for _, m := range append([]*directory.MasterKey{first}, view.MasterKeys()...) {
+	first := &entity.MasterKey{Generation: 1, BeganAt: cluster.CreatedAt, ActiveAt: 1}
+	for _, m := range append([]*entity.MasterKey{first}, view.MasterKeys()...) {
 		state := keys.Deactivated
 		switch {
 		case m.RetiredAt != 0 || m != first && !m.Generated():
@@ -53,14 +53,14 @@ func Appliance(view usecase.View, self string, hsmWraps bool, after string) usec
 	for _, id := range []string{"storage", "key-seal", "backup", "session"} {
 		add(id, id+" key", rowOf(algs.AES256GCM), keys.Host, Derived, keys.Active, 0)
 	}
-	if slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool { return hasSecretStore(view.Tenant(t.ID)) }) {
+	if slices.ContainsFunc(view.Tenants(), func(t *entity.Tenant) bool { return hasSecretStore(view.Tenant(t.ID)) }) {
 		add("secret-seal", "secret-seal key", rowOf(algs.AES256GCM), keys.Host, Derived, keys.Active, 0)
 	}
 	add("refresh-token", "refresh token key", rowOf(algs.HMACSHA256), keys.Host, Derived, keys.Active, 0)
 	if c := view.Custodians(); c != nil {
 		add("recovery-"+c.ID, "custodian recovery key", recoveryKey(), keys.Host, Generated, keys.Active, c.MadeAt)
 	}
-	addCA := func(id, name string, a *directory.Authority, state keys.State) {
+	addCA := func(id, name string, a *entity.Authority, state keys.State) {
 		if a == nil || len(a.Key) == 0 {
 			return
 		}
@@ -70,15 +70,15 @@ func Appliance(view usecase.View, self string, hsmWraps bool, after string) usec
 		}
 		add(id, name, rowOf(algs.ECDSAP256), in, Generated, state, 0)
 	}
-	addCA("cluster-ca", "cluster CA key", &directory.Authority{Key: cluster.CAKey}, keys.Active)
+	addCA("cluster-ca", "cluster CA key", &entity.Authority{Key: cluster.CAKey}, keys.Active)
 	addCA("api-ca", "API CA key", cluster.APIAuthority, keys.Active)
 	addCA("api-ca-next", "next API CA key", cluster.NextAuthority, keys.PreActivation)
 	members := view.Members()
 	if len(members) == 0 { // a node without a cluster port has no member record
-		members = []*directory.Member{{ID: self, Name: self, Status: directory.MemberActive}}
+		members = []*entity.Member{{ID: self, Name: self, Status: entity.MemberActive}}
 	}
 	for _, m := range members {
-		if m.Status == directory.MemberActive {
+		if m.Status == entity.MemberActive {
 			add(m.ID+"/node", "node key of "+m.Name, rowOf(algs.ECDSAP256), keys.HSM, Generated, keys.Active, m.JoinedAt)
 			add(m.ID+"/audit", "audit signing key of "+m.Name, rowOf(algs.Ed25519), keys.Host, Generated, keys.Active, 0)
 			add(m.ID+"/witness", "audit cosigning key of "+m.Name, rowOf(algs.Ed25519), keys.Host, Generated, keys.Active, 0)
@@ -95,7 +95,7 @@ func recoveryKey() algs.Row {
 }
 
 func hasSecretStore(tenant usecase.TenantView) bool {
-	for range tenant.SecretStoresIn(directory.Span{}) {
+	for range tenant.SecretStoresIn(entity.Span{}) {
 		return true
 	}
 	return false

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/password"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -28,7 +28,7 @@ type Checker struct {
 	Policy algs.Policy
 	// Objecting returns the names of the tenant's policies that allow a context's algorithm but deny another. It may
 	// be nil.
-	Objecting func(c *directory.Context, other algs.Row) []string
+	Objecting func(c *entity.Context, other algs.Row) []string
 }
 
 // Stored returns the issues with the tenant's users, contexts and keys.
@@ -74,14 +74,14 @@ func (c *Checker) derivesKeyPairs(k *Key) bool {
 }
 
 // BlockedPassword returns the algorithm of a user's password hash, and whether a policy keeps it from being verified.
-func BlockedPassword(policy algs.Policy, u *directory.User) (name algs.Name, blocked bool) {
+func BlockedPassword(policy algs.Policy, u *entity.User) (name algs.Name, blocked bool) {
 	name, err := password.Identify(u.Password)
 	return name, err == nil && !policy.Allows(password.Row(name), algs.Process)
 }
 
 func (c *Checker) users() (list []Issue) {
-	for u := range c.UsersIn(directory.Span{}) {
-		if u.Status != directory.Enabled {
+	for u := range c.UsersIn(entity.Span{}) {
+		if u.Status != entity.Enabled {
 			continue
 		}
 		if name, blocked := BlockedPassword(c.Policy, u); blocked {
@@ -182,9 +182,9 @@ func fixDerived(k *Key) string {
 // Choices returns the issues with algorithms that requests choose: those that a context lists as allowed, and those of
 // the given requests.
 func (c *Checker) Choices(requests []Seen[Request]) (list []Issue) {
-	for record := range c.ContextsIn(directory.Span{}) {
+	for record := range c.ContextsIn(entity.Span{}) {
 		for _, name := range record.Allowed {
-			if record.Status == directory.Enabled && name != record.Algorithm && !c.Policy.Allows(rowOf(name), algs.Protect) {
+			if record.Status == entity.Enabled && name != record.Algorithm && !c.Policy.Allows(rowOf(name), algs.Protect) {
 				list = append(list, Issue{
 					KindContext, record.Name, fmt.Sprintf("its algorithm policy allows %s, so requests that choose it fail, "+
 						"and so does any change to the context", name),
@@ -204,7 +204,7 @@ func (c *Checker) Choices(requests []Seen[Request]) (list []Issue) {
 	var observed []Issue
 	for r, at := range latest {
 		app := c.Application(r.Application)
-		if app == nil || app.Status != directory.Enabled {
+		if app == nil || app.Status != entity.Enabled {
 			continue
 		}
 		what, fix := fmt.Sprintf("%s with %s", r.Action, r.Algorithm), "have the application use an approved algorithm"

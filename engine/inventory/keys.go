@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -83,8 +83,8 @@ type Tenant struct {
 // Keys lists the tenant's keys in the order of their cursors, starting after the given cursor. It omits destroyed keys.
 func (t Tenant) Keys(after string) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
-		section := func(prefix string, list func(from directory.Span) usecase.List[Key]) bool {
-			from := directory.Span{}
+		section := func(prefix string, list func(from entity.Span) usecase.List[Key]) bool {
+			from := entity.Span{}
 			if rest, ok := strings.CutPrefix(after, prefix); ok {
 				// Seek to just before the record of the cursor, which may have more keys.
 				name, _, _ := strings.Cut(rest, cursorSeparator)
@@ -113,10 +113,10 @@ func ValidCursor(text string) bool {
 	return text == "" || len(text) > 2 && text[0] >= '1' && text[0] <= '5' && text[1] == '/'
 }
 
-func (t Tenant) contextKeys(from directory.Span) usecase.List[Key] {
+func (t Tenant) contextKeys(from entity.Span) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
 		for c := range t.ContextsIn(from) {
-			of := owner{KindContext, c.Name, keys.Host, c.ActiveKey, c.MinimumVersion, c.Status == directory.Enabled}
+			of := owner{KindContext, c.Name, keys.Host, c.ActiveKey, c.MinimumVersion, c.Status == entity.Enabled}
 			if !t.versions(&of, t.VersionsBelow(c.Name, "", 0), yield) {
 				return
 			}
@@ -124,7 +124,7 @@ func (t Tenant) contextKeys(from directory.Span) usecase.List[Key] {
 	}
 }
 
-func (t Tenant) namedKeys(from directory.Span) usecase.List[Key] {
+func (t Tenant) namedKeys(from entity.Span) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
 		for o := range t.ObjectsIn(from) {
 			of := owner{KindKey, o.Name, o.Protection, o.ActiveKey, o.MinimumVersion, !o.Disabled && t.enabled(o.Context)}
@@ -137,7 +137,7 @@ func (t Tenant) namedKeys(from directory.Span) usecase.List[Key] {
 
 func (t Tenant) enabled(context string) bool {
 	c := t.Context(context)
-	return c != nil && c.Status == directory.Enabled
+	return c != nil && c.Status == entity.Enabled
 }
 
 // owner is the context or named key to which versions belong.
@@ -203,7 +203,7 @@ func (t Tenant) lastUse(id string) int64 {
 }
 
 // legacyKeys lists each imported master key, and its keys grouped by context and algorithm, since there can be millions.
-func (t Tenant) legacyKeys(directory.Span) usecase.List[Key] {
+func (t Tenant) legacyKeys(entity.Span) usecase.List[Key] {
 	found := map[string]Key{}
 	for _, m := range t.LegacyMasters() {
 		if !m.Destroyed() {
@@ -232,12 +232,12 @@ func (t Tenant) legacyKeys(directory.Span) usecase.List[Key] {
 }
 
 // applicationKeys lists the keys that sign and verify access tokens.
-func (t Tenant) applicationKeys(from directory.Span) usecase.List[Key] {
+func (t Tenant) applicationKeys(from entity.Span) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
 		for a := range t.ApplicationsIn(from) {
 			found := map[string]Key{}
 			add := func(id string, protection keys.Protection, origin string, createdAt int64) {
-				enabled := a.Status == directory.Enabled
+				enabled := a.Status == entity.Enabled
 				found[a.ID+cursorSeparator+id] = Key{
 					ID: a.ID + "/" + id, Kind: KindApplication, Name: a.Name, Algorithm: rowOf(algs.Ed25519), Protection: protection,
 					Origin: origin, State: stateOf(keys.Active, enabled), CreatedAt: createdAt, Protects: enabled, Processes: enabled,

@@ -4,22 +4,22 @@ import (
 	"fmt"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
-var kmipStates = map[directory.ObjectState]keys.State{
-	directory.ObjectPreActive: keys.PreActivation, directory.ObjectActive: keys.Active,
-	directory.ObjectDeactivated: keys.Deactivated, directory.ObjectCompromised: keys.Compromised,
+var kmipStates = map[entity.ObjectState]keys.State{
+	entity.ObjectPreActive: keys.PreActivation, entity.ObjectActive: keys.Active,
+	entity.ObjectDeactivated: keys.Deactivated, entity.ObjectCompromised: keys.Compromised,
 }
 
 // kmipKeys lists the symmetric and private keys of each KMIP store, grouped by algorithm, state and origin.
-func (t Tenant) kmipKeys(from directory.Span) usecase.List[Key] {
+func (t Tenant) kmipKeys(from entity.Span) usecase.List[Key] {
 	type group struct {
-		algorithm directory.ObjectAlgorithm
+		algorithm entity.ObjectAlgorithm
 		bits      uint32
-		state     directory.ObjectState
+		state     entity.ObjectState
 		generated bool
 	}
 	return func(yield func(string, Key) bool) {
@@ -28,8 +28,8 @@ func (t Tenant) kmipKeys(from directory.Span) usecase.List[Key] {
 				continue
 			}
 			counts := map[group]int{}
-			for record := range t.SecretsIn(store.Name, directory.Span{}) {
-				if o := record.Object; !o.Destroyed() && (o.Type == directory.ObjectSymmetricKey || o.Type == directory.ObjectPrivateKey) {
+			for record := range t.SecretsIn(store.Name, entity.Span{}) {
+				if o := record.Object; !o.Destroyed() && (o.Type == entity.ObjectSymmetricKey || o.Type == entity.ObjectPrivateKey) {
 					counts[group{o.Algorithm, o.Length, o.StateAt(t.Now), o.Generated}]++
 				}
 			}
@@ -37,7 +37,7 @@ func (t Tenant) kmipKeys(from directory.Span) usecase.List[Key] {
 			for g, n := range counts {
 				k := Key{
 					Kind: KindKMIP, Name: store.Name, Count: n, Algorithm: kmipRow(g.algorithm, g.bits), Protection: keys.Host,
-					Origin: Imported, State: kmipStates[g.state], Protects: g.state == directory.ObjectActive, Processes: true,
+					Origin: Imported, State: kmipStates[g.state], Protects: g.state == entity.ObjectActive, Processes: true,
 				}
 				if g.generated {
 					k.Origin = Generated
@@ -57,23 +57,23 @@ func (t Tenant) kmipKeys(from directory.Span) usecase.List[Key] {
 
 // kmipRow describes the algorithm of a KMIP key, with the strengths of SP 800-57 part 1, table 2. Only the client knows
 // the mode of operation and the implementation. SecurityBits is 0 for an algorithm that is not rated here.
-func kmipRow(algorithm directory.ObjectAlgorithm, length uint32) algs.Row {
+func kmipRow(algorithm entity.ObjectAlgorithm, length uint32) algs.Row {
 	row := algs.Row{Name: algs.Name(fmt.Sprintf("%s-%d", algorithm, length))}
 	bits := uint16(min(length, 1<<15)) // #nosec G115 -- bounded
 	switch algorithm {
-	case directory.ObjectDES:
+	case entity.ObjectDES:
 		row.SecurityBits = 56
 		return row
-	case directory.Object3DES:
+	case entity.Object3DES:
 		if row.SecurityBits = 80; bits >= 168 {
 			row.SecurityBits = 112
 		}
 		return row
-	case directory.ObjectAES, directory.ObjectHMACSHA224, directory.ObjectHMACSHA256, directory.ObjectHMACSHA384, directory.ObjectHMACSHA512:
+	case entity.ObjectAES, entity.ObjectHMACSHA224, entity.ObjectHMACSHA256, entity.ObjectHMACSHA384, entity.ObjectHMACSHA512:
 		row.SecurityBits, row.QuantumSafe = min(bits, 256), bits >= 192
-	case directory.ObjectEC, directory.ObjectECDSA, directory.ObjectECDH:
+	case entity.ObjectEC, entity.ObjectECDSA, entity.ObjectECDH:
 		row.SecurityBits = min(bits/2, 256)
-	case directory.ObjectRSA:
+	case entity.ObjectRSA:
 		for _, size := range []struct{ modulus, strength uint16 }{{1024, 80}, {2048, 112}, {3072, 128}, {4096, 152}} {
 			if bits >= size.modulus {
 				row.SecurityBits = size.strength

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -17,7 +17,7 @@ import (
 const maxListedVersions = 1000
 
 // findListed is like findVisible for a request that names versions.
-func (ref Ref) findListed(c *usecase.Call, tenant usecase.TenantView, versions []uint32) (*directory.Secret, error) {
+func (ref Ref) findListed(c *usecase.Call, tenant usecase.TenantView, versions []uint32) (*entity.Secret, error) {
 	if len(versions) > maxListedVersions {
 		return nil, fault.BadField("versions", fmt.Sprintf("must have at most %d entries", maxListedVersions))
 	}
@@ -67,7 +67,7 @@ var errNeedsApproval = fault.New(fault.Forbidden, op, "this tenant requires appr
 // DestroySecret makes versions unreadable immediately and erases them after the tenant's waiting period, because a
 // secret may be the only key to a database. If the tenant requires approval for key destruction, nothing changes yet
 // and the approval request is returned.
-func (s *Service) DestroySecret(ctx context.Context, c *usecase.Call, ref Ref, d Destruction) (*directory.Approval, error) {
+func (s *Service) DestroySecret(ctx context.Context, c *usecase.Call, ref Ref, d Destruction) (*entity.Approval, error) {
 	if isApplication(c) {
 		return nil, s.change(ctx, c, rbac.DestroySecret, ref, func(tenant usecase.TenantView) (command.Command, error) {
 			if NeedsApproval(tenant) {
@@ -80,8 +80,8 @@ func (s *Service) DestroySecret(ctx context.Context, c *usecase.Call, ref Ref, d
 	if err := s.base.BarrierOnce(ctx, c); err != nil {
 		return nil, s.base.Finish(c, &r, err)
 	}
-	about := usecase.Approvable{Action: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: d.describe(ref), Reason: d.Reason}
-	return s.base.ChangeWithApproval(ctx, c, &r, rbac.DestroySecret, about, func(*directory.User) (command.Command, error) {
+	about := usecase.Approvable{Action: entity.ActionDestroyKey, Tenant: c.Tenant(), Resource: d.describe(ref), Reason: d.Reason}
+	return s.base.ChangeWithApproval(ctx, c, &r, rbac.DestroySecret, about, func(*entity.User) (command.Command, error) {
 		if d.Reason == "" {
 			return nil, fault.BadField("reason", "is required")
 		}

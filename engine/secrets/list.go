@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -41,7 +41,7 @@ func (s *Service) list(
 		dir += "/"
 	}
 	return read(ctx, s, c, rbac.ListSecrets, Ref{store, dir}, func(a access) (usecase.List[Entry], error) {
-		if err := directory.CheckSecretPath(store, strings.TrimSuffix(dir, "/")); dir != "" && err != nil {
+		if err := entity.CheckSecretPath(store, strings.TrimSuffix(dir, "/")); dir != "" && err != nil {
 			return nil, fault.BadField("path", err.Error())
 		}
 		if _, err := findStore(a, store); err != nil {
@@ -77,8 +77,8 @@ func (a access) entries(c *usecase.Call, dir Ref, r usecase.Range, recursive boo
 }
 
 // spanIn selects the paths in a directory that have the prefix and sort after the given entry.
-func spanIn(dir, prefix, after string) directory.Span {
-	span := directory.Span{Prefix: dir + prefix}
+func spanIn(dir, prefix, after string) entity.Span {
+	span := entity.Span{Prefix: dir + prefix}
 	if after != "" {
 		span.After = dir + after
 	}

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -33,7 +33,7 @@ type Version struct {
 func (v Version) Readable() bool { return v.DeletedAt == 0 && !v.Destroyed }
 
 // versionOf describes a version whose record is nil if it was erased.
-func (s *Service) versionOf(number uint32, v *directory.SecretVersion) Version {
+func (s *Service) versionOf(number uint32, v *entity.SecretVersion) Version {
 	if v == nil {
 		return Version{Number: number, Destroyed: true}
 	}
@@ -56,7 +56,7 @@ type Metadata struct {
 	Labels               map[string]string // must not be modified
 	RequireCAS           bool
 	// Retention holds the secret's own settings, and Effective the limits that result with those of its store.
-	Retention, Effective directory.SecretRetention
+	Retention, Effective entity.SecretRetention
 	// Newest describes the current version, if there is one.
 	Newest Version
 	// Removed means that the whole secret awaits destruction. Only users see such a secret.
@@ -88,7 +88,7 @@ func (s *Service) SecretMetadata(ctx context.Context, c *usecase.Call, ref Ref) 
 	})
 }
 
-func (s *Service) versionsOf(a access, record *directory.Secret) iter.Seq[Version] {
+func (s *Service) versionsOf(a access, record *entity.Secret) iter.Seq[Version] {
 	return func(yield func(Version) bool) {
 		for v := range a.SecretVersionsOf(record.Store, record.Path) {
 			if (a.app == nil || v.Number > record.RemovedThrough && !v.Pruned) && !yield(s.versionOf(v.Number, v)) {
@@ -109,7 +109,7 @@ type MetadataChange struct {
 	Merge      bool
 	Remove     []string
 	RequireCAS *bool
-	Retention  directory.RetentionChange
+	Retention  entity.RetentionChange
 	// MustExist makes the update fail with ErrNoSecret instead of creating the secret.
 	MustExist bool
 }
@@ -133,7 +133,7 @@ func (s *Service) SetSecretMetadata(ctx context.Context, c *usecase.Call, ref Re
 			remove[name] = ""
 		}
 		for _, labels := range []map[string]string{change.Labels, remove} {
-			if err := directory.CheckSecretLabels(labels); err != nil {
+			if err := entity.CheckSecretLabels(labels); err != nil {
 				return nil, fault.BadField("labels", err.Error())
 			}
 		}

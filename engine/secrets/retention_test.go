@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -42,18 +42,18 @@ func TestEveryDeletedSecretIsRecoverable(t *testing.T) {
 
 func TestPruningIsADestruction(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
-	f.Check(f.Engine.ConfigureSecretStore(ctx, owner(), "kv", nil, directory.RetentionChange{MaxVersions: new(uint32(1))}))
+	f.Check(f.Engine.ConfigureSecretStore(ctx, owner(), "kv", nil, entity.RetentionChange{MaxVersions: new(uint32(1))}))
 	for _, value := range []string{"one", "two", "three"} {
 		f.write(db, value)
 	}
 	f.reads(2, secrets.ErrNoSecret)
-	if at := f.stored()[0].DestroyAt; at != enginetest.Start+directory.DefaultDestroyWait {
+	if at := f.stored()[0].DestroyAt; at != enginetest.Start+entity.DefaultDestroyWait {
 		t.Errorf("the version is erased after %d ms", at-enginetest.Start)
 	}
 	f.Check(f.Engine.CancelSecretDestruction(ctx, owner(), db, []uint32{2}))
 
-	f.AddUser(directory.User{ID: "ben", Name: "ben", Roles: []directory.Role{directory.Owner}})
-	f.settings(directory.Settings{Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}}})
+	f.AddUser(entity.User{ID: "ben", Name: "ben", Roles: []entity.Role{entity.Owner}})
+	f.settings(entity.Settings{Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}})
 	f.write(db, "four")
 	for range 2 {
 		f.Clock.Advance(4 * 24 * time.Hour)
@@ -68,13 +68,13 @@ func TestPruningIsADestruction(t *testing.T) {
 
 func TestPruningDuringARead(t *testing.T) {
 	f := newFixture(t)
-	f.Check(f.Engine.ConfigureSecretStore(t.Context(), owner(), "kv", nil, directory.RetentionChange{MaxVersions: new(uint32(1))}))
+	f.Check(f.Engine.ConfigureSecretStore(t.Context(), owner(), "kv", nil, entity.RetentionChange{MaxVersions: new(uint32(1))}))
 	f.write(db, "one")
 	v := f.stored()[0]
 	f.Node = enginetest.Open(t, f.State.Snapshot(), f.hsm.install) // with an empty key cache
 	f.hsm.onExpand = func() {
 		f.hsm.onExpand = nil
-		f.Apply(command.PutSecret{Replaces: 1, ErasePrunedAt: 1, Version: directory.SecretVersion{
+		f.Apply(command.PutSecret{Replaces: 1, ErasePrunedAt: 1, Version: entity.SecretVersion{
 			SecretRef: v.SecretRef, Number: 2, Sealed: v.Sealed, Size: v.Size, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy,
 		}})
 	}

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -22,7 +22,7 @@ type Config struct {
 	HSM func(tenant string) derive.HSM
 	// DestroyWait returns the waiting period before a destruction, in milliseconds, given the number of days that the
 	// caller asked for, if any.
-	DestroyWait func(s *directory.Settings, days *int) (int64, error)
+	DestroyWait func(s *entity.Settings, days *int) (int64, error)
 }
 
 // Service implements the use cases for stored secrets. It is safe for concurrent use.
@@ -37,11 +37,11 @@ func New(base *usecase.Base, c Config) *Service { return &Service{base: base, co
 // Ref names a secret in the caller's tenant.
 type Ref struct{ Store, Path string }
 
-func (ref Ref) in(c *usecase.Call) directory.SecretRef {
-	return directory.SecretRef{Tenant: c.Tenant(), Store: ref.Store, Path: ref.Path}
+func (ref Ref) in(c *usecase.Call) entity.SecretRef {
+	return entity.SecretRef{Tenant: c.Tenant(), Store: ref.Store, Path: ref.Path}
 }
 
-func (ref Ref) target() directory.Target { return directory.Target{Store: ref.Store, Path: ref.Path} }
+func (ref Ref) target() entity.Target { return entity.Target{Store: ref.Store, Path: ref.Path} }
 
 // begin starts the audit record of an operation on the secret.
 func (ref Ref) begin(c *usecase.Call, action rbac.Action) audit.Record {
@@ -54,8 +54,8 @@ func (ref Ref) begin(c *usecase.Call, action rbac.Action) audit.Record {
 
 // find returns the secret's record, which may be nil or removed. It fails if the path is invalid or the store is
 // missing.
-func (ref Ref) find(tenant usecase.TenantView) (*directory.Secret, error) {
-	if err := directory.CheckSecretPath(ref.Store, ref.Path); err != nil {
+func (ref Ref) find(tenant usecase.TenantView) (*entity.Secret, error) {
+	if err := entity.CheckSecretPath(ref.Store, ref.Path); err != nil {
 		return nil, fault.BadField("path", err.Error())
 	}
 	if _, err := findStore(tenant, ref.Store); err != nil {
@@ -65,7 +65,7 @@ func (ref Ref) find(tenant usecase.TenantView) (*directory.Secret, error) {
 }
 
 // findVisible is like find, but returns ErrNoSecret unless the caller can see the secret.
-func (ref Ref) findVisible(c *usecase.Call, tenant usecase.TenantView) (*directory.Secret, error) {
+func (ref Ref) findVisible(c *usecase.Call, tenant usecase.TenantView) (*entity.Secret, error) {
 	s, err := ref.find(tenant)
 	if err == nil && !visible(c, tenant, s) {
 		return nil, ErrNoSecret
@@ -75,7 +75,7 @@ func (ref Ref) findVisible(c *usecase.Call, tenant usecase.TenantView) (*directo
 
 // visible reports whether a secret exists for the caller. Users see a removed secret for as long as they can cancel its
 // destruction.
-func visible(c *usecase.Call, tenant usecase.TenantView, s *directory.Secret) bool {
+func visible(c *usecase.Call, tenant usecase.TenantView, s *entity.Secret) bool {
 	return s != nil && (!s.Removed || !isApplication(c) && len(tenant.SecretVersions(s.Store, s.Path)) > 0)
 }
 
@@ -99,7 +99,7 @@ var (
 // access is an authorized caller's view of its tenant. The application is nil for a user.
 type access struct {
 	usecase.TenantView
-	app *directory.Application
+	app *entity.Application
 }
 
 // authorize checks that a user's role or an application's grants allow an action on a secret or directory.
@@ -142,7 +142,7 @@ func (s *Service) change(
 	if isApplication(c) {
 		return s.base.ChangeAsApplication(ctx, c, &r, usecase.ApplicationWrite{
 			Action: action, Target: ref.target(),
-			Build: func(_ *directory.Application, tenant usecase.TenantView) (command.Command, error) {
+			Build: func(_ *entity.Application, tenant usecase.TenantView) (command.Command, error) {
 				if err := Charge(s.base, c, ref.Store); err != nil {
 					return nil, err
 				}

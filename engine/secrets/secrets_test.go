@@ -18,9 +18,9 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -36,7 +36,7 @@ type spyHSM struct {
 	down     time.Time
 }
 
-func (h *spyHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
+func (h *spyHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (sensitive.Bytes, error) {
 	if h.calls++; h.onExpand != nil {
 		h.onExpand()
 	}
@@ -58,16 +58,16 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, hsm: new(spyHSM)}
 	f.Node = enginetest.New(t, f.hsm.install)
-	f.AddUser(directory.User{ID: "ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+	f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
 	_, err := f.Engine.CreateSecretStore(t.Context(), owner(), "kv")
 	f.Check(err)
-	f.app = f.application("all", directory.SecretGrant{Store: "kv", Path: "*", Read: true, Write: true})
+	f.app = f.application("all", entity.SecretGrant{Store: "kv", Path: "*", Read: true, Write: true})
 	return f
 }
 
 func owner() *usecase.Call { return enginetest.UserCall("ann") }
 
-func (f *fixture) application(name string, grants ...directory.SecretGrant) *usecase.Call {
+func (f *fixture) application(name string, grants ...entity.SecretGrant) *usecase.Call {
 	app, err := f.Engine.CreateApplication(f.t.Context(), f.Call(), iam.ApplicationSpec{Name: name, SecretGrants: grants})
 	f.Check(err)
 	return &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}}
@@ -103,11 +103,11 @@ func (f *fixture) destroy(c *usecase.Call, d secrets.Destruction) error {
 	return errorOf(f.Engine.DestroySecret(f.t.Context(), c, db, d))
 }
 
-func (f *fixture) stored() []*directory.SecretVersion {
+func (f *fixture) stored() []*entity.SecretVersion {
 	return f.State.View().Tenant(enginetest.TenantID).SecretVersions(db.Store, db.Path)
 }
 
-func (f *fixture) settings(s directory.Settings) {
+func (f *fixture) settings(s entity.Settings) {
 	s.Revision = 1
 	f.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: s})
 }
@@ -119,7 +119,7 @@ func TestVersionsAndCheckAndSet(t *testing.T) {
 	f.reads(0, secrets.ErrNoSecret)
 	f.Check(errorOf(f.Engine.WriteSecret(ctx, f.app, db, []byte("one"), new(uint32(0)))))
 	f.fails(errorOf(f.Engine.WriteSecret(ctx, f.app, db, []byte("late"), new(uint32(0)))), secrets.ErrCAS)
-	largest := strings.Repeat("x", directory.MaxSecretBytes)
+	largest := strings.Repeat("x", entity.MaxSecretBytes)
 	f.write(db, largest)
 	f.fails(errorOf(f.Engine.WriteSecret(ctx, f.app, db, []byte(largest+"x"), nil)), fault.TooLarge)
 	f.write(db, "")
@@ -155,12 +155,12 @@ func TestPatchAfterConcurrentWrite(t *testing.T) {
 func TestPermissions(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
 	f.write(db, "one")
-	f.AddUser(directory.User{ID: "ada", Name: "ada", Roles: []directory.Role{directory.Admin}})
-	f.AddUser(directory.User{ID: "vic", Name: "vic", Roles: []directory.Role{directory.Viewer}})
+	f.AddUser(entity.User{ID: "ada", Name: "ada", Roles: []entity.Role{entity.Admin}})
+	f.AddUser(entity.User{ID: "vic", Name: "vic", Roles: []entity.Role{entity.Viewer}})
 	callers := map[string]*usecase.Call{
-		"reader": f.application("reader", directory.SecretGrant{Store: "kv", Path: "shop/*", Read: true}),
-		"writer": f.application("writer", directory.SecretGrant{Store: "kv", Path: "shop/db", Write: true}),
-		"other":  f.application("other", directory.SecretGrant{Store: "kv", Path: "shop/db2", Read: true, Write: true}),
+		"reader": f.application("reader", entity.SecretGrant{Store: "kv", Path: "shop/*", Read: true}),
+		"writer": f.application("writer", entity.SecretGrant{Store: "kv", Path: "shop/db", Write: true}),
+		"other":  f.application("other", entity.SecretGrant{Store: "kv", Path: "shop/db2", Read: true, Write: true}),
 		"owner":  owner(), "admin": enginetest.UserCall("ada"), "viewer": enginetest.UserCall("vic"),
 	}
 	e, missing := f.Engine, []uint32{99}
@@ -232,18 +232,18 @@ func TestDeleteAndDestroy(t *testing.T) {
 func TestDestructionUnderDualControl(t *testing.T) {
 	f := newFixture(t)
 	f.write(db, "one")
-	f.AddUser(directory.User{ID: "ben", Name: "ben", Roles: []directory.Role{directory.Owner}})
-	f.settings(directory.Settings{Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}}})
+	f.AddUser(entity.User{ID: "ben", Name: "ben", Roles: []entity.Role{entity.Owner}})
+	f.settings(entity.Settings{Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}})
 	f.fails(f.destroy(f.app, secrets.Destruction{All: true}), fault.Forbidden)
 	request, err := f.Engine.DestroySecret(t.Context(), owner(), db, secrets.Destruction{All: true, Reason: "retired"})
 	f.Check(err)
 	f.reads(0, "one")
 	approvedAt := enginetest.Start + time.Hour.Milliseconds()
-	f.Apply(command.DecideApproval{Tenant: request.Tenant, ID: request.ID, Decision: directory.Decision{
+	f.Apply(command.DecideApproval{Tenant: request.Tenant, ID: request.ID, Decision: entity.Decision{
 		User: "ben", At: approvedAt, Approve: true,
 	}})
 	f.reads(0, secrets.ErrNoSecret)
-	if at := f.stored()[0].DestroyAt; at != approvedAt+directory.DefaultDestroyWait {
+	if at := f.stored()[0].DestroyAt; at != approvedAt+entity.DefaultDestroyWait {
 		t.Errorf("the version is erased %d ms after the approval", at-approvedAt)
 	}
 }
@@ -265,7 +265,7 @@ func TestLabels(t *testing.T) {
 		}
 	}
 	f.reads(0, secrets.ErrNoSecret)
-	large := secrets.MetadataChange{Labels: map[string]string{"a": strings.Repeat("x", directory.MaxSecretLabelBytes)}}
+	large := secrets.MetadataChange{Labels: map[string]string{"a": strings.Repeat("x", entity.MaxSecretLabelBytes)}}
 	f.fails(f.Engine.SetSecretMetadata(t.Context(), f.app, db, large), fault.Malformed)
 }
 
@@ -287,7 +287,7 @@ func TestLists(t *testing.T) {
 	}
 	f.Check(f.destroy(f.app, secrets.Destruction{All: true}))
 	f.Check(errorOf(f.Engine.CreateSecretStore(ctx, owner(), "second")))
-	narrow := f.application("narrow", directory.SecretGrant{Store: "kv", Path: "a/y/2", Read: true})
+	narrow := f.application("narrow", entity.SecretGrant{Store: "kv", Path: "a/y/2", Read: true})
 	for _, c := range []struct {
 		caller    *usecase.Call
 		dir, want string
@@ -331,10 +331,10 @@ func TestValueIsBoundToItsRecord(t *testing.T) {
 	if bytes.Contains(v.Sealed, []byte("marmalade")) {
 		t.Error("the value is stored in plaintext")
 	}
-	for i, change := range []func(*directory.SecretVersion){
-		func(*directory.SecretVersion) {},
-		func(v *directory.SecretVersion) { v.Tenant = "other" }, func(v *directory.SecretVersion) { v.Store = "other" },
-		func(v *directory.SecretVersion) { v.Path = "other" }, func(v *directory.SecretVersion) { v.Number++ },
+	for i, change := range []func(*entity.SecretVersion){
+		func(*entity.SecretVersion) {},
+		func(v *entity.SecretVersion) { v.Tenant = "other" }, func(v *entity.SecretVersion) { v.Store = "other" },
+		func(v *entity.SecretVersion) { v.Path = "other" }, func(v *entity.SecretVersion) { v.Number++ },
 	} {
 		moved := *v
 		change(&moved)
@@ -363,7 +363,7 @@ func TestRevocationDuringARead(t *testing.T) {
 	f.write(db, "one")
 	f.Node = enginetest.Open(t, f.State.Snapshot(), f.hsm.install) // with an empty key cache
 	f.hsm.onExpand = func() {
-		f.Apply(command.SetApplicationStatus{Tenant: enginetest.TenantID, Application: f.app.Subject.ID, Status: directory.Disabled})
+		f.Apply(command.SetApplicationStatus{Tenant: enginetest.TenantID, Application: f.app.Subject.ID, Status: entity.Disabled})
 	}
 	f.reads(0, fault.Unauthenticated)
 }
@@ -383,8 +383,8 @@ func TestReadsAreAudited(t *testing.T) {
 }
 
 func TestReadsAreLimited(t *testing.T) {
-	for _, s := range []directory.Settings{ // the test's clock stands still
-		{ContextRate: directory.Rate{PerSecond: 1, Burst: 1}}, {Budget: &directory.Budget{Records: 1, Seconds: 60}},
+	for _, s := range []entity.Settings{ // the test's clock stands still
+		{ContextRate: entity.Rate{PerSecond: 1, Burst: 1}}, {Budget: &entity.Budget{Records: 1, Seconds: 60}},
 	} {
 		f := newFixture(t)
 		f.write(db, "one")

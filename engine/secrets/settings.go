@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -19,7 +19,7 @@ func (s *Service) since5() bool { return s.base.Store.View().Cluster().Since5() 
 // ConfigureSecretStore changes the settings that apply to all secrets in a store. An application needs a write grant for
 // the whole store, with which it could also destroy each secret.
 func (s *Service) ConfigureSecretStore(
-	ctx context.Context, c *usecase.Call, name string, requireCAS *bool, retention directory.RetentionChange,
+	ctx context.Context, c *usecase.Call, name string, requireCAS *bool, retention entity.RetentionChange,
 ) error {
 	return s.change(ctx, c, rbac.SetSecretMetadata, Ref{Store: name}, func(tenant usecase.TenantView) (command.Command, error) {
 		if _, err := findStore(tenant, name); err != nil {
@@ -33,19 +33,19 @@ func (s *Service) ConfigureSecretStore(
 }
 
 // storable returns a change in the form that the cluster can apply. Before protocol version 5, only defaults can be set.
-func (s *Service) storable(change directory.RetentionChange) (directory.RetentionChange, error) {
-	switch none := (directory.SecretRetention{}); {
+func (s *Service) storable(change entity.RetentionChange) (entity.RetentionChange, error) {
+	switch none := (entity.SecretRetention{}); {
 	case s.since5():
 		return change, nil
 	case none.With(change).SameLimits(none):
-		return directory.RetentionChange{}, nil
+		return entity.RetentionChange{}, nil
 	default:
 		return change, errSettingsVersion
 	}
 }
 
 // erasePrunedAt returns the end of the waiting period for the versions that a write prunes, or 0 if there is no limit.
-func (s *Service) erasePrunedAt(tenant usecase.TenantView, r directory.SecretRetention) (int64, error) {
+func (s *Service) erasePrunedAt(tenant usecase.TenantView, r entity.SecretRetention) (int64, error) {
 	if r.MaxVersions == 0 {
 		return 0, nil
 	}
@@ -54,7 +54,7 @@ func (s *Service) erasePrunedAt(tenant usecase.TenantView, r directory.SecretRet
 }
 
 // identify returns the SecretCreatedAt of a command. Before protocol version 5, version numbers are enough.
-func (s *Service) identify(record *directory.Secret) int64 {
+func (s *Service) identify(record *entity.Secret) int64 {
 	if !s.since5() {
 		return 0
 	}

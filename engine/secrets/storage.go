@@ -4,22 +4,22 @@ import (
 	"context"
 
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
-// This file has the steps that package objects shares, because a KMIP object is a stored secret too.
+// This file has the steps that package kmipobjects shares, because a KMIP object is a stored secret too.
 
 // Encrypt makes data the value of a version whose identifying fields are already set.
-func (c Config) Encrypt(ctx context.Context, v *directory.SecretVersion, data []byte) (err error) {
+func (c Config) Encrypt(ctx context.Context, v *entity.SecretVersion, data []byte) (err error) {
 	v.Size = len(data)
 	v.Sealed, err = derive.Seal(ctx, c.HSM(v.Tenant), derive.SecretOwner(v), data)
 	return err
 }
 
 // Decrypt returns the value of a version.
-func (c Config) Decrypt(ctx context.Context, v *directory.SecretVersion) (secret.Bytes, error) {
+func (c Config) Decrypt(ctx context.Context, v *entity.SecretVersion) (sensitive.Bytes, error) {
 	return derive.Unseal(ctx, c.HSM(v.Tenant), derive.SecretOwner(v), v.Sealed)
 }
 
@@ -34,10 +34,10 @@ func Charge(base *usecase.Base, c *usecase.Call, store string) error {
 
 // SpendBudget counts one value of the given size against an application's decryption budget in a store.
 func SpendBudget(base *usecase.Base, c *usecase.Call, tenant usecase.TenantView, store string, size int) error {
-	return base.SpendBudget(c, limitKey(store), usecase.BudgetOf(tenant.Record(), directory.Grant{}), 1, size)
+	return base.SpendBudget(c, limitKey(store), usecase.BudgetOf(tenant.Record(), entity.Grant{}), 1, size)
 }
 
 // NeedsApproval reports whether the tenant's destructions are under dual control. Applications cannot request those.
 func NeedsApproval(tenant usecase.TenantView) bool {
-	return tenant.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) > 0
+	return tenant.Record().EffectiveSettings().Approvers(entity.ActionDestroyKey) > 0
 }

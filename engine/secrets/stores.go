@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -14,7 +14,7 @@ import (
 // Versions and Bytes include the versions that await destruction. A KMIP store has only Objects, the number of its
 // objects that are not erased.
 type Store struct {
-	Record                            *directory.SecretStore
+	Record                            *entity.SecretStore
 	Secrets, Versions, Bytes, Objects int
 }
 
@@ -23,7 +23,7 @@ var ErrKMIPStore = fault.New(fault.NotFound, op, "this is a KMIP store, whose ob
 	"manage them with 'cryptoserve kmip object'")
 
 // findStore returns a store of secrets. Every use case on secrets calls it, so that none reaches a KMIP object.
-func findStore(tenant usecase.TenantView, name string) (*directory.SecretStore, error) {
+func findStore(tenant usecase.TenantView, name string) (*entity.SecretStore, error) {
 	switch record := tenant.SecretStore(name); {
 	case record == nil:
 		return nil, ErrNoStore
@@ -34,7 +34,7 @@ func findStore(tenant usecase.TenantView, name string) (*directory.SecretStore, 
 	}
 }
 
-func (a access) describeStore(record *directory.SecretStore) Store {
+func (a access) describeStore(record *entity.SecretStore) Store {
 	store := Store{Record: record}
 	if a.app != nil {
 		return store
@@ -74,7 +74,7 @@ func (s *Service) ListSecretStores(ctx context.Context, c *usecase.Call, span us
 		return nil, err
 	}
 	subject := c.Subject
-	return usecase.MapList(usecase.ListOf(a.SecretStoresIn(span), func(record *directory.SecretStore) string {
+	return usecase.MapList(usecase.ListOf(a.SecretStoresIn(span), func(record *entity.SecretStore) string {
 		if a.app != nil && (record.KMIP || !rbac.ApplicationMayList(subject, a.app, record.Name, "")) {
 			return ""
 		}
@@ -84,7 +84,7 @@ func (s *Service) ListSecretStores(ctx context.Context, c *usecase.Call, span us
 
 // FindSecretStore returns the key-value store that contains STORE or STORE/PATH. It returns nil alike if there is none
 // and if the caller may not see it. It only routes a request, whose operation is then authorized and audited.
-func (s *Service) FindSecretStore(ctx context.Context, c *usecase.Call, name string) (*directory.SecretStore, error) {
+func (s *Service) FindSecretStore(ctx context.Context, c *usecase.Call, name string) (*entity.SecretStore, error) {
 	probe := *c // the operation needs its own barrier and lease, after its input was read
 	if record, err := s.visibleStore(&probe, name); record != nil {
 		return record, err
@@ -96,19 +96,19 @@ func (s *Service) FindSecretStore(ctx context.Context, c *usecase.Call, name str
 	return s.visibleStore(&probe, name)
 }
 
-func (s *Service) visibleStore(c *usecase.Call, name string) (*directory.SecretStore, error) {
+func (s *Service) visibleStore(c *usecase.Call, name string) (*entity.SecretStore, error) {
 	a, err := s.authorizeStoreList(c)
 	if err != nil {
 		return nil, err
 	}
-	find := func(store string) *directory.SecretStore {
+	find := func(store string) *entity.SecretStore {
 		if a.app != nil && !rbac.ApplicationMayList(c.Subject, a.app, store, "") {
 			return nil
 		}
 		record, _ := findStore(a, store)
 		return record
 	}
-	store, _ := directory.SplitSecretName(name, find)
+	store, _ := entity.SplitSecretName(name, find)
 	return find(store), nil
 }
 
@@ -142,15 +142,15 @@ var errStoreNeedsVersion5 = fault.New(fault.Conflict, op, "KV version 1 and stor
 	"protocol version 5; upgrade all nodes and run 'cryptoserve cluster finalise 5'")
 
 func (s *Service) createStore(ctx context.Context, c *usecase.Call, name string, unversioned bool) (Store, error) {
-	var record directory.SecretStore
+	var record entity.SecretStore
 	err := s.change(ctx, c, rbac.CreateSecretStore, Ref{Store: name}, func(usecase.TenantView) (command.Command, error) {
-		if err := directory.CheckSecretStoreName(name); err != nil {
+		if err := entity.CheckSecretStoreName(name); err != nil {
 			return nil, fault.BadField("name", err.Error())
 		}
 		if !s.base.Store.View().Cluster().Since4() {
 			return nil, errProtocolVersion
 		}
-		record = directory.SecretStore{
+		record = entity.SecretStore{
 			Tenant: c.Tenant(), Name: name, ID: "store_" + usecase.RandomID(), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: c.Subject.ID,
 			Unversioned: unversioned,
 		}

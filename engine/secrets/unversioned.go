@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -24,7 +24,7 @@ func (s *Service) RemoveSecret(ctx context.Context, c *usecase.Call, ref Ref) er
 
 // lacksValue reports whether a secret of a KV version 1 store is absent for an application, which cannot see metadata
 // there.
-func (a access) lacksValue(s *directory.Secret) bool {
+func (a access) lacksValue(s *entity.Secret) bool {
 	if a.app == nil || !a.SecretStore(s.Store).Unversioned {
 		return false
 	}

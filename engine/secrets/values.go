@@ -9,8 +9,8 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -19,7 +19,7 @@ type Value struct {
 	Version
 	Labels map[string]string
 	// Data is set only by a successful ReadSecret. The caller must call its Destroy method.
-	Data secret.Bytes
+	Data sensitive.Bytes
 }
 
 // errTooLarge does not give the size, which after a patch would reveal the length of a value to a mere writer.
@@ -73,7 +73,7 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 
 // recheckRead repeats the checks of a read under a new lease, because the grant or the version may have been revoked
 // while the read waited for the HSM.
-func (s *Service) recheckRead(ctx context.Context, c *usecase.Call, ref Ref, read *directory.SecretVersion, wantsCurrent bool) (Value, error) {
+func (s *Service) recheckRead(ctx context.Context, c *usecase.Call, ref Ref, read *entity.SecretVersion, wantsCurrent bool) (Value, error) {
 	if err := s.base.RenewLease(ctx, c, false); err != nil {
 		return Value{}, err
 	}
@@ -103,7 +103,7 @@ func auditVersion(number uint32) string {
 }
 
 // findVersion returns a version that applications can read. With ErrUnreadable, it still returns the metadata.
-func (s *Service) findVersion(tenant usecase.TenantView, ref Ref, number uint32) (Value, *directory.SecretVersion, error) {
+func (s *Service) findVersion(tenant usecase.TenantView, ref Ref, number uint32) (Value, *entity.SecretVersion, error) {
 	record, err := ref.find(tenant)
 	if err != nil {
 		return Value{}, nil, err
@@ -131,7 +131,7 @@ func (s *Service) findVersion(tenant usecase.TenantView, ref Ref, number uint32)
 // WriteSecret stores data as the next version of a secret, and creates the secret if necessary. If cas is not nil, it
 // must be the number of the current version, or 0 if there is none.
 func (s *Service) WriteSecret(ctx context.Context, c *usecase.Call, ref Ref, data []byte, cas *uint32) (Value, error) {
-	return s.write(ctx, c, ref, cas, func(usecase.TenantView) (secret.Bytes, error) { return secret.Copy(data), nil })
+	return s.write(ctx, c, ref, cas, func(usecase.TenantView) (sensitive.Bytes, error) { return sensitive.Copy(data), nil })
 }
 
 // PatchSecret is like WriteSecret, but computes the data from the current version, which must be readable. It needs
@@ -142,20 +142,20 @@ func (s *Service) PatchSecret(
 	ctx context.Context, c *usecase.Call, ref Ref, cas *uint32, patch func(old []byte) ([]byte, error),
 ) (Value, error) {
 	var unreadable Value
-	written, err := s.write(ctx, c, ref, cas, func(tenant usecase.TenantView) (secret.Bytes, error) {
+	written, err := s.write(ctx, c, ref, cas, func(tenant usecase.TenantView) (sensitive.Bytes, error) {
 		current, stored, err := s.findVersion(tenant, ref, 0)
 		if err != nil {
 			unreadable = current
-			return secret.Bytes{}, err
+			return sensitive.Bytes{}, err
 		}
 		old, err := s.config.Decrypt(ctx, stored)
 		if err != nil {
-			return secret.Bytes{}, err
+			return sensitive.Bytes{}, err
 		}
 		defer old.Destroy()
 		data, err := patch(old.Reveal())
 		defer clear(data)
-		return secret.Copy(data), err
+		return sensitive.Copy(data), err
 	})
 	if errors.Is(err, ErrUnreadable) {
 		return unreadable, err
@@ -164,11 +164,11 @@ func (s *Service) PatchSecret(
 }
 
 func (s *Service) write(
-	ctx context.Context, c *usecase.Call, ref Ref, cas *uint32, next func(usecase.TenantView) (secret.Bytes, error),
+	ctx context.Context, c *usecase.Call, ref Ref, cas *uint32, next func(usecase.TenantView) (sensitive.Bytes, error),
 ) (Value, error) {
 	r := ref.begin(c, rbac.WriteSecret)
 	var written Value
-	build := func(app *directory.Application, tenant usecase.TenantView) (command.Command, error) {
+	build := func(app *entity.Application, tenant usecase.TenantView) (command.Command, error) {
 		if written.Number == 0 { // a retry is not charged again
 			if err := Charge(s.base, c, ref.Store); err != nil {
 				return nil, err
@@ -183,10 +183,10 @@ func (s *Service) write(
 		if err != nil {
 			return nil, err
 		}
-		if data.Len() > directory.MaxSecretBytes {
+		if data.Len() > entity.MaxSecretBytes {
 			return nil, errTooLarge
 		}
-		v := directory.SecretVersion{
+		v := entity.SecretVersion{
 			SecretRef: ref.in(c), Number: record.NextVersion(), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: app.ID,
 		}
 		if err := s.config.Encrypt(ctx, &v, data.Reveal()); err != nil {
@@ -207,15 +207,15 @@ func (s *Service) write(
 }
 
 // findForWrite returns the record that a write builds on, which is never nil, and applies check-and-set to it.
-func (s *Service) findForWrite(tenant usecase.TenantView, ref Ref, cas *uint32) (*directory.Secret, error) {
+func (s *Service) findForWrite(tenant usecase.TenantView, ref Ref, cas *uint32) (*entity.Secret, error) {
 	record, err := ref.find(tenant)
 	switch {
 	case err != nil:
 		return nil, err
 	case record == nil, record.Removed && s.since5():
-		record = &directory.Secret{}
+		record = &entity.Secret{}
 	case record.Removed:
-		record = &directory.Secret{Versions: record.Versions, RemovedThrough: record.RemovedThrough, Reserved: record.Reserved}
+		record = &entity.Secret{Versions: record.Versions, RemovedThrough: record.RemovedThrough, Reserved: record.Reserved}
 	}
 	switch {
 	case cas == nil && (record.RequireCAS || tenant.SecretStore(ref.Store).RequireCAS):

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Admission implements the steps that the API runs before it passes a request to the engine: rate limiting and waiting
@@ -49,7 +49,7 @@ func (a *Admission) Preauthorize(ctx context.Context, c *Call, action rbac.Actio
 }
 
 // PreauthorizeTarget is like Preauthorize for a request that names its target outside of its body.
-func (a *Admission) PreauthorizeTarget(ctx context.Context, c *Call, action rbac.Action, target func() directory.Target) error {
+func (a *Admission) PreauthorizeTarget(ctx context.Context, c *Call, action rbac.Action, target func() entity.Target) error {
 	return a.base.RetryIfChanged(ctx, c, nil, func() error {
 		_, _, err := a.base.AuthorizeApplication(c, action, target())
 		return err

@@ -7,15 +7,15 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // ApplicationWrite describes a write on behalf of an application.
 type ApplicationWrite struct {
 	Action rbac.Action
-	Target directory.Target
+	Target entity.Target
 	// Build returns the command, or nil if the state is already as requested. It runs after authorization.
-	Build func(*directory.Application, TenantView) (command.Command, error)
+	Build func(*entity.Application, TenantView) (command.Command, error)
 	// Rebuild is for commands that depend on the target's current state, such as a rotation. This node then runs one
 	// such write per target at a time, and calls Build again after a conflict with a write on another node. Build must
 	// return an error for a conflict that a retry cannot resolve.

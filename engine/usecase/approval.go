@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // approvalLifetime is how long an approval request remains valid.
@@ -16,7 +16,7 @@ const approvalLifetime = 7 * 24 * time.Hour
 
 // Approvable describes an operation that may require approval.
 type Approvable struct {
-	Action   directory.ApprovalAction
+	Action   entity.ApprovalAction
 	Tenant   string
 	Resource string
 	Reason   string
@@ -26,10 +26,10 @@ type Approvable struct {
 // returns an approval request instead of performing the operation.
 func (b *Base) ChangeWithApproval(
 	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, about Approvable,
-	build func(*directory.User) (command.Command, error),
-) (*directory.Approval, error) {
-	var waiting *directory.Approval
-	err := b.ChangeAs(ctx, c, r, action, func(user *directory.User) (command.Command, error) {
+	build func(*entity.User) (command.Command, error),
+) (*entity.Approval, error) {
+	var waiting *entity.Approval
+	err := b.ChangeAs(ctx, c, r, action, func(user *entity.User) (command.Command, error) {
 		if err := b.CheckReason(about.Reason); err != nil {
 			return nil, err
 		}
@@ -61,18 +61,18 @@ const CauseApprovalAsked = "approval-asked"
 
 // NewApproval returns a user's request to execute cmd once the given number of other users have approved it.
 func (b *Base) NewApproval(
-	user *directory.User, about Approvable, cmd command.Command, needed int,
-) (*directory.Approval, error) {
+	user *entity.User, about Approvable, cmd command.Command, needed int,
+) (*entity.Approval, error) {
 	encoded, err := command.Encode(cmd)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "engine.approval", "", err)
 	}
 	now := b.Clock().Latest()
-	return &directory.Approval{
+	return &entity.Approval{
 		ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Action, Resource: about.Resource,
 		Command: encoded, Requester: user.ID, Revision: user.Revision, Reason: about.Reason,
 		Required: uint8(needed), //nolint:gosec // at most MaxApprovers
-		State:    directory.ApprovalPending, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(approvalLifetime).UnixMilli(),
+		State:    entity.ApprovalPending, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(approvalLifetime).UnixMilli(),
 	}, nil
 }
 

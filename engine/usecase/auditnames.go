@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/redact"
 )
@@ -164,19 +164,19 @@ func (f *nameFinder) exists(name string) bool {
 	}
 	view := f.store.View()
 	t := view.Tenant(f.tenant)
-	if store, path := directory.SplitSecretName(name, t.SecretStore); store != "" && path != "" {
+	if store, path := entity.SplitSecretName(name, t.SecretStore); store != "" && path != "" {
 		if t.Secret(store, path) != nil {
 			return true
 		}
-		for range t.SecretsIn(store, directory.Span{Prefix: path + "/"}) {
+		for range t.SecretsIn(store, entity.Span{Prefix: path + "/"}) {
 			return true
 		}
 	}
-	for range t.SecretStoresIn(directory.Span{Prefix: name + "/"}) {
+	for range t.SecretStoresIn(entity.Span{Prefix: name + "/"}) {
 		return true
 	}
 	return t.Context(name) != nil || t.Object(name) != nil || t.Version(name) != nil || t.SecretStore(name) != nil ||
 		t.KMIPObject(name) != nil || t.UserNamed(name) != nil || t.Policy(name) != nil || t.IssuerNamed(name) != nil ||
 		view.Member(name) != nil || strings.HasPrefix(name, "key_") && t.LegacyKeyUniformTime(name) != nil ||
-		slices.ContainsFunc(view.AuditHolds(), func(h *directory.AuditHold) bool { return h.Tenant == f.tenant && h.Name == name })
+		slices.ContainsFunc(view.AuditHolds(), func(h *entity.AuditHold) bool { return h.Tenant == f.tenant && h.Name == name })
 }

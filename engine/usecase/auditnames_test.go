@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
 )
@@ -30,12 +30,12 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	s := &site{Node: enginetest.New(t), t: t}
-	s.AddUser(directory.User{ID: "user_ann", Name: "ann", Roles: []directory.Role{directory.Owner}})
+	s.AddUser(entity.User{ID: "user_ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
 	s.Check(errorOf(s.Engine.CreateSecretStore(t.Context(), owner(), "kv")))
 	s.nobody = s.application(iam.ApplicationSpec{Name: "Nobody1a2b3c"})
 	s.app = s.application(iam.ApplicationSpec{
-		Name: "all", SecretGrants: []directory.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
-		PrefixGrants: []directory.PrefixGrant{{Prefix: "K8s", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1}},
+		Name: "all", SecretGrants: []entity.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
+		PrefixGrants: []entity.PrefixGrant{{Prefix: "K8s", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1}},
 	})
 	return s
 }
@@ -139,7 +139,7 @@ func TestAuditLogNamesOtherExistingObjects(t *testing.T) {
 	s.names(store, true, func() error { return errorOf(s.Engine.CreateSecretStore(ctx, owner(), store)) })
 	s.names(store, false, s.reject(store+"/*", fault.Malformed))
 	s.names(store, true, func() error { return s.Engine.DeleteSecretStore(ctx, owner(), store) })
-	s.AddUser(directory.User{ID: "user_john", Name: user, Roles: []directory.Role{directory.Viewer}})
+	s.AddUser(entity.User{ID: "user_john", Name: user, Roles: []entity.Role{entity.Viewer}})
 	s.names(user, false, func() error {
 		return errorOf(s.Engine.Login(ctx, new(usecase.Call), &iam.LoginRequest{Name: user, Password: []byte("wrong")}))
 	})
@@ -153,7 +153,7 @@ func TestCredentialsTypedAsNamesAreWithheld(t *testing.T) {
 	s.Check(errorOf(s.Engine.WriteSecret(ctx, s.app, secrets.Ref{Store: "kv", Path: dir + "db"}, []byte("{}"), nil)))
 	s.Check(errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: "K8s-Us3ast1a"})))
 	// A name that exists only in another tenant is not confirmed.
-	s.Apply(command.CreateTenant{Tenant: directory.Tenant{ID: "ten_other", Name: "other", Status: directory.Enabled}})
+	s.Apply(command.CreateTenant{Tenant: entity.Tenant{ID: "ten_other", Name: "other", Status: entity.Enabled}})
 	s.CreateApplication("ten_other", "theirs", engine.ContextSpec{Name: "Th3ir5ecr3t"})
 	for _, typed := range []string{enginetest.SessionToken("user_ann"), "Tr0ub4dor&3x", "Th3ir5ecr3t", "password=hunter2"} {
 		ref := secrets.Ref{Store: "kv", Path: dir + typed}

@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/redact"
 )
@@ -37,7 +37,7 @@ func PermissionDenied(s *rbac.Subject, action rbac.Action, scope string) error {
 // DeniedInContext is like PermissionDenied for the context that a request names.
 func DeniedInContext(s *rbac.Subject, action rbac.Action, name string) error {
 	scope := `in context "` + name + `"`
-	if !directory.ValidContextName(name) { // the suggested command must be safe to paste into a shell
+	if !entity.ValidContextName(name) { // the suggested command must be safe to paste into a shell
 		return PermissionDenied(s, action, scope)
 	}
 	return permissionDenied(s, action, scope, name)
@@ -101,7 +101,7 @@ func (b *Base) authorizeKeylessOnce(c *Call, action rbac.Action) error {
 
 // AuthorizeApplication checks that the subject is an application that may perform an action on a target. It does not
 // check that the target exists, so a denial reveals nothing about it.
-func (b *Base) AuthorizeApplication(c *Call, action rbac.Action, t directory.Target) (*directory.Application, TenantView, error) {
+func (b *Base) AuthorizeApplication(c *Call, action rbac.Action, t entity.Target) (*entity.Application, TenantView, error) {
 	s := c.Subject
 	if s == nil {
 		return nil, nil, ErrNotAuthenticated
@@ -126,7 +126,7 @@ func (b *Base) AuthorizeApplication(c *Call, action rbac.Action, t directory.Tar
 
 // AwaitApplication returns the calling application under a new read lease. If this node has none, as during a long
 // leader election, it waits for a Raft log barrier instead of failing immediately. The caller must check the grants.
-func (b *Base) AwaitApplication(ctx context.Context, c *Call) (*directory.Application, TenantView, error) {
+func (b *Base) AwaitApplication(ctx context.Context, c *Call) (*entity.Application, TenantView, error) {
 	if c.Subject == nil {
 		return nil, nil, ErrNotAuthenticated
 	}
@@ -143,7 +143,7 @@ func (b *Base) AwaitApplication(ctx context.Context, c *Call) (*directory.Applic
 	return app, tenant, err
 }
 
-func deniedOnTarget(s *rbac.Subject, action rbac.Action, t directory.Target) error {
+func deniedOnTarget(s *rbac.Subject, action rbac.Action, t entity.Target) error {
 	if t.Store == "" {
 		return DeniedInContext(s, action, redact.Name(t.Context))
 	}
@@ -152,11 +152,11 @@ func deniedOnTarget(s *rbac.Subject, action rbac.Action, t directory.Target) err
 
 // CurrentApplication returns the subject's application. It fails if the subject is not an application, or if its
 // tenant, application or credential is no longer valid.
-func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*directory.Application, error) {
+func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*entity.Application, error) {
 	if s.Kind != rbac.KindApplication {
 		return nil, ErrForbidden
 	}
-	if t := tenant.Record(); t == nil || t.Status != directory.Enabled {
+	if t := tenant.Record(); t == nil || t.Status != entity.Enabled {
 		return nil, ErrNotAuthenticated
 	}
 	if s.Opaque {
@@ -166,7 +166,7 @@ func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*directo
 		return boundApplication(tenant, s)
 	}
 	app := view.Application(s.ID)
-	if app == nil || app.Tenant != s.Tenant || app.Status != directory.Enabled {
+	if app == nil || app.Tenant != s.Tenant || app.Status != entity.Enabled {
 		return nil, ErrNotAuthenticated
 	}
 	if s.ByClientKey { // the client chooses the issue time, so only removing the key revokes all of its tokens
@@ -187,20 +187,20 @@ func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*directo
 }
 
 // SessionUser returns the subject's user, or ErrNotAuthenticated if the session, user or tenant is no longer valid.
-func (b *Base) SessionUser(view View, s *rbac.Subject) (*directory.User, error) {
+func (b *Base) SessionUser(view View, s *rbac.Subject) (*entity.User, error) {
 	session := view.Session(s.Session)
 	now := b.Now().UnixMilli()
 	if session == nil || session.User != s.ID || session.Tenant != s.Tenant ||
-		!directory.ValidAt(session.CreatedAt, session.ExpiresAt, now) ||
+		!entity.ValidAt(session.CreatedAt, session.ExpiresAt, now) ||
 		!session.IsCredential() && session.LastSeen()+SessionIdle.Milliseconds() <= now {
 		return nil, ErrNotAuthenticated
 	}
 	tenant := view.Tenant(s.Tenant)
-	if t := tenant.Record(); t == nil || t.Status != directory.Enabled {
+	if t := tenant.Record(); t == nil || t.Status != entity.Enabled {
 		return nil, ErrNotAuthenticated
 	}
 	u := tenant.User(s.ID)
-	if u == nil || u.Status != directory.Enabled {
+	if u == nil || u.Status != entity.Enabled {
 		return nil, ErrNotAuthenticated
 	}
 	return u, nil
@@ -219,7 +219,7 @@ func (b *Base) RecheckKeyless(ctx context.Context, c *Call, action rbac.Action) 
 // If the subject is a user, this node must hold a read lease, which shows that its state is current. That applies even
 // to writes, because their commands are built from local state. The appliance needs no lease: its permissions cannot be
 // revoked, and its commands are rejected if the state differs from what they expect.
-func (b *Base) AuthorizeUser(c *Call, action rbac.Action) (*directory.User, error) {
+func (b *Base) AuthorizeUser(c *Call, action rbac.Action) (*entity.User, error) {
 	s := c.Subject
 	if s == nil {
 		return nil, ErrNotAuthenticated
@@ -229,7 +229,7 @@ func (b *Base) AuthorizeUser(c *Call, action rbac.Action) (*directory.User, erro
 	return u, b.CheckLease(c, lease, s.Kind == rbac.KindAppliance, err)
 }
 
-func (b *Base) authorizedUser(s *rbac.Subject, action rbac.Action) (*directory.User, error) {
+func (b *Base) authorizedUser(s *rbac.Subject, action rbac.Action) (*entity.User, error) {
 	switch s.Kind {
 	case rbac.KindAppliance:
 		if rbac.ApplianceMay(action) {
@@ -260,7 +260,7 @@ func (b *Base) RecheckUser(c *Call, action rbac.Action) error {
 }
 
 // ReauthorizeUser is like RecheckUser, but also returns the user with their current roles.
-func (b *Base) ReauthorizeUser(c *Call, action rbac.Action) (*directory.User, error) {
+func (b *Base) ReauthorizeUser(c *Call, action rbac.Action) (*entity.User, error) {
 	c.lease = 0
 	return b.AuthorizeUser(c, action)
 }

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // The functions in this file write to the replicated state, with an audit record before and after the write. Change and
@@ -19,13 +19,13 @@ import (
 func (b *Base) Change(
 	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func() (command.Command, error),
 ) error {
-	return b.ChangeAs(ctx, c, r, action, func(*directory.User) (command.Command, error) { return build() })
+	return b.ChangeAs(ctx, c, r, action, func(*entity.User) (command.Command, error) { return build() })
 }
 
 // ChangeAs is like Change, but passes the calling user to the function that builds the command. The user is nil if the
 // caller is the appliance.
 func (b *Base) ChangeAs(
-	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*directory.User) (command.Command, error),
+	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*entity.User) (command.Command, error),
 ) error {
 	end, err := b.PaceCreation(ctx, c, action)
 	if err != nil {
@@ -100,7 +100,7 @@ func isRotation(cmd command.Command) bool {
 // GuardCommand wraps a user's command so that the user's permission is checked again at apply time. The wrapper carries
 // the user's session and the revision of the user's record. The state machine checks both, and rejects the command if
 // the user has lost permission in the meantime.
-func (b *Base) GuardCommand(s *rbac.Subject, user *directory.User, cmd command.Command) (command.Command, error) {
+func (b *Base) GuardCommand(s *rbac.Subject, user *entity.User, cmd command.Command) (command.Command, error) {
 	if user == nil {
 		return cmd, nil
 	}
@@ -138,7 +138,7 @@ func (b *Base) ChangeResource(
 // ChangeAll is like ChangeAs for several commands. It is not atomic: if one command fails, the earlier ones stay
 // applied.
 func (b *Base) ChangeAll(
-	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*directory.User) ([]command.Command, error),
+	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*entity.User) ([]command.Command, error),
 ) error {
 	user, err := b.AuthorizeUser(c, action)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // AnyPlan can be sent in place of a plan digest to run an incident response without confirming a specific plan.
@@ -36,12 +36,12 @@ func planChanged(p *incident.Plan) error {
 // computed.
 func (b *Base) RunIncidentPlan(
 	ctx context.Context, c *Call, action rbac.Action, id, seen string,
-	build func(*directory.User) (*incident.Plan, command.Command, error),
+	build func(*entity.User) (*incident.Plan, command.Command, error),
 ) (*incident.Plan, error) {
 	r := c.Begin(action)
 	r.Resource = id
 	var plan *incident.Plan
-	prepared := func(user *directory.User) (cmd command.Command, err error) {
+	prepared := func(user *entity.User) (cmd command.Command, err error) {
 		// Catch up with the Raft log, so that the plan includes sessions, tokens and other items that were just created
 		// through another node.
 		if err := b.barrier(ctx, c); err != nil {
@@ -61,7 +61,7 @@ func (b *Base) RunIncidentPlan(
 		}
 		return plan, nil
 	}
-	err := b.ChangeAs(ctx, c, &r, action, func(user *directory.User) (command.Command, error) {
+	err := b.ChangeAs(ctx, c, &r, action, func(user *entity.User) (command.Command, error) {
 		cmd, err := prepared(user)
 		if err == nil && seen != AnyPlan && seen != plan.Digest() {
 			err = planChanged(plan)

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Maximum numbers of addresses, subjects and contexts that the rate limiters track.
@@ -104,7 +104,7 @@ func (b *Base) ratesOf(tenant string) *rates {
 
 // rateOf converts a rate limit setting to a limit.Rate. Settings saved by older releases may have a nonzero burst with
 // a rate of 0. rateOf treats that as no limit, because the token bucket would never refill.
-func rateOf(r directory.Rate) limit.Rate {
+func rateOf(r entity.Rate) limit.Rate {
 	if r.PerSecond == 0 {
 		return limit.Rate{}
 	}
@@ -166,7 +166,7 @@ func (b *Base) SpendBudget(c *Call, context string, budget limit.Allowance, reco
 }
 
 // BudgetOf returns a grant's decryption budget, or the tenant's default budget if the grant has none.
-func BudgetOf(tenant *directory.Tenant, g directory.Grant) limit.Allowance {
+func BudgetOf(tenant *entity.Tenant, g entity.Grant) limit.Allowance {
 	b := g.Budget
 	if b == nil {
 		b = tenant.EffectiveSettings().Budget

@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // List iterates over items in order, and yields each with a pagination cursor that resumes after that item. Items are
@@ -17,7 +17,7 @@ type List[T any] = iter.Seq2[string, T]
 
 // Range selects part of a list by pagination cursor (Range.After) and name prefix (Range.Prefix). The zero Range
 // selects the whole list.
-type Range = directory.Span
+type Range = entity.Span
 
 // Read runs a read-only operation: it authorizes the user, calls the find function and writes the audit record.
 func Read[T any](b *Base, c *Call, action rbac.Action, resource string, find func() (T, error)) (T, error) {

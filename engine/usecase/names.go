@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Operators and auditors manage the appliance for all tenants, but the names of a tenant's users, applications,
@@ -15,7 +15,7 @@ import (
 // NamesVisible reports whether a user may see the audit records of a tenant, and so the names in it. That is never true
 // for another tenant. In the user's own tenant, it is true unless the tenant has withdrawn the access of operators and
 // the user has no other role that reads the audit log. A nil user is the appliance itself.
-func (b *Base) NamesVisible(user *directory.User, tenant string) bool {
+func (b *Base) NamesVisible(user *entity.User, tenant string) bool {
 	if user == nil {
 		return true
 	}
@@ -23,9 +23,9 @@ func (b *Base) NamesVisible(user *directory.User, tenant string) bool {
 	if t == nil || user.Tenant != tenant {
 		return false
 	}
-	return slices.ContainsFunc(user.Roles, func(r directory.Role) bool {
-		return r == directory.Admin || r == directory.Owner || r == directory.Auditor ||
-			r == directory.Operator && t.EffectiveSettings().OperatorScope() == directory.TenantScope
+	return slices.ContainsFunc(user.Roles, func(r entity.Role) bool {
+		return r == entity.Admin || r == entity.Owner || r == entity.Auditor ||
+			r == entity.Operator && t.EffectiveSettings().OperatorScope() == entity.TenantScope
 	})
 }
 
@@ -34,7 +34,7 @@ func (b *Base) NameFilter(c *Call) func(tenant string) bool {
 	if c.Subject != nil && c.Subject.Kind == rbac.KindAppliance {
 		return func(string) bool { return true }
 	}
-	var user *directory.User
+	var user *entity.User
 	if c.Subject != nil {
 		user = b.Store.View().User(c.Subject.ID)
 	}
@@ -46,5 +46,5 @@ var namedID = regexp.MustCompile(`\b(key|app)_[a-zA-Z0-9._-]*_([0-9a-f]{16})\b`)
 // WithholdIDNames removes the names that key version IDs and application IDs in text begin with. The random part
 // remains, by which the tenant can identify the object.
 func WithholdIDNames(text string) string {
-	return namedID.ReplaceAllString(text, "${1}_"+directory.Withheld+"_${2}")
+	return namedID.ReplaceAllString(text, "${1}_"+entity.Withheld+"_${2}")
 }

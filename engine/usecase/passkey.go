@@ -4,7 +4,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // A tenant can require passkeys for users with certain roles (appliance/docs/internals/adr/0032-passkeys.md). The
@@ -34,7 +34,7 @@ func (b *Base) SetRelyingParty(id string) { b.relyingParty.Store(&id) }
 
 // NeedsPasskey returns the passkey step that a session still requires. A node with passkeys disabled requires none.
 // Service users are exempt.
-func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *directory.Session) PasskeyNeed {
+func (b *Base) NeedsPasskey(tenant *entity.Tenant, u *entity.User, s *entity.Session) PasskeyNeed {
 	switch id := b.RelyingParty(); {
 	case id == "" || u.Service || s.Passkey != "" || !tenant.EffectiveSettings().NeedsPasskey(u.Roles):
 		return PasskeyNotNeeded
@@ -47,7 +47,7 @@ func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *dire
 
 // requirePasskey denies an action if the user's role requires a passkey and the session was not authenticated with one.
 // Actions for which rbac.AllowedBeforePasskey is true are exempt.
-func (b *Base) requirePasskey(s *rbac.Subject, u *directory.User, action rbac.Action) error {
+func (b *Base) requirePasskey(s *rbac.Subject, u *entity.User, action rbac.Action) error {
 	if rbac.AllowedBeforePasskey(action) {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -15,29 +15,29 @@ import (
 type View interface {
 	// Application, RefreshFamily and Session search all tenants, because a credential must be looked up before its
 	// tenant is known.
-	Application(id string) *directory.Application
-	RefreshFamily(id string) *directory.RefreshFamily
-	Session(hash [32]byte) *directory.Session
-	OpaqueToken(hash [32]byte) *directory.OpaqueToken // in any tenant
+	Application(id string) *entity.Application
+	RefreshFamily(id string) *entity.RefreshFamily
+	Session(hash [32]byte) *entity.Session
+	OpaqueToken(hash [32]byte) *entity.OpaqueToken // in any tenant
 	// AccessRevoked reports whether an access token or its refresh token family has been revoked.
 	AccessRevoked(token [32]byte, family string) bool
 	// ApplicationByCertificate, Invitation, Device and DeviceByUserCode search all tenants. All hashes are SHA-256.
-	ApplicationByCertificate(hash [32]byte) *directory.Application
-	Invitation(hash [32]byte) *directory.Invitation
-	Device(hash [32]byte) *directory.Device
-	DeviceByUserCode(code string) *directory.Device
-	User(id string) *directory.User // in any tenant
+	ApplicationByCertificate(hash [32]byte) *entity.Application
+	Invitation(hash [32]byte) *entity.Invitation
+	Device(hash [32]byte) *entity.Device
+	DeviceByUserCode(code string) *entity.Device
+	User(id string) *entity.User // in any tenant
 	// Sessions and Devices return the records of all tenants, unordered.
-	Sessions() []*directory.Session
-	RefreshFamilies() []*directory.RefreshFamily // sorted by application ID
-	Devices() []*directory.Device
+	Sessions() []*entity.Session
+	RefreshFamilies() []*entity.RefreshFamily // sorted by application ID
+	Devices() []*entity.Device
 	// IssuerFor and IssuersOf search the trusted issuers of all tenants by the iss and aud claims of a token.
-	IssuerFor(issuer, audience string) *directory.WorkloadIssuer
-	IssuersOf(issuer string) iter.Seq[*directory.WorkloadIssuer]
+	IssuerFor(issuer, audience string) *entity.WorkloadIssuer
+	IssuersOf(issuer string) iter.Seq[*entity.WorkloadIssuer]
 	// Tenants returns all tenants, sorted by ID.
-	Tenants() []*directory.Tenant
-	TenantsIn(s directory.Span) iter.Seq[*directory.Tenant]
-	TenantNamed(name string) *directory.Tenant
+	Tenants() []*entity.Tenant
+	TenantsIn(s entity.Span) iter.Seq[*entity.Tenant]
+	TenantNamed(name string) *entity.Tenant
 	// LegacyMasters returns the number of master keys imported from upstream CryptoServe, across all tenants. The keys
 	// are numbered from 1.
 	LegacyMasters() int
@@ -47,36 +47,36 @@ type View interface {
 	Tenant(id string) TenantView
 
 	// Cluster returns the cluster record. Members returns all nodes, including removed ones, sorted by ID.
-	Cluster() *directory.Cluster
-	Members() []*directory.Member
-	Member(id string) *directory.Member
-	JoinInvitations() []*directory.JoinInvitation // sorted by ID
-	JoinInvitation(hash [32]byte) *directory.JoinInvitation
-	Join(id string) *directory.Join
-	Joins() []*directory.Join // sorted by ID
-	JoinInvitationsIn(s directory.Span) iter.Seq[*directory.JoinInvitation]
-	JoinsIn(s directory.Span) iter.Seq[*directory.Join]
-	ClusterSettings() *directory.ClusterSettings // nil if they were never set
-	SettingsRequest() *directory.SettingsRequest // may have expired
+	Cluster() *entity.Cluster
+	Members() []*entity.Member
+	Member(id string) *entity.Member
+	JoinInvitations() []*entity.JoinInvitation // sorted by ID
+	JoinInvitation(hash [32]byte) *entity.JoinInvitation
+	Join(id string) *entity.Join
+	Joins() []*entity.Join // sorted by ID
+	JoinInvitationsIn(s entity.Span) iter.Seq[*entity.JoinInvitation]
+	JoinsIn(s entity.Span) iter.Seq[*entity.Join]
+	ClusterSettings() *entity.ClusterSettings // nil if they were never set
+	SettingsRequest() *entity.SettingsRequest // may have expired
 	// AuditLogs returns the audit log metadata of all nodes, including removed ones.
-	AuditLogs() []*directory.AuditLog
+	AuditLogs() []*entity.AuditLog
 	// AuditMemberships returns the past memberships, oldest first, and then the current one.
-	AuditMemberships() []*directory.AuditMembership
+	AuditMemberships() []*entity.AuditMembership
 	// BackupRuns returns the most recent backup runs, oldest first.
-	BackupRuns() []*directory.BackupRun
+	BackupRuns() []*entity.BackupRun
 	// UnfinishedRestore returns the state digest of the backup whose in-place restore has begun but not finished, if any.
 	UnfinishedRestore() (digest [32]byte, found bool)
-	AuditHolds() []*directory.AuditHold // legal holds of all tenants, sorted by ID
+	AuditHolds() []*entity.AuditHold // legal holds of all tenants, sorted by ID
 	// Custodians returns the custodians' recovery key, under which the cluster's keys are wrapped for disaster recovery.
-	Custodians() *directory.Custodians
+	Custodians() *entity.Custodians
 	// MasterKeys returns all master key generations except the first, in order. Each master key rotation creates a new,
 	// numbered generation.
 	//
 	// Generation returns the number of the generation that protects a tenant's new keys. An empty tenant selects the
 	// cluster-wide generation. Protects reports whether the cluster or any tenant uses m for new keys.
-	MasterKeys() []*directory.MasterKey
+	MasterKeys() []*entity.MasterKey
 	Generation(tenant string) uint32
-	Protects(m *directory.MasterKey) bool
+	Protects(m *entity.MasterKey) bool
 	// MasterNeeds counts, for each master key generation, the records that still depend on it at the given time in Unix
 	// milliseconds. It scans every key.
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
@@ -98,7 +98,7 @@ type View interface {
 	HSMOnlyVersions() []keys.TenantVersion
 	// TryApproved returns the outcome that an approval request's command would have at the given time in Unix
 	// milliseconds. It changes nothing.
-	TryApproved(a *directory.Approval, at int64) command.Outcome
+	TryApproved(a *entity.Approval, at int64) command.Outcome
 	// DiskKeyError returns the error, if any, that occurred while reading records that are stored on disk rather than
 	// in memory.
 	DiskKeyError() error
@@ -109,19 +109,19 @@ type View interface {
 // Call it before generating a key or hashing a password.
 type Room interface {
 	RoomForNamedKey(tenant string) error
-	RoomForTransitKey(app *directory.Application, name string) error
-	RoomForUser(u *directory.User) error
-	RoomForKMIPObjects(records []*directory.Secret) error
+	RoomForTransitKey(app *entity.Application, name string) error
+	RoomForUser(u *entity.User) error
+	RoomForKMIPObjects(records []*entity.Secret) error
 	// VersionCount returns the number of a tenant's key versions, or of the cluster's if tenant is empty.
 	VersionCount(tenant string) int
-	QuotaUsage() []directory.QuotaUsage
+	QuotaUsage() []entity.QuotaUsage
 }
 
 // ErrNoTenant is returned for a tenant that does not exist.
 var ErrNoTenant = fault.New(fault.NotFound, "engine.tenant", "tenant not found")
 
 // FindTenant returns a tenant by ID or name, or nil. IDs and names have distinct formats.
-func FindTenant(view View, ref string) *directory.Tenant {
+func FindTenant(view View, ref string) *entity.Tenant {
 	if t := view.Tenant(ref).Record(); t != nil {
 		return t
 	}
@@ -130,10 +130,10 @@ func FindTenant(view View, ref string) *directory.Tenant {
 
 // TenantView is a View restricted to one tenant. It never returns another tenant's records.
 type TenantView interface {
-	Record() *directory.Tenant
-	Context(name string) *directory.Context
+	Record() *entity.Tenant
+	Context(name string) *entity.Context
 	// Contexts returns the tenant's contexts, sorted by name.
-	Contexts() []*directory.Context
+	Contexts() []*entity.Context
 	Version(keyID string) *keys.Version
 	Object(name string) *keys.Object
 	// Objects returns the tenant's named keys, sorted by name. ObjectVersions returns a named key's versions, newest
@@ -151,22 +151,22 @@ type TenantView interface {
 	LegacyCounts() []*keys.LegacyCount
 	LegacyMaster(number uint32) *keys.LegacyMaster
 	LegacyMasters() []*keys.LegacyMaster
-	User(id string) *directory.User
-	UserNamed(name string) *directory.User
-	UserIdentified(issuer, subject string) *directory.User
-	Users() []*directory.User // sorted by name
-	DeletedUsers() []*directory.DeletedUser
+	User(id string) *entity.User
+	UserNamed(name string) *entity.User
+	UserIdentified(issuer, subject string) *entity.User
+	Users() []*entity.User // sorted by name
+	DeletedUsers() []*entity.DeletedUser
 	// Sessions returns a user's sessions, and RefreshFamilies an application's refresh token families. Both are
 	// unordered.
-	Sessions(user string) []*directory.Session
-	RefreshFamilies(application string) []*directory.RefreshFamily
-	Invitations() []*directory.Invitation
-	Application(id string) *directory.Application
+	Sessions(user string) []*entity.Session
+	RefreshFamilies(application string) []*entity.RefreshFamily
+	Invitations() []*entity.Invitation
+	Application(id string) *entity.Application
 	// ApplicationOf returns the application that a user created with the given name and environment.
-	ApplicationOf(user, name, environment string) *directory.Application
+	ApplicationOf(user, name, environment string) *entity.Application
 	// ApplicationDeleted reports whether such an application is among the most recently deleted ones.
 	ApplicationDeleted(user, name, environment string) bool
-	Applications() []*directory.Application // sorted by ID
+	Applications() []*entity.Application // sorted by ID
 	// ContextVersions returns the versions of a context key, newest first. Versions returns all of the tenant's key
 	// versions, unordered.
 	ContextVersions(context string) []*keys.Version
@@ -175,20 +175,20 @@ type TenantView interface {
 	VersionNumbered(context, object string, number uint32) *keys.Version
 	Usage(keyID string) *keys.Usage
 	ProtectedCounts() map[string]uint64 // by key ID
-	Policy(name string) *directory.Policy
-	Policies() []*directory.Policy // sorted by name
-	Approval(id string) *directory.Approval
-	Issuer(id string) *directory.WorkloadIssuer
-	IssuerNamed(name string) *directory.WorkloadIssuer
-	Binding(id string) *directory.WorkloadBinding
+	Policy(name string) *entity.Policy
+	Policies() []*entity.Policy // sorted by name
+	Approval(id string) *entity.Approval
+	Issuer(id string) *entity.WorkloadIssuer
+	IssuerNamed(name string) *entity.WorkloadIssuer
+	Binding(id string) *entity.WorkloadBinding
 	// ApplicationBindings and IssuerBindings return the workload bindings of an application or issuer, sorted by ID.
-	ApplicationBindings(application string) []*directory.WorkloadBinding
-	IssuerBindings(issuer string) []*directory.WorkloadBinding
+	ApplicationBindings(application string) []*entity.WorkloadBinding
+	IssuerBindings(issuer string) []*entity.WorkloadBinding
 	// OpaqueTokensIn iterates over an application's opaque tokens in ID order, and OpaqueTokens over all of the tenant's.
-	OpaqueToken(application, id string) *directory.OpaqueToken
-	OpaqueTokensIn(application string, s directory.Span) iter.Seq[*directory.OpaqueToken]
-	OpaqueTokens() iter.Seq[*directory.OpaqueToken]
-	FirstExpiringToken() *directory.OpaqueToken
+	OpaqueToken(application, id string) *entity.OpaqueToken
+	OpaqueTokensIn(application string, s entity.Span) iter.Seq[*entity.OpaqueToken]
+	OpaqueTokens() iter.Seq[*entity.OpaqueToken]
+	FirstExpiringToken() *entity.OpaqueToken
 	TenantLists
 	TenantLookups
 	TenantSecrets
@@ -197,9 +197,9 @@ type TenantView interface {
 // TenantLookups answers questions from indexes. Use it instead of filtering a list that grows with the tenant.
 type TenantLookups interface {
 	// ContextsGrantedTo is like ContextsIn for the contexts that an application's grants and prefix grants cover.
-	ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context]
+	ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context]
 	// ObjectCandidates is like ObjectsIn, but may omit the named keys that an application's grants do not cover.
-	ObjectCandidates(a *directory.Application, s directory.Span) iter.Seq[*keys.Object]
+	ObjectCandidates(a *entity.Application, s entity.Span) iter.Seq[*keys.Object]
 	VersionsInContext(name string) iter.Seq[*keys.Version] // including those of named keys
 	ObjectsInContext(name string) []*keys.Object           // sorted by name
 	ObjectNamesInContext(name string, limit int) (names []string, total int)
@@ -207,22 +207,22 @@ type TenantLookups interface {
 	ResidentCount() int
 	// PrivilegedUsers returns the owners, administrators and operators, and the users whose accounts derive from an
 	// access recovery, sorted by name.
-	PrivilegedUsers() []*directory.User
+	PrivilegedUsers() []*entity.User
 	// LocalUsersNamed returns the users without an identity provider or directory whose names have the same folded form.
-	LocalUsersNamed(name string) []*directory.User
+	LocalUsersNamed(name string) []*entity.User
 	FirstUserID() string
 	UserCount() int
 	// ContextGrantees and StoreGrantees return the applications that have any grant for a context or in a store. All
 	// these lists of applications are sorted by ID.
-	ContextGrantees(name string) []*directory.Application
-	StoreGrantees(name string) []*directory.Application
-	ApplicationsNamed(name string) []*directory.Application
-	ApplicationsCreatedBy(user string) []*directory.Application
-	EnrolledClients() iter.Seq[*directory.Application] // those with a stored KMIP certificate
+	ContextGrantees(name string) []*entity.Application
+	StoreGrantees(name string) []*entity.Application
+	ApplicationsNamed(name string) []*entity.Application
+	ApplicationsCreatedBy(user string) []*entity.Application
+	EnrolledClients() iter.Seq[*entity.Application] // those with a stored KMIP certificate
 	ApplicationCount() int
 	ContextGranteeCount(name string) int
 	// BindingCandidates returns a superset of an issuer's workload bindings that match the subject, sorted by ID.
-	BindingCandidates(issuer, subject string) []*directory.WorkloadBinding
+	BindingCandidates(issuer, subject string) []*entity.WorkloadBinding
 	// SecretStoreUsage counts a store's secrets that are not removed, its versions and their bytes.
 	SecretStoreUsage(store string) (secrets, versions, bytes int)
 }
@@ -230,22 +230,22 @@ type TenantLookups interface {
 // TenantSecrets reads a tenant's secret stores and stored secrets. Lookups and lists include removed secrets, and
 // versions that are deleted or scheduled for destruction.
 type TenantSecrets interface {
-	SecretStore(name string) *directory.SecretStore
-	SecretStoresIn(s directory.Span) iter.Seq[*directory.SecretStore]
-	Secret(store, path string) *directory.Secret
-	SecretsIn(store string, s directory.Span) iter.Seq[*directory.Secret]
-	SecretVersion(store, path string, number uint32) *directory.SecretVersion
-	SecretVersions(store, path string) []*directory.SecretVersion // oldest first
+	SecretStore(name string) *entity.SecretStore
+	SecretStoresIn(s entity.Span) iter.Seq[*entity.SecretStore]
+	Secret(store, path string) *entity.Secret
+	SecretsIn(store string, s entity.Span) iter.Seq[*entity.Secret]
+	SecretVersion(store, path string, number uint32) *entity.SecretVersion
+	SecretVersions(store, path string) []*entity.SecretVersion // oldest first
 	// SecretVersionsOf is like SecretVersions, but reads lazily.
-	SecretVersionsOf(store, path string) iter.Seq[*directory.SecretVersion]
+	SecretVersionsOf(store, path string) iter.Seq[*entity.SecretVersion]
 	// SecretVersionsIn iterates over the versions in a store, or in all stores if the name is empty.
-	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
+	SecretVersionsIn(store string) iter.Seq[*entity.SecretVersion]
 	// KMIPObject searches all stores for an identifier. If the store is known, use Secret.
-	KMIPObject(id string) *directory.Secret
+	KMIPObject(id string) *entity.Secret
 	// KMIPObjectsNamed iterates over the objects of a store that have a name and are not destroyed.
-	KMIPObjectsNamed(store, name string) iter.Seq[*directory.Secret]
+	KMIPObjectsNamed(store, name string) iter.Seq[*entity.Secret]
 	// KMIPNameHolder returns the object that keeps a KMIP object from having an exclusive name, or nil.
-	KMIPNameHolder(id, name string) *directory.Secret
+	KMIPNameHolder(id, name string) *entity.Secret
 	// KMIPObjectCount returns the number of a store's objects that have not been erased.
 	KMIPObjectCount(store string) int
 }
@@ -253,15 +253,15 @@ type TenantSecrets interface {
 // TenantLists iterates over a tenant's records in name order, or in ID order for record types whose names are not
 // unique. Each iterator seeks to the start of the given span and reads lazily.
 type TenantLists interface {
-	ContextsIn(s directory.Span) iter.Seq[*directory.Context]
-	ObjectsIn(s directory.Span) iter.Seq[*keys.Object]
-	ApplicationsIn(s directory.Span) iter.Seq[*directory.Application]
-	UsersIn(s directory.Span) iter.Seq[*directory.User]
-	PoliciesIn(s directory.Span) iter.Seq[*directory.Policy]
-	InvitationsIn(s directory.Span) iter.Seq[*directory.Invitation]
-	ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval]
-	ImportsIn(s directory.Span) iter.Seq[*keys.Import]
-	IssuersIn(s directory.Span) iter.Seq[*directory.WorkloadIssuer]
+	ContextsIn(s entity.Span) iter.Seq[*entity.Context]
+	ObjectsIn(s entity.Span) iter.Seq[*keys.Object]
+	ApplicationsIn(s entity.Span) iter.Seq[*entity.Application]
+	UsersIn(s entity.Span) iter.Seq[*entity.User]
+	PoliciesIn(s entity.Span) iter.Seq[*entity.Policy]
+	InvitationsIn(s entity.Span) iter.Seq[*entity.Invitation]
+	ApprovalsIn(s entity.Span) iter.Seq[*entity.Approval]
+	ImportsIn(s entity.Span) iter.Seq[*keys.Import]
+	IssuersIn(s entity.Span) iter.Seq[*entity.WorkloadIssuer]
 	// VersionsBelow iterates over the versions of a named key, newest first. If the "object" argument is empty, it uses
 	// the context's own key instead. It yields only versions below the given version number, or all versions if that
 	// number is 0.

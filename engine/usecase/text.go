@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // CheckText rejects text that would not display faithfully: text with control characters, bidirectional overrides,
@@ -48,15 +48,15 @@ func (b *Base) CheckDescription(field, text, stored string, limit int) error {
 	if err := CheckNewText(field, text, stored, limit); err != nil {
 		return err
 	}
-	return b.checkVersion2Length(field, text, directory.TextBytesBefore3)
+	return b.checkVersion2Length(field, text, entity.TextBytesBefore3)
 }
 
 // CheckReason validates the reason that a user gives for an operation.
 func (b *Base) CheckReason(reason string) error {
-	if err := CheckText("reason", reason, directory.ReasonMax); err != nil {
+	if err := CheckText("reason", reason, entity.ReasonMax); err != nil {
 		return err
 	}
-	return b.checkVersion2Length("reason", reason, directory.ReasonMax)
+	return b.checkVersion2Length("reason", reason, entity.ReasonMax)
 }
 
 // checkVersion2Length rejects text that is longer than cluster protocol version 2 allows, which is the given number of
@@ -78,5 +78,5 @@ func CheckRuleText(text string) error {
 	return nil
 }
 
-// ErrNameIsID rejects a name for which directory.LooksLikeID is true.
+// ErrNameIsID rejects a name for which entity.LooksLikeID is true.
 var ErrNameIsID = fault.BadField("name", "must not look like an ID")

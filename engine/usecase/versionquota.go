@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // CheckVersionQuota rejects n new key versions that would exceed a quota. Every write of a user or application passes
@@ -25,10 +25,10 @@ func (b *Base) CheckVersionQuota(s *rbac.Subject, n int) error {
 	}
 	settings := view.ClusterSettings()
 	for _, in := range []struct {
-		scope  directory.QuotaScope
+		scope  entity.QuotaScope
 		tenant string
-	}{{directory.PerTenant, s.Tenant}, {directory.PerCluster, ""}} {
-		q := directory.Quota{Resource: directory.QuotaKeyVersions, Scope: in.scope}
+	}{{entity.PerTenant, s.Tenant}, {entity.PerCluster, ""}} {
+		q := entity.Quota{Resource: entity.QuotaKeyVersions, Scope: in.scope}
 		limit := settings.Quota(q.Resource, q.Scope)
 		if !s.Privileged {
 			limit -= limit / 10

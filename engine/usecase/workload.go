@@ -3,7 +3,7 @@ package usecase
 import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // WorkloadError explains why a workload's token was rejected. Unlike other authentication failures, its reason and
@@ -25,9 +25,9 @@ func (e *WorkloadError) Unwrap() error {
 
 // boundApplication returns a workload's application if it is enabled and the binding, issuer and key that authenticated
 // the workload are all still in place.
-func boundApplication(tenant TenantView, s *rbac.Subject) (*directory.Application, error) {
+func boundApplication(tenant TenantView, s *rbac.Subject) (*entity.Application, error) {
 	app, binding := tenant.Application(s.ID), tenant.Binding(s.Credential)
-	if app == nil || app.Status != directory.Enabled || binding == nil || binding.Application != app.ID {
+	if app == nil || app.Status != entity.Enabled || binding == nil || binding.Application != app.ID {
 		return nil, ErrNotAuthenticated
 	}
 	if issuer := tenant.Issuer(binding.Issuer); issuer == nil || !issuer.Trusts(s.Workload.StaticKey) {

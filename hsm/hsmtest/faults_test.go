@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/tools/testenv"
 )
@@ -43,7 +43,7 @@ func newFaultyHSM(t *testing.T, soft hsm.Config, number int) *faultyHSM {
 		t.Fatal(err)
 	}
 	f.config.Sessions, f.config.Log = 1, slog.New(slog.DiscardHandler)
-	if err := hsm.InitTokenWith(f.config, secret.New([]byte("87654321"))); err != nil {
+	if err := hsm.InitTokenWith(f.config, sensitive.New([]byte("87654321"))); err != nil {
 		t.Fatal(err)
 	}
 	token, closeToken := open(t, f.config)

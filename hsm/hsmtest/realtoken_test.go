@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 )
 
@@ -24,7 +24,7 @@ func TestRealToken(t *testing.T) {
 	if symbol := os.Getenv("PKCS11_SYMBOL"); symbol != "" {
 		module = Shim(t, module, ListedBy(symbol))
 	}
-	c := hsm.Config{Module: module, Parameters: os.Getenv("PKCS11_PARAMETERS"), TokenLabel: Label, PIN: secret.New([]byte(os.Getenv("PKCS11_PIN")))}
+	c := hsm.Config{Module: module, Parameters: os.Getenv("PKCS11_PARAMETERS"), TokenLabel: Label, PIN: sensitive.New([]byte(os.Getenv("PKCS11_PIN")))}
 	if name := os.Getenv("PKCS11_PROFILE"); name != "" { // the manufacturer ID does not identify the profile
 		var err error
 		if c.Profile, err = hsm.ProfileNamed(name); err != nil {

@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 )
 
@@ -23,7 +23,7 @@ import (
 // store has connected.
 func TestRealStore(t *testing.T) {
 	c := hsm.Config{
-		Module: os.Getenv("PKCS11_MODULE"), TokenLabel: Label, PIN: secret.New([]byte(os.Getenv("PKCS11_PIN"))),
+		Module: os.Getenv("PKCS11_MODULE"), TokenLabel: Label, PIN: sensitive.New([]byte(os.Getenv("PKCS11_PIN"))),
 	}
 	nssParameters := os.Getenv("PKCS11_PARAMETERS")
 	if nssParameters != "" { // crypto11 cannot pass them, so a shim does

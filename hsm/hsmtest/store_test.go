@@ -23,15 +23,15 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/tools/testenv"
 )
 
 // openStore opens the token of c as a store. It uses c.PIN unless readPIN is set.
-func openStore(tb testing.TB, c hsm.Config, readPIN func() (secret.Bytes, error)) *hsm.Store {
+func openStore(tb testing.TB, c hsm.Config, readPIN func() (sensitive.Bytes, error)) *hsm.Store {
 	if pin := c.PIN; readPIN == nil && !c.NoLogin {
-		readPIN = func() (secret.Bytes, error) { return secret.Copy(pin.Reveal()), nil }
+		readPIN = func() (sensitive.Bytes, error) { return sensitive.Copy(pin.Reveal()), nil }
 	}
 	s := hsm.OpenStore(hsm.StoreConfig{Name: "pki", ReadPIN: readPIN, HSM: hsm.Config{
 		Module: c.Module, Env: c.Env, TokenLabel: c.TokenLabel, Slot: c.Slot, NoLogin: c.NoLogin,
@@ -330,9 +330,9 @@ func TestStoreNeverRetriesWrongPIN(t *testing.T) {
 	var pin atomic.Value
 	var reads atomic.Int32
 	pin.Store("wrong PIN")
-	s := openStore(t, c, func() (secret.Bytes, error) {
+	s := openStore(t, c, func() (sensitive.Bytes, error) {
 		reads.Add(1)
-		return secret.New([]byte(pin.Load().(string))), nil
+		return sensitive.New([]byte(pin.Load().(string))), nil
 	})
 	if _, err := s.List(t.Context()); !errors.Is(err, hsm.ErrPIN) {
 		t.Fatalf("got %v, want %v", err, hsm.ErrPIN)

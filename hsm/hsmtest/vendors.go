@@ -5,7 +5,7 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
 )
@@ -22,8 +22,8 @@ const soPIN = "87654321"
 func SoftHSM(tb testing.TB) hsm.Config {
 	tb.Helper()
 	module, store := softhsmtest.New(tb)
-	c := hsm.Config{Module: module, Env: store.Env(), TokenLabel: Label, PIN: secret.New([]byte(PIN))}
-	if err := hsm.InitTokenWith(c, secret.New([]byte(soPIN))); err != nil {
+	c := hsm.Config{Module: module, Env: store.Env(), TokenLabel: Label, PIN: sensitive.New([]byte(PIN))}
+	if err := hsm.InitTokenWith(c, sensitive.New([]byte(soPIN))); err != nil {
 		tb.Fatal(err)
 	}
 	return c

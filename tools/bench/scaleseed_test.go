@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // population is the size of a synthetic state. keys and secrets include the node's existing contexts and secrets.
@@ -59,7 +59,7 @@ func (t seededTenant) idOf(original string) string { return cmp.Or(t.ids[origina
 // seed adds records to the state of a stopped development node.
 func seed(b *testing.B, dir string, p population) {
 	rewriteSnapshot(b, dir, func(h derive.HSM, items *snapshotItems) {
-		s := &seeder{b: b, items: items, hsm: &memoizedHSM{HSM: h}, tenants: []seededTenant{{id: originals[directory.Tenant](items)[0].ID}}}
+		s := &seeder{b: b, items: items, hsm: &memoizedHSM{HSM: h}, tenants: []seededTenant{{id: originals[entity.Tenant](items)[0].ID}}}
 		s.addKeys(p.keys)
 		s.addSecrets(p.secrets)
 		s.addTokens(p.tokens)
@@ -71,22 +71,22 @@ func (s *seeder) tenant(i int) seededTenant {
 	if i < len(s.tenants) {
 		return s.tenants[i]
 	}
-	record := originals[directory.Tenant](s.items)[0]
+	record := originals[entity.Tenant](s.items)[0]
 	record.ID, record.Name = randomID(record.ID[:len(record.ID)-16]), fmt.Sprintf("tenant-%d", i)
 	s.items.add(&record)
 	t := seededTenant{id: record.ID, ids: map[string]string{}}
-	for _, store := range originals[directory.SecretStore](s.items) {
+	for _, store := range originals[entity.SecretStore](s.items) {
 		store.Tenant = t.id
 		s.items.add(&store)
 	}
-	for _, app := range originals[directory.Application](s.items) {
+	for _, app := range originals[entity.Application](s.items) {
 		t.ids[app.ID] = randomID("app_" + app.Name + "_")
 		app.ID, app.Tenant, app.CreatedBy = t.ids[app.ID], t.id, ""
 		app.Grants, app.ClientKeys, app.SealedKey = nil, nil, nil // these are bound to the first tenant
 		s.items.add(&app)
 	}
-	for _, token := range originals[directory.OpaqueToken](s.items) {
-		if token.Kind == directory.TokenSecretID {
+	for _, token := range originals[entity.OpaqueToken](s.items) {
+		if token.Kind == entity.TokenSecretID {
 			t.ids[token.ID] = s.addToken(t, token)
 		}
 	}
@@ -96,8 +96,8 @@ func (s *seeder) tenant(i int) seededTenant {
 
 // addKeys adds used transit keys: a context, a key version and a usage record each.
 func (s *seeder) addKeys(total int) {
-	var c directory.Context
-	contexts := originals[directory.Context](s.items)
+	var c entity.Context
+	contexts := originals[entity.Context](s.items)
 	for i := range contexts {
 		if contexts[i].Name == templateName {
 			c = contexts[i]
@@ -123,8 +123,8 @@ func (s *seeder) addKeys(total int) {
 
 // addSecrets adds readable secrets with one version each, and spreads them over each tenant's applications.
 func (s *seeder) addSecrets(total int) {
-	record, v := originals[directory.Secret](s.items)[0], originals[directory.SecretVersion](s.items)[0]
-	writers := originals[directory.Application](s.items)
+	record, v := originals[entity.Secret](s.items)[0], originals[entity.SecretVersion](s.items)[0]
+	writers := originals[entity.Application](s.items)
 	value, err := derive.Unseal(s.b.Context(), s.hsm, derive.SecretOwner(&v), v.Sealed)
 	fatalIf(s.b, err)
 	for i := range total - 1 {
@@ -140,8 +140,8 @@ func (s *seeder) addSecrets(total int) {
 
 // addTokens adds unexpired tokens from AppRole logins.
 func (s *seeder) addTokens(n int) {
-	var logins []directory.OpaqueToken
-	for _, token := range originals[directory.OpaqueToken](s.items) {
+	var logins []entity.OpaqueToken
+	for _, token := range originals[entity.OpaqueToken](s.items) {
 		if token.Kind.FromLogin() {
 			logins = append(logins, token)
 		}
@@ -151,7 +151,7 @@ func (s *seeder) addTokens(n int) {
 	}
 }
 
-func (s *seeder) addToken(t seededTenant, token directory.OpaqueToken) (id string) {
+func (s *seeder) addToken(t seededTenant, token entity.OpaqueToken) (id string) {
 	token.ID, token.Hash, token.CreatedBy = randomID("token_"), [32]byte(randomBytes(32)), ""
 	token.Tenant, token.Application, token.Parent = t.id, t.idOf(token.Application), t.idOf(token.Parent)
 	s.items.add(&token)
@@ -163,10 +163,10 @@ type memoizedHSM struct {
 	derive.HSM
 
 	info string
-	key  secret.Bytes
+	key  sensitive.Bytes
 }
 
-func (m *memoizedHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
+func (m *memoizedHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (sensitive.Bytes, error) {
 	if m.info != string(info) {
 		key, err := m.HSM.ExpandWith(ctx, generation, info, n)
 		if err != nil {
@@ -174,5 +174,5 @@ func (m *memoizedHSM) ExpandWith(ctx context.Context, generation uint32, info []
 		}
 		m.info, m.key = string(info), key
 	}
-	return secret.New(append([]byte(nil), m.key.Reveal()...)), nil
+	return sensitive.New(append([]byte(nil), m.key.Reveal()...)), nil
 }

@@ -19,9 +19,9 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 )
@@ -42,23 +42,23 @@ type snapshotItem struct {
 // placeOf returns a record's table number and primary key, which are part of the snapshot format.
 func placeOf(record any) (table uint8, key string) {
 	switch r := record.(type) {
-	case *directory.Tenant:
+	case *entity.Tenant:
 		return 2, r.ID
-	case *directory.Context:
+	case *entity.Context:
 		return 3, r.Tenant + "\x00" + r.Name
 	case *keys.Version:
 		return 4, r.ID
-	case *directory.Application:
+	case *entity.Application:
 		return 5, r.ID
 	case *keys.Usage:
 		return 16, r.Key
-	case *directory.OpaqueToken:
+	case *entity.OpaqueToken:
 		return 36, string(r.Hash[:])
-	case *directory.SecretStore:
+	case *entity.SecretStore:
 		return 38, r.Tenant + "\x00" + r.Name
-	case *directory.Secret:
+	case *entity.Secret:
 		return 39, r.Tenant + "\x00" + r.Path // there is one store
-	case *directory.SecretVersion:
+	case *entity.SecretVersion:
 		return 40, r.Tenant + "\x00" + r.Path // and one version
 	default:
 		panic("unknown record type")
@@ -84,8 +84,8 @@ func (s *snapshotItems) keep(encoded []byte) error {
 		return err
 	}
 	for _, record := range []any{
-		new(directory.Tenant), new(directory.Context), new(keys.Version), new(directory.Application), new(keys.Usage),
-		new(directory.OpaqueToken), new(directory.SecretStore), new(directory.Secret), new(directory.SecretVersion),
+		new(entity.Tenant), new(entity.Context), new(keys.Version), new(entity.Application), new(keys.Usage),
+		new(entity.OpaqueToken), new(entity.SecretStore), new(entity.Secret), new(entity.SecretVersion),
 	} {
 		if table, _ := placeOf(record); table == item.Table {
 			fatalIf(s.b, command.Unmarshal(item.Record, record))
@@ -185,7 +185,7 @@ func openDevHSM(b *testing.B, dir string) *hsm.Token {
 	env, err := softhsm.Env(filepath.Join(dir, "token"))
 	fatalIf(b, err)
 	token, err := hsm.Open(b.Context(), hsm.Config{
-		Module: library, Env: env, TokenLabel: "cryptoserve", PIN: secret.New(readTrimmed(b, dir, "token.pin")),
+		Module: library, Env: env, TokenLabel: "cryptoserve", PIN: sensitive.New(readTrimmed(b, dir, "token.pin")),
 		Log: slog.New(slog.DiscardHandler),
 	})
 	fatalIf(b, err)

@@ -30,7 +30,7 @@ import (
 	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestMain(m *testing.M) {
@@ -76,7 +76,7 @@ func newAppliance(t *testing.T, addresses int) *appliance {
 		file.Server, file.Servers = server.URL, append(file.Servers, server.URL)
 		file.CA = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	}
-	a.AddUser(directory.User{ID: "user_olga", Name: "olga", Roles: []directory.Role{directory.Owner}})
+	a.AddUser(entity.User{ID: "user_olga", Name: "olga", Roles: []entity.Role{entity.Owner}})
 	admin := httptest.NewTLSServer(apiHandler(a.Node, a.Clock.Now))
 	t.Cleanup(admin.Close)
 	var err error

@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/appliance/cmd/cmdtest"
 	"cryptoserve/appliance/cmd/cmdutil"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -93,7 +93,7 @@ func TestEveryNameFlagCompletes(t *testing.T) {
 			}
 		}
 	})
-	if got, want := fmt.Sprint(roleNames), fmt.Sprint(directory.Roles); got != want {
+	if got, want := fmt.Sprint(roleNames), fmt.Sprint(entity.Roles); got != want {
 		t.Errorf("completion offers the roles %s, want %s", got, want)
 	}
 }

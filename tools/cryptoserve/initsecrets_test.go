@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/custodian"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestRecordFileIsNeverReadableByOthers(t *testing.T) {
@@ -32,7 +32,7 @@ func TestRecordFileIsNeverReadableByOthers(t *testing.T) {
 }
 
 func TestCeremonyFileSendsNoShares(t *testing.T) {
-	ceremony, err := custodian.Encode(&directory.Custodians{ID: "ceremony"})
+	ceremony, err := custodian.Encode(&entity.Custodians{ID: "ceremony"})
 	if err != nil {
 		t.Fatal(err)
 	}

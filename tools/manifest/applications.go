@@ -16,7 +16,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func (p *planner) planApplications() {
@@ -55,9 +55,9 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	current := p.state.applicationOf(stored)
 	current.Status = cmp.Or(current.Status, active)
 	want := merge(p.File, path, current, declared)
-	p.checkText(path, "name", want.Name, current.Name, directory.ApplicationNameMax)
-	p.checkText(path, "environment", want.Environment, current.Environment, directory.EnvironmentMax)
-	p.checkText(path, "team", want.Team, current.Team, directory.TeamMax)
+	p.checkText(path, "name", want.Name, current.Name, entity.ApplicationNameMax)
+	p.checkText(path, "environment", want.Environment, current.Environment, entity.EnvironmentMax)
+	p.checkText(path, "team", want.Team, current.Team, entity.TeamMax)
 	p.checkText(path, "description", want.Description, current.Description, iam.ApplicationDescriptionMax)
 	p.checkOneOf(path+".status", want.Status, active, disabled)
 	p.checkPatternGrants(path, &want)
@@ -87,7 +87,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 // createApplication creates an application without a key, so that the server issues no tokens. A node that predates
 // this option does issue tokens, which are discarded.
 func (p *planner) createApplication(path string, id *string, app *Application) {
-	if directory.LooksLikeID(app.Name) {
+	if entity.LooksLikeID(app.Name) {
 		p.reject(path+".name", "must not look like an ID")
 	}
 	fields := p.createdFields(path, *app, "environment", "status", "grants", "prefix_grants", "secret_grants", "bindings", "client_keys")
@@ -164,11 +164,11 @@ func (p *planner) planClientKeys(path string, id *string, label string, declared
 		case existing >= 0:
 			p.checkImmutable(at, diff(current[existing], merge(p.File, at, current[existing], k)), "name")
 		default:
-			if count++; count > directory.MaxClientKeys {
+			if count++; count > entity.MaxClientKeys {
 				p.reject(at, "an application can have at most %d client keys; remove some with "+
-					"'cryptoserve app client-key remove'", directory.MaxClientKeys)
+					"'cryptoserve app client-key remove'", entity.MaxClientKeys)
 			}
-			p.checkText(at, "name", k.Name, "", directory.ClientKeyNameMax)
+			p.checkText(at, "name", k.Name, "", entity.ClientKeyNameMax)
 			p.add(Change{
 				Action: "update", Kind: "application", Name: label, Fields: []FieldChange{{Field: "client_keys", To: k}},
 				phase: phaseCredentials, needs: rbac.AddClientKey,

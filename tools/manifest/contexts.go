@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // maxRotationDays is the API's limit for the rotation interval of contexts and keys.
@@ -164,10 +164,10 @@ func convert(to, from reflect.Value) {
 // checkContext checks each field, and then the rules that combine several fields.
 func (p *planner) checkContext(path string, c Context, storedDescription string) {
 	before := len(p.problems)
-	if !directory.ValidContextName(c.Name) {
-		p.reject(path+".name", directory.NameRule)
+	if !entity.ValidContextName(c.Name) {
+		p.reject(path+".name", entity.NameRule)
 	}
-	p.checkText(path, "description", c.Description, storedDescription, directory.ContextDescriptionMax)
+	p.checkText(path, "description", c.Description, storedDescription, entity.ContextDescriptionMax)
 	if c.Algorithm != "" || p.has(path+".algorithm") {
 		p.checkAlgorithm(path+".algorithm", c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	}
@@ -177,7 +177,7 @@ func (p *planner) checkContext(path string, c Context, storedDescription string)
 	p.checkOneOf(path+".derivation", c.Derivation, "salted", "deterministic")
 	p.checkOneOf(path+".consistency", c.Consistency, "lease", "strict")
 	p.checkRange(path+".rotation_days", c.RotationDays, maxRotationDays)
-	p.checkRange(path+".client_key_seconds", c.ClientKeySeconds, directory.ClientKeySecondsMax)
+	p.checkRange(path+".client_key_seconds", c.ClientKeySeconds, entity.ClientKeySecondsMax)
 	if c.ClientKeySeconds != 0 && (c.Format != 4 || c.Consistency == "strict") {
 		p.reject(path+".client_key_seconds", "requires format 4 and consistency lease")
 	}
@@ -231,20 +231,20 @@ func (p *planner) checkAlgorithm(path, name string, classes ...algs.Class) {
 
 // contextRecord returns the fields of a context's record that constrain its algorithm. If the algorithm is omitted, it
 // predicts the server's choice.
-func (p *planner) contextRecord(c Context) *directory.Context {
+func (p *planner) contextRecord(c Context) *entity.Context {
 	policy := &c.AlgorithmPolicy
-	record := &directory.Context{
-		Tenant: p.caller.TenantID, Name: c.Name, Status: directory.Enabled, Algorithm: algs.Name(c.Algorithm),
-		Derivation: directory.Salted, QuantumSafe: policy.RequireQuantumSafe, Ciphers: policy.AllowedCiphers,
+	record := &entity.Context{
+		Tenant: p.caller.TenantID, Name: c.Name, Status: entity.Enabled, Algorithm: algs.Name(c.Algorithm),
+		Derivation: entity.Salted, QuantumSafe: policy.RequireQuantumSafe, Ciphers: policy.AllowedCiphers,
 		Modes:  policy.AllowedModes,
 		Format: uint8(c.Format), MinimumBits: uint16(policy.MinimumBits), // #nosec G115 -- checkContext checks the ranges
 	}
 	if t := p.state.contexts[c.Name].Transit; t != nil && (c.Format != 4 || t.Derived) {
-		record.Transit = &directory.TransitKey{Type: directory.TransitType(t.Type), Derived: t.Derived}
+		record.Transit = &entity.TransitKey{Type: entity.TransitType(t.Type), Derived: t.Derived}
 	}
-	record.Enforcement, _ = directory.ParseEnforcement(policy.Enforcement)
-	if c.Derivation == directory.Deterministic.String() {
-		record.Derivation = directory.Deterministic
+	record.Enforcement, _ = entity.ParseEnforcement(policy.Enforcement)
+	if c.Derivation == entity.Deterministic.String() {
+		record.Derivation = entity.Deterministic
 	}
 	switch layers := c.classification(); {
 	case c.Algorithm != "":

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Values of Manifest.Deferrable. Each names something that a new cluster may be unable to put into effect.
@@ -40,7 +40,7 @@ func (m *Manifest) neededDeferrals() (names []string) {
 		deferDerivation:   slices.ContainsFunc(m.Contexts, conflictsWithBuiltIn),
 		deferIssuers:      slices.ContainsFunc(m.Issuers, func(i Issuer) bool { return i.JWKS == nil }),
 		deferPasskeys:     len(m.Settings.PasskeyRoles) > 0,
-		deferResidentKeys: m.Settings.ResidentKeyLimit > directory.DefaultResidentKeyLimit,
+		deferResidentKeys: m.Settings.ResidentKeyLimit > entity.DefaultResidentKeyLimit,
 	} {
 		if needed {
 			names = append(names, name)
@@ -52,7 +52,7 @@ func (m *Manifest) neededDeferrals() (names []string) {
 
 // conflictsWithBuiltIn reports whether setup creates a context with the name of c but another derivation.
 func conflictsWithBuiltIn(c Context) bool {
-	return c.Derivation == directory.Deterministic.String() &&
+	return c.Derivation == entity.Deterministic.String() &&
 		slices.ContainsFunc(classify.Defaults(), func(d classify.Default) bool { return d.Name == c.Name })
 }
 

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }
@@ -54,8 +54,8 @@ func newTenant(t *testing.T) *tenant {
 	n.Check(err)
 	server := httptest.NewTLSServer(handler.Handler())
 	t.Cleanup(server.Close)
-	login := func(name string, role directory.Role) *client.Client {
-		n.AddUser(directory.User{ID: "user_" + name, Name: name, Roles: []directory.Role{role}})
+	login := func(name string, role entity.Role) *client.Client {
+		n.AddUser(entity.User{ID: "user_" + name, Name: name, Roles: []entity.Role{role}})
 		c, err := client.New(client.Config{
 			Server: server.URL, Roots: server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs,
 			Token: client.StaticToken(enginetest.SessionToken("user_" + name)), Retry: client.Retry{Attempts: 1},
@@ -63,8 +63,8 @@ func newTenant(t *testing.T) *tenant {
 		n.Check(err)
 		return c
 	}
-	n.owner, n.second = login("olga", directory.Owner), login("otto", directory.Owner)
-	n.admin = login("ada", directory.Admin)
+	n.owner, n.second = login("olga", entity.Owner), login("otto", entity.Owner)
+	n.admin = login("ada", entity.Admin)
 	return n
 }
 
@@ -77,9 +77,9 @@ func newFullTenant(t *testing.T) *tenant {
 }
 
 // requirePasskeys stores the setting directly, because the API accepts it only from a session with a passkey.
-func (n *tenant) requirePasskeys(roles ...directory.Role) {
+func (n *tenant) requirePasskeys(roles ...entity.Role) {
 	n.Apply(command.ChangeSettings{
-		Tenant: enginetest.TenantID, Settings: directory.Settings{PasskeyRoles: roles, Revision: 1},
+		Tenant: enginetest.TenantID, Settings: entity.Settings{PasskeyRoles: roles, Revision: 1},
 	})
 }
 

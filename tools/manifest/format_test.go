@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // fieldNames returns the names of a struct's fields, including those of embedded structs.
@@ -101,7 +101,7 @@ func TestSampleSetsEveryField(t *testing.T) {
 
 func TestDiscoveryAndPasskeyRoles(t *testing.T) {
 	n := newTenant(t)
-	n.requirePasskeys(directory.Auditor, directory.Backup)
+	n.requirePasskeys(entity.Auditor, entity.Backup)
 	const issuer = "issuers: [{name: ci, issuer: '" + discoverableIssuer + "', audience: keys, "
 	const static = issuer + "jwks: {keys: [{kty: OKP, crv: Ed25519, x: 11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo}]}}]"
 	n.apply(issuer + "discovery: true}]")

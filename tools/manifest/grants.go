@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // grants returns the application's grants of all kinds.
@@ -105,25 +105,25 @@ func (p *planner) checkGrants(path string, grants []wire.Grant) {
 			p.reject(at+".compromised", "requires decrypt")
 		}
 		if g.Budget != nil {
-			p.check(at+".budget.seconds", (&directory.Budget{Seconds: g.Budget.Seconds}).Validate())
+			p.check(at+".budget.seconds", (&entity.Budget{Seconds: g.Budget.Seconds}).Validate())
 		}
 	}
 }
 
 // checkPatternGrants applies the server's checks to an application's prefix grants and secret grants.
 func (p *planner) checkPatternGrants(path string, a *Application) {
-	var prefixes []directory.PrefixGrant
+	var prefixes []entity.PrefixGrant
 	for _, g := range a.PrefixGrants {
-		prefixes = append(prefixes, directory.PrefixGrant{
-			Prefix: directory.PrefixOf(g.Pattern), Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
-			Budget: (*directory.Budget)(g.Budget), Manage: g.Manage, MaxKeys: g.MaxKeys,
+		prefixes = append(prefixes, entity.PrefixGrant{
+			Prefix: entity.PrefixOf(g.Pattern), Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
+			Budget: (*entity.Budget)(g.Budget), Manage: g.Manage, MaxKeys: g.MaxKeys,
 		})
 	}
-	var secrets []directory.SecretGrant
+	var secrets []entity.SecretGrant
 	for i, g := range a.SecretGrants {
 		_, exists := p.state.secretStores[g.Store]
 		p.checkReference(item(path+".secret_grants", i)+".store", "secret store", g.Store, exists)
-		secrets = append(secrets, directory.SecretGrant(g))
+		secrets = append(secrets, entity.SecretGrant(g))
 	}
 	for _, err := range []error{
 		iam.CheckPrefixGrants(prefixes), iam.CheckSecretGrants(secrets), iam.CheckKMIPGrants(secrets, p.state.isKMIPStore),

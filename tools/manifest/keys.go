@@ -6,7 +6,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -74,7 +74,7 @@ func (p *planner) createKey(path string, k Key) bool {
 func (p *planner) checkKey(path string, k Key) {
 	before := len(p.problems)
 	if !keys.ValidName(k.Name) {
-		p.reject(path+".name", directory.NameRule)
+		p.reject(path+".name", entity.NameRule)
 	}
 	p.checkText(path, "description", k.Description, "", keys.DescriptionMax)
 	p.checkContextExists(path+".context", k.Context)

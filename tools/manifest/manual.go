@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // This file handles the contexts that a manifest can refer to but not create. If one is missing, the changes that
@@ -150,7 +150,7 @@ func (p *planner) deferGrants(want, current *Application) {
 		return true
 	})
 	want.PrefixGrants = slices.DeleteFunc(want.PrefixGrants, func(g wire.PrefixGrant) bool {
-		i := slices.IndexFunc(p.unguarded, directory.PrefixGrant{Prefix: directory.PrefixOf(g.Pattern)}.Covers)
+		i := slices.IndexFunc(p.unguarded, entity.PrefixGrant{Prefix: entity.PrefixOf(g.Pattern)}.Covers)
 		if i < 0 || slices.ContainsFunc(current.PrefixGrants, func(c wire.PrefixGrant) bool { return c.Pattern == g.Pattern }) {
 			return false
 		}

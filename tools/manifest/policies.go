@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -79,11 +79,11 @@ func (p *planner) planPolicy(path string, declared Policy) {
 
 func (p *planner) checkPolicy(path string, want, current Policy) {
 	before := len(p.problems)
-	if !directory.ValidPlainName(want.Name) {
+	if !entity.ValidPlainName(want.Name) {
 		p.reject(path+".name", plainNameRule)
 	}
-	p.checkText(path, "description", want.Description, current.Description, directory.DescriptionMax)
-	p.checkText(path, "message", want.Message, current.Message, directory.MessageMax)
+	p.checkText(path, "description", want.Description, current.Description, entity.DescriptionMax)
+	p.checkText(path, "message", want.Message, current.Message, entity.MessageMax)
 	if strings.ContainsFunc(want.Message, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		p.reject(path+".message", "must be a single line of printable text")
 	}
@@ -109,8 +109,8 @@ func (p *planner) checkPolicy(path string, want, current Policy) {
 		p.checkOneOf(item(path+".operations", i), name, operations...)
 	}
 	if len(p.problems) == before {
-		record := directory.Policy{
-			Tenant: p.caller.TenantID, Name: want.Name, Expression: want.Expression, Status: directory.Enabled,
+		record := entity.Policy{
+			Tenant: p.caller.TenantID, Name: want.Name, Expression: want.Expression, Status: entity.Enabled,
 			Contexts: sortedSet(want.Contexts),
 		}
 		p.check(path, record.Validate())

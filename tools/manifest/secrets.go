@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // SecretStore declares a secret store. A manifest never contains secrets.
@@ -40,7 +40,7 @@ func (p *planner) checkStore(path string, store SecretStore, earlier []SecretSto
 	for _, other := range earlier {
 		names = append(names, other.Name)
 	}
-	if i := slices.IndexFunc(names, func(n string) bool { return n != store.Name && directory.MountsOverlap(n, store.Name) }); i >= 0 {
+	if i := slices.IndexFunc(names, func(n string) bool { return n != store.Name && entity.MountsOverlap(n, store.Name) }); i >= 0 {
 		p.reject(path+".name", "overlaps the store %q; no name may be a path prefix of another", names[i])
 	}
 }
@@ -59,7 +59,7 @@ func (p *planner) planSecretStores() {
 		if p.state.noSecrets {
 			p.reject(path, "the node does not support secret stores; upgrade it")
 		}
-		p.check(path+".name", directory.CheckSecretStoreName(store.Name))
+		p.check(path+".name", entity.CheckSecretStoreName(store.Name))
 		p.add(Change{
 			Action: "create", Kind: "secret-store", Name: store.Name, phase: phaseCreateContexts,
 			needs: rbac.CreateSecretStore,
@@ -80,20 +80,20 @@ func (s *state) isKMIPStore(name string) bool { return s.secretStores[name].Kind
 // checkEnrollment rejects a change that the tenant allows only as an approved KMIP enrollment. The current rules apply,
 // because a run changes the settings last.
 func (p *planner) checkEnrollment(path string, exists bool, current, want *Application) {
-	if !slices.ContainsFunc(p.state.settings.Approvals, func(r wire.ApprovalRule) bool { return r.Act == string(directory.ActionEnrollKMIPClient) }) {
+	if !slices.ContainsFunc(p.state.settings.Approvals, func(r wire.ApprovalRule) bool { return r.Act == string(entity.ActionEnrollKMIPClient) }) {
 		return
 	}
-	record := func(a *Application, status string) *directory.Application {
-		out := &directory.Application{Status: directory.Disabled}
+	record := func(a *Application, status string) *entity.Application {
+		out := &entity.Application{Status: entity.Disabled}
 		if status == active {
-			out.Status = directory.Enabled
+			out.Status = entity.Enabled
 		}
 		for _, g := range a.SecretGrants {
-			out.SecretGrants = append(out.SecretGrants, directory.SecretGrant(g))
+			out.SecretGrants = append(out.SecretGrants, entity.SecretGrant(g))
 		}
 		return out
 	}
-	var old *directory.Application
+	var old *entity.Application
 	if exists {
 		old = record(current, current.Status)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestKMIPStoresAndClientsAreLeftAlone(t *testing.T) {
@@ -15,7 +15,7 @@ func TestKMIPStoresAndClientsAreLeftAlone(t *testing.T) {
 	before := encode(n.export())
 	n.AddKMIPObject("array", "id-1", enginetest.KMIPKey())
 	_, err := n.Engine.CreateApplication(t.Context(), n.Call(), iam.ApplicationSpec{
-		Name: "array", SecretGrants: []directory.SecretGrant{{Store: "array", Path: "*", Read: true}},
+		Name: "array", SecretGrants: []entity.SecretGrant{{Store: "array", Path: "*", Read: true}},
 	})
 	n.Check(err)
 	m, warnings, err := Export(t.Context(), n.owner)

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -26,7 +26,7 @@ func (s Settings) normalized() Settings {
 // settingsApprovers returns the number of approvals that a change to the settings requires.
 func (s *Settings) settingsApprovers() int {
 	for _, r := range s.Approvals {
-		if r.Act == string(directory.ActionChangeSettings) {
+		if r.Act == string(entity.ActionChangeSettings) {
 			return r.Approvers
 		}
 	}
@@ -68,8 +68,8 @@ func (p *planner) requestSettings(ctx context.Context, current, want Settings, r
 	digest := sha256.Sum256([]byte(encode([]any{revision, want})))
 	tag := fmt.Sprintf("[cryptoserve apply %x]", digest[:8])
 	reason = strings.TrimSpace(reason + " " + tag)
-	if err := usecase.CheckText("reason", reason, directory.ReasonMax); err != nil {
-		return fmt.Errorf("the reason must be one line of at most %d characters", directory.ReasonMax-len(tag)-1)
+	if err := usecase.CheckText("reason", reason, entity.ReasonMax); err != nil {
+		return fmt.Errorf("the reason must be one line of at most %d characters", entity.ReasonMax-len(tag)-1)
 	}
 	approvals, err := readAll(ctx, p.client.AllApprovals, func(a wire.Approval) string { return a.ID })
 	if err != nil {
@@ -79,7 +79,7 @@ func (p *planner) requestSettings(ctx context.Context, current, want Settings, r
 	change.Notes = []string{fmt.Sprintf("takes effect after approval by %d other user(s)", current.settingsApprovers())}
 	for _, id := range slices.Sorted(maps.Keys(approvals)) {
 		switch a := approvals[id]; {
-		case a.State != "pending" || a.Act != string(directory.ActionChangeSettings):
+		case a.State != "pending" || a.Act != string(entity.ActionChangeSettings):
 		case strings.HasSuffix(a.Reason, tag):
 			change.Status, change.Approval, change.previews = Pending, id, nil
 		default:
@@ -114,7 +114,7 @@ func (p *planner) settingsChange(from, to Settings, revision uint32, reason stri
 	}
 	return Change{
 		Action: "update", Kind: "settings", Fields: diff(from, to), phase: when, needs: rbac.ChangeSettings,
-		previews: []wire.ActRequest{{Act: string(directory.ActionChangeSettings)}},
+		previews: []wire.ActRequest{{Act: string(entity.ActionChangeSettings)}},
 		run: func(ctx context.Context, change *Change) error {
 			result, err := p.client.ChangeSettings(ctx, request)
 			if result.Approval != nil {
@@ -134,18 +134,18 @@ func (p *planner) checkSettings(want, current Settings) {
 		}
 	}
 	if b := want.DecryptBudget; b != (wire.Budget{}) {
-		p.check("settings.decrypt_budget.seconds", (&directory.Budget{Seconds: b.Seconds}).Validate())
+		p.check("settings.decrypt_budget.seconds", (&entity.Budget{Seconds: b.Seconds}).Validate())
 	}
 	p.checkRange("settings.destroy_wait_days", want.DestroyWaitDays, maxDestroyWaitDays)
-	if limit := want.ResidentKeyLimit; limit != current.ResidentKeyLimit && (limit == 0 || limit > directory.MaxResidentKeyLimit) {
-		p.reject("settings.resident_key_limit", "must be between 1 and %d", directory.MaxResidentKeyLimit)
+	if limit := want.ResidentKeyLimit; limit != current.ResidentKeyLimit && (limit == 0 || limit > entity.MaxResidentKeyLimit) {
+		p.reject("settings.resident_key_limit", "must be between 1 and %d", entity.MaxResidentKeyLimit)
 	}
 	if want.OperatorAuditScope != current.OperatorAuditScope {
 		p.checkOneOf("settings.operator_audit_scope", want.OperatorAuditScope,
-			string(directory.TenantScope), string(directory.ApplianceScope))
+			string(entity.TenantScope), string(entity.ApplianceScope))
 	}
 	for i, role := range want.PasskeyRoles {
-		if !directory.ValidRoles([]directory.Role{directory.Role(role)}) {
+		if !entity.ValidRoles([]entity.Role{entity.Role(role)}) {
 			p.reject(item("settings.passkey_roles", i), "unknown role %q; see 'cryptoserve role list'", role)
 		}
 	}
@@ -159,7 +159,7 @@ func (p *planner) maySetSettings() bool {
 
 func (p *planner) checkApprovalRules(want Settings) {
 	var acts []string
-	for _, act := range directory.ApprovalActions {
+	for _, act := range entity.ApprovalActions {
 		acts = append(acts, string(act))
 	}
 	for i, r := range want.Approvals {
@@ -168,11 +168,11 @@ func (p *planner) checkApprovalRules(want Settings) {
 		switch {
 		case slices.ContainsFunc(want.Approvals[:i], func(o wire.ApprovalRule) bool { return o.Act == r.Act }):
 			p.reject(at+".act", "is listed twice; remove the duplicate")
-		case r.Approvers < 1 || r.Approvers > directory.MaxApprovers:
-			p.reject(at+".approvers", "must be between 1 and %d", directory.MaxApprovers)
+		case r.Approvers < 1 || r.Approvers > entity.MaxApprovers:
+			p.reject(at+".approvers", "must be between 1 and %d", entity.MaxApprovers)
 		case r.Approvers > want.settingsApprovers():
 			p.reject(at+".approvers", "%s must require at least as many approvers, or this rule could be bypassed by "+
-				"changing it", directory.ActionChangeSettings)
+				"changing it", entity.ActionChangeSettings)
 		}
 	}
 }
@@ -191,8 +191,8 @@ func (p *planner) checkPrerequisites(ctx context.Context, want *Settings, curren
 		p.addManual(Change{Action: "update", Kind: "settings", Fields: diff(*want, before), phase: phaseSettings}, remedy)
 		before = *want
 	}
-	if want.ResidentKeyLimit > max(current.ResidentKeyLimit, directory.DefaultResidentKeyLimit) &&
-		!slices.Contains(p.caller.User.Roles, string(directory.Operator)) {
+	if want.ResidentKeyLimit > max(current.ResidentKeyLimit, entity.DefaultResidentKeyLimit) &&
+		!slices.Contains(p.caller.User.Roles, string(entity.Operator)) {
 		want.ResidentKeyLimit = current.ResidentKeyLimit
 		postpone(deferResidentKeys, "settings.resident_key_limit",
 			"raising the limit also requires the operator role; log in as an owner who has it")
@@ -230,7 +230,7 @@ func (p *planner) countApprovers(ctx context.Context) (approvers int, err error)
 	}
 	for _, u := range users {
 		if u.Standing() == active && !u.Service && slices.ContainsFunc(u.Roles, func(role string) bool {
-			return rbac.UserMay([]directory.Role{directory.Role(role)}, rbac.DecideApproval)
+			return rbac.UserMay([]entity.Role{entity.Role(role)}, rbac.DecideApproval)
 		}) {
 			approvers++
 		}

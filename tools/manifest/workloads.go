@@ -17,7 +17,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // UnmarshalJSON accepts a JSON object, or a string that contains one.
@@ -134,7 +134,7 @@ func (p *planner) createIssuer(path string, want Issuer, keys wire.SetIssuerKeys
 	if p.state.noWorkloads {
 		p.reject(path, "the node does not support workload issuers; upgrade it")
 	}
-	if !directory.ValidPlainName(want.Name) {
+	if !entity.ValidPlainName(want.Name) {
 		p.reject(path+".name", plainNameRule)
 	}
 	if want.Issuer == iam.TokenIssuer {
@@ -177,7 +177,7 @@ func (f *File) checkWorkloadText(path, field, text string) {
 	if text == "" {
 		f.reject(path+"."+field, "is required")
 	}
-	f.checkText(path, field, text, "", directory.WorkloadTextMax)
+	f.checkText(path, field, text, "", entity.WorkloadTextMax)
 }
 
 // normalized returns the binding as the server would store it, with each claim name as a JSON Pointer.
@@ -195,7 +195,7 @@ type boundWorkload struct {
 	application *string // points to the application's ID, and identifies the application even before it has one
 	label       string
 	issuer      string
-	record      directory.WorkloadBinding
+	record      entity.WorkloadBinding
 	path        string // empty if the binding already exists
 }
 
@@ -203,15 +203,15 @@ func newBoundWorkload(id *string, label string, b Binding, path string) boundWor
 	bound := boundWorkload{application: id, label: label, issuer: b.Issuer, path: path}
 	bound.record.Subject = b.Subject
 	for _, c := range b.Claims {
-		bound.record.Claims = append(bound.record.Claims, directory.ClaimCondition{Pointer: c.Claim, Value: c.Value})
+		bound.record.Claims = append(bound.record.Claims, entity.ClaimCondition{Pointer: c.Claim, Value: c.Value})
 	}
 	return bound
 }
 
 // planBindings makes the declared bindings the application's only ones.
 func (p *planner) planBindings(path string, id *string, app *Application) {
-	if len(app.Bindings) > directory.BindingsMax {
-		p.reject(path, "must have at most %d items", directory.BindingsMax)
+	if len(app.Bindings) > entity.BindingsMax {
+		p.reject(path, "must have at most %d items", entity.BindingsMax)
 	}
 	undeclared := map[string]wire.Binding{}
 	for _, b := range p.state.bindings[*id] {

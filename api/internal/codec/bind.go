@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -52,34 +52,34 @@ func wireFieldsOf(t reflect.Type) []wireField {
 // Unlisted members are limited to MaxNameLength. Zero means that only the body size limit applies.
 var maxLengths = map[string]int{
 	"description":         iam.ApplicationDescriptionMax, // largest limit for this name; the engine checks the others
-	"name":                directory.ApplicationNameMax,  // largest limit for this name
-	"app_name":            directory.ApplicationNameMax,
-	"owner_email":         directory.EmailMax,
+	"name":                entity.ApplicationNameMax,     // largest limit for this name
+	"app_name":            entity.ApplicationNameMax,
+	"owner_email":         entity.EmailMax,
 	"access_token":        auth.MaxTokenBytes,
 	"token":               auth.MaxTokenBytes,
 	"client_certificate":  16 << 10,
 	"csr":                 16 << 10,
 	"proof":               32 << 10,
-	"expression":          directory.ExpressionMax,
-	"message":             directory.MessageMax,
+	"expression":          entity.ExpressionMax,
+	"message":             entity.MessageMax,
 	"examples":            classify.ExampleMax,
-	"context":             directory.ContextNameMax,
-	"contexts":            directory.ContextNameMax,
+	"context":             entity.ContextNameMax,
+	"contexts":            entity.ContextNameMax,
 	"key":                 keys.NameMax,
 	"key_id":              128,
 	"reference":           maxReferenceBytes,
 	"tenant":              128,
 	"wrap_info":           256,
-	"reason":              directory.ReasonMax,
-	"email":               directory.EmailMax,
+	"reason":              entity.ReasonMax,
+	"email":               entity.EmailMax,
 	"password":            iam.PasswordMax,
 	"jws":                 0,
 	"jwks":                0,
-	"issuer":              directory.WorkloadTextMax,
-	"audience":            directory.WorkloadTextMax,
-	"subject":             directory.WorkloadTextMax,
-	"claim":               directory.WorkloadTextMax,
-	"value":               directory.WorkloadTextMax,
+	"issuer":              entity.WorkloadTextMax,
+	"audience":            entity.WorkloadTextMax,
+	"subject":             entity.WorkloadTextMax,
+	"claim":               entity.WorkloadTextMax,
+	"value":               entity.WorkloadTextMax,
 	"public_key":          8 << 10,
 	"peer_public_key_pem": 8 << 10,
 	"fingerprint":         128,

@@ -1,6 +1,6 @@
 package codec
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // Indexes into Decoder.Values after decoding EncryptFields or DecryptFields.
 const (
@@ -17,7 +17,7 @@ const MaxNameLength = 64
 // EncryptFields describes wire.EncryptRequest.
 var EncryptFields = []Field{
 	DataField:           {Name: "plaintext", Kind: Binary, Required: true},
-	ContextField:        {Name: "context", Kind: Text, Required: true, Max: directory.ContextNameMax},
+	ContextField:        {Name: "context", Kind: Text, Required: true, Max: entity.ContextNameMax},
 	AssociatedDataField: {Name: "associated_data", Kind: Binary},
 	UsageField:          {Name: "usage", Kind: Text, Max: MaxNameLength},
 	AlgorithmField:      {Name: "algorithm", Kind: Text, Max: MaxNameLength},
@@ -26,7 +26,7 @@ var EncryptFields = []Field{
 // DecryptFields describes the fields of wire.DecryptRequest. Rewrap requests have the same fields.
 var DecryptFields = []Field{
 	DataField:           {Name: "ciphertext", Kind: Binary, Required: true},
-	ContextField:        {Name: "context", Kind: Text, Required: true, Max: directory.ContextNameMax},
+	ContextField:        {Name: "context", Kind: Text, Required: true, Max: entity.ContextNameMax},
 	AssociatedDataField: {Name: "associated_data", Kind: Binary},
 }
 
@@ -59,12 +59,12 @@ func itemFields(data string) []Field {
 var (
 	BatchEncryptFields = []Field{
 		batchItems:     {Name: "items", Kind: Items, Required: true, itemFields: itemFields("plaintext")},
-		BatchContext:   {Name: "context", Kind: Text, Required: true, Max: directory.ContextNameMax},
+		BatchContext:   {Name: "context", Kind: Text, Required: true, Max: entity.ContextNameMax},
 		BatchUsage:     {Name: "usage", Kind: Text, Max: MaxNameLength},
 		BatchAlgorithm: {Name: "algorithm", Kind: Text, Max: MaxNameLength},
 	}
 	BatchDecryptFields = []Field{
 		batchItems:   {Name: "items", Kind: Items, Required: true, itemFields: itemFields("ciphertext")},
-		BatchContext: {Name: "context", Kind: Text, Required: true, Max: directory.ContextNameMax},
+		BatchContext: {Name: "context", Kind: Text, Required: true, Max: entity.ContextNameMax},
 	}
 )

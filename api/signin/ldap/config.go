@@ -18,8 +18,8 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 )
 
 // Limits on waiting for the directory.
@@ -39,7 +39,7 @@ type Config struct {
 	BindDN string
 	// Credentials returns the service account's password and the CAs that verify the servers; a nil pool means the
 	// system roots. It is called for each connection, and the Directory zeroizes the password.
-	Credentials func() (secret.Bytes, *x509.CertPool, error)
+	Credentials func() (sensitive.Bytes, *x509.CertPool, error)
 
 	BaseDN         string
 	UserFilter     string   // optional
@@ -160,9 +160,9 @@ func parseServer(text string) (server, bool) {
 	return s, known && err == nil && number > 0
 }
 
-func toRoles(names []string) (roles []directory.Role) {
+func toRoles(names []string) (roles []entity.Role) {
 	for _, name := range names {
-		roles = append(roles, directory.Role(name))
+		roles = append(roles, entity.Role(name))
 	}
 	return roles
 }

@@ -12,7 +12,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // conn is a TLS connection to one server. It is not safe for concurrent use.
@@ -22,7 +22,7 @@ type conn struct {
 	roots    *x509.CertPool
 	raw      net.Conn
 	ldap     *goldap.Conn
-	password secret.Bytes // of the service account
+	password sensitive.Bytes // of the service account
 	// final is set once a password has been submitted for a user. The login must then not continue on another server,
 	// where a wrong password would count toward the account's lockout a second time.
 	final bool

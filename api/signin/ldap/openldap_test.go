@@ -14,21 +14,21 @@ import (
 	"cryptoserve/api/signin/ldap/ldaptest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // trusting returns a Config.Credentials function.
-func trusting(password string, caFiles ...string) func() (secret.Bytes, *x509.CertPool, error) {
-	return func() (secret.Bytes, *x509.CertPool, error) {
+func trusting(password string, caFiles ...string) func() (sensitive.Bytes, *x509.CertPool, error) {
+	return func() (sensitive.Bytes, *x509.CertPool, error) {
 		pool := x509.NewCertPool()
 		for _, file := range caFiles {
 			text, err := os.ReadFile(file)
 			if err != nil {
-				return secret.Bytes{}, nil, err
+				return sensitive.Bytes{}, nil, err
 			}
 			pool.AppendCertsFromPEM(text)
 		}
-		return secret.New([]byte(password)), pool, nil
+		return sensitive.New([]byte(password)), pool, nil
 	}
 }
 

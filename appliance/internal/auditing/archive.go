@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -239,7 +239,7 @@ func (t *archiveTarget) prepare(ctx context.Context, s *Signer, witnesses []stri
 		view := s.cluster().View()
 		_, err = d.Claim(ctx, backup.History{
 			Mounted: slices.Contains(view.Cluster().MountedTargets, t.Name),
-			UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *directory.BackupRun) bool {
+			UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *entity.BackupRun) bool {
 				return r.Succeeded() && r.Target == t.Name && r.Node == s.nodeID
 			}),
 		})

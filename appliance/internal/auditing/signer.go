@@ -27,7 +27,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
@@ -253,7 +253,7 @@ func (s *Signer) recordCheckpoint(ctx context.Context, signed *notary.Signed) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
-	_, err := s.cluster().Propose(ctx, command.RecordCheckpoint{Log: directory.AuditLog{
+	_, err := s.cluster().Propose(ctx, command.RecordCheckpoint{Log: entity.AuditLog{
 		Node: s.nodeID, Origin: signed.Origin, Keys: signed.Keys, Witness: signed.Witness, Size: signed.N,
 		Root: signed.Hash, Checkpoint: signed.Text, At: signed.At.UnixMilli(),
 	}})

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -54,7 +54,7 @@ func (u stallTracker) observe(now time.Time, logs map[string]progress) (nodes []
 }
 
 // signedUpTo returns the sequence number of the last record that a log's newest checkpoint covers.
-func signedUpTo(l *directory.AuditLog) uint64 {
+func signedUpTo(l *entity.AuditLog) uint64 {
 	_, _, first, err := checkpoint.ParseOrigin(l.Origin)
 	if err != nil {
 		return 0 // the cluster rejects such origins

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestUnsignedLogs(t *testing.T) {
@@ -47,7 +47,7 @@ func TestUnsignedLogs(t *testing.T) {
 
 func TestSignedUpTo(t *testing.T) {
 	for origin, want := range map[string]uint64{"cryptoserve/bank/node_1": 7, "cryptoserve/bank/node_1/100": 106} {
-		if got := signedUpTo(&directory.AuditLog{Node: "node_1", Origin: origin, Size: 7}); got != want {
+		if got := signedUpTo(&entity.AuditLog{Node: "node_1", Origin: origin, Size: 7}); got != want {
 			t.Errorf("%s: %d, want %d", origin, got, want)
 		}
 	}

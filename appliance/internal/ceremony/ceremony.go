@@ -13,14 +13,14 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/userfile"
 )
 
 // ShareSheet returns the printable sheet for one share. Every line of text starts with a letter, which distinguishes it
 // from the lines that hold the share's digits. The master key check value is left blank if the HSM has not wrapped its
 // keys for this ceremony yet.
-func ShareSheet(c *directory.Custodians, s *custodian.Share) string {
+func ShareSheet(c *entity.Custodians, s *custodian.Share) string {
 	master := "Master key, as printed by 'custodians set': ________________"
 	if c.Wrapped(1) != nil {
 		master = "Master key " + MasterCheckValue(c)
@@ -32,7 +32,7 @@ func ShareSheet(c *directory.Custodians, s *custodian.Share) string {
 }
 
 // ShareSheets returns the printable sheet for each share.
-func ShareSheets(c *directory.Custodians, shares []custodian.Share) []string {
+func ShareSheets(c *entity.Custodians, shares []custodian.Share) []string {
 	var list []string
 	for i := range shares {
 		list = append(list, ShareSheet(c, &shares[i]))
@@ -41,7 +41,7 @@ func ShareSheets(c *directory.Custodians, shares []custodian.Share) []string {
 }
 
 // MasterCheckValue returns the check value of the first master key in hex, or "unknown".
-func MasterCheckValue(c *directory.Custodians) string {
+func MasterCheckValue(c *entity.Custodians) string {
 	if t := c.Wrapped(1); t != nil {
 		return hex.EncodeToString(t.Check.Master)
 	}
@@ -50,12 +50,12 @@ func MasterCheckValue(c *directory.Custodians) string {
 
 // RecoveryFingerprint returns the fingerprint of the recovery key, for operators to compare by hand. The comparison
 // matters because an attacker who replaced the key in a ceremony file could read the backups.
-func RecoveryFingerprint(c *directory.Custodians) string {
-	return directory.FormatFingerprint(sha256.Sum256(c.PublicKey))
+func RecoveryFingerprint(c *entity.Custodians) string {
+	return entity.FormatFingerprint(sha256.Sum256(c.PublicKey))
 }
 
 // Read reads the description of a key ceremony from a ceremony file or a backup file.
-func Read(path string) (*directory.Custodians, error) {
+func Read(path string) (*entity.Custodians, error) {
 	m, err := ReadManifest(path)
 	if errors.Is(err, backup.ErrNotBackup) {
 		text, err := host.ReadText(path, userfile.Config)
@@ -81,7 +81,7 @@ func ReadManifest(path string) (m backup.Manifest, err error) {
 }
 
 // FromManifest returns the ceremony and wrapped keys stored in a backup manifest.
-func FromManifest(m *backup.Manifest) (*directory.Custodians, error) {
+func FromManifest(m *backup.Manifest) (*entity.Custodians, error) {
 	i := slices.IndexFunc(m.Recovery, func(b backup.Blob) bool { return b.Name == fleet.RecoveryBlob })
 	if i < 0 {
 		return nil, fmt.Errorf("%s of cluster %s was created before 'cryptoserved custodians set' was run, so it has no keys "+

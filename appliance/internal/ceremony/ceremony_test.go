@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -22,7 +22,7 @@ import (
 func TestCustodiansOfBackups(t *testing.T) {
 	testenv.Slow(t)
 	c, _ := enginetest.Ceremony(t)
-	c.Keys = []directory.CustodianKeys{{Generation: 1, Transfer: directory.KeyTransfer{Check: directory.KeyCheckValues{Master: []byte{1, 2, 3, 4, 5, 6, 7, 8}}}}}
+	c.Keys = []entity.CustodianKeys{{Generation: 1, Transfer: entity.KeyTransfer{Check: entity.KeyCheckValues{Master: []byte{1, 2, 3, 4, 5, 6, 7, 8}}}}}
 	data, err := command.Marshal(c)
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +33,7 @@ func TestCustodiansOfBackups(t *testing.T) {
 			ID: "backup_20251009t080000z_0123456789abcdef", Cluster: "cluster_1", Node: "node_1", CreatedAt: time.UnixMilli(1760000000000).UTC(), Index: 1,
 			Term: 1, StateDigest: make([]byte, 32), Records: 1, MasterKCV: make([]byte, 8), Program: "devel", Commands: 3, Recovery: blobs,
 		}
-		if _, err := backup.Write(&b, secret.New(make([]byte, 32)), m, func(io.Writer) error { return nil }); err != nil {
+		if _, err := backup.Write(&b, sensitive.New(make([]byte, 32)), m, func(io.Writer) error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 		path := filepath.Join(t.TempDir(), "b.csbackup")

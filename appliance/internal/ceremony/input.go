@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/custodian"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -133,7 +133,7 @@ func ReadShare(ctx context.Context, in io.Reader, out io.Writer) (s *custodian.S
 }
 
 // ReadShares reads as many distinct, valid shares as the ceremony requires.
-func ReadShares(ctx context.Context, c *directory.Custodians, in io.Reader, out io.Writer) ([]custodian.Share, error) {
+func ReadShares(ctx context.Context, c *entity.Custodians, in io.Reader, out io.Writer) ([]custodian.Share, error) {
 	var shares []custodian.Share
 	err := withShareReader(in, out, func(r *shareReader) error {
 		for len(shares) < int(c.Needed) {

@@ -6,13 +6,13 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/custodian"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Plan is the custodian configuration chosen during initial setup.
 type Plan struct {
-	existing       *directory.Custodians // a ceremony that was held beforehand
-	needed, shares int                   // for a new ceremony; 0 for no custodians
+	existing       *entity.Custodians // a ceremony that was held beforehand
+	needed, shares int                // for a new ceremony; 0 for no custodians
 }
 
 // ParsePlan parses the custodians setting of initial setup: "none", a threshold such as "3 of 5", or the text of a
@@ -39,7 +39,7 @@ func (c *Plan) New() bool { return c.shares > 0 }
 
 // Hold carries out the planned key ceremony and returns its description, or nil if there are no custodians. For a new
 // ceremony, it also generates and returns the shares.
-func (c *Plan) Hold() (*directory.Custodians, []custodian.Share, error) {
+func (c *Plan) Hold() (*entity.Custodians, []custodian.Share, error) {
 	if c.shares == 0 {
 		return c.existing, nil, nil
 	}

@@ -10,7 +10,7 @@ import (
 // ClusterSettingsFile holds the node's copy of the cluster settings, which it needs before it has a quorum.
 const ClusterSettingsFile = "cluster-settings.json"
 
-// ClusterSettings is the content of ClusterSettingsFile. Its fields are those of directory.ClusterSettings.
+// ClusterSettings is the content of ClusterSettingsFile. Its fields are those of entity.ClusterSettings.
 type ClusterSettings struct {
 	Revision uint64 `json:"revision"`
 	Values   string `json:"values"`

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -100,7 +100,7 @@ func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 // BackupTimes returns the creation time of the latest retrievable backup and the time of the last successful restore
 // rehearsal. A zero time means never. Until the backup target has been checked, the times come from the recorded backup
 // runs.
-func BackupTimes(s fleet.BackupStatus, runs []*directory.BackupRun) (made, rehearsed time.Time) {
+func BackupTimes(s fleet.BackupStatus, runs []*entity.BackupRun) (made, rehearsed time.Time) {
 	if made, rehearsed = lastBackups(runs); s.Checked {
 		made = s.Latest
 	}
@@ -108,7 +108,7 @@ func BackupTimes(s fleet.BackupStatus, runs []*directory.BackupRun) (made, rehea
 }
 
 // lastBackups returns the times of the last successful backup and rehearsal. Zero means never.
-func lastBackups(runs []*directory.BackupRun) (made, rehearsed time.Time) {
+func lastBackups(runs []*entity.BackupRun) (made, rehearsed time.Time) {
 	for _, run := range runs {
 		switch {
 		case !run.Succeeded() || run.Restore:
@@ -122,7 +122,7 @@ func lastBackups(runs []*directory.BackupRun) (made, rehearsed time.Time) {
 }
 
 // describeMembers summarizes the cluster's members. status is nil while their status is unknown.
-func describeMembers(status *fleet.ClusterStatus, members []*directory.Member) string {
+func describeMembers(status *fleet.ClusterStatus, members []*entity.Member) string {
 	nodes := 0
 	for _, m := range members {
 		if m.Primary() {
@@ -143,7 +143,7 @@ func describeMembers(status *fleet.ClusterStatus, members []*directory.Member) s
 
 // Describe summarizes a healthy node. status is nil while the status of the members is unknown.
 func Describe(
-	status *fleet.ClusterStatus, members []*directory.Member, backups fleet.BackupStatus, runs []*directory.BackupRun,
+	status *fleet.ClusterStatus, members []*entity.Member, backups fleet.BackupStatus, runs []*entity.BackupRun,
 ) string {
 	text := describeMembers(status, members)
 	if !backups.Checked {

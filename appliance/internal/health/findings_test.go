@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestSinkFindings(t *testing.T) {
@@ -43,12 +43,12 @@ func TestSinkFindings(t *testing.T) {
 
 // Only a node without other members may describe itself as a single node.
 func TestDescribeMembers(t *testing.T) {
-	active := &directory.Member{Status: directory.MemberActive}
-	single := describeMembers(nil, []*directory.Member{active})
-	if got := describeMembers(nil, []*directory.Member{active, {Status: directory.MemberRemoved}}); got != single {
+	active := &entity.Member{Status: entity.MemberActive}
+	single := describeMembers(nil, []*entity.Member{active})
+	if got := describeMembers(nil, []*entity.Member{active, {Status: entity.MemberRemoved}}); got != single {
 		t.Errorf("with a removed member: %q", got)
 	}
-	three := []*directory.Member{active, active, active}
+	three := []*entity.Member{active, active, active}
 	if got := describeMembers(nil, three); !strings.Contains(got, "unknown") {
 		t.Errorf("before the first poll: %q", got)
 	}

@@ -9,7 +9,7 @@ import (
 	"os"
 	"sync"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/sys/userfile"
 )
@@ -64,7 +64,7 @@ func ReadCertPool(path string) (*x509.CertPool, error) {
 }
 
 // ReadPIN reads a PIN with ReadSecret.
-func ReadPIN(path string) (secret.Bytes, error) { return ReadSecret(path, "PIN") }
+func ReadPIN(path string) (sensitive.Bytes, error) { return ReadSecret(path, "PIN") }
 
 // CheckSecretFile applies the permission policy for every file that holds a secret or a private key. The file may have
 // any owner and may be group-readable, so that root or Kubernetes can provide it. It must not be group-writable or
@@ -97,15 +97,15 @@ func CheckSecretFile(path, what string) error {
 
 // ReadSecret reads a one-line secret from a file that passes CheckSecretFile. It rejects ambiguous content instead of
 // guessing, because a wrong guess at a PIN would use up one of the HSM's login attempts.
-func ReadSecret(path, what string) (secret.Bytes, error) {
+func ReadSecret(path, what string) (sensitive.Bytes, error) {
 	if err := CheckSecretFile(path, what); err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
 	line, err := ReadText(path, userfile.PIN)
 	if err != nil {
-		return secret.Bytes{}, fmt.Errorf("cannot use the %s file %s: %w", what, path, err)
+		return sensitive.Bytes{}, fmt.Errorf("cannot use the %s file %s: %w", what, path, err)
 	}
-	return secret.New(line), nil
+	return sensitive.New(line), nil
 }
 
 // IsPipe reports whether path is a named pipe, whose content can be read only once.
@@ -116,7 +116,7 @@ func IsPipe(path string) bool {
 
 // RotatingSecret returns a function that rereads a secret file on every call, so that the secret can be rotated while
 // the node runs. While the file is unusable, the function returns the last usable value, at first the initial one.
-func RotatingSecret(path, what string, initial secret.Bytes) func() string {
+func RotatingSecret(path, what string, initial sensitive.Bytes) func() string {
 	var mu sync.Mutex
 	last := string(initial.Reveal())
 	return func() string {

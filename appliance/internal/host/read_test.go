@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 func TestReadPIN(t *testing.T) {
@@ -46,7 +46,7 @@ func TestCredentials(t *testing.T) {
 // mounts it.
 func TestManagedSecret(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "secret")
-	current, want := RotatingSecret(link, "test", secret.New([]byte("initial"))), "initial"
+	current, want := RotatingSecret(link, "test", sensitive.New([]byte("initial"))), "initial"
 	for _, c := range []struct {
 		mode   os.FileMode
 		usable bool

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
 )
 
@@ -28,10 +28,10 @@ func (k MasterKeys) TryEscrow(ctx context.Context) error {
 
 // RequestEscrow generates a key pair in the HSM. It returns a request, signed with the node key, for another node to
 // wrap a new master key generation under that key pair while generating it.
-func (k MasterKeys) RequestEscrow(ctx context.Context, generation uint32) (directory.MasterRequest, error) {
+func (k MasterKeys) RequestEscrow(ctx context.Context, generation uint32) (entity.MasterRequest, error) {
 	keys, err := k.m.token.PrepareEscrow(ctx)
 	if err != nil {
-		return directory.MasterRequest{}, hsm.Explain(err)
+		return entity.MasterRequest{}, hsm.Explain(err)
 	}
 	return k.signRequest(ctx, generation, &keys)
 }
@@ -39,15 +39,15 @@ func (k MasterKeys) RequestEscrow(ctx context.Context, generation uint32) (direc
 // EscrowMasterKey generates a master key generation, wraps it for the recipients and passes the copies to save. It
 // stores the keys in the HSM only if save succeeds.
 func (k MasterKeys) EscrowMasterKey(
-	ctx context.Context, generation uint32, recipients []directory.MasterRequest,
-	save func([]directory.KeyTransfer) error,
+	ctx context.Context, generation uint32, recipients []entity.MasterRequest,
+	save func([]entity.KeyTransfer) error,
 ) error {
 	var to []hsm.Recipient
 	for _, r := range recipients {
 		to = append(to, hsm.Recipient{Key: r.JoinKey, OAEPHash: algs.Name(r.OAEP)})
 	}
 	return hsm.Explain(k.m.token.MakeGenerationFor(ctx, generation, to, func(copies []hsm.Transfer) error {
-		var list []directory.KeyTransfer
+		var list []entity.KeyTransfer
 		for i := range copies {
 			list = append(list, fromTransfer(&copies[i]))
 		}
@@ -77,7 +77,7 @@ func (m *Manager) discardAttempt(ctx context.Context, cluster string) error {
 
 // provisionForCustodians generates the cluster's keys in an HSM without trusted wrapping, and stores the custodians'
 // copy in c.Keys. The keys of an earlier setup attempt cannot be wrapped again, so they must be deleted first.
-func (m *Manager) provisionForCustodians(ctx context.Context, c *directory.Custodians) error {
+func (m *Manager) provisionForCustodians(ctx context.Context, c *entity.Custodians) error {
 	if m.identity.KeysOf != "" {
 		if err := m.discardAttempt(ctx, m.identity.KeysOf); err != nil {
 			return err
@@ -100,7 +100,7 @@ func (m *Manager) provisionForCustodians(ctx context.Context, c *directory.Custo
 	if err != nil {
 		return err
 	}
-	c.Keys = []directory.CustodianKeys{{Generation: 1, Transfer: fromTransfer(&transfer)}}
+	c.Keys = []entity.CustodianKeys{{Generation: 1, Transfer: fromTransfer(&transfer)}}
 	first := &c.Keys[0]
 	if first.Proof, err = derive.CustodianProof(ctx, m.token, 1, c.ProofInput(first)...); err != nil {
 		return fmt.Errorf("authenticate the custodians' copy: %w", err)

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
 	"cryptoserve/tools/testenv"
@@ -48,7 +48,7 @@ func TestSetupRetryDeletesOnlyKeysOfThisProcess(t *testing.T) {
 		id := datadir.NewIdentity()
 		id.KeysOf = earlier
 		m = New(Config{HSM: cfg, Dir: datadir.Dir(dir), Identity: id, Log: slog.New(slog.DiscardHandler)})
-		return m.Provision(t.Context(), &directory.Custodians{PublicKey: public})
+		return m.Provision(t.Context(), &entity.Custodians{PublicKey: public})
 	}
 	t.Cleanup(func() { _ = m.Close() })
 	must(attempt(""))

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/cluster"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 )
@@ -68,7 +68,7 @@ func (m *Manager) Token() *hsm.Token { return m.token }
 
 // Open opens the HSM and makes one login attempt; a wrong PIN is never retried. If pin is empty, Open uses the
 // configured PIN and rereads it before each later login. It zeroizes pin.
-func (m *Manager) Open(ctx context.Context, pin secret.Bytes) error {
+func (m *Manager) Open(ctx context.Context, pin sensitive.Bytes) error {
 	c, store, err := m.cfg.ClientConfig()
 	if err != nil {
 		return err

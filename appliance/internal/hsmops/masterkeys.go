@@ -9,7 +9,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
@@ -22,8 +22,8 @@ type MasterKeys struct{ m *Manager }
 func (m *Manager) MasterKeys() MasterKeys { return MasterKeys{m} }
 
 // MasterKeys returns the check values of the master keys in the HSM, by generation.
-func (k MasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
-	list := map[uint32]directory.KeyCheckValues{}
+func (k MasterKeys) MasterKeys() map[uint32]entity.KeyCheckValues {
+	list := map[uint32]entity.KeyCheckValues{}
 	for generation, kcvs := range k.m.token.Generations() {
 		list[generation] = CheckValues(kcvs)
 	}
@@ -66,7 +66,7 @@ func (k MasterKeys) InheritedKeys() bool { return k.m.hsmCluster().Inherited }
 
 // RequestMasterKey generates a transport key pair in the HSM. It returns a request, signed with the node key, for
 // another node to wrap a master key generation under the transport key.
-func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in directory.MasterRequest, err error) {
+func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in entity.MasterRequest, err error) {
 	keys, err := k.m.token.PrepareGeneration(ctx)
 	if errors.Is(err, hsm.ErrNoTransfer) {
 		return in, fault.Wrap(fault.Unavailable, "appliance.master-key",
@@ -83,8 +83,8 @@ func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in
 
 func (k MasterKeys) signRequest(
 	ctx context.Context, generation uint32, keys *hsm.JoinKeys,
-) (in directory.MasterRequest, err error) {
-	in = directory.MasterRequest{NodeKey: keys.Node, JoinKey: keys.Join, OAEP: string(keys.OAEPHash)}
+) (in entity.MasterRequest, err error) {
+	in = entity.MasterRequest{NodeKey: keys.Node, JoinKey: keys.Join, OAEP: string(keys.OAEPHash)}
 	in.Signature, err = k.m.token.SignAsNode(ctx, in.Digest(k.m.identity.ClusterID, k.m.identity.NodeID, generation))
 	return in, err
 }
@@ -92,14 +92,14 @@ func (k MasterKeys) signRequest(
 // WrapMasterKey wraps the keys of a master key generation for another node's HSM. It logs in as the security officer to
 // mark the requester's public key as trusted.
 func (k MasterKeys) WrapMasterKey(
-	ctx context.Context, generation uint32, in *directory.MasterRequest,
-) (directory.KeyTransfer, error) {
+	ctx context.Context, generation uint32, in *entity.MasterRequest,
+) (entity.KeyTransfer, error) {
 	transfer, err := k.m.transferKeys(ctx, generation, in.JoinKey, algs.Name(in.OAEP))
 	return transfer, hsm.Explain(err)
 }
 
 // ReceiveMasterKey unwraps the keys of a master key generation into the HSM.
-func (k MasterKeys) ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error {
+func (k MasterKeys) ReceiveMasterKey(ctx context.Context, generation uint32, in *entity.KeyTransfer) error {
 	return hsm.Explain(k.m.token.ReceiveGeneration(ctx, generation, ToTransfer(in)))
 }
 
@@ -114,7 +114,7 @@ func (k MasterKeys) DiscardMasterKey(ctx context.Context, generation uint32) err
 }
 
 // TransferKeys wraps the cluster's keys for a joining node.
-func (k MasterKeys) TransferKeys(ctx context.Context, joinKey []byte, hash algs.Name) (directory.KeyTransfer, error) {
+func (k MasterKeys) TransferKeys(ctx context.Context, joinKey []byte, hash algs.Name) (entity.KeyTransfer, error) {
 	return k.m.transferKeys(ctx, 1, joinKey, hash)
 }
 
@@ -122,34 +122,34 @@ func (k MasterKeys) TransferKeys(ctx context.Context, joinKey []byte, hash algs.
 // in briefly as the security officer to mark joinKey as trusted.
 func (m *Manager) transferKeys(
 	ctx context.Context, generation uint32, joinKey []byte, hash algs.Name,
-) (directory.KeyTransfer, error) {
+) (entity.KeyTransfer, error) {
 	t, err := m.token.TransferGeneration(ctx, generation, joinKey, hash, func(_ context.Context, label string) error {
 		return TrustKey(m.cfg, label, hsm.JoinFingerprint(joinKey))
 	})
 	if err != nil {
-		return directory.KeyTransfer{}, err
+		return entity.KeyTransfer{}, err
 	}
 	return fromTransfer(&t), nil
 }
 
 // fromTransfer converts wrapped keys to their form in the replicated state.
-func fromTransfer(t *hsm.Transfer) directory.KeyTransfer {
-	return directory.KeyTransfer{
+func fromTransfer(t *hsm.Transfer) entity.KeyTransfer {
+	return entity.KeyTransfer{
 		Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret, Check: CheckValues(t.KeyCheckValues),
 		OAEP: string(t.OAEPHash),
 	}
 }
 
 // KeyCheckValues returns the check values of the cluster keys in the HSM.
-func (k MasterKeys) KeyCheckValues() directory.KeyCheckValues {
+func (k MasterKeys) KeyCheckValues() entity.KeyCheckValues {
 	return CheckValues(k.m.token.KeyCheckValues())
 }
 
 // CheckValues converts key check values to their form in the replicated state.
-func CheckValues(c hsm.KCVs) directory.KeyCheckValues { return directory.KeyCheckValues(c) }
+func CheckValues(c hsm.KCVs) entity.KeyCheckValues { return entity.KeyCheckValues(c) }
 
 // ToTransfer converts wrapped keys from their form in the replicated state to an hsm.Transfer.
-func ToTransfer(t *directory.KeyTransfer) hsm.Transfer {
+func ToTransfer(t *entity.KeyTransfer) hsm.Transfer {
 	return hsm.Transfer{
 		OAEPHash: algs.Name(t.OAEP), Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret,
 		KeyCheckValues: hsm.KCVs(t.Check),

@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
 	"cryptoserve/tools/testenv"
@@ -27,7 +27,7 @@ func TestTrustKeyBesideAnOpenToken(t *testing.T) {
 	testenv.Slow(t)
 	const soPIN = "87654321"
 	module, store := softhsmtest.New(t)
-	pin := func(s string) secret.Bytes { return secret.New([]byte(s)) }
+	pin := func(s string) sensitive.Bytes { return sensitive.New([]byte(s)) }
 	cfg := hsm.Config{Module: module, Env: store.Env(), TokenLabel: "t", PIN: pin("31415926")}
 	if err := hsm.InitTokenWith(cfg, pin(soPIN)); err != nil {
 		t.Fatal(err)

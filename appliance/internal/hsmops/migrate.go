@@ -14,9 +14,9 @@ import (
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 )
 
@@ -39,7 +39,7 @@ type backupKey struct {
 
 // MigrateKeys reads a backup with the master keys that RecoverKeys loaded. If the HSM cannot wrap keys, it stores every
 // wrapped key of the backup in the HSM. It calls recoveryKey only if the HSM lacks such a key.
-func (m *Manager) MigrateKeys(ctx context.Context, file io.Reader, c *directory.Custodians,
+func (m *Manager) MigrateKeys(ctx context.Context, file io.Reader, c *entity.Custodians,
 	recoveryKey RecoveryKeyFunc) (result Migration, err error) {
 	view, err := m.readBackup(ctx, file)
 	if err != nil {
@@ -114,7 +114,7 @@ func (k *backupKey) describeFailure(err error) string {
 	return fmt.Sprintf("%s: %s (%s)", k.name, k.consequence, cause)
 }
 
-func (m *Manager) importKeys(ctx context.Context, list []backupKey, c *directory.Custodians,
+func (m *Manager) importKeys(ctx context.Context, list []backupKey, c *entity.Custodians,
 	recoveryKey RecoveryKeyFunc, result *Migration) error {
 	key, err := recoveryKey()
 	if err != nil {
@@ -144,7 +144,7 @@ func (m *Manager) importKeys(ctx context.Context, list []backupKey, c *directory
 
 // readBackup decrypts and authenticates a whole backup.
 func (m *Manager) readBackup(ctx context.Context, file io.Reader) (*state.View, error) {
-	var candidates []secret.Bytes
+	var candidates []sensitive.Bytes
 	for _, generation := range m.token.Held() {
 		key, err := derive.Key(ctx, m.token, generation, derive.Backup)
 		if err != nil {
@@ -202,15 +202,15 @@ func listBackupKeys(view *state.View) ([]backupKey, error) {
 }
 
 // listCAKeys returns the wrapped CA keys. The other CA keys are encrypted under a master key and need no migration.
-func listCAKeys(c *directory.Cluster) (list []backupKey, err error) {
+func listCAKeys(c *entity.Cluster) (list []backupKey, err error) {
 	if c == nil {
 		return nil, errors.New("the backup contains no cluster record; use another backup")
 	}
 	for _, ca := range []struct {
-		*directory.Authority
+		*entity.Authority
 		name, consequence string
 	}{
-		{&directory.Authority{Certificate: c.CACertificate, Key: c.CAKey}, "cluster", "the backup cannot be restored"},
+		{&entity.Authority{Certificate: c.CACertificate, Key: c.CAKey}, "cluster", "the backup cannot be restored"},
 		{c.APIAuthority, "API", "nodes cannot issue API certificates"},
 		{c.NextAuthority, "next API", "the CA rotation cannot be completed"},
 	} {

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
@@ -35,9 +35,9 @@ type pinJournal struct {
 
 // PINToChange resolves an interrupted change, and returns the PIN that the next change starts with. It fails if the
 // configured file cannot take the new PIN, or may be outdated.
-func (m *Manager) PINToChange() (secret.Bytes, error) {
+func (m *Manager) PINToChange() (sensitive.Bytes, error) {
 	if m.cfg.PINFile == "" && m.cfg.PINPath() != "" {
-		return secret.Bytes{}, errors.New("the PIN is a read-only systemd credential; name its source, for example " +
+		return sensitive.Bytes{}, errors.New("the PIN is a read-only systemd credential; name its source, for example " +
 			"with --pin-file /etc/credstore/cryptoserve.token.pin")
 	}
 	_, err := m.FinishPINChange()
@@ -45,14 +45,14 @@ func (m *Manager) PINToChange() (secret.Bytes, error) {
 		err = RejectPINChange(m.dir)
 	}
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
 	return m.cfg.ReadPIN()
 }
 
 // ChangePIN changes the HSM's user PIN from "before" to "after" and writes the new PIN to the given file. If the file
 // is a symbolic link, its target is updated. The HSM must not be open.
-func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
+func (m *Manager) ChangePIN(file string, before, after sensitive.Bytes) error {
 	file, err := filepath.EvalSymlinks(file)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
 }
 
 // writeNewPIN writes pin next to file, with the same owner, group and mode.
-func writeNewPIN(file string, pin secret.Bytes) error {
+func writeNewPIN(file string, pin sensitive.Bytes) error {
 	info, err := os.Stat(file)
 	if err != nil {
 		return err
@@ -105,14 +105,14 @@ func writeNewPIN(file string, pin secret.Bytes) error {
 }
 
 // currentPIN returns the HSM's PIN, first resolving any interrupted PIN change.
-func (m *Manager) currentPIN() (secret.Bytes, error) {
+func (m *Manager) currentPIN() (sensitive.Bytes, error) {
 	if m.changeSuperseded() { // trying its PINs would use up login attempts
 		return m.readPIN()
 	}
 	file, err := m.FinishPINChange()
 	switch {
 	case file == "" && err != nil:
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	case file == "":
 		return m.readPIN()
 	case err != nil: // file has the correct PIN but was not renamed
@@ -123,9 +123,9 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 
 // rereadPIN is the callback for hsm.Config.ReadPIN. It fails while a PIN change is incomplete, because the configured
 // file may then hold the old PIN.
-func (m *Manager) rereadPIN() (secret.Bytes, error) {
+func (m *Manager) rereadPIN() (sensitive.Bytes, error) {
 	if pending, err := host.Exists(m.dir.Path(pinChangeFile)); err != nil || pending && !m.changeSuperseded() {
-		return secret.Bytes{}, errors.Join(errors.New("a PIN change is incomplete; restart the node"), err)
+		return sensitive.Bytes{}, errors.Join(errors.New("a PIN change is incomplete; restart the node"), err)
 	}
 	return m.readPIN()
 }
@@ -154,7 +154,7 @@ func (m *Manager) changeSuperseded() bool {
 }
 
 // readPIN reads the configured PIN, unless a change of that PIN was interrupted before root had updated its file.
-func (m *Manager) readPIN() (secret.Bytes, error) {
+func (m *Manager) readPIN() (sensitive.Bytes, error) {
 	newer := m.dir.Path(datadir.PINCopyFile)
 	pin, err := m.cfg.ReadPIN()
 	if there, _ := host.Exists(newer); err != nil || !there {
@@ -167,7 +167,7 @@ func (m *Manager) readPIN() (secret.Bytes, error) {
 	}
 	pin.Destroy()
 	if err != nil {
-		return secret.Bytes{}, fmt.Errorf("a PIN change was interrupted: %w; write the valid PIN to the PIN file, "+
+		return sensitive.Bytes{}, fmt.Errorf("a PIN change was interrupted: %w; write the valid PIN to the PIN file, "+
 			"then delete %s", err, newer)
 	}
 	m.log.Error("using the PIN of an interrupted change; "+resumeAdvice, "file", newer)

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 func TestPINOfAnInterruptedChangeIsUsed(t *testing.T) {
@@ -25,7 +25,7 @@ func TestPINOfAnInterruptedChangeIsUsed(t *testing.T) {
 		if err := os.WriteFile(c.file, []byte(c.pin+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		for _, read := range []func() (secret.Bytes, error){m.currentPIN, m.rereadPIN} {
+		for _, read := range []func() (sensitive.Bytes, error){m.currentPIN, m.rereadPIN} {
 			if pin, err := read(); err != nil || string(pin.Reveal()) != c.pin {
 				t.Errorf("the PIN is not the one in %s (%v)", c.file, err)
 			}

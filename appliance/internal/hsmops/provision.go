@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
@@ -23,9 +23,9 @@ import (
 //
 // custodians is the key ceremony of the new cluster, or nil. If the HSM lacks trusted wrapping, Provision wraps the keys
 // for the custodians while it generates them, and stores that copy in custodians.Keys.
-func (m *Manager) Provision(ctx context.Context, custodians *directory.Custodians) error {
+func (m *Manager) Provision(ctx context.Context, custodians *entity.Custodians) error {
 	if m.identity.TokenAdopted {
-		if err := m.Open(ctx, secret.Bytes{}); err != nil {
+		if err := m.Open(ctx, sensitive.Bytes{}); err != nil {
 			return err
 		}
 		if err := m.token.Load(ctx); err != nil {
@@ -39,7 +39,7 @@ func (m *Manager) Provision(ctx context.Context, custodians *directory.Custodian
 	if err := m.createSoftHSM(); err != nil {
 		return fmt.Errorf("HSM: %w", err)
 	}
-	if err := m.Open(ctx, secret.Bytes{}); err != nil {
+	if err := m.Open(ctx, sensitive.Bytes{}); err != nil {
 		return err
 	}
 	var err error
@@ -56,8 +56,8 @@ func (m *Manager) Provision(ctx context.Context, custodians *directory.Custodian
 
 // provisionExternal generates the keys in an HSM that the operator has initialized. It reuses any keys left by an
 // interrupted setup, because those keys have not encrypted any user data.
-func (m *Manager) provisionExternal(ctx context.Context, custodians *directory.Custodians) error {
-	if err := m.Open(ctx, secret.Bytes{}); err != nil {
+func (m *Manager) provisionExternal(ctx context.Context, custodians *entity.Custodians) error {
+	if err := m.Open(ctx, sensitive.Bytes{}); err != nil {
 		return err
 	}
 	if custodians != nil && m.needsEscrow() {
@@ -139,7 +139,7 @@ func (m *Manager) createSoftHSM() error {
 }
 
 // readOrCreatePIN returns the PIN in path, after generating one if the file does not exist.
-func readOrCreatePIN(path string) (secret.Bytes, error) {
+func readOrCreatePIN(path string) (sensitive.Bytes, error) {
 	there, err := host.Exists(path)
 	if err == nil && !there {
 		pin := newPIN()
@@ -149,7 +149,7 @@ func readOrCreatePIN(path string) (secret.Bytes, error) {
 		}
 	}
 	if err != nil {
-		return secret.Bytes{}, err
+		return sensitive.Bytes{}, err
 	}
 	return host.ReadPIN(path)
 }
@@ -168,7 +168,7 @@ func (m *Manager) OpenOrCreate(ctx context.Context, interrupted bool, setCreatin
 				return err
 			}
 		}
-		return m.Open(ctx, secret.Bytes{})
+		return m.Open(ctx, sensitive.Bytes{})
 	}
 	if err := softhsm.Remove(m.cfg.SoftHSMDir); err != nil {
 		return err
@@ -179,7 +179,7 @@ func (m *Manager) OpenOrCreate(ctx context.Context, interrupted bool, setCreatin
 	if err := m.createSoftHSM(); err != nil {
 		return fmt.Errorf("HSM: %w", err)
 	}
-	if err := m.Open(ctx, secret.Bytes{}); err != nil {
+	if err := m.Open(ctx, sensitive.Bytes{}); err != nil {
 		return err
 	}
 	if err := m.syncSoftHSM(); err != nil {
@@ -209,8 +209,8 @@ func (m *Manager) syncSoftHSM() error {
 	return errors.Join(store.Sync(), atomicfile.SyncDir(string(m.dir)))
 }
 
-func newPIN() secret.Bytes {
+func newPIN() sensitive.Bytes {
 	var b [16]byte
 	rand.Read(b[:])
-	return secret.New([]byte(hex.EncodeToString(b[:])))
+	return sensitive.New([]byte(hex.EncodeToString(b[:])))
 }

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
@@ -24,7 +24,7 @@ var ErrNoWrappingKeys = errors.New("the backup has no wrapping keys")
 type RecoveryKeyFunc func() (*rsa.PrivateKey, error)
 
 // OpenForRecovery opens the HSM that receives the keys. A SoftHSM2 token is created only after the shares are verified.
-func (m *Manager) OpenForRecovery(ctx context.Context, c *directory.Custodians, recoveryKey RecoveryKeyFunc) error {
+func (m *Manager) OpenForRecovery(ctx context.Context, c *entity.Custodians, recoveryKey RecoveryKeyFunc) error {
 	mark := m.dir.Path("token.unfinished")
 	interrupted, err := host.Exists(mark)
 	if err != nil {
@@ -54,7 +54,7 @@ func (m *Manager) OpenForRecovery(ctx context.Context, c *directory.Custodians, 
 }
 
 // checkRecoverable fails if the backup lacks wrapping keys that an HSM with a full profile needs.
-func checkRecoverable(c *directory.Custodians) error {
+func checkRecoverable(c *entity.Custodians) error {
 	for i := range c.Keys {
 		if k := &c.Keys[i]; k.Transfer.MasterOnly() {
 			return fault.Wrap(fault.Conflict, "appliance.recover", fmt.Sprintf("master key generation %d in this backup "+
@@ -66,7 +66,7 @@ func checkRecoverable(c *directory.Custodians) error {
 }
 
 // RecoverKeys imports every master key generation that the HSM does not have yet, and loads the keys.
-func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, recoveryKey RecoveryKeyFunc) error {
+func (m *Manager) RecoverKeys(ctx context.Context, c *entity.Custodians, recoveryKey RecoveryKeyFunc) error {
 	if m.token.Profile().Wraps() {
 		if err := checkRecoverable(c); err != nil {
 			return err
@@ -110,7 +110,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 
 // AfterTrial returns a RecoveryKeyFunc that first tests whether an HSM without key transfer can import the backup's
 // keys, so that custodians do not enter their shares in vain.
-func (m *Manager) AfterTrial(ctx context.Context, c *directory.Custodians, recoveryKey RecoveryKeyFunc) RecoveryKeyFunc {
+func (m *Manager) AfterTrial(ctx context.Context, c *entity.Custodians, recoveryKey RecoveryKeyFunc) RecoveryKeyFunc {
 	if m.token.CanReceiveKeys() == nil {
 		return recoveryKey
 	}
@@ -125,7 +125,7 @@ func (m *Manager) AfterTrial(ctx context.Context, c *directory.Custodians, recov
 }
 
 // receiveFirst recovers generation 1 into an HSM that supports key transfer, in the same way as a join.
-func (m *Manager) receiveFirst(ctx context.Context, wrapped *directory.KeyTransfer, recoveryKey RecoveryKeyFunc) error {
+func (m *Manager) receiveFirst(ctx context.Context, wrapped *entity.KeyTransfer, recoveryKey RecoveryKeyFunc) error {
 	there, err := m.token.Provisioned(ctx)
 	if errors.Is(err, hsm.ErrNotProvisioned) { // the HSM of a node that joined with shared or preloaded keys
 		there, err = true, m.token.AdoptKeys(ctx, hsm.KCVs(wrapped.Check))
@@ -145,7 +145,7 @@ func (m *Manager) receiveFirst(ctx context.Context, wrapped *directory.KeyTransf
 	return nil
 }
 
-func (m *Manager) receiveLater(ctx context.Context, generation uint32, wrapped *directory.KeyTransfer,
+func (m *Manager) receiveLater(ctx context.Context, generation uint32, wrapped *entity.KeyTransfer,
 	recoveryKey RecoveryKeyFunc) error {
 	transfer, err := rewrap(ctx, wrapped, recoveryKey, m.token.PrepareGeneration)
 	if err != nil {
@@ -158,7 +158,7 @@ func (m *Manager) receiveLater(ctx context.Context, generation uint32, wrapped *
 }
 
 // rewrap wraps the keys of one generation under the key pair that prepare generates in the HSM.
-func rewrap(ctx context.Context, wrapped *directory.KeyTransfer, recoveryKey RecoveryKeyFunc,
+func rewrap(ctx context.Context, wrapped *entity.KeyTransfer, recoveryKey RecoveryKeyFunc,
 	prepare func(context.Context) (hsm.JoinKeys, error)) (hsm.Transfer, error) {
 	key, err := recoveryKey()
 	if err != nil {
@@ -173,7 +173,7 @@ func rewrap(ctx context.Context, wrapped *directory.KeyTransfer, recoveryKey Rec
 }
 
 // importFirst recovers generation 1 into an HSM without key transfer, and generates a node key if there is none.
-func (m *Manager) importFirst(ctx context.Context, wrapped *directory.KeyTransfer, recoveryKey RecoveryKeyFunc) error {
+func (m *Manager) importFirst(ctx context.Context, wrapped *entity.KeyTransfer, recoveryKey RecoveryKeyFunc) error {
 	if err := m.importGeneration(ctx, 1, wrapped, recoveryKey); err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (m *Manager) importFirst(ctx context.Context, wrapped *directory.KeyTransfe
 	return nil
 }
 
-func (m *Manager) importGeneration(ctx context.Context, generation uint32, wrapped *directory.KeyTransfer,
+func (m *Manager) importGeneration(ctx context.Context, generation uint32, wrapped *entity.KeyTransfer,
 	recoveryKey RecoveryKeyFunc) error {
 	transfer := ToTransfer(wrapped)
 	held, err := m.token.HoldsGeneration(ctx, generation, transfer.KeyCheckValues)

@@ -23,7 +23,7 @@ import (
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
@@ -81,7 +81,7 @@ type Config struct {
 	Running bool
 	// Settings holds the settings from initial setup, to be stored in the node's identity. It may be empty.
 	Settings json.RawMessage
-	Method   directory.JoinMethod
+	Method   entity.JoinMethod
 	Code     string // the invitation code
 	Program  string // version of this binary
 	Standby  bool   // join as a standby
@@ -112,7 +112,7 @@ func Run(ctx context.Context, c Config) (err error) {
 		return err
 	}
 	switch c.Method {
-	case directory.JoinWrap, directory.JoinShared, directory.JoinPreloaded:
+	case entity.JoinWrap, entity.JoinShared, entity.JoinPreloaded:
 	default:
 		return fmt.Errorf("unknown join method %q; use 'wrap', 'shared' or 'preloaded'", c.Method)
 	}
@@ -128,7 +128,7 @@ func Run(ctx context.Context, c Config) (err error) {
 		Format: datadir.IdentityFormat, ClusterID: code.ClusterID, NodeID: j.journal.NodeID, Joined: true,
 		CreatedAt: time.Now().UTC().Format(time.RFC3339), Settings: c.Settings,
 	}
-	if c.Method != directory.JoinWrap { // the default label cs-node may belong to another node's key
+	if c.Method != entity.JoinWrap { // the default label cs-node may belong to another node's key
 		j.identity.NodeLabel = hsm.LabelNode + "-" + strings.TrimPrefix(j.journal.NodeID, "node_")
 	}
 	j.device = hsmops.New(hsmops.Config{
@@ -225,7 +225,7 @@ func (j *attempt) request(ctx context.Context) error {
 	if accepted.ClockSkew.Abs() > maxSkew { // the request can be resent once the clock is set
 		return skewError(accepted.ClockSkew)
 	}
-	fingerprint := directory.FormatFingerprint(directory.JoinFingerprint(request.Node, request.NodeKey,
+	fingerprint := entity.FormatFingerprint(entity.JoinFingerprint(request.Node, request.NodeKey,
 		request.JoinKey))
 	if j.OnRequest != nil {
 		j.OnRequest(accepted.ID, fingerprint)
@@ -250,7 +250,7 @@ func (j *attempt) prepare(ctx context.Context) error {
 	address := j.Node.Cluster.AdvertisedAddress(j.Node.Cluster.Listen)
 	request := join.Request{
 		Secret: j.code.Secret, Node: j.journal.NodeID, Name: j.Node.Cluster.NodeName(j.journal.NodeID),
-		API: directory.DialableAPI(j.Node.Listen, address), Method: j.Method, Address: address,
+		API: entity.DialableAPI(j.Node.Listen, address), Method: j.Method, Address: address,
 		CommandVersion: command.LatestVersion(), Program: j.Program, Standby: j.Standby,
 	}
 	if err := j.createKeys(ctx, &request); err != nil {
@@ -278,7 +278,7 @@ func (j *attempt) awaitApproval(ctx context.Context) (*join.Approved, error) {
 			j.Log.Warn("failed to poll join status; retrying", "error", err)
 		case err != nil:
 			return nil, fmt.Errorf("poll join status: %w", err)
-		case status.State == directory.JoinDenied:
+		case status.State == entity.JoinDenied:
 			return nil, errors.New("an operator denied the join; request a new invitation")
 		case status.Approved != nil:
 			return status.Approved, nil

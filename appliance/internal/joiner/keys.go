@@ -11,13 +11,13 @@ import (
 
 	"cryptoserve/api/join"
 	"cryptoserve/appliance/internal/hsmops"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
 )
 
 // createKeys generates this node's keys in the HSM and adds the public keys to the request.
 func (j *attempt) createKeys(ctx context.Context, in *join.Request) error {
-	if j.Method == directory.JoinWrap {
+	if j.Method == entity.JoinWrap {
 		keys, err := j.device.Token().PrepareJoin(ctx)
 		in.NodeKey, in.JoinKey, in.OAEP = keys.Node, keys.Join, string(keys.OAEPHash)
 		return err
@@ -47,7 +47,7 @@ func (j *attempt) receive(ctx context.Context, a *join.Approved) error {
 		return errors.New("the cluster's CA certificate does not match the invitation, possibly because it was " +
 			"renewed; request a new invitation")
 	}
-	if j.Method == directory.JoinWrap && !j.journal.Complete {
+	if j.Method == entity.JoinWrap && !j.journal.Complete {
 		if a.Transfer == nil {
 			return errors.New("the approval contains no wrapped keys; request a new invitation")
 		}

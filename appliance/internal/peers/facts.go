@@ -8,15 +8,15 @@ import (
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Facts is the local status that a node reports to its peers, such as its HSM, certificates and installed version. None
 // of it is in the replicated state. Later versions may add fields.
 type Facts struct {
-	Token        string                   `json:"token"` // SHA-256 of the HSM's serial number
-	Check        directory.KeyCheckValues `json:"check"`
-	Certificates []pki.Validity           `json:"certificates"`
+	Token        string                `json:"token"` // SHA-256 of the HSM's serial number
+	Check        entity.KeyCheckValues `json:"check"`
+	Certificates []pki.Validity        `json:"certificates"`
 	// MasterKeyProblem is the reason why a master key rotation is stalled on the node.
 	MasterKeyProblem string `json:"master_trouble,omitempty"`
 	// Installed is the version of the binary that is installed on the node's host.

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/cluster"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -159,12 +159,12 @@ func (l *MemberList) All() []Member {
 }
 
 // Seeds returns the known members as member records, so that a node without replicated state can find its peers.
-func (l *MemberList) Seeds() []directory.Member {
-	var seeds []directory.Member
+func (l *MemberList) Seeds() []entity.Member {
+	var seeds []entity.Member
 	for _, e := range l.All() {
 		if len(e.Key) == sha256.Size && !e.Removed {
-			seeds = append(seeds, directory.Member{
-				ID: e.ID, Name: e.Name, Address: e.Address, Key: [32]byte(e.Key), Status: directory.MemberActive,
+			seeds = append(seeds, entity.Member{
+				ID: e.ID, Name: e.Name, Address: e.Address, Key: [32]byte(e.Key), Status: entity.MemberActive,
 			})
 		}
 	}
@@ -185,7 +185,7 @@ func (l *MemberList) Learn(entries []Member) {
 }
 
 // LearnRecords is like Learn for member records.
-func (l *MemberList) LearnRecords(members []directory.Member) {
+func (l *MemberList) LearnRecords(members []entity.Member) {
 	entries := make([]Member, len(members))
 	for i := range members {
 		entries[i] = memberFromRecord(&members[i])
@@ -219,8 +219,8 @@ func (l *MemberList) Save() error {
 	return nil
 }
 
-func memberFromRecord(m *directory.Member) Member {
+func memberFromRecord(m *entity.Member) Member {
 	return Member{
-		ID: m.ID, Name: m.Name, Address: m.Address, Key: m.Key[:], Removed: m.Status != directory.MemberActive,
+		ID: m.ID, Name: m.Name, Address: m.Address, Key: m.Key[:], Removed: m.Status != entity.MemberActive,
 	}
 }

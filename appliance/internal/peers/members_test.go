@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/cluster"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func noView() *cluster.View { return nil }
@@ -69,7 +69,7 @@ func TestInvariant04StrangersOfABadMember(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.LearnRecords([]directory.Member{{ID: "node_x", Address: "x:8444", Key: [32]byte{1}, Status: directory.MemberActive}})
+	l.LearnRecords([]entity.Member{{ID: "node_x", Address: "x:8444", Key: [32]byte{1}, Status: entity.MemberActive}})
 	if _, ok := l.Key("node_x"); !ok {
 		t.Fatal("a node that is behind does not listen to the others")
 	}

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"cryptoserve/cluster"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // CheckPrimaryLost asks all other members for their status before this stopped standby is promoted. It returns an error
@@ -14,8 +14,8 @@ import (
 // logs extend beyond view.
 func (s *Service) CheckPrimaryLost(ctx context.Context, view *cluster.View) (newer []string, err error) {
 	type probe struct {
-		member   *directory.Member
-		status   directory.NodeStatus
+		member   *entity.Member
+		status   entity.NodeStatus
 		rejected bool  // the member does not accept this node as a peer
 		err      error // a local failure, which says nothing about the member
 	}

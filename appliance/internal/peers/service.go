@@ -16,7 +16,7 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Config configures a Service.
@@ -173,7 +173,7 @@ func (s *Service) Primaries() []Member {
 }
 
 // record returns a member's record, or nil if the replicated state lacks it or is not open.
-func (s *Service) record(id string) *directory.Member {
+func (s *Service) record(id string) *entity.Member {
 	if c := s.cluster(); c != nil {
 		return c.View().Member(id)
 	}

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -107,9 +107,9 @@ func previousMembers(view *cluster.View, ids []string) (previous []Member, force
 	forced = true
 	for _, id := range ids {
 		m := view.Member(id)
-		reused := func(other *directory.Member) bool { return other.Address == m.Address }
+		reused := func(other *entity.Member) bool { return other.Address == m.Address }
 		switch {
-		case m == nil || m.Status != directory.MemberRemoved:
+		case m == nil || m.Status != entity.MemberRemoved:
 			forced = false
 		case !slices.ContainsFunc(view.ActiveMembers(), reused):
 			previous = append(previous, memberFromRecord(m))
@@ -122,7 +122,7 @@ func previousMembers(view *cluster.View, ids []string) (previous []Member, force
 // that member belonged to an active cluster, and if so notifies it of the split brain. A cluster without a quorum is not
 // considered active.
 func (s *Service) probePrevious(
-	ctx context.Context, certificate *pki.PeerCertificate, m *directory.Member, promotion *datadir.Promotion,
+	ctx context.Context, certificate *pki.PeerCertificate, m *entity.Member, promotion *datadir.Promotion,
 ) (active, reached bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeInterval)
 	defer cancel()
@@ -186,7 +186,7 @@ func (s *Service) CountReachable(ctx context.Context, view *cluster.View) (alive
 
 // ping checks that a member responds on its cluster port with a valid certificate.
 func (s *Service) ping(
-	ctx context.Context, certificate *pki.PeerCertificate, members *MemberList, m *directory.Member,
+	ctx context.Context, certificate *pki.PeerCertificate, members *MemberList, m *entity.Member,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()

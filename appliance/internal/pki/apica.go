@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // apiIssuer returns the CA that issues API certificates: the cluster CA, or its replacement after a CA rotation. Peer
@@ -54,13 +54,13 @@ func (m *Manager) TrustPEM() []byte {
 }
 
 // NewAPICA creates a new CA for API certificates.
-func (m *Manager) NewAPICA(ctx context.Context) (next directory.Authority, err error) {
+func (m *Manager) NewAPICA(ctx context.Context) (next entity.Authority, err error) {
 	signer, stored, err := m.newCAKey(ctx)
 	if err != nil {
 		return next, err
 	}
 	certificate, err := newCACertificate(m.identity.ClusterID, signer, host.Now())
-	return directory.Authority{Certificate: certificate, Key: stored}, err
+	return entity.Authority{Certificate: certificate, Key: stored}, err
 }
 
 // SaveTrusted writes the CA certificates that clients must trust to the identity file, where 'cryptoserved cluster ca'
@@ -71,7 +71,7 @@ func (m *Manager) SaveTrusted() error {
 	if record == nil {
 		return nil
 	}
-	for _, a := range []*directory.Authority{record.APIAuthority, record.NextAuthority} {
+	for _, a := range []*entity.Authority{record.APIAuthority, record.NextAuthority} {
 		if a != nil {
 			list = append(list, a.Certificate)
 		}

@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/iam"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -91,8 +91,8 @@ func TestClientCertificateIsNoNodeCertificate(t *testing.T) {
 }
 
 func TestClientCertificatesDuringCARotation(t *testing.T) {
-	m, record := newTestManager(t), &directory.Cluster{}
-	m.record = func() *directory.Cluster { return record }
+	m, record := newTestManager(t), &entity.Cluster{}
+	m.record = func() *entity.Cluster { return record }
 	next, err := m.NewAPICA(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 // a handshake does not use the HSM. Nothing is generated until the port is enabled.
 type KMIPCertificates struct {
 	api     *ServerCertificates
-	members func() (list []*directory.Member, current bool)
+	members func() (list []*entity.Member, current bool)
 
 	wanted, settled atomic.Pointer[KMIPEndpoint] // equal once an update for wanted has ended; nil if the port is closed
 	served          atomic.Pointer[kmipPair]

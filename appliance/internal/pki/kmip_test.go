@@ -19,8 +19,8 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testkeys"
 )
 
@@ -32,12 +32,12 @@ type masterKeys []uint32
 func (m *masterKeys) Held() []uint32           { return *m }
 func (m *masterKeys) Generation(string) uint32 { return (*m)[0] }
 
-func (m *masterKeys) ExpandWith(_ context.Context, generation uint32, info []byte, _ int) (secret.Bytes, error) {
+func (m *masterKeys) ExpandWith(_ context.Context, generation uint32, info []byte, _ int) (sensitive.Bytes, error) {
 	if !slices.Contains(*m, generation) {
-		return secret.Bytes{}, errors.New("no such master key")
+		return sensitive.Bytes{}, errors.New("no such master key")
 	}
 	sum := sha256.Sum256(fmt.Append(nil, generation, info))
-	return secret.New(sum[:]), nil
+	return sensitive.New(sum[:]), nil
 }
 
 type kmipFixture struct {
@@ -47,7 +47,7 @@ type kmipFixture struct {
 	dir      datadir.Dir
 	held     masterKeys
 	endpoint KMIPEndpoint
-	nodes    []*directory.Member
+	nodes    []*entity.Member
 	stale    bool
 }
 
@@ -72,7 +72,7 @@ func (f *kmipFixture) must(err error) {
 func (f *kmipFixture) restart() *x509.Certificate {
 	f.KMIPCertificates = &KMIPCertificates{
 		api: f.server.ServerCertificates, store: kmipStore{dir: f.dir, hsm: &f.held, nodeID: "node_1"},
-		members: func() ([]*directory.Member, bool) { return f.nodes, !f.stale },
+		members: func() ([]*entity.Member, bool) { return f.nodes, !f.stale },
 	}
 	f.Configure(new(f.endpoint))
 	return f.get(hello("unlisted.example.org"))
@@ -223,15 +223,15 @@ func TestKMIPRevocation(t *testing.T) {
 			f.Configure(&KMIPEndpoint{Names: f.endpoint.Names, Port: port})
 			issued = append(issued, f.get(hello("")), f.get(rsaOnly))
 		}
-		remove := func(id string) *directory.Member {
-			return &directory.Member{ID: id, Status: directory.MemberRemoved, RemovedAt: time.Now().UnixMilli()}
+		remove := func(id string) *entity.Member {
+			return &entity.Member{ID: id, Status: entity.MemberRemoved, RemovedAt: time.Now().UnixMilli()}
 		}
 		unavailable := func(why string) {
 			if _, err := f.CRL(crlPath(f.server.currentIssuer().certificate)); fault.Of(err) != fault.Unavailable {
 				t.Errorf("%s: got %v", why, err)
 			}
 		}
-		f.nodes = []*directory.Member{{ID: "node_1", Status: directory.MemberActive}, remove("node_2")}
+		f.nodes = []*entity.Member{{ID: "node_1", Status: entity.MemberActive}, remove("node_2")}
 		f.after(2 * crlLifetime)
 		f.server.ca.broken.Store(true)
 		if f.after(2 * crlRenewal); slices.ContainsFunc(issued, f.revoked) {

@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -34,7 +34,7 @@ func crlPath(ca *x509.Certificate) string { return fmt.Sprintf("/crl/%x.crl", ca
 
 type revocationList struct {
 	path     string
-	removed  []*directory.Member
+	removed  []*entity.Member
 	signedAt time.Time
 	der      []byte
 }
@@ -52,18 +52,18 @@ func (k *KMIPCertificates) CRL(path string) ([]byte, error) {
 	}
 }
 
-func (k *KMIPCertificates) updateCRL(ca *issuer, members []*directory.Member, now time.Time) error {
+func (k *KMIPCertificates) updateCRL(ca *issuer, members []*entity.Member, now time.Time) error {
 	next := &revocationList{path: crlPath(ca.certificate), signedAt: now}
 	for _, m := range members {
 		// Skip nodes that left before the CA existed, or whose certificates have all expired.
-		if at := time.UnixMilli(m.RemovedAt); m.Status == directory.MemberRemoved &&
+		if at := time.UnixMilli(m.RemovedAt); m.Status == entity.MemberRemoved &&
 			at.After(ca.certificate.NotBefore) && now.Before(at.Add(kmipLifetime+crlLifetime)) {
 			next.removed = append(next.removed, m)
 		}
 	}
 	list := k.crl.Load()
 	complete := list != nil && list.path == next.path &&
-		slices.EqualFunc(list.removed, next.removed, func(a, b *directory.Member) bool { return a.ID == b.ID })
+		slices.EqualFunc(list.removed, next.removed, func(a, b *entity.Member) bool { return a.ID == b.ID })
 	if complete && !now.Before(list.signedAt) && now.Before(list.signedAt.Add(crlRenewal)) {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
 )
 
@@ -23,9 +23,9 @@ type Config struct {
 	Identity *datadir.Identity
 	HSM      *hsm.Token
 	// Cluster returns the cluster record, or nil until the replicated state has one.
-	Cluster func() *directory.Cluster
+	Cluster func() *entity.Cluster
 	// Members returns all members, including removed ones, and whether the replicated state is current.
-	Members func() (list []*directory.Member, current bool)
+	Members func() (list []*entity.Member, current bool)
 	Log     *slog.Logger
 }
 
@@ -35,8 +35,8 @@ type Manager struct {
 	dir      datadir.Dir
 	identity *datadir.Identity
 	hsm      *hsm.Token
-	record   func() *directory.Cluster
-	members  func() (list []*directory.Member, current bool)
+	record   func() *entity.Cluster
+	members  func() (list []*entity.Member, current bool)
 	log      *slog.Logger
 
 	clusterCA atomic.Pointer[issuer]             // the cluster CA

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 )
@@ -29,7 +29,7 @@ func newTestManager(t *testing.T) *Manager {
 	dir := datadir.Dir(t.TempDir())
 	m := NewManager(Config{
 		Dir: dir, Identity: datadir.NewIdentity(), HSM: token, Log: slog.New(slog.DiscardHandler),
-		Cluster: func() *directory.Cluster { return &directory.Cluster{} },
+		Cluster: func() *entity.Cluster { return &entity.Cluster{} },
 	})
 	if err := m.CreateCA(t.Context()); err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ import (
 	kwp "github.com/tink-crypto/tink-go/v2/kwp/subtle"
 	"golang.org/x/sys/unix"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 	"cryptoserve/tools/testenv"
@@ -438,8 +438,8 @@ func createKnownHSM(t *testing.T, dir string) [3][]byte {
 			t.Fatal(err)
 		}
 	}
-	config := hsm.Config{Module: library, Env: store.Env(), TokenLabel: "cryptoserve", PIN: secret.New([]byte(pin))}
-	if err := hsm.InitTokenWith(config, secret.New([]byte(soPIN))); err != nil {
+	config := hsm.Config{Module: library, Env: store.Env(), TokenLabel: "cryptoserve", PIN: sensitive.New([]byte(pin))}
+	if err := hsm.InitTokenWith(config, sensitive.New([]byte(soPIN))); err != nil {
 		t.Fatal(err)
 	}
 	token, err := hsm.Open(t.Context(), config)

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 )
@@ -75,7 +75,7 @@ func (s *site) expiredCertificate(m *host, certificate, wrapped []byte) []byte {
 	pin, err := os.ReadFile(filepath.Join(m.dir, "token.pin"))
 	s.must(err)
 	token, err := hsm.Open(s.t.Context(), hsm.Config{
-		Module: library, Env: store.Env(), TokenLabel: "cryptoserve", PIN: secret.New(bytes.TrimSpace(pin)),
+		Module: library, Env: store.Env(), TokenLabel: "cryptoserve", PIN: sensitive.New(bytes.TrimSpace(pin)),
 	})
 	s.must(err)
 	defer func() { s.must(token.Close(s.t.Context())) }()

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 )

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 )

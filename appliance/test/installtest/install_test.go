@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// requirePackages fails the test if no package directory was given.
+// requirePackages fails the test if no package entity was given.
 func requirePackages(t *testing.T) {
 	t.Helper()
 	if *packages == "" {

@@ -14,7 +14,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 )
@@ -100,8 +100,8 @@ var keyStore = sync.OnceValues(func() (*softhsm.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := hsm.Config{Module: library, Env: store.Env(), TokenLabel: storeName, PIN: secret.New([]byte(storePIN))}
-	if err := hsm.InitTokenWith(c, secret.New([]byte(storePIN))); err != nil {
+	c := hsm.Config{Module: library, Env: store.Env(), TokenLabel: storeName, PIN: sensitive.New([]byte(storePIN))}
+	if err := hsm.InitTokenWith(c, sensitive.New([]byte(storePIN))); err != nil {
 		return nil, err
 	}
 	return store, withSoftHSM(store.Conf(), storePIN, func(module *pkcs11.Ctx, session pkcs11.SessionHandle) (err error) {

@@ -20,7 +20,7 @@ import (
 
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -203,7 +203,7 @@ func sample(t *testing.T, name string, s *jsonschema.Schema) any {
 	}
 	switch {
 	case name == "roles":
-		return []string{string(directory.Viewer)}
+		return []string{string(entity.Viewer)}
 	case name == "client_key":
 		public, _, _ := ed25519.GenerateKey(nil)
 		return map[string]any{"public_key": public}
@@ -265,7 +265,7 @@ func createUsers(t *testing.T, d *daemon) []walker {
 		{name: "nobody"},
 		{name: "application", token: d.file("app.token"), roles: []string{"application"}, tenant: "default", foreign: theirs},
 	}
-	add := func(c *caller, tenant string, foreign map[string]string, roles ...directory.Role) {
+	add := func(c *caller, tenant string, foreign map[string]string, roles ...entity.Role) {
 		w := walker{name: fmt.Sprint(roles), tenant: tenant, foreign: foreign}
 		for _, r := range roles {
 			w.roles = append(w.roles, string(r))
@@ -274,9 +274,9 @@ func createUsers(t *testing.T, d *daemon) []walker {
 		w.token = acceptInvitation(t, d, code, "walk-"+strings.Join(w.roles, "-"))
 		walkers = append(walkers, w)
 	}
-	for i, r := range directory.Roles {
+	for i, r := range entity.Roles {
 		add(owner, "default", theirs, r)
-		others := directory.Roles[:i]
+		others := entity.Roles[:i]
 		if testenv.Quick() { // only pairs of neighbors
 			others = others[max(i-1, 0):]
 		}
@@ -284,7 +284,7 @@ func createUsers(t *testing.T, d *daemon) []walker {
 			add(owner, "default", theirs, r, other)
 		}
 	}
-	for _, r := range directory.Roles[:4] {
+	for _, r := range entity.Roles[:4] {
 		add(blue, "blue", mine, r)
 	}
 	return walkers

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -32,10 +32,10 @@ func fillConsole(b *testing.B, node *cluster.Node, tenant string) []string {
 	public, _, err := ed25519.GenerateKey(nil)
 	must(b, err)
 	proposeAll(ctx, b, node, scaleApplications-before.ApplicationCount(), func(i int) command.Command {
-		return command.CreateApplication{Application: directory.Application{
+		return command.CreateApplication{Application: entity.Application{
 			ID: benchApplicationID(i), Tenant: tenant, Name: fmt.Sprintf("Bench %d", i), Team: fmt.Sprint("team-", i%20), Environment: "production",
-			Status: directory.Enabled, KeyID: fmt.Sprintf("appkey_%016x", i), PublicKey: public, SealedKey: make([]byte, 61),
-			CreatedAt: now - int64(i), Grants: []directory.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
+			Status: entity.Enabled, KeyID: fmt.Sprintf("appkey_%016x", i), PublicKey: public, SealedKey: make([]byte, 61),
+			CreatedAt: now - int64(i), Grants: []entity.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
 		}}
 	})
 	proposeAll(ctx, b, node, scaleKeys-len(before.Objects()), func(i int) command.Command {
@@ -58,17 +58,17 @@ func fillOneOfEach(b *testing.B, node *cluster.Node, tenant string) []string {
 	b.Helper()
 	const objectID = "object-1"
 	now, view := time.Now().UnixMilli(), node.View().Tenant(tenant)
-	settings := statetest.Settings(view.Record().EffectiveSettings().Revision+1, statetest.Rule(directory.ActionDestroyKey, 1))
+	settings := statetest.Settings(view.Record().EffectiveSettings().Revision+1, statetest.Rule(entity.ActionDestroyKey, 1))
 	settings.Tenant = tenant
-	request := statetest.NewRequest(tenant, "approval_0123456789abcdef", statetest.UserID(tenant, 1), 1, directory.ActionDestroyKey,
+	request := statetest.NewRequest(tenant, "approval_0123456789abcdef", statetest.UserID(tenant, 1), 1, entity.ActionDestroyKey,
 		statetest.Destruction(tenant, view.Context("user-pii").ActiveKey))
 	request.Approval.CreatedAt, request.Approval.ExpiresAt = now, now+time.Hour.Milliseconds()
 	for _, c := range []command.Command{
 		statetest.NewSecretStore(tenant, "store_1"), statetest.NewSecret(tenant, "shop/database", 1),
 		statetest.NewKMIPStore(tenant, "store_2"), statetest.NewKMIPObject(tenant, objectID, "volume"),
-		statetest.User(tenant, 1, directory.Owner), statetest.NewIssuer(tenant), statetest.NewAuditHold(tenant, "bench"), settings, request,
-		command.PutPolicy{Create: true, Policy: directory.Policy{
-			Tenant: tenant, Name: "bench", Status: directory.Enabled, CreatedAt: now, UpdatedAt: now, Expression: "true",
+		statetest.User(tenant, 1, entity.Owner), statetest.NewIssuer(tenant), statetest.NewAuditHold(tenant, "bench"), settings, request,
+		command.PutPolicy{Create: true, Policy: entity.Policy{
+			Tenant: tenant, Name: "bench", Status: entity.Enabled, CreatedAt: now, UpdatedAt: now, Expression: "true",
 		}},
 	} {
 		if _, err := node.Propose(b.Context(), c); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
@@ -73,7 +73,7 @@ func TestProbeExitCodes(t *testing.T) {
 	good := hsmtest.SoftHSM(t)
 	useless, locked := good, good
 	useless.Module = hsmtest.Shim(t, good.Module, hsmtest.Renumbers(pkcs11.CKM_SHA256_HMAC, hsmtest.Any))
-	locked.PIN = secret.New([]byte("wrong"))
+	locked.PIN = sensitive.New([]byte("wrong"))
 	for _, c := range []struct {
 		token hsm.Config
 		code  int

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -83,7 +83,7 @@ func TestOperatorSeesNoTenantNames(t *testing.T) {
 			t.Errorf("%s: status %d, want %d", path, status, want)
 		}
 	}
-	for _, action := range rbac.Actions(directory.Operator) {
+	for _, action := range rbac.Actions(entity.Operator) {
 		for _, target := range []string{"", "blue", "default", backup, node, "1"} {
 			if action.Confirmation() != rbac.NoConfirm {
 				try(http.MethodPost, "/api/v1/plan", wire.ActRequest{Act: string(action), Target: target})

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -124,16 +124,16 @@ func fillLists(b *testing.B, node *cluster.Node, tenant string) {
 	public, _, err := ed25519.GenerateKey(nil)
 	must(b, err)
 	proposeAll(ctx, b, node, manyRecords, func(i int) command.Command {
-		return command.CreateApplication{Application: directory.Application{
+		return command.CreateApplication{Application: entity.Application{
 			ID: fmt.Sprintf("app_bench_%016x", i), Tenant: tenant, Name: fmt.Sprintf("bench %d", i), Team: "bench", Environment: "production",
-			Status: directory.Enabled, KeyID: fmt.Sprintf("appkey_%016x", i), PublicKey: public, SealedKey: make([]byte, 61), CreatedAt: now,
-			Grants: []directory.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
+			Status: entity.Enabled, KeyID: fmt.Sprintf("appkey_%016x", i), PublicKey: public, SealedKey: make([]byte, 61), CreatedAt: now,
+			Grants: []entity.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
 		}}
 	})
 	proposeAll(ctx, b, node, manyRecords, func(i int) command.Command {
-		return command.CreateUser{User: directory.User{
+		return command.CreateUser{User: entity.User{
 			ID: fmt.Sprintf("user_%016x", i), Tenant: tenant, Name: fmt.Sprintf("bench-%d", i), Email: fmt.Sprintf("bench-%d@example.org", i),
-			Roles: []directory.Role{directory.Viewer}, Status: directory.Enabled, CreatedAt: now,
+			Roles: []entity.Role{entity.Viewer}, Status: entity.Enabled, CreatedAt: now,
 		}}
 	})
 	proposeAll(ctx, b, node, manyRecords, func(i int) command.Command {

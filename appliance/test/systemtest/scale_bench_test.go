@@ -26,9 +26,9 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 )
@@ -202,7 +202,7 @@ func withLog(b *testing.B, dir string, fill func(node *cluster.Node, tenant stri
 	must(b, err)
 	token, err := hsm.Open(ctx, hsm.Config{
 		Module: library, Env: store.Env(), TokenLabel: "cryptoserve",
-		PIN: secret.Copy([]byte(strings.TrimSpace(string(pin)))),
+		PIN: sensitive.Copy([]byte(strings.TrimSpace(string(pin)))),
 	})
 	must(b, err)
 	defer func() { must(b, token.Close(ctx)) }()
@@ -225,8 +225,8 @@ func fillContexts(b *testing.B, node *cluster.Node, tenant string) {
 			ID: keys.NewID(name, number(i)), Tenant: tenant, Context: name, Number: 1, State: keys.Active, Algorithm: algs.AES256GCM,
 			Bits: keys.DEKBits, Salt: make([]byte, keys.SaltBytes), CreatedAt: now,
 		}
-		return command.CreateContext{Version: v, Context: directory.Context{
-			Tenant: tenant, Name: name, Algorithm: algs.AES256GCM, Format: 4, Derivation: directory.Salted, Status: directory.Enabled,
+		return command.CreateContext{Version: v, Context: entity.Context{
+			Tenant: tenant, Name: name, Algorithm: algs.AES256GCM, Format: 4, Derivation: entity.Salted, Status: entity.Enabled,
 			ActiveKey: v.ID, Versions: 1, CreatedAt: now,
 		}}
 	})
@@ -241,15 +241,15 @@ func fillState(b *testing.B, node *cluster.Node, tenant string) {
 	must(b, err)
 	there := len(node.View().Tenant(tenant).Applications()) // dev made one, and a tenant may have scaleApplications in all
 	proposeAll(ctx, b, node, scaleApplications-there, func(i int) command.Command {
-		return command.CreateApplication{Application: directory.Application{
+		return command.CreateApplication{Application: entity.Application{
 			ID: fmt.Sprintf("app_bench_%016x", i), Tenant: tenant, Name: fmt.Sprintf("bench %d", i), Team: "bench", Environment: "production",
-			Status: directory.Enabled, KeyID: fmt.Sprintf("appkey_%016x", i), PublicKey: public, SealedKey: make([]byte, 61), CreatedAt: now,
-			Grants: []directory.Grant{{Context: fmt.Sprintf("context-%05d", i%scaleContexts), Encrypt: true, Decrypt: true}},
+			Status: entity.Enabled, KeyID: fmt.Sprintf("appkey_%016x", i), PublicKey: public, SealedKey: make([]byte, 61), CreatedAt: now,
+			Grants: []entity.Grant{{Context: fmt.Sprintf("context-%05d", i%scaleContexts), Encrypt: true, Decrypt: true}},
 		}}
 	})
 	proposeAll(ctx, b, node, scalePolicies, func(i int) command.Command {
-		return command.PutPolicy{Create: true, Policy: directory.Policy{
-			Tenant: tenant, Name: fmt.Sprintf("policy-%03d", i), Status: directory.Enabled, CreatedAt: now, UpdatedAt: now,
+		return command.PutPolicy{Create: true, Policy: entity.Policy{
+			Tenant: tenant, Name: fmt.Sprintf("policy-%03d", i), Status: entity.Enabled, CreatedAt: now, UpdatedAt: now,
 			Expression: fmt.Sprintf("context.sensitivity != 'critical' || algorithm.key_bits >= 256 && identity.team != 'team-%d'", i),
 		}}
 	})

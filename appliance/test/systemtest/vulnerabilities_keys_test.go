@@ -22,7 +22,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/format/lp"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // decryptsWith reports whether key decrypts a frame offline.
@@ -183,7 +183,7 @@ func (h *vulnerabilityFixture) keyBundle(t *testing.T) {
 		t.Fatalf("a key in an answer would not have been noticed: %v", err)
 	}
 
-	for _, c := range []*caller{app, h.owner, h.user(directory.Admin)} {
+	for _, c := range []*caller{app, h.owner, h.user(entity.Admin)} {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			c.requireProblem(http.StatusNotFound, "not-found", method, cryptoPath+"key-bundle", map[string]string{"context": "bundle"})
 		}

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/format/envelope"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -41,7 +41,7 @@ type vulnerabilityFixture struct {
 	*daemon
 
 	app, owner, blue *caller
-	sessions         map[directory.Role]string
+	sessions         map[entity.Role]string
 }
 
 // in returns a copy of the fixture that reports failures to the subtest t.
@@ -51,17 +51,17 @@ func (h *vulnerabilityFixture) in(t *testing.T) *vulnerabilityFixture {
 	return &vulnerabilityFixture{daemon: &d, app: d.with(h.app.token), owner: d.with(h.owner.token), blue: d.with(h.blue.token), sessions: h.sessions}
 }
 
-func (h *vulnerabilityFixture) user(r directory.Role) *caller { return h.with(h.sessions[r]) }
+func (h *vulnerabilityFixture) user(r entity.Role) *caller { return h.with(h.sessions[r]) }
 
 // TestUpstreamVulnerabilities checks that the vulnerabilities of upstream CryptoServe are absent. Each subtest first
 // shows that the permitted form of the request works, to rule out rejection for an unrelated reason.
 func TestUpstreamVulnerabilities(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
-	h := &vulnerabilityFixture{daemon: d, app: d.as("app.token"), owner: d.as("owner.token"), sessions: map[directory.Role]string{}}
+	h := &vulnerabilityFixture{daemon: d, app: d.as("app.token"), owner: d.as("owner.token"), sessions: map[entity.Role]string{}}
 	tenant := postCreated[wire.InvitedTenant](h.owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"})
 	h.blue = d.with(acceptInvitation(t, d, tenant.InvitationCode, "blue-owner"))
-	for _, r := range directory.Roles {
+	for _, r := range entity.Roles {
 		code := postCreated[wire.InvitationResponse](h.owner, "/api/v1/invitations", wire.CreateInvitationRequest{Roles: []string{string(r)}}).Code
 		h.sessions[r] = acceptInvitation(t, d, code, "holes-"+string(r))
 	}
@@ -270,7 +270,7 @@ func (h *vulnerabilityFixture) playground(t *testing.T) {
 	}
 	tried := 0
 	callers := map[string]*caller{"owner, operator and auditor": h.owner}
-	for _, r := range directory.Roles {
+	for _, r := range entity.Roles {
 		callers[string(r)] = h.user(r)
 		requestOK[wire.WhoAmIResponse](callers[string(r)], http.MethodGet, "/api/v1/session", nil) // the session is valid
 	}
@@ -369,7 +369,7 @@ func (h *vulnerabilityFixture) policyAdministration(t *testing.T) {
 func (h *vulnerabilityFixture) selfService(t *testing.T) {
 	postCreated[wire.Context](h.owner, contextsPath, wire.CreateContextRequest{Name: "self-open", SelfService: true})
 	postCreated[wire.Context](h.owner, contextsPath, wire.CreateContextRequest{Name: "self-closed"})
-	developer := h.user(directory.Developer)
+	developer := h.user(entity.Developer)
 	register := func(name string, contexts ...string) wire.RegisterRequest {
 		return wire.RegisterRequest{AppName: name, Contexts: contexts}
 	}
@@ -463,7 +463,7 @@ func (h *vulnerabilityFixture) revokedAccess(*testing.T) {
 
 // viewer covers an upstream flaw: almost no route enforced roles.
 func (h *vulnerabilityFixture) viewer(*testing.T) {
-	viewer := h.user(directory.Viewer)
+	viewer := h.user(entity.Viewer)
 	for _, path := range []string{contextsPath, keysPath, policiesPath, applicationsPath, settingsPath} {
 		attempt{http.MethodGet, path, nil}.status(http.StatusOK, viewer)
 	}

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -56,13 +56,13 @@ func pick[R any](g *gen, table string, conditions ...func(*R) bool) *R {
 	return oneOf(g.world, found...)
 }
 
-func (g *gen) tenant() string { return pick[directory.Tenant](g, "tenants").ID }
+func (g *gen) tenant() string { return pick[entity.Tenant](g, "tenants").ID }
 
 func (g *gen) hash() [32]byte { return sha256.Sum256([]byte(g.id("hash"))) }
 
 func (g *gen) bytes() []byte { h := g.hash(); return h[:] }
 
-func (g *gen) status() directory.Status { return oneOf(g.world, directory.Enabled, directory.Disabled) }
+func (g *gen) status() entity.Status { return oneOf(g.world, entity.Enabled, entity.Disabled) }
 
 // waitUntil advances the clock to a deadline.
 func (g *gen) waitUntil(deadline int64) int64 {
@@ -76,7 +76,7 @@ func (g *gen) sealed(tenant string) []byte {
 }
 
 func createTenant(g *gen) command.Command {
-	g.require(len(list[directory.Tenant](g, "tenants")) < 2)
+	g.require(len(list[entity.Tenant](g, "tenants")) < 2)
 	c := statetest.NewTenant(g.id("tenant"))
 	c.Tenant.Name = oneOf(g.world, "acme", "globex")
 	return c
@@ -85,41 +85,41 @@ func createTenant(g *gen) command.Command {
 var tenantCommands = []generator{
 	createTenant,
 	func(g *gen) command.Command {
-		return command.SetTenantStatus{Tenant: g.tenant(), Status: oneOf(g.world, directory.Enabled, g.status())}
+		return command.SetTenantStatus{Tenant: g.tenant(), Status: oneOf(g.world, entity.Enabled, g.status())}
 	},
 	func(g *gen) command.Command {
-		t := pick[directory.Tenant](g, "tenants")
+		t := pick[entity.Tenant](g, "tenants")
 		g.require(t.DeleteAt != 0 || g.IntN(4) == 0)
 		return command.ScheduleTenantDeletion{Tenant: t.ID, At: g.now, Wait: day, Cancel: t.DeleteAt != 0}
 	},
 	func(g *gen) command.Command {
-		t := pick(g, "tenants", func(t *directory.Tenant) bool { return t.DeleteAt != 0 })
+		t := pick(g, "tenants", func(t *entity.Tenant) bool { return t.DeleteAt != 0 })
 		return command.DeleteTenant{Tenant: t.ID, At: g.waitUntil(t.DeleteAt)}
 	},
 	func(g *gen) command.Command {
-		t := pick[directory.Tenant](g, "tenants")
-		s := directory.Settings{
+		t := pick[entity.Tenant](g, "tenants")
+		s := entity.Settings{
 			Revision: t.EffectiveSettings().Revision + 1, DestroyWait: oneOf[int64](g.world, 0, day, 30*day), ForbidTransitFormat: g.IntN(4) == 0,
 		}
 		if g.coin() {
-			s.Approvals = []directory.ApprovalRule{statetest.Rule(directory.ActionDeleteTenant, 1)}
+			s.Approvals = []entity.ApprovalRule{statetest.Rule(entity.ActionDeleteTenant, 1)}
 		}
 		if g.coin() {
-			s.SubjectRate = directory.Rate{PerSecond: 10, Burst: 10}
+			s.SubjectRate = entity.Rate{PerSecond: 10, Burst: 10}
 		}
 		return command.ChangeSettings{Tenant: t.ID, Settings: s}
 	},
 	func(g *gen) command.Command {
 		u := g.user()
-		c := statetest.NewRequest(u.Tenant, g.id("approval"), u.ID, 1, directory.ActionDeleteTenant,
+		c := statetest.NewRequest(u.Tenant, g.id("approval"), u.ID, 1, entity.ActionDeleteTenant,
 			command.ScheduleTenantDeletion{Tenant: u.Tenant, At: g.now, Wait: day})
 		c.Approval.Revision, c.Approval.CreatedAt, c.Approval.ExpiresAt = u.Revision, g.now, g.now+year
 		return c
 	},
 	func(g *gen) command.Command {
 		a := g.pendingApproval()
-		voter := pick(g, "users", func(u *directory.User) bool { return u.Tenant == a.Tenant && u.ID != a.Requester })
-		return command.DecideApproval{Tenant: a.Tenant, ID: a.ID, Decision: directory.Decision{User: voter.ID, At: g.now, Approve: g.coin()}}
+		voter := pick(g, "users", func(u *entity.User) bool { return u.Tenant == a.Tenant && u.ID != a.Requester })
+		return command.DecideApproval{Tenant: a.Tenant, ID: a.ID, Decision: entity.Decision{User: voter.ID, At: g.now, Approve: g.coin()}}
 	},
 	func(g *gen) command.Command {
 		a := g.pendingApproval()
@@ -133,7 +133,7 @@ var tenantCommands = []generator{
 		return c
 	},
 	func(g *gen) command.Command {
-		p := pick[directory.Policy](g, "policies")
+		p := pick[entity.Policy](g, "policies")
 		return command.DeletePolicy{Tenant: p.Tenant, Name: p.Name}
 	},
 	func(g *gen) command.Command {
@@ -142,10 +142,10 @@ var tenantCommands = []generator{
 		return c
 	},
 	func(g *gen) command.Command {
-		return command.ReleaseAuditHold{ID: pick[directory.AuditHold](g, "auditholds").ID}
+		return command.ReleaseAuditHold{ID: pick[entity.AuditHold](g, "auditholds").ID}
 	},
 }
 
-func (g *gen) pendingApproval() *directory.Approval {
-	return pick(g, "approvals", func(a *directory.Approval) bool { return a.State == directory.ApprovalPending })
+func (g *gen) pendingApproval() *entity.Approval {
+	return pick(g, "approvals", func(a *entity.Approval) bool { return a.State == entity.ApprovalPending })
 }

@@ -3,14 +3,14 @@ package recoverytest
 import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func (g *gen) application() *directory.Application {
-	return pick[directory.Application](g, "applications")
+func (g *gen) application() *entity.Application {
+	return pick[entity.Application](g, "applications")
 }
-func (g *gen) issuer() *directory.WorkloadIssuer { return pick[directory.WorkloadIssuer](g, "issuers") }
-func (g *gen) family() *directory.RefreshFamily  { return pick[directory.RefreshFamily](g, "refresh") }
+func (g *gen) issuer() *entity.WorkloadIssuer { return pick[entity.WorkloadIssuer](g, "issuers") }
+func (g *gen) family() *entity.RefreshFamily  { return pick[entity.RefreshFamily](g, "refresh") }
 
 // issuedBy returns a value for an issuer field of protocol version 5.
 func (g *gen) issuedBy(tenant string) string {
@@ -20,25 +20,25 @@ func (g *gen) issuedBy(tenant string) string {
 	return g.userOf(tenant)
 }
 
-func (g *gen) grants(tenant string) (grants []directory.Grant, patterns directory.PatternGrants) {
-	for _, c := range list[directory.Context](g, "contexts") {
+func (g *gen) grants(tenant string) (grants []entity.Grant, patterns entity.PatternGrants) {
+	for _, c := range list[entity.Context](g, "contexts") {
 		if c.Tenant == tenant && g.IntN(3) == 0 {
 			encrypt := g.coin()
-			grants = append(grants, directory.Grant{Context: c.Name, Encrypt: encrypt, Decrypt: !encrypt || g.coin()})
+			grants = append(grants, entity.Grant{Context: c.Name, Encrypt: encrypt, Decrypt: !encrypt || g.coin()})
 		}
 	}
 	if g.IntN(3) == 0 {
-		patterns.Prefixes = []directory.PrefixGrant{{Prefix: oneOf(g.world, "", "ap"), Encrypt: g.coin(), Decrypt: true, Manage: g.coin()}}
+		patterns.Prefixes = []entity.PrefixGrant{{Prefix: oneOf(g.world, "", "ap"), Encrypt: g.coin(), Decrypt: true, Manage: g.coin()}}
 	}
-	for _, s := range list[directory.SecretStore](g, "secretstores") {
+	for _, s := range list[entity.SecretStore](g, "secretstores") {
 		if s.Tenant == tenant && g.coin() {
-			patterns.Secrets = append(patterns.Secrets, directory.SecretGrant{Store: s.Name, Path: "*", Read: true, Write: g.coin()})
+			patterns.Secrets = append(patterns.Secrets, entity.SecretGrant{Store: s.Name, Path: "*", Read: true, Write: g.coin()})
 		}
 	}
 	return grants, patterns
 }
 
-func (g *gen) newApplication(tenant string) directory.Application {
+func (g *gen) newApplication(tenant string) entity.Application {
 	a := statetest.NewApplication(tenant, g.id("app")).Application
 	a.Name, a.Environment, a.CreatedBy = oneOf(g.world, "shop", "mail"), "production", g.userOf(tenant)
 	a.KeyID, a.SealedKey = g.id("kid"), g.sealed(tenant)
@@ -58,8 +58,8 @@ func changeApplication(g *gen) command.Command {
 	return command.ChangeApplication{Tenant: a.Tenant, Application: a.ID, Grants: grants, Before: a.Grants, Patterns: &patterns}
 }
 
-func (g *gen) issuerKeys() []directory.IssuerKey {
-	return []directory.IssuerKey{{ID: g.id("jwk"), PublicKey: g.bytes()}}[:min(g.IntN(4), 1)]
+func (g *gen) issuerKeys() []entity.IssuerKey {
+	return []entity.IssuerKey{{ID: g.id("jwk"), PublicKey: g.bytes()}}[:min(g.IntN(4), 1)]
 }
 
 func createIssuer(g *gen) command.Command {
@@ -70,26 +70,26 @@ func createIssuer(g *gen) command.Command {
 
 func createToken(g *gen) command.Command {
 	a := g.application()
-	t := directory.OpaqueToken{
+	t := entity.OpaqueToken{
 		Hash: g.hash(), ID: g.id("token"), Tenant: a.Tenant, Application: a.ID,
 		CreatedAt: g.now, ExpiresAt: g.now + year, NotAfter: g.now + 2*year,
 	}
-	parents := list(g, "tokens", func(t *directory.OpaqueToken) bool { return t.Application == a.ID && t.Kind == directory.TokenSecretID })
+	parents := list(g, "tokens", func(t *entity.OpaqueToken) bool { return t.Application == a.ID && t.Kind == entity.TokenSecretID })
 	if len(parents) > 0 && g.coin() {
-		t.Kind, t.Parent, t.TTL = directory.TokenAppRole, parents[0].ID, year
+		t.Kind, t.Parent, t.TTL = entity.TokenAppRole, parents[0].ID, year
 	} else {
-		t.Kind, t.CreatedBy = oneOf(g.world, directory.TokenIssued, directory.TokenSecretID), g.userOf(a.Tenant)
+		t.Kind, t.CreatedBy = oneOf(g.world, entity.TokenIssued, entity.TokenSecretID), g.userOf(a.Tenant)
 	}
 	return command.CreateOpaqueToken{Token: t}
 }
 
 func createChildToken(g *gen) command.Command {
 	g.require(g.site.since5())
-	parent := pick(g, "tokens", func(t *directory.OpaqueToken) bool { return t.Kind != directory.TokenSecretID })
-	return command.CreateOpaqueToken{Token: directory.OpaqueToken{
-		Hash: g.hash(), ID: g.id("token"), Tenant: parent.Tenant, Application: parent.Application, Kind: directory.TokenChild,
+	parent := pick(g, "tokens", func(t *entity.OpaqueToken) bool { return t.Kind != entity.TokenSecretID })
+	return command.CreateOpaqueToken{Token: entity.OpaqueToken{
+		Hash: g.hash(), ID: g.id("token"), Tenant: parent.Tenant, Application: parent.Application, Kind: entity.TokenChild,
 		CreatedAt: g.now, ExpiresAt: g.now + year, TTL: year, NotAfter: g.now + 2*year,
-		Parent: parent.ID, Child: &directory.ChildToken{Ancestors: parent.Lineage()},
+		Parent: parent.ID, Child: &entity.ChildToken{Ancestors: parent.Lineage()},
 	}}
 }
 
@@ -117,12 +117,12 @@ var applicationCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		a, public := g.application(), g.bytes()
-		return command.AddClientKey{Tenant: a.Tenant, Application: a.ID, Key: directory.ClientKey{
-			ID: directory.ClientKeyID(public), PublicKey: public, Name: g.id("client-key"), CreatedBy: g.userOf(a.Tenant),
+		return command.AddClientKey{Tenant: a.Tenant, Application: a.ID, Key: entity.ClientKey{
+			ID: entity.ClientKeyID(public), PublicKey: public, Name: g.id("client-key"), CreatedBy: g.userOf(a.Tenant),
 		}}
 	},
 	func(g *gen) command.Command {
-		a := pick(g, "applications", func(a *directory.Application) bool { return len(a.ClientKeys) > 0 })
+		a := pick(g, "applications", func(a *entity.Application) bool { return len(a.ClientKeys) > 0 })
 		return command.RemoveClientKey{Tenant: a.Tenant, Application: a.ID, Key: oneOf(g.world, a.ClientKeys...).ID}
 	},
 	func(g *gen) command.Command {
@@ -143,16 +143,16 @@ var applicationCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		a := g.application()
-		return command.RevokeAccess{At: g.now, Token: directory.RevokedToken{
-			Token: g.hash(), Tenant: a.Tenant, Application: a.ID, ExpiresAt: g.now + directory.MaxAccessTokenLifetime,
+		return command.RevokeAccess{At: g.now, Token: entity.RevokedToken{
+			Token: g.hash(), Tenant: a.Tenant, Application: a.ID, ExpiresAt: g.now + entity.MaxAccessTokenLifetime,
 		}}
 	},
 	func(g *gen) command.Command {
-		t := pick(g, "tokens", func(t *directory.OpaqueToken) bool { return t.TTL != 0 })
+		t := pick(g, "tokens", func(t *entity.OpaqueToken) bool { return t.TTL != 0 })
 		return command.RenewOpaqueToken{Hash: t.Hash, At: g.now, ExpiresAt: g.now + year}
 	},
 	func(g *gen) command.Command {
-		return command.RevokeOpaqueToken{Hash: pick[directory.OpaqueToken](g, "tokens").Hash}
+		return command.RevokeOpaqueToken{Hash: pick[entity.OpaqueToken](g, "tokens").Hash}
 	},
 	func(g *gen) command.Command { return command.PurgeOpaqueTokens{Tenant: g.tenant(), Before: g.now} },
 	func(g *gen) command.Command {
@@ -166,33 +166,33 @@ var applicationCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		a := g.application()
-		return command.CreateBinding{Binding: directory.WorkloadBinding{
+		return command.CreateBinding{Binding: entity.WorkloadBinding{
 			ID: g.id("binding"), Tenant: a.Tenant, Application: a.ID, Issuer: g.issuer().ID, Subject: oneOf(g.world, "ns:a", "ns:b", "ns:*"),
 			CreatedBy: g.userOf(a.Tenant),
 		}}
 	},
 	func(g *gen) command.Command {
-		b := pick[directory.WorkloadBinding](g, "bindings")
+		b := pick[entity.WorkloadBinding](g, "bindings")
 		return command.DeleteBinding{Tenant: b.Tenant, Binding: b.ID}
 	},
 	func(g *gen) command.Command {
 		store := g.store(true)
 		a := g.newApplication(store.Tenant)
-		a.Certificate, a.KMIPCertificate = statetest.Fill(32, oneOf[byte](g.world, 1, 2)), &directory.KMIPCertificate{DER: g.bytes()}
-		a.SecretGrants = []directory.SecretGrant{{Store: store.Name, Path: "*", Read: true, Write: true}}
+		a.Certificate, a.KMIPCertificate = statetest.Fill(32, oneOf[byte](g.world, 1, 2)), &entity.KMIPCertificate{DER: g.bytes()}
+		a.SecretGrants = []entity.SecretGrant{{Store: store.Name, Path: "*", Read: true, Write: true}}
 		return command.EnrollKMIPClient{Application: a}
 	},
 	func(g *gen) command.Command {
-		a := pick(g, "applications", func(a *directory.Application) bool { return a.KMIPCertificate != nil })
+		a := pick(g, "applications", func(a *entity.Application) bool { return a.KMIPCertificate != nil })
 		return command.RenewKMIPCertificate{
-			Tenant: a.Tenant, Application: a.ID, Key: a.Certificate, Certificate: directory.KMIPCertificate{DER: g.bytes()},
+			Tenant: a.Tenant, Application: a.ID, Key: a.Certificate, Certificate: entity.KMIPCertificate{DER: g.bytes()},
 		}
 	},
 	func(g *gen) command.Command {
 		a, put := g.application(), putSecret(g).(command.PutSecret)
 		return command.GuardedApplication{
 			Tenant: a.Tenant, Application: a.ID, Credential: command.Credential{KeyID: a.KeyID, IssuedAt: g.now},
-			Target: directory.Target{Store: put.Version.Store, Path: put.Version.Path}, Command: statetest.Encoded(put),
+			Target: entity.Target{Store: put.Version.Store, Path: put.Version.Path}, Command: statetest.Encoded(put),
 		}
 	},
 }

@@ -8,31 +8,31 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
-func (g *gen) member() *directory.Member {
-	return pick(g, "members", func(m *directory.Member) bool { return m.Status == directory.MemberActive })
+func (g *gen) member() *entity.Member {
+	return pick(g, "members", func(m *entity.Member) bool { return m.Status == entity.MemberActive })
 }
 
-func (g *gen) masterKey(condition func(*directory.MasterKey) bool) *directory.MasterKey {
+func (g *gen) masterKey(condition func(*entity.MasterKey) bool) *entity.MasterKey {
 	return pick(g, "masterkeys", condition)
 }
 
 func (g *gen) operator() string {
-	return pick(g, "users", func(u *directory.User) bool { return u.Has(directory.Operator) }).ID
+	return pick(g, "users", func(u *entity.User) bool { return u.Has(entity.Operator) }).ID
 }
 
 // join takes the next step of a join.
 func join(g *gen) command.Command {
-	open := func(j *directory.Join) bool {
-		return j.ExpiresAt > g.now && (j.State == directory.JoinWaiting || j.State == directory.JoinApproved)
+	open := func(j *entity.Join) bool {
+		return j.ExpiresAt > g.now && (j.State == entity.JoinWaiting || j.State == entity.JoinApproved)
 	}
 	joins := list(g, "joins", open)
-	invitations := list(g, "joincodes", func(i *directory.JoinInvitation) bool { return i.ExpiresAt > g.now })
+	invitations := list(g, "joincodes", func(i *entity.JoinInvitation) bool { return i.ExpiresAt > g.now })
 	switch {
-	case len(joins) > 0 && joins[0].State == directory.JoinWaiting:
+	case len(joins) > 0 && joins[0].State == entity.JoinWaiting:
 		c := statetest.JoinDecision(joins[0], true, g.now)
 		c.By = g.operator()
 		return c
@@ -51,13 +51,13 @@ func join(g *gen) command.Command {
 	return c
 }
 
-func checkValues(m *directory.MasterKey) directory.KeyCheckValues {
+func checkValues(m *entity.MasterKey) entity.KeyCheckValues {
 	check := statetest.JoinCheckValues()
 	check.Master = fmt.Appendf(nil, "%08d", m.BeganAt%100_000_000)
 	return check
 }
 
-func transferOf(m *directory.MasterKey) directory.KeyTransfer {
+func transferOf(m *entity.MasterKey) entity.KeyTransfer {
 	t := *statetest.NewKeyTransfer()
 	t.Check = checkValues(m)
 	return t
@@ -76,12 +76,12 @@ func rotateMasterKey(g *gen) command.Command {
 		return command.BeginMasterKey{Generation: next, Maker: g.member().ID, At: g.now}
 	}
 	m := all[len(all)-1]
-	if slices.ContainsFunc(view.ActiveMembers(), func(n *directory.Member) bool { return !n.Standby && !m.Held(n.ID) }) {
+	if slices.ContainsFunc(view.ActiveMembers(), func(n *entity.Member) bool { return !n.Standby && !m.Held(n.ID) }) {
 		return command.HoldMasterKey{Generation: m.Generation, Node: g.member().ID, Check: checkValues(m), At: g.now}
 	}
 	if c := view.Custodians(); c != nil && !c.Has(m) {
 		next := *c
-		next.Keys = []directory.CustodianKeys{{Generation: m.Generation, Transfer: transferOf(m)}}
+		next.Keys = []entity.CustodianKeys{{Generation: m.Generation, Transfer: transferOf(m)}}
 		return command.SetCustodians{Custodians: next, Replaces: c.ID}
 	}
 	return command.ActivateMasterKey{Generation: m.Generation, At: g.now}
@@ -100,11 +100,11 @@ func reseal(g *gen) command.Command {
 }
 
 func handOverMasterKey(g *gen) command.Command {
-	m, node := g.masterKey((*directory.MasterKey).Live), g.member().ID
+	m, node := g.masterKey((*entity.MasterKey).Live), g.member().ID
 	if h := m.Holder(node); h != nil && h.Request != nil {
 		return command.GiveMasterKey{Generation: m.Generation, Node: node, JoinKey: sha256.Sum256(h.Request.JoinKey), Transfer: transferOf(m)}
 	}
-	return command.AskMasterKey{Generation: m.Generation, Node: node, Request: directory.MasterRequest{
+	return command.AskMasterKey{Generation: m.Generation, Node: node, Request: entity.MasterRequest{
 		NodeKey: g.bytes(), JoinKey: g.bytes(), OAEP: "SHA-256", Signature: g.bytes(),
 	}}
 }
@@ -128,19 +128,19 @@ var clusterCommands = []generator{
 	changeClusterSettings,
 	join, join, join, rotateMasterKey, rotateMasterKey, rotateMasterKey, rotateMasterKey, reseal, handOverMasterKey,
 	func(g *gen) command.Command {
-		m := g.masterKey(func(m *directory.MasterKey) bool { return m.Live() && !g.site.view().Protects(m) })
+		m := g.masterKey(func(m *entity.MasterKey) bool { return m.Live() && !g.site.view().Protects(m) })
 		return command.RetireMasterKey{Generation: m.Generation, By: g.user().ID, At: g.waitUntil(m.ActiveAt + day)}
 	},
 	func(g *gen) command.Command {
 		g.require(g.coin())
-		return command.CancelRotation{Generation: g.masterKey((*directory.MasterKey).Pending).Generation, At: g.now}
+		return command.CancelRotation{Generation: g.masterKey((*entity.MasterKey).Pending).Generation, At: g.now}
 	},
 	func(g *gen) command.Command {
-		m := g.masterKey(func(m *directory.MasterKey) bool { return m.RetiredAt != 0 })
+		m := g.masterKey(func(m *entity.MasterKey) bool { return m.RetiredAt != 0 })
 		return command.DropMasterKey{Generation: m.Generation, Node: g.member().ID}
 	},
 	func(g *gen) command.Command {
-		generation, node := g.masterKey((*directory.MasterKey).Live).Generation, g.member().ID
+		generation, node := g.masterKey((*entity.MasterKey).Live).Generation, g.member().ID
 		return oneOf[command.Command](g.world, command.LoseMasterKey{Generation: generation, Node: node},
 			command.CoverDisk{Generation: generation, Node: node}, command.WaiveStandbys{Generation: generation, Standbys: []string{node}})
 	},
@@ -151,10 +151,10 @@ var clusterCommands = []generator{
 			command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: m.CommandVersion})
 	},
 	func(g *gen) command.Command {
-		if pick[directory.Cluster](g, "cluster").NextAuthority != nil {
+		if pick[entity.Cluster](g, "cluster").NextAuthority != nil {
 			return command.UseAuthority{At: g.now}
 		}
-		return command.PrepareAuthority{Next: directory.Authority{Certificate: g.bytes(), Key: g.bytes()}}
+		return command.PrepareAuthority{Next: entity.Authority{Certificate: g.bytes(), Key: g.bytes()}}
 	},
 	func(g *gen) command.Command {
 		if pending := list[keys.Deletion](g, "keydeletions"); len(pending) > 0 {

@@ -6,17 +6,17 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 var contextNames = []string{"apple", "apricot", "pear"}
 
-func (g *gen) context() *directory.Context { return pick[directory.Context](g, "contexts") }
-func (g *gen) key() *keys.Object           { return pick[keys.Object](g, "objects") }
+func (g *gen) context() *entity.Context { return pick[entity.Context](g, "contexts") }
+func (g *gen) key() *keys.Object        { return pick[keys.Object](g, "objects") }
 
-func (g *gen) transitKey() *directory.Context {
-	return pick(g, "contexts", func(c *directory.Context) bool { return c.Transit != nil && !c.Transit.Deleted })
+func (g *gen) transitKey() *entity.Context {
+	return pick(g, "contexts", func(c *entity.Context) bool { return c.Transit != nil && !c.Transit.Deleted })
 }
 
 func (g *gen) version() *keys.Version {
@@ -27,9 +27,9 @@ func (g *gen) importedMaster(scheduled bool) *keys.LegacyMaster {
 	return pick(g, "masters", func(m *keys.LegacyMaster) bool { return !m.Destroyed() && m.Scheduled() == scheduled })
 }
 
-func (g *gen) contextVersion(c *directory.Context, number uint32) keys.Version {
+func (g *gen) contextVersion(c *entity.Context, number uint32) keys.Version {
 	v := statetest.NewVersion(c.Tenant, c.Name, number, statetest.KeyID(c.Name, g.next()))
-	v.Algorithm, v.CreatedAt, v.TransitFormat = c.Algorithm, g.now, c.Format == directory.FormatTransit
+	v.Algorithm, v.CreatedAt, v.TransitFormat = c.Algorithm, g.now, c.Format == entity.FormatTransit
 	v.Generation = g.site.view().Generation(c.Tenant)
 	return v
 }
@@ -40,7 +40,7 @@ func (g *gen) keyVersion(o *keys.Object, number uint32) keys.Version {
 	return v
 }
 
-func (g *gen) newContext() directory.Context {
+func (g *gen) newContext() entity.Context {
 	c := statetest.NewContext(g.tenant(), oneOf(g.world, contextNames...), "").Context
 	c.CreatedAt = g.now
 	return c
@@ -68,10 +68,10 @@ func createKey(g *gen) command.Command {
 
 func createTransitKey(g *gen) command.Command { return g.newTransitKey(g.newContext()) }
 
-func (g *gen) newTransitKey(c directory.Context) command.Command {
-	c.Transit = &directory.TransitKey{Type: directory.TransitEd25519, DeletionAllowed: g.coin()}
+func (g *gen) newTransitKey(c entity.Context) command.Command {
+	c.Transit = &entity.TransitKey{Type: entity.TransitEd25519, DeletionAllowed: g.coin()}
 	if g.IntN(3) > 0 {
-		c.Format, c.Transit.Type = directory.FormatTransit, directory.TransitAES256
+		c.Format, c.Transit.Type = entity.FormatTransit, entity.TransitAES256
 	}
 	v := g.contextVersion(&c, 1)
 	if c.ActiveKey = v.ID; c.Transit.Type.Symmetric() {
@@ -85,10 +85,10 @@ func changeContext(g *gen) command.Command {
 	old := g.context()
 	c := command.ChangeContext{Context: *old}
 	next := &c.Context
-	next.Revision, next.Stamps, next.Reserved = old.Revision+1, directory.Context{}.Stamps, 0
+	next.Revision, next.Stamps, next.Reserved = old.Revision+1, entity.Context{}.Stamps, 0
 	next.SelfService, next.ClientKeySeconds = g.coin(), oneOf[uint16](g.world, 0, 60)
-	next.Consistency, next.MinimumBits = oneOf(g.world, directory.Leased, directory.Strict), oneOf[uint16](g.world, 0, 256)
-	next.Enforcement = oneOf(g.world, directory.EnforceAll, directory.EnforceAll, directory.EnforceWarn, directory.EnforceNone)
+	next.Consistency, next.MinimumBits = oneOf(g.world, entity.Leased, entity.Strict), oneOf[uint16](g.world, 0, 256)
+	next.Enforcement = oneOf(g.world, entity.EnforceAll, entity.EnforceAll, entity.EnforceWarn, entity.EnforceNone)
 	next.Allowed = algorithms[:g.IntN(len(algorithms))]
 	if old.Transit == nil && g.coin() {
 		next.Algorithm, next.Format = oneOf(g.world, algorithms...), 4

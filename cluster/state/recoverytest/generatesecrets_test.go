@@ -3,23 +3,23 @@ package recoverytest
 import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func (g *gen) store(kmip bool) *directory.SecretStore {
-	return pick(g, "secretstores", func(s *directory.SecretStore) bool { return s.KMIP == kmip })
+func (g *gen) store(kmip bool) *entity.SecretStore {
+	return pick(g, "secretstores", func(s *entity.SecretStore) bool { return s.KMIP == kmip })
 }
 
-func (g *gen) secret() *directory.Secret {
-	return pick(g, "secrets", func(s *directory.Secret) bool { return s.Object == nil })
+func (g *gen) secret() *entity.Secret {
+	return pick(g, "secrets", func(s *entity.Secret) bool { return s.Object == nil })
 }
 
-func (g *gen) secretVersion() *directory.SecretVersion {
-	return pick(g, "secretversions", func(v *directory.SecretVersion) bool { return !v.KMIP })
+func (g *gen) secretVersion() *entity.SecretVersion {
+	return pick(g, "secretversions", func(v *entity.SecretVersion) bool { return !v.KMIP })
 }
 
-func (g *gen) object(destroyed bool) *directory.Secret {
-	return pick(g, "secrets", func(s *directory.Secret) bool {
+func (g *gen) object(destroyed bool) *entity.Secret {
+	return pick(g, "secrets", func(s *entity.Secret) bool {
 		return s.Object != nil && !s.Object.Erased && s.Object.Destroyed() == destroyed
 	})
 }
@@ -42,7 +42,7 @@ func putSecret(g *gen) command.Command {
 	v := &c.Version
 	v.Store, v.Sealed, v.CreatedAt, c.Checked = store.Name, g.sealed(store.Tenant), g.now, true
 	if g.IntN(4) == 0 { // this also reaches the secrets that have moved
-		for _, s := range list(g, "secrets", func(s *directory.Secret) bool { return s.Tenant == v.Tenant && s.Store == v.Store }) {
+		for _, s := range list(g, "secrets", func(s *entity.Secret) bool { return s.Tenant == v.Tenant && s.Store == v.Store }) {
 			v.Path = oneOf(g.world, v.Path, s.Path)
 		}
 	}
@@ -73,16 +73,16 @@ func recreateSecret(g *gen) command.Command {
 func configureStore(g *gen) command.Command {
 	g.require(g.site.since5())
 	s := g.store(false)
-	return command.ConfigureSecretStore{Tenant: s.Tenant, Name: s.Name, RequireCAS: new(g.coin()), Retention: directory.RetentionChange{
+	return command.ConfigureSecretStore{Tenant: s.Tenant, Name: s.Name, RequireCAS: new(g.coin()), Retention: entity.RetentionChange{
 		MaxVersions: new(uint32(g.IntN(3))), DeleteAfter: new(int64(g.IntN(2)) * day),
 	}}
 }
 
 // deleteStore first erases the store's contents, which random commands would rarely do.
 func deleteStore(g *gen) command.Command {
-	store := pick[directory.SecretStore](g, "secretstores")
+	store := pick[entity.SecretStore](g, "secretstores")
 	g.require(g.coin())
-	for _, s := range list(g, "secrets", func(s *directory.Secret) bool { return s.Tenant == store.Tenant && s.Store == store.Name }) {
+	for _, s := range list(g, "secrets", func(s *entity.Secret) bool { return s.Tenant == store.Tenant && s.Store == store.Name }) {
 		if store.KMIP {
 			g.submit(g.site, command.DestroyKMIPObject{Secret: s.SecretRef, At: g.now, Wait: day})
 		} else {
@@ -114,11 +114,11 @@ func updateObject(g *gen) command.Command {
 	o := s.Object.Clone()
 	switch g.IntN(3) {
 	case 0:
-		o.State = min(o.State+1, directory.ObjectCompromised)
+		o.State = min(o.State+1, entity.ObjectCompromised)
 	case 1:
 		o.NotExtractable = !o.NotExtractable
 	default:
-		o.Names = []directory.ObjectName{{Value: oneOf(g.world, "disk", "tape", "vm")}}
+		o.Names = []entity.ObjectName{{Value: oneOf(g.world, "disk", "tape", "vm")}}
 	}
 	return command.UpdateKMIPObject{Secret: s.SecretRef, Object: *o, At: g.now}
 }
@@ -146,7 +146,7 @@ var secretCommands = []generator{
 		return command.ScheduleSecretDestruction{Secret: s.SecretRef, Newest: s.Versions, At: g.now, Wait: day, Cancel: s.Removed}
 	},
 	func(g *gen) command.Command {
-		v := pick(g, "secretversions", func(v *directory.SecretVersion) bool { return v.DestroyAt != 0 })
+		v := pick(g, "secretversions", func(v *entity.SecretVersion) bool { return v.DestroyAt != 0 })
 		return command.ShredSecrets{Tenant: v.Tenant, At: g.waitUntil(v.DestroyAt)}
 	},
 	func(g *gen) command.Command {
@@ -160,11 +160,11 @@ var secretCommands = []generator{
 		return command.RecoverKMIPObject{Secret: g.object(true).SecretRef, At: g.now}
 	},
 	func(g *gen) command.Command {
-		s := pick(g, "secrets", func(s *directory.Secret) bool { return len(s.Locks) > 0 })
+		s := pick(g, "secrets", func(s *entity.Secret) bool { return len(s.Locks) > 0 })
 		return command.RecoverKMIPObject{Secret: s.SecretRef, At: g.now, Unlock: true}
 	},
 	func(g *gen) command.Command {
-		s := pick(g, "secrets", func(s *directory.Secret) bool { return s.LocksDueAt != 0 })
+		s := pick(g, "secrets", func(s *entity.Secret) bool { return s.LocksDueAt != 0 })
 		return command.ExpireKMIPLocks{Tenant: s.Tenant, At: g.waitUntil(s.LocksDueAt)}
 	},
 	rekeyObject,

@@ -3,42 +3,42 @@ package recoverytest
 import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func (g *gen) user() *directory.User { return pick[directory.User](g, "users") }
+func (g *gen) user() *entity.User { return pick[entity.User](g, "users") }
 
 func (g *gen) userOf(tenant string) string {
-	return pick(g, "users", func(u *directory.User) bool { return u.Tenant == tenant }).ID
+	return pick(g, "users", func(u *entity.User) bool { return u.Tenant == tenant }).ID
 }
 
-func (g *gen) userWithPasskey() (*directory.User, string) {
-	u := pick(g, "users", func(u *directory.User) bool { return len(u.Passkeys) > 0 })
+func (g *gen) userWithPasskey() (*entity.User, string) {
+	u := pick(g, "users", func(u *entity.User) bool { return len(u.Passkeys) > 0 })
 	return u, oneOf(g.world, u.Passkeys...).ID
 }
 
-func (g *gen) session() *directory.Session { return pick[directory.Session](g, "sessions") }
+func (g *gen) session() *entity.Session { return pick[entity.Session](g, "sessions") }
 
-func (g *gen) roles() []directory.Role {
-	roles := []directory.Role{oneOf(g.world, directory.Developer, directory.Admin, directory.Owner), directory.Operator}
+func (g *gen) roles() []entity.Role {
+	roles := []entity.Role{oneOf(g.world, entity.Developer, entity.Admin, entity.Owner), entity.Operator}
 	return roles[:1+g.IntN(2)]
 }
 
-func (g *gen) newUser(tenant string) directory.User {
+func (g *gen) newUser(tenant string) entity.User {
 	u := statetest.NewUser(tenant, g.id("user")).User
 	u.Name, u.Roles, u.CreatedAt, u.Password = oneOf(g.world, "ann", "bob", "cyd", "dee"), g.roles(), g.now, g.id("password")
 	return u
 }
 
-func (g *gen) newSession(tenant, user string) directory.Session {
-	return directory.Session{Hash: g.hash(), Tenant: tenant, User: user, CreatedAt: g.now, ExpiresAt: g.now + year}
+func (g *gen) newSession(tenant, user string) entity.Session {
+	return entity.Session{Hash: g.hash(), Tenant: tenant, User: user, CreatedAt: g.now, ExpiresAt: g.now + year}
 }
 
 func createUser(g *gen) command.Command { return command.CreateUser{User: g.newUser(g.tenant())} }
 
 func createOwner(g *gen) command.Command {
 	u := g.newUser(g.tenant())
-	u.Name, u.Roles = "owner", []directory.Role{directory.Owner, directory.Operator}
+	u.Name, u.Roles = "owner", []entity.Role{entity.Owner, entity.Operator}
 	return command.CreateUser{User: u}
 }
 
@@ -54,7 +54,7 @@ func setApplicationStatus(g *gen) command.Command {
 
 func guarded(g *gen) command.Command {
 	s := g.session()
-	u := pick(g, "users", func(u *directory.User) bool { return u.ID == s.User })
+	u := pick(g, "users", func(u *entity.User) bool { return u.ID == s.User })
 	inner := oneOf[generator](g.world, setUserStatus, setApplicationStatus, changeApplication)(g)
 	return command.Guarded{Tenant: s.Tenant, User: u.ID, Revision: u.Revision, Session: s.Hash, At: g.now, Command: statetest.Encoded(inner)}
 }
@@ -88,7 +88,7 @@ var userCommands = []generator{
 		}
 	},
 	func(g *gen) command.Command {
-		d := pick[directory.DeletedUser](g, "deletedusers")
+		d := pick[entity.DeletedUser](g, "deletedusers")
 		return command.ContainPerson{Tenant: d.Tenant, User: d.ID, NotBefore: g.now, Keys: g.coin(), Deleted: true}
 	},
 	func(g *gen) command.Command {
@@ -108,18 +108,18 @@ var userCommands = []generator{
 		return c
 	},
 	func(g *gen) command.Command {
-		i := pick[directory.Invitation](g, "invitations")
+		i := pick[entity.Invitation](g, "invitations")
 		if g.coin() {
 			return command.DropInvitation{Tenant: i.Tenant, ID: i.ID}
 		}
 		return command.AcceptInvitation{Hash: i.Hash, User: g.newUser(i.Tenant), At: g.now}
 	},
 	func(g *gen) command.Command {
-		devices, u := list[directory.Device](g, "devices"), g.user()
+		devices, u := list[entity.Device](g, "devices"), g.user()
 		switch {
 		case len(devices) == 0 || devices[0].ExpiresAt <= g.now:
 			return statetest.NewDevice(g.id("code"), g.hash(), g.now, g.now+day)
-		case devices[0].State == directory.DevicePending:
+		case devices[0].State == entity.DevicePending:
 			return command.DecideDevice{UserCode: devices[0].UserCode, Tenant: u.Tenant, User: u.ID, Approve: true, At: g.now}
 		default:
 			return command.RedeemDevice{Hash: devices[0].Hash, Session: g.newSession(devices[0].Tenant, devices[0].User)}
@@ -127,14 +127,14 @@ var userCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		u := g.user()
-		return command.AddPasskey{Tenant: u.Tenant, User: u.ID, Passkey: directory.Passkey{
+		return command.AddPasskey{Tenant: u.Tenant, User: u.ID, Passkey: entity.Passkey{
 			ID: g.id("passkey"), Name: "phone", RelyingParty: "example.org", Credential: g.bytes(), PublicKey: g.bytes(),
 		}}
 	},
 	func(g *gen) command.Command {
 		u, id := g.userWithPasskey()
 		return command.UsePasskey{
-			Tenant: u.Tenant, User: u.ID, Passkey: id, Answer: directory.PasskeyAssertion{Challenge: g.hash(), At: g.now},
+			Tenant: u.Tenant, User: u.ID, Passkey: id, Answer: entity.PasskeyAssertion{Challenge: g.hash(), At: g.now},
 			Session: g.newSession(u.Tenant, u.ID),
 		}
 	},
@@ -149,13 +149,13 @@ var userCommands = []generator{
 		return command.CreateServiceUser{User: u, By: by.ID}
 	},
 	func(g *gen) command.Command {
-		u := pick(g, "users", func(u *directory.User) bool { return u.Service })
+		u := pick(g, "users", func(u *entity.User) bool { return u.Service })
 		s := g.newSession(u.Tenant, u.ID)
 		s.IssuedBy = g.userOf(u.Tenant)
 		return command.IssueCredential{Credential: s}
 	},
 	func(g *gen) command.Command {
-		s := pick(g, "sessions", (*directory.Session).IsCredential)
+		s := pick(g, "sessions", (*entity.Session).IsCredential)
 		return command.RevokeCredential{Tenant: s.Tenant, User: s.User, Hash: s.Hash}
 	},
 }

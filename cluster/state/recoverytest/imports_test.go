@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -34,7 +34,7 @@ func (c *scenario) destroyUpstream(s *site) {
 // model repeated imports of one master key.
 func (c *scenario) mergeUpstream(into *site, from *backup, want int) {
 	for range 2 {
-		c.must(from.Restore(into.view, directory.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
+		c.must(from.Restore(into.view, entity.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
 			out, _ := c.apply(into, proposal)
 			return out, out.Err("restore")
 		}))
@@ -135,7 +135,7 @@ func (c *scenario) reuseImportName() (a, b *site) {
 	return a, b
 }
 
-func (c *scenario) requireImportIn(s *site, want directory.Status) {
+func (c *scenario) requireImportIn(s *site, want entity.Status) {
 	if n, got := s.view().CountLegacyKeys(), s.view().Tenant(c.tenant).Context("pear").Status; n != 1 || got != want {
 		c.failf("the context is %v with %d imported keys, want %v with 1", got, n, want)
 	}
@@ -147,10 +147,10 @@ func (c *scenario) importUnderReusedName() {
 	c.replaceTransitKey(recreated)
 	for _, s := range []*site{recreated, b} {
 		c.merge(s, a)
-		c.requireImportIn(s, directory.Disabled)
-		c.mustSubmit(s, command.SetContextStatus{Tenant: c.tenant, Name: "pear", Status: directory.Enabled})
+		c.requireImportIn(s, entity.Disabled)
+		c.mustSubmit(s, command.SetContextStatus{Tenant: c.tenant, Name: "pear", Status: entity.Enabled})
 		c.merge(s, a)
-		c.requireImportIn(s, directory.Enabled)
+		c.requireImportIn(s, entity.Enabled)
 	}
 }
 
@@ -159,7 +159,7 @@ func (c *scenario) reusedNameChangesInRestore() {
 	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
 		c.do(b, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(g.context(), 2)} })
 	}))
-	c.requireImportIn(b, directory.Disabled)
+	c.requireImportIn(b, entity.Disabled)
 }
 
 func (c *scenario) importOfLostSuccessor() {
@@ -170,5 +170,5 @@ func (c *scenario) importOfLostSuccessor() {
 	c.importUpstream(a)
 	c.merge(b, a)
 	c.requireAlone(b, "pear", key)
-	c.requireImportIn(b, directory.Enabled)
+	c.requireImportIn(b, entity.Enabled)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // fork starts a new site from a backup or a stale replica. The old site continues.
@@ -65,7 +65,7 @@ func (w *world) restoreAny(s *site) {
 		b = s.unfinished
 	}
 	switch n := w.IntN(8); {
-	case directory.ConflictingGeneration(s.view().MasterKeys(), b.MasterKeys()) != 0, !s.since5() && w.coin():
+	case entity.ConflictingGeneration(s.view().MasterKeys(), b.MasterKeys()) != 0, !s.since5() && w.coin():
 	case n == 0:
 		w.restoreAndUndo(s, b)
 	default:
@@ -84,7 +84,7 @@ var errInterrupted = errors.New("interrupted")
 // restore restores a backup in place and checks the result.
 func (w *world) restore(s *site, b *backup, rollBack, disturbed bool) {
 	w.now++
-	r := &restoration{world: w, site: s, backup: b, options: directory.RestoreOptions{At: w.now, RollBack: rollBack}}
+	r := &restoration{world: w, site: s, backup: b, options: entity.RestoreOptions{At: w.now, RollBack: rollBack}}
 	if w.IntN(4) == 0 {
 		r.options.WaitFrom = w.now + day
 	}
@@ -103,8 +103,8 @@ type restoration struct {
 	*world
 	site    *site
 	backup  *backup
-	options directory.RestoreOptions
-	plan    directory.RestorePlan
+	options entity.RestoreOptions
+	plan    entity.RestorePlan
 	// planOutdated means that other commands were applied after the rehearsal.
 	planOutdated bool
 }
@@ -193,7 +193,7 @@ func (r *restoration) runDisturbed() {
 		}
 		return total, nil
 	})
-	if !errors.Is(err, errInterrupted) && directory.ConflictingGeneration(s.view().MasterKeys(), r.backup.MasterKeys()) == 0 {
+	if !errors.Is(err, errInterrupted) && entity.ConflictingGeneration(s.view().MasterKeys(), r.backup.MasterKeys()) == 0 {
 		r.must(err)
 	}
 	after := factsOf(s.view())
@@ -219,13 +219,13 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 	w.finalize(s)
 	undo, plain := w.snapshot(s), s.clone("")
 	w.keep(s, undo)
-	(&restoration{world: w, backup: b, options: directory.RestoreOptions{At: w.now}}).restoreOn(plain)
+	(&restoration{world: w, backup: b, options: entity.RestoreOptions{At: w.now}}).restoreOn(plain)
 	w.restore(s, b, true, false)
 	w.restore(s, undo, true, false)
 	kept, after := factsOf(plain.view()), factsOf(s.view())
 	for _, p := range undo.facts.list {
-		if key, ok := undo.facts.bySubject[p.subject].record.(*directory.Context); ok &&
-			!sameNameAndVersion(kept.bySubject[p.subject].record.(*directory.Context), key) {
+		if key, ok := undo.facts.bySubject[p.subject].record.(*entity.Context); ok &&
+			!sameNameAndVersion(kept.bySubject[p.subject].record.(*entity.Context), key) {
 			continue // the change of its name or active version is not a rollback, and ends the chance to undo one
 		}
 		// The plain restore may have spared a last owner or operator from a lost revocation, which no undo reverses.

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -81,13 +81,13 @@ func payload(sealed []byte) string {
 func describe(record any) (d description) {
 	d.record = record
 	switch r := record.(type) {
-	case *directory.Tenant:
+	case *entity.Tenant:
 		d.describeTenant(r)
-	case *directory.User:
+	case *entity.User:
 		d.describeUser(r)
-	case *directory.Application:
+	case *entity.Application:
 		d.describeApplication(r)
-	case *directory.Context:
+	case *entity.Context:
 		d.describeContext(r)
 	case *keys.Object:
 		d.is(r.Tenant, "key", cmp.Or(r.FormerName, r.Name), number(r.CreatedAt))
@@ -105,70 +105,70 @@ func describe(record any) (d description) {
 		}
 	case *keys.LegacyKey:
 		d.is(r.Tenant, r.KeyID)
-	case *directory.SecretStore:
+	case *entity.SecretStore:
 		d.is(r.Tenant, r.ID)
-	case *directory.SecretVersion:
+	case *entity.SecretVersion:
 		d.isMaterial(r.DestroyAt, r.Tenant, payload(r.Sealed))
 		d.allow("is readable", r.DeletedAt == 0 && r.DestroyAt == 0)
 		d.allow("stays readable", r.DeletedAt == 0 && r.DestroyAt == 0 && r.ExpiresAt == 0)
-	case *directory.Secret:
+	case *entity.Secret:
 		if o := r.Object; o != nil && !o.Erased {
 			d.is(r.Tenant, r.Path)
-			d.allow("is not deactivated", o.State < directory.ObjectDeactivated)
-			d.allow("is not compromised", o.State < directory.ObjectCompromised)
+			d.allow("is not deactivated", o.State < entity.ObjectDeactivated)
+			d.allow("is not compromised", o.State < entity.ObjectCompromised)
 			d.allow("is extractable", !o.NotExtractable)
 		}
-	case *directory.WorkloadIssuer:
+	case *entity.WorkloadIssuer:
 		d.is(r.Tenant, r.ID)
 		d.allow(accepts+"discovered keys", r.UsesDiscovery())
 		for _, k := range r.Keys {
 			d.allow(accepts+k.ID, true)
 		}
-	case *directory.AuditHold:
+	case *entity.AuditHold:
 		d.is(r.Tenant, r.ID)
-	case *directory.Approval:
-		d.isCredential(r.State == directory.ApprovalPending, r.Tenant, r.ID)
-	case *directory.Session:
+	case *entity.Approval:
+		d.isCredential(r.State == entity.ApprovalPending, r.Tenant, r.ID)
+	case *entity.Session:
 		d.isCredential(true, r.Tenant, "session", hex.EncodeToString(r.Hash[:4]), "of", r.User)
-	case *directory.Invitation:
+	case *entity.Invitation:
 		d.isCredential(true, r.Tenant, r.ID)
-	case *directory.RefreshFamily:
+	case *entity.RefreshFamily:
 		d.isCredential(!r.Revoked, r.Tenant, r.ID)
-	case *directory.OpaqueToken:
+	case *entity.OpaqueToken:
 		d.isCredential(true, r.Tenant, r.ID)
-	case *directory.WorkloadBinding:
+	case *entity.WorkloadBinding:
 		d.isCredential(true, r.Tenant, r.ID)
 	}
 	return d
 }
 
-func (d *description) describeTenant(r *directory.Tenant) {
+func (d *description) describeTenant(r *entity.Tenant) {
 	d.is(r.ID, r.ID)
 	s := r.EffectiveSettings()
 	d.deadline = r.DeleteAt
 	d.allow(usable, r.DeleteAt == 0)
-	d.allow("is enabled", r.Status == directory.Enabled)
-	d.allow("deletes without approval", s.Approvers(directory.ActionDeleteTenant) == 0)
-	d.allow("waits only a week", s.DestructionDelay() <= directory.DefaultDestroyWait)
+	d.allow("is enabled", r.Status == entity.Enabled)
+	d.allow("deletes without approval", s.Approvers(entity.ActionDeleteTenant) == 0)
+	d.allow("waits only a week", s.DestructionDelay() <= entity.DefaultDestroyWait)
 	d.allow("has no rate limit", s.SubjectRate.PerSecond == 0)
 	d.allow("allows the transit format", !s.ForbidTransitFormat)
 }
 
-func (d *description) describeUser(r *directory.User) {
+func (d *description) describeUser(r *entity.User) {
 	d.is(r.Tenant, r.ID)
-	d.allow(usable, r.Status == directory.Enabled)
-	d.allow("is an owner", r.Has(directory.Owner))
+	d.allow(usable, r.Status == entity.Enabled)
+	d.allow("is an owner", r.Has(entity.Owner))
 	d.allow("administers", r.Administers())
-	d.allow("is an operator", r.Has(directory.Operator))
+	d.allow("is an operator", r.Has(entity.Operator))
 	d.allow(accepts+strings.TrimRight(r.Password, "+"), r.Password != "") // a rehash appends "+"
 	for _, k := range r.Passkeys {
 		d.allow(accepts+k.ID, true)
 	}
 }
 
-func (d *description) describeApplication(r *directory.Application) {
+func (d *description) describeApplication(r *entity.Application) {
 	d.is(r.Tenant, r.ID)
-	d.allow(usable, r.Status == directory.Enabled)
+	d.allow(usable, r.Status == entity.Enabled)
 	d.allow(accepts+r.KeyID, true)
 	d.allow(accepts+"its creator "+r.CreatedBy, true)
 	for _, k := range r.ClientKeys {
@@ -187,14 +187,14 @@ func (d *description) describeApplication(r *directory.Application) {
 	}
 }
 
-func (d *description) describeContext(r *directory.Context) {
+func (d *description) describeContext(r *entity.Context) {
 	d.is(r.Tenant, "context", r.FirstName(), number(r.CreatedAt))
-	d.allow("is enabled", r.Status == directory.Enabled)
+	d.allow("is enabled", r.Status == entity.Enabled)
 	d.allow("is self-service", r.SelfService)
-	d.allow("uses leases", r.Consistency == directory.Leased)
+	d.allow("uses leases", r.Consistency == entity.Leased)
 	d.allow("issues client keys", r.ClientKeySeconds > 0)
 	d.allow("may be deleted", r.Transit != nil && r.Transit.DeletionAllowed)
-	d.allow("allows short keys", r.Enforcement != directory.EnforceAll || r.MinimumBits <= 128)
+	d.allow("allows short keys", r.Enforcement != entity.EnforceAll || r.MinimumBits <= 128)
 	d.allowNumbers(r.MinimumVersion)
 }
 

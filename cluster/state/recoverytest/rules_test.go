@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"cryptoserve/cluster/state"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -56,7 +56,7 @@ func (w *world) checkValid(f *facts) {
 		w.failf("the state is inconsistent: %q", report.Problems)
 	}
 	w.checkChildTokens(f)
-	for _, c := range recordsOf[directory.Context](f) {
+	for _, c := range recordsOf[entity.Context](f) {
 		if w.must(c.Validate()); !c.AllowsOwnAlgorithm() {
 			w.failf("context %s does not allow its own algorithm", c.Name)
 		}
@@ -65,7 +65,7 @@ func (w *world) checkValid(f *facts) {
 		}
 	}
 	values := map[string]bool{}
-	for _, v := range recordsOf[directory.SecretVersion](f) {
+	for _, v := range recordsOf[entity.SecretVersion](f) {
 		if values[payload(v.Sealed)] || v.Pruned && v.DestroyAt == 0 {
 			w.failf("%s is stored twice, or is pruned without a deadline", v.ID())
 		}
@@ -76,7 +76,7 @@ func (w *world) checkValid(f *facts) {
 		for _, n := range f.MasterNeeds(w.now)[m.Generation] {
 			needs += n
 		}
-		for _, a := range recordsOf[directory.Application](f) { // it is restored even if its signing key is unusable
+		for _, a := range recordsOf[entity.Application](f) { // it is restored even if its signing key is unusable
 			if generation, _ := keys.SealedUnder(a.SealedKey); generation == m.Generation && (m.RetiredAt != 0 || w.unusable[a.KeyID]) {
 				needs, w.unusable[a.KeyID] = needs-1, true
 			}
@@ -94,7 +94,7 @@ func (w *world) checkValid(f *facts) {
 
 // checkObjectNames requires that each name of a restored KMIP object locates an object.
 func (r *restoration) checkObjectNames(before, after *facts) {
-	for _, s := range recordsOf[directory.Secret](r.backup.facts) {
+	for _, s := range recordsOf[entity.Secret](r.backup.facts) {
 		tenant := after.Tenant(s.Tenant)
 		now := tenant.KMIPObject(s.Path)
 		if s.Object == nil || now == nil || now.Object.Destroyed() || before.Tenant(s.Tenant).KMIPObject(s.Path) != nil {
@@ -110,7 +110,7 @@ func (r *restoration) checkObjectNames(before, after *facts) {
 
 // checkChildTokens checks that no child token works without each of its ancestors.
 func (w *world) checkChildTokens(f *facts) {
-	for _, t := range recordsOf[directory.OpaqueToken](f) {
+	for _, t := range recordsOf[entity.OpaqueToken](f) {
 		tenant := f.Tenant(t.Tenant)
 		for _, id := range t.Ancestors() {
 			if !t.Orphaned(tenant) && (!f.has(id) || tenant.OpaqueToken(t.Application, id).Orphaned(tenant)) {
@@ -125,7 +125,7 @@ func (r *restoration) checkNothingRemoved(before, after *facts) {
 		p := permit{d.subject, exists}
 		revoked := d.credential && !r.backup.facts.has(d.subject) &&
 			(anyIn(r.granted[p], r.backup.maybe) || r.mayHaveDeleted(d.tenant, r.backup.knowledge))
-		if _, token := d.record.(*directory.OpaqueToken); token && r.releasedFork && anyIn(r.granted[p], r.unstamped) {
+		if _, token := d.record.(*entity.OpaqueToken); token && r.releasedFork && anyIn(r.granted[p], r.unstamped) {
 			continue // both sides may have issued its serial number
 		}
 		if !after.has(d.subject) && !revoked && !p.endsWithUser() {
@@ -147,7 +147,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 			// The deletion of a tenant also deletes its tombstones, and the tenant as a whole is scheduled for deletion.
 			deleted = deleted && (d.subject == d.tenant || !r.mayHaveDeleted(d.tenant, knew))
 			deleted = deleted && !r.returnsScheduled(d, knew) && !r.outlivedItsMaster(d, knew)
-			_, hold := d.record.(*directory.AuditHold)
+			_, hold := d.record.(*entity.AuditHold)
 			if deleted && !returnsDisabled(d) && (!hold || !anyIn(r.revoked[p], r.unstamped)) && r.stillRevoked(p, r.site.knowledge) {
 				r.failf("%s was deleted and has returned", p.subject)
 			}
@@ -155,7 +155,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 			r.failf("a restriction was relaxed: %v", p)
 		}
 	}
-	for _, a := range recordsOf[directory.Application](before) {
+	for _, a := range recordsOf[entity.Application](before) {
 		if after.Application(a.ID).NotBefore < a.NotBefore {
 			r.failf("the revoked access tokens of %s are valid again", a.ID)
 		}
@@ -167,7 +167,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 func (r *restoration) noteLeftOut(after *facts, event int) {
 	for _, d := range r.backup.facts.subjects {
 		switch d.record.(type) {
-		case *directory.Context, *keys.Object, *keys.Version, *keys.LegacyMaster, *directory.SecretVersion, *directory.Approval:
+		case *entity.Context, *keys.Object, *keys.Version, *keys.LegacyMaster, *entity.SecretVersion, *entity.Approval:
 			if !after.has(d.subject) {
 				r.leftOut[d.subject] = append(r.leftOut[d.subject], event)
 			}
@@ -178,13 +178,13 @@ func (r *restoration) noteLeftOut(after *facts, event int) {
 // returnsScheduled reports whether a value without stamps has come back with a deadline, because nothing shows whether it
 // was in its store when that was deleted.
 func (r *restoration) returnsScheduled(d *description, knew knowledge) bool {
-	var ref directory.SecretRef
+	var ref entity.SecretRef
 	switch v := d.record.(type) {
-	case *directory.SecretVersion:
+	case *entity.SecretVersion:
 		if v.Stamps.Born.IsZero() && v.DestroyAt != 0 {
 			ref = v.SecretRef
 		}
-	case *directory.Secret:
+	case *entity.Secret:
 		if v.Stamps.Born.IsZero() && v.Object.Destroyed() {
 			ref = v.SecretRef
 		}
@@ -206,7 +206,7 @@ func (r *restoration) outlivedItsMaster(d *description, knew knowledge) bool {
 
 func returnsDisabled(d *description) bool {
 	switch d.record.(type) {
-	case *directory.User, *directory.Application:
+	case *entity.User, *entity.Application:
 		return true
 	default:
 		return false
@@ -251,13 +251,13 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 		}
 	}
 	switch record := d.record.(type) {
-	case *directory.User, *directory.Tenant: // the last owner or operator remains, and the plan says so
+	case *entity.User, *entity.Tenant: // the last owner or operator remains, and the plan says so
 		return skipped && !strings.HasPrefix(p.what, accepts)
-	case *directory.Application: // if both sides have changed it, it keeps its creator, who cannot enable it
+	case *entity.Application: // if both sides have changed it, it keeps its creator, who cannot enable it
 		return strings.HasPrefix(p.what, accepts+"its creator") && record.DisabledByAdmin
-	case *directory.Context: // the active version and its algorithm remain allowed
+	case *entity.Context: // the active version and its algorithm remain allowed
 		return skipped && p.what == "allows short keys" || r.needsNoMinimum(p, after, d.tenant, record.Name, "", record.ActiveKey)
-	case *directory.SecretVersion: // its number may have named another value
+	case *entity.SecretVersion: // its number may have named another value
 		return anyIn(r.revoked[p], r.unstamped) && !r.backup.facts.has(p.subject) && r.reports(versionName(record)+" is kept, although")
 	case *keys.LegacyMaster: // nothing shows whether its destruction was canceled or lost
 		return anyIn(r.revoked[p], r.unstamped)
@@ -284,7 +284,7 @@ func (r *restoration) needsNoMinimum(p permit, after *facts, tenant, context, ob
 	n, t := uint32(digit[0]-'0'), after.Tenant(tenant)
 	if then := r.backup.facts.bySubject[p.subject]; then != nil { // the key may have another name there
 		switch key := then.record.(type) {
-		case *directory.Context:
+		case *entity.Context:
 			context = key.Name
 		case *keys.Object:
 			context, object = key.Context, key.Name
@@ -303,7 +303,7 @@ func (r *restoration) checkDeadlines(before, after *facts, knew knowledge) {
 		old, p := before.bySubject[d.subject], permit{d.subject, usable}
 		switch {
 		case old != nil && old.deadline == d.deadline, old == nil && d.deadline == 0:
-		case d.deadline < max(r.options.At, r.options.WaitFrom)+directory.DefaultDestroyWait:
+		case d.deadline < max(r.options.At, r.options.WaitFrom)+entity.DefaultDestroyWait:
 			r.failf("%s has no full waiting period", d.subject)
 		case old != nil && old.deadline == 0 && !anyIn(r.revoked[p], r.backup.maybe) && !r.backup.facts.has(d.subject) &&
 			!r.mayHaveDeleted(d.tenant, r.backup.knowledge) && !anyIn(r.withdrawn[p], r.backup.maybe) && !r.storeDeletedThere(d, before):
@@ -321,7 +321,7 @@ func (r *restoration) removedHere(d *description, knew knowledge) bool {
 	switch v := d.record.(type) {
 	case *keys.Version:
 		name = v.Tenant + " " + firstName(v.Context)
-	case *directory.SecretVersion:
+	case *entity.SecretVersion:
 		if name = secretName(v.SecretRef); v.KMIP {
 			return v.Stamps.Born.IsZero() // its tombstone may have been evicted
 		}
@@ -338,7 +338,7 @@ func (r *restoration) removedHere(d *description, knew knowledge) bool {
 // canceledThere reports whether the backup's version of a secret or transit key does not show a removal. Unless the stamps
 // order the two versions, nothing shows whether the removal was canceled there or is unknown.
 func (r *restoration) canceledThere(d *description) bool {
-	v, secret := d.record.(*directory.SecretVersion)
+	v, secret := d.record.(*entity.SecretVersion)
 	if !secret {
 		return true
 	}
@@ -348,12 +348,12 @@ func (r *restoration) canceledThere(d *description) bool {
 
 // checkNothingHidden checks that a removal hides only the versions that are scheduled for destruction.
 func (r *restoration) checkNothingHidden(before, after *facts) {
-	hidden := func(f *facts, v *directory.SecretVersion) bool {
+	hidden := func(f *facts, v *entity.SecretVersion) bool {
 		t := f.Tenant(v.Tenant)
 		v = t.SecretVersion(v.Store, v.Path, v.Number)
 		return v != nil && v.DestroyAt == 0 && v.Number <= t.Secret(v.Store, v.Path).RemovedThrough
 	}
-	for _, v := range recordsOf[directory.SecretVersion](after) {
+	for _, v := range recordsOf[entity.SecretVersion](after) {
 		if hidden(after, v) && !hidden(before, v) {
 			r.failf("%s is hidden, although nobody destroyed it", payload(v.Sealed))
 		}
@@ -366,7 +366,7 @@ func (r *restoration) reports(text string) bool {
 }
 
 // versionName returns the name of a secret version in a plan.
-func versionName(v *directory.SecretVersion) string {
+func versionName(v *entity.SecretVersion) string {
 	if v.KMIP {
 		return v.Name()
 	}
@@ -374,12 +374,12 @@ func versionName(v *directory.SecretVersion) string {
 }
 
 func (r *restoration) storeDeletedThere(d *description, before *facts) bool {
-	v, ok := d.record.(*directory.SecretVersion)
+	v, ok := d.record.(*entity.SecretVersion)
 	return ok && r.storeDeleted(before.Tenant(v.Tenant).SecretStore(v.Store), r.backup.knowledge)
 }
 
 // storeDeleted reports whether a state may know that a store was deleted, alone or after a restore merged it.
-func (t *truth) storeDeleted(s *directory.SecretStore, k knowledge) bool {
+func (t *truth) storeDeleted(s *entity.SecretStore, k knowledge) bool {
 	return slices.ContainsFunc(append([]string{s.ID}, s.MergedIDs...), func(id string) bool {
 		return t.mayHaveDeleted(id, k) || t.mayHaveDeleted("merged "+id, k)
 	})
@@ -425,10 +425,10 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 			w.failf("%s no longer encrypts", v.ID)
 		}
 	}
-	for _, old := range recordsOf[directory.SecretVersion](before) {
+	for _, old := range recordsOf[entity.SecretVersion](before) {
 		if v := after.Tenant(old.Tenant).SecretVersion(old.Store, old.Path, old.Number); v == nil || payload(v.Sealed) != payload(old.Sealed) {
 			moved := after.bySubject[describe(old).subject]
-			if b == nil || moved == nil || moved.deadline == 0 && moved.record.(*directory.SecretVersion).Path != old.SealedPath {
+			if b == nil || moved == nil || moved.deadline == 0 && moved.record.(*entity.SecretVersion).Path != old.SealedPath {
 				w.failf("%s names another value", old.ID())
 			}
 		}
@@ -447,10 +447,10 @@ func (w *world) withdrew(b *backup, v *keys.Version) bool {
 
 // checkPolicies checks that the policies in force stay in force, unless an undo disables one again.
 func (r *restoration) checkPolicies(before, after *facts) {
-	for _, old := range recordsOf[directory.Policy](before) {
+	for _, old := range recordsOf[entity.Policy](before) {
 		p, then := after.Tenant(old.Tenant).Policy(old.Name), r.backup.facts.Tenant(old.Tenant).Policy(old.Name)
 		undone := old.Stamps.RolledBack && then != nil
-		if p == nil || old.Status == directory.Enabled && (p.Status != old.Status || p.Expression != old.Expression) && !undone {
+		if p == nil || old.Status == entity.Enabled && (p.Status != old.Status || p.Expression != old.Expression) && !undone {
 			r.failf("policy %s is no longer in force", old.Name)
 		}
 	}
@@ -462,7 +462,7 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		return slices.ContainsFunc(subjects, func(s string) bool { return r.mayHaveDeleted(s, knew) })
 	}
 	retired := func(generation uint32) bool {
-		return slices.ContainsFunc(after.MasterKeys(), func(m *directory.MasterKey) bool {
+		return slices.ContainsFunc(after.MasterKeys(), func(m *entity.MasterKey) bool {
 			return m.Generation == generation && m.RetiredAt != 0
 		})
 	}
@@ -479,9 +479,9 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		}
 		t, excused := from.Tenant(d.tenant), true
 		switch v := d.record.(type) {
-		case *directory.Tenant, *directory.User, *directory.Application:
+		case *entity.Tenant, *entity.User, *entity.Application:
 			excused = false
-		case *directory.AuditHold, *keys.LegacyMaster:
+		case *entity.AuditHold, *keys.LegacyMaster:
 			excused = gone(d.subject)
 		case *keys.LegacyKey:
 			excused = gone(d.subject, describe(t.LegacyMaster(v.Master)).subject) || contextGone(t, v.Context) ||
@@ -490,7 +490,7 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 			excused = gone(v.ID, keyOf(from.View, v)) || contextGone(t, v.Context) || retired(v.MasterKey()) ||
 				r.reports(firstName(v.Object)+" is not restored, because a key of another kind") ||
 				v.Object != "" && activeRetired(t, firstName(v.Object), numbersOf(from, v).active)
-		case *directory.SecretVersion:
+		case *entity.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||
 				r.reports("store "+v.Store+" is not restored, because a store of another kind") ||
@@ -513,7 +513,7 @@ func (r *restoration) checkPlan(before, after *facts) {
 		r.failf("the restore added records: %t, and withdrew permits: %t, but the plan was %+v", added, changed, r.plan)
 	}
 	lists := func(name, text string) bool {
-		return max(r.plan.Added.Count, r.plan.Changed.Count) > directory.ListingMax ||
+		return max(r.plan.Added.Count, r.plan.Changed.Count) > entity.ListingMax ||
 			slices.ContainsFunc(slices.Concat(r.plan.Added.Lines, r.plan.Changed.Lines), func(line string) bool {
 				return strings.Contains(line, name) && strings.Contains(line, text)
 			})
@@ -522,7 +522,7 @@ func (r *restoration) checkPlan(before, after *facts) {
 		name, old := "", before.bySubject[d.subject]
 		if v, ok := d.record.(*keys.Version); ok {
 			name = v.ID
-		} else if v, ok := d.record.(*directory.SecretVersion); ok && !v.KMIP {
+		} else if v, ok := d.record.(*entity.SecretVersion); ok && !v.KMIP {
 			if name = versionName(v); lists(v.Store+"/", "returns to its first path") {
 				name = fmt.Sprintf(" v%d", v.Number) // the plan lists it under the path that it had before
 			}
@@ -550,14 +550,14 @@ func (w *world) checkFork(s *site, from *backup, siteRestore bool) {
 	for _, p := range from.facts.list {
 		d := from.facts.bySubject[p.subject]
 		switch r := d.record.(type) {
-		case *directory.Session, *directory.Invitation, *directory.RefreshFamily, *directory.Approval:
+		case *entity.Session, *entity.Invitation, *entity.RefreshFamily, *entity.Approval:
 			if siteRestore && p.what == usable && after.permits[p] {
 				w.failf("the site restore copied %s", p.subject)
 			}
 			if siteRestore {
 				continue
 			}
-		case *directory.OpaqueToken:
+		case *entity.OpaqueToken:
 			if siteRestore && r.Kind.Derived() {
 				if after.has(p.subject) {
 					w.failf("the site restore copied %s", p.subject)
@@ -568,11 +568,11 @@ func (w *world) checkFork(s *site, from *backup, siteRestore bool) {
 		if !after.permits[p] {
 			w.failf("the fork lost %v", p)
 		}
-		if at := after.bySubject[p.subject].deadline; at != 0 && at < w.now+directory.DefaultDestroyWait {
+		if at := after.bySubject[p.subject].deadline; at != 0 && at < w.now+entity.DefaultDestroyWait {
 			w.failf("%s has no full waiting period after the fork", p.subject)
 		}
 	}
-	if !reflect.DeepEqual(recordsOf[directory.Policy](from.facts), recordsOf[directory.Policy](after)) {
+	if !reflect.DeepEqual(recordsOf[entity.Policy](from.facts), recordsOf[entity.Policy](after)) {
 		w.failf("the fork changed the policies")
 	}
 }

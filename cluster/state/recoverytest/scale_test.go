@@ -12,7 +12,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/testenv"
 )
 
@@ -45,7 +45,7 @@ func sampleCommands(tb testing.TB) map[reflect.Type][]sample {
 	samples, total := map[reflect.Type][]sample{}, tally{accepted: map[reflect.Type]int{}}
 	total.onAccepted = func(before *state.View, c command.Command) {
 		inner, _ := state.Innermost(c)
-		kind, other := reflect.TypeOf(c), func(t *directory.Tenant) bool { return t.ID != paddedTenant }
+		kind, other := reflect.TypeOf(c), func(t *entity.Tenant) bool { return t.ID != paddedTenant }
 		wrapsException := kind != reflect.TypeOf(inner) && proportionalCommands[reflect.TypeOf(inner).Name()] != ""
 		if len(samples[kind]) < samplesPerCommand && !wrapsException && !slices.ContainsFunc(before.Tenants(), other) {
 			samples[kind] = append(samples[kind], sample{c, before})

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -156,10 +156,10 @@ func (c *scenario) rotateMasterKey(s *site) {
 func (c *scenario) owner(s *site) string { return s.view().Tenant(c.tenant).Users()[0].ID }
 
 // application creates an application and returns a function that sets its status.
-func (c *scenario) application(s *site) func(*site, directory.Status) {
+func (c *scenario) application(s *site) func(*site, entity.Status) {
 	c.do(s, createApplication)
 	id := s.view().Tenant(c.tenant).Applications()[0].ID
-	return func(s *site, status directory.Status) {
+	return func(s *site, status entity.Status) {
 		c.mustSubmit(s, command.SetApplicationStatus{Tenant: c.tenant, Application: id, Status: status})
 	}
 }
@@ -207,7 +207,7 @@ func (c *scenario) partlyRetiredKey() {
 		return command.RotateContext{Version: other}
 	}, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 3)} })
 	c.do(a, createKey)
-	plan, err := c.snapshot(a).Plan(retired.view(), directory.RestoreOptions{At: c.now})
+	plan, err := c.snapshot(a).Plan(retired.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 2 {
 		c.failf("the plan does not list the context and its key as not restorable: %+v", plan)
 	}
@@ -226,12 +226,12 @@ func (c *scenario) keyOfDisabledContext() {
 	c.do(a, createKey)
 	earlier := c.promote(b, false)
 	c.merge(earlier, a)
-	c.mustSubmit(a, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: directory.Disabled})
-	plan, err := c.snapshot(a).Plan(earlier.view(), directory.RestoreOptions{At: c.now})
+	c.mustSubmit(a, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: entity.Disabled})
+	plan, err := c.snapshot(a).Plan(earlier.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 2 {
 		c.failf("the plan does not list the versions that an earlier restore added: %+v", plan)
 	}
-	plan, err = c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	plan, err = c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 0 {
 		c.failf("the plan lists a key that returns disabled as usable: %+v", plan)
 	}
@@ -247,7 +247,7 @@ func (c *scenario) conflictingHandOver() {
 	c.application(a)
 	old := a.view().Tenant(c.tenant).Applications()[0]
 	heir := statetest.NewUser(c.tenant, "heir")
-	heir.User.Roles = []directory.Role{directory.Owner, directory.Operator}
+	heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
 	c.mustSubmit(a, heir)
 	b, certificate := c.promote(a, false), statetest.Fill(32, 1)
 	c.mustSubmit(a, command.ContainPerson{Tenant: c.tenant, User: old.CreatedBy, NotBefore: c.now, Heir: heir.User.ID})
@@ -267,15 +267,15 @@ func (c *scenario) restoredFormerOwner() {
 	a := c.start(5)
 	setStatus := c.application(a)
 	owner, heir := c.owner(a), statetest.NewUser(c.tenant, "heir")
-	heir.User.Roles = []directory.Role{directory.Owner, directory.Operator}
+	heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
 	c.mustSubmit(a, heir)
 	old, b := c.snapshot(a), c.promote(a, false)
 	c.mustSubmit(a, command.ContainPerson{Tenant: c.tenant, User: owner, Left: true, Heir: heir.User.ID})
 	c.mustSubmit(a, command.DeleteUser{Tenant: c.tenant, User: owner})
 	c.restore(a, old, false, false)
 	c.mustSubmit(b, command.ContainPerson{Tenant: c.tenant, User: heir.User.ID, NotBefore: c.now})
-	setStatus(b, directory.Disabled)
-	setStatus(b, directory.Enabled)
+	setStatus(b, entity.Disabled)
+	setStatus(b, entity.Enabled)
 	c.merge(b, a)
 }
 
@@ -356,9 +356,9 @@ func (c *scenario) recreatedSecrets() {
 func (c *scenario) raisedVersionLimit() {
 	for _, ofStore := range []bool{false, true} {
 		a := c.start(5)
-		ref := directory.SecretRef{Tenant: c.tenant, Store: statetest.Cellar, Path: "db"}
+		ref := entity.SecretRef{Tenant: c.tenant, Store: statetest.Cellar, Path: "db"}
 		limit := func(s *site, n uint32) {
-			if change := (directory.RetentionChange{MaxVersions: &n}); ofStore {
+			if change := (entity.RetentionChange{MaxVersions: &n}); ofStore {
 				c.mustSubmit(s, command.ConfigureSecretStore{Tenant: ref.Tenant, Name: ref.Store, Retention: change})
 			} else {
 				c.mustSubmit(s, command.SetSecretMetadata{Secret: ref, Retention: change, By: "user", At: c.now})
@@ -386,9 +386,9 @@ func (c *scenario) evictedSecret() {
 	c.write(a)
 	c.write(b)
 	older := c.snapshot(a)
-	c.mustSubmit(a, command.SetClusterSettings{Settings: directory.ClusterSettings{
+	c.mustSubmit(a, command.SetClusterSettings{Settings: entity.ClusterSettings{
 		Revision: 1, Values: []byte("{}"), Secrets: statetest.Fill(70, 1), ChangedAt: c.now,
-		Quotas: []directory.QuotaLimit{{Resource: directory.QuotaSecretPaths, Scope: directory.PerTenant, Limit: 1}},
+		Quotas: []entity.QuotaLimit{{Resource: entity.QuotaSecretPaths, Scope: entity.PerTenant, Limit: 1}},
 	}})
 	c.remove(a)
 	c.mustSubmit(a, command.ShredSecrets{Tenant: c.tenant, At: statetest.ExpiryTime})
@@ -413,11 +413,11 @@ func (c *scenario) missedByRemoval() {
 	c.merge(a, b)
 }
 
-func (c *scenario) createTransitKey(s *site) *directory.Context {
+func (c *scenario) createTransitKey(s *site) *entity.Context {
 	c.do(s, func(g *gen) command.Command {
 		key := g.newContext()
-		key.Name, key.Format = "pear", directory.FormatTransit
-		key.Transit = &directory.TransitKey{Type: directory.TransitAES256, DeletionAllowed: true}
+		key.Name, key.Format = "pear", entity.FormatTransit
+		key.Transit = &entity.TransitKey{Type: entity.TransitAES256, DeletionAllowed: true}
 		v := g.contextVersion(&key, 1)
 		key.ActiveKey = v.ID
 		return command.CreateTransitKey{Context: key, Versions: []keys.Version{v}}
@@ -493,7 +493,7 @@ func (c *scenario) undeletedTransitKey() {
 	b := c.promote(a, false)
 	c.mustSubmit(a, command.ScheduleDestruction{Tenant: c.tenant, Key: key.ActiveKey, At: c.now, Cancel: true})
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
-	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 2 {
 		c.failf("the plan does not ask to repeat the cancellation: %+v", plan)
 	}
@@ -519,8 +519,8 @@ func (c *scenario) evictedTombstones() {
 	for _, steps := range []int{2, 100} {
 		c.must(c.restoreSteps(b, c.snapshot(a), steps, func() {}))
 	}
-	objects := recordsOf[directory.Secret](factsOf(b.view()))
-	if len(objects) != 4 || slices.ContainsFunc(objects, func(s *directory.Secret) bool { return s.Object.Destroyed() }) {
+	objects := recordsOf[entity.Secret](factsOf(b.view()))
+	if len(objects) != 4 || slices.ContainsFunc(objects, func(s *entity.Secret) bool { return s.Object.Destroyed() }) {
 		c.failf("some of the %d objects are destroyed, want 4 usable ones", len(objects))
 	}
 }
@@ -568,7 +568,7 @@ func (c *scenario) deletedContext() {
 
 func (c *scenario) removedPasskey() {
 	a := c.start(4)
-	c.mustSubmit(a, command.AddPasskey{Tenant: c.tenant, User: c.owner(a), Passkey: directory.Passkey{
+	c.mustSubmit(a, command.AddPasskey{Tenant: c.tenant, User: c.owner(a), Passkey: entity.Passkey{
 		ID: "passkey", Name: "phone", RelyingParty: "example.org", Credential: []byte{1}, PublicKey: []byte{1},
 	}})
 	b := c.promote(a, false)
@@ -580,10 +580,10 @@ func (c *scenario) absorbedRestriction() {
 	a := c.start(5)
 	setStatus := c.application(a)
 	b := c.promote(a, false)
-	setStatus(a, directory.Disabled)
+	setStatus(a, entity.Disabled)
 	third := c.promote(a, false)
-	setStatus(third, directory.Enabled)
-	setStatus(b, directory.Disabled)
+	setStatus(third, entity.Enabled)
+	setStatus(b, entity.Disabled)
 	c.merge(a, b)
 	c.merge(third, a)
 }
@@ -592,8 +592,8 @@ func (c *scenario) forkInRestore() {
 	a := c.start(5)
 	setStatus := c.application(a)
 	b := c.promote(a, false)
-	setStatus(a, directory.Enabled)
-	setStatus(b, directory.Disabled)
+	setStatus(a, entity.Enabled)
+	setStatus(b, entity.Disabled)
 	var standby *site
 	from := c.snapshot(b)
 	c.must(c.restoreSteps(a, from, 100, func() { standby = c.promote(a, false) }))
@@ -625,14 +625,14 @@ func (c *scenario) blockedActiveVersion() {
 	c.mustSubmit(b, command.SetVersionState{Tenant: c.tenant, Key: key.ActiveKey, State: keys.Deactivated, At: c.now})
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: key.Name, Minimum: 2})
-	setStatus := func(s *site, status directory.Status) {
+	setStatus := func(s *site, status entity.Status) {
 		c.mustSubmit(s, command.SetContextStatus{Tenant: c.tenant, Name: key.Name, Status: status})
 	}
-	setStatus(a, directory.Disabled)
-	setStatus(b, directory.Disabled)
+	setStatus(a, entity.Disabled)
+	setStatus(b, entity.Disabled)
 	third := c.promote(b, false)
-	setStatus(third, directory.Enabled)
-	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	setStatus(third, entity.Enabled)
+	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 1 {
 		c.failf("the plan does not ask to raise the minimum version: %+v", plan)
 	}
@@ -655,7 +655,7 @@ func (c *scenario) storeDeletedInRestore() {
 	b := c.promote(a, false)
 	c.do(a, func(g *gen) command.Command {
 		reader := g.newApplication(c.tenant)
-		reader.SecretGrants = []directory.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}
+		reader.SecretGrants = []entity.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}
 		return command.CreateApplication{Application: reader}
 	})
 	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
@@ -673,7 +673,7 @@ func (c *scenario) storeNameTakenInRestore() {
 	c.createStore(a)
 	c.do(a, func(g *gen) command.Command {
 		reader := g.newApplication(c.tenant)
-		reader.SecretGrants = []directory.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}
+		reader.SecretGrants = []entity.SecretGrant{{Store: statetest.Cellar, Path: "*", Read: true}}
 		return command.CreateApplication{Application: reader}
 	})
 	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
@@ -692,7 +692,7 @@ func (c *scenario) contextDeletedInRestore() {
 	b := c.promote(a, false)
 	c.do(a, func(g *gen) command.Command {
 		reader := g.newApplication(c.tenant)
-		reader.Grants = []directory.Grant{{Context: context.Name, Decrypt: true}}
+		reader.Grants = []entity.Grant{{Context: context.Name, Decrypt: true}}
 		return command.CreateApplication{Application: reader}
 	})
 	c.must(c.restoreSteps(b, c.snapshot(a), 100, func() {
@@ -717,7 +717,7 @@ func (c *scenario) blockedInDisabledKey() {
 	c.do(a, func(g *gen) command.Command { return command.RotateKey{Version: g.keyVersion(key, 2)} })
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: context.Name, Object: key.Name, Minimum: 2})
 	c.mustSubmit(b, command.SetKeyDisabled{Tenant: c.tenant, Name: key.Name, Disabled: true})
-	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 1 {
 		c.failf("the plan does not list the version that is usable once the key is enabled: %+v", plan)
 	}
@@ -731,8 +731,8 @@ func (c *scenario) blockedInDisabledContext() {
 	c.merge(b, a)
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(context, 2)} })
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: context.Name, Minimum: 2})
-	c.mustSubmit(b, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: directory.Disabled})
-	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	c.mustSubmit(b, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: entity.Disabled})
+	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 1 {
 		c.failf("the plan does not list the version that decrypts once the context is enabled: %+v", plan)
 	}
@@ -762,7 +762,7 @@ func (c *scenario) rotationInRestore() {
 // restoreSteps restores a backup without checking the rules, and stops after the given number of steps. It calls
 // "meanwhile" between the planning and the first step.
 func (c *scenario) restoreSteps(s *site, b *backup, steps int, meanwhile func()) error {
-	err := b.Restore(s.view, directory.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
+	err := b.Restore(s.view, entity.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
 		batch, ok := proposal.(command.RestoreRecords)
 		if ok {
 			meanwhile()
@@ -786,13 +786,13 @@ func (c *scenario) departedOperators() {
 	for _, rollBack := range []bool{true, false} {
 		a := c.start(5)
 		b, owner, heir := c.promote(a, false), c.owner(a), statetest.NewUser(c.id("tenant"), c.id("user"))
-		heir.User.Roles = []directory.Role{directory.Owner, directory.Operator}
+		heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
 		c.mustSubmit(a, statetest.NewTenant(heir.User.Tenant))
 		c.mustSubmit(a, heir)
 		c.mustSubmit(a, command.SetUserDeparted{Tenant: c.tenant, User: owner, Departed: true, At: c.now})
-		c.mustSubmit(a, command.SetTenantStatus{Tenant: c.tenant, Status: directory.Disabled})
+		c.mustSubmit(a, command.SetTenantStatus{Tenant: c.tenant, Status: entity.Disabled})
 		c.mustSubmit(a, command.SetUserDeparted{Tenant: heir.User.Tenant, User: heir.User.ID, Departed: true, At: c.now})
-		if c.restore(b, c.snapshot(a), rollBack, false); b.view().Tenant(c.tenant).Record().Status != directory.Disabled {
+		if c.restore(b, c.snapshot(a), rollBack, false); b.view().Tenant(c.tenant).Record().Status != entity.Disabled {
 			c.failf("the tenant stays enabled for an operator who has left")
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func (c *scenario) recreatedInBackup() {
@@ -44,7 +44,7 @@ func (c *scenario) longPaths() {
 	a := c.start(5)
 	c.createStore(a)
 	b := c.promote(a, false)
-	stem := strings.Repeat("p", directory.MaxSecretName-len(statetest.Cellar)-2)
+	stem := strings.Repeat("p", entity.MaxSecretName-len(statetest.Cellar)-2)
 	for _, s := range []*site{a, b} {
 		at := c.now
 		for _, path := range []string{stem + "1", stem + "2"} {
@@ -71,7 +71,7 @@ func (c *scenario) staleApproval() {
 	encoded, err := command.Encode(statetest.SecretDestruction(c.tenant, "db", 1))
 	c.must(err)
 	owner := a.view().Tenant(c.tenant).User(c.owner(a))
-	request := &directory.Approval{Tenant: c.tenant, Requester: owner.ID, Revision: owner.Revision, Command: encoded}
+	request := &entity.Approval{Tenant: c.tenant, Requester: owner.ID, Revision: owner.Revision, Command: encoded}
 	c.finalize(a)
 	c.write(a)
 	c.must(a.view().TryApproved(request, c.now).Err("approve"))

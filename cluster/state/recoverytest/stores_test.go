@@ -3,15 +3,15 @@ package recoverytest
 import (
 	"slices"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // checkStores checks that STORE/PATH stays unambiguous, and that no store was merged into one of another KV version.
 func (r *restoration) checkStores(after *facts) {
-	stores, backup := recordsOf[directory.SecretStore](after), recordsOf[directory.SecretStore](r.backup.facts)
+	stores, backup := recordsOf[entity.SecretStore](after), recordsOf[entity.SecretStore](r.backup.facts)
 	for i, s := range stores {
 		for _, other := range stores[:i] {
-			if s.Tenant == other.Tenant && directory.MountsOverlap(s.Name, other.Name) {
+			if s.Tenant == other.Tenant && entity.MountsOverlap(s.Name, other.Name) {
 				r.failf("the stores %s and %s overlap", s.Name, other.Name)
 			}
 		}

@@ -3,12 +3,12 @@ package recoverytest
 import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 func recreateTransitKey(g *gen) command.Command {
-	old := pick(g, "contexts", func(c *directory.Context) bool { return c.Transit != nil && c.FormerName == "" })
+	old := pick(g, "contexts", func(c *entity.Context) bool { return c.Transit != nil && c.FormerName == "" })
 	if !old.Transit.Deleted {
 		g.submit(g.site, command.DeleteTransitKey{Tenant: old.Tenant, Name: old.Name, At: g.now, Wait: day})
 	}
@@ -30,7 +30,7 @@ func trimTransitKey(g *gen) command.Command {
 	return command.DeleteTransitKey{Tenant: c.Tenant, Name: c.Name, At: g.now, Wait: day, Below: c.MinimumVersion}
 }
 
-func sameNameAndVersion(a, b *directory.Context) bool {
+func sameNameAndVersion(a, b *entity.Context) bool {
 	return a.Name == b.Name && a.ActiveKey == b.ActiveKey
 }
 
@@ -42,14 +42,14 @@ func (r *restoration) checkTransitKeys(before, after *facts) {
 		switch {
 		case old != nil && old.CreatedIn() != v.CreatedIn(), then != nil && then.CreatedIn() != v.CreatedIn():
 			r.failf("%s is derived from another name", v.ID)
-		case old != nil && old.Context != v.Context && directory.IsAsideName(v.Context) && encrypts(after, v):
+		case old != nil && old.Context != v.Context && entity.IsAsideName(v.Context) && encrypts(after, v):
 			r.failf("%s still encrypts, but was set aside", v.ID)
 		case old == nil && after.has(keyOf(r.backup.facts.View, then)) && keyOf(r.backup.facts.View, then) != keyOf(after.View, v):
 			r.failf("%s was added to another key", v.ID)
 		}
 	}
-	for _, old := range recordsOf[directory.Context](before) {
-		c := after.bySubject[describe(old).subject].record.(*directory.Context)
+	for _, old := range recordsOf[entity.Context](before) {
+		c := after.bySubject[describe(old).subject].record.(*entity.Context)
 		if c.Transit == nil || !c.Transit.Type.Symmetric() {
 			continue
 		}
@@ -68,13 +68,13 @@ func (c *scenario) eraseKeys(s *site) {
 	}
 }
 
-func (c *scenario) replaceTransitKey(s *site) *directory.Context {
+func (c *scenario) replaceTransitKey(s *site) *entity.Context {
 	c.mustSubmit(s, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
 	return c.createTransitKey(s)
 }
 
 // requireAlone requires that a key has the given name, encrypts, and has no other key's versions.
-func (c *scenario) requireAlone(s *site, name string, key *directory.Context) {
+func (c *scenario) requireAlone(s *site, name string, key *entity.Context) {
 	versions := s.view().Tenant(c.tenant).ContextVersions(name)
 	if len(versions) != 1 || versions[0].ID != key.ActiveKey || !versions[0].Allows(keys.Protect, false) {
 		c.failf("%s has the versions %+v, want only %s", name, versions, key.ActiveKey)
@@ -93,7 +93,7 @@ func (c *scenario) recreatedTransitKey() {
 	c.requireAlone(diverged, third.AsideName(), third)
 	for _, s := range []*site{a, behind} {
 		c.requireAlone(s, "pear", third)
-		for _, old := range []*directory.Context{first, second} {
+		for _, old := range []*entity.Context{first, second} {
 			if v := s.view().Tenant(c.tenant).Version(old.ActiveKey); v.Context != old.AsideName() || v.DestroyAt == 0 {
 				c.failf("%s is not set aside and scheduled", v.ID)
 			}
@@ -106,8 +106,8 @@ func (c *scenario) recreatedTransitKey() {
 	c.merge(farBehind, a)
 	c.requireAlone(farBehind, "pear", third)
 	c.replaceTransitKey(behind)
-	c.mustSubmit(a, command.SetContextStatus{Tenant: c.tenant, Name: "pear", Status: directory.Disabled})
-	if c.merge(behind, a); behind.view().Tenant(c.tenant).Context("pear").Status != directory.Disabled {
+	c.mustSubmit(a, command.SetContextStatus{Tenant: c.tenant, Name: "pear", Status: entity.Disabled})
+	if c.merge(behind, a); behind.view().Tenant(c.tenant).Context("pear").Status != entity.Disabled {
 		c.failf("re-creating the key shed a lost restriction")
 	}
 }
@@ -160,7 +160,7 @@ func (c *scenario) loseNamedKey(version uint32, name string) {
 	}
 	c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
 	c.eraseKeys(b)
-	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 1 {
 		c.failf("the plan does not report the key that has no context: %+v", plan)
 	}
@@ -177,7 +177,7 @@ func (c *scenario) lostDisabling() {
 	a := c.start(5)
 	c.do(a, func(g *gen) command.Command {
 		context, key := g.newContext(), g.newKey(c.tenant, "pear", "pear")
-		context.Name, context.Transit = "pear", &directory.TransitKey{Type: directory.TransitEd25519, DeletionAllowed: true}
+		context.Name, context.Transit = "pear", &entity.TransitKey{Type: entity.TransitEd25519, DeletionAllowed: true}
 		v := g.contextVersion(&context, 1)
 		context.ActiveKey = v.ID
 		return command.CreateTransitKey{Context: context, Versions: []keys.Version{key.Version}, Object: &key.Object, ContextVersion: &v}
@@ -185,7 +185,7 @@ func (c *scenario) lostDisabling() {
 	b := c.promote(a, false)
 	c.mustSubmit(a, command.SetKeyDisabled{Tenant: c.tenant, Name: "pear", Disabled: true})
 	c.replaceTransitKey(b)
-	if c.merge(b, a); b.view().Tenant(c.tenant).Context("pear").Status != directory.Disabled {
+	if c.merge(b, a); b.view().Tenant(c.tenant).Context("pear").Status != entity.Disabled {
 		c.failf("the new key is enabled")
 	}
 }
@@ -213,7 +213,7 @@ func (c *scenario) orphanedImportedKey() {
 	c.do(a, importLegacy)
 	c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
 	c.eraseKeys(b)
-	plan, err := c.snapshot(a).Plan(b.view(), directory.RestoreOptions{At: c.now})
+	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 1 {
 		c.failf("the plan does not report the key that has no context: %+v", plan)
 	}
@@ -228,7 +228,7 @@ func (c *scenario) keyChurnInRestore() {
 	a := c.start(5)
 	b := c.promote(a, false)
 	c.createStore(a)
-	c.must(c.snapshot(a).Restore(b.view, directory.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
+	c.must(c.snapshot(a).Restore(b.view, entity.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
 		c.createTransitKey(b)
 		c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: "pear", At: c.now, Wait: day})
 		c.eraseKeys(b)

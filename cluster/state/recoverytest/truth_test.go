@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -122,11 +122,11 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 			w.removals[name] = append(w.removals[name], event)
 		}
 	case command.SetUserStatus:
-		if c.Status == directory.Disabled {
+		if c.Status == entity.Disabled {
 			disabled = c.User
 		}
 	case command.SetApplicationStatus:
-		if c.Status == directory.Disabled {
+		if c.Status == entity.Disabled {
 			disabled = c.Application
 		}
 	}
@@ -164,7 +164,7 @@ func byIdentity(changes memdb.Changes) (paired memdb.Changes) {
 }
 
 // secretName identifies a secret together with those that a restore has put beside it.
-func secretName(r directory.SecretRef) string {
+func secretName(r entity.SecretRef) string {
 	path, _, _ := strings.Cut(r.Path, ".restored-")
 	path, _, _ = strings.Cut(path, ".deleted-")
 	return r.Tenant + " " + r.Store + "/" + path
@@ -176,7 +176,7 @@ func tombstonesOf(record any) (subjects []string) {
 	switch r := record.(type) {
 	case *keys.Version:
 		return []string{"context of " + r.ID}
-	case *directory.SecretStore:
+	case *entity.SecretStore:
 		for _, id := range r.MergedIDs {
 			subjects = append(subjects, "merged "+id)
 		}
@@ -193,7 +193,7 @@ func (w *world) checkNewNumber(s *site, record any, value string) {
 			return
 		}
 		name = fmt.Sprint(keyOf(s.view(), v), " version ", v.Number)
-	case *directory.SecretVersion:
+	case *entity.SecretVersion:
 		w.values[v.ID()] = append(w.values[v.ID()], value)
 		name = fmt.Sprint(v.SecretRef, s.view().Tenant(v.Tenant).Secret(v.Store, v.Path).CreatedAt, " version ", v.Number)
 	default:

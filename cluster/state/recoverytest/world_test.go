@@ -13,7 +13,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -256,7 +256,7 @@ func (w *world) try(s *site, generate generator) bool {
 	txn := s.db.Txn(false)
 	g := &gen{world: w, site: s, txn: txn}
 	c := generate(g)
-	if command.KindVersion(reflect.TypeOf(c)) > pick[directory.Cluster](g, "cluster").ProtocolVersion() {
+	if command.KindVersion(reflect.TypeOf(c)) > pick[entity.Cluster](g, "cluster").ProtocolVersion() {
 		return false
 	}
 	before := s.view()
@@ -269,7 +269,7 @@ func (w *world) try(s *site, generate generator) bool {
 // unattributed counts the credentials whose issuer is unknown.
 func unattributed(v *state.View) (n int) {
 	for _, t := range v.Tenants() {
-		for _, g := range credential.ForUser(credential.In(v), &directory.User{ID: "nobody", Tenant: t.ID}, credential.Options{}).Report(0) {
+		for _, g := range credential.ForUser(credential.In(v), &entity.User{ID: "nobody", Tenant: t.ID}, credential.Options{}).Report(0) {
 			if g.Verdict == credential.Unattributed {
 				n += len(g.Labels)
 			}
@@ -290,7 +290,7 @@ func (w *world) backUp(s *site) { w.keep(s, w.snapshot(s)) }
 func (w *world) keep(s *site, b *backup) {
 	w.logf(s, "BACKUP %s", b.name)
 	if !s.since5() && w.IntN(4) > 0 { // the run is missing if it was evicted or the node failed
-		w.mustSubmit(s, command.RecordBackup{Run: directory.BackupRun{
+		w.mustSubmit(s, command.RecordBackup{Run: entity.BackupRun{
 			ID: w.id("run"), Backup: b.name, Target: "local", At: w.now, Index: b.Index, Digest: b.Digest,
 		}})
 	}

@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // NewCheckpoint returns a deterministic checkpoint of node-1's audit log, covering the given number of records.
@@ -45,7 +45,7 @@ func SignedCheckpoint(origin string, key byte, size int64, root [32]byte) comman
 	if err != nil {
 		panic(err)
 	}
-	c, _ := signedCheckpoints.LoadOrStore(name, command.RecordCheckpoint{Log: directory.AuditLog{
+	c, _ := signedCheckpoints.LoadOrStore(name, command.RecordCheckpoint{Log: entity.AuditLog{
 		Node: "node-1", Origin: origin, Keys: signer.Keys(), Witness: cosigner.Key(), Size: size, Root: root, Checkpoint: text, At: 1,
 	}})
 	return c.(command.RecordCheckpoint)

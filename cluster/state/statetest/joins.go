@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func JoinCodeID(n int) string { return fmt.Sprintf("joincode_%016d", n) }
@@ -16,41 +16,41 @@ func JoinNodeID(n int) string { return fmt.Sprintf("node_%016d", n) }
 func JoinHash(n int) [32]byte { return sha256.Sum256(fmt.Appendf(nil, "join %d", n)) }
 
 func NewJoinInvitation(n int, from, to int64) command.CreateJoinInvitation {
-	return command.CreateJoinInvitation{Invitation: directory.JoinInvitation{
+	return command.CreateJoinInvitation{Invitation: entity.JoinInvitation{
 		ID: JoinCodeID(n), Hash: JoinHash(n), CreatedBy: UserID("ten-b", 1), CreatedAt: from, ExpiresAt: to,
 	}}
 }
 
 // NewJoin returns the join request of node n, using the nth invitation.
 func NewJoin(n int, from, to int64) command.RequestJoin {
-	return command.RequestJoin{Join: directory.Join{
+	return command.RequestJoin{Join: entity.Join{
 		ID: JoinID(n), Invitation: JoinCodeID(n), Hash: JoinHash(n), Node: JoinNodeID(n), Name: fmt.Sprintf("host-%d", n),
-		Address: fmt.Sprintf("192.0.2.%d:8444", n), API: fmt.Sprintf("192.0.2.%d:8443", n), Method: directory.JoinWrap,
+		Address: fmt.Sprintf("192.0.2.%d:8444", n), API: fmt.Sprintf("192.0.2.%d:8443", n), Method: entity.JoinWrap,
 		NodeKey: Fill(91, byte(n)), JoinKey: Fill(550, byte(n)), OAEP: "SHA-256", CommandVersion: 1, Program: "1.0.0", // #nosec G115 -- test values fit in a byte
-		State: directory.JoinWaiting, CreatedAt: from, ExpiresAt: to,
+		State: entity.JoinWaiting, CreatedAt: from, ExpiresAt: to,
 	}}
 }
 
-func JoinCheckValues() directory.KeyCheckValues {
-	return directory.KeyCheckValues{Master: Fill(8, 1), WrapPrivate: Fill(8, 2), WrapSecret: Fill(8, 3)}
+func JoinCheckValues() entity.KeyCheckValues {
+	return entity.KeyCheckValues{Master: Fill(8, 1), WrapPrivate: Fill(8, 2), WrapSecret: Fill(8, 3)}
 }
 
-func NewKeyTransfer() *directory.KeyTransfer {
-	return &directory.KeyTransfer{Master: Fill(512, 1), WrapPrivate: Fill(512, 2), WrapSecret: Fill(512, 3), Check: JoinCheckValues()}
+func NewKeyTransfer() *entity.KeyTransfer {
+	return &entity.KeyTransfer{Master: Fill(512, 1), WrapPrivate: Fill(512, 2), WrapSecret: Fill(512, 3), Check: JoinCheckValues()}
 }
 
 // JoinDecision returns a valid decision on a join request.
-func JoinDecision(j *directory.Join, approve bool, at int64) command.DecideJoin {
+func JoinDecision(j *entity.Join, approve bool, at int64) command.DecideJoin {
 	c := command.DecideJoin{ID: j.ID, Approve: approve, Fingerprint: j.Fingerprint(), By: UserID("ten-b", 1), At: at}
-	if approve && j.Method == directory.JoinWrap {
+	if approve && j.Method == entity.JoinWrap {
 		c.Transfer = NewKeyTransfer()
 	}
 	return c
 }
 
 func NewMember(id string) command.AddMember {
-	return command.AddMember{Member: directory.Member{
-		ID: id, Name: "name-of-" + id, Address: id + ".example.com:8444", Key: [32]byte(Fill(32, 9)), Status: directory.MemberActive,
+	return command.AddMember{Member: entity.Member{
+		ID: id, Name: "name-of-" + id, Address: id + ".example.com:8444", Key: [32]byte(Fill(32, 9)), Status: entity.MemberActive,
 		JoinedAt: 5, CommandVersion: 1, Program: "1.0",
 	}}
 }
@@ -68,19 +68,19 @@ func MembershipCommands() []command.Command {
 
 // NewCustodians returns a command that records a key ceremony. replaces is the ID of the previous ceremony.
 func NewCustodians(id, replaces string) command.SetCustodians {
-	return command.SetCustodians{Replaces: replaces, Custodians: directory.Custodians{
+	return command.SetCustodians{Replaces: replaces, Custodians: entity.Custodians{
 		ID: id, MadeAt: 5, Needed: 2, Shares: 3, PublicKey: Fill(550, 1), PrivateKey: Fill(2400, 2),
 		Commitments: [][]byte{Fill(32, 3), Fill(32, 4)},
-		Keys: []directory.CustodianKeys{{Generation: 1, Transfer: directory.KeyTransfer{
+		Keys: []entity.CustodianKeys{{Generation: 1, Transfer: entity.KeyTransfer{
 			Master: Fill(512, 5), WrapPrivate: Fill(512, 6), WrapSecret: Fill(512, 7),
-			Check: directory.KeyCheckValues{Master: Fill(8, 8), WrapPrivate: Fill(8, 9), WrapSecret: Fill(8, 10)},
+			Check: entity.KeyCheckValues{Master: Fill(8, 8), WrapPrivate: Fill(8, 9), WrapSecret: Fill(8, 10)},
 		}}},
 	}}
 }
 
 // NewAuditHold returns an open-ended legal hold set by user 1.
 func NewAuditHold(tenant, name string) command.SetAuditHold {
-	return command.SetAuditHold{Hold: directory.AuditHold{
+	return command.SetAuditHold{Hold: entity.AuditHold{
 		ID: "hold-" + tenant + "-" + name, Tenant: tenant, Name: name, Reason: "a court asked", From: 10, By: UserID(tenant, 1), At: 20,
 	}}
 }

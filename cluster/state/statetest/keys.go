@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -20,9 +20,9 @@ func NewVersion(tenant, context string, number uint32, id string) keys.Version {
 
 func NewContext(tenant, name, key string) command.CreateContext {
 	return command.CreateContext{
-		Context: directory.Context{
-			Tenant: tenant, Name: name, Algorithm: algs.AES256GCM, Format: 4, Derivation: directory.Salted,
-			Status: directory.Enabled, ActiveKey: key, Versions: 1, CreatedAt: 1000,
+		Context: entity.Context{
+			Tenant: tenant, Name: name, Algorithm: algs.AES256GCM, Format: 4, Derivation: entity.Salted,
+			Status: entity.Enabled, ActiveKey: key, Versions: 1, CreatedAt: 1000,
 		},
 		Version: NewVersion(tenant, name, 1, key),
 	}

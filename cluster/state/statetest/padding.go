@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -40,7 +40,7 @@ func (p Padding) Insert(tb testing.TB, txn *memdb.Txn) {
 
 func (p Padding) addKeys(name string, add func(table string, record any)) {
 	c, k := NewContext(p.Tenant, name, KeyID(name, 1)), NewKey(p.Tenant, name, name+"-key", KeyID(name, 2))
-	c.Context.Transit = &directory.TransitKey{Type: directory.TransitAES256, CreatedBy: p.Application}
+	c.Context.Transit = &entity.TransitKey{Type: entity.TransitAES256, CreatedBy: p.Application}
 	add("contexts", &c.Context)
 	add("versions", &c.Version)
 	add("objects", &k.Object)
@@ -49,27 +49,27 @@ func (p Padding) addKeys(name string, add func(table string, record any)) {
 
 	s, o := NewSecret(p.Tenant, name, 1).Version, NewKMIPObject(p.Tenant, name, name).Objects[0]
 	s.Store, o.Version.Store, o.Version.KMIP = p.Store, p.KMIPStore, true
-	add("secrets", &directory.Secret{SecretRef: s.SecretRef, Versions: 1})
+	add("secrets", &entity.Secret{SecretRef: s.SecretRef, Versions: 1})
 	add("secretversions", &s)
-	add("secrets", &directory.Secret{SecretRef: o.Version.SecretRef, Versions: 1, Object: &o.Object})
+	add("secrets", &entity.Secret{SecretRef: o.Version.SecretRef, Versions: 1, Object: &o.Object})
 	add("secretversions", &o.Version)
 }
 
 func (p Padding) addCredentials(name string, add func(table string, record any)) {
-	const future = directory.NoExpiry - 1
+	const future = entity.NoExpiry - 1
 	hash := sha256.Sum256([]byte(name))
-	token := NewLoginToken(p.Tenant, name, directory.TokenCertificate, "kid").Token
+	token := NewLoginToken(p.Tenant, name, entity.TokenCertificate, "kid").Token
 	token.Application, token.ExpiresAt, token.NotAfter = name, future, future
 	add("applications", new(NewApplication(p.Tenant, name, name).Application))
 	add("tokens", &token)
-	add("refresh", &directory.RefreshFamily{ID: name, Tenant: p.Tenant, Application: name, ExpiresAt: future})
-	add("revoked", &directory.RevokedToken{Token: hash, Tenant: p.Tenant, Application: name, ExpiresAt: future})
+	add("refresh", &entity.RefreshFamily{ID: name, Tenant: p.Tenant, Application: name, ExpiresAt: future})
+	add("revoked", &entity.RevokedToken{Token: hash, Tenant: p.Tenant, Application: name, ExpiresAt: future})
 	if p.Issuer != "" {
-		add("bindings", &directory.WorkloadBinding{ID: name, Tenant: p.Tenant, Application: name, Issuer: p.Issuer, Subject: name})
+		add("bindings", &entity.WorkloadBinding{ID: name, Tenant: p.Tenant, Application: name, Issuer: p.Issuer, Subject: name})
 	}
-	add("users", &directory.User{
-		ID: name, Tenant: p.Tenant, Name: name, Roles: []directory.Role{directory.Developer}, Status: directory.Enabled,
+	add("users", &entity.User{
+		ID: name, Tenant: p.Tenant, Name: name, Roles: []entity.Role{entity.Developer}, Status: entity.Enabled,
 		CreatedAt: future,
 	})
-	add("sessions", &directory.Session{Hash: hash, User: name, Tenant: p.Tenant, ExpiresAt: future})
+	add("sessions", &entity.Session{Hash: hash, User: name, Tenant: p.Tenant, ExpiresAt: future})
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -46,7 +46,7 @@ const (
 // identity provider.
 func UserID(tenant string, n int) string { return fmt.Sprintf("usr-%s-%d", tenant, n) }
 
-func User(tenant string, n int, roles ...directory.Role) command.CreateUser {
+func User(tenant string, n int, roles ...entity.Role) command.CreateUser {
 	c := NewUser(tenant, UserID(tenant, n))
 	c.User.Roles = roles
 	return c
@@ -71,7 +71,7 @@ func FullTenant(tenant string, n byte) []command.Command {
 	app.Application.Certificate = Fill(32, n)
 	legacy := NewLegacy(tenant, Orchard, "key_orchard_a1b2c3d4", uint32(n))
 	legacy.Masters, legacy.Import = []keys.LegacyMaster{NewMaster(tenant, uint32(n))}, ImportHSM
-	viewer := User(tenant, 5, directory.Viewer)
+	viewer := User(tenant, 5, entity.Viewer)
 	viewer.User.Issuer, viewer.User.Subject = IssuerOne, SubjectOne
 	second := NewSession(tenant, UserID(tenant, 2), 0, 10, ExpiryTime)
 	second.Session.Hash = CodeHash(n, 5)
@@ -83,8 +83,8 @@ func FullTenant(tenant string, n byte) []command.Command {
 	return []command.Command{
 		NewTenant(tenant), NewContext(tenant, Orchard, OrchardKey(n, 1)),
 		command.RotateContext{Version: NewVersion(tenant, Orchard, 2, OrchardKey(n, 2))},
-		User(tenant, 1, directory.Owner), User(tenant, 2, directory.Owner), User(tenant, 3, directory.Admin),
-		User(tenant, 4, directory.Admin), viewer,
+		User(tenant, 1, entity.Owner), User(tenant, 2, entity.Owner), User(tenant, 3, entity.Admin),
+		User(tenant, 4, entity.Admin), viewer,
 		session, second, app, refresh,
 		NewKey(tenant, Orchard, Press, OrchardKey(n, 3)),
 		HSMImport(tenant, ImportHSM, 1, ExpiryTime), legacy, NewImport(tenant, ImportOne, 1, ExpiryTime),
@@ -94,14 +94,14 @@ func FullTenant(tenant string, n byte) []command.Command {
 		NewPolicy(tenant, StrongRule),
 		NewSecretStore(tenant, "store-"+tenant), NewSecret(tenant, "old", 1), SecretDestruction(tenant, "old", 1),
 		command.MergeUsage{Usage: []keys.Usage{{Key: OrchardKey(n, 1), Tenant: tenant, Protected: 7, LastProtect: 30}}},
-		command.ChangeSettings{Tenant: tenant, Settings: directory.Settings{
-			Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 2}}, Revision: 1,
+		command.ChangeSettings{Tenant: tenant, Settings: entity.Settings{
+			Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 2}}, Revision: 1,
 		}},
-		NewRequest(tenant, ApprovalOne, UserID(tenant, 1), 2, directory.ActionDestroyKey, Destruction(tenant, OrchardKey(n, 1))),
+		NewRequest(tenant, ApprovalOne, UserID(tenant, 1), 2, entity.ActionDestroyKey, Destruction(tenant, OrchardKey(n, 1))),
 		NewAuditHold(tenant, HoldOne),
 		NewIssuer(tenant),
 		NewBinding(tenant, "one", "ns:shop:*"),
-		NewLoginToken(tenant, "one", directory.TokenCertificate, app.Application.KeyID),
+		NewLoginToken(tenant, "one", entity.TokenCertificate, app.Application.KeyID),
 	}
 }
 
@@ -109,10 +109,10 @@ func FullTenant(tenant string, n byte) []command.Command {
 // and records for the remaining tables.
 func World() []command.Command {
 	return slices.Concat([]command.Command{NewCluster()}, FullTenant("ten-a", 1), FullTenant("ten-b", 2), MembershipCommands(), []command.Command{
-		command.RevokeAccess{At: 5, Token: directory.RevokedToken{
+		command.RevokeAccess{At: 5, Token: entity.RevokedToken{
 			Token: [32]byte{1}, Tenant: "ten-a", Application: AppID("ten-a"), ExpiresAt: ExpiryTime,
 		}},
-		command.RecordBackup{Run: directory.BackupRun{ID: "run-1", Backup: "backup-1", Target: "local", Node: "node-1", At: 5}},
+		command.RecordBackup{Run: entity.BackupRun{ID: "run-1", Backup: "backup-1", Target: "local", Node: "node-1", At: 5}},
 		command.Once{ID: [16]byte{1}, Command: Encoded(command.LeaseUsage{Key: OrchardKey(1, 2)})}, // adds only a stored outcome
 	})
 }

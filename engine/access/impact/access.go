@@ -5,34 +5,34 @@ import (
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // accessOperations are the operations on applications, users and tenants.
 var accessOperations = []Operation{
-	{Action: rbac.DisableApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Action: rbac.DisableApplication, plan: onApplication(func(f *Facts, a *entity.Application) []Effect {
 		return append([]Effect{
 			effect("Every node immediately denies all requests from the application until it is enabled again. It "+
 				"has access to %s.",
 				countAndList(f.contextsOf(a), "context", "contexts")),
 		}, slices.Concat(f.messageKeyEffects(f.contextsOf(a)...), f.secretGrantEffects(a))...)
 	})},
-	{Action: rbac.DeleteApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Action: rbac.DeleteApplication, plan: onApplication(func(f *Facts, a *entity.Application) []Effect {
 		return slices.Concat([]Effect{
 			effect("The application's tokens and grants are revoked immediately on every node. It has access to "+
 				"%s. Data that it encrypted is not affected.",
 				countAndList(f.contextsOf(a), "context", "contexts")),
-		}, f.messageKeyEffects(f.contextsOf(a)...), f.lastDecrypterEffects(a, &directory.Application{}), f.secretGrantEffects(a))
+		}, f.messageKeyEffects(f.contextsOf(a)...), f.lastDecrypterEffects(a, &entity.Application{}), f.secretGrantEffects(a))
 	})},
 	{Name: "application.revoke-grant", Action: rbac.ChangeApplication, plan: planRevokeGrant},
-	{Action: rbac.RotateTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Action: rbac.RotateTokens, plan: onApplication(func(f *Facts, a *entity.Application) []Effect {
 		return slices.Concat([]Effect{effect("The application's current tokens are revoked immediately on every node. It " +
 			"needs the new tokens to keep working.")}, f.refreshTokenEffects(a),
 			clientKeyEffects(a, ", unless you choose to keep client keys"),
 			f.opaqueTokenEffects(a, ", unless you choose to keep client keys"), f.certificateOnlyEffects(a))
 	})},
-	{Action: rbac.RevokeTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Action: rbac.RevokeTokens, plan: onApplication(func(f *Facts, a *entity.Application) []Effect {
 		return slices.Concat([]Effect{effect("The application's tokens are revoked immediately on every node. Its " +
 			"requests are denied until it gets new tokens.")},
 			f.bindingEffects(a), f.messageKeyEffects(f.contextsOf(a)...), f.refreshTokenEffects(a), clientKeyEffects(a, ""),
@@ -44,22 +44,22 @@ var accessOperations = []Operation{
 	{Action: rbac.DeleteIssuer, plan: planDeleteIssuer},
 	{Action: rbac.DeleteBinding, plan: planDeleteBinding},
 
-	{Action: rbac.DisableUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+	{Action: rbac.DisableUser, plan: onUser(func(f *Facts, u *entity.User) []Effect {
 		return append([]Effect{f.sessionEffect(u), effect("The user cannot log in until the account is enabled again."),
 			f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
 	})},
-	{Action: rbac.DeleteUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+	{Action: rbac.DeleteUser, plan: onUser(func(f *Facts, u *entity.User) []Effect {
 		return append([]Effect{f.sessionEffect(u), effect("The account is deleted. The user needs a new invitation to " +
 			"regain access."), f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
 	})},
-	{Action: rbac.EndUserSessions, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+	{Action: rbac.EndUserSessions, plan: onUser(func(f *Facts, u *entity.User) []Effect {
 		return []Effect{f.sessionEffect(u), effect("The user's pending invitations, approvals and approval " +
 			"requests are also revoked. The user can log in again.")}
 	})},
-	{Action: rbac.ResetPassword, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+	{Action: rbac.ResetPassword, plan: onUser(func(f *Facts, u *entity.User) []Effect {
 		return []Effect{f.sessionEffect(u), effect("The user's current password stops working.")}
 	})},
-	{Action: rbac.RemovePasskeys, plan: onUser(func(_ *Facts, u *directory.User) []Effect {
+	{Action: rbac.RemovePasskeys, plan: onUser(func(_ *Facts, u *entity.User) []Effect {
 		return []Effect{effect("The user can no longer log in with %s, and passkey sessions are revoked. The user "+
 			"can log in another way and add a new passkey.",
 			plural(len(u.Passkeys), "passkey", "passkeys"))}
@@ -76,7 +76,7 @@ var accessOperations = []Operation{
 				"tenant is enabled again. Nothing is deleted."), tenantContentsEffect(t, t.Versions()),
 		}, storedEffects(t, "This includes access to %s.")...)
 	})},
-	{Action: rbac.DeleteTenant, approvalRule: directory.ActionDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
+	{Action: rbac.DeleteTenant, approvalRule: entity.ActionDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
 		versions, committed, protected := t.Versions(), t.ProtectedCounts(), uint64(0)
 		for _, v := range versions {
 			protected += committed[v.ID] + f.Unflushed(v.ID).Protected
@@ -96,7 +96,7 @@ var accessOperations = []Operation{
 	})},
 }
 
-func onApplication(effects func(*Facts, *directory.Application) []Effect) func(*Facts, string) (*Plan, error) {
+func onApplication(effects func(*Facts, *entity.Application) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		a := f.Tenant.Application(id)
 		if a == nil {
@@ -108,7 +108,7 @@ func onApplication(effects func(*Facts, *directory.Application) []Effect) func(*
 
 // refreshTokenEffects reports how many refresh tokens would be revoked. The count is left out of the digest that the
 // user confirms, because the count changes as the application runs and would invalidate the confirmation.
-func (f *Facts) refreshTokenEffects(a *directory.Application) []Effect {
+func (f *Facts) refreshTokenEffects(a *entity.Application) []Effect {
 	open := 0
 	for _, r := range f.Tenant.RefreshFamilies(a.ID) {
 		if r.ExpiresAt > f.Now.UnixMilli() {
@@ -120,7 +120,7 @@ func (f *Facts) refreshTokenEffects(a *directory.Application) []Effect {
 
 // clientKeyEffects describes the removal of all of an application's client keys. The condition, if any, starts with a
 // comma.
-func clientKeyEffects(a *directory.Application, condition string) []Effect {
+func clientKeyEffects(a *entity.Application, condition string) []Effect {
 	if len(a.ClientKeys) == 0 {
 		return nil
 	}
@@ -143,7 +143,7 @@ func planRemoveClientKey(f *Facts, target string) (*Plan, error) {
 		f.messageKeyEffects(f.contextsOf(a)...)...)...), nil
 }
 
-func onUser(effects func(*Facts, *directory.User) []Effect) func(*Facts, string) (*Plan, error) {
+func onUser(effects func(*Facts, *entity.User) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		u := f.Tenant.User(id)
 		if u == nil {
@@ -153,7 +153,7 @@ func onUser(effects func(*Facts, *directory.User) []Effect) func(*Facts, string)
 	}
 }
 
-func (f *Facts) sessionEffect(u *directory.User) Effect {
+func (f *Facts) sessionEffect(u *entity.User) Effect {
 	open := 0
 	for _, s := range f.Tenant.Sessions(u.ID) {
 		if s.ExpiresAt > f.Now.UnixMilli() {
@@ -167,7 +167,7 @@ func (f *Facts) sessionEffect(u *directory.User) Effect {
 	return volatileEffect("sessions", "The user is logged out on every node: %s.", plural(open, "session is revoked", "sessions are revoked"))
 }
 
-func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
+func (f *Facts) createdApplicationsEffect(u *entity.User) Effect {
 	var made []string
 	for _, a := range f.Tenant.ApplicationsCreatedBy(u.ID) {
 		made = append(made, a.Name)

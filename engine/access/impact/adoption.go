@@ -7,13 +7,13 @@ import (
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // Adoption is a key pair in a key store that an operator wants to adopt for a tenant.
 type Adoption struct {
-	Tenant        *directory.Tenant
+	Tenant        *entity.Tenant
 	Store         string
 	Key           keys.StoreKey
 	NeedsApproval bool
@@ -67,7 +67,7 @@ func (a *Adoption) plan() *Plan {
 		p.Effects = append(p.Effects, effect("The private key was not generated in this HSM."))
 	}
 	if a.NeedsApproval {
-		p.Approvers = directory.AdoptionApprovers
+		p.Approvers = entity.AdoptionApprovers
 		p.Effects = append(p.Effects,
 			effect("Nothing happens until another administrator of tenant %s approves.", a.Tenant.Name))
 	}

@@ -8,19 +8,19 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // clusterOperations are the operations on nodes, master keys, backups and settings.
 var clusterOperations = []Operation{
-	{Action: rbac.RemoveMember, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
+	{Action: rbac.RemoveMember, plan: onMember(func(f *Facts, m *entity.Member) []Effect {
 		return []Effect{
 			effect("The node stops serving permanently; its host can rejoin only as a new node. The cluster's " +
 				"keys remain in the node's HSM until the HSM is cleared."),
 			f.quorumWithout(m.ID, true),
 		}
 	})},
-	{Action: rbac.SealNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
+	{Action: rbac.SealNode, plan: onMember(func(f *Facts, m *entity.Member) []Effect {
 		return []Effect{
 			effect("The node logs out of its HSM, zeroizes its keys in memory and stops serving until an operator " +
 				"unseals it on its host."), f.quorumWithout(m.ID, false),
@@ -88,17 +88,17 @@ var clusterOperations = []Operation{
 			"are older than audit.keep and not covered by another legal hold.")), nil
 	}},
 	{Action: rbac.RestoreBackup, plan: planRestoreBackup},
-	{Action: rbac.ChangeSettings, approvalRule: directory.ActionChangeSettings, plan: planChangeSettings},
+	{Action: rbac.ChangeSettings, approvalRule: entity.ActionChangeSettings, plan: planChangeSettings},
 }
 
 // onMember returns a function that computes the plan of an operation on a node by calling the effects callback. An
 // empty node ID selects the node that serves the request.
-func onMember(effects func(*Facts, *directory.Member) []Effect) func(*Facts, string) (*Plan, error) {
+func onMember(effects func(*Facts, *entity.Member) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		id = cmp.Or(id, f.Node)
 		m := f.Cluster.Member(id)
 		if m == nil && id == f.Node { // a standalone node has no member record
-			m = &directory.Member{ID: id, Name: "this node"}
+			m = &entity.Member{ID: id, Name: "this node"}
 		}
 		if m == nil {
 			return nil, notFound("node")
@@ -158,12 +158,12 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 
 func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 	runs := f.Cluster.BackupRuns()
-	i := slices.IndexFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && !r.Rehearse && !r.Restore })
+	i := slices.IndexFunc(runs, func(r *entity.BackupRun) bool { return r.Backup == id && !r.Rehearse && !r.Restore })
 	when := "since the backup was created"
 	if i >= 0 {
 		when = fmt.Sprintf("since the backup was created (%s)", f.ago(time.UnixMilli(runs[i].At)))
 	}
-	rehearsed := slices.ContainsFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && r.Rehearse && r.Succeeded() })
+	rehearsed := slices.ContainsFunc(runs, func(r *entity.BackupRun) bool { return r.Backup == id && r.Rehearse && r.Succeeded() })
 	p := newPlan(id,
 		volatileEffect("undone", "Lost records come back. If forced, the restore withdraws the access granted %s, "+
 			"for all tenants. Keys and revocations are kept.", when),
@@ -189,7 +189,7 @@ func (f *Facts) requireSecondOperator(p *Plan) *Plan {
 	return p
 }
 
-func restartEffects(f *Facts, m *directory.Member) []Effect {
+func restartEffects(f *Facts, m *entity.Member) []Effect {
 	return []Effect{
 		effect("The node transfers leadership if it is the leader, finishes its requests and restarts. The " +
 			"node and its console are unavailable for a few seconds."), f.quorumWithout(m.ID, false),

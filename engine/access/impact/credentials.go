@@ -2,11 +2,11 @@ package impact
 
 import (
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // remainingCredentialEffects lists the credentials that a user may still hold after being disabled or deleted.
-func (f *Facts) remainingCredentialEffects(u *directory.User) (effects []Effect) {
+func (f *Facts) remainingCredentialEffects(u *entity.User) (effects []Effect) {
 	response := credential.ForUser(f.Credentials, u, credential.Options{Offboarding: true})
 	for _, g := range response.Report(f.Now.UnixMilli()) {
 		if g.Verdict != credential.Revoked {

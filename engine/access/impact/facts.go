@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -29,7 +29,7 @@ type Facts struct {
 	Callers func(Use) (list []Caller, complete bool)
 	// Nodes returns the status of the cluster's nodes, or nothing if it is unknown. Node is the ID of the node that
 	// serves the request.
-	Nodes func() []directory.NodeStatus
+	Nodes func() []entity.NodeStatus
 	Node  string
 	// NeedsSecondOperator reports whether restoring a backup or retiring a master key requires dual control.
 	NeedsSecondOperator bool
@@ -42,9 +42,9 @@ type Facts struct {
 
 // Tenant is the part of a tenant's state that plans read.
 type Tenant interface {
-	Record() *directory.Tenant
-	Context(name string) *directory.Context
-	ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context]
+	Record() *entity.Tenant
+	Context(name string) *entity.Context
+	ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context]
 	ContextVersions(name string) []*keys.Version
 	Object(name string) *keys.Object
 	ObjectVersions(name string) []*keys.Version
@@ -55,40 +55,40 @@ type Tenant interface {
 	VersionsInContext(name string) iter.Seq[*keys.Version]
 	LegacyMaster(number uint32) *keys.LegacyMaster
 	LegacyCounts() []*keys.LegacyCount
-	Application(id string) *directory.Application
-	ContextGrantees(name string) []*directory.Application
-	StoreGrantees(name string) []*directory.Application
-	ApplicationsCreatedBy(user string) []*directory.Application
+	Application(id string) *entity.Application
+	ContextGrantees(name string) []*entity.Application
+	StoreGrantees(name string) []*entity.Application
+	ApplicationsCreatedBy(user string) []*entity.Application
 	ApplicationCount() int
-	RefreshFamilies(application string) []*directory.RefreshFamily
-	OpaqueToken(application, id string) *directory.OpaqueToken
-	OpaqueTokensIn(application string, s directory.Span) iter.Seq[*directory.OpaqueToken]
-	User(id string) *directory.User
+	RefreshFamilies(application string) []*entity.RefreshFamily
+	OpaqueToken(application, id string) *entity.OpaqueToken
+	OpaqueTokensIn(application string, s entity.Span) iter.Seq[*entity.OpaqueToken]
+	User(id string) *entity.User
 	UserCount() int
-	Sessions(user string) []*directory.Session
-	Approval(id string) *directory.Approval
-	Policy(name string) *directory.Policy
-	SecretStore(name string) *directory.SecretStore
-	SecretStoresIn(s directory.Span) iter.Seq[*directory.SecretStore]
-	Secret(store, path string) *directory.Secret
-	SecretsIn(store string, s directory.Span) iter.Seq[*directory.Secret]
-	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
-	KMIPObject(id string) *directory.Secret
+	Sessions(user string) []*entity.Session
+	Approval(id string) *entity.Approval
+	Policy(name string) *entity.Policy
+	SecretStore(name string) *entity.SecretStore
+	SecretStoresIn(s entity.Span) iter.Seq[*entity.SecretStore]
+	Secret(store, path string) *entity.Secret
+	SecretsIn(store string, s entity.Span) iter.Seq[*entity.Secret]
+	SecretVersionsIn(store string) iter.Seq[*entity.SecretVersion]
+	KMIPObject(id string) *entity.Secret
 	KMIPObjectCount(store string) int
-	SecretVersions(store, path string) []*directory.SecretVersion
-	IssuerNamed(name string) *directory.WorkloadIssuer
-	Binding(id string) *directory.WorkloadBinding
-	ApplicationBindings(application string) []*directory.WorkloadBinding
-	IssuerBindings(issuer string) []*directory.WorkloadBinding
+	SecretVersions(store, path string) []*entity.SecretVersion
+	IssuerNamed(name string) *entity.WorkloadIssuer
+	Binding(id string) *entity.WorkloadBinding
+	ApplicationBindings(application string) []*entity.WorkloadBinding
+	IssuerBindings(issuer string) []*entity.WorkloadBinding
 }
 
 // Cluster is the part of the cluster state that plans read.
 type Cluster interface {
-	Cluster() *directory.Cluster
-	Member(id string) *directory.Member
-	BackupRuns() []*directory.BackupRun
+	Cluster() *entity.Cluster
+	Member(id string) *entity.Member
+	BackupRuns() []*entity.BackupRun
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
-	TryApproved(a *directory.Approval, at int64) command.Outcome
+	TryApproved(a *entity.Approval, at int64) command.Outcome
 }
 
 // usage returns a key version's usage counts from the replicated state, plus the counts that this node has not
@@ -103,7 +103,7 @@ func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
 
 // grantedApplications returns the names of the applications that have a grant for the context, keeping only grants for
 // which the may callback returns true.
-func (f *Facts) grantedApplications(context string, may func(directory.Grant) bool) []string {
+func (f *Facts) grantedApplications(context string, may func(entity.Grant) bool) []string {
 	var list []string
 	for _, a := range f.Tenant.ContextGrantees(context) {
 		if g, ok := a.EffectiveGrant(context); ok && may(g) {
@@ -118,7 +118,7 @@ func countApplications(t Tenant) string {
 	return plural(t.ApplicationCount(), "application", "applications")
 }
 
-func anyGrant(directory.Grant) bool { return true }
+func anyGrant(entity.Grant) bool { return true }
 
 // messageKeyEffects warns that message keys already issued for client-side encryption stay usable after a revocation.
 // It returns nil if none of the contexts allows message keys.

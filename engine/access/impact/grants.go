@@ -4,16 +4,16 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // contextsOf returns the names of the contexts that an application's grants cover.
-func (f *Facts) contextsOf(a *directory.Application) []string {
-	return a.GrantedContexts(f.Tenant.ContextsGrantedTo(a, directory.Span{}))
+func (f *Facts) contextsOf(a *entity.Application) []string {
+	return a.GrantedContexts(f.Tenant.ContextsGrantedTo(a, entity.Span{}))
 }
 
 // secretGrantEffects names the secrets and KMIP stores to which an application loses access.
-func (f *Facts) secretGrantEffects(a *directory.Application) []Effect {
+func (f *Facts) secretGrantEffects(a *entity.Application) []Effect {
 	var paths []string
 	for _, g := range a.SecretGrants {
 		if !f.isKMIPStore(g.Store) {
@@ -28,14 +28,14 @@ func (f *Facts) secretGrantEffects(a *directory.Application) []Effect {
 		countAndList(paths, "secret path", "secret paths")))
 }
 
-func mayDecrypt(a *directory.Application, context string) bool {
+func mayDecrypt(a *entity.Application, context string) bool {
 	g, _ := a.EffectiveGrant(context)
 	return g.Decrypt
 }
 
 // lastDecrypterEffects warns about contexts in which no application could decrypt anymore if application a had only the
 // grants of the "after" argument.
-func (f *Facts) lastDecrypterEffects(a, after *directory.Application) []Effect {
+func (f *Facts) lastDecrypterEffects(a, after *entity.Application) []Effect {
 	other := after // the latest decrypter, whose prefix grant probably covers the next context too
 	contexts := slices.DeleteFunc(f.contextsOf(a), func(c string) bool {
 		if !mayDecrypt(a, c) || mayDecrypt(after, c) || mayDecrypt(other, c) {
@@ -63,10 +63,10 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 	if a == nil {
 		return nil, notFound("application")
 	}
-	after := &directory.Application{
-		Grants:       without(a.Grants, func(g directory.Grant) string { return g.Context }, name),
-		PrefixGrants: without(a.PrefixGrants, directory.PrefixGrant.Pattern, name),
-		SecretGrants: without(a.SecretGrants, directory.SecretGrant.Pattern, name),
+	after := &entity.Application{
+		Grants:       without(a.Grants, func(g entity.Grant) string { return g.Context }, name),
+		PrefixGrants: without(a.PrefixGrants, entity.PrefixGrant.Pattern, name),
+		SecretGrants: without(a.SecretGrants, entity.SecretGrant.Pattern, name),
 	}
 	var effects []Effect
 	switch {
@@ -84,7 +84,7 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 	case len(after.SecretGrants) < len(a.SecretGrants):
 		effects = []Effect{effect("Every node immediately denies the application's requests for these secrets, unless " +
 			"another grant allows them. Secrets that it has already read remain known to it.")}
-		lost := slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g directory.SecretGrant) bool { return g.Pattern() != name })
+		lost := slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g entity.SecretGrant) bool { return g.Pattern() != name })
 		effects = append(effects, f.kmipGrantEffects(a, lost)...)
 	default:
 		return nil, notFound("grant")

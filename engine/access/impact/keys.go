@@ -7,23 +7,23 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // keyOperations are the operations on contexts, keys and policies.
 var keyOperations = []Operation{
-	{Action: rbac.RotateContext, NonDestructive: true, plan: onContext(func(_ *Facts, c *directory.Context, use string) []Effect {
+	{Action: rbac.RotateContext, NonDestructive: true, plan: onContext(func(_ *Facts, c *entity.Context, use string) []Effect {
 		return []Effect{effect("New data is encrypted with a new key version. Older versions can still decrypt "+
 			"existing data. The context is granted to %s.", use)}
 	})},
-	{Action: rbac.DisableContext, plan: onContext(func(f *Facts, c *directory.Context, use string) []Effect {
+	{Action: rbac.DisableContext, plan: onContext(func(f *Facts, c *entity.Context, use string) []Effect {
 		return slices.Concat([]Effect{effect("All requests in the context are denied until it is enabled again. "+
 			"No data is lost. The context is granted to %s.", use)},
 			f.messageKeyEffects(c.Name), f.lastUseEffects(f.Tenant.ContextVersions(c.Name)))
 	})},
 	{Action: rbac.DeleteContext, plan: onContext(deleteContextEffects)},
-	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onContext(func(f *Facts, c *directory.Context, _ string) []Effect {
+	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onContext(func(f *Facts, c *entity.Context, _ string) []Effect {
 		return f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name))
 	})},
 	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
@@ -50,27 +50,27 @@ var keyOperations = []Operation{
 			"verify existing data.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
 	})},
 	{Action: rbac.CompromiseVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
-		exempt := f.grantedApplications(v.Context, func(g directory.Grant) bool { return g.Decrypt && g.Compromised })
+		exempt := f.grantedApplications(v.Context, func(g entity.Grant) bool { return g.Decrypt && g.Compromised })
 		return slices.Concat([]Effect{
 			effect("Only applications that are allowed to use compromised versions can still decrypt or verify "+
 				"data with this version: %s. This cannot be undone.",
 				countAndList(exempt, "application", "applications")),
 		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
 	})},
-	{Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+	{Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		if v.Adopted() { // no data is lost, because the key pair can be adopted again
 			return append([]Effect{f.blockedUntilDestroyed()}, hsmOnlyEffects(v)...)
 		}
 		return append([]Effect{f.blockedUntilDestroyed(), dataLossEffect(f.usage(f.Tenant, v.ID).Protected)}, hsmOnlyEffects(v)...)
 	})},
-	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: planDestroyLegacy},
+	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: planDestroyLegacy},
 	{Action: rbac.AdoptKey, plan: planAdoption},
 	{Action: rbac.DeletePolicy, plan: planDeletePolicy},
 }
 
 // onContext returns a function that computes the plan of an operation on a context by calling the effects callback. The
 // callback's last argument is text that lists the applications with a grant for the context.
-func onContext(effects func(f *Facts, c *directory.Context, use string) []Effect) func(*Facts, string) (*Plan, error) {
+func onContext(effects func(f *Facts, c *entity.Context, use string) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, name string) (*Plan, error) {
 		c := f.Tenant.Context(name)
 		if c == nil {
@@ -228,7 +228,7 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 }
 
 // deleteTransitKeyEffects describes the destruction of all versions of the transit key that has the context's name.
-func deleteTransitKeyEffects(f *Facts, c *directory.Context, use string) []Effect {
+func deleteTransitKeyEffects(f *Facts, c *entity.Context, use string) []Effect {
 	versions := f.Tenant.ContextVersions(c.Name)
 	if c.Transit != nil && !c.Transit.Type.Symmetric() {
 		versions = slices.Concat(versions, f.Tenant.ObjectVersions(c.Name))
@@ -244,7 +244,7 @@ func deleteTransitKeyEffects(f *Facts, c *directory.Context, use string) []Effec
 	}, f.lastUseEffects(versions)...)
 }
 
-func deleteContextEffects(f *Facts, c *directory.Context, use string) []Effect {
+func deleteContextEffects(f *Facts, c *entity.Context, use string) []Effect {
 	kept := 0
 	for v := range f.Tenant.VersionsInContext(c.Name) {
 		if v.State != keys.Destroyed {
@@ -268,7 +268,7 @@ func planDeletePolicy(f *Facts, name string) (*Plan, error) {
 	if len(p.Contexts) > 0 {
 		where = countAndList(slices.Clone(p.Contexts), "context", "contexts")
 	}
-	if p.Status != directory.Enabled {
+	if p.Status != entity.Enabled {
 		return newPlan(p.Name, effect("Applications are not affected, because the policy is already disabled. It is deleted "+
 			"permanently.")), nil
 	}

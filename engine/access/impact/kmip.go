@@ -6,12 +6,12 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var kmipOperations = []Operation{
-	{Action: rbac.DestroyKMIPObject, approvalRule: directory.ActionDestroyKey, plan: planDestroyKMIPObject},
-	{Name: "kmip-object.destroy-all", Action: rbac.DestroyKMIPObject, approvalRule: directory.ActionDestroyKey, plan: planDestroyKMIPObjects},
+	{Action: rbac.DestroyKMIPObject, approvalRule: entity.ActionDestroyKey, plan: planDestroyKMIPObject},
+	{Name: "kmip-object.destroy-all", Action: rbac.DestroyKMIPObject, approvalRule: entity.ActionDestroyKey, plan: planDestroyKMIPObjects},
 }
 
 func (f *Facts) kmipErasureEffect(what string) Effect {
@@ -22,7 +22,7 @@ func (f *Facts) kmipErasureEffect(what string) Effect {
 
 func (f *Facts) kmipReadersEffect(store string) Effect {
 	return effect("Store %s can be read by %s.", store,
-		f.readers(store, func(a *directory.Application) bool { return readsStore(a, store) }))
+		f.readers(store, func(a *entity.Application) bool { return readsStore(a, store) }))
 }
 
 // kmipCallerEffects lists the clients that recently needed the material of the selected objects.
@@ -39,14 +39,14 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 	}
 	live, active, spared := 0, 0, 0
 	createdThrough := command.ImpactOf(f.request).CreatedThrough
-	for record := range f.Tenant.SecretsIn(store, directory.Span{}) {
+	for record := range f.Tenant.SecretsIn(store, entity.Span{}) {
 		switch {
 		case record.Object.Destroyed():
 		case f.request != nil && (record.CreatedAt > createdThrough || live == command.MaxDestroyedObjects):
 			spared++
 		default:
 			live++
-			if record.Object.StateAt(f.Now.UnixMilli()) == directory.ObjectActive {
+			if record.Object.StateAt(f.Now.UnixMilli()) == entity.ObjectActive {
 				active++
 			}
 		}
@@ -82,7 +82,7 @@ func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
 		effect("The object has the type %s, the state %s and %s.", record.Object.Type, state, countAndList(names, "name", "names")),
 		f.kmipReadersEffect(record.Store))
 	p.Effects = append(p.Effects, f.kmipCallerEffects(Use{Target: id}, "this object")...)
-	if state == directory.ObjectActive {
+	if state == entity.ObjectActive {
 		p.Effects = append(p.Effects, effect("No client has revoked the object, so it may still be in use. "+kmipCacheWarning))
 	}
 	return p, nil
@@ -107,8 +107,8 @@ func planEnrollKMIPClient(f *Facts, name string) (*Plan, error) {
 		f.kmipReadersEffect(g.Store)), nil
 }
 
-func readsStore(a *directory.Application, store string) bool {
-	return slices.ContainsFunc(a.SecretGrants, func(g directory.SecretGrant) bool { return g.Store == store && g.Read })
+func readsStore(a *entity.Application, store string) bool {
+	return slices.ContainsFunc(a.SecretGrants, func(g entity.SecretGrant) bool { return g.Store == store && g.Read })
 }
 
 func (f *Facts) isKMIPStore(name string) bool {
@@ -117,12 +117,12 @@ func (f *Facts) isKMIPStore(name string) bool {
 }
 
 // kmipGrantEffects describes what happens to the objects in the KMIP stores among the grants that an application loses.
-func (f *Facts) kmipGrantEffects(a *directory.Application, lost []directory.SecretGrant) (effects []Effect) {
+func (f *Facts) kmipGrantEffects(a *entity.Application, lost []entity.SecretGrant) (effects []Effect) {
 	for _, g := range lost {
 		if !f.isKMIPStore(g.Store) {
 			continue
 		}
-		readers := f.readers(g.Store, func(other *directory.Application) bool { return other.ID != a.ID && readsStore(other, g.Store) })
+		readers := f.readers(g.Store, func(other *entity.Application) bool { return other.ID != a.ID && readsStore(other, g.Store) })
 		effects = append(effects, volatileEffect(g.Store+" "+readers, "It loses access to KMIP store %s, which keeps its %s. "+
 			"The store can then be read by %s. To give a new client access, enroll it in this store.",
 			g.Store, plural(f.Tenant.KMIPObjectCount(g.Store), "object", "objects"), readers))

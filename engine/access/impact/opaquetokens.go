@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // planRevokeOpaqueToken returns the effects of revoking an opaque token. target has the form APPLICATION/TOKEN.
@@ -15,7 +15,7 @@ func planRevokeOpaqueToken(f *Facts, target string) (*Plan, error) {
 		return nil, notFound("token")
 	}
 	what := "the token and its child tokens"
-	if t.Kind == directory.TokenSecretID {
+	if t.Kind == entity.TokenSecretID {
 		what = "the secret ID and all tokens obtained with it"
 	}
 	return newPlan(t.ID, effect("Every node immediately rejects %s. The other credentials of application %s remain "+
@@ -24,9 +24,9 @@ func planRevokeOpaqueToken(f *Facts, target string) (*Plan, error) {
 
 // opaqueTokenEffects names the tokens and secret IDs that an operation revokes. It omits derived tokens, which
 // change too often for a plan.
-func (f *Facts) opaqueTokenEffects(a *directory.Application, unless string) []Effect {
+func (f *Facts) opaqueTokenEffects(a *entity.Application, unless string) []Effect {
 	var names []string
-	for t := range f.Tenant.OpaqueTokensIn(a.ID, directory.Span{}) {
+	for t := range f.Tenant.OpaqueTokensIn(a.ID, entity.Span{}) {
 		if !t.Kind.Derived() && t.ValidAt(f.Now.UnixMilli()) {
 			names = append(names, cmp.Or(t.Name, t.ID))
 		}

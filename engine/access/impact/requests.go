@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Requested identifies the operation that an approval request would perform.
@@ -39,7 +39,7 @@ func planDecision(f *Facts, id string) (*Plan, error) {
 	if a == nil {
 		return nil, notFound("approval request")
 	}
-	if a.State != directory.ApprovalPending || a.ExpiresAt <= f.Now.UnixMilli() {
+	if a.State != entity.ApprovalPending || a.ExpiresAt <= f.Now.UnixMilli() {
 		return newPlan(id, effect("The request is closed or has expired, so it cannot be decided.")), nil
 	}
 	cmd, err := command.Decode(a.Command)

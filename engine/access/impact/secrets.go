@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var secretOperations = []Operation{
@@ -16,7 +16,7 @@ var secretOperations = []Operation{
 		return effect("Every node immediately stops returning %s. You can undelete a version at any time.", versions)
 	})},
 	{
-		Action: rbac.DestroySecret, approvalRule: directory.ActionDestroyKey,
+		Action: rbac.DestroySecret, approvalRule: entity.ActionDestroyKey,
 		plan: onSecret(func(f *Facts, versions string) Effect {
 			return effect("Every node immediately stops returning %s. The values are erased after %s; you can cancel "+
 				"until then. Data that was encrypted with an erased value is unrecoverable.", versions,
@@ -40,7 +40,7 @@ func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, stri
 			return nil, errSecretTarget
 		}
 		name, selector := target[:at], target[at+1:]
-		store, path := directory.SplitSecretName(name, f.Tenant.SecretStore)
+		store, path := entity.SplitSecretName(name, f.Tenant.SecretStore)
 		secret := f.Tenant.Secret(store, path)
 		if f.isKMIPStore(store) {
 			return nil, errKMIPStore
@@ -61,7 +61,7 @@ func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, stri
 		if selector == "all" {
 			p.Effects = append(p.Effects, effect("Applications no longer see the secret or its labels."))
 		}
-		readers := f.readers(store, func(a *directory.Application) bool {
+		readers := f.readers(store, func(a *entity.Application) bool {
 			return rbac.ApplicationMaySecret(&rbac.Subject{Kind: rbac.KindApplication}, a, rbac.ReadSecret, store, path)
 		})
 		p.Effects = append(p.Effects, effect("The secret can be read by %s.", readers))
@@ -73,7 +73,7 @@ func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, stri
 }
 
 // selectVersions returns the numbers of the stored versions that the VERSIONS part of a target selects.
-func selectVersions(stored []*directory.SecretVersion, selector string, latest uint32) ([]uint32, error) {
+func selectVersions(stored []*entity.SecretVersion, selector string, latest uint32) ([]uint32, error) {
 	wanted := map[uint32]bool{latest: selector == "latest"}
 	if selector != "all" && selector != "latest" {
 		for text := range strings.SplitSeq(selector, ",") {
@@ -104,13 +104,13 @@ func listVersions(numbers []uint32) string {
 
 // readers returns text that lists the applications that can read from a store. It names separately those that have a
 // grant but cannot use it. The KMIP port accepts no credential other than a certificate.
-func (f *Facts) readers(store string, granted func(*directory.Application) bool) string {
+func (f *Facts) readers(store string, granted func(*entity.Application) bool) string {
 	var names, others []string
 	needsCertificate := f.isKMIPStore(store)
 	for _, a := range f.Tenant.StoreGrantees(store) {
 		switch {
 		case !granted(a):
-		case a.Status != directory.Enabled:
+		case a.Status != entity.Enabled:
 			others = append(others, a.Name+": disabled")
 		case needsCertificate && len(a.Certificate) == 0:
 			others = append(others, a.Name+": no certificate")
@@ -153,7 +153,7 @@ func planDeleteSecretStore(f *Facts, name string) (*Plan, error) {
 // are none.
 func storedEffects(t Tenant, format string) []Effect {
 	secrets, objects := 0, 0
-	for store := range t.SecretStoresIn(directory.Span{}) {
+	for store := range t.SecretStoresIn(entity.Span{}) {
 		if store.KMIP {
 			objects += t.KMIPObjectCount(store.Name)
 			continue

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Operation is an operation that needs confirmation, with the function that computes its effects.
@@ -23,7 +23,7 @@ type Operation struct {
 	// NonDestructive marks an operation whose effects are shown without a warning.
 	NonDestructive bool
 	// approvalRule is the tenant setting that can require approval for the operation, if any.
-	approvalRule directory.ApprovalAction
+	approvalRule entity.ApprovalAction
 	// plan computes the operation's effects on a target. It is nil if the effects depend on request options other than
 	// the target. The operation's own API endpoint then returns the plan.
 	plan func(f *Facts, target string) (*Plan, error)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // planDeleteIssuer returns the effects of removing the trusted issuer with the given name.
@@ -34,7 +34,7 @@ func planDeleteBinding(f *Facts, target string) (*Plan, error) {
 }
 
 // bindingEffects warns that revoking an application's tokens also deletes its workload bindings.
-func (f *Facts) bindingEffects(a *directory.Application) []Effect {
+func (f *Facts) bindingEffects(a *entity.Application) []Effect {
 	var subjects []string
 	for _, b := range f.Tenant.ApplicationBindings(a.ID) {
 		subjects = append(subjects, b.Subject)
@@ -47,7 +47,7 @@ func (f *Facts) bindingEffects(a *directory.Application) []Effect {
 }
 
 // certificateOnlyEffects describes what an application loses if a rotation leaves it with only a certificate.
-func (f *Facts) certificateOnlyEffects(a *directory.Application) []Effect {
+func (f *Facts) certificateOnlyEffects(a *entity.Application) []Effect {
 	bindings := len(f.Tenant.ApplicationBindings(a.ID))
 	if a.CertificateOnly() || bindings+len(a.ClientKeys) == 0 || !f.Cluster.Cluster().Since5() {
 		return nil

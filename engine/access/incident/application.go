@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Application returns the incident response plan for a stolen application token. If disable is set, the plan also
 // disables the application.
-func Application(state credential.State, tenant Tenant, a *directory.Application, disable bool, now int64) *Plan {
+func Application(state credential.State, tenant Tenant, a *entity.Application, disable bool, now int64) *Plan {
 	p := &Plan{Incident: "application", ID: a.ID, Name: a.Name}
 	p.addCredentials(credential.ForApplication(state, a).Report(now), tenant)
 	rotate, enable := "cryptoserve app rotate "+a.ID, "cryptoserve app enable "+a.ID
@@ -34,7 +34,7 @@ func Application(state credential.State, tenant Tenant, a *directory.Application
 			"new certificate", replace)...)
 	}
 	var messageKeyContexts, read []string
-	for _, name := range a.GrantedContexts(tenant.ContextsGrantedTo(a, directory.Span{})) {
+	for _, name := range a.GrantedContexts(tenant.ContextsGrantedTo(a, entity.Span{})) {
 		if c := tenant.Context(name); c != nil && c.ClientKeySeconds > 0 {
 			messageKeyContexts = append(messageKeyContexts, name)
 		}
@@ -51,8 +51,8 @@ func Application(state credential.State, tenant Tenant, a *directory.Application
 }
 
 // patternGrantItems lists what an attacker could have read or changed through prefix grants and secret grants.
-func patternGrantItems(tenant Tenant, a *directory.Application) []Item {
-	prefix := (*directory.PrefixGrant).Pattern
+func patternGrantItems(tenant Tenant, a *entity.Application) []Item {
+	prefix := (*entity.PrefixGrant).Pattern
 	var read, written, kmipRead, kmipWritten []string
 	for _, g := range a.SecretGrants {
 		name, reads, writes := g.Pattern(), &read, &written
@@ -68,7 +68,7 @@ func patternGrantItems(tenant Tenant, a *directory.Application) []Item {
 	}
 	return slices.Concat(
 		listItem("search the audit log for keys created, rotated, configured or deleted under these prefixes",
-			namesWhere(pointers(a.PrefixGrants), func(g *directory.PrefixGrant) bool { return g.Manage }, prefix), ""),
+			namesWhere(pointers(a.PrefixGrants), func(g *entity.PrefixGrant) bool { return g.Manage }, prefix), ""),
 		listItem("search the audit log for secrets read at these paths, and replace them", read, ""),
 		listItem("search the audit log for secrets written or deleted at these paths", written, ""),
 		listItem("search the audit log for objects read from these KMIP stores, and rekey the systems that use them", kmipRead, ""),

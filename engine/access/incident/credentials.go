@@ -4,14 +4,14 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // addCredentials lists each credential of a report as revoked or remaining, and the steps to replace the revoked ones.
 func (p *Plan) addCredentials(report []credential.Group, tenant Tenant) {
 	for _, g := range report {
 		if g.Kind == credential.Certificate && g.Verdict <= credential.Remains &&
-			tenant.Record().EffectiveSettings().Approvers(directory.ActionEnrollKMIPClient) > 0 {
+			tenant.Record().EffectiveSettings().Approvers(entity.ActionEnrollKMIPClient) > 0 {
 			p.FollowUps = append(p.FollowUps, textItem("this tenant requires approval for a new key in a KMIP store, so "+
 				"replace a KMIP client instead of renewing it: enroll a new one, then delete the old one",
 				"cryptoserve kmip enroll NAME --store STORE")...)

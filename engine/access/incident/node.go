@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Node returns the incident response plan for a compromised node.
-func Node(cluster Cluster, state credential.State, m *directory.Member, now int64) *Plan {
+func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) *Plan {
 	p := &Plan{Incident: "node", ID: m.ID, Name: m.Name}
 	p.Revoked = textItem("the node's membership, permanently; the other nodes reject it and it stops serving", "")
 	// The operator may not see the names in other tenants, so only the cluster's own credentials are named.
@@ -27,11 +27,11 @@ func Node(cluster Cluster, state credential.State, m *directory.Member, now int6
 	}
 	p.Unchanged = slices.Concat(p.Unchanged, textItem("the session or credential with which you run this command", ""),
 		textItem("the master key and all keys derived from it", ""))
-	owners := namesWhere(cluster.Tenants(), func(t *directory.Tenant) bool {
-		return slices.ContainsFunc(cluster.MasterKeys(), func(m *directory.MasterKey) bool { return m.Tenant == t.ID && m.ActiveAt != 0 })
-	}, func(t *directory.Tenant) string { return t.Name })
-	others := namesWhere(cluster.Members(), func(o *directory.Member) bool { return o.ID != m.ID && o.Status == directory.MemberActive },
-		func(o *directory.Member) string { return o.Name + " (" + o.ID + ")" })
+	owners := namesWhere(cluster.Tenants(), func(t *entity.Tenant) bool {
+		return slices.ContainsFunc(cluster.MasterKeys(), func(m *entity.MasterKey) bool { return m.Tenant == t.ID && m.ActiveAt != 0 })
+	}, func(t *entity.Tenant) string { return t.Name })
+	others := namesWhere(cluster.Members(), func(o *entity.Member) bool { return o.ID != m.ID && o.Status == entity.MemberActive },
+		func(o *entity.Member) string { return o.Name + " (" + o.ID + ")" })
 	p.FollowUps = slices.Concat(
 		textItem("first, revoke the node's HSM access and change the HSM PIN; until then, the compromised node "+
 			"can impersonate any node that shares its HSM", ""),

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/format/lp"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -57,22 +57,22 @@ func (p *Plan) Digest() string {
 
 // Tenant is the part of a tenant's state that plans read.
 type Tenant interface {
-	Record() *directory.Tenant
-	Context(name string) *directory.Context
-	ContextsGrantedTo(a *directory.Application, s directory.Span) iter.Seq[*directory.Context]
-	Applications() []*directory.Application
-	ApprovalsIn(s directory.Span) iter.Seq[*directory.Approval]
+	Record() *entity.Tenant
+	Context(name string) *entity.Context
+	ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context]
+	Applications() []*entity.Application
+	ApprovalsIn(s entity.Span) iter.Seq[*entity.Approval]
 	Versions() []*keys.Version
-	SecretStore(name string) *directory.SecretStore
-	SecretVersionsIn(store string) iter.Seq[*directory.SecretVersion]
+	SecretStore(name string) *entity.SecretStore
+	SecretVersionsIn(store string) iter.Seq[*entity.SecretVersion]
 }
 
 // Cluster is the part of the cluster state that plans read.
 type Cluster interface {
-	Members() []*directory.Member
-	Joins() []*directory.Join
-	Tenants() []*directory.Tenant
-	MasterKeys() []*directory.MasterKey // all master key generations except the first
+	Members() []*entity.Member
+	Joins() []*entity.Join
+	Tenants() []*entity.Tenant
+	MasterKeys() []*entity.MasterKey // all master key generations except the first
 }
 
 // listItem returns an item with a sorted list of names, or nil if the list is empty.
@@ -98,4 +98,4 @@ func namesWhere[R any](list []*R, which func(*R) bool, name func(*R) string) []s
 	return out
 }
 
-func applicationLabel(a *directory.Application) string { return a.Name + " (" + a.ID + ")" }
+func applicationLabel(a *entity.Application) string { return a.Name + " (" + a.ID + ")" }

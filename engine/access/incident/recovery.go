@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // recoveryFollowUp is the step that an operator must take after an attacker has run 'cryptoserved recover-access' on a
@@ -25,7 +25,7 @@ func Recovered(who *Person, now int64) *Plan {
 
 // RecoveryInvitation returns the incident response plan for an unused invitation that an attacker created with
 // 'cryptoserved recover-access'.
-func RecoveryInvitation(i *directory.Invitation) *Plan {
+func RecoveryInvitation(i *entity.Invitation) *Plan {
 	return &Plan{Incident: "recovery", ID: i.ID, Name: "an unused invitation", Revoked: textItem("the invitation", ""), FollowUps: recoveryFollowUp}
 }
 
@@ -35,7 +35,7 @@ func (p *Plan) WithholdNames(withhold func(id string) string) {
 	p.Name = p.ID
 	for _, item := range slices.Concat(p.Revoked, p.Unchanged, p.FollowUps) {
 		for i, label := range item.Names {
-			item.Names[i] = directory.Withheld
+			item.Names[i] = entity.Withheld
 			if ids := idInLabel.FindAllString(label, -1); len(ids) > 0 {
 				item.Names[i] = withhold(ids[len(ids)-1]) // a name precedes the ID
 			}

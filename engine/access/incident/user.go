@@ -4,13 +4,13 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // Person is the user whom a response concerns, and the state in which it finds that user's access.
 type Person struct {
-	User    *directory.User
+	User    *entity.User
 	Deleted bool
 	// Response selects the credentials to revoke.
 	Response *credential.Response
@@ -21,8 +21,8 @@ type Person struct {
 
 // UserOptions controls what happens to a user and the applications that they created.
 type UserOptions struct {
-	Offboard bool            // disable the user, who has left the organization
-	NewOwner *directory.User // if set, takes over their applications
+	Offboard bool         // disable the user, who has left the organization
+	NewOwner *entity.User // if set, takes over their applications
 }
 
 // User returns the incident response plan for a user who lost a device or left the organization.
@@ -69,8 +69,8 @@ func (who *Person) plan(incident string, disable bool, respond string, now int64
 	// A disabled or deleted user cannot log in, but what they issued still works.
 	p.FollowUps = slices.Concat(listItem("revoke the access of any of these users that you do not "+
 		"recognize, even if they are disabled or deleted; this user created, invited or enabled them, or set their "+
-		"roles or password", namesWhere(who.Response.Controlled(now), func(*directory.User) bool { return true },
-		func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }), respond), approvedNodeItems(who.Cluster, u))
+		"roles or password", namesWhere(who.Response.Controlled(now), func(*entity.User) bool { return true },
+		func(o *entity.User) string { return o.Name + " (" + o.ID + ")" }), respond), approvedNodeItems(who.Cluster, u))
 	report := who.Response.Report(now)
 	p.addCredentials(report, who.Tenant)
 	p.Revoked = append(p.Revoked, approvalItems(who.Tenants, u, now)...)
@@ -83,22 +83,22 @@ func (who *Person) plan(incident string, disable bool, respond string, now int64
 }
 
 // approvedNodeItems lists the recently joined nodes that u approved.
-func approvedNodeItems(cluster Cluster, u *directory.User) []Item {
-	recent := func(j *directory.Join) bool { return j.State == directory.JoinDone && j.DecidedBy == u.ID }
+func approvedNodeItems(cluster Cluster, u *entity.User) []Item {
+	recent := func(j *entity.Join) bool { return j.State == entity.JoinDone && j.DecidedBy == u.ID }
 	return listItem("verify that these nodes are yours; this user approved them, and they joined in the last 24 hours", namesWhere(cluster.Joins(), recent,
-		func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" }), "cryptoserve incident node NODE-ID")
+		func(j *entity.Join) string { return j.Name + " (" + j.Node + ")" }), "cryptoserve incident node NODE-ID")
 }
 
 // approvalItems lists a user's requests and approvals that are still pending.
-func approvalItems(tenants []Tenant, u *directory.User, now int64) []Item {
+func approvalItems(tenants []Tenant, u *entity.User, now int64) []Item {
 	var asked, given []string
 	for _, t := range tenants {
-		approvals := slices.Collect(t.ApprovalsIn(directory.Span{}))
-		waits := func(a *directory.Approval) bool { return a.State == directory.ApprovalPending && a.ExpiresAt > now }
-		id := func(a *directory.Approval) string { return a.ID }
-		asked = append(asked, namesWhere(approvals, func(a *directory.Approval) bool { return waits(a) && a.Requester == u.ID }, id)...)
-		given = append(given, namesWhere(approvals, func(a *directory.Approval) bool {
-			return waits(a) && slices.ContainsFunc(a.Decisions, func(d directory.Decision) bool { return d.User == u.ID })
+		approvals := slices.Collect(t.ApprovalsIn(entity.Span{}))
+		waits := func(a *entity.Approval) bool { return a.State == entity.ApprovalPending && a.ExpiresAt > now }
+		id := func(a *entity.Approval) string { return a.ID }
+		asked = append(asked, namesWhere(approvals, func(a *entity.Approval) bool { return waits(a) && a.Requester == u.ID }, id)...)
+		given = append(given, namesWhere(approvals, func(a *entity.Approval) bool {
+			return waits(a) && slices.ContainsFunc(a.Decisions, func(d entity.Decision) bool { return d.User == u.ID })
 		}, id)...)
 	}
 	return slices.Concat(

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // SubjectKind is the type of a subject. The zero value has no permissions.
@@ -80,7 +80,7 @@ type Subject struct {
 type Workload struct {
 	Subject string // the sub claim, with secrets redacted
 	// StaticKey is the issuer's key that verified the token, or nil if that key came from discovery.
-	StaticKey *directory.IssuerKey
+	StaticKey *entity.IssuerKey
 	// Epoch is the store's epoch at verification. Together with VerifiedAt, it limits how long the result is cached.
 	Epoch      uint64
 	VerifiedAt time.Time
@@ -89,7 +89,7 @@ type Workload struct {
 // ApplicationMay reports whether an application may perform an action in a context of its tenant. The application must
 // have the required grant, and its access token must not exclude the context. context is empty for actions that do not
 // involve a context.
-func ApplicationMay(s *Subject, app *directory.Application, a Action, context string) bool {
+func ApplicationMay(s *Subject, app *entity.Application, a Action, context string) bool {
 	need := rows[a].allowed & applications
 	if need == anyApp {
 		return true
@@ -121,7 +121,7 @@ func ApplicationMay(s *Subject, app *directory.Application, a Action, context st
 
 // ApplicationMaySecret reports whether an application may perform an action on a secret of its tenant. An access token
 // that is restricted to a list of contexts gives no access to secrets.
-func ApplicationMaySecret(s *Subject, app *directory.Application, a Action, store, path string) bool {
+func ApplicationMaySecret(s *Subject, app *entity.Application, a Action, store, path string) bool {
 	if s.AllowedContexts != nil {
 		return false
 	}
@@ -140,14 +140,14 @@ func ApplicationMaySecret(s *Subject, app *directory.Application, a Action, stor
 
 // ApplicationMayList reports whether an application has a grant for any path that starts with dir in a secret store. The
 // application may then list dir, but must see only the entries for which it has a grant.
-func ApplicationMayList(s *Subject, app *directory.Application, store, dir string) bool {
+func ApplicationMayList(s *Subject, app *entity.Application, store, dir string) bool {
 	return s.AllowedContexts == nil &&
-		slices.ContainsFunc(app.SecretGrants, func(g directory.SecretGrant) bool { return g.Reaches(store, dir) })
+		slices.ContainsFunc(app.SecretGrants, func(g entity.SecretGrant) bool { return g.Reaches(store, dir) })
 }
 
 // ApplicationMayTarget is ApplicationMay for a context and ApplicationMaySecret for a secret. If the action only reads
 // metadata and the path is empty or ends in a slash, it is ApplicationMayList.
-func ApplicationMayTarget(s *Subject, app *directory.Application, a Action, t directory.Target) bool {
+func ApplicationMayTarget(s *Subject, app *entity.Application, a Action, t entity.Target) bool {
 	switch {
 	case t.Store == "":
 		return ApplicationMay(s, app, a, t.Context)
@@ -159,34 +159,34 @@ func ApplicationMayTarget(s *Subject, app *directory.Application, a Action, t di
 }
 
 // ApplicationMayAnywhere reports whether an application may perform an action on at least one context or secret.
-func ApplicationMayAnywhere(s *Subject, app *directory.Application, a Action) bool {
+func ApplicationMayAnywhere(s *Subject, app *entity.Application, a Action) bool {
 	may := func(context string) bool { return ApplicationMay(s, app, a, context) }
 	return may("") || slices.ContainsFunc(s.AllowedContexts, may) ||
-		slices.ContainsFunc(app.Grants, func(g directory.Grant) bool { return may(g.Context) }) ||
-		slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool { return may(g.Prefix) }) ||
-		slices.ContainsFunc(app.SecretGrants, func(g directory.SecretGrant) bool {
+		slices.ContainsFunc(app.Grants, func(g entity.Grant) bool { return may(g.Context) }) ||
+		slices.ContainsFunc(app.PrefixGrants, func(g entity.PrefixGrant) bool { return may(g.Prefix) }) ||
+		slices.ContainsFunc(app.SecretGrants, func(g entity.SecretGrant) bool {
 			return ApplicationMaySecret(s, app, a, g.Store, g.Path)
 		})
 }
 
 // WithinPrefixGrant reports whether a prefix grant covers a name, and the application may perform the action on it. Such
 // an application may learn that nothing has this name.
-func WithinPrefixGrant(s *Subject, app *directory.Application, a Action, name string) bool {
-	return slices.ContainsFunc(app.PrefixGrants, func(g directory.PrefixGrant) bool { return g.Covers(name) }) &&
+func WithinPrefixGrant(s *Subject, app *entity.Application, a Action, name string) bool {
+	return slices.ContainsFunc(app.PrefixGrants, func(g entity.PrefixGrant) bool { return g.Covers(name) }) &&
 		ApplicationMay(s, app, a, name)
 }
 
 // CheckAlgorithm reports whether a context's algorithm policy allows an algorithm. If the algorithm violates a policy
 // whose enforcement level is "warn", it is allowed, and the returned warning describes the violation.
-func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed bool) {
+func CheckAlgorithm(c *entity.Context, row algs.Row) (warning string, allowed bool) {
 	violation := c.AlgorithmViolation(row)
 	if violation == "" {
 		return "", true
 	}
 	switch c.Enforcement {
-	case directory.EnforceNone:
+	case entity.EnforceNone:
 		return "", true
-	case directory.EnforceWarn:
+	case entity.EnforceWarn:
 		return string(row.Name) + " " + violation, true
 	default:
 		return "", false

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var update = flag.Bool("update", false, "write the golden file of the roles")
@@ -23,9 +23,9 @@ func TestRoles(t *testing.T) {
 	var b strings.Builder
 	for _, a := range slices.Compact(slices.Sorted(slices.Values(actions))) {
 		fmt.Fprintf(&b, "%-28s", a)
-		for _, r := range directory.Roles {
+		for _, r := range entity.Roles {
 			mark := "-"
-			switch roles := []directory.Role{r}; {
+			switch roles := []entity.Role{r}; {
 			case OnlyOwnApplications(roles, a):
 				mark = "own"
 			case UserMay(roles, a):
@@ -49,21 +49,21 @@ func TestRoles(t *testing.T) {
 	if table != string(want) {
 		t.Errorf("the table is\n%s\nrun the test with -update and look at the difference", table)
 	}
-	if UserMay(nil, ListContexts) || UserMay([]directory.Role{"unknown"}, ListContexts) {
+	if UserMay(nil, ListContexts) || UserMay([]entity.Role{"unknown"}, ListContexts) {
 		t.Error("a user without a known role may list contexts")
 	}
 }
 
 // TestRoleAssignment checks which roles can assign and revoke each role.
 func TestRoleAssignment(t *testing.T) {
-	may := map[directory.Role][]directory.Role{
-		directory.Admin:    {directory.Viewer, directory.Developer},
-		directory.Owner:    {directory.Viewer, directory.Developer, directory.Admin, directory.Owner},
-		directory.Operator: {directory.Operator, directory.Auditor, directory.Backup},
+	may := map[entity.Role][]entity.Role{
+		entity.Admin:    {entity.Viewer, entity.Developer},
+		entity.Owner:    {entity.Viewer, entity.Developer, entity.Admin, entity.Owner},
+		entity.Operator: {entity.Operator, entity.Auditor, entity.Backup},
 	}
-	for _, by := range directory.Roles {
-		for _, r := range append(slices.Clone(directory.Roles), "unknown") {
-			if got := MayAssign([]directory.Role{by}, r); got != slices.Contains(may[by], r) {
+	for _, by := range entity.Roles {
+		for _, r := range append(slices.Clone(entity.Roles), "unknown") {
+			if got := MayAssign([]entity.Role{by}, r); got != slices.Contains(may[by], r) {
 				t.Errorf("%s gives %s: %v", by, r, got)
 			}
 		}
@@ -94,18 +94,18 @@ func TestApplicationNeeds(t *testing.T) {
 	managing := []Action{CreateTransitKey, RotateTransitKey, ConfigureTransitKey, TrimTransitKey, DeleteTransitKey, ReadTransitKey, ReadKey}
 	free := []Action{ReadOwnApplication, LookUpToken, RenewToken, CreateChildToken, ListContexts, ListKeys, ListTransitKeys, ListAlgorithms, ReadFIPS, ReadOverview, ProveAudit, Hash, DeriveKey, Random, HashPassword, VerifyPassword, VerifyToken}
 	for _, a := range actions {
-		for _, g := range []directory.Grant{{}, {Encrypt: true}, {Decrypt: true}, {Encrypt: true, Decrypt: true}} {
+		for _, g := range []entity.Grant{{}, {Encrypt: true}, {Decrypt: true}, {Encrypt: true, Decrypt: true}} {
 			want := slices.Contains(protect, a) && g.Encrypt || slices.Contains(process, a) && g.Decrypt ||
 				slices.Contains(either, a) && (g.Encrypt || g.Decrypt) || slices.Contains(both, a) && g.Encrypt && g.Decrypt ||
 				slices.Contains(free, a)
 			g.Context = "c"
-			app := &directory.Application{Grants: []directory.Grant{g}}
+			app := &entity.Application{Grants: []entity.Grant{g}}
 			if got := ApplicationMay(&Subject{}, app, a, "c"); got != want {
 				t.Errorf("%s with %+v: %v", a, g, got)
 			}
 			for _, manage := range []bool{false, true} {
-				p := directory.PrefixGrant{Prefix: "c", Encrypt: g.Encrypt, Decrypt: g.Decrypt, Manage: manage}
-				app = &directory.Application{PrefixGrants: []directory.PrefixGrant{p}}
+				p := entity.PrefixGrant{Prefix: "c", Encrypt: g.Encrypt, Decrypt: g.Decrypt, Manage: manage}
+				app = &entity.Application{PrefixGrants: []entity.PrefixGrant{p}}
 				if got := ApplicationMay(&Subject{}, app, a, "c-1"); got != (want || manage && slices.Contains(managing, a)) {
 					t.Errorf("%s with %+v: %v", a, p, got)
 				}
@@ -118,7 +118,7 @@ func TestApplicationNeeds(t *testing.T) {
 }
 
 func TestSecretGrants(t *testing.T) {
-	app := &directory.Application{SecretGrants: []directory.SecretGrant{
+	app := &entity.Application{SecretGrants: []entity.SecretGrant{
 		{Store: "kv", Path: "shop/*", Read: true}, {Store: "kv", Path: "inbox/today", Write: true},
 	}}
 	for _, c := range []struct {
@@ -134,7 +134,7 @@ func TestSecretGrants(t *testing.T) {
 		{ListSecrets, "kv", "shop/db/", true}, {ListSecrets, "kv", "in/", false}, {ListSecrets, "kv2", "", false},
 		{ReadSecret, "kv", "inbox/", false}, {Decrypt, "kv", "shop/db", false},
 	} {
-		target := directory.Target{Store: c.store, Path: c.path}
+		target := entity.Target{Store: c.store, Path: c.path}
 		if got := ApplicationMayTarget(&Subject{}, app, c.action, target); got != c.want {
 			t.Errorf("%s on %+v: %v", c.action, target, got)
 		}
@@ -155,7 +155,7 @@ func TestAlgorithmPolicy(t *testing.T) {
 		}
 		return r
 	}
-	type c = directory.Context
+	type c = entity.Context
 	tests := []struct {
 		name            string
 		context         c
@@ -165,9 +165,9 @@ func TestAlgorithmPolicy(t *testing.T) {
 		{"its own", c{Algorithm: algs.AES256GCM}, algs.AES256GCM, true, false},
 		{"another", c{Algorithm: algs.AES256GCM}, algs.AES256CCM, false, false},
 		{"listed", c{Algorithm: algs.AES256GCM, Allowed: []algs.Name{algs.AES256CCM}}, algs.AES256CCM, true, false},
-		{"none: another", c{Algorithm: algs.AES256GCM, Enforcement: directory.EnforceNone}, algs.AES128GCM, true, false},
-		{"warn: another", c{Algorithm: algs.AES256GCM, Enforcement: directory.EnforceWarn}, algs.AES128GCM, true, true},
-		{"warn: listed", c{Algorithm: algs.AES256GCM, Enforcement: directory.EnforceWarn, Allowed: []algs.Name{algs.AES128GCM}}, algs.AES128GCM, true, false},
+		{"none: another", c{Algorithm: algs.AES256GCM, Enforcement: entity.EnforceNone}, algs.AES128GCM, true, false},
+		{"warn: another", c{Algorithm: algs.AES256GCM, Enforcement: entity.EnforceWarn}, algs.AES128GCM, true, true},
+		{"warn: listed", c{Algorithm: algs.AES256GCM, Enforcement: entity.EnforceWarn, Allowed: []algs.Name{algs.AES128GCM}}, algs.AES128GCM, true, false},
 		{"listed, too weak", c{Algorithm: algs.AES256GCM, Allowed: []algs.Name{algs.AES128GCM}, MinimumBits: 256}, algs.AES128GCM, false, false},
 		{"listed, not quantum-safe", c{Algorithm: algs.AES256GCM, Allowed: []algs.Name{algs.AES128GCM}, QuantumSafe: true}, algs.AES128GCM, false, false},
 		{"by cipher", c{Algorithm: algs.AES256GCM, Ciphers: []string{"AES"}}, algs.AES256CBC, true, false},
@@ -178,7 +178,7 @@ func TestAlgorithmPolicy(t *testing.T) {
 		{"listed, of another cipher", c{Algorithm: algs.AES256GCM, Ciphers: []string{"AES"}, Allowed: []algs.Name{algs.ChaCha20Poly1305}}, algs.ChaCha20Poly1305, false, false},
 		{"not listed, of the cipher", c{Algorithm: algs.AES256GCM, Ciphers: []string{"AES"}, Allowed: []algs.Name{algs.AES256CCM}}, algs.AES256CTR, false, false},
 		{"its own, of another cipher", c{Algorithm: algs.AES256GCM, Ciphers: []string{"ChaCha20"}}, algs.AES256GCM, false, false},
-		{"warn: another mode", c{Algorithm: algs.AES256GCM, Modes: []string{"gcm"}, Enforcement: directory.EnforceWarn}, algs.AES256CBC, true, true},
+		{"warn: another mode", c{Algorithm: algs.AES256GCM, Modes: []string{"gcm"}, Enforcement: entity.EnforceWarn}, algs.AES256CBC, true, true},
 		{"a hybrid by cipher and mode", c{Algorithm: algs.X25519MLKEM768AES256GCM, Ciphers: []string{"AES"}, Modes: []string{"gcm"}}, algs.X25519MLKEM768AES256GCM, true, false},
 		{"unknown enforcement", c{Algorithm: algs.AES256GCM, Enforcement: 9}, algs.AES256CCM, false, false},
 	}
@@ -193,7 +193,7 @@ func TestAlgorithmPolicy(t *testing.T) {
 }
 
 func TestApplications(t *testing.T) {
-	app := &directory.Application{Grants: []directory.Grant{
+	app := &entity.Application{Grants: []entity.Grant{
 		{Context: "both", Encrypt: true, Decrypt: true}, {Context: "in", Encrypt: true}, {Context: "out", Decrypt: true}, {Context: "neither"},
 	}}
 	cases := []struct {
@@ -227,8 +227,8 @@ func TestApplications(t *testing.T) {
 
 // Only administrators can exempt an application from a safeguard.
 func TestMayExempt(t *testing.T) {
-	for _, r := range directory.Roles {
-		if got, want := MayExempt([]directory.Role{r}), r == directory.Admin || r == directory.Owner; got != want {
+	for _, r := range entity.Roles {
+		if got, want := MayExempt([]entity.Role{r}), r == entity.Admin || r == entity.Owner; got != want {
 			t.Errorf("%s: %v", r, got)
 		}
 	}

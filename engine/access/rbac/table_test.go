@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestRowsAreConsistent(t *testing.T) {
@@ -31,8 +31,8 @@ func TestRowsAreConsistent(t *testing.T) {
 }
 
 func TestActionsListsWhatARoleMayDo(t *testing.T) {
-	for _, r := range append(slices.Clone(directory.Roles), "unknown") {
-		want := slices.DeleteFunc(All(), func(a Action) bool { return !UserMay([]directory.Role{r}, a) })
+	for _, r := range append(slices.Clone(entity.Roles), "unknown") {
+		want := slices.DeleteFunc(All(), func(a Action) bool { return !UserMay([]entity.Role{r}, a) })
 		got := Actions(r)
 		slices.Sort(want)
 		slices.Sort(got)

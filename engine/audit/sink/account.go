@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // account is the user or application that acted or tried to log in. Its fields are JSON strings, or nil if unknown.
@@ -40,7 +40,7 @@ func (l *line) account() account {
 }
 
 func isUserID(text []byte) bool {
-	return bytes.HasPrefix(text, []byte("user_")) && directory.LooksLikeID(string(text))
+	return bytes.HasPrefix(text, []byte("user_")) && entity.LooksLikeID(string(text))
 }
 
 // quoted adds quotes to text that is already escaped.

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -219,10 +219,10 @@ func TestTokenExpires(t *testing.T) {
 	l := newLog(t)
 	last := appendRecords(t, l, 20)
 	var body lockedBuffer
-	config := config(l, t.TempDir(), &HTTPS{URL: server.URL, Body: Splunk, Scheme: "Splunk", Token: func() (secret.Bytes, error) {
+	config := config(l, t.TempDir(), &HTTPS{URL: server.URL, Body: Splunk, Scheme: "Splunk", Token: func() (sensitive.Bytes, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		return secret.New([]byte(token)), nil
+		return sensitive.New([]byte(token)), nil
 	}})
 	config.Logger = slog.New(slog.NewTextHandler(&body, nil))
 	s, _ := run(t, config)

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/redact"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // HTTPS is a Target that sends batches of records in POST requests. Each request has an Idempotency-Key header of the
@@ -30,11 +30,11 @@ type HTTPS struct {
 	// node is running.
 	TLS func() (*tls.Config, error)
 	// Token returns the credential that follows Scheme in the Authorization header. If nil, the header is omitted.
-	Token  func() (secret.Bytes, error)
+	Token  func() (sensitive.Bytes, error)
 	Scheme string
 	// Key returns the key for an HMAC-SHA-256 of the body, which is sent as sha256=HEX in the Audit-Signature header.
 	// If nil, the header is omitted.
-	Key func() (secret.Bytes, error)
+	Key func() (sensitive.Bytes, error)
 	// OrgID is the Loki tenant, which is sent in the X-Scope-OrgID header. If empty, the header is omitted.
 	OrgID string
 }
@@ -87,7 +87,7 @@ type httpsCollector struct {
 	client     *http.Client
 	encoder    encoder
 	timeout    time.Duration
-	token, key secret.Bytes
+	token, key sensitive.Bytes
 	body       []byte
 }
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/testenv"
 )
 
@@ -50,7 +50,7 @@ func TestCollectorRefusesForAWhile(t *testing.T) {
 	defer server.Close()
 	l := newLog(t)
 	last := appendRecords(t, l, 200)
-	config := config(l, t.TempDir(), &HTTPS{URL: server.URL, Scheme: "Bearer", Token: func() (secret.Bytes, error) { return secret.New([]byte(token)), nil }})
+	config := config(l, t.TempDir(), &HTTPS{URL: server.URL, Scheme: "Bearer", Token: func() (sensitive.Bytes, error) { return sensitive.New([]byte(token)), nil }})
 	var body lockedBuffer
 	config.Logger = slog.New(slog.NewTextHandler(&body, nil))
 	s, _ := run(t, config)

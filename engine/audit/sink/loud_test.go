@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 // TestCollectorErrorsAreRedacted uses collectors that echo the request, at excessive length, in each part of the
@@ -33,7 +33,7 @@ func TestCollectorErrorsAreRedacted(t *testing.T) {
 		},
 	} {
 		server := httptest.NewServer(response)
-		to := &HTTPS{URL: server.URL, Body: Elasticsearch, Scheme: "ApiKey", Token: func() (secret.Bytes, error) { return secret.New([]byte(token)), nil }}
+		to := &HTTPS{URL: server.URL, Body: Elasticsearch, Scheme: "ApiKey", Token: func() (sensitive.Bytes, error) { return sensitive.New([]byte(token)), nil }}
 		c, err := to.open(t.Context(), options{node: "node-1", timeout: time.Minute})
 		check(t, err)
 		_, err = c.send(t.Context(), []record{{sequence: 1, line: []byte(`{"seq":1}`)}})

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/format/lp"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Prefix starts every invitation code.
@@ -72,7 +72,7 @@ func (c *Code) check() error {
 		return errors.New("an invitation code must have a valid cluster ID")
 	}
 	for _, a := range c.Addresses {
-		if !directory.ValidNodeAddress(a) {
+		if !entity.ValidNodeAddress(a) {
 			return errors.New("the addresses in an invitation code must be host:port, such as node-1.example.com:8444")
 		}
 	}

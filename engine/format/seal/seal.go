@@ -25,7 +25,7 @@ import (
 	"fmt"
 
 	"cryptoserve/engine/format/lp"
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 const (
@@ -48,12 +48,12 @@ var ErrDamaged = errors.New("seal: the data is corrupt, or was encrypted under a
 
 // Key encrypts and decrypts data in the format described in the package documentation. It is safe for concurrent use.
 type Key struct {
-	key secret.Bytes
+	key sensitive.Bytes
 }
 
 // New returns a Key that uses the given 32 uniformly random bytes. The bytes are not copied. When the Key is no longer
 // needed, zeroize them by calling Destroy on either the argument or the Key.
-func New(key secret.Bytes) (*Key, error) {
+func New(key sensitive.Bytes) (*Key, error) {
 	if key.Len() != KeyBytes {
 		return nil, fmt.Errorf("seal: key is %d bytes, expected %d", key.Len(), KeyBytes)
 	}

@@ -11,12 +11,12 @@ import (
 	"fmt"
 	"testing"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 func testKey(t testing.TB, fill byte) *Key {
 	t.Helper()
-	k, err := New(secret.New(bytes.Repeat([]byte{fill}, KeyBytes)))
+	k, err := New(sensitive.New(bytes.Repeat([]byte{fill}, KeyBytes)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func mustSeal(t testing.TB, k *Key, associated, plaintext []byte) []byte {
 
 func TestNewRefusesOtherLengths(t *testing.T) {
 	for _, n := range []int{0, 16, 31, 33, 64} {
-		if _, err := New(secret.New(make([]byte, n))); err == nil {
+		if _, err := New(sensitive.New(make([]byte, n))); err == nil {
 			t.Errorf("a key of %d bytes was accepted", n)
 		}
 	}
@@ -225,7 +225,7 @@ func BenchmarkOpen256(b *testing.B) {
 
 func TestDestroyOverwritesTheKey(t *testing.T) {
 	key := bytes.Repeat([]byte{7}, KeyBytes)
-	k, err := New(secret.New(key))
+	k, err := New(sensitive.New(key))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestQuotas(t *testing.T) {
 	values := mustParse(t, `{"quotas": {"kmip_bytes_per_store": 8589934592}}`)
-	want := []directory.QuotaLimit{{Resource: directory.QuotaKMIPBytes, Scope: directory.PerStore, Limit: 8 << 30}}
+	want := []entity.QuotaLimit{{Resource: entity.QuotaKMIPBytes, Scope: entity.PerStore, Limit: 8 << 30}}
 	if got, err := values.Quotas(); err != nil || !slices.Equal(got, want) || len(values.Changed(nil)) != 1 {
 		t.Errorf("quotas %v, changed keys %v, error %v", got, values.Changed(nil), err)
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // MaxBytes limits the JSON form of the settings, including secrets and certificates. Their record holds them twice,
@@ -57,7 +57,7 @@ func (v Values) collect(prefix string, document map[string]any) error {
 			if err := v.collect(key+".", inner); err != nil {
 				return err
 			}
-		case key == directory.QuotaSection, slices.ContainsFunc(Keys, func(k Key) bool { return Section(k.Name) == key }):
+		case key == entity.QuotaSection, slices.ContainsFunc(Keys, func(k Key) bool { return Section(k.Name) == key }):
 			return fault.BadField(key, "is a section without settings; indent 'name: value' lines below it, or remove it")
 		default:
 			return unknownKey(key)

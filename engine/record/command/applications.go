@@ -1,20 +1,20 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // ChangeApplication replaces an application's grants, team and description. It is rejected as a conflict unless the
 // current grants equal Before.
 type ChangeApplication struct {
-	Tenant      string            `cbor:"1,keyasint"`
-	Application string            `cbor:"2,keyasint"`
-	Team        string            `cbor:"3,keyasint,omitempty"`
-	Description string            `cbor:"4,keyasint,omitempty"`
-	Grants      []directory.Grant `cbor:"5,keyasint,omitempty"`
-	Before      []directory.Grant `cbor:"6,keyasint,omitempty"`
+	Tenant      string         `cbor:"1,keyasint"`
+	Application string         `cbor:"2,keyasint"`
+	Team        string         `cbor:"3,keyasint,omitempty"`
+	Description string         `cbor:"4,keyasint,omitempty"`
+	Grants      []entity.Grant `cbor:"5,keyasint,omitempty"`
+	Before      []entity.Grant `cbor:"6,keyasint,omitempty"`
 	// Patterns, if not nil, replaces the prefix grants and secret grants, which must equal PatternsBefore. Both fields
 	// require cluster protocol version 4.
-	Patterns       *directory.PatternGrants `cbor:"7,keyasint,omitempty"`
-	PatternsBefore *directory.PatternGrants `cbor:"8,keyasint,omitempty"`
+	Patterns       *entity.PatternGrants `cbor:"7,keyasint,omitempty"`
+	PatternsBefore *entity.PatternGrants `cbor:"8,keyasint,omitempty"`
 	// TeamBefore, if not nil, must equal the current team.
 	TeamBefore *string `cbor:"9,keyasint,omitempty" since:"5"`
 }
@@ -24,11 +24,11 @@ type ChangeApplication struct {
 // permission for a context, or the write permission for a secret. If the inner command creates the target context, the
 // key quota applies, and the application becomes the context's creator.
 type GuardedApplication struct {
-	Tenant      string           `cbor:"1,keyasint"`
-	Application string           `cbor:"2,keyasint"`
-	Credential  Credential       `cbor:"3,keyasint"`
-	Target      directory.Target `cbor:"4,keyasint"`
-	Command     []byte           `cbor:"5,keyasint"` // output of Encode; never another guarded command
+	Tenant      string        `cbor:"1,keyasint"`
+	Application string        `cbor:"2,keyasint"`
+	Credential  Credential    `cbor:"3,keyasint"`
+	Target      entity.Target `cbor:"4,keyasint"`
+	Command     []byte        `cbor:"5,keyasint"` // output of Encode; never another guarded command
 }
 
 // Credential identifies the credential with which an application authenticated. It contains no secret.
@@ -44,17 +44,17 @@ type Credential struct {
 	Token    [32]byte `cbor:"5,keyasint"`
 	Family   string   `cbor:"6,keyasint,omitempty"`
 	// Binding is the ID of a workload's binding. IssuerKey verified its token, and is nil if it came from discovery.
-	Binding   string               `cbor:"7,keyasint,omitempty"`
-	IssuerKey *directory.IssuerKey `cbor:"8,keyasint,omitempty"`
+	Binding   string            `cbor:"7,keyasint,omitempty"`
+	IssuerKey *entity.IssuerKey `cbor:"8,keyasint,omitempty"`
 	// OpaqueToken is the ID of an opaque token.
 	OpaqueToken string `cbor:"9,keyasint,omitempty"`
 }
 
 // SetApplicationStatus enables or disables an application.
 type SetApplicationStatus struct {
-	Tenant      string           `cbor:"1,keyasint"`
-	Application string           `cbor:"2,keyasint"`
-	Status      directory.Status `cbor:"3,keyasint"`
+	Tenant      string        `cbor:"1,keyasint"`
+	Application string        `cbor:"2,keyasint"`
+	Status      entity.Status `cbor:"3,keyasint"`
 }
 
 // SetApplicationKey replaces an application's key and certificate, which invalidates all its access tokens, and revokes
@@ -72,12 +72,12 @@ type SetApplicationKey struct {
 	// version 4.
 	NotBefore int64 `cbor:"7,keyasint,omitempty"`
 	// ClientKey, if not nil, is added. This field and KeepClientKeys require cluster protocol version 4.
-	ClientKey      *directory.ClientKey `cbor:"8,keyasint,omitempty"`
-	KeepClientKeys bool                 `cbor:"9,keyasint,omitempty"`
+	ClientKey      *entity.ClientKey `cbor:"8,keyasint,omitempty"`
+	KeepClientKeys bool              `cbor:"9,keyasint,omitempty"`
 	// KMIPCertificate replaces the stored certificate, which nil removes. Unproved is as in EnrollKMIPClient. Both
 	// fields require cluster protocol version 4.
-	KMIPCertificate *directory.KMIPCertificate `cbor:"10,keyasint,omitempty"`
-	Unproved        bool                       `cbor:"11,keyasint,omitempty"`
+	KMIPCertificate *entity.KMIPCertificate `cbor:"10,keyasint,omitempty"`
+	Unproved        bool                    `cbor:"11,keyasint,omitempty"`
 	// By is the issuer of a new key or certificate; see Application.KeyIssuedBy.
 	By string `cbor:"12,keyasint,omitempty" since:"5"`
 }
@@ -88,8 +88,8 @@ func (c SetApplicationKey) Author() string { return c.By }
 // EnrollKMIPClient adds an application with a stored certificate and one secret grant, which must be for a KMIP store.
 // If Store is not nil, it also adds that store; either both are added or neither.
 type EnrollKMIPClient struct {
-	Application directory.Application  `cbor:"1,keyasint"`
-	Store       *directory.SecretStore `cbor:"2,keyasint,omitempty"`
+	Application entity.Application  `cbor:"1,keyasint"`
+	Store       *entity.SecretStore `cbor:"2,keyasint,omitempty"`
 	// Unproved means that there was no proof of possession for this tenant and application. The key is then rejected
 	// if any other application has it, and Application.Proved stays false.
 	Unproved bool `cbor:"3,keyasint,omitempty"`
@@ -99,11 +99,11 @@ type EnrollKMIPClient struct {
 func (c EnrollKMIPClient) Author() string { return c.Application.CreatedBy }
 
 // Approval implements Approvable. A new store has no objects to protect.
-func (c EnrollKMIPClient) Approval() (directory.ApprovalAction, string) {
+func (c EnrollKMIPClient) Approval() (entity.ApprovalAction, string) {
 	if c.Store != nil {
 		return "", ""
 	}
-	return directory.ActionEnrollKMIPClient, c.Application.Tenant
+	return entity.ActionEnrollKMIPClient, c.Application.Tenant
 }
 
 // Impact implements Approvable.
@@ -114,17 +114,17 @@ func (c EnrollKMIPClient) Impact() Impact {
 // RenewKMIPCertificate replaces an application's stored certificate. It is a conflict unless Key, the SHA-256 of the
 // certificate's SubjectPublicKeyInfo, is still the application's.
 type RenewKMIPCertificate struct {
-	Tenant      string                    `cbor:"1,keyasint"`
-	Application string                    `cbor:"2,keyasint"`
-	Key         []byte                    `cbor:"3,keyasint"`
-	Certificate directory.KMIPCertificate `cbor:"4,keyasint"`
+	Tenant      string                 `cbor:"1,keyasint"`
+	Application string                 `cbor:"2,keyasint"`
+	Key         []byte                 `cbor:"3,keyasint"`
+	Certificate entity.KMIPCertificate `cbor:"4,keyasint"`
 }
 
 // AddClientKey adds a client key to an application. A key that the application already has is not an error.
 type AddClientKey struct {
-	Tenant      string              `cbor:"1,keyasint"`
-	Application string              `cbor:"2,keyasint"`
-	Key         directory.ClientKey `cbor:"3,keyasint"`
+	Tenant      string           `cbor:"1,keyasint"`
+	Application string           `cbor:"2,keyasint"`
+	Key         entity.ClientKey `cbor:"3,keyasint"`
 }
 
 // RemoveClientKey removes a client key from an application and revokes the refresh token families issued with it.

@@ -1,6 +1,6 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // RequestApproval adds a pending approval request. The requester must be enabled, and their user record must still have
 // the revision stored in the request.
@@ -9,7 +9,7 @@ import "cryptoserve/engine/record/directory"
 // 1,000 requests. At that limit, the oldest decided or expired requests are dropped early; if all are pending, the
 // command is rejected.
 type RequestApproval struct {
-	Approval directory.Approval `cbor:"1,keyasint"`
+	Approval entity.Approval `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.
@@ -20,9 +20,9 @@ func (r RequestApproval) Author() string { return r.Approval.Requester }
 //
 // If the required number of approvals has changed since the request was created, the higher number applies.
 type DecideApproval struct {
-	Tenant   string             `cbor:"1,keyasint"`
-	ID       string             `cbor:"2,keyasint"`
-	Decision directory.Decision `cbor:"3,keyasint"`
+	Tenant   string          `cbor:"1,keyasint"`
+	ID       string          `cbor:"2,keyasint"`
+	Decision entity.Decision `cbor:"3,keyasint"`
 }
 
 // Author implements Authored.

@@ -1,12 +1,12 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // SetClusterSettings stores the next revision of the cluster settings, and drops a pending request. It is rejected with
 // fault.Conflict unless the revision follows the current one, and with fault.Forbidden if the user needs a second
 // approver. Only revision 1 can be stored without a user.
 type SetClusterSettings struct {
-	Settings directory.ClusterSettings `cbor:"1,keyasint"`
+	Settings entity.ClusterSettings `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.
@@ -15,7 +15,7 @@ func (c SetClusterSettings) Author() string { return c.Settings.ChangedBy }
 // RequestClusterSettings stores the next revision of the cluster settings for a second approver. It replaces a pending
 // request.
 type RequestClusterSettings struct {
-	Request directory.SettingsRequest `cbor:"1,keyasint"`
+	Request entity.SettingsRequest `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 var update = flag.Bool("update", false, "write the golden files of commands that have none; existing ones never change")
@@ -164,7 +164,7 @@ func readHex(t testing.TB, path string) []byte {
 }
 
 func TestEncodeRefuses(t *testing.T) {
-	for name, c := range map[string]Command{"nothing": nil, "a pointer": &LeaseUsage{}, "no command": directory.Tenant{}} {
+	for name, c := range map[string]Command{"nothing": nil, "a pointer": &LeaseUsage{}, "no command": entity.Tenant{}} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Encode(c); !errors.Is(err, ErrUnknown) {
 				t.Fatalf("got %v", err)
@@ -237,7 +237,7 @@ func TestDecodeRefuses(t *testing.T) {
 func TestNestedCommands(t *testing.T) {
 	guard := func(c []byte) []byte { return raw(t, envelope{1, numberOf(Guarded{}), raw(t, Guarded{Command: c})}) }
 	request := func(c []byte) []byte {
-		return raw(t, envelope{1, numberOf(RequestApproval{}), raw(t, RequestApproval{directory.Approval{Command: c}})})
+		return raw(t, envelope{1, numberOf(RequestApproval{}), raw(t, RequestApproval{entity.Approval{Command: c}})})
 	}
 	lease := mustEncodeInner(LeaseUsage{Key: "k", Count: 1})
 	later := raw(t, envelope{1, uint64(len(kinds)), []byte{0xa0}})
@@ -280,7 +280,7 @@ func TestNestedCommands(t *testing.T) {
 func TestNestingIsBounded(t *testing.T) {
 	for name, link := range map[string]func([]byte) Command{
 		"guarded": func(c []byte) Command { return Guarded{Command: c} },
-		"request": func(c []byte) Command { return RequestApproval{directory.Approval{Command: c}} },
+		"request": func(c []byte) Command { return RequestApproval{entity.Approval{Command: c}} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			chain := raw(t, envelope{1, uint64(len(kinds)), []byte{0xa0}})

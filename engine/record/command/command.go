@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -19,19 +19,19 @@ type Command any
 
 // CreateCluster creates the cluster record. It is the first command in a new log and is rejected afterward.
 type CreateCluster struct {
-	Cluster directory.Cluster `cbor:"1,keyasint"`
+	Cluster entity.Cluster `cbor:"1,keyasint"`
 }
 
 // CreateTenant adds a tenant. A duplicate ID or name is a conflict.
 type CreateTenant struct {
-	Tenant directory.Tenant `cbor:"1,keyasint"`
+	Tenant entity.Tenant `cbor:"1,keyasint"`
 }
 
 // CreateContext adds a context with its first key version. The version must be active and have number 1, and the
 // context's ActiveKey must refer to it.
 type CreateContext struct {
-	Context directory.Context `cbor:"1,keyasint"`
-	Version keys.Version      `cbor:"2,keyasint"`
+	Context entity.Context `cbor:"1,keyasint"`
+	Version keys.Version   `cbor:"2,keyasint"`
 }
 
 // RotateContext makes Version the active version of its context and deactivates the previous one at Version.CreatedAt.
@@ -42,23 +42,23 @@ type RotateContext struct {
 
 // CreateApplication adds an application. Its ID must be unused, and each granted context must exist in its tenant.
 type CreateApplication struct {
-	Application directory.Application `cbor:"1,keyasint"`
+	Application entity.Application `cbor:"1,keyasint"`
 }
 
 // CreateUser adds a user. A duplicate ID, or a duplicate name within the tenant, is a conflict.
 type CreateUser struct {
-	User directory.User `cbor:"1,keyasint"`
+	User entity.User `cbor:"1,keyasint"`
 }
 
 // CreateSession adds a session and drops the user's sessions that expired before its CreatedAt. It is rejected with
 // fault.Unauthenticated if the user or tenant is disabled.
 type CreateSession struct {
-	Session directory.Session `cbor:"1,keyasint"`
+	Session entity.Session `cbor:"1,keyasint"`
 }
 
 // CreateRefresh starts a refresh token family and drops the application's families that expired before its CreatedAt.
 type CreateRefresh struct {
-	Family directory.RefreshFamily `cbor:"1,keyasint"`
+	Family entity.RefreshFamily `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.
@@ -95,11 +95,11 @@ type CreateKey struct {
 }
 
 // Approval implements Approvable.
-func (c CreateKey) Approval() (directory.ApprovalAction, string) {
+func (c CreateKey) Approval() (entity.ApprovalAction, string) {
 	if !c.Version.Adopted() {
 		return "", ""
 	}
-	return directory.ActionAdoptKey, c.Version.Tenant
+	return entity.ActionAdoptKey, c.Version.Tenant
 }
 
 // Impact implements Approvable.
@@ -114,11 +114,11 @@ type RotateKey struct {
 }
 
 // Approval implements Approvable.
-func (c RotateKey) Approval() (directory.ApprovalAction, string) {
+func (c RotateKey) Approval() (entity.ApprovalAction, string) {
 	if !c.Version.Adopted() {
 		return "", ""
 	}
-	return directory.ActionAdoptKey, c.Version.Tenant
+	return entity.ActionAdoptKey, c.Version.Tenant
 }
 
 // Impact implements Approvable.
@@ -173,8 +173,8 @@ type DestroyLegacy struct {
 }
 
 // Approval implements Approvable.
-func (c DestroyLegacy) Approval() (directory.ApprovalAction, string) {
-	return directory.ActionDestroyKey, c.Tenant
+func (c DestroyLegacy) Approval() (entity.ApprovalAction, string) {
+	return entity.ActionDestroyKey, c.Tenant
 }
 
 // Impact implements Approvable.
@@ -219,7 +219,7 @@ type Outcome struct {
 	Granted uint64 `cbor:"6,keyasint,omitempty"`
 	Total   uint64 `cbor:"7,keyasint,omitempty"`
 	// Approval is the state of the request after DecideApproval.
-	Approval directory.ApprovalState `cbor:"8,keyasint,omitempty"`
+	Approval entity.ApprovalState `cbor:"8,keyasint,omitempty"`
 	// Fenced is how long the proposer waited for a revocation to take effect on all nodes, or 0 if the command revoked
 	// nothing. It is set only on the proposing node and is never stored.
 	Fenced time.Duration `cbor:"-"`

@@ -1,14 +1,14 @@
 package command
 
 import (
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // PutPolicy adds a policy if Create is set, and otherwise replaces an existing one. A tenant can have 1,000 policies.
 type PutPolicy struct {
-	Policy directory.Policy `cbor:"1,keyasint"`
-	Create bool             `cbor:"2,keyasint,omitempty"`
+	Policy entity.Policy `cbor:"1,keyasint"`
+	Create bool          `cbor:"2,keyasint,omitempty"`
 }
 
 // DeletePolicy deletes a policy.
@@ -22,15 +22,15 @@ type DeletePolicy struct {
 // causes a conflict. A new algorithm or format requires a new key version in Version, which becomes active as in
 // RotateContext.
 type ChangeContext struct {
-	Context directory.Context `cbor:"1,keyasint"`
-	Version *keys.Version     `cbor:"2,keyasint,omitempty"`
+	Context entity.Context `cbor:"1,keyasint"`
+	Version *keys.Version  `cbor:"2,keyasint,omitempty"`
 }
 
 // SetContextStatus enables or disables a context.
 type SetContextStatus struct {
-	Tenant string           `cbor:"1,keyasint"`
-	Name   string           `cbor:"2,keyasint"`
-	Status directory.Status `cbor:"3,keyasint"`
+	Tenant string        `cbor:"1,keyasint"`
+	Name   string        `cbor:"2,keyasint"`
+	Status entity.Status `cbor:"3,keyasint"`
 }
 
 // DeleteContext deletes a context. All its key versions, including those of its named keys, must be destroyed, and it

@@ -3,7 +3,7 @@ package command
 import (
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -21,7 +21,7 @@ type Authored interface {
 type Approvable interface {
 	// Approval returns the action that the command performs and the tenant whose users approve it. Both are empty if
 	// this instance never needs approval, such as a cancellation.
-	Approval() (action directory.ApprovalAction, tenant string)
+	Approval() (action entity.ApprovalAction, tenant string)
 	// Impact returns what an approver must be shown. It is meaningful only if Approval returns an action.
 	Impact() Impact
 }
@@ -39,9 +39,9 @@ type Impact struct {
 	Target    string // in the form that the operation's plan expects
 
 	// The remaining fields are parameters that the target does not express. Each is set by only some commands.
-	CreatedThrough int64               // objects created later are spared; Unix milliseconds
-	Adopted        *keys.Version       // the key version to adopt
-	Settings       *directory.Settings // the new settings
+	CreatedThrough int64            // objects created later are spared; Unix milliseconds
+	Adopted        *keys.Version    // the key version to adopt
+	Settings       *entity.Settings // the new settings
 }
 
 // AuthorOf returns the user that a command names as its author, or "" if it names none.
@@ -54,7 +54,7 @@ func AuthorOf(c Command) string {
 
 // ApprovalOf returns the action that a command performs and the tenant whose users approve it. Both are empty for a
 // command that never needs approval.
-func ApprovalOf(c Command) (action directory.ApprovalAction, tenant string) {
+func ApprovalOf(c Command) (action entity.ApprovalAction, tenant string) {
 	if a, ok := c.(Approvable); ok {
 		return a.Approval()
 	}

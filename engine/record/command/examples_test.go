@@ -5,23 +5,23 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
 
 // examples has one fully filled command of each type: the golden files are their encodings.
 var examples = [len(kinds)]Command{
-	1: CreateCluster{directory.Cluster{
+	1: CreateCluster{entity.Cluster{
 		ID: "cls_0123456789abcdef", CreatedAt: 1760000000000, MasterKCV: fill(8, 1), CACertificate: fill(40, 2), CAKey: fill(48, 3),
 	}},
-	2: CreateTenant{directory.Tenant{
-		ID: "ten_0123456789abcdef", Name: "example", Status: directory.Enabled, CreatedAt: 1760000000001,
+	2: CreateTenant{entity.Tenant{
+		ID: "ten_0123456789abcdef", Name: "example", Status: entity.Enabled, CreatedAt: 1760000000001,
 	}},
 	3: CreateContext{
-		Context: directory.Context{
+		Context: entity.Context{
 			Tenant: "ten_0123456789abcdef", Name: "user-pii", Description: "personal data", Algorithm: algs.AES256GCM, Format: 4,
-			Derivation: directory.Salted, Status: directory.Enabled, ActiveKey: "key_user-pii_0123456789abcdef", Versions: 1,
+			Derivation: entity.Salted, Status: entity.Enabled, ActiveKey: "key_user-pii_0123456789abcdef", Versions: 1,
 			CreatedAt: 1760000000002,
 		},
 		Version: keys.Version{
@@ -33,20 +33,20 @@ var examples = [len(kinds)]Command{
 		ID: "key_user-pii_fedcba9876543210", Tenant: "ten_0123456789abcdef", Context: "user-pii", Number: 2, State: keys.Active,
 		Algorithm: algs.AES256GCM, Bits: 256, Salt: fill(32, 5), CreatedAt: 1760000000003, DeactivatedAt: 1, Leased: 2,
 	}},
-	5: CreateApplication{directory.Application{
+	5: CreateApplication{entity.Application{
 		ID: "app_demo_0123456789abcdef", Tenant: "ten_0123456789abcdef", Name: "demo", Team: "team", Environment: "production",
-		Status: directory.Enabled, Grants: []directory.Grant{{Context: "user-pii", Encrypt: true}, {Context: "general", Decrypt: true}},
+		Status: entity.Enabled, Grants: []entity.Grant{{Context: "user-pii", Encrypt: true}, {Context: "general", Decrypt: true}},
 		KeyID: "kid", PublicKey: fill(32, 6), SealedKey: fill(93, 7), CreatedAt: 1760000000004,
 	}},
-	6: CreateUser{directory.User{
+	6: CreateUser{entity.User{
 		ID: "usr_0123456789abcdef", Tenant: "ten_0123456789abcdef", Name: "owner",
-		Roles: []directory.Role{directory.Owner, directory.Operator}, Status: directory.Enabled, CreatedAt: 1760000000005,
+		Roles: []entity.Role{entity.Owner, entity.Operator}, Status: entity.Enabled, CreatedAt: 1760000000005,
 	}},
-	7: CreateSession{directory.Session{
+	7: CreateSession{entity.Session{
 		Hash: [32]byte(fill(32, 8)), User: "usr_0123456789abcdef", Tenant: "ten_0123456789abcdef", CreatedAt: 1760000000006,
 		ExpiresAt: 1760000600006,
 	}},
-	8: CreateRefresh{directory.RefreshFamily{
+	8: CreateRefresh{entity.RefreshFamily{
 		ID: "ref_0123456789abcdef", Tenant: "ten_0123456789abcdef", Application: "app_demo_0123456789abcdef",
 		Hash: [32]byte(fill(32, 9)), Generation: 3, Revoked: true, CreatedAt: 1760000000007, ExpiresAt: 1762592000007,
 	}},
@@ -102,16 +102,16 @@ var examples = [len(kinds)]Command{
 		Tenant: tenantID, User: userID, Revision: 7, Session: [32]byte(fill(32, 22)), At: 1760000000013,
 		Command: mustEncodeInner(fullApplication),
 	},
-	17: SetTenantStatus{Tenant: tenantID, Status: directory.Disabled},
+	17: SetTenantStatus{Tenant: tenantID, Status: entity.Disabled},
 	18: ScheduleTenantDeletion{Tenant: tenantID, At: 1760000000014, Wait: 604800000, Cancel: true},
 	19: DeleteTenant{Tenant: tenantID, At: 1760604800014},
 	20: ChangeSettings{Tenant: tenantID, Settings: fullSettings},
 	21: ChangeApplication{
 		Tenant: tenantID, Application: applicationID, Team: "payments", Description: "the demo",
-		Grants: []directory.Grant{fullGrant, {Context: "general", Decrypt: true}},
-		Before: []directory.Grant{fullGrant, {Context: "general", Encrypt: true}},
+		Grants: []entity.Grant{fullGrant, {Context: "general", Decrypt: true}},
+		Before: []entity.Grant{fullGrant, {Context: "general", Encrypt: true}},
 	},
-	22: SetApplicationStatus{Tenant: tenantID, Application: applicationID, Status: directory.Disabled},
+	22: SetApplicationStatus{Tenant: tenantID, Application: applicationID, Status: entity.Disabled},
 	23: SetApplicationKey{
 		Tenant: tenantID, Application: applicationID, KeyID: "kid2", PublicKey: fill(32, 23), SealedKey: fill(93, 24),
 		Certificate: fill(32, 25),
@@ -119,44 +119,44 @@ var examples = [len(kinds)]Command{
 	24: RevokeApplicationTokens{Tenant: tenantID, Application: applicationID, NotBefore: 1760000001000},
 	25: DeleteApplication{Tenant: tenantID, Application: applicationID},
 	26: RevokeRefresh{Tenant: tenantID, Family: "ref_0123456789abcdef"},
-	27: SetUserRoles{Tenant: tenantID, User: userID, Roles: []directory.Role{directory.Admin, directory.Auditor}},
-	28: SetUserStatus{Tenant: tenantID, User: userID, Status: directory.Disabled},
+	27: SetUserRoles{Tenant: tenantID, User: userID, Roles: []entity.Role{entity.Admin, entity.Auditor}},
+	28: SetUserStatus{Tenant: tenantID, User: userID, Status: entity.Disabled},
 	29: DeleteUser{Tenant: tenantID, User: userID},
 	30: SetPassword{Tenant: tenantID, User: userID, Password: "$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA", Keep: [32]byte(fill(32, 26)), RehashOf: "$argon2id$v=19$m=4,t=1,p=1$c2FsdA$aGFzaA", By: userID},
 	31: TouchSession{Hash: [32]byte(fill(32, 27)), At: 1760000000015},
 	32: EndSession{Hash: [32]byte(fill(32, 28))},
 	33: EndSessions{Tenant: tenantID, User: userID, Keep: [32]byte(fill(32, 29))},
-	34: CreateInvitation{directory.Invitation{
+	34: CreateInvitation{entity.Invitation{
 		ID: "inv_0123456789abcdef", Tenant: tenantID, Hash: [32]byte(fill(32, 30)), Email: "new@example.com",
-		Roles: []directory.Role{directory.Developer}, CreatedBy: userID, CreatedAt: 1760000000016, ExpiresAt: 1760604800016,
+		Roles: []entity.Role{entity.Developer}, CreatedBy: userID, CreatedAt: 1760000000016, ExpiresAt: 1760604800016,
 	}},
 	35: DropInvitation{Tenant: tenantID, ID: "inv_0123456789abcdef"},
-	36: AcceptInvitation{Hash: [32]byte(fill(32, 31)), At: 1760000000017, User: directory.User{
-		ID: "usr_fedcba9876543210", Tenant: tenantID, Name: "new", Roles: []directory.Role{directory.Developer},
-		Status: directory.Enabled, CreatedAt: 1760000000017, Email: "new@example.com",
+	36: AcceptInvitation{Hash: [32]byte(fill(32, 31)), At: 1760000000017, User: entity.User{
+		ID: "usr_fedcba9876543210", Tenant: tenantID, Name: "new", Roles: []entity.Role{entity.Developer},
+		Status: entity.Enabled, CreatedAt: 1760000000017, Email: "new@example.com",
 		Password: "$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA", Issuer: "https://id.example.com", Subject: "1234",
 		DisplayName: "New User", Revision: 5, PasswordBy: "usr_0123456789abcdef",
 	}},
-	37: CreateDevice{directory.Device{
+	37: CreateDevice{entity.Device{
 		Hash: [32]byte(fill(32, 32)), UserCode: "BCDF-GHJK", Client: "cryptoserve", Source: "192.0.2.1", CreatedAt: 1760000000018,
-		ExpiresAt: 1760000600018, State: directory.DevicePending, User: userID, Tenant: tenantID,
+		ExpiresAt: 1760000600018, State: entity.DevicePending, User: userID, Tenant: tenantID,
 	}},
 	38: DecideDevice{UserCode: "BCDF-GHJK", Tenant: tenantID, User: userID, Approve: true, At: 1760000000019},
-	39: RedeemDevice{Hash: [32]byte(fill(32, 33)), Session: directory.Session{
+	39: RedeemDevice{Hash: [32]byte(fill(32, 33)), Session: entity.Session{
 		Hash: [32]byte(fill(32, 34)), User: userID, Tenant: tenantID, CreatedAt: 1760000000020, ExpiresAt: 1760604800020,
 		SeenAt: 1760000000021, Provider: "device", Source: "192.0.2.1",
 	}},
-	40: PutPolicy{Create: true, Policy: directory.Policy{
+	40: PutPolicy{Create: true, Policy: entity.Policy{
 		Tenant: tenantID, Name: "strong", Description: "strong algorithms only", Expression: "algorithm.bits >= 256",
-		Message: "choose a stronger algorithm", Enforcement: directory.EnforceWarn, Contexts: []string{"user-pii", "general"},
-		Operations: []string{"protect", "crypto.decrypt"}, Status: directory.Enabled, CreatedAt: 1760000000022, UpdatedAt: 1760000000023,
+		Message: "choose a stronger algorithm", Enforcement: entity.EnforceWarn, Contexts: []string{"user-pii", "general"},
+		Operations: []string{"protect", "crypto.decrypt"}, Status: entity.Enabled, CreatedAt: 1760000000022, UpdatedAt: 1760000000023,
 	}},
 	41: DeletePolicy{Tenant: tenantID, Name: "strong"},
 	42: ChangeContext{
-		Context: directory.Context{
+		Context: entity.Context{
 			Tenant: tenantID, Name: "user-pii", Description: "personal data", Algorithm: algs.AES256GCM, Format: 4,
-			Derivation: directory.Salted, Status: directory.Enabled, ActiveKey: "key_user-pii_0123456789abcdef", Versions: 3,
-			CreatedAt: 1760000000002, Enforcement: directory.EnforceWarn, Allowed: []algs.Name{algs.AES256GCM, algs.AES256GCMSIV},
+			Derivation: entity.Salted, Status: entity.Enabled, ActiveKey: "key_user-pii_0123456789abcdef", Versions: 3,
+			CreatedAt: 1760000000002, Enforcement: entity.EnforceWarn, Allowed: []algs.Name{algs.AES256GCM, algs.AES256GCMSIV},
 			MinimumBits: 192, QuantumSafe: true, Ciphers: []string{"AES"}, Modes: []string{"gcm", "gcm-siv"}, MinimumVersion: 2,
 			RotationDays: 90, RotateAfter: 1 << 30, SelfService: true, Layers: &fullLayers, Revision: 4,
 		},
@@ -167,7 +167,7 @@ var examples = [len(kinds)]Command{
 			DestroyAt: 1760000000026, DestroyedAt: 1760000000027, Reason: "seen in a public place",
 		},
 	},
-	43: SetContextStatus{Tenant: tenantID, Name: "user-pii", Status: directory.Disabled},
+	43: SetContextStatus{Tenant: tenantID, Name: "user-pii", Status: entity.Disabled},
 	44: DeleteContext{Tenant: tenantID, Name: "user-pii"},
 	45: SetVersionState{
 		Tenant: tenantID, Key: "key_user-pii_0123456789abcdef", State: keys.Suspended, At: 1760000000028, Reason: "under examination",
@@ -185,24 +185,24 @@ var examples = [len(kinds)]Command{
 		{Key: "key_user-pii_fedcba9876543210", Tenant: tenantID, Processed: 1, LastProcess: 1760000000032},
 	}},
 	50: SetKeyRotation{Tenant: tenantID, Name: "invoices", Days: 365},
-	51: RequestApproval{directory.Approval{
-		ID: "approval_0123456789abcdef", Tenant: tenantID, Act: directory.ActionDestroyKey, Resource: "key_user-pii_0123456789abcdef",
+	51: RequestApproval{entity.Approval{
+		ID: "approval_0123456789abcdef", Tenant: tenantID, Act: entity.ActionDestroyKey, Resource: "key_user-pii_0123456789abcdef",
 		Command: mustEncodeInner(ScheduleDestruction{
 			Tenant: tenantID, Key: "key_user-pii_0123456789abcdef", At: 1760000000033, Wait: 604800000, Reason: "at the end of its time",
 		}),
 		Required: 2, Requester: userID, Revision: 7, Reason: "at the end of its time",
-		Decisions: []directory.Decision{{User: "usr_fedcba9876543210", At: 1760000000034, Approve: true, Reason: "agreed"}},
-		State:     directory.ApprovalExecuted, CreatedAt: 1760000000033, ExpiresAt: 1760604800033, DecidedAt: 1760000000034,
+		Decisions: []entity.Decision{{User: "usr_fedcba9876543210", At: 1760000000034, Approve: true, Reason: "agreed"}},
+		State:     entity.ApprovalExecuted, CreatedAt: 1760000000033, ExpiresAt: 1760604800033, DecidedAt: 1760000000034,
 	}},
 	52: DecideApproval{
 		Tenant: tenantID, ID: "approval_0123456789abcdef",
-		Decision: directory.Decision{User: userID, At: 1760000000035, Approve: true, Reason: "agreed"},
+		Decision: entity.Decision{User: userID, At: 1760000000035, Approve: true, Reason: "agreed"},
 	},
 	53: CancelApproval{Tenant: tenantID, ID: "approval_0123456789abcdef", User: userID, At: 1760000000036},
 	54: Tick{Refreshes: []Refresh{{Node: "node_0123456789abcdef", Nonce: [16]byte(fill(16, 60))}}, Mark: true},
 	55: Once{ID: [16]byte(fill(16, 61)), Command: mustEncodeInner(LeaseUsage{Key: "key_user-pii_0123456789abcdef", Count: 5}), After: 1234},
-	56: AddMember{directory.Member{
-		ID: "node_0123456789abcdef", Name: "node-1", Address: "192.0.2.1:8444", Key: [32]byte(fill(32, 62)), Status: directory.MemberActive,
+	56: AddMember{entity.Member{
+		ID: "node_0123456789abcdef", Name: "node-1", Address: "192.0.2.1:8444", Key: [32]byte(fill(32, 62)), Status: entity.MemberActive,
 		API: "192.0.2.1:8443", JoinedAt: 1760000000046, RemovedAt: 1760000000047, CommandVersion: 2, Program: "1.2.3",
 	}},
 	62: RemoveMember{ID: "node_0123456789abcdef", At: 1760000000048},
@@ -210,11 +210,11 @@ var examples = [len(kinds)]Command{
 		ID: "node_0123456789abcdef", Address: "192.0.2.1:8444", API: "192.0.2.1:8443", CommandVersion: 2, Program: "1.2.4",
 	},
 	64: FinaliseVersion{Version: 2},
-	65: SetBackupSchedule{directory.BackupSchedule{
+	65: SetBackupSchedule{entity.BackupSchedule{
 		EveryMinutes: 60, Target: "local", Keep: 7, Days: 8, Weeks: 9, Months: 10, RehearseMinutes: 1440, Revision: 2,
 	}},
 	66: RecordBackup{
-		Run: directory.BackupRun{
+		Run: entity.BackupRun{
 			ID: "run_20260304t050607.000z_0123456789abcdef", Backup: "backup_20260304t050607z_0123456789abcdef", Target: "local",
 			Rehearse: true, Node: "node_0123456789abcdef", At: 1760000000050, Took: 51, Bytes: 52, Index: 53, Digest: [32]byte(fill(32, 54)),
 			Failed: "the place is full", Pending: true, Scheduled: true, Restore: true,
@@ -222,15 +222,15 @@ var examples = [len(kinds)]Command{
 		Follows: "run_20260303t050607.000z_0123456789abcdef",
 	},
 	67: ResetMembers{Survivor: "node_0123456789abcdef", At: 1760000000049},
-	57: CreateJoinInvitation{directory.JoinInvitation{
+	57: CreateJoinInvitation{entity.JoinInvitation{
 		ID: "joincode_0123456789abcdef", Hash: [32]byte(fill(32, 44)), CreatedBy: userID, CreatedAt: 1760000000041,
 		ExpiresAt: 1760003600041,
 	}},
 	58: DropJoinInvitation{ID: "joincode_0123456789abcdef"},
-	59: RequestJoin{directory.Join{
+	59: RequestJoin{entity.Join{
 		ID: "join_0123456789abcdef", Invitation: "joincode_0123456789abcdef", Hash: [32]byte(fill(32, 45)), Node: "node_0123456789abcdef",
-		Name: "node-2", Address: "192.0.2.2:8444", API: "192.0.2.2:8443", Method: directory.JoinWrap, NodeKey: fill(91, 46),
-		JoinKey: fill(550, 47), OAEP: "SHA-256", Check: fullCheck, CommandVersion: 1, Program: "1.2.3", State: directory.JoinApproved,
+		Name: "node-2", Address: "192.0.2.2:8444", API: "192.0.2.2:8443", Method: entity.JoinWrap, NodeKey: fill(91, 46),
+		JoinKey: fill(550, 47), OAEP: "SHA-256", Check: fullCheck, CommandVersion: 1, Program: "1.2.3", State: entity.JoinApproved,
 		CreatedAt: 1760000000042, ExpiresAt: 1760086400042, DecidedBy: userID, DecidedAt: 1760000000043, Transfer: &fullTransfer,
 	}},
 	60: DecideJoin{
@@ -238,20 +238,20 @@ var examples = [len(kinds)]Command{
 		At: 1760000000044,
 	},
 	61: CompleteJoin{ID: "join_0123456789abcdef", At: 1760000000045},
-	99: AddClientKey{Tenant: tenantID, Application: applicationID, Key: directory.ClientKey{
+	99: AddClientKey{Tenant: tenantID, Application: applicationID, Key: entity.ClientKey{
 		ID: "ck_1", PublicKey: fill(32, 26), Name: "web", CreatedAt: 1760000000060, CreatedBy: "user_1", Serial: 1,
 	}},
 	100: RemoveClientKey{Tenant: tenantID, Application: applicationID, Key: "ck_1"},
-	106: CreateServiceUser{By: userID, User: directory.User{
-		ID: "user_2", Tenant: tenantID, Name: "deploy", Roles: []directory.Role{directory.Admin},
-		Status: directory.Enabled, CreatedAt: 1760000000070, Service: true,
+	106: CreateServiceUser{By: userID, User: entity.User{
+		ID: "user_2", Tenant: tenantID, Name: "deploy", Roles: []entity.Role{entity.Admin},
+		Status: entity.Enabled, CreatedAt: 1760000000070, Service: true,
 	}},
-	107: IssueCredential{Credential: directory.Session{
+	107: IssueCredential{Credential: entity.Session{
 		Hash: [32]byte(fill(32, 27)), User: "user_2", Tenant: tenantID, CreatedAt: 1760000000071,
-		ExpiresAt: directory.NoExpiry, Provider: "service", IssuedBy: userID, Label: "ci",
+		ExpiresAt: entity.NoExpiry, Provider: "service", IssuedBy: userID, Label: "ci",
 	}},
 	108: RevokeCredential{Tenant: tenantID, User: "user_2", Hash: [32]byte(fill(32, 27))},
-	70: RevokeAccess{At: 1760000000046, Token: directory.RevokedToken{
+	70: RevokeAccess{At: 1760000000046, Token: entity.RevokedToken{
 		Token: [32]byte(fill(32, 60)), Tenant: tenantID, Application: applicationID, ExpiresAt: 1760003600046,
 	}},
 	71: ContainApplication{Tenant: tenantID, Application: applicationID, NotBefore: 1760000000047, Disable: true},
@@ -259,18 +259,18 @@ var examples = [len(kinds)]Command{
 		Tenant: tenantID, User: userID, Left: true, NotBefore: 1760000000048, Heir: "usr_fedcba9876543210",
 	},
 	73: ContainNode{Member: "node-2", At: 1760000000049, Keep: [32]byte(fill(32, 61))},
-	74: SetCustodians{Custodians: directory.Custodians{
+	74: SetCustodians{Custodians: entity.Custodians{
 		ID: "0123abcd", MadeAt: 1760000000053, Needed: 2, Shares: 3, PublicKey: fill(550, 66), PrivateKey: fill(2400, 67),
-		Commitments: [][]byte{fill(32, 68), fill(32, 69)}, Keys: []directory.CustodianKeys{{Generation: 2, Transfer: fullTransfer, Proof: fill(32, 70)}},
+		Commitments: [][]byte{fill(32, 68), fill(32, 69)}, Keys: []entity.CustodianKeys{{Generation: 2, Transfer: fullTransfer, Proof: fill(32, 70)}},
 	}, Replaces: "4567cdef"},
 	75: BeginMasterKey{Generation: 2, Maker: "node-1", RotateKeys: true, At: 1760000000050},
-	76: AskMasterKey{Generation: 2, Node: "node-2", Request: directory.MasterRequest{
+	76: AskMasterKey{Generation: 2, Node: "node-2", Request: entity.MasterRequest{
 		NodeKey: fill(91, 62), JoinKey: fill(550, 63), OAEP: "SHA-256", Signature: fill(71, 64),
 	}},
 	77: GiveMasterKey{Generation: 2, Node: "node-2", JoinKey: [32]byte(fill(32, 65)), Transfer: fullTransfer},
 	78: HoldMasterKey{Generation: 2, Node: "node-2", Check: fullCheck, At: 1760000000051},
 	79: ActivateMasterKey{Generation: 2, At: 1760000000052},
-	80: PrepareAuthority{Next: directory.Authority{Certificate: fill(400, 66), Key: fill(149, 67)}},
+	80: PrepareAuthority{Next: entity.Authority{Certificate: fill(400, 66), Key: fill(149, 67)}},
 	81: UseAuthority{At: 1760000000053},
 	82: ResealKeys{Keys: []ResealedKey{{
 		Of: InVersion, Tenant: "ten_0123456789abcdef", ID: "key_user-pii_00112233445566aa", Was: [32]byte(fill(32, 66)), Sealed: fill(98, 67),
@@ -283,11 +283,11 @@ var examples = [len(kinds)]Command{
 		Tenant: tenantID, User: userID, Passkey: fullPasskey.ID, Answer: fullPasskey.Answers[0], Counter: 8, Session: passkeySession,
 	},
 	88: RemovePasskey{Tenant: tenantID, User: userID, Passkey: fullPasskey.ID, Keep: [32]byte(fill(32, 72))},
-	89: RecordCheckpoint{directory.AuditLog{
+	89: RecordCheckpoint{entity.AuditLog{
 		Node: "node_0123456789abcdef", Origin: "cryptoserve/cluster_0123456789abcdef/node_0123456789abcdef", Keys: []string{"log+1", "log+2"},
 		Witness: "witness+3", Size: 1042, Root: [32]byte(fill(32, 73)), Checkpoint: fill(500, 74), At: 1760000000057,
 	}},
-	90: SetAuditHold{directory.AuditHold{
+	90: SetAuditHold{entity.AuditHold{
 		ID: "hold_0123456789abcdef", Tenant: tenantID, Name: "case-17", Reason: "a court asked for them", From: 1760000000058, To: 1760000000059, By: userID,
 		At: 1760000000060,
 	}},
@@ -296,27 +296,27 @@ var examples = [len(kinds)]Command{
 	96: LoseMasterKey{Generation: 2, Node: "node-2"},
 	97: DeleteOrphanedKey{Label: "cs-key-0123456789abcdef01234567", Foreign: true},
 	98: ConfirmKeyDeletions{Node: "node-2", Labels: []string{"cs-key-0123456789abcdef01234567"}},
-	101: CreateIssuer{Issuer: directory.WorkloadIssuer{
+	101: CreateIssuer{Issuer: entity.WorkloadIssuer{
 		ID: "issuer_1", Tenant: tenantID, Name: "k8s", Issuer: "https://k8s.example.org", Audience: "keys",
-		Keys:      []directory.IssuerKey{{ID: "k1", Algorithm: "EdDSA", PublicKey: fill(44, 27)}},
+		Keys:      []entity.IssuerKey{{ID: "k1", Algorithm: "EdDSA", PublicKey: fill(44, 27)}},
 		CreatedAt: 1760000000080, UpdatedBy: "user_1", UpdatedAt: 1760000000081,
 	}},
 	102: SetIssuerKeys{
 		Tenant: tenantID, Issuer: "issuer_1", By: "user_1", At: 1760000000082,
-		Keys: []directory.IssuerKey{{ID: "k2", Algorithm: "EdDSA", PublicKey: fill(44, 28)}},
+		Keys: []entity.IssuerKey{{ID: "k2", Algorithm: "EdDSA", PublicKey: fill(44, 28)}},
 	},
 	103: DeleteIssuer{Tenant: tenantID, Issuer: "issuer_1"},
-	104: CreateBinding{Binding: directory.WorkloadBinding{
+	104: CreateBinding{Binding: entity.WorkloadBinding{
 		ID: "binding_1", Tenant: tenantID, Application: applicationID, Issuer: "issuer_1", Subject: "repo:acme/shop:*",
-		Claims:    []directory.ClaimCondition{{Pointer: "/ref", Value: "main"}},
+		Claims:    []entity.ClaimCondition{{Pointer: "/ref", Value: "main"}},
 		CreatedBy: "user_1", CreatedAt: 1760000000083,
 	}},
 	105: DeleteBinding{Tenant: tenantID, Binding: "binding_1"},
-	115: CreateOpaqueToken{Token: directory.OpaqueToken{
-		Hash: [32]byte(fill(32, 40)), ID: "token_1", Tenant: tenantID, Application: applicationID, Kind: directory.TokenWorkload,
+	115: CreateOpaqueToken{Token: entity.OpaqueToken{
+		Hash: [32]byte(fill(32, 40)), ID: "token_1", Tenant: tenantID, Application: applicationID, Kind: entity.TokenWorkload,
 		Name: "192.0.2.1", CreatedBy: "user_1", CreatedAt: 1760000000090, ExpiresAt: 1760000000092, TTL: 3600000,
 		NotAfter: 1760000000093, RenewedAt: 1760000000091, Parent: "binding_1", Serial: 1,
-		IssuerKey: &directory.IssuerKey{ID: "k2", Algorithm: "EdDSA", PublicKey: fill(44, 28)},
+		IssuerKey: &entity.IssuerKey{ID: "k2", Algorithm: "EdDSA", PublicKey: fill(44, 28)},
 	}},
 	116: RenewOpaqueToken{Hash: [32]byte(fill(32, 40)), At: 1760000000094, ExpiresAt: 1760000000095},
 	117: RevokeOpaqueToken{Hash: [32]byte(fill(32, 40))},
@@ -335,19 +335,19 @@ var examples = [len(kinds)]Command{
 	},
 	113: DeleteTransitKey{Tenant: tenantID, Name: "Orders_1", At: 1760000000110, Wait: 86400000},
 	114: GuardedApplication{
-		Tenant: tenantID, Application: applicationID, Target: directory.Target{Context: "orders", Store: "secret", Path: "db/main"},
+		Tenant: tenantID, Application: applicationID, Target: entity.Target{Context: "orders", Store: "secret", Path: "db/main"},
 		Credential: Credential{
 			KeyID: "kid", Certificate: true, ClientKey: "ck_1", IssuedAt: 1760000000, Token: [32]byte(fill(32, 115)), Family: "fam_1",
-			OpaqueToken: "token_1", Binding: "binding_1", IssuerKey: &directory.IssuerKey{ID: "k2", Algorithm: "EdDSA", PublicKey: fill(44, 28)},
+			OpaqueToken: "token_1", Binding: "binding_1", IssuerKey: &entity.IssuerKey{ID: "k2", Algorithm: "EdDSA", PublicKey: fill(44, 28)},
 		},
 		Command: mustEncodeInner(LeaseUsage{Key: "k", Count: 1}),
 	},
-	119: CreateSecretStore{Store: directory.SecretStore{
+	119: CreateSecretStore{Store: entity.SecretStore{
 		Tenant: tenantID, Name: "secret", ID: "store_1", CreatedAt: 1760000000090, CreatedBy: "user_1",
 	}},
 	120: DeleteSecretStore{Tenant: tenantID, Name: "secret", At: 1760000000091},
 	145: ConfigureSecretStore{Tenant: tenantID, Name: "secret", RequireCAS: new(true), Retention: fullRetention},
-	121: PutSecret{Replaces: 1, Checked: true, Version: directory.SecretVersion{
+	121: PutSecret{Replaces: 1, Checked: true, Version: entity.SecretVersion{
 		SecretRef: secretRef, Number: 2, Sealed: []byte{1, 2, 3}, Size: 1, CreatedAt: 1760000000092,
 		CreatedBy: applicationID, DeletedAt: 1760000000093, DestroyAt: 1760000000094, Reason: "leaked",
 	}},
@@ -368,7 +368,7 @@ var examples = [len(kinds)]Command{
 		Tenant: tenantID, Store: "secret", CreatedThrough: 1760000000123, At: 1760000000124, Wait: 86400000, Reason: "retired",
 	},
 	131: MarkKMIPObjectRead{Secret: secretRef},
-	132: EnrollKMIPClient{Application: fullKMIPClient(), Unproved: true, Store: &directory.SecretStore{
+	132: EnrollKMIPClient{Application: fullKMIPClient(), Unproved: true, Store: &entity.SecretStore{
 		Tenant: tenantID, Name: "vcenter", ID: "store_2", CreatedAt: 1760000000110, CreatedBy: userID, KMIP: true,
 		PrunedThrough: 1760000000113, MergedIDs: []string{"store_3"},
 	}},
@@ -381,7 +381,7 @@ var examples = [len(kinds)]Command{
 	139: ExpireKMIPLocks{Tenant: tenantID, At: 1760000000130},
 	140: SetUserDeparted{Tenant: tenantID, User: userID, Departed: true, At: 1760000000145},
 	141: SetClusterSettings{fullClusterSettings},
-	142: RequestClusterSettings{directory.SettingsRequest{
+	142: RequestClusterSettings{entity.SettingsRequest{
 		ID: "settings_0123456789abcdef", Settings: fullClusterSettings, UserRevision: 3, ExpiresAt: 1760000000147,
 	}},
 	143: DecideClusterSettings{ID: "settings_0123456789abcdef", Approve: true, By: userID, At: 1760000000148},
@@ -391,41 +391,41 @@ var examples = [len(kinds)]Command{
 	},
 }
 
-var fullSettingsParts = []directory.SettingsPart{{Name: "metrics.token", Changed: stamp.Stamp{History: 3, Count: 9}}}
+var fullSettingsParts = []entity.SettingsPart{{Name: "metrics.token", Changed: stamp.Stamp{History: 3, Count: 9}}}
 
-var fullClusterSettings = directory.ClusterSettings{
+var fullClusterSettings = entity.ClusterSettings{
 	Revision: 2, Values: []byte(`{"metrics.token":"REDACTED"}`), Secrets: fill(70, 146), ChangedBy: userID,
-	ChangedAt: 1760000000146, ApprovedBy: "user_2", SecretRevisions: []directory.SecretRevision{{Field: "metrics.token", Revision: 1}},
+	ChangedAt: 1760000000146, ApprovedBy: "user_2", SecretRevisions: []entity.SecretRevision{{Field: "metrics.token", Revision: 1}},
 }
 
-var fullRetention = directory.RetentionChange{MaxVersions: new(uint32(10)), DeleteAfter: new(int64(60000))}
+var fullRetention = entity.RetentionChange{MaxVersions: new(uint32(10)), DeleteAfter: new(int64(60000))}
 
-var fullSecretVersion = directory.SecretVersion{
+var fullSecretVersion = entity.SecretVersion{
 	SecretRef: secretRef, Number: 1, Sealed: []byte{1, 2, 3}, Size: 1, CreatedAt: 1760000000092,
 	CreatedBy: applicationID, DeletedAt: 1760000000093, DestroyAt: 1760000000094, Reason: "leaked", KMIP: true,
 }
 
-var fullKMIPObject = directory.Object{
-	ObjectMaterial: directory.ObjectMaterial{
-		Type: directory.ObjectSymmetricKey, Algorithm: directory.ObjectAES, Length: 256, Format: 1, Subtype: 1,
+var fullKMIPObject = entity.Object{
+	ObjectMaterial: entity.ObjectMaterial{
+		Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 256, Format: 1, Subtype: 1,
 		Digest: fill(32, 120), Generated: true,
 	},
-	Revision: 2, State: directory.ObjectCompromised, ActivationAt: 1, DeactivationAt: 2, ProcessStartAt: 3, ProtectStopAt: 4,
+	Revision: 2, State: entity.ObjectCompromised, ActivationAt: 1, DeactivationAt: 2, ProcessStartAt: 3, ProtectStopAt: 4,
 	CompromisedAt: 5, CompromiseOccurredAt: 6, RevocationCode: 2, RevocationMessage: "leaked", DestroyedAt: 7, Erased: true,
 	UsageMask: 12, Sensitive: true, AlwaysSensitive: true, NotExtractable: true, NeverExtractable: true, Fresh: true,
-	Names:      []directory.ObjectName{{Index: 1, Value: "disk", Type: 1, Shared: true}},
-	Links:      []directory.ObjectLink{{Index: 1, ID: "other", Type: 0x102}},
-	Attributes: []directory.ObjectAttribute{{Index: 1, Name: "x-host", Value: []byte{1}}},
+	Names:      []entity.ObjectName{{Index: 1, Value: "disk", Type: 1, Shared: true}},
+	Links:      []entity.ObjectLink{{Index: 1, ID: "other", Type: 0x102}},
+	Attributes: []entity.ObjectAttribute{{Index: 1, Name: "x-host", Value: []byte{1}}},
 }
 
-var secretRef = directory.SecretRef{Tenant: tenantID, Store: "secret", Path: "shop/db"}
+var secretRef = entity.SecretRef{Tenant: tenantID, Store: "secret", Path: "shop/db"}
 
 // fullPatterns sets every field of a prefix grant and a secret grant.
-var fullPatterns = directory.PatternGrants{
-	Prefixes: []directory.PrefixGrant{
+var fullPatterns = entity.PatternGrants{
+	Prefixes: []entity.PrefixGrant{
 		{Prefix: "shop-", Encrypt: true, Decrypt: true, Budget: &fullBudget, Compromised: true, Manage: true, MaxKeys: 100},
 	},
-	Secrets: []directory.SecretGrant{{Store: "secret", Path: "shop/*", Read: true, Write: true}},
+	Secrets: []entity.SecretGrant{{Store: "secret", Path: "shop/*", Read: true, Write: true}},
 }
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
@@ -504,7 +504,7 @@ var extendedExamples = map[string]Command{
 	"CreateApplication-patterns": func() Command {
 		c := fullApplication
 		a := &c.Application
-		a.DisabledByAdmin, a.RevokedByAdmin, a.Proved = true, []directory.Grant{fullGrant}, true
+		a.DisabledByAdmin, a.RevokedByAdmin, a.Proved = true, []entity.Grant{fullGrant}, true
 		a.AddClientKey(example[AddClientKey]().Key)
 		a.TokensIssued = 1
 		a.PrefixGrants, a.SecretGrants = fullPatterns.Prefixes, fullPatterns.Secrets
@@ -517,11 +517,11 @@ var extendedExamples = map[string]Command{
 	"CreateApplication-client-keys": func() Command {
 		c := fullApplication
 		a := &c.Application
-		a.DisabledByAdmin, a.RevokedByAdmin, a.Proved = true, []directory.Grant{fullGrant}, true
+		a.DisabledByAdmin, a.RevokedByAdmin, a.Proved = true, []entity.Grant{fullGrant}, true
 		a.AddClientKey(example[AddClientKey]().Key)
 		return c
 	}(),
-	"CreateRefresh-client-key": CreateRefresh{Family: directory.RefreshFamily{
+	"CreateRefresh-client-key": CreateRefresh{Family: entity.RefreshFamily{
 		ID: "fam_1", Tenant: tenantID, Application: applicationID, Hash: [32]byte(fill(32, 27)), Generation: 1,
 		Revoked: true, CreatedAt: 1760000000061, ExpiresAt: 1760000000063, Previous: fill(32, 28), ClientKey: "ck_1",
 		PreviousExpiresAt: 1760000000062, Unsaved: true,
@@ -547,14 +547,14 @@ var extendedExamples = map[string]Command{
 	"ResealKeys-at": ResealKeys{At: 1760000000056, Keys: []ResealedKey{{
 		Of: InApplication, Tenant: tenantID, ID: "app_0123456789abcdef", Was: [32]byte(fill(32, 68)), Sealed: fill(98, 69),
 	}}},
-	"CreateTenant-settings": CreateTenant{directory.Tenant{
-		ID: tenantID, Name: "example", Status: directory.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037, Settings: &fullSettings,
+	"CreateTenant-settings": CreateTenant{entity.Tenant{
+		ID: tenantID, Name: "example", Status: entity.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037, Settings: &fullSettings,
 	}},
 	"CreateTenant-passkeys": func() Command {
 		settings := fullSettings
-		settings.PasskeyRoles = []directory.Role{directory.Owner, directory.Operator}
-		return CreateTenant{directory.Tenant{
-			ID: tenantID, Name: "example", Status: directory.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037, Settings: &settings,
+		settings.PasskeyRoles = []entity.Role{entity.Owner, entity.Operator}
+		return CreateTenant{entity.Tenant{
+			ID: tenantID, Name: "example", Status: entity.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037, Settings: &settings,
 			FirstUser: userID,
 		}}
 	}(),
@@ -570,40 +570,40 @@ var extendedExamples = map[string]Command{
 	}(),
 	"ChangeSettings-passkeys": func() Command {
 		c := example[ChangeSettings]()
-		c.Settings.PasskeyRoles = []directory.Role{directory.Owner, directory.Operator}
+		c.Settings.PasskeyRoles = []entity.Role{entity.Owner, entity.Operator}
 		return c
 	}(),
 	"CreateTenant-resident": func() Command {
 		settings := fullSettings
-		settings.PasskeyRoles, settings.ResidentKeyLimit = []directory.Role{directory.Owner}, 100
-		return CreateTenant{directory.Tenant{
-			ID: tenantID, Name: "example", Status: directory.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037,
+		settings.PasskeyRoles, settings.ResidentKeyLimit = []entity.Role{entity.Owner}, 100
+		return CreateTenant{entity.Tenant{
+			ID: tenantID, Name: "example", Status: entity.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037,
 			Settings: &settings, FirstUser: userID,
 		}}
 	}(),
 	"ChangeSettings-resident": func() Command {
 		c := example[ChangeSettings]()
-		c.Settings.PasskeyRoles, c.Settings.ResidentKeyLimit = []directory.Role{directory.Owner}, 100
+		c.Settings.PasskeyRoles, c.Settings.ResidentKeyLimit = []entity.Role{entity.Owner}, 100
 		return c
 	}(),
 	"CreateTenant-scope": func() Command {
 		settings := fullSettings
-		settings.PasskeyRoles, settings.ResidentKeyLimit = []directory.Role{directory.Owner}, 100
-		settings.OperatorAuditScope = directory.ApplianceScope
-		return CreateTenant{directory.Tenant{
-			ID: tenantID, Name: "example", Status: directory.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037,
+		settings.PasskeyRoles, settings.ResidentKeyLimit = []entity.Role{entity.Owner}, 100
+		settings.OperatorAuditScope = entity.ApplianceScope
+		return CreateTenant{entity.Tenant{
+			ID: tenantID, Name: "example", Status: entity.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037,
 			Settings: &settings, FirstUser: userID,
 		}}
 	}(),
 	"ChangeSettings-scope": func() Command {
 		c := example[ChangeSettings]()
-		c.Settings.PasskeyRoles, c.Settings.ResidentKeyLimit = []directory.Role{directory.Owner}, 100
-		c.Settings.OperatorAuditScope = directory.ApplianceScope
+		c.Settings.PasskeyRoles, c.Settings.ResidentKeyLimit = []entity.Role{entity.Owner}, 100
+		c.Settings.OperatorAuditScope = entity.ApplianceScope
 		return c
 	}(),
 	"AcceptInvitation-passkeys": func() Command {
 		c := example[AcceptInvitation]()
-		c.User.Controls, c.User.Passkeys = []directory.Control{{User: userID, Made: true}}, []directory.Passkey{fullPasskey}
+		c.User.Controls, c.User.Passkeys = []entity.Control{{User: userID, Made: true}}, []entity.Passkey{fullPasskey}
 		return c
 	}(),
 	"CreateDevice-passkey": func() Command {
@@ -636,26 +636,26 @@ var extendedExamples = map[string]Command{
 		c.NoPasskey = true
 		return c
 	}(),
-	"CreateTenant-first": CreateTenant{directory.Tenant{
-		ID: tenantID, Name: "example", Status: directory.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037, Settings: &fullSettings,
+	"CreateTenant-first": CreateTenant{entity.Tenant{
+		ID: tenantID, Name: "example", Status: entity.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037, Settings: &fullSettings,
 		FirstUser: userID,
 	}},
 	"AcceptInvitation-controlled": func() Command {
 		c := example[AcceptInvitation]()
-		c.User.Controls = []directory.Control{{User: userID, Made: true}}
+		c.User.Controls = []entity.Control{{User: userID, Made: true}}
 		return c
 	}(),
 	"ChangeContext-later": func() Command {
 		c := example[ChangeContext]()
 		v := *c.Version
-		v.Hash, v.Generation, c.Context.Consistency = algs.SHA256, 2, directory.Strict
+		v.Hash, v.Generation, c.Context.Consistency = algs.SHA256, 2, entity.Strict
 		c.Version = &v
 		return c
 	}(),
 	"ChangeContext-hashed": func() Command {
 		c := example[ChangeContext]()
 		version := *c.Version
-		version.Hash, c.Version, c.Context.Consistency = algs.SHA256, &version, directory.Strict
+		version.Hash, c.Version, c.Context.Consistency = algs.SHA256, &version, entity.Strict
 		return c
 	}(),
 	"CreateApplication-owned": fullApplication,
@@ -664,7 +664,7 @@ var extendedExamples = map[string]Command{
 		Certificate: fill(32, 43), NotBefore: 1760000000040, ClientKey: &fullKMIPClient().ClientKeys[0], KeepClientKeys: true,
 		KMIPCertificate: &fullKMIPCertificate, Unproved: true, By: userID,
 	},
-	"CreateRefresh-issuer": CreateRefresh{Family: directory.RefreshFamily{
+	"CreateRefresh-issuer": CreateRefresh{Family: entity.RefreshFamily{
 		ID: "ref_1", Tenant: tenantID, Application: "app_1", Hash: [32]byte(fill(32, 9)), Generation: 1, Revoked: true,
 		CreatedAt: 1760000000007, ExpiresAt: 1760000600007, Previous: fill(32, 10), ClientKey: "ck_1",
 		PreviousExpiresAt: 1760000500007, Unsaved: true, IssuedBy: userID,
@@ -700,16 +700,16 @@ var extendedExamples = map[string]Command{
 	}},
 	"CreateApplication-held": func() Command {
 		c := fullApplication
-		c.Application.DisabledByAdmin, c.Application.RevokedByAdmin, c.Application.Proved = true, []directory.Grant{fullGrant}, true
+		c.Application.DisabledByAdmin, c.Application.RevokedByAdmin, c.Application.Proved = true, []entity.Grant{fullGrant}, true
 		return c
 	}(),
 	"ChangeContext-strict": ChangeContext{
-		Context: directory.Context{
+		Context: entity.Context{
 			Tenant: tenantID, Name: "user-pii", Description: "personal data", Algorithm: algs.AES256GCM, Format: 4,
-			Derivation: directory.Salted, Status: directory.Enabled, ActiveKey: "key_user-pii_0123456789abcdef", Versions: 3,
-			CreatedAt: 1760000000002, Enforcement: directory.EnforceWarn, Allowed: []algs.Name{algs.AES256GCM, algs.AES256GCMSIV},
+			Derivation: entity.Salted, Status: entity.Enabled, ActiveKey: "key_user-pii_0123456789abcdef", Versions: 3,
+			CreatedAt: 1760000000002, Enforcement: entity.EnforceWarn, Allowed: []algs.Name{algs.AES256GCM, algs.AES256GCMSIV},
 			MinimumBits: 192, QuantumSafe: true, Ciphers: []string{"AES"}, Modes: []string{"gcm", "gcm-siv"}, MinimumVersion: 2,
-			RotationDays: 90, RotateAfter: 1 << 30, SelfService: true, Layers: &fullLayers, Revision: 4, Consistency: directory.Strict,
+			RotationDays: 90, RotateAfter: 1 << 30, SelfService: true, Layers: &fullLayers, Revision: 4, Consistency: entity.Strict,
 		},
 		Version: example[ChangeContext]().Version,
 	},
@@ -717,19 +717,19 @@ var extendedExamples = map[string]Command{
 		c := example[ChangeContext]()
 		version := *c.Version
 		version.Hash, version.Generation, version.Origin = algs.SHA256, 2, 1
-		c.Version, c.Context.Consistency, c.Context.ClientKeySeconds = &version, directory.Strict, 300
+		c.Version, c.Context.Consistency, c.Context.ClientKeySeconds = &version, entity.Strict, 300
 		return c
 	}(),
 	"ChangeContext-lent": func() Command {
 		c := example[ChangeContext]()
 		version := *c.Version
 		version.Hash, version.Generation = algs.SHA256, 2
-		c.Version, c.Context.Consistency, c.Context.ClientKeySeconds = &version, directory.Strict, 300
+		c.Version, c.Context.Consistency, c.Context.ClientKeySeconds = &version, entity.Strict, 300
 		return c
 	}(),
 	"ChangeContext-transit": ChangeContext{Context: fullTransitContext, Version: &fullTransitVersion},
-	"CreateTenant-transit": CreateTenant{directory.Tenant{
-		ID: tenantID, Name: "example", Status: directory.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037,
+	"CreateTenant-transit": CreateTenant{entity.Tenant{
+		ID: tenantID, Name: "example", Status: entity.Disabled, CreatedAt: 1760000000037, DeleteAt: 1760604800037,
 		Settings: &fullTransitSettings, FirstUser: userID,
 	}},
 	"ChangeSettings-transit": ChangeSettings{Tenant: tenantID, Settings: fullTransitSettings},
@@ -769,31 +769,31 @@ const (
 )
 
 var (
-	fullCheck    = directory.KeyCheckValues{Master: fill(8, 49), WrapPrivate: fill(8, 50), WrapSecret: fill(8, 51)}
-	fullTransfer = directory.KeyTransfer{Master: fill(512, 52), WrapPrivate: fill(512, 53), WrapSecret: fill(512, 54), Check: fullCheck, OAEP: "SHA-256"}
-	fullPasskey  = directory.Passkey{
+	fullCheck    = entity.KeyCheckValues{Master: fill(8, 49), WrapPrivate: fill(8, 50), WrapSecret: fill(8, 51)}
+	fullTransfer = entity.KeyTransfer{Master: fill(512, 52), WrapPrivate: fill(512, 53), WrapSecret: fill(512, 54), Check: fullCheck, OAEP: "SHA-256"}
+	fullPasskey  = entity.Passkey{
 		ID: "passkey_0123456789abcdef", Name: "phone", RelyingParty: "keys.example.org", Credential: fill(32, 73), PublicKey: fill(77, 74),
 		Algorithm: algs.ECDSAP256, Synced: true, Counter: 7, CreatedAt: 1760000000057, UsedAt: 1760000000058,
-		Answers: []directory.PasskeyAssertion{{Challenge: [32]byte(fill(32, 75)), At: 1760000000058}},
+		Answers: []entity.PasskeyAssertion{{Challenge: [32]byte(fill(32, 75)), At: 1760000000058}},
 	}
-	passkeySession = directory.Session{
+	passkeySession = entity.Session{
 		Hash: [32]byte(fill(32, 76)), User: userID, Tenant: tenantID, CreatedAt: 1760000000059, ExpiresAt: 1760604800059, SeenAt: 1760000000060,
 		Provider: "passkey", Source: "192.0.2.1", Passkey: "passkey_0123456789abcdef",
 	}
-	fullBudget   = directory.Budget{Records: 100, Bytes: 1 << 20, Seconds: 3600}
-	fullGrant    = directory.Grant{Context: "user-pii", Encrypt: true, Decrypt: true, Budget: &fullBudget, Compromised: true}
-	fullSettings = directory.Settings{
-		AddressRate: directory.Rate{PerSecond: 10, Burst: 20}, SubjectRate: directory.Rate{PerSecond: 30, Burst: 40},
-		ContextRate: directory.Rate{PerSecond: 50, Burst: 60}, Budget: &fullBudget,
-		Approvals: []directory.ApprovalRule{
-			{Act: directory.ActionDestroyKey, Approvers: 2}, {Act: directory.ActionDeleteTenant, Approvers: 3},
-			{Act: directory.ActionChangeSettings, Approvers: 1},
+	fullBudget   = entity.Budget{Records: 100, Bytes: 1 << 20, Seconds: 3600}
+	fullGrant    = entity.Grant{Context: "user-pii", Encrypt: true, Decrypt: true, Budget: &fullBudget, Compromised: true}
+	fullSettings = entity.Settings{
+		AddressRate: entity.Rate{PerSecond: 10, Burst: 20}, SubjectRate: entity.Rate{PerSecond: 30, Burst: 40},
+		ContextRate: entity.Rate{PerSecond: 50, Burst: 60}, Budget: &fullBudget,
+		Approvals: []entity.ApprovalRule{
+			{Act: entity.ActionDestroyKey, Approvers: 2}, {Act: entity.ActionDeleteTenant, Approvers: 3},
+			{Act: entity.ActionChangeSettings, Approvers: 1},
 		},
 		DestroyWait: 86400000, Revision: 3,
 	}
-	fullApplication = CreateApplication{directory.Application{
-		ID: applicationID, Tenant: tenantID, Name: "demo", Team: "team", Environment: "production", Status: directory.Enabled,
-		Grants: []directory.Grant{fullGrant}, KeyID: "kid", PublicKey: fill(32, 41), SealedKey: fill(93, 42),
+	fullApplication = CreateApplication{entity.Application{
+		ID: applicationID, Tenant: tenantID, Name: "demo", Team: "team", Environment: "production", Status: entity.Enabled,
+		Grants: []entity.Grant{fullGrant}, KeyID: "kid", PublicKey: fill(32, 41), SealedKey: fill(93, 42),
 		CreatedAt: 1760000000039, Certificate: fill(32, 43), CreatedBy: userID, NotBefore: 1760000000040, Description: "the demo",
 	}}
 	fullLayers = classify.Layers{
@@ -829,25 +829,25 @@ func mustEncodeInner(c Command) []byte {
 }
 
 // fullServiceUser and fullCredential set every field, including combinations that the state machine rejects.
-func fullServiceUser() directory.User {
+func fullServiceUser() entity.User {
 	u := example[AcceptInvitation]().User
-	u.Controls, u.Passkeys = []directory.Control{{User: userID, Made: true}}, []directory.Passkey{fullPasskey}
+	u.Controls, u.Passkeys = []entity.Control{{User: userID, Made: true}}, []entity.Passkey{fullPasskey}
 	u.Service = true
 	return u
 }
 
-func fullCredential() directory.Session {
+func fullCredential() entity.Session {
 	s := passkeySession
 	s.IssuedBy, s.Label = userID, "ci"
 	return s
 }
 
-var fullKMIPCertificate = directory.KMIPCertificate{DER: fill(40, 111), NotAfter: 1760000000111}
+var fullKMIPCertificate = entity.KMIPCertificate{DER: fill(40, 111), NotAfter: 1760000000111}
 
-func fullKMIPClient() directory.Application {
+func fullKMIPClient() entity.Application {
 	a := fullApplication.Application
-	a.DisabledByAdmin, a.RevokedByAdmin, a.Proved, a.TokensIssued = true, []directory.Grant{fullGrant}, true, 1
-	a.AddClientKey(directory.ClientKey{
+	a.DisabledByAdmin, a.RevokedByAdmin, a.Proved, a.TokensIssued = true, []entity.Grant{fullGrant}, true, 1
+	a.AddClientKey(entity.ClientKey{
 		ID: "ck_1", Name: "blue", PublicKey: fill(32, 112), CreatedAt: 1760000000112, CreatedBy: userID,
 	})
 	a.PrefixGrants, a.SecretGrants, a.KMIPCertificate = fullPatterns.Prefixes, fullPatterns.Secrets, &fullKMIPCertificate

@@ -1,12 +1,12 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // RevokeAccess revokes one access token. It also drops the application's revocation records for tokens that have
 // expired. An application can have 1,000 such records.
 type RevokeAccess struct {
-	Token directory.RevokedToken `cbor:"1,keyasint"`
-	At    int64                  `cbor:"2,keyasint"`
+	Token entity.RevokedToken `cbor:"1,keyasint"`
+	At    int64               `cbor:"2,keyasint"`
 }
 
 // ContainApplication revokes an application's tokens as RevokeApplicationTokens does, and disables the application if

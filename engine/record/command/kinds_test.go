@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestRequiredVersion(t *testing.T) {
@@ -20,8 +20,8 @@ func TestRequiredVersion(t *testing.T) {
 		"guarded version 1":     {Guarded{Command: mustEncodeInner(lease)}, 1},
 		"guarded version 2":     {Guarded{Command: mustEncodeInner(backup)}, 2},
 		"once, guarded":         {Once{Command: mustEncodeInner(Guarded{Command: mustEncodeInner(backup)})}, 2},
-		"request for approval":  {RequestApproval{directory.Approval{Command: mustEncodeInner(lease)}}, 1},
-		"request, once guarded": {Once{Command: mustEncodeInner(Guarded{Command: mustEncodeInner(RequestApproval{directory.Approval{Command: mustEncodeInner(backup)}})})}, 2},
+		"request for approval":  {RequestApproval{entity.Approval{Command: mustEncodeInner(lease)}}, 1},
+		"request, once guarded": {Once{Command: mustEncodeInner(Guarded{Command: mustEncodeInner(RequestApproval{entity.Approval{Command: mustEncodeInner(backup)}})})}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got, err := RequiredVersion(c.command); err != nil || got != c.want {

@@ -3,7 +3,7 @@ package command
 import (
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -30,11 +30,11 @@ type ScheduleDestruction struct {
 }
 
 // Approval implements Approvable.
-func (c ScheduleDestruction) Approval() (directory.ApprovalAction, string) {
+func (c ScheduleDestruction) Approval() (entity.ApprovalAction, string) {
 	if c.Cancel {
 		return "", ""
 	}
-	return directory.ActionDestroyKey, c.Tenant
+	return entity.ActionDestroyKey, c.Tenant
 }
 
 // Impact implements Approvable.

@@ -1,6 +1,6 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // BeginMasterKey starts the rotation to the next generation of the master key and wrapping keys. In protocol version 4
 // and later, Generation may skip numbers whose HSM labels are already in use.
@@ -18,27 +18,27 @@ type BeginMasterKey struct {
 
 // AskMasterKey records a member's request for the keys of a master key generation, replacing its previous request.
 type AskMasterKey struct {
-	Generation uint32                  `cbor:"1,keyasint"`
-	Node       string                  `cbor:"2,keyasint"`
-	Request    directory.MasterRequest `cbor:"3,keyasint"`
+	Generation uint32               `cbor:"1,keyasint"`
+	Node       string               `cbor:"2,keyasint"`
+	Request    entity.MasterRequest `cbor:"3,keyasint"`
 }
 
 // GiveMasterKey delivers the keys of a master key generation to a member that requested them. They are wrapped under
 // the public key from that member's request, and JoinKey is the SHA-256 of that public key.
 type GiveMasterKey struct {
-	Generation uint32                `cbor:"1,keyasint"`
-	Node       string                `cbor:"2,keyasint"`
-	JoinKey    [32]byte              `cbor:"3,keyasint"`
-	Transfer   directory.KeyTransfer `cbor:"4,keyasint"`
+	Generation uint32             `cbor:"1,keyasint"`
+	Node       string             `cbor:"2,keyasint"`
+	JoinKey    [32]byte           `cbor:"3,keyasint"`
+	Transfer   entity.KeyTransfer `cbor:"4,keyasint"`
 }
 
 // HoldMasterKey records that a member's HSM holds the keys of a master key generation. The node that generated them
 // reports first and sets the key check values, which all other HSMs must match.
 type HoldMasterKey struct {
-	Generation uint32                   `cbor:"1,keyasint"`
-	Node       string                   `cbor:"2,keyasint"`
-	Check      directory.KeyCheckValues `cbor:"3,keyasint"`
-	At         int64                    `cbor:"4,keyasint"`
+	Generation uint32                `cbor:"1,keyasint"`
+	Node       string                `cbor:"2,keyasint"`
+	Check      entity.KeyCheckValues `cbor:"3,keyasint"`
+	At         int64                 `cbor:"4,keyasint"`
 }
 
 // ActivateMasterKey makes a master key generation the one used for new keys. It is rejected unless every active
@@ -73,7 +73,7 @@ const (
 	InVersion     SealedIn = 1
 	InApplication SealedIn = 2
 	InLegacyKey   SealedIn = 3
-	InSecret      SealedIn = 4 // the ID is that of directory.SecretVersion
+	InSecret      SealedIn = 4 // the ID is that of entity.SecretVersion
 )
 
 // RetireMasterKey makes all nodes delete a master key generation from their HSMs. It is rejected while any record
@@ -121,7 +121,7 @@ type CoverDisk struct {
 
 // PrepareAuthority publishes the next CA for API certificates. It is rejected while another CA is pending.
 type PrepareAuthority struct {
-	Next directory.Authority `cbor:"1,keyasint"`
+	Next entity.Authority `cbor:"1,keyasint"`
 }
 
 // UseAuthority switches the API certificates to the prepared CA.

@@ -1,8 +1,6 @@
 package command
 
-import (
-	"cryptoserve/engine/record/directory"
-)
+import "cryptoserve/engine/record/entity"
 
 // Tick is the log entry that the leader appends periodically to renew the members' leases. A member may serve from its
 // local state only while it holds a lease; see package fence. A Tick changes no records. A Tick with an empty Refreshes
@@ -36,12 +34,12 @@ type Once struct {
 
 // AddMember adds the node that created the cluster as its first member. It is rejected if any member exists.
 type AddMember struct {
-	Member directory.Member `cbor:"1,keyasint"`
+	Member entity.Member `cbor:"1,keyasint"`
 }
 
 // CreateJoinInvitation adds a single-use join invitation and drops those that expired before its CreatedAt.
 type CreateJoinInvitation struct {
-	Invitation directory.JoinInvitation `cbor:"1,keyasint"`
+	Invitation entity.JoinInvitation `cbor:"1,keyasint"`
 }
 
 // DropJoinInvitation revokes a join invitation.
@@ -52,17 +50,17 @@ type DropJoinInvitation struct {
 // RequestJoin consumes a join invitation and adds a pending join request. A used, unknown or expired invitation is
 // rejected with fault.Unauthenticated. Requests that expired before its CreatedAt are dropped.
 type RequestJoin struct {
-	Join directory.Join `cbor:"1,keyasint"`
+	Join entity.Join `cbor:"1,keyasint"`
 }
 
 // DecideJoin approves or denies a pending join request. Fingerprint must match the request.
 type DecideJoin struct {
-	ID          string                 `cbor:"1,keyasint"`
-	Approve     bool                   `cbor:"2,keyasint,omitempty"`
-	Fingerprint [32]byte               `cbor:"3,keyasint"`
-	Transfer    *directory.KeyTransfer `cbor:"4,keyasint,omitempty"` // only for JoinWrap
-	By          string                 `cbor:"5,keyasint"`
-	At          int64                  `cbor:"6,keyasint"`
+	ID          string              `cbor:"1,keyasint"`
+	Approve     bool                `cbor:"2,keyasint,omitempty"`
+	Fingerprint [32]byte            `cbor:"3,keyasint"`
+	Transfer    *entity.KeyTransfer `cbor:"4,keyasint,omitempty"` // only for JoinWrap
+	By          string              `cbor:"5,keyasint"`
+	At          int64               `cbor:"6,keyasint"`
 }
 
 // CompleteJoin makes a joining node an active member, once its request is approved and its HSM holds the cluster's
@@ -105,13 +103,13 @@ type FinaliseVersion struct {
 
 // SetBackupSchedule replaces the backup schedule. Its revision must be one more than the current one.
 type SetBackupSchedule struct {
-	Schedule directory.BackupSchedule `cbor:"1,keyasint"`
+	Schedule entity.BackupSchedule `cbor:"1,keyasint"`
 }
 
 // RecordBackup adds the record of a backup, rehearsal or restore, or completes a pending record. The oldest records
-// beyond directory.MaxBackupRuns are dropped.
+// beyond entity.MaxBackupRuns are dropped.
 type RecordBackup struct {
-	Run directory.BackupRun `cbor:"1,keyasint"`
+	Run entity.BackupRun `cbor:"1,keyasint"`
 	// Follows is used when the command starts a scheduled backup or rehearsal. It is the ID of the previous scheduled
 	// run of the same kind, as known to the proposer. If a later run exists, the command is rejected with
 	// fault.Conflict, so that two leaders cannot start the same run.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // CauseNameTaken is the Outcome.Cause of a write that gives a KMIP object the name of another one.
@@ -17,18 +17,18 @@ type CreateKMIPObjects struct {
 
 // NewKMIPObject is an object together with its material, which is version 1 of a secret that does not exist yet.
 type NewKMIPObject struct {
-	Version directory.SecretVersion `cbor:"1,keyasint"`
-	Object  directory.Object        `cbor:"2,keyasint"`
+	Version entity.SecretVersion `cbor:"1,keyasint"`
+	Object  entity.Object        `cbor:"2,keyasint"`
 }
 
 // UpdateKMIPObject replaces an object's metadata. It is a conflict unless Object.Revision is the current revision. It
 // cannot change the description of the material or return to an earlier state. Of a destroyed object, it can only
 // record a compromise. From protocol version 5 on, a change that makes the object unobtainable leaves a
-// directory.ObjectLock.
+// entity.ObjectLock.
 type UpdateKMIPObject struct {
-	Secret directory.SecretRef `cbor:"1,keyasint"`
-	Object directory.Object    `cbor:"2,keyasint"`
-	At     int64               `cbor:"3,keyasint"`
+	Secret entity.SecretRef `cbor:"1,keyasint"`
+	Object entity.Object    `cbor:"2,keyasint"`
+	At     int64            `cbor:"3,keyasint"`
 	// UndoUntil is the earliest time at which such a lock may expire.
 	UndoUntil int64 `cbor:"4,keyasint,omitempty" since:"5"`
 }
@@ -50,16 +50,16 @@ type ExpireKMIPLocks struct {
 // DestroyKMIPObject makes an object's material unreadable, frees its names and schedules its erasure for At+Wait. If
 // Revision is not 0, it must be the current revision.
 type DestroyKMIPObject struct {
-	Secret   directory.SecretRef `cbor:"1,keyasint"`
-	Revision uint64              `cbor:"2,keyasint,omitempty"`
-	At       int64               `cbor:"3,keyasint"`
-	Wait     int64               `cbor:"4,keyasint,omitempty"`
-	Reason   string              `cbor:"5,keyasint,omitempty"`
+	Secret   entity.SecretRef `cbor:"1,keyasint"`
+	Revision uint64           `cbor:"2,keyasint,omitempty"`
+	At       int64            `cbor:"3,keyasint"`
+	Wait     int64            `cbor:"4,keyasint,omitempty"`
+	Reason   string           `cbor:"5,keyasint,omitempty"`
 }
 
 // Approval implements Approvable.
-func (c DestroyKMIPObject) Approval() (directory.ApprovalAction, string) {
-	return directory.ActionDestroyKey, c.Secret.Tenant
+func (c DestroyKMIPObject) Approval() (entity.ApprovalAction, string) {
+	return entity.ActionDestroyKey, c.Secret.Tenant
 }
 
 // Impact implements Approvable.
@@ -79,8 +79,8 @@ func (c DestroyKMIPObject) StartingAt(at int64) Command {
 // RecoverKMIPObject returns a destroyed object that is not yet erased to its previous state. If another object has
 // taken one of its names, the recovered object gets the name "NAME (ID)" instead.
 type RecoverKMIPObject struct {
-	Secret directory.SecretRef `cbor:"1,keyasint"`
-	At     int64               `cbor:"2,keyasint"`
+	Secret entity.SecretRef `cbor:"1,keyasint"`
+	At     int64            `cbor:"2,keyasint"`
 	// Unlock also undoes the changes that the object's locks record. The object then need not be destroyed. A previous
 	// name that is taken stays in its lock.
 	Unlock bool `cbor:"3,keyasint,omitempty" since:"5"`
@@ -102,8 +102,8 @@ type DestroyKMIPObjects struct {
 }
 
 // Approval implements Approvable.
-func (c DestroyKMIPObjects) Approval() (directory.ApprovalAction, string) {
-	return directory.ActionDestroyKey, c.Tenant
+func (c DestroyKMIPObjects) Approval() (entity.ApprovalAction, string) {
+	return entity.ActionDestroyKey, c.Tenant
 }
 
 // Impact implements Approvable.
@@ -122,5 +122,5 @@ func (c DestroyKMIPObjects) StartingAt(at int64) Command {
 
 // MarkKMIPObjectRead clears Object.Fresh. It keeps the revision, so that a read never makes a write fail.
 type MarkKMIPObjectRead struct {
-	Secret directory.SecretRef `cbor:"1,keyasint"`
+	Secret entity.SecretRef `cbor:"1,keyasint"`
 }

@@ -1,11 +1,11 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // CreateOpaqueToken adds an opaque token and deletes expired ones. If the token is from a login and a quota leaves
 // no room, it replaces another of the application's tokens from a login. A child token is rejected instead.
 type CreateOpaqueToken struct {
-	Token directory.OpaqueToken `cbor:"1,keyasint"`
+	Token entity.OpaqueToken `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.

@@ -1,27 +1,27 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // AddPasskey registers a passkey and marks Session as authenticated with it. A duplicate credential, or exceeding
-// directory.PasskeysMax, is a conflict. If First is set, the command is rejected when the user already has a passkey
+// entity.PasskeysMax, is a conflict. If First is set, the command is rejected when the user already has a passkey
 // for the relying party.
 type AddPasskey struct {
-	Tenant  string            `cbor:"1,keyasint"`
-	User    string            `cbor:"2,keyasint"`
-	Passkey directory.Passkey `cbor:"3,keyasint"`
-	Session [32]byte          `cbor:"4,keyasint"`
-	First   bool              `cbor:"5,keyasint,omitempty"`
+	Tenant  string         `cbor:"1,keyasint"`
+	User    string         `cbor:"2,keyasint"`
+	Passkey entity.Passkey `cbor:"3,keyasint"`
+	Session [32]byte       `cbor:"4,keyasint"`
+	First   bool           `cbor:"5,keyasint,omitempty"`
 }
 
 // UsePasskey creates a session after a passkey assertion. A reused challenge or a signature counter that did not
 // increase is rejected with fault.Unauthenticated.
 type UsePasskey struct {
-	Tenant  string                     `cbor:"1,keyasint"`
-	User    string                     `cbor:"2,keyasint"`
-	Passkey string                     `cbor:"3,keyasint"`
-	Answer  directory.PasskeyAssertion `cbor:"4,keyasint"`
-	Counter uint32                     `cbor:"5,keyasint,omitempty"`
-	Session directory.Session          `cbor:"6,keyasint"`
+	Tenant  string                  `cbor:"1,keyasint"`
+	User    string                  `cbor:"2,keyasint"`
+	Passkey string                  `cbor:"3,keyasint"`
+	Answer  entity.PasskeyAssertion `cbor:"4,keyasint"`
+	Counter uint32                  `cbor:"5,keyasint,omitempty"`
+	Session entity.Session          `cbor:"6,keyasint"`
 	// Synced records that the passkey has become backup-eligible. It requires cluster protocol version 4.
 	Synced bool `cbor:"7,keyasint,omitempty"`
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // CauseQuota is the Outcome.Cause of a write that a quota for secrets rejects.
@@ -14,7 +14,7 @@ const CauseQuota fault.Cause = "quota"
 
 // CreateSecretStore adds an empty secret store.
 type CreateSecretStore struct {
-	Store directory.SecretStore `cbor:"1,keyasint"`
+	Store entity.SecretStore `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.
@@ -30,17 +30,17 @@ type DeleteSecretStore struct {
 
 // ConfigureSecretStore changes the settings that apply to all secrets in a store. It affects only later writes.
 type ConfigureSecretStore struct {
-	Tenant     string                    `cbor:"1,keyasint"`
-	Name       string                    `cbor:"2,keyasint"`
-	RequireCAS *bool                     `cbor:"3,keyasint,omitempty"` // nil keeps the setting
-	Retention  directory.RetentionChange `cbor:"4,keyasint,omitzero"`
+	Tenant     string                 `cbor:"1,keyasint"`
+	Name       string                 `cbor:"2,keyasint"`
+	RequireCAS *bool                  `cbor:"3,keyasint,omitempty"` // nil keeps the setting
+	Retention  entity.RetentionChange `cbor:"4,keyasint,omitzero"`
 }
 
 // PutSecret adds a version, and creates its secret if necessary. It is a conflict unless the version has the next
 // number and Replaces is the secret's current version.
 type PutSecret struct {
-	Version  directory.SecretVersion `cbor:"1,keyasint"`
-	Replaces uint32                  `cbor:"2,keyasint,omitempty"`
+	Version  entity.SecretVersion `cbor:"1,keyasint"`
+	Replaces uint32               `cbor:"2,keyasint,omitempty"`
 	// Checked means that the writer asked for check-and-set, which Secret.RequireCAS demands.
 	Checked bool `cbor:"3,keyasint,omitempty"`
 	// ErasePrunedAt is the end of the waiting period for the versions that the write prunes. None is pruned if it is 0,
@@ -53,24 +53,24 @@ type PutSecret struct {
 // SetSecretMetadata updates a secret's metadata, and creates the secret without versions if necessary. It first removes
 // the labels in Remove, or all labels if Clear is set, and then adds Labels.
 type SetSecretMetadata struct {
-	Secret     directory.SecretRef `cbor:"1,keyasint"`
-	Labels     map[string]string   `cbor:"2,keyasint,omitempty"`
-	Remove     []string            `cbor:"3,keyasint,omitempty"`
-	Clear      bool                `cbor:"4,keyasint,omitempty"`
-	RequireCAS *bool               `cbor:"5,keyasint,omitempty"` // nil keeps the setting
-	By         string              `cbor:"6,keyasint"`
-	At         int64               `cbor:"7,keyasint"`
+	Secret     entity.SecretRef  `cbor:"1,keyasint"`
+	Labels     map[string]string `cbor:"2,keyasint,omitempty"`
+	Remove     []string          `cbor:"3,keyasint,omitempty"`
+	Clear      bool              `cbor:"4,keyasint,omitempty"`
+	RequireCAS *bool             `cbor:"5,keyasint,omitempty"` // nil keeps the setting
+	By         string            `cbor:"6,keyasint"`
+	At         int64             `cbor:"7,keyasint"`
 
-	Retention directory.RetentionChange `cbor:"8,keyasint,omitzero" since:"5"`
+	Retention entity.RetentionChange `cbor:"8,keyasint,omitzero" since:"5"`
 }
 
 // SetSecretDeleted soft-deletes or undeletes versions. An empty list means the current version. Versions that do not
 // exist or are scheduled for destruction are skipped.
 type SetSecretDeleted struct {
-	Secret   directory.SecretRef `cbor:"1,keyasint"`
-	Versions []uint32            `cbor:"2,keyasint,omitempty"`
-	Deleted  bool                `cbor:"3,keyasint,omitempty"`
-	At       int64               `cbor:"4,keyasint"`
+	Secret   entity.SecretRef `cbor:"1,keyasint"`
+	Versions []uint32         `cbor:"2,keyasint,omitempty"`
+	Deleted  bool             `cbor:"3,keyasint,omitempty"`
+	At       int64            `cbor:"4,keyasint"`
 }
 
 // ScheduleSecretDestruction makes versions unreadable and schedules their destruction for At+Wait, as
@@ -80,23 +80,23 @@ type SetSecretDeleted struct {
 // An empty list means all versions. Their destruction also removes the secret, and is a conflict unless Newest is the
 // highest version number, so that an approval never covers a version that was written after the request.
 type ScheduleSecretDestruction struct {
-	Secret   directory.SecretRef `cbor:"1,keyasint"`
-	Versions []uint32            `cbor:"2,keyasint,omitempty"`
-	Newest   uint32              `cbor:"3,keyasint,omitempty"`
-	At       int64               `cbor:"4,keyasint"`
-	Wait     int64               `cbor:"5,keyasint,omitempty"`
-	Cancel   bool                `cbor:"6,keyasint,omitempty"`
-	Reason   string              `cbor:"7,keyasint,omitempty"`
+	Secret   entity.SecretRef `cbor:"1,keyasint"`
+	Versions []uint32         `cbor:"2,keyasint,omitempty"`
+	Newest   uint32           `cbor:"3,keyasint,omitempty"`
+	At       int64            `cbor:"4,keyasint"`
+	Wait     int64            `cbor:"5,keyasint,omitempty"`
+	Cancel   bool             `cbor:"6,keyasint,omitempty"`
+	Reason   string           `cbor:"7,keyasint,omitempty"`
 	// SecretCreatedAt is as in PutSecret.
 	SecretCreatedAt int64 `cbor:"8,keyasint,omitempty" since:"5"`
 }
 
 // Approval implements Approvable.
-func (c ScheduleSecretDestruction) Approval() (directory.ApprovalAction, string) {
+func (c ScheduleSecretDestruction) Approval() (entity.ApprovalAction, string) {
 	if c.Cancel {
 		return "", ""
 	}
-	return directory.ActionDestroyKey, c.Secret.Tenant
+	return entity.ActionDestroyKey, c.Secret.Tenant
 }
 
 // Impact implements Approvable.

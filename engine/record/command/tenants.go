@@ -3,13 +3,13 @@ package command
 import (
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // SetTenantStatus enables or disables a tenant. A tenant that is scheduled for deletion cannot be enabled.
 type SetTenantStatus struct {
-	Tenant string           `cbor:"1,keyasint"`
-	Status directory.Status `cbor:"2,keyasint"`
+	Tenant string        `cbor:"1,keyasint"`
+	Status entity.Status `cbor:"2,keyasint"`
 }
 
 // ScheduleTenantDeletion disables a tenant and schedules its deletion for the time At+Wait, in milliseconds. If tenant
@@ -23,11 +23,11 @@ type ScheduleTenantDeletion struct {
 }
 
 // Approval implements Approvable.
-func (c ScheduleTenantDeletion) Approval() (directory.ApprovalAction, string) {
+func (c ScheduleTenantDeletion) Approval() (entity.ApprovalAction, string) {
 	if c.Cancel {
 		return "", ""
 	}
-	return directory.ActionDeleteTenant, c.Tenant
+	return entity.ActionDeleteTenant, c.Tenant
 }
 
 // Impact implements Approvable.
@@ -53,15 +53,15 @@ type DeleteTenant struct {
 
 // ChangeSettings replaces a tenant's settings. Settings.Revision must be one more than the current revision, so a
 // concurrent change causes a conflict. The default settings have revision 0. The command may require approval; see
-// directory.ActionChangeSettings.
+// entity.ActionChangeSettings.
 type ChangeSettings struct {
-	Tenant   string             `cbor:"1,keyasint"`
-	Settings directory.Settings `cbor:"2,keyasint"`
+	Tenant   string          `cbor:"1,keyasint"`
+	Settings entity.Settings `cbor:"2,keyasint"`
 }
 
 // Approval implements Approvable.
-func (c ChangeSettings) Approval() (directory.ApprovalAction, string) {
-	return directory.ActionChangeSettings, c.Tenant
+func (c ChangeSettings) Approval() (entity.ApprovalAction, string) {
+	return entity.ActionChangeSettings, c.Tenant
 }
 
 // Impact implements Approvable.

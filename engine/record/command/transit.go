@@ -3,14 +3,14 @@ package command
 import (
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // CreateTransitKey creates a transit key: a context and, unless the key type is symmetric, a named key with the
 // context's name.
 type CreateTransitKey struct {
-	Context directory.Context `cbor:"1,keyasint"`
+	Context entity.Context `cbor:"1,keyasint"`
 	// Versions are the versions of the transit key, oldest first. Their numbers are consecutive and start above 1 only
 	// if they are imported. The last one is active, and the others are deactivated.
 	Versions []keys.Version `cbor:"2,keyasint"`
@@ -56,8 +56,8 @@ type DeleteTransitKey struct {
 }
 
 // Approval implements Approvable.
-func (c DeleteTransitKey) Approval() (directory.ApprovalAction, string) {
-	return directory.ActionDestroyKey, c.Tenant
+func (c DeleteTransitKey) Approval() (entity.ApprovalAction, string) {
+	return entity.ActionDestroyKey, c.Tenant
 }
 
 // Impact implements Approvable.

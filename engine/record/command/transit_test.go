@@ -2,20 +2,20 @@ package command
 
 import (
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // The records of the transit examples set every field, including combinations that the state machine rejects.
 var (
-	fullTransitContext = directory.Context{
-		Tenant: tenantID, Name: "Orders_1", Description: "orders", Algorithm: algs.AES256GCM, Format: directory.FormatTransit,
-		Derivation: directory.Salted, Status: directory.Enabled, ActiveKey: "key_Orders_1_0123456789abcdef", Versions: 3,
-		CreatedAt: 1760000000100, Enforcement: directory.EnforceWarn, Allowed: []algs.Name{algs.AES256GCM}, MinimumBits: 192,
+	fullTransitContext = entity.Context{
+		Tenant: tenantID, Name: "Orders_1", Description: "orders", Algorithm: algs.AES256GCM, Format: entity.FormatTransit,
+		Derivation: entity.Salted, Status: entity.Enabled, ActiveKey: "key_Orders_1_0123456789abcdef", Versions: 3,
+		CreatedAt: 1760000000100, Enforcement: entity.EnforceWarn, Allowed: []algs.Name{algs.AES256GCM}, MinimumBits: 192,
 		QuantumSafe: true, Ciphers: []string{"AES"}, Modes: []string{"gcm"}, MinimumVersion: 2, RotationDays: 90,
-		RotateAfter: 1 << 30, SelfService: true, Layers: &fullLayers, Revision: 4, Consistency: directory.Strict, ClientKeySeconds: 300,
-		Transit: &directory.TransitKey{
-			Type: directory.TransitAES256, Derived: true, Convergent: true, DeletionAllowed: true, Deleted: true, KeyBytes: 64, CreatedBy: applicationID,
+		RotateAfter: 1 << 30, SelfService: true, Layers: &fullLayers, Revision: 4, Consistency: entity.Strict, ClientKeySeconds: 300,
+		Transit: &entity.TransitKey{
+			Type: entity.TransitAES256, Derived: true, Convergent: true, DeletionAllowed: true, Deleted: true, KeyBytes: 64, CreatedBy: applicationID,
 		},
 	}
 	fullTransitObject = keys.Object{
@@ -30,10 +30,10 @@ var (
 		DestroyAt: 1760000000102, DestroyedAt: 1760000000103, Reason: "retired", Hash: algs.SHA256, Generation: 2, Origin: 1,
 		TransitFormat: true, WithHMACKey: true,
 	}
-	fullTransitSettings = func() directory.Settings {
+	fullTransitSettings = func() entity.Settings {
 		s := fullSettings
-		s.PasskeyRoles, s.ResidentKeyLimit = []directory.Role{directory.Owner}, 100
-		s.OperatorAuditScope, s.ForbidTransitFormat = directory.ApplianceScope, true
+		s.PasskeyRoles, s.ResidentKeyLimit = []entity.Role{entity.Owner}, 100
+		s.OperatorAuditScope, s.ForbidTransitFormat = entity.ApplianceScope, true
 		return s
 	}()
 )

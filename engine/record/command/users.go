@@ -1,21 +1,21 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // SetUserRoles replaces a user's roles and withdraws the user's approvals from pending requests. It is rejected as a
 // conflict if the tenant would lose its last enabled owner. SetUserStatus and DeleteUser follow the same rules.
 type SetUserRoles struct {
-	Tenant string           `cbor:"1,keyasint"`
-	User   string           `cbor:"2,keyasint"`
-	Roles  []directory.Role `cbor:"3,keyasint"`
+	Tenant string        `cbor:"1,keyasint"`
+	User   string        `cbor:"2,keyasint"`
+	Roles  []entity.Role `cbor:"3,keyasint"`
 }
 
 // SetUserStatus enables or disables a user. Disabling revokes the user's sessions and approved device logins, as do
 // DeleteUser, SetPassword and EndSessions.
 type SetUserStatus struct {
-	Tenant string           `cbor:"1,keyasint"`
-	User   string           `cbor:"2,keyasint"`
-	Status directory.Status `cbor:"3,keyasint"`
+	Tenant string        `cbor:"1,keyasint"`
+	User   string        `cbor:"2,keyasint"`
+	Status entity.Status `cbor:"3,keyasint"`
 }
 
 // SetUserDeparted stores a directory's verdict on one of its users. A departure withdraws the user's pending approvals,
@@ -69,7 +69,7 @@ type EndSessions struct {
 // CreateInvitation adds an invitation and drops the tenant's invitations that have expired by Invitation.CreatedAt. A
 // tenant can have 1,000 pending invitations.
 type CreateInvitation struct {
-	Invitation directory.Invitation `cbor:"1,keyasint"`
+	Invitation entity.Invitation `cbor:"1,keyasint"`
 }
 
 // DropInvitation revokes an invitation.
@@ -82,14 +82,14 @@ type DropInvitation struct {
 // fault.Unauthenticated if the code is unknown or expired, or if the inviter is disabled or deleted. Expiry is checked
 // against the At field.
 type AcceptInvitation struct {
-	Hash [32]byte       `cbor:"1,keyasint"` // SHA-256 of the code
-	User directory.User `cbor:"2,keyasint"`
-	At   int64          `cbor:"3,keyasint"`
+	Hash [32]byte    `cbor:"1,keyasint"` // SHA-256 of the code
+	User entity.User `cbor:"2,keyasint"`
+	At   int64       `cbor:"3,keyasint"`
 }
 
 // CreateDevice starts a device login and drops those that expired before its CreatedAt. At most 10,000 can be pending.
 type CreateDevice struct {
-	Device directory.Device `cbor:"1,keyasint"`
+	Device entity.Device `cbor:"1,keyasint"`
 }
 
 // DecideDevice approves or denies the pending device login with the given user code.
@@ -110,14 +110,14 @@ func (c DecideDevice) Author() string { return c.User }
 // RedeemDevice exchanges an approved device login for a session of the approving user. A device login can be redeemed
 // only once.
 type RedeemDevice struct {
-	Hash    [32]byte          `cbor:"1,keyasint"` // SHA-256 of the device code
-	Session directory.Session `cbor:"2,keyasint"`
+	Hash    [32]byte       `cbor:"1,keyasint"` // SHA-256 of the device code
+	Session entity.Session `cbor:"2,keyasint"`
 }
 
 // CreateServiceUser adds a service user. By is the ID of the user who creates it.
 type CreateServiceUser struct {
-	User directory.User `cbor:"1,keyasint"`
-	By   string         `cbor:"2,keyasint"`
+	User entity.User `cbor:"1,keyasint"`
+	By   string      `cbor:"2,keyasint"`
 }
 
 // Author implements Authored.
@@ -126,7 +126,7 @@ func (c CreateServiceUser) Author() string { return c.By }
 // IssueCredential adds a credential to a service user, and drops the user's credentials that have expired by
 // Credential.CreatedAt.
 type IssueCredential struct {
-	Credential directory.Session `cbor:"1,keyasint"`
+	Credential entity.Session `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.

@@ -1,10 +1,10 @@
 package command
 
-import "cryptoserve/engine/record/directory"
+import "cryptoserve/engine/record/entity"
 
 // CreateIssuer adds a trusted issuer of workload tokens.
 type CreateIssuer struct {
-	Issuer directory.WorkloadIssuer `cbor:"1,keyasint"`
+	Issuer entity.WorkloadIssuer `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.
@@ -12,11 +12,11 @@ func (c CreateIssuer) Author() string { return c.Issuer.UpdatedBy }
 
 // SetIssuerKeys replaces the static keys of a trusted issuer. An empty list selects discovery.
 type SetIssuerKeys struct {
-	Tenant string                `cbor:"1,keyasint"`
-	Issuer string                `cbor:"2,keyasint"`
-	Keys   []directory.IssuerKey `cbor:"3,keyasint,omitempty"`
-	By     string                `cbor:"4,keyasint,omitempty"`
-	At     int64                 `cbor:"5,keyasint"`
+	Tenant string             `cbor:"1,keyasint"`
+	Issuer string             `cbor:"2,keyasint"`
+	Keys   []entity.IssuerKey `cbor:"3,keyasint,omitempty"`
+	By     string             `cbor:"4,keyasint,omitempty"`
+	At     int64              `cbor:"5,keyasint"`
 }
 
 // Author implements Authored.
@@ -30,7 +30,7 @@ type DeleteIssuer struct {
 
 // CreateBinding binds workloads to an application.
 type CreateBinding struct {
-	Binding directory.WorkloadBinding `cbor:"1,keyasint"`
+	Binding entity.WorkloadBinding `cbor:"1,keyasint"`
 }
 
 // Author implements Authored.

@@ -3,7 +3,7 @@ package credential
 import (
 	"cmp"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -20,8 +20,8 @@ var (
 	// One that was issued with a refresh token also ends with that.
 	AccessToken = &Kind{
 		Name: "access tokens of applications", Class: OfApplication, Revoke: revokeSigned, label: applicationLabel,
-		list: perApplication(func(a *directory.Application, add func(Credential)) {
-			add(of(a, a, "", until(directory.NoExpiry, len(a.PublicKey) > 0)))
+		list: perApplication(func(a *entity.Application, add func(Credential)) {
+			add(of(a, a, "", until(entity.NoExpiry, len(a.PublicKey) > 0)))
 		}),
 	}
 	// RefreshToken is a family of refresh tokens. It keeps its issuer when the holder refreshes it.
@@ -30,7 +30,7 @@ var (
 		Revoke: revokeSigned, Replace: "cryptoserve app rotate APP-ID --out-dir DIR",
 		list: refreshTokens,
 		parents: func(_ *scope, c *Credential) []Credential {
-			if k := c.Application.ClientKey(c.Record.(*directory.RefreshFamily).ClientKey); k != nil {
+			if k := c.Application.ClientKey(c.Record.(*entity.RefreshFamily).ClientKey); k != nil {
 				return []Credential{clientKey(c.Application, k).as(ClientKey)}
 			}
 			return nil
@@ -39,29 +39,29 @@ var (
 	ClientKey = &Kind{
 		Name: "client keys", Class: OfApplication,
 		Revoke: "cryptoserve app client-key remove APP-ID KEY-ID", Replace: "cryptoserve app client-key add APP-ID",
-		list: perApplication(func(a *directory.Application, add func(Credential)) {
+		list: perApplication(func(a *entity.Application, add func(Credential)) {
 			for i := range a.ClientKeys {
 				add(clientKey(a, &a.ClientKeys[i]))
 			}
 		}),
 		label: func(s *scope, c *Credential) string {
-			return c.Record.(*directory.ClientKey).ID + " of " + applicationLabel(s, c)
+			return c.Record.(*entity.ClientKey).ID + " of " + applicationLabel(s, c)
 		},
 	}
 	// SigningKey is a key that the application holds. A key that the appliance stores is not a credential, because no
 	// caller can obtain it.
 	SigningKey = &Kind{
 		Name: "self-managed signing keys", Class: OfApplication, ownKey: true, Revoke: rotateKey, Replace: rotateKey, label: applicationLabel,
-		list: perApplication(func(a *directory.Application, add func(Credential)) {
+		list: perApplication(func(a *entity.Application, add func(Credential)) {
 			if len(a.PublicKey) > 0 && len(a.SealedKey) == 0 {
-				add(of(a, a, cmp.Or(a.KeyIssuedBy, Unknown), directory.NoExpiry))
+				add(of(a, a, cmp.Or(a.KeyIssuedBy, Unknown), entity.NoExpiry))
 			}
 		}),
 	}
 	// Certificate stands for every certificate for the registered key, on REST, the Vault-compatible API and KMIP.
 	Certificate = &Kind{
 		Name: "client certificates", Class: OfApplication, ownKey: true, Revoke: renewKey, Replace: renewKey, label: applicationLabel,
-		list: perApplication(func(a *directory.Application, add func(Credential)) {
+		list: perApplication(func(a *entity.Application, add func(Credential)) {
 			if len(a.Certificate) > 0 {
 				add(certificate(a))
 			}
@@ -69,11 +69,11 @@ var (
 	}
 	OpaqueToken = &Kind{
 		Name: "opaque tokens", Class: OfApplication, Revoke: revokeOpaque, Replace: "cryptoserve app token create APP-ID",
-		list: tokens(directory.TokenIssued), label: tokenLabel,
+		list: tokens(entity.TokenIssued), label: tokenLabel,
 	}
 	SecretID = &Kind{
 		Name: "AppRole secret IDs", Class: OfApplication, Revoke: revokeOpaque, Replace: "cryptoserve app token create APP-ID --approle",
-		list: tokens(directory.TokenSecretID), label: tokenLabel,
+		list: tokens(entity.TokenSecretID), label: tokenLabel,
 	}
 	Binding = &Kind{
 		Name: "workload bindings", Class: OfApplication,
@@ -85,14 +85,14 @@ var (
 				}
 				return
 			}
-			for i := range s.tenant.IssuersIn(directory.Span{}) {
+			for i := range s.tenant.IssuersIn(entity.Span{}) {
 				for _, b := range s.tenant.IssuerBindings(i.ID) {
 					add(binding(s.tenant.Application(b.Application), b))
 				}
 			}
 		},
 		label: func(s *scope, c *Credential) string {
-			b := c.Record.(*directory.WorkloadBinding)
+			b := c.Record.(*entity.WorkloadBinding)
 			return b.Subject + " from " + s.tenant.Issuer(b.Issuer).Name + " as " + b.Application + " (" + b.ID + ")"
 		},
 	}
@@ -100,13 +100,13 @@ var (
 
 // The tokens from logins to the Vault-compatible API. They change too often to be listed individually.
 var (
-	AppRoleLogin = loginKind("AppRole", directory.TokenAppRole, func(s *scope, a *directory.Application, id string) []Credential {
+	AppRoleLogin = loginKind("AppRole", entity.TokenAppRole, func(s *scope, a *entity.Application, id string) []Credential {
 		return []Credential{token(s, a, s.tenant.OpaqueToken(a.ID, id)).as(SecretID)}
 	})
-	CertificateLogin = loginKind("certificate", directory.TokenCertificate, func(_ *scope, a *directory.Application, _ string) []Credential {
+	CertificateLogin = loginKind("certificate", entity.TokenCertificate, func(_ *scope, a *entity.Application, _ string) []Credential {
 		return []Credential{certificate(a).as(Certificate)}
 	})
-	WorkloadLogin = loginKind("workload", directory.TokenWorkload, func(s *scope, a *directory.Application, id string) []Credential {
+	WorkloadLogin = loginKind("workload", entity.TokenWorkload, func(s *scope, a *entity.Application, id string) []Credential {
 		b := s.tenant.Binding(id)
 		i, kind := s.tenant.Issuer(b.Issuer), IssuerKeys
 		if i.UsesDiscovery() {
@@ -118,16 +118,16 @@ var (
 
 // ChildToken is a token that another token created. Whatever ends its first ancestor also ends it.
 var ChildToken = &Kind{
-	Name: "Vault child tokens", Class: OfApplication, list: tokens(directory.TokenChild), label: applicationLabel,
+	Name: "Vault child tokens", Class: OfApplication, list: tokens(entity.TokenChild), label: applicationLabel,
 	parents: func(s *scope, c *Credential) []Credential {
-		root := c.Record.(*directory.OpaqueToken).Root(s.tenant)
+		root := c.Record.(*entity.OpaqueToken).Root(s.tenant)
 		return []Credential{token(s, c.Application, root).as(rootKinds[root.Kind])}
 	},
 }
 
-var rootKinds = map[directory.TokenKind]*Kind{
-	directory.TokenIssued: OpaqueToken, directory.TokenAppRole: AppRoleLogin,
-	directory.TokenCertificate: CertificateLogin, directory.TokenWorkload: WorkloadLogin,
+var rootKinds = map[entity.TokenKind]*Kind{
+	entity.TokenIssued: OpaqueToken, entity.TokenAppRole: AppRoleLogin,
+	entity.TokenCertificate: CertificateLogin, entity.TokenWorkload: WorkloadLogin,
 }
 
 // The keys with which trusted issuers sign the tokens of workloads. Their issuer is the user who supplied the keys or
@@ -135,11 +135,11 @@ var rootKinds = map[directory.TokenKind]*Kind{
 var (
 	IssuerKeys = &Kind{
 		Name: "static keys of trusted issuers", Class: Trust, Revoke: setKeys, Replace: setKeys, label: issuerLabel,
-		list: issuers(func(i *directory.WorkloadIssuer) bool { return len(i.Keys) > 0 }),
+		list: issuers(func(i *entity.WorkloadIssuer) bool { return len(i.Keys) > 0 }),
 	}
 	DiscoveredKeys = &Kind{
 		Name: "trusted issuers that use discovery", Class: Trust, external: true, Revoke: "cryptoserve issuer remove NAME",
-		list: issuers((*directory.WorkloadIssuer).UsesDiscovery), label: issuerLabel,
+		list: issuers((*entity.WorkloadIssuer).UsesDiscovery), label: issuerLabel,
 	}
 )
 
@@ -149,23 +149,23 @@ func (c Credential) as(k *Kind) Credential {
 }
 
 // of returns a credential of an application.
-func of(a *directory.Application, record any, issuer string, expires int64) Credential {
+func of(a *entity.Application, record any, issuer string, expires int64) Credential {
 	return Credential{Record: record, Tenant: a.Tenant, Application: a, Issuer: issuer, Expires: expires}
 }
 
-func clientKey(a *directory.Application, k *directory.ClientKey) Credential {
-	return of(a, k, orAppliance(k.CreatedBy), directory.NoExpiry)
+func clientKey(a *entity.Application, k *entity.ClientKey) Credential {
+	return of(a, k, orAppliance(k.CreatedBy), entity.NoExpiry)
 }
 
-func certificate(a *directory.Application) Credential {
-	return of(a, a, cmp.Or(a.CertificateIssuedBy, Unknown), directory.NoExpiry)
+func certificate(a *entity.Application) Credential {
+	return of(a, a, cmp.Or(a.CertificateIssuedBy, Unknown), entity.NoExpiry)
 }
 
-func binding(a *directory.Application, b *directory.WorkloadBinding) Credential {
-	return of(a, b, orAppliance(b.CreatedBy), directory.NoExpiry)
+func binding(a *entity.Application, b *entity.WorkloadBinding) Credential {
+	return of(a, b, orAppliance(b.CreatedBy), entity.NoExpiry)
 }
 
-func token(s *scope, a *directory.Application, t *directory.OpaqueToken) Credential {
+func token(s *scope, a *entity.Application, t *entity.OpaqueToken) Credential {
 	c := of(a, t, "", until(t.EffectiveExpiry(s.tenant), !t.Orphaned(s.tenant)))
 	if !t.Kind.Derived() {
 		c.Issuer = orAppliance(t.CreatedBy)
@@ -173,11 +173,11 @@ func token(s *scope, a *directory.Application, t *directory.OpaqueToken) Credent
 	return c
 }
 
-func issuer(i *directory.WorkloadIssuer) Credential {
-	return Credential{Record: i, Tenant: i.Tenant, Issuer: orAppliance(i.UpdatedBy), Expires: directory.NoExpiry}
+func issuer(i *entity.WorkloadIssuer) Credential {
+	return Credential{Record: i, Tenant: i.Tenant, Issuer: orAppliance(i.UpdatedBy), Expires: entity.NoExpiry}
 }
 
-func perApplication(list func(*directory.Application, func(Credential))) func(*scope, func(Credential)) {
+func perApplication(list func(*entity.Application, func(Credential))) func(*scope, func(Credential)) {
 	return func(s *scope, add func(Credential)) {
 		for _, a := range s.applications() {
 			list(a, add)
@@ -187,7 +187,7 @@ func perApplication(list func(*directory.Application, func(Credential))) func(*s
 
 // refreshTokens merges two sorted lists, which is much cheaper than a lookup for each application.
 func refreshTokens(s *scope, add func(Credential)) {
-	var families []*directory.RefreshFamily
+	var families []*entity.RefreshFamily
 	if s.application != nil {
 		families = s.tenant.RefreshFamilies(s.application.ID)
 	} else {
@@ -204,11 +204,11 @@ func refreshTokens(s *scope, add func(Credential)) {
 	}
 }
 
-func tokens(kind directory.TokenKind) func(*scope, func(Credential)) {
+func tokens(kind entity.TokenKind) func(*scope, func(Credential)) {
 	return func(s *scope, add func(Credential)) {
 		all := s.tenant.OpaqueTokens()
 		if s.application != nil {
-			all = s.tenant.OpaqueTokensIn(s.application.ID, directory.Span{})
+			all = s.tenant.OpaqueTokensIn(s.application.ID, entity.Span{})
 		}
 		for t := range all {
 			if t.Kind == kind {
@@ -220,18 +220,18 @@ func tokens(kind directory.TokenKind) func(*scope, func(Credential)) {
 
 // loginKind declares the tokens of one login method. The function gets the ID of the credential that was presented,
 // which exists as long as the token is usable.
-func loginKind(method string, kind directory.TokenKind, presented func(s *scope, a *directory.Application, id string) []Credential) *Kind {
+func loginKind(method string, kind entity.TokenKind, presented func(s *scope, a *entity.Application, id string) []Credential) *Kind {
 	return &Kind{
 		Name: "Vault tokens from " + method + " logins", Class: OfApplication, list: tokens(kind), label: applicationLabel,
 		parents: func(s *scope, c *Credential) []Credential {
-			return presented(s, c.Application, c.Record.(*directory.OpaqueToken).Parent)
+			return presented(s, c.Application, c.Record.(*entity.OpaqueToken).Parent)
 		},
 	}
 }
 
-func issuers(which func(*directory.WorkloadIssuer) bool) func(*scope, func(Credential)) {
+func issuers(which func(*entity.WorkloadIssuer) bool) func(*scope, func(Credential)) {
 	return func(s *scope, add func(Credential)) {
-		for i := range s.tenant.IssuersIn(directory.Span{}) {
+		for i := range s.tenant.IssuersIn(entity.Span{}) {
 			if which(i) {
 				add(issuer(i))
 			}
@@ -244,7 +244,7 @@ func applicationLabel(_ *scope, c *Credential) string {
 }
 
 func tokenLabel(s *scope, c *Credential) string {
-	return c.Record.(*directory.OpaqueToken).ID + " of " + applicationLabel(s, c)
+	return c.Record.(*entity.OpaqueToken).ID + " of " + applicationLabel(s, c)
 }
 
-func issuerLabel(_ *scope, c *Credential) string { return c.Record.(*directory.WorkloadIssuer).Name }
+func issuerLabel(_ *scope, c *Credential) string { return c.Record.(*entity.WorkloadIssuer).Name }

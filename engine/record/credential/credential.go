@@ -6,7 +6,7 @@ package credential
 import (
 	"iter"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Unknown is the issuer of a credential that was issued before its kind recorded one.
@@ -21,8 +21,8 @@ type Credential struct {
 	// User is the ID of the user, or Application the application, that the credential authenticates. Neither is set for a
 	// credential that admits a new user or node, or for a trusted issuer.
 	User        string
-	Application *directory.Application
-	// Issuer is the ID of the user who issued the credential, directory.ByAppliance or Unknown. It is empty if no user
+	Application *entity.Application
+	// Issuer is the ID of the user who issued the credential, entity.ByAppliance or Unknown. It is empty if no user
 	// was involved, as for a token from a login, which has the issuer of the credential that was presented.
 	Issuer string
 	// Expires is the expiry in Unix milliseconds. It is 0 for a record that grants nothing, such as a denied request.
@@ -69,29 +69,29 @@ type Kind struct {
 
 // Tenant is the part of a tenant's state that holds credentials.
 type Tenant interface {
-	directory.TokenParents
-	Users() []*directory.User
-	DeletedUsers() []*directory.DeletedUser
-	Invitations() []*directory.Invitation
-	Applications() []*directory.Application // sorted by ID
-	RefreshFamilies(application string) []*directory.RefreshFamily
-	OpaqueTokens() iter.Seq[*directory.OpaqueToken]
-	OpaqueTokensIn(application string, s directory.Span) iter.Seq[*directory.OpaqueToken]
-	IssuersIn(s directory.Span) iter.Seq[*directory.WorkloadIssuer]
-	IssuerBindings(issuer string) []*directory.WorkloadBinding
-	ApplicationBindings(application string) []*directory.WorkloadBinding
+	entity.TokenParents
+	Users() []*entity.User
+	DeletedUsers() []*entity.DeletedUser
+	Invitations() []*entity.Invitation
+	Applications() []*entity.Application // sorted by ID
+	RefreshFamilies(application string) []*entity.RefreshFamily
+	OpaqueTokens() iter.Seq[*entity.OpaqueToken]
+	OpaqueTokensIn(application string, s entity.Span) iter.Seq[*entity.OpaqueToken]
+	IssuersIn(s entity.Span) iter.Seq[*entity.WorkloadIssuer]
+	IssuerBindings(issuer string) []*entity.WorkloadBinding
+	ApplicationBindings(application string) []*entity.WorkloadBinding
 }
 
 // Cluster is the part of the state that is not limited to one tenant.
 type Cluster interface {
-	Cluster() *directory.Cluster
-	Tenants() []*directory.Tenant
-	User(id string) *directory.User
-	Sessions() []*directory.Session
-	RefreshFamilies() []*directory.RefreshFamily // sorted by application ID
-	Devices() []*directory.Device
-	JoinInvitations() []*directory.JoinInvitation
-	Joins() []*directory.Join
+	Cluster() *entity.Cluster
+	Tenants() []*entity.Tenant
+	User(id string) *entity.User
+	Sessions() []*entity.Session
+	RefreshFamilies() []*entity.RefreshFamily // sorted by application ID
+	Devices() []*entity.Device
+	JoinInvitations() []*entity.JoinInvitation
+	Joins() []*entity.Join
 }
 
 // State is a snapshot of the replicated state.
@@ -114,18 +114,18 @@ func In[T Tenant](v View[T]) State {
 // scope is the part of the state in which a response looks for credentials.
 type scope struct {
 	State
-	tenant      Tenant                 // nil for a response to a compromised node
-	application *directory.Application // if set, the only application
+	tenant      Tenant              // nil for a response to a compromised node
+	application *entity.Application // if set, the only application
 	// cached, if set, holds the result of applications. Only a report sets it, because a revocation replaces records.
-	cached []*directory.Application
+	cached []*entity.Application
 }
 
-func (s *scope) applications() []*directory.Application {
+func (s *scope) applications() []*entity.Application {
 	if s.cached != nil {
 		return s.cached
 	}
 	if s.application != nil {
-		return []*directory.Application{s.application}
+		return []*entity.Application{s.application}
 	}
 	return s.tenant.Applications()
 }

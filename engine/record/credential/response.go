@@ -3,14 +3,14 @@ package credential
 import (
 	"slices"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // Response selects the credentials that the response to an incident or offboarding revokes. The selection is part of the
 // cluster protocol: a change must not affect clusters at a released version.
 type Response struct {
 	scope
-	user    *directory.User
+	user    *entity.User
 	options Options
 	keep    [32]byte
 }
@@ -27,13 +27,13 @@ type Options struct {
 }
 
 // ForUser returns the response for a user, who may have been deleted.
-func ForUser(s State, u *directory.User, o Options) *Response {
+func ForUser(s State, u *entity.User, o Options) *Response {
 	return &Response{scope: scope{State: s, tenant: s.tenantOf(u.Tenant)}, user: u, options: o}
 }
 
 // ForApplication returns the response that revokes all credentials of an application, except its own key and
 // certificate.
-func ForApplication(s State, a *directory.Application) *Response {
+func ForApplication(s State, a *entity.Application) *Response {
 	return &Response{scope: scope{State: s, tenant: s.tenantOf(a.Tenant), application: a}}
 }
 
@@ -86,7 +86,7 @@ func (r *Response) selects(c *Credential) bool {
 	case r.application != nil:
 		return !k.ownKey
 	case r.user == nil:
-		s, isSession := c.Record.(*directory.Session)
+		s, isSession := c.Record.(*entity.Session)
 		return !isSession || s.Hash != r.keep
 	case k.Class == Admission:
 		return c.Issuer == r.user.ID
@@ -109,7 +109,7 @@ func (r *Response) FullCommand(user string) string {
 }
 
 // HoldsApplication reports whether the response concerns all credentials of an application, whoever issued them.
-func (r *Response) HoldsApplication(a *directory.Application) bool {
+func (r *Response) HoldsApplication(a *entity.Application) bool {
 	return r.application != nil || a != nil && r.user != nil && a.CreatedBy == r.user.ID
 }
 
@@ -125,7 +125,7 @@ func (r *Response) mayHold(c *Credential) bool {
 		return false
 	}
 	u := r.cluster.User(c.User)
-	return u != nil && u.MayHoldCredential(r.user.ID, c.Record.(*directory.Session), r.cluster.User(c.Issuer))
+	return u != nil && u.MayHoldCredential(r.user.ID, c.Record.(*entity.Session), r.cluster.User(c.Issuer))
 }
 
 // Verdict says what a response means for a credential.
@@ -193,7 +193,7 @@ func (r *Response) Report(now int64) (groups []Group) {
 
 // Controlled returns the other users, including deleted ones, as whom the user could have acted: those whom the user
 // created, invited or enabled, or whose roles or password the user set, directly or through such a user.
-func (r *Response) Controlled(now int64) []*directory.User {
+func (r *Response) Controlled(now int64) []*entity.User {
 	users := r.tenant.Users()
 	for _, d := range r.tenant.DeletedUsers() {
 		if r.cluster.User(d.ID) == nil { // a restore may have brought the user back
@@ -201,7 +201,7 @@ func (r *Response) Controlled(now int64) []*directory.User {
 		}
 	}
 	recovered := r.user.Recovered(now) // the only trace that an invitation leaves in an account at an identity provider
-	return slices.DeleteFunc(users, func(u *directory.User) bool {
+	return slices.DeleteFunc(users, func(u *entity.User) bool {
 		return u.ID == r.user.ID || !u.ControlledBy(r.user.ID) && (recovered == 0 || u.Recovered(now) != recovered)
 	})
 }

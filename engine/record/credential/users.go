@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 const disableUser = "cryptoserve incident person USER --left"
@@ -13,7 +13,7 @@ const disableUser = "cryptoserve incident person USER --left"
 var (
 	Password = &Kind{
 		Name: "passwords", Class: OfUser, Revoke: disableUser, label: userLabel,
-		list: perUser(func(u *directory.User, add func(record any, issuer string)) {
+		list: perUser(func(u *entity.User, add func(record any, issuer string)) {
 			if u.Password != "" {
 				add(u, cmp.Or(u.PasswordBy, u.ID))
 			}
@@ -21,18 +21,18 @@ var (
 	}
 	Passkey = &Kind{
 		Name: "passkeys", Class: OfUser, Revoke: "cryptoserve user remove-passkeys USER",
-		list: perUser(func(u *directory.User, add func(record any, issuer string)) {
+		list: perUser(func(u *entity.User, add func(record any, issuer string)) {
 			for i := range u.Passkeys {
 				add(&u.Passkeys[i], u.ID)
 			}
 		}),
 		label: func(s *scope, c *Credential) string {
-			return c.Record.(*directory.Passkey).Name + " of " + userLabel(s, c)
+			return c.Record.(*entity.Passkey).Name + " of " + userLabel(s, c)
 		},
 	}
 	ProviderAccount = &Kind{
 		Name: "accounts at an identity provider or directory", Class: OfUser, external: true, label: userLabel,
-		list: perUser(func(u *directory.User, add func(record any, issuer string)) {
+		list: perUser(func(u *entity.User, add func(record any, issuer string)) {
 			if u.Issuer != "" {
 				add(u, "")
 			}
@@ -41,7 +41,7 @@ var (
 	Session = &Kind{
 		Name: "sessions", Class: OfUser, endsWithNode: true, Revoke: "cryptoserve user end-sessions USER", list: sessions(false),
 		label: func(s *scope, c *Credential) string {
-			return sessionID(c) + " from " + c.Record.(*directory.Session).Source + " of " + userLabel(s, c)
+			return sessionID(c) + " from " + c.Record.(*entity.Session).Source + " of " + userLabel(s, c)
 		},
 	}
 	DeviceLogin = &Kind{
@@ -49,12 +49,12 @@ var (
 		list: func(s *scope, add func(Credential)) {
 			for _, d := range s.cluster.Devices() {
 				add(Credential{
-					Record: d, Tenant: d.Tenant, User: d.User, Issuer: d.User, Expires: until(d.ExpiresAt, d.State == directory.DeviceApproved),
+					Record: d, Tenant: d.Tenant, User: d.User, Issuer: d.User, Expires: until(d.ExpiresAt, d.State == entity.DeviceApproved),
 				})
 			}
 		},
 		label: func(s *scope, c *Credential) string {
-			return "from " + c.Record.(*directory.Device).Source + " of " + userLabel(s, c)
+			return "from " + c.Record.(*entity.Device).Source + " of " + userLabel(s, c)
 		},
 	}
 	ServiceCredential = &Kind{
@@ -72,7 +72,7 @@ var (
 				}
 			}
 		},
-		label: func(_ *scope, c *Credential) string { return c.Record.(*directory.Invitation).ID },
+		label: func(_ *scope, c *Credential) string { return c.Record.(*entity.Invitation).ID },
 	}
 	JoinCode = &Kind{
 		Name: "join codes", Class: Admission, endsWithNode: true, Revoke: disableUser,
@@ -81,31 +81,31 @@ var (
 				add(Credential{Record: i, Issuer: orAppliance(i.CreatedBy), Expires: i.ExpiresAt, created: i.CreatedAt})
 			}
 		},
-		label: func(_ *scope, c *Credential) string { return c.Record.(*directory.JoinInvitation).ID },
+		label: func(_ *scope, c *Credential) string { return c.Record.(*entity.JoinInvitation).ID },
 	}
 	// Join is issued by the operator who approved the request.
 	Join = &Kind{
 		Name: "pending join requests", Class: Admission, endsWithNode: true, Revoke: disableUser,
 		list: func(s *scope, add func(Credential)) {
 			for _, j := range s.cluster.Joins() {
-				if j.State == directory.JoinWaiting || j.State == directory.JoinApproved {
+				if j.State == entity.JoinWaiting || j.State == entity.JoinApproved {
 					add(Credential{Record: j, Issuer: j.DecidedBy, Expires: j.ExpiresAt, created: j.DecidedAt})
 				}
 			}
 		},
 		label: func(_ *scope, c *Credential) string {
-			j := c.Record.(*directory.Join)
+			j := c.Record.(*entity.Join)
 			return j.Name + " (" + j.Node + ")"
 		},
 	}
 )
 
 // perUser lists credentials that are part of the records of the tenant's users. They do not expire.
-func perUser(list func(u *directory.User, add func(record any, issuer string))) func(*scope, func(Credential)) {
+func perUser(list func(u *entity.User, add func(record any, issuer string))) func(*scope, func(Credential)) {
 	return func(s *scope, add func(Credential)) {
 		for _, u := range s.tenant.Users() {
 			list(u, func(record any, issuer string) {
-				add(Credential{Record: record, Tenant: u.Tenant, User: u.ID, Issuer: issuer, Expires: directory.NoExpiry})
+				add(Credential{Record: record, Tenant: u.Tenant, User: u.ID, Issuer: issuer, Expires: entity.NoExpiry})
 			})
 		}
 	}
@@ -125,7 +125,7 @@ func sessions(service bool) func(*scope, func(Credential)) {
 }
 
 func sessionID(c *Credential) string {
-	return hex.EncodeToString(c.Record.(*directory.Session).Hash[:8])
+	return hex.EncodeToString(c.Record.(*entity.Session).Hash[:8])
 }
 
 func userLabel(s *scope, c *Credential) string {
@@ -144,4 +144,4 @@ func until(expiry int64, usable bool) int64 {
 }
 
 // orAppliance returns the issuer for a field that has always been set, unless the appliance was the issuer.
-func orAppliance(user string) string { return cmp.Or(user, directory.ByAppliance) }
+func orAppliance(user string) string { return cmp.Or(user, entity.ByAppliance) }

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func tenant(t *directory.Tenant) *object {
+func tenant(t *entity.Tenant) *object {
 	o := newObject("tenant", t.ID, t.ID, t.Name)
 	o.shared = true
 	set(o, "name", t.Name)
@@ -18,7 +18,7 @@ func tenant(t *directory.Tenant) *object {
 	return o
 }
 
-func settings(t *directory.Tenant) *object {
+func settings(t *entity.Tenant) *object {
 	o, s := newObject("settings", t.ID, t.ID, t.Name), t.EffectiveSettings()
 	set(o, "address_rate", rate(s.AddressRate))
 	set(o, "subject_rate", rate(s.SubjectRate))
@@ -35,21 +35,21 @@ func settings(t *directory.Tenant) *object {
 	return o
 }
 
-func rate(r directory.Rate) string {
-	if r == (directory.Rate{}) {
+func rate(r entity.Rate) string {
+	if r == (entity.Rate{}) {
 		return ""
 	}
 	return fmt.Sprintf("per_second=%d burst=%d", r.PerSecond, r.Burst)
 }
 
-func budget(b *directory.Budget) string {
+func budget(b *entity.Budget) string {
 	if b == nil {
 		return ""
 	}
 	return fmt.Sprintf("records=%d bytes=%d seconds=%d", b.Records, b.Bytes, b.Seconds)
 }
 
-func user(u *directory.User) *object {
+func user(u *entity.User) *object {
 	o := newObject("user", u.Tenant, u.ID, u.Name)
 	set(o, "name", u.Name)
 	sorted(o, "roles", u.Roles)
@@ -71,7 +71,7 @@ func user(u *directory.User) *object {
 }
 
 // session identifies a session or a service user's credential by the ID that the API shows.
-func session(s *directory.Session) *object {
+func session(s *entity.Session) *object {
 	o := newObject("session", s.Tenant, hex.EncodeToString(s.Hash[:8]), "")
 	if o.routine = !s.IsCredential(); !o.routine {
 		o.kind = "credential"
@@ -84,14 +84,14 @@ func session(s *directory.Session) *object {
 	return o
 }
 
-func invitation(i *directory.Invitation) *object {
+func invitation(i *entity.Invitation) *object {
 	o := newObject("invitation", i.Tenant, i.ID, i.Email)
 	sorted(o, "roles", i.Roles)
 	o.time("expires_at", i.ExpiresAt)
 	return o
 }
 
-func application(a *directory.Application) *object {
+func application(a *entity.Application) *object {
 	o := newObject("application", a.Tenant, a.ID, a.Name)
 	set(o, "name", a.Name)
 	set(o, "status", a.Status)
@@ -130,7 +130,7 @@ func application(a *directory.Application) *object {
 	return o
 }
 
-func permissions(g directory.Grant) string {
+func permissions(g entity.Grant) string {
 	var names []string
 	if g.Encrypt {
 		names = append(names, "encrypt")
@@ -144,15 +144,15 @@ func permissions(g directory.Grant) string {
 	return strings.Join(names, ",")
 }
 
-func prefixPermissions(g directory.PrefixGrant) string {
-	names := permissions(directory.Grant{Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised})
+func prefixPermissions(g entity.PrefixGrant) string {
+	names := permissions(entity.Grant{Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised})
 	if g.Manage {
 		return strings.TrimPrefix(names+",manage", ",")
 	}
 	return names
 }
 
-func secretPermissions(g directory.SecretGrant) string {
+func secretPermissions(g entity.SecretGrant) string {
 	var names []string
 	if g.Read {
 		names = append(names, "read")
@@ -163,7 +163,7 @@ func secretPermissions(g directory.SecretGrant) string {
 	return strings.Join(names, ",")
 }
 
-func refreshFamily(f *directory.RefreshFamily) *object {
+func refreshFamily(f *entity.RefreshFamily) *object {
 	o := newObject("refresh-token", f.Tenant, f.ID, "")
 	o.routine = true
 	set(o, "application", f.Application)
@@ -172,14 +172,14 @@ func refreshFamily(f *directory.RefreshFamily) *object {
 }
 
 // revokedToken identifies the revocation of an access token by its application, because the token has no ID.
-func revokedToken(t *directory.RevokedToken) *object {
+func revokedToken(t *entity.RevokedToken) *object {
 	o := newObject("token-revocation", t.Tenant, t.Application, "")
 	o.routine = true
 	o.time("expires_at", t.ExpiresAt)
 	return o
 }
 
-func issuer(i *directory.WorkloadIssuer) *object {
+func issuer(i *entity.WorkloadIssuer) *object {
 	o := newObject("issuer", i.Tenant, i.ID, i.Name)
 	set(o, "issuer", i.Issuer)
 	set(o, "audience", i.Audience)
@@ -192,7 +192,7 @@ func issuer(i *directory.WorkloadIssuer) *object {
 	return o
 }
 
-func binding(b *directory.WorkloadBinding) *object {
+func binding(b *entity.WorkloadBinding) *object {
 	o := newObject("binding", b.Tenant, b.ID, "")
 	set(o, "application", b.Application)
 	set(o, "issuer", b.Issuer)
@@ -205,7 +205,7 @@ func binding(b *directory.WorkloadBinding) *object {
 	return o
 }
 
-func policy(p *directory.Policy) *object {
+func policy(p *entity.Policy) *object {
 	o := newObject("policy", p.Tenant, p.Name, p.Name)
 	set(o, "status", p.Status)
 	set(o, "expression", p.Expression)
@@ -217,7 +217,7 @@ func policy(p *directory.Policy) *object {
 	return o
 }
 
-func approval(a *directory.Approval) *object {
+func approval(a *entity.Approval) *object {
 	o := newObject("approval", a.Tenant, a.ID, string(a.Act))
 	set(o, "state", a.State)
 	set(o, "resource", a.Resource)
@@ -231,7 +231,7 @@ func approval(a *directory.Approval) *object {
 	return o
 }
 
-func hold(h *directory.AuditHold) *object {
+func hold(h *entity.AuditHold) *object {
 	o := newObject("hold", h.Tenant, h.ID, h.Name)
 	o.time("from", h.From)
 	o.time("to", h.To)

@@ -4,11 +4,11 @@ import (
 	"encoding/hex"
 	"strconv"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
-func cluster(c *directory.Cluster) *object {
+func cluster(c *entity.Cluster) *object {
 	o := newObject("cluster", "", c.ID, "")
 	set(o, "protocol_version", c.ProtocolVersion())
 	set(o, "ca", fingerprint(c.CACertificate))
@@ -32,7 +32,7 @@ func cluster(c *directory.Cluster) *object {
 	return o
 }
 
-func member(m *directory.Member) *object {
+func member(m *entity.Member) *object {
 	o := newObject("node", "", m.ID, m.Name)
 	set(o, "name", m.Name)
 	set(o, "status", m.Status)
@@ -45,13 +45,13 @@ func member(m *directory.Member) *object {
 	return o
 }
 
-func joinInvitation(i *directory.JoinInvitation) *object {
+func joinInvitation(i *entity.JoinInvitation) *object {
 	o := newObject("join-invitation", "", i.ID, "")
 	o.time("expires_at", i.ExpiresAt)
 	return o
 }
 
-func join(j *directory.Join) *object {
+func join(j *entity.Join) *object {
 	o := newObject("join", "", j.ID, j.Name)
 	set(o, "state", j.State)
 	set(o, "node", j.Node)
@@ -64,7 +64,7 @@ func join(j *directory.Join) *object {
 	return o
 }
 
-func masterKey(m *directory.MasterKey) *object {
+func masterKey(m *entity.MasterKey) *object {
 	o := newObject("master-key", "", strconv.FormatUint(uint64(m.Generation), 10), "")
 	set(o, "tenant", m.Tenant)
 	set(o, "generated_by", m.Maker)
@@ -87,7 +87,7 @@ func masterKey(m *directory.MasterKey) *object {
 	return o
 }
 
-func custodians(c *directory.Custodians) *object {
+func custodians(c *entity.Custodians) *object {
 	o := newObject("custodians", "", "custodians", "")
 	set(o, "ceremony", c.ID)
 	set(o, "threshold", c.Needed)

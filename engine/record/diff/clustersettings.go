@@ -4,16 +4,16 @@ import (
 	"strconv"
 
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func clusterSettings(s *directory.ClusterSettings) *object {
+func clusterSettings(s *entity.ClusterSettings) *object {
 	o := newObject("cluster-settings", "", "cluster-settings", "")
 	o.settings(s)
 	return o
 }
 
-func settingsRequest(r *directory.SettingsRequest) *object {
+func settingsRequest(r *entity.SettingsRequest) *object {
 	o := newObject("cluster-settings-request", "", "cluster-settings-request", "")
 	set(o, "request", r.ID)
 	o.time("expires_at", r.ExpiresAt)
@@ -22,7 +22,7 @@ func settingsRequest(r *directory.SettingsRequest) *object {
 }
 
 // settings adds each field of the cluster settings.
-func (o *object) settings(s *directory.ClusterSettings) {
+func (o *object) settings(s *entity.ClusterSettings) {
 	set(o, "revision", s.Revision)
 	set(o, "digest", fingerprint(s.Values))
 	set(o, "requested_by", s.ChangedBy)

@@ -1,7 +1,7 @@
 package diff
 
 import (
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -10,31 +10,31 @@ import (
 func describe(record any) []*object {
 	var o *object
 	switch r := record.(type) {
-	case *directory.Tenant:
+	case *entity.Tenant:
 		return []*object{tenant(r), settings(r)}
-	case *directory.User:
+	case *entity.User:
 		o = user(r)
-	case *directory.Session:
+	case *entity.Session:
 		o = session(r)
-	case *directory.Invitation:
+	case *entity.Invitation:
 		o = invitation(r)
-	case *directory.Application:
+	case *entity.Application:
 		o = application(r)
-	case *directory.RefreshFamily:
+	case *entity.RefreshFamily:
 		o = refreshFamily(r)
-	case *directory.OpaqueToken:
+	case *entity.OpaqueToken:
 		o = opaqueToken(r)
-	case *directory.RevokedToken:
+	case *entity.RevokedToken:
 		o = revokedToken(r)
-	case *directory.WorkloadIssuer:
+	case *entity.WorkloadIssuer:
 		o = issuer(r)
-	case *directory.WorkloadBinding:
+	case *entity.WorkloadBinding:
 		o = binding(r)
-	case *directory.Policy:
+	case *entity.Policy:
 		o = policy(r)
-	case *directory.Approval:
+	case *entity.Approval:
 		o = approval(r)
-	case *directory.AuditHold:
+	case *entity.AuditHold:
 		o = hold(r)
 	default:
 		o = describeKeys(record)
@@ -47,7 +47,7 @@ func describe(record any) []*object {
 
 func describeKeys(record any) *object {
 	switch r := record.(type) {
-	case *directory.Context:
+	case *entity.Context:
 		return keyContext(r)
 	case *keys.Object:
 		return namedKey(r)
@@ -66,21 +66,21 @@ func describeKeys(record any) *object {
 
 func describeCluster(record any) *object {
 	switch r := record.(type) {
-	case *directory.Cluster:
+	case *entity.Cluster:
 		return cluster(r)
-	case *directory.Member:
+	case *entity.Member:
 		return member(r)
-	case *directory.JoinInvitation:
+	case *entity.JoinInvitation:
 		return joinInvitation(r)
-	case *directory.Join:
+	case *entity.Join:
 		return join(r)
-	case *directory.MasterKey:
+	case *entity.MasterKey:
 		return masterKey(r)
-	case *directory.Custodians:
+	case *entity.Custodians:
 		return custodians(r)
-	case *directory.ClusterSettings:
+	case *entity.ClusterSettings:
 		return clusterSettings(r)
-	case *directory.SettingsRequest:
+	case *entity.SettingsRequest:
 		return settingsRequest(r)
 	case *keys.Deletion:
 		return keyDeletion(r)

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -22,27 +22,27 @@ var fields = []struct {
 	// ignored fields identify the object, follow from the audit record or from other fields, or are bookkeeping.
 	ignored string
 }{
-	{directory.Tenant{}, "", "ID CreatedAt FirstUser DefaultPending Settings.Revision"},
-	{directory.User{}, "Password", "ID Tenant Revision Controls Passkeys.Credential Passkeys.PublicKey Passkeys.Synced " +
+	{entity.Tenant{}, "", "ID CreatedAt FirstUser DefaultPending Settings.Revision"},
+	{entity.User{}, "Password", "ID Tenant Revision Controls Passkeys.Credential Passkeys.PublicKey Passkeys.Synced " +
 		"Passkeys.Counter Passkeys.CreatedAt Passkeys.UsedAt Passkeys.Answers"},
-	{directory.Session{}, "Hash", "Tenant CreatedAt SeenAt Source Passkey"},
-	{directory.Invitation{}, "Hash", "ID Tenant Email CreatedBy CreatedAt"},
-	{directory.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
+	{entity.Session{}, "Hash", "Tenant CreatedAt SeenAt Source Passkey"},
+	{entity.Invitation{}, "Hash", "ID Tenant Email CreatedBy CreatedAt"},
+	{entity.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
 		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy OnlyRestored"},
-	{directory.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
-	{directory.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},
-	{directory.RevokedToken{}, "Token", "Tenant Application"},
-	{directory.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt"},
-	{directory.WorkloadBinding{}, "", "ID Tenant CreatedBy CreatedAt"},
-	{directory.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy PrunedThrough MergedIDs Retention.MaxVersionsSet"},
-	{directory.Secret{}, "Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough Locks LocksDueAt FirstPath Erased Retention.MaxVersionsSet"},
-	{directory.Object{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
+	{entity.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
+	{entity.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},
+	{entity.RevokedToken{}, "Token", "Tenant Application"},
+	{entity.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt"},
+	{entity.WorkloadBinding{}, "", "ID Tenant CreatedBy CreatedAt"},
+	{entity.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy PrunedThrough MergedIDs Retention.MaxVersionsSet"},
+	{entity.Secret{}, "Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough Locks LocksDueAt FirstPath Erased Retention.MaxVersionsSet"},
+	{entity.Object{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
 		"AlwaysSensitive NeverExtractable Names.Index Names.Type Names.Shared"},
-	{directory.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP"},
-	{directory.Policy{}, "", "Tenant Name CreatedAt UpdatedAt"},
-	{directory.Approval{}, "Command", "ID Tenant Act Revision CreatedAt DecidedAt Decisions.At Decisions.Reason"},
-	{directory.AuditHold{}, "Reason", "ID Tenant Name At"},
-	{directory.Context{}, "", "Transit.CreatedBy Tenant Name Versions CreatedAt Revision"},
+	{entity.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP"},
+	{entity.Policy{}, "", "Tenant Name CreatedAt UpdatedAt"},
+	{entity.Approval{}, "Command", "ID Tenant Act Revision CreatedAt DecidedAt Decisions.At Decisions.Reason"},
+	{entity.AuditHold{}, "Reason", "ID Tenant Name At"},
+	{entity.Context{}, "", "Transit.CreatedBy Tenant Name Versions CreatedAt Revision"},
 	{keys.Object{}, "", "Tenant Name Versions CreatedAt"},
 	{keys.Version{}, "Salt Sealed Wrapped", "ID Tenant Context Object Number Bits CreatedAt DeactivatedAt Leased Hash " +
 		"Generation Origin WithHMACKey"},
@@ -50,16 +50,16 @@ var fields = []struct {
 	{keys.LegacyMaster{}, "KCV Wrapped", "Number Tenant CreatedAt"},
 	{keys.LegacyCount{}, "", "Tenant Context Master Algorithm SealedUnder"},
 	{keys.Deletion{}, "", "Label"},
-	{directory.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
+	{entity.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
 		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom"},
-	{directory.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas"},
-	{directory.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts"},
-	{directory.Member{}, "", "ID JoinedAt RemovedAt Demoted"},
-	{directory.JoinInvitation{}, "Hash", "ID CreatedBy CreatedAt"},
-	{directory.Join{}, "Hash Check Transfer", "ID Invitation Name API JoinKey OAEP CommandVersion Program CreatedAt " +
+	{entity.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas"},
+	{entity.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts"},
+	{entity.Member{}, "", "ID JoinedAt RemovedAt Demoted"},
+	{entity.JoinInvitation{}, "Hash", "ID CreatedBy CreatedAt"},
+	{entity.Join{}, "Hash Check Transfer", "ID Invitation Name API JoinKey OAEP CommandVersion Program CreatedAt " +
 		"ExpiresAt DecidedAt"},
-	{directory.MasterKey{}, "Check Holders.Transfer", "Generation BeganAt LeftAt Holders.HeldAt Holders.Request Holders.Covers"},
-	{directory.Custodians{}, "PrivateKey Commitments Keys.Transfer Keys.Proof", "MadeAt PublicKey"},
+	{entity.MasterKey{}, "Check Holders.Transfer", "Generation BeganAt LeftAt Holders.HeldAt Holders.Request Holders.Covers"},
+	{entity.Custodians{}, "PrivateKey Commitments Keys.Transfer Keys.Proof", "MadeAt PublicKey"},
 }
 
 // recoveryFields are ignored in every record type. The state machine maintains them for restores.
@@ -73,7 +73,7 @@ func fill(v reflect.Value, path, vary string, n int) (paths []string) {
 		number = n
 	}
 	switch kind := v.Kind(); {
-	case v.Type() == reflect.TypeFor[*directory.Object]():
+	case v.Type() == reflect.TypeFor[*entity.Object]():
 		return nil // a KMIP object has its own entry in fields
 	case kind == reflect.Struct:
 		for i := range v.NumField() {
@@ -113,8 +113,8 @@ func TestEveryFieldIsClassified(t *testing.T) {
 		sample := func(vary string, n int) (any, []string) {
 			v := reflect.New(reflect.TypeOf(c.record))
 			paths := fill(v.Elem(), "", vary, n)
-			if o, ok := v.Interface().(*directory.Object); ok {
-				return &directory.Secret{Object: o}, paths
+			if o, ok := v.Interface().(*entity.Object); ok {
+				return &entity.Secret{Object: o}, paths
 			}
 			return v.Interface(), paths
 		}
@@ -137,12 +137,12 @@ func TestEveryFieldIsClassified(t *testing.T) {
 }
 
 func TestValues(t *testing.T) {
-	ann := directory.User{ID: "user_1", Name: "ann", Roles: []directory.Role{directory.Viewer}, Password: "$argon2id$old"}
+	ann := entity.User{ID: "user_1", Name: "ann", Roles: []entity.Role{entity.Viewer}, Password: "$argon2id$old"}
 	promoted := ann
-	promoted.Roles, promoted.Password = []directory.Role{directory.Viewer, directory.Admin}, "$argon2id$new"
-	shop := directory.Application{ID: "app_1", Name: "shop", Grants: []directory.Grant{{Context: "cards", Encrypt: true}}}
+	promoted.Roles, promoted.Password = []entity.Role{entity.Viewer, entity.Admin}, "$argon2id$new"
+	shop := entity.Application{ID: "app_1", Name: "shop", Grants: []entity.Grant{{Context: "cards", Encrypt: true}}}
 	changed := shop
-	changed.Grants = []directory.Grant{{Context: "pii", Encrypt: true, Decrypt: true}}
+	changed.Grants = []entity.Grant{{Context: "pii", Encrypt: true, Decrypt: true}}
 	changed.Description = "use password=hunter22"
 	var got []audit.Change
 	for _, c := range Of([]command.Write{{Old: &ann, New: &promoted}, {Old: &shop, New: &changed}, {Old: &ann}}) {
@@ -159,12 +159,12 @@ func TestValues(t *testing.T) {
 
 func TestNamesAreNotRedacted(t *testing.T) {
 	const name = "K8s-Us3ast1a"
-	ref := directory.SecretRef{Store: "kv", Path: name}
+	ref := entity.SecretRef{Store: "kv", Path: name}
 	for _, record := range []any{
-		&directory.Secret{SecretRef: ref},
-		&directory.SecretVersion{SecretRef: ref},
-		&directory.Secret{SecretRef: ref, Object: &directory.Object{Names: []directory.ObjectName{{Value: name}}}},
-		&directory.OpaqueToken{Name: name},
+		&entity.Secret{SecretRef: ref},
+		&entity.SecretVersion{SecretRef: ref},
+		&entity.Secret{SecretRef: ref, Object: &entity.Object{Names: []entity.ObjectName{{Value: name}}}},
+		&entity.OpaqueToken{Name: name},
 	} {
 		if got := fmt.Sprint(Of([]command.Write{{New: record}})); !strings.Contains(got, name) || strings.Contains(got, "withheld") {
 			t.Errorf("%T: %s", record, got)
@@ -180,14 +180,14 @@ func TestCredentialsInNamesAreWithheld(t *testing.T) {
 		`{"private_key": "` + body + `="}`,
 	} {
 		name := "K8s-Us3ast1a: " + credential
-		ref := directory.SecretRef{Store: "kv", Path: name}
+		ref := entity.SecretRef{Store: "kv", Path: name}
 		for _, record := range []any{
-			&directory.Secret{SecretRef: ref},
-			&directory.SecretVersion{SecretRef: ref},
-			&directory.Secret{SecretRef: ref, Object: &directory.Object{Names: []directory.ObjectName{{Value: name}, {Value: "next"}}}},
-			&directory.OpaqueToken{Name: name},
-			&directory.Application{Name: name},
-			&directory.User{Name: name},
+			&entity.Secret{SecretRef: ref},
+			&entity.SecretVersion{SecretRef: ref},
+			&entity.Secret{SecretRef: ref, Object: &entity.Object{Names: []entity.ObjectName{{Value: name}, {Value: "next"}}}},
+			&entity.OpaqueToken{Name: name},
+			&entity.Application{Name: name},
+			&entity.User{Name: name},
 		} {
 			got := fmt.Sprint(Of([]command.Write{{New: record}, {Old: record}}))
 			if strings.Contains(got, body) || !strings.Contains(got, "K8s-Us3ast1a: ") ||

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
-func keyContext(c *directory.Context) *object {
+func keyContext(c *entity.Context) *object {
 	o := newObject("context", c.Tenant, c.Name, c.Name)
 	set(o, "status", c.Status)
 	o.note("description", c.Description)

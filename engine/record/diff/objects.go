@@ -3,11 +3,11 @@ package diff
 import (
 	"fmt"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 // describeKMIPObject omits the digest, which would let a reader of the log guess a password.
-func describeKMIPObject(s *directory.Secret) *object {
+func describeKMIPObject(s *entity.Secret) *object {
 	o, k := newObject("kmip-object", s.Tenant, s.Name(), ""), s.Object
 	set(o, "type", k.Type)
 	set(o, "algorithm", k.Algorithm)

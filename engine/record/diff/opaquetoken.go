@@ -3,10 +3,10 @@ package diff
 import (
 	"time"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
-func opaqueToken(t *directory.OpaqueToken) *object {
+func opaqueToken(t *entity.OpaqueToken) *object {
 	o := newObject("opaque-token", t.Tenant, t.ID, "")
 	o.routine = t.Kind.Derived()
 	set(o, "application", t.Application)

@@ -5,18 +5,18 @@ import (
 	"maps"
 	"slices"
 
-	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/entity"
 )
 
 func describeSecrets(record any) *object {
 	switch r := record.(type) {
-	case *directory.SecretStore:
+	case *entity.SecretStore:
 		o := newObject("secret-store", r.Tenant, r.ID, r.Name)
 		o.mark("kmip", r.KMIP)
 		describeSecretSettings(o, r.RequireCAS, r.Retention)
 		o.mark("unversioned", r.Unversioned)
 		return o
-	case *directory.Secret:
+	case *entity.Secret:
 		if r.Object != nil {
 			return describeKMIPObject(r)
 		}
@@ -30,7 +30,7 @@ func describeSecrets(record any) *object {
 		}
 		o.hidden("labels", string(labels))
 		return o
-	case *directory.SecretVersion:
+	case *entity.SecretVersion:
 		o := newObject("secret-version", r.Tenant, r.Name(), fmt.Sprintf("v%d", r.Number))
 		o.time("deleted_at", r.DeletedAt)
 		o.time("destroy_at", r.DestroyAt)
@@ -44,7 +44,7 @@ func describeSecrets(record any) *object {
 	}
 }
 
-func describeSecretSettings(o *object, requireCAS bool, r directory.SecretRetention) {
+func describeSecretSettings(o *object, requireCAS bool, r entity.SecretRetention) {
 	o.mark("require_cas", requireCAS)
 	set(o, "max_versions", r.MaxVersions)
 	set(o, "delete_version_after", r.Lifetime())

@@ -100,7 +100,7 @@ const NameMax = 128
 var objectName = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}$`)
 
 // ValidName reports whether name is a valid name for a named key. The rule is the same as for contexts. Before cluster
-// protocol version 4, the name must also satisfy directory.ValidPlainName.
+// protocol version 4, the name must also satisfy entity.ValidPlainName.
 func ValidName(name string) bool { return objectName.MatchString(name) }
 
 // Object is a named key. It belongs to a context, whose grants control access to it, and has versions, one of which is

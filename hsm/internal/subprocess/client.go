@@ -12,7 +12,7 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 )
 
@@ -29,7 +29,7 @@ type Config struct {
 	// Log receives what the module writes to its standard output and error.
 	Log *slog.Logger
 	// Redact lists PINs that must not appear in the log. They must remain valid until Finalize returns.
-	Redact []secret.Bytes
+	Redact []sensitive.Bytes
 	// OnExit, if set, is called with the cause when the process exits between Initialize and Finalize.
 	OnExit func(error)
 	// Store marks the helper of a key store, which then has its own command line.
@@ -235,7 +235,7 @@ func (c *Client) Login(s pkcs11.SessionHandle, userType uint, pin []byte) error 
 }
 
 // SetRedact replaces Config.Redact. It may be called only while the module is finalized.
-func (c *Client) SetRedact(pins ...secret.Bytes) { c.config.Redact = pins }
+func (c *Client) SetRedact(pins ...sensitive.Bytes) { c.config.Redact = pins }
 
 func (c *Client) Logout(s pkcs11.SessionHandle) error {
 	_, err := c.call(&request{call: callLogout, session: s})

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 )
 
 const (
@@ -35,7 +35,7 @@ func logLines(from io.ReadCloser, c *Config) {
 			line = bytes.Clone(line)
 			_, more, err = in.ReadLine()
 		}
-		hidden := slices.ContainsFunc(c.Redact, func(s secret.Bytes) bool { return s.Len() > 0 && bytes.Contains(line, s.Reveal()) })
+		hidden := slices.ContainsFunc(c.Redact, func(s sensitive.Bytes) bool { return s.Len() > 0 && bytes.Contains(line, s.Reveal()) })
 		cut = len(line) > maxLine
 		line = bytes.TrimSpace(line[:min(len(line), maxLine)])
 		switch {

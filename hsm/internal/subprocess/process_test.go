@@ -15,7 +15,7 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/tools/testenv"
 )
@@ -187,7 +187,7 @@ func TestLinesOfTheModule(t *testing.T) {
 	text := "one line\n\n" + strings.Repeat("x", 3*maxLine) + "\nthe PIN is " + pin + "\nthe officer's is " + soPIN + "\n" +
 		strings.Repeat("y", maxLine-len(pin)/2) + pin + " across the cut\nlast"
 	logLines(io.NopCloser(strings.NewReader(text)), &Config{Log: slog.New(slog.NewTextHandler(&log, nil)),
-		Redact: []secret.Bytes{{}, secret.New([]byte(pin)), secret.New([]byte(soPIN))}})
+		Redact: []sensitive.Bytes{{}, sensitive.New([]byte(pin)), sensitive.New([]byte(soPIN))}})
 	for _, want := range []string{`line="one line" cut=false`, "line=" + strings.Repeat("x", maxLine) + " cut=true", "line=last", "contains the PIN"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q", want)

@@ -1,0 +1,147 @@
+package kmipobjects
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// Details describes an object to a user. It has neither the material nor its digest.
+type Details struct {
+	Object
+	// EraseAt and Reason are set while a destroyed object can be recovered. The reason is empty if a client destroyed it.
+	EraseAt int64
+	Reason  string
+	// Locks are the changes that an owner can undo.
+	Locks []entity.ObjectLock
+	// Restores and Replaces hold the names, links and attributes that undoing the locks would add and remove. They and
+	// Conflicts are not set in a list.
+	Restores, Replaces *entity.Object
+	Conflicts          []NameConflict
+	// Replaced holds those that an undo has just removed, and is otherwise nil.
+	Replaced *entity.Object
+}
+
+func detailsOf(tenant usecase.TenantView, record *entity.Secret, now int64) Details {
+	d := Details{Object: describe(record, now), Locks: record.CurrentLocks()}
+	metadata := *record.Object
+	metadata.Digest, d.Object.Object = nil, &metadata
+	if metadata.Destroyed() {
+		if v := tenant.SecretVersion(record.Store, record.Path, materialVersion); v != nil {
+			d.EraseAt, d.Reason = v.DestroyAt, v.Reason
+		}
+	}
+	return d
+}
+
+var (
+	errUnknownObject = fault.New(fault.NotFound, op, "KMIP object not found; find its ID with 'cryptoserve kmip object list'")
+	errUnknownStore  = fault.New(fault.NotFound, op, "KMIP store not found; see 'cryptoserve secret store list'")
+)
+
+// Filter selects objects. An empty field selects all.
+type Filter struct {
+	Store string
+	// State is the name of a state. "destroyed" includes "destroyed-compromised".
+	State string
+}
+
+// states returns the states that the filter selects.
+func (f Filter) states() ([]entity.ObjectState, error) {
+	var selected []entity.ObjectState
+	var names []string
+	for state := entity.ObjectPreActive; state <= entity.ObjectDestroyedCompromised; state++ {
+		name := state.String()
+		if names = append(names, name); f.State == "" || f.State == name ||
+			state == entity.ObjectDestroyedCompromised && f.State == entity.ObjectDestroyed.String() {
+			selected = append(selected, state)
+		}
+	}
+	if len(selected) == 0 {
+		return nil, fault.BadField("state", "must be one of "+strings.Join(names, ", "))
+	}
+	return selected, nil
+}
+
+// Listed is a KMIP object in a list.
+type Listed = usecase.Lazy[*entity.Secret, Details]
+
+// ListKMIPObjects lists the objects that are not erased, by store and ID. The prefix applies to their names.
+func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, r usecase.Range) (usecase.List[Listed], error) {
+	return usecase.Read(s.base, c, rbac.ListKMIPObjects, f.Store, func() (usecase.List[Listed], error) {
+		tenant, now := s.base.Store.View().Tenant(c.Tenant()), s.now()
+		states, err := f.states()
+		if err != nil {
+			return nil, err
+		}
+		if f.Store != "" && !isKMIPStore(tenant, f.Store) {
+			return nil, errUnknownStore
+		}
+		afterStore, afterID, ok := strings.Cut(r.After, "/")
+		if !ok && r.After != "" {
+			return nil, usecase.ErrCursor
+		}
+		hasPrefix := func(name entity.ObjectName) bool { return strings.HasPrefix(name.Value, r.Prefix) }
+		return usecase.LazyList(func(yield func(string, *entity.Secret) bool) {
+			for store := range tenant.SecretStoresIn(entity.Span{}) {
+				if !store.KMIP || store.Name < afterStore || f.Store != "" && store.Name != f.Store {
+					continue
+				}
+				var span entity.Span
+				if store.Name == afterStore {
+					span.After = afterID
+				}
+				for record := range tenant.SecretsIn(store.Name, span) {
+					o := record.Object
+					if o.Erased || !slices.Contains(states, o.StateAt(now)) || r.Prefix != "" && !slices.ContainsFunc(o.Names, hasPrefix) {
+						continue
+					}
+					if !yield(record.Name(), record) {
+						return
+					}
+				}
+			}
+		}, func(record *entity.Secret) Details { return detailsOf(tenant, record, now) }), nil
+	})
+}
+
+func isKMIPStore(tenant usecase.TenantView, name string) bool {
+	store := tenant.SecretStore(name)
+	return store != nil && store.KMIP
+}
+
+// findForUser looks up an object in all of the tenant's stores.
+func (s *Service) findForUser(c *usecase.Call, id string) (Details, error) {
+	tenant := s.base.Store.View().Tenant(c.Tenant())
+	record := tenant.KMIPObject(id)
+	if record == nil {
+		return Details{}, errUnknownObject
+	}
+	d, undone := detailsOf(tenant, record, s.now()), record.Unlocked()
+	d.Restores, d.Replaces = undone.ListsWithout(record.Object), record.Object.ListsWithout(undone)
+	d.Conflicts = nameConflicts(tenant, record, slices.Concat(record.Object.Names, d.Restores.Names))
+	return d, nil
+}
+
+func (d Details) ref(c *usecase.Call) entity.SecretRef {
+	return entity.SecretRef{Tenant: c.Tenant(), Store: d.Store, Path: d.ID}
+}
+
+// KMIPObject describes an object, even an erased one.
+func (s *Service) KMIPObject(_ context.Context, c *usecase.Call, id string) (Details, error) {
+	return usecase.Read(s.base, c, rbac.ReadKMIPObject, id, func() (Details, error) { return s.findForUser(c, id) })
+}
+
+// ExpireLocks drops some of a tenant's locks whose waiting period is over at the given time, in Unix milliseconds. It
+// is a periodic task of the leader.
+func ExpireLocks(ctx context.Context, base *usecase.Base, tenant string, now int64) error {
+	return base.ChangeResource(ctx, base.PeriodicCall(tenant), rbac.ExpireKMIPLocks, "", func() (command.Command, error) {
+		return command.ExpireKMIPLocks{Tenant: tenant, At: now}, nil
+	})
+}

@@ -1,0 +1,69 @@
+package entity
+
+import (
+	"slices"
+
+	"cryptoserve/engine/crypto/algs"
+)
+
+// AlgorithmViolation completes the sentence "the algorithm ..." if an algorithm violates the context's algorithm
+// policy, whatever its enforcement. Otherwise, it returns "".
+func (c *Context) AlgorithmViolation(row algs.Row) string {
+	switch {
+	case row.SecurityBits < c.MinimumBits:
+		return "is weaker than the context's policy requires"
+	case c.QuantumSafe && !row.QuantumSafe:
+		return "is not quantum-safe, which the context's policy requires"
+	case len(c.Ciphers) != 0 && !slices.Contains(c.Ciphers, row.Cipher()):
+		return "uses a cipher that the context's policy does not allow"
+	case len(c.Modes) != 0 && !slices.Contains(c.Modes, row.Mode()):
+		return "uses a mode that the context's policy does not allow"
+	case row.Name != c.Algorithm && !c.lists(row.Name):
+		return "is not listed in the context's policy"
+	default:
+		return ""
+	}
+}
+
+// lists reports whether an algorithm is in the list of allowed algorithms. If that list is empty, the result is true
+// only if the context restricts algorithms by cipher or mode instead.
+func (c *Context) lists(name algs.Name) bool {
+	if len(c.Allowed) == 0 {
+		return len(c.Ciphers)+len(c.Modes) != 0
+	}
+	return slices.Contains(c.Allowed, name)
+}
+
+// AllowsOwnAlgorithm reports whether the context's algorithm policy lets it encrypt with its own algorithm.
+func (c *Context) AllowsOwnAlgorithm() bool {
+	row, ok := algs.Lookup(c.Algorithm)
+	return ok && (c.Enforcement != EnforceAll || c.AlgorithmViolation(row) == "")
+}
+
+// SetAlgorithmPolicy copies the algorithm policy of another context.
+func (c *Context) SetAlgorithmPolicy(o *Context) {
+	c.Enforcement, c.MinimumBits, c.QuantumSafe = o.Enforcement, o.MinimumBits, o.QuantumSafe
+	c.Allowed, c.Ciphers, c.Modes = o.Allowed, o.Ciphers, o.Modes
+}
+
+// NarrowAlgorithmPolicy restricts the context's algorithm policy to what that of another context also allows.
+func (c *Context) NarrowAlgorithmPolicy(o *Context) {
+	if c.Enforcement == EnforceNone || o.Enforcement == EnforceAll {
+		c.Enforcement = o.Enforcement
+	}
+	c.MinimumBits, c.QuantumSafe = max(c.MinimumBits, o.MinimumBits), c.QuantumSafe || o.QuantumSafe
+	var both []algs.Name
+	narrower := false
+	for _, row := range algs.Rows() {
+		switch {
+		case row.Class != algs.ClassAEAD || row.ReadOnly || row.Name == c.Algorithm || c.AlgorithmViolation(row) != "":
+		case o.AlgorithmViolation(row) == "":
+			both = append(both, row.Name)
+		default:
+			narrower = true
+		}
+	}
+	if narrower {
+		c.Allowed, c.Ciphers, c.Modes = both, nil, nil
+	}
+}

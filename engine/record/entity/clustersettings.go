@@ -1,0 +1,59 @@
+package entity
+
+import "cryptoserve/engine/record/stamp"
+
+// ClusterSettings is one revision of the settings that all nodes share; see package clustersettings.
+type ClusterSettings struct {
+	// Revision starts at 1. After a recovery that loses writes, a number can be used again for other values.
+	Revision uint64 `cbor:"1,keyasint"`
+	// Values is the JSON form of the settings without their secrets.
+	Values []byte `cbor:"2,keyasint"`
+	// Secrets is the JSON form of the complete settings, encrypted with Values as associated data.
+	Secrets []byte `cbor:"3,keyasint"`
+	// SecretRevisions lets the audit log show which secrets a revision changes.
+	SecretRevisions []SecretRevision `cbor:"4,keyasint,omitempty"`
+	// ChangedBy is the ID of the user who requested the revision. It is empty if initial setup or a restore stored it.
+	ChangedBy  string `cbor:"5,keyasint,omitempty"`
+	ChangedAt  int64  `cbor:"6,keyasint"`
+	ApprovedBy string `cbor:"7,keyasint,omitempty"` // ID of the second approver, if there was one
+	// Parts lists the keys and list entries that have ever changed. In a command or a request, it lists those that the
+	// revision changes, without stamps.
+	Parts []SettingsPart `cbor:"8,keyasint,omitempty"`
+	// Quotas repeats the quotas in Values, so that the state machine need not parse JSON.
+	Quotas []QuotaLimit `cbor:"9,keyasint,omitempty" since:"5"`
+}
+
+// SettingsPart records the latest change of a key or list entry, including its removal.
+type SettingsPart struct {
+	Name    string      `cbor:"1,keyasint"` // such as sign_in.providers[corp]
+	Changed stamp.Stamp `cbor:"2,keyasint,omitzero"`
+}
+
+// SecretRevision is the revision of the cluster settings in which a secret last changed.
+type SecretRevision struct {
+	Field    string `cbor:"1,keyasint"` // such as audit.sinks[siem].token
+	Revision uint64 `cbor:"2,keyasint"`
+}
+
+// CurrentRevision returns the revision, or 0 if s is nil.
+func (s *ClusterSettings) CurrentRevision() uint64 {
+	if s == nil {
+		return 0
+	}
+	return s.Revision
+}
+
+// SettingsRequest is the next revision of the cluster settings while it awaits a second approver. A cluster has at most
+// one.
+type SettingsRequest struct {
+	ID       string          `cbor:"1,keyasint"`
+	Settings ClusterSettings `cbor:"2,keyasint"`
+	// UserRevision is the revision of the requester's record. The request is void once that changes.
+	UserRevision uint32 `cbor:"3,keyasint,omitempty"`
+	ExpiresAt    int64  `cbor:"4,keyasint"`
+}
+
+// Open reports whether the request can be approved at the given time. r and requester may be nil.
+func (r *SettingsRequest) Open(requester *User, at int64) bool {
+	return r != nil && at < r.ExpiresAt && requester != nil && requester.Active() && requester.Revision == r.UserRevision
+}
