@@ -74,6 +74,7 @@ func TestColumnTransact(t *testing.T) {
 		"one key for two rows": {[]step{put("2", "1", "a"), put("1", "1", "a")}, 0, sqlcolumn.ErrUnreadable},
 		"overwritten":          {[]step{put("1", "1", "a"), discard, put("1", "1", "b")}, 1, nil},
 		"wrong after Discard":  {[]step{put("1", "1", "a"), discard, put("2", "1", "b")}, 0, sqlcolumn.ErrUnreadable},
+		"discarded NULL":       {[]step{put("2", "1", "a"), put("1", "1", nil), discard}, 0, sqlcolumn.ErrUnreadable},
 		"two batches":          {[]step{bulk}, 501, nil},
 		"lost in second batch": {[]step{bulk, put("500", "500", nil)}, 0, sqlcolumn.ErrUnreadable},
 		"function fails":       {[]step{put("1", "1", "a"), put("2", "2", "\xff")}, 0, sqlcolumn.ErrNotText},

@@ -104,6 +104,9 @@ def test_offline_row_keys(database: Any) -> None:
         (sa.Numeric(6, 2), "7.126", 7),
         (sa.Numeric(6), decimal.Decimal("7.5"), 7),
         (sa.Integer(), decimal.Decimal("7.5"), 7),
+        (sa.Numeric(6, 2), decimal.Decimal("-0.00"), 7),
+        (sa.Numeric(6, 2), decimal.Decimal("0.0000001"), 7),
+        (sa.CHAR(2), "a   ", "a"),
         (sa.String(2), "a   ", "a"),
     ],
 )
@@ -113,6 +116,16 @@ def test_offline_key_that_the_column_changes(engine: Any, kind: Any, changed: An
         with pytest.raises(EncryptedColumnError, match="wrong row key"):
             op.bulk_insert(account.__table__, [{"id": changed, "secret": ciphertext(account, changed)}])
         op.bulk_insert(account.__table__, [{"id": kept, "secret": ciphertext(account, kept)}])
+    assert ibans(engine, account) == ["CH"]
+
+
+def test_offline_fraction_in_an_integer_key(engine: Any) -> None:
+    account, key = model(engine, sa.Integer), decimal.Decimal("7.5")
+    with migration(engine, offline=True) as op:
+        with pytest.raises(EncryptedColumnError, match="wrong row key"):
+            op.bulk_insert(account.__table__, [{"id": key, "secret": ciphertext(account, 8)}])
+        with pytest.warns(RuntimeWarning, match="row key"):  # ready-made ciphertext
+            op.bulk_insert(account.__table__, [{"id": key, "secret": str(ciphertext(account, 7))}])
     assert ibans(engine, account) == ["CH"]
 
 

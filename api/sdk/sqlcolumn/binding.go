@@ -60,8 +60,8 @@ func (c *Column) forScannedKey(key any) *Column {
 	return row
 }
 
-// scannedKeyBindings returns the associated data that Rewrap tries after that of forScannedKey. Scanning a time or a
-// floating-point number into a string, as a reader does, gives a different text than printing it.
+// scannedKeyBindings returns the associated data that Rewrap tries after that of forScannedKey. Scanning a time into
+// a string, as a reader does, gives a different text than printing it.
 func (c *Column) scannedKeyBindings(key any) [][]byte {
 	bindings := c.forScannedKey(key).respelledBindings(0)
 	var text sql.NullString

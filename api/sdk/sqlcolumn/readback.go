@@ -34,8 +34,12 @@ func newColumnWrites(c *Column) *columnWrites {
 }
 
 // add records a value. A known value is being written again, so it no longer counts as discarded.
-func (w *columnWrites) add(key, stored string) {
-	digest := sha256.Sum256([]byte(stored))
+func (w *columnWrites) add(key string, stored sql.NullString) {
+	if !stored.Valid {
+		delete(w.latest, key) // discarding the NULL must not discard the value before it
+		return
+	}
+	digest := sha256.Sum256([]byte(stored.String))
 	entry := w.byDigest[digest]
 	if entry == nil {
 		entry = &write{key: key}
@@ -57,7 +61,7 @@ func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
 	// The key of a discarded value may be one that the database rejects, even in a query.
 	required := slices.DeleteFunc(w.ordered, func(entry *write) bool { return entry.discarded })
 	for batch := range slices.Chunk(required, keysPerQuery) {
-		if err := w.find(ctx, tx, batch); err != nil {
+		if err := w.find(ctx, tx, batch, false); err != nil {
 			return err
 		}
 	}
@@ -72,7 +76,7 @@ func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
 }
 
 // find reads the rows that have the keys of a batch, and marks the writes whose values they hold.
-func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write) error {
+func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write, asBytes bool) error {
 	c := w.column
 	failed := func(err error) error {
 		return c.wrap(fmt.Errorf("read the written rows back: %w; check Config.Key, Schema and Dialect, "+
@@ -81,6 +85,9 @@ func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write) err
 	marks, keys := make([]string, len(batch)), make([]any, len(batch))
 	for i, entry := range batch {
 		marks[i], keys[i] = c.cfg.Dialect.parameter(i+1), entry.key
+		if asBytes {
+			keys[i] = []byte(entry.key)
+		}
 	}
 	table, key, value := c.identifiers(c.cfg.Dialect, c.cfg.Schema, c.cfg.Key)
 	// #nosec G201 -- the identifiers are quoted, and the keys are parameters
@@ -112,6 +119,10 @@ func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write) err
 	}
 	if err := rows.Err(); err != nil {
 		return failed(err)
+	}
+	// SQLite never finds a BLOB by a text parameter.
+	if !asBytes && strings.EqualFold(types[0].DatabaseTypeName(), "BLOB") {
+		return w.find(ctx, tx, batch, true)
 	}
 	return nil
 }

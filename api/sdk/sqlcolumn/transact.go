@@ -50,7 +50,7 @@ func Transact(ctx context.Context, db Beginner, opts *sql.TxOptions, fn func(ctx
 
 // Discard tells Transact that the value most recently encrypted for each of the rows given to ForRows need not be
 // stored. Call it after a statement that affected no row or was rolled back to a savepoint, and before you overwrite or
-// delete a value that the same transaction wrote.
+// delete a value that the same transaction wrote. To retry a discarded write, encrypt the value again.
 func (c *Column) Discard(ctx context.Context) error {
 	if len(c.rowKeys) == 0 {
 		return c.wrap(errors.New("no rows to discard; pass their keys to ForRows"))
@@ -71,12 +71,13 @@ func (c *Column) track(ctx context.Context, stored ...sql.NullString) error {
 	}
 	tracked := c.inTransaction(ctx, func(w *columnWrites) {
 		for i, value := range stored {
-			if value.Valid && c.cfg.Key != "" {
-				w.add(c.rowKeys[i], value.String)
+			if c.cfg.Key != "" {
+				w.add(c.rowKeys[i], value)
 			}
 		}
 	})
 	switch {
+	case !slices.ContainsFunc(stored, func(value sql.NullString) bool { return value.Valid }): // NULL is bound to nothing
 	case tracked && c.cfg.Key == "":
 		return c.wrap(errors.New("the row cannot be checked; set Config.Key to the column that holds the row key"))
 	case !tracked && c.cfg.Key != "":

@@ -34,12 +34,14 @@ func (c *Column) Value(ctx context.Context, plaintext any) driver.Valuer {
 	// Track every use, so that an argument cannot outlive its transaction.
 	return valuer(func() (driver.Value, error) {
 		value, err := encrypted.Value()
-		if stored, ok := value.(string); ok {
-			if err := c.track(ctx, sql.NullString{String: stored, Valid: true}); err != nil {
-				return nil, err
-			}
+		if err != nil || len(c.rowKeys) != 1 { // NULL needs no row key
+			return value, err
 		}
-		return value, err
+		stored, valid := value.(string)
+		if err := c.track(ctx, sql.NullString{String: stored, Valid: valid}); err != nil {
+			return nil, err
+		}
+		return value, nil
 	})
 }
 

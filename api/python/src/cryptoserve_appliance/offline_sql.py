@@ -21,8 +21,11 @@ from sqlalchemy.sql import elements, expression, operators
 from . import blind_index, fields, row_guard, sql_guard
 from .errors import CryptoServeError
 from .key_spellings import uuid_spellings
+from .row_binding import Fresh
 from .row_guard import Values, Write
 from .row_models import UNKNOWN
+
+_NUMBER = re.compile(r" *[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]{1,3})? *")
 
 
 def _is_canonical(column: Any, key: Any) -> bool:
@@ -36,27 +39,32 @@ def _is_canonical(column: Any, key: Any) -> bool:
         padded = isinstance(kind, (sqlalchemy.CHAR, sqlalchemy.NCHAR)) and len(key) != kind.length
         return not padded and not key.endswith(" ")
     if isinstance(kind, sqlalchemy.Numeric) and isinstance(key, decimal.Decimal):
+        if key.is_zero() and key.is_signed():
+            return False
         return bool(kind.asdecimal and kind.scale is not None and key.as_tuple().exponent == -kind.scale)
     return isinstance(kind, {int: sqlalchemy.Integer, datetime.date: sqlalchemy.Date}.get(type(key), ()))
 
 
 def _fitted(kind: Any, key: Any) -> Any:
-    """Returns a key as PostgreSQL rounds or truncates it to fit a column of the declared type, or UNKNOWN."""
+    """Returns a key as it is rounded, padded or truncated to fit a PostgreSQL column of a declared type, or UNKNOWN."""
+    # Only spaces can be cut off; other text fails the statement.
     if type(kind) in (sqlalchemy.String, sqlalchemy.VARCHAR, sqlalchemy.Unicode) and type(key) is str:
-        return key[: kind.length]  # only spaces can be cut off; other text fails the statement
-    if type(key) not in (str, int, decimal.Decimal) or not re.fullmatch(r" *[+-]?[0-9]+(\.[0-9]*)? *", str(key)):
+        return key[: kind.length]
+    if type(kind) is sqlalchemy.CHAR and kind.length and type(key) is str:
+        return key[: kind.length].ljust(kind.length)
+    if type(key) not in (str, int, decimal.Decimal) or not _NUMBER.fullmatch(str(key)):
         return UNKNOWN
-    exact = decimal.Context(prec=decimal.MAX_PREC, rounding=decimal.ROUND_HALF_UP)
     if isinstance(kind, sqlalchemy.Integer):
-        return int(exact.to_integral_value(decimal.Decimal(key)))
+        return int(decimal.Decimal(key))  # SQLAlchemy truncates the literal
     if type(kind) in (sqlalchemy.Numeric, sqlalchemy.NUMERIC, sqlalchemy.DECIMAL) and kind.asdecimal and kind.precision:
-        if (kind.scale or 0) >= 0:
-            return exact.plus(exact.quantize(decimal.Decimal(key), decimal.Decimal(1).scaleb(-(kind.scale or 0))))
+        if (scale := kind.scale or 0) >= 0:
+            exact = decimal.Context(prec=decimal.MAX_PREC, rounding=decimal.ROUND_HALF_UP)
+            return exact.plus(exact.quantize(decimal.Decimal(key), decimal.Decimal(1).scaleb(-scale)))
     return UNKNOWN
 
 
 def _returned(column: Any, key: Any, dialect: str) -> Any:
-    """Returns a key as its column will return it, or UNKNOWN."""
+    """Returns a key as its column will return it, or UNKNOWN. An empty dialect stands for any database."""
     if hasattr(column.type, "as_uuid") and not isinstance(column.type, sqlalchemy.TypeDecorator):
         canonical = next(iter(uuid_spellings(str(key))), UNKNOWN)
         return key if str(key) == canonical else canonical
@@ -94,8 +102,8 @@ def _is_correct(write: Write, before: Values, assigned: Values, dialect: str) ->
         if binding.key_of(row.stored) in binding.other_keys(mapper, key):
             return True
     try:
-        if write.is_readable(row):
-            return True
+        if write.is_readable(row):  # also true of a ready-made ciphertext that this process may not decrypt
+            return isinstance(row.stored, Fresh) or all(_returned(c, values.get(c), "") is not UNKNOWN for c in keys)
     except CryptoServeError:  # a script with ready-made ciphertext needs no node
         return False
     raise sql_guard.EncryptedColumnError(
